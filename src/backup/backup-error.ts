@@ -41,6 +41,11 @@ export class StoreFull extends BackupError {
   }
 }
 
+/** A handler for `catch` that lets a damaged or archived object count as absent. Use it only where nothing is lost. */
+export function unlessUnusable (error: unknown): undefined {
+  return error instanceof ObjectArchived ? undefined : ifDamaged(() => undefined)(error)
+}
+
 /** Returns a handler for `catch` that accepts only damage. A store that cannot be read has lost nothing. */
 export function ifDamaged<Result> (handle: (error: BackupError) => Result): (error: unknown) => Result {
   return error => {

@@ -3,12 +3,13 @@
  *
  * ```
  * backups/CLUSTER/ID.json                             the manifest of a finished backup
- * drafts/CLUSTER/ID.json                              what an unfinished run has uploaded so far
+ * drafts/CLUSTER/ID.VERSION.json                      what an unfinished run has uploaded so far
  * removed/CLUSTER/ID-RANDOM.json                      the objects of a backup that was removed within the last day
  * data/CLUSTER/TOPIC_ID-PARTITION/START-END-RANDOM    a chunk
  * data/CLUSTER/TOPIC_ID-PARTITION/state-RANDOM        a partition's snapshot
  * data/CLUSTER/metadata/state-RANDOM                  the metadata's snapshot
  * data/CLUSTER/FOLDER/OBJECT.damaged                  an empty mark, which keeps new backups from using that object
+ * data/CLUSTER/FOLDER/OBJECT.archived                 the same, for an archived object that listings show as usual
  * ```
  */
 import { type RandomSource, uuidHex } from '../base/prng.ts'
@@ -19,6 +20,10 @@ export const draftsFolder = (clusterId: string): string => `drafts/${clusterId}/
 export const removedFolder = (clusterId: string): string => `removed/${clusterId}/`
 export const dataFolder = (clusterId: string): string => `data/${clusterId}/`
 export const damageSuffix = '.damaged'
+export const archiveSuffix = '.archived'
+
+/** Returns the name of the object that a mark belongs to. Any other name is returned as it is. */
+export const withoutMark = (name: string): string => name.replace(damageSuffix, '').replace(archiveSuffix, '')
 
 export const manifestName = (clusterId: string, id: string): string => `${manifestsFolder}${clusterId}/${id}.json`
 

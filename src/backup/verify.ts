@@ -1,10 +1,11 @@
 /** Downloads and checks a backup. It marks damaged objects in the store, so that the next backup replaces them. */
 import { CheckedReader } from './assembly/checked-reader.ts'
+import { ObjectArchived } from './backup-error.ts'
 import { readManifest } from './catalog.ts'
 import { forEach } from './copy/concurrency.ts'
 import { copyTuning } from './copy/tuning.ts'
 import type { Chunk, Manifest, PartitionCopy, StoredObject } from './manifest.ts'
-import { damageSuffix, dataFolder } from './names.ts'
+import { archiveSuffix, damageSuffix, dataFolder } from './names.ts'
 import { objectsOf } from './objects.ts'
 import type { Store } from './stores/store.ts'
 
@@ -17,7 +18,7 @@ export interface Verification {
 
 /**
  * @param onChecked  is called with the size of each object after its check
- * @throws BackupError  `notFound` if pruning has removed the backup meanwhile
+ * @throws BackupError  `notFound` if pruning has removed the backup meanwhile, or {@link ObjectArchived}
  */
 export async function verifyBackup (
   store: Store,
@@ -32,17 +33,37 @@ export async function verifyBackup (
     for (const object of [copy.state, ...copy.chunks]) parts.push([owner, object])
   }
   const marks = new Set<string>()
-  for await (const { name } of store.list(dataFolder(manifest.clusterId))) {
-    if (name.endsWith(damageSuffix)) marks.add(name)
+  for await (const { name, isArchived } of store.list(dataFolder(manifest.clusterId))) {
+    if (name.endsWith(damageSuffix) || name.endsWith(archiveSuffix)) marks.add(name)
+    else if (isArchived === true) marks.add(name + archiveSuffix)
   }
   const reader = new CheckedReader(store, onChecked)
+  const archived: string[] = []
   await forEach(parts, copyTuning.chunksMax, async ([owner, object]) => {
-    const problem = await reader.problemOf(object)
+    let problem: string | undefined
+    try {
+      problem = await reader.problemOf(object)
+    } catch (error) {
+      if (!(error instanceof ObjectArchived)) throw error
+      archived.push(object.name)
+      // Listings do not show every archive, such as those of Amazon's Intelligent-Tiering.
+      const mark = object.name + archiveSuffix
+      if (!marks.has(mark)) await store.put(mark, []).catch((error: Error) => reader.markFailure = error.message)
+      return
+    }
     if (problem !== undefined) problems.push(`${owner}: ${problem}`)
     // The object has been put back, so backups may share it again.
     else if (marks.has(object.name + damageSuffix)) await store.remove(object.name + damageSuffix).catch(() => {})
   })
   if (problems.length > 0) await readManifest(store, manifest.id)
+  if (archived.length > 0) {
+    const damage = problems.length > 0 ? `, and ${problems.length} damaged` : ''
+    throw new ObjectArchived(
+      `backup ${manifest.id} has ${archived.length} of its ${parts.length} objects archived${damage}; bring back ` +
+        `those like ${store.url}/${archived[0]} with your provider's tools, or make a new backup` +
+        (reader.markFailure === undefined ? ', which will not use them' : ' with --full')
+    )
+  }
   return { problems: problems.sort(), markFailure: reader.markFailure }
 }
 

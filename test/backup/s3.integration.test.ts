@@ -4,8 +4,10 @@ import { randomBytes } from 'node:crypto'
 import { promisify } from 'node:util'
 import t, { type Test } from 'tap'
 import { readManifest } from '../../src/backup/catalog.ts'
+import { copyTuning } from '../../src/backup/copy/tuning.ts'
 import { openStore } from '../../src/backup/stores/open-store.ts'
 import type { Store } from '../../src/backup/stores/store.ts'
+import { exitCode } from '../../src/cli/failure.ts'
 import { Site } from '../broker/salvage/kit.ts'
 import { blocksOf, root } from '../docs/pages.ts'
 import { freePort } from '../ports.ts'
@@ -57,6 +59,44 @@ t.test('S3', needsSeaweed, async t => {
     const { stdout } = await promisify(execFile)('/bin/sh', ['-ec', script, process.execPath], { cwd: root, env })
     t.match(stdout, /^created backup (\S+): .*\nbackup \1 is intact/)
     t.match((await readManifest(await open(t, server.url))).partitions, [{ topic: 'orders' }])
+  })
+
+  await t.test('backup, verify, repair, salvage and restore work in a locked bucket', async t => {
+    // Of the two variables for the endpoint, this one wins.
+    t.intercept(process, 'env', { value: { ...process.env, ...proxied, AWS_ENDPOINT_URL_S3: proxy.endpoint } })
+    t.intercept(copyTuning, 'draftIntervalMs', { value: 0 })
+    t.intercept(copyTuning, 'savingShareMax', { value: 1 })
+    proxy.isLocked = true
+    const site = await Site.open(t, 's3://backups/retained')
+    const direct = await open(t, site.store)
+    const restored = async (id: string): Promise<string[]> => {
+      await site.run(`backup verify ${id}`)
+      await using running = await site.restore(id)
+      return await running.values('orders')
+    }
+    {
+      await using running = await site.start('data')
+      await running.run('produce orders lamp')
+      await running.run('backup create')
+      t.ok((await namesIn(direct, 'drafts/')).length > 1, 'the draft was saved more than once')
+      await running.run('produce orders desk')
+      t.match((await running.run('backup create --keep 1')).stdout, /kept 1 old backup until the bucket's lock/)
+
+      const { name } = (await readManifest(direct)).partitions.find(({ topic }) => topic === 'orders')!.chunks[0]!
+      const changed = (await direct.get(name))!.toReversed()
+      await direct.remove(name)
+      await direct.put(name, [changed])
+      for (let repeat = 0; repeat < 2; repeat++) {
+        t.match(await site.attempt('backup verify'), { code: exitCode.damaged, stderr: /will not use the damaged/ })
+      }
+      t.same(await restored(JSON.parse((await site.run('backup repair --json')).stdout).id), ['desk'])
+      t.same(await restored(JSON.parse((await running.run('backup create --json')).stdout).id), ['lamp', 'desk'])
+      await running.run('produce orders sofa')
+    }
+    await site.salvage('data')
+    await t.rejects(site.run('backup salvage --finish'), /was finished as backup/)
+    t.same(await restored((await site.salvage('data')).id), ['lamp', 'desk', 'sofa'])
+    t.same(proxy.overwrites, [])
   })
 
   await t.test('a write whose response is lost succeeds, and no write replaces other content', async t => {

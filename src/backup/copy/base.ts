@@ -1,5 +1,5 @@
 /** Chooses the backup that a run extends. See "The chain of backups" in docs/internals/backup.md. */
-import { BackupError } from '../backup-error.ts'
+import { unlessUnusable } from '../backup-error.ts'
 import { backupsOf } from '../catalog.ts'
 import type { Manifest, PartitionCopy } from '../manifest.ts'
 import { getDocument } from '../objects.ts'
@@ -34,7 +34,7 @@ export async function findBase (
   for (const backup of new Set([...newest.slice(0, 1), ...noted, ...newest])) {
     const [{ id, name }, isNoted] = [backup, noted.includes(backup)]
     if (!isNoted && unproven !== undefined) break
-    const manifest = await getDocument<Manifest>(store, name).catch(unlessDamaged)
+    const manifest = await getDocument<Manifest>(store, name).catch(unlessUnusable)
     // A salvage may have replaced damaged batches with gaps, so it is never extended.
     if (manifest?.origin !== 'cluster') continue
     const copies = manifest.partitions.map(copy => ({ ...copy, extended: { backup: id, end: copy.end } }))
@@ -45,10 +45,4 @@ export async function findBase (
     else unproven = base
   }
   return unproven ?? misdated
-}
-
-/** Lets a damaged object count as absent. */
-export function unlessDamaged (error: unknown): undefined {
-  if (error instanceof BackupError && error.problem === 'damaged') return undefined
-  throw error
 }

@@ -4,13 +4,12 @@
  */
 import type { Offset, Term } from '../../base/ids.ts'
 import { baseOffsetOf, crcOf, isControl } from '../../record/record-batch.ts'
-import { BackupError } from '../backup-error.ts'
+import { BackupError, unlessUnusable } from '../backup-error.ts'
 import { batchesOf, intactStart, trimBatches } from '../batches.ts'
 import type { Chunk, PartitionCopy, PartitionName, StoredObject } from '../manifest.ts'
 import { chunkName, stateName } from '../names.ts'
 import { getObject, putObject, sha256Of, sizeOf } from '../objects.ts'
 import type { ClusterPort, CutPartition, LogRead, LogSource, LogStatus, SourcePartition } from '../source.ts'
-import { unlessDamaged } from './base.ts'
 import { forEach, Semaphore } from './concurrency.ts'
 import { type Draft, emptyCopy, type LogCopy } from './draft.ts'
 import { copyTuning } from './tuning.ts'
@@ -152,7 +151,7 @@ export class Copier {
     if (last === undefined || crcOf(last, 0) !== copy.lastCrc) return false
     if (!isControl(last, 0)) return true
     // Two histories can have the same control batch at the same offset, such as a new leader's first entry.
-    const stored = await getObject(this.#draft.store, copy.chunks.at(-1)!).catch(unlessDamaged)
+    const stored = await getObject(this.#draft.store, copy.chunks.at(-1)!).catch(unlessUnusable)
     if (stored === undefined) return false
     const message = [...batchesOf(stored)].findLast(batch => !isControl(batch, 0))
     if (message === undefined) return true

@@ -3,21 +3,25 @@
  * objects alone. docs/internals/backup.md explains why that needs no lock.
  */
 import { groupOf, type Term } from '../../base/ids.ts'
-import { BackupError } from '../backup-error.ts'
+import { BackupError, unlessUnusable } from '../backup-error.ts'
 import { listBackups } from '../catalog.ts'
 import type { PartitionCopy, PartitionName, StoredObject } from '../manifest.ts'
-import { damageSuffix, dataFolder, draftsFolder, newBackupId } from '../names.ts'
+import { dataFolder, draftsFolder, newBackupId, withoutMark } from '../names.ts'
 import { getDocument, putDocument } from '../objects.ts'
 import type { ClusterPort } from '../source.ts'
-import type { ListedObject, Store } from '../stores/store.ts'
+import type { Store } from '../stores/store.ts'
+import { isDocument, listVersions, type Version, versionName } from '../versions.ts'
 import { findBase, type History } from './base.ts'
 import { copyTuning } from './tuning.ts'
 
 /** How many drafts a run reads in search of one that it can extend. */
 const candidatesMax = 8
 const openAttemptsMax = 5
-/** A large draft is saved less often, so that saving takes at most this share of the time. */
-const savingShareMax = 0.05
+/** While the store refuses to remove a draft's versions, each of them lengthens the interval by this factor. */
+const intervalGrowth = 1.25
+const intervalMsMax = 3_600_000
+/** A run stops removing dead drafts after this many refusals, because a locked bucket may hold thousands. */
+const refusalsMax = 4
 
 /** The part of one log that is in the store. */
 export interface LogCopy
@@ -49,8 +53,6 @@ export interface DraftOptions extends History {
   readonly full?: boolean | undefined
 }
 
-export const isDocument = ({ name }: ListedObject): boolean => name.endsWith('.json')
-
 export const namesIn = ({ state, chunks }: LogCopy): string[] =>
   [...state === undefined ? [] : [state], ...chunks].map(({ name }) => name)
 
@@ -65,7 +67,10 @@ export class Draft {
   readonly clusterId: string
   readonly #port: DraftOptions['port']
   readonly #source: string
-  readonly #name: string
+  readonly #stem: string
+  /** The versions from `#oldestVersion` to `#newestVersion` may be in the store. */
+  #oldestVersion = 1
+  #newestVersion = 0
   readonly #dropped: string[] = []
   #copies = new Map<string, LogCopy>()
   #after: string | undefined
@@ -77,14 +82,16 @@ export class Draft {
     this.clusterId = clusterId
     this.#port = port
     this.#source = source
-    this.#name = `${draftsFolder(clusterId)}${newBackupId(port.clock.wallMs(), port.random)}.json`
+    this.#stem = draftsFolder(clusterId) + newBackupId(port.clock.wallMs(), port.random)
   }
 
   /** Saves a new draft, which takes over the intact copies of the newest backup or unfinished run. */
   static async open (options: DraftOptions): Promise<Draft> {
-    const draft = new Draft(options)
     for (let attempt = 0; attempt < openAttemptsMax; attempt++) {
+      // Pruning reads each draft only once, so other objects need another draft.
+      const draft = new Draft(options)
       if (await draft.#takeOver(options.full === true, options)) return draft
+      await draft.remove()
     }
     throw new BackupError('failed', `other runs keep replacing the newest backup in ${options.store.url}`)
   }
@@ -114,14 +121,34 @@ export class Draft {
     const copies = [...this.#copies.values()]
     const content: DraftContent = { source: this.#source, after: this.#after, copies, dropped: this.#dropped, hasEnded }
     this.#dueMs = Infinity
-    await putDocument(this.store, this.#name, content)
+    const version = ++this.#newestVersion
+    await putDocument(this.store, versionName(this.#stem, version), content)
+    await this.#removeBefore(version)
     const tookMs = this.#port.clock.monotonicMs() - startMs
-    this.#dueMs = startMs + Math.max(copyTuning.draftIntervalMs, tookMs / savingShareMax)
+    const growth = intervalGrowth ** (version - this.#oldestVersion)
+    const intervalMs = Math.min(copyTuning.draftIntervalMs * growth, intervalMsMax)
+    this.#dueMs = startMs + Math.max(intervalMs, tookMs / copyTuning.savingShareMax)
   }
 
   /** Call this once a manifest names the run's objects. A draft that cannot be removed is left to a later run. */
   async remove (): Promise<void> {
-    await this.store.remove(this.#name).catch(() => {})
+    await this.#removeBefore(this.#newestVersion + 1)
+  }
+
+  async #removeBefore (end: number): Promise<void> {
+    while (this.#oldestVersion < end && await this.#tryRemove([versionName(this.#stem, this.#oldestVersion)])) {
+      this.#oldestVersion++
+    }
+  }
+
+  /** Returns false at the first failure. A backup must also work where nothing may be removed. */
+  async #tryRemove (names: readonly string[]): Promise<boolean> {
+    try {
+      for (const name of names) await this.store.remove(name)
+      return true
+    } catch {
+      return false
+    }
   }
 
   /** Returns false if the document that it extends was removed meanwhile, because its objects may be next. */
@@ -133,47 +160,51 @@ export class Draft {
     const base = isFull ? undefined : resumed ?? backup
     this.#copies = new Map(base?.copies.map(copy => [keyOf(copy), copy]))
     await this.save()
-    const drafts = await this.#listDrafts()
+    const drafts = await listVersions(this.store, draftsFolder(this.clusterId))
     if (base !== undefined) {
-      const present = base === backup ? await listBackups(this.store) : drafts
-      if (!present.some(({ name }) => name === base.name)) return false
-      await this.#dropDamaged()
+      const isPresent = 'stem' in base
+        ? drafts.get(base.stem)?.some(({ number }) => number >= base.number) === true
+        : (await listBackups(this.store)).some(({ name }) => name === base.name)
+      if (!isPresent) return false
+      await this.#dropUnusable()
     }
-    const storeNowMs = drafts.find(({ name }) => name === this.#name)?.modifiedMs ?? -Infinity
-    for (const { name, modifiedMs } of drafts) {
-      const isDead = (name === resumed?.name && resumed.hasEnded) || storeNowMs - modifiedMs > copyTuning.abandonedMs
-      // A backup without pruning must also work with credentials that may not remove anything.
-      if (isDead) await this.store.remove(name).catch(() => {})
+    // A salvage removes nothing that it has found in the store.
+    if (this.#source === 'cluster') {
+      await this.#removeDead(drafts, resumed?.hasEnded === true ? resumed.stem : undefined)
     }
     return true
   }
 
-  async #newestDraft (): Promise<DraftContent & { readonly name: string } | undefined> {
-    const drafts = (await this.#listDrafts()).filter(draft => isDocument(draft) && draft.name !== this.#name)
+  /** Begins with the oldest drafts, because their locks expire first. */
+  async #removeDead (drafts: ReadonlyMap<string, readonly Version[]>, endedStem: string | undefined): Promise<void> {
+    const storeNowMs = drafts.get(this.#stem)?.[0]!.modifiedMs ?? -Infinity
+    let refusals = 0
+    for (const versions of [...drafts.values()].sort((a, b) => a[0]!.modifiedMs - b[0]!.modifiedMs)) {
+      const { stem, modifiedMs } = versions[0]!
+      if (stem !== endedStem && storeNowMs - modifiedMs <= copyTuning.abandonedMs) continue
+      if (!await this.#tryRemove(versions.map(({ name }) => name).reverse()) && ++refusals === refusalsMax) return
+    }
+  }
+
+  async #newestDraft (): Promise<DraftContent & Version | undefined> {
+    const all = await listVersions(this.store, draftsFolder(this.clusterId))
+    const drafts = Array.from(all.values(), versions => versions[0]!).filter(isDocument)
     drafts.sort((a, b) => b.modifiedMs - a.modifiedMs || (a.name < b.name ? 1 : -1))
-    for (const { name } of drafts.slice(0, candidatesMax)) {
-      const content = await this.#readIntact<DraftContent>(name)
-      if (content?.source === this.#source && content.after === this.#after) return { ...content, name }
+    for (const version of drafts.slice(0, candidatesMax)) {
+      const content = await getDocument<DraftContent>(this.store, version.name).catch(unlessUnusable)
+      if (content?.source === this.#source && content.after === this.#after) return { ...content, ...version }
     }
     return undefined
   }
 
-  async #listDrafts (): Promise<ListedObject[]> {
-    return await Array.fromAsync(this.store.list(draftsFolder(this.clusterId)))
-  }
-
-  async #readIntact<Content> (name: string): Promise<Content | undefined> {
-    return await getDocument<Content>(this.store, name).catch((error: unknown) => {
-      if (error instanceof BackupError && error.problem === 'damaged') return undefined
-      throw error
-    })
-  }
-
-  async #dropDamaged (): Promise<void> {
-    const sizes = new Map<string, number>()
-    for await (const { name, bytes } of this.store.list(dataFolder(this.clusterId))) sizes.set(name, bytes)
-    const isIntact = ({ name, bytes }: StoredObject): boolean =>
-      sizes.get(name) === bytes && !sizes.has(name + damageSuffix)
+  /** Drops what is missing, marked or archived. The run uploads it again under new names. */
+  async #dropUnusable (): Promise<void> {
+    const [sizes, unusable] = [new Map<string, number>(), new Set<string>()]
+    for await (const { name, bytes, isArchived } of this.store.list(dataFolder(this.clusterId))) {
+      if (isArchived === true || withoutMark(name) !== name) unusable.add(withoutMark(name))
+      else sizes.set(name, bytes)
+    }
+    const isIntact = ({ name, bytes }: StoredObject): boolean => sizes.get(name) === bytes && !unusable.has(name)
     for (const copy of this.#copies.values()) {
       const state = copy.state !== undefined && isIntact(copy.state) ? copy.state : undefined
       this.set({ ...copy.chunks.every(isIntact) ? copy : emptyCopy(copy), state })

@@ -1,14 +1,14 @@
 /** Removes a cluster's old backups, and then the objects that no backup and no unfinished run needs. */
 import { cryptoRandom, type RandomSource, uuidHex } from '../../base/prng.ts'
-import { BackupError, StoreFull } from '../backup-error.ts'
+import { BackupError, ObjectLocked, StoreFull, unlessUnusable } from '../backup-error.ts'
 import { backupsOf, type ListedBackup, readManifest } from '../catalog.ts'
 import type { Manifest } from '../manifest.ts'
-import { damageSuffix, dataFolder, draftsFolder, manifestName, manifestsFolder, removedFolder } from '../names.ts'
-import { checkPresent, getDocument, objectsOf, putDocument, sizeOf } from '../objects.ts'
+import { dataFolder, draftsFolder, manifestName, manifestsFolder, removedFolder, withoutMark } from '../names.ts'
+import { checkPresent, getDocument, objectsOf, putDocument } from '../objects.ts'
 import type { ListedObject, Store } from '../stores/store.ts'
-import { unlessDamaged } from './base.ts'
+import { isDocument, listVersions } from '../versions.ts'
 import { forEach } from './concurrency.ts'
-import { type DraftContent, isDocument, namesIn } from './draft.ts'
+import { type DraftContent, namesIn } from './draft.ts'
 import { copyTuning } from './tuning.ts'
 
 const roundsMax = 10
@@ -18,6 +18,8 @@ export interface Pruned {
   readonly removed: readonly string[]
   /** The surplus backups that stay, because each is the last with some excluded topics. */
   readonly spared: ReadonlyArray<{ readonly id: string, readonly topics: readonly string[] }>
+  /** How many surplus backups stay until the bucket's lock on the oldest of them expires. */
+  readonly lockedCount: number
   readonly freedBytes: number
 }
 
@@ -83,18 +85,22 @@ export class Pruning {
   async run (keep: number, lastWritten = manifestName(this.#backup.clusterId, this.#backup.id)): Promise<Pruned> {
     const { surplus, spared } = await this.#choose(keep)
     for (const { name } of objectsOf(this.#backup)) this.#needed.add(name)
+    const removed: string[] = []
     for (const backup of surplus) {
       if (this.#options.isStoreFull !== true) await this.leaveList(backup)
-      await this.#remove(backup.name)
+      if (!await this.#remove(backup.name)) break
+      removed.push(backup.id)
     }
-    const unused = await this.#findUnused(lastWritten)
-    await forEach(unused, copyTuning.partitionsMax, async ({ name }) => await this.#remove(name))
-    return { removed: surplus.map(({ id }) => id), spared, freedBytes: sizeOf(unused) }
+    let freedBytes = 0
+    await forEach(await this.#findUnused(lastWritten), copyTuning.partitionsMax, async ({ name, bytes }) => {
+      if (await this.#remove(name)) freedBytes += bytes
+    })
+    return { removed, spared, lockedCount: surplus.length - removed.length, freedBytes }
   }
 
   /** Protects a backup's objects for a day. Those that a later backup shares get their day when that one is removed. */
   async leaveList ({ id, clusterId, name }: ListedBackup): Promise<void> {
-    const manifest = await getDocument<Manifest>(this.#store, name).catch(unlessDamaged)
+    const manifest = await getDocument<Manifest>(this.#store, name).catch(unlessUnusable)
     if (manifest === undefined) return
     const names = objectsOf(manifest).map(({ name }) => name).filter(name => !this.#needed.has(name))
     for (const name of names) this.#needed.add(name)
@@ -154,7 +160,7 @@ export class Pruning {
     }
     const unused = manifests.filter(object => object.name.endsWith('.tmp') && isOld(object))
     for await (const object of this.#store.list(dataFolder(this.#backup.clusterId))) {
-      if (isOld(object) && !this.#needed.has(object.name.replace(damageSuffix, ''))) unused.push(object)
+      if (isOld(object) && !this.#needed.has(withoutMark(object.name))) unused.push(object)
     }
     return unused
   }
@@ -174,16 +180,21 @@ export class Pruning {
   }
 
   async #read<Content> (folder: string, namesOf: (content: Content) => readonly string[]): Promise<void> {
-    for (const { name } of (await Array.fromAsync(this.#store.list(folder))).filter(isDocument)) {
-      if (this.#readDocuments.has(name)) continue
-      this.#readDocuments.add(name)
-      const content = await getDocument<Content>(this.#store, name)
+    for (const [stem, [newest]] of await listVersions(this.#store, folder)) {
+      if (!isDocument(newest!) || this.#readDocuments.has(stem)) continue
+      const content = await getDocument<Content>(this.#store, newest!.name)
+      // A version that has vanished causes another round, which looks for its successor.
+      this.#readDocuments.add(content === undefined ? newest!.name : stem)
       for (const needed of content === undefined ? [] : namesOf(content)) this.#needed.add(needed)
     }
   }
 
-  async #remove (name: string): Promise<void> {
+  /** Returns false if the object is still locked. A later run then removes it. */
+  async #remove (name: string): Promise<boolean> {
     this.#options.signal?.throwIfAborted()
-    await this.#store.remove(name)
+    return await this.#store.remove(name).then(() => true, (error: unknown) => {
+      if (error instanceof ObjectLocked) return false
+      throw error
+    })
   }
 }

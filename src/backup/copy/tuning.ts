@@ -11,6 +11,8 @@ export const copyTuning = {
   smallChunksMax: 32,
   /** The shortest time between two saves of a draft. */
   draftIntervalMs: 5000,
+  /** A large draft is saved less often, so that saving takes at most this share of the time. */
+  savingShareMax: 0.05,
   /** A draft of this age belongs to a dead run, and so does an object of this age that no document names. */
   abandonedMs: 86_400_000
 }

@@ -12,14 +12,7 @@ import type { Store } from '../../backup/stores/store.ts'
 import { systemClock } from '../../base/clock.ts'
 import { version } from '../../base/package-version.ts'
 import { cryptoRandom } from '../../base/prng.ts'
-import {
-  doubtPrefix,
-  heldBySurvivor,
-  type Inventory,
-  inventoryName,
-  readInventories,
-  writeInventory
-} from './inventory.ts'
+import { doubtPrefix, heldBySurvivor, type Inventory, readInventories, writeInventory } from './inventory.ts'
 import { publish } from './publish.ts'
 import { lossesOf, recover } from './recover.ts'
 
@@ -43,12 +36,16 @@ export interface Finished {
   readonly avoidable: string | undefined
 }
 
-/** @param wantedCluster  needed only if survivors of several clusters wait in the store */
+/**
+ * @param wantedCluster  needed only if survivors of several clusters wait in the store
+ * @param skipsInterrupted  lists an upload that has not ended as a loss, instead of refusing to finish
+ */
 export async function finishSalvage (
   store: Store,
   wantedCluster: string | undefined,
   warn: (text: string) => void,
-  { clock, random }: Pick<ClusterPort, 'clock' | 'random'> = { clock: systemClock, random: cryptoRandom }
+  { clock, random }: Pick<ClusterPort, 'clock' | 'random'> = { clock: systemClock, random: cryptoRandom },
+  skipsInterrupted = false
 ): Promise<Finished> {
   const damaged: string[] = []
   const all = await readInventories(store, wantedCluster, (problem, name) => {
@@ -57,6 +54,15 @@ export async function finishSalvage (
   })
   if (all.length === 0 && damaged.length > 0) throw new BackupError('damaged', 'no salvaged folder can be read')
   const inventories = inventoriesToFinish(store, all, wantedCluster)
+  const interrupted = inventories.filter(({ isComplete }) => !isComplete)
+  const awaited = interrupted.find(({ backup }) => backup === undefined)
+  if (awaited !== undefined && !skipsInterrupted) {
+    throw new BackupError(
+      'rejected',
+      `the salvage of ${awaited.broker} is still running or was interrupted; wait for it or run it again. ` +
+        'To go on without that upload, add --skip-interrupted'
+    )
+  }
   const { clusterId } = inventories[0]!
   const unread = damaged.filter(name => name.split('/')[1] === clusterId)
   const [reader, backups] = [new CheckedReader(store), (await backupsOf(store, clusterId)).reverse()]
@@ -85,6 +91,11 @@ export async function finishSalvage (
         kind: 'newest',
         ...allLogs,
         text: `whatever only the damaged file ${name} lists`
+      })),
+      ...interrupted.map(({ broker }): Loss => ({
+        kind: 'newest',
+        ...allLogs,
+        text: `whatever only ${broker} holds, because its upload was interrupted`
       })),
       ...content.losses
     ]
@@ -117,14 +128,7 @@ function inventoriesToFinish (store: Store, all: readonly Inventory[], wantedClu
       `the salvaged folders belong to different clusters: ${clusters.join(', ')}; choose one with --cluster`
     )
   }
-  const inventories = all.filter(({ clusterId }) => waiting.has(clusterId))
-  const partial = inventories.find(({ isComplete }) => !isComplete)
-  if (partial === undefined) return inventories
-  throw new BackupError(
-    'rejected',
-    `the salvage of ${partial.broker} is still running or was interrupted; wait for it or run it again. ` +
-      `To go on without that broker, delete ${store.url}/${inventoryName(partial)}`
-  )
+  return all.filter(({ clusterId }) => waiting.has(clusterId))
 }
 
 function choiceOf (log: AssembledLog): Choice {

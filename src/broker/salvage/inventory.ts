@@ -1,6 +1,6 @@
 /**
  * An inventory lists what a salvage has uploaded from one data folder. It is kept in the store as
- * `salvage/CLUSTER/FOLDER_ID.json`, so that each survivor can be salvaged on its own machine.
+ * `salvage/CLUSTER/FOLDER_ID.VERSION.json`, so that each survivor can be salvaged on its own machine.
  */
 import {
   type Holdings,
@@ -14,6 +14,7 @@ import { ifDamaged } from '../../backup/backup-error.ts'
 import type { Manifest, PartitionCopy } from '../../backup/manifest.ts'
 import { getDocument, putDocument } from '../../backup/objects.ts'
 import type { Store } from '../../backup/stores/store.ts'
+import { isDocument, listVersions, versionName } from '../../backup/versions.ts'
 import type { OffsetRange } from './intact-batches.ts'
 
 export interface SalvagedLog<Copy = PartitionCopy> {
@@ -38,26 +39,40 @@ export interface Inventory extends Pick<Manifest, 'clusterId' | 'createdMs' | 's
   readonly backup?: string
 }
 
-export const inventoryName = ({ clusterId, directoryId }: Inventory): string =>
-  `salvage/${clusterId}/${directoryId}.json`
-
-export async function writeInventory (store: Store, inventory: Inventory): Promise<void> {
-  await putDocument(store, inventoryName(inventory), inventory)
+/** Adds a version of an inventory, and returns its name. */
+export async function writeInventory (store: Store, inventory: Inventory): Promise<string> {
+  const folder = `salvage/${inventory.clusterId}/`
+  const stem = folder + inventory.directoryId
+  const [newest] = (await listVersions(store, folder)).get(stem) ?? []
+  const name = versionName(stem, (newest?.number ?? 0) + 1)
+  await putDocument(store, name, inventory)
+  return name
 }
 
-/** Returns the inventories of one cluster or of all, newest first. */
+/**
+ * Returns the inventories of one cluster or of all, newest first. If the newest version of one is incomplete or
+ * damaged, its last complete version supplies the logs.
+ */
 export async function readInventories (
   store: Store,
   clusterId: string | undefined,
   onDamaged: (problem: string, name: string) => void
 ): Promise<Inventory[]> {
   const inventories: Inventory[] = []
-  for await (const { name } of store.list('salvage/')) {
-    if (!name.endsWith('.json') || (clusterId !== undefined && name.split('/')[1] !== clusterId)) continue
-    const inventory = await getDocument<Inventory>(store, name).catch(
-      ifDamaged(({ message }) => onDamaged(message, name))
-    )
-    if (inventory !== undefined) inventories.push(inventory)
+  for (const [stem, versions] of await listVersions(store, 'salvage/')) {
+    if (clusterId !== undefined && stem.split('/')[1] !== clusterId) continue
+    let [newest, complete]: Array<Inventory | undefined> = []
+    for (const [index, { name }] of versions.filter(isDocument).entries()) {
+      const read = await getDocument<Inventory>(store, name).catch(
+        ifDamaged(({ message }) => onDamaged(message, name))
+      )
+      if (index === 0) newest = read
+      if (read?.isComplete !== true) continue
+      complete = read
+      break
+    }
+    const inventory = newest ?? complete
+    if (inventory !== undefined) inventories.push({ ...inventory, partitions: complete?.partitions ?? [] })
   }
   return inventories.sort((a, b) => b.createdMs - a.createdMs)
 }

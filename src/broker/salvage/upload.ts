@@ -1,9 +1,10 @@
 /** The first step of a salvage: uploads the logs of one survivor, as far as the cluster's last backup lacks them. */
 import { CheckedReader } from '../../backup/assembly/checked-reader.ts'
 import { without } from '../../backup/assembly/holdings.ts'
+import { unlessUnusable } from '../../backup/backup-error.ts'
 import { Copier, type CopierOptions } from '../../backup/copy/copier.ts'
 import { Draft, emptyCopy } from '../../backup/copy/draft.ts'
-import type { PartitionName } from '../../backup/manifest.ts'
+import type { PartitionName, StoredObject } from '../../backup/manifest.ts'
 import type { LogSource, LogStatus } from '../../backup/source.ts'
 import type { Store } from '../../backup/stores/store.ts'
 import { systemClock } from '../../base/clock.ts'
@@ -57,7 +58,7 @@ export async function uploadSurvivor (
     partitions: [],
     isComplete: false
   }
-  await writeInventory(store, begun)
+  const begunName = await writeInventory(store, begun)
 
   const upload = async (
     place: Place,
@@ -92,6 +93,8 @@ export async function uploadSurvivor (
   for (const { draft } of runs) await draft.save()
   const inventory = { ...begun, partitions, spares, isComplete: true }
   await writeInventory(store, inventory)
+  // Versions of RingMQ before 0.4.0 would take this one for an interrupted salvage.
+  await store.remove(begunName).catch(() => {})
   return { inventory, uploadedBytes: runs.reduce((sum, { copier }) => sum + copier.uploadedBytes, 0) }
 }
 
@@ -117,7 +120,8 @@ function sourceOf (found: FoundPartition): LogSource {
 /** Downloads what the upload would take over from the store, because the folder may hold the last intact copy of it. */
 async function dropDamaged (draft: Draft, name: PartitionName): Promise<void> {
   const [reader, copy] = [new CheckedReader(draft.store), draft.get(name)]
-  const state = copy.state !== undefined && await reader.isIntact(copy.state) ? copy.state : undefined
-  const verdicts = await Array.fromAsync(copy.chunks, async chunk => await reader.isIntact(chunk))
+  const isUsable = async (object: StoredObject) => await reader.isIntact(object).catch(unlessUnusable) === true
+  const state = copy.state !== undefined && await isUsable(copy.state) ? copy.state : undefined
+  const verdicts = await Array.fromAsync(copy.chunks, isUsable)
   draft.set({ ...verdicts.includes(false) ? emptyCopy(copy) : copy, state })
 }

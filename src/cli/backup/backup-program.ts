@@ -67,6 +67,7 @@ export function addBackupCommands (program: Command): void {
   )
     .option('--data-dir <folder>', "first, for each survivor: upload this copy of the broker's data folder")
     .option('--finish', 'then, once: make a backup from the newest copy of each partition, and list the losses')
+    .option('--skip-interrupted', 'with --finish: go on without the uploads that have not ended')
     .option('--cluster <id>', 'the cluster, if the store has survivors of several or the folder has lost its identity')
     .addHelpText('after', '\nFor all steps, see docs/operations/disasters.md.')
     .action(async (flags: SalvageFlags) => await (await import('./salvage-command.ts')).salvage(flags))

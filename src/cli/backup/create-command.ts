@@ -166,10 +166,11 @@ async function report (run: Run, { manifest, note, uploadedBytes, pauseMs }: Cre
   printPruned(run, pruned)
 }
 
-function printPruned ({ json }: Run, { removed, spared, freedBytes }: Pruned): void {
+function printPruned ({ json }: Run, { removed, spared, lockedCount, freedBytes }: Pruned): void {
   const print = json === true ? printNote : printLine
   if (removed.length > 0) print(`removed ${plural(removed.length, 'old backup')}`)
   for (const { id, topics } of spared) print(`kept backup ${id}, which is the last with ${topics.join(', ')}`)
+  if (lockedCount > 0) print(`kept ${plural(lockedCount, 'old backup')} until the bucket's lock expires`)
   if (freedBytes > 0) print(`removed ${formatBytes(freedBytes)} of unused data`)
 }
 

@@ -19,6 +19,7 @@ export interface SalvageFlags extends StoreFlags {
   readonly dataDir?: string
   readonly finish?: boolean
   readonly cluster?: string
+  readonly skipInterrupted?: boolean
 }
 
 const warn = (text: string): void => printNote(`warning: ${text}`)
@@ -72,7 +73,8 @@ async function upload (survivor: Survivor, flags: SalvageFlags): Promise<void> {
 async function finish (flags: SalvageFlags): Promise<void> {
   const { finishSalvage } = await import('../../broker/salvage/finish.ts')
   const store = await openStore(flags.store)
-  const finished = await finishSalvage(store, flags.cluster, warn).finally(() => store.close())
+  const finished = await finishSalvage(store, flags.cluster, warn, undefined, flags.skipInterrupted)
+    .finally(() => store.close())
   const { manifest, avoidable, ...choices } = finished
   const { id, clusterId, metadata, securityMode, losses } = manifest
   const bytes = bytesOf(manifest)

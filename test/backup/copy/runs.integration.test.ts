@@ -50,7 +50,7 @@ for (const fault of ['killed before', 'killed after', 'fails at', 'sees a late e
       assert((await world.ids()).includes(kept))
       assert.deepEqual(await world.problems(), [])
 
-      const draft = await getDocument<DraftContent>(world.store, world.names('drafts/')[0] ?? '')
+      const draft = await getDocument<DraftContent>(world.store, world.names('drafts/').at(-1) ?? '')
       const savedEnd = (await world.ids()).at(-1) === kept ? draft?.copies[0]!.chunks.at(-1)!.end ?? 20 : 60
       const next = await world.backUp({ keep: 2 })
       assert.equal(next.uploadedBytes, (60 - savedEnd) * batchBytes + metadataBytes, 'the next run resumes')

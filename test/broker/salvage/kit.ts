@@ -20,14 +20,14 @@ export class Site {
   readonly #folder: string
   readonly store: string
 
-  private constructor (t: Test, folder: string) {
+  private constructor (t: Test, folder: string, store = join(folder, 'store')) {
     this.#t = t
     this.#folder = folder
-    this.store = join(folder, 'store')
+    this.store = store
   }
 
-  static async open (t: Test): Promise<Site> {
-    return new Site(t, await temporaryFolder(t))
+  static async open (t: Test, store?: string): Promise<Site> {
+    return new Site(t, await temporaryFolder(t), store)
   }
 
   path (...names: string[]): string {

@@ -182,6 +182,7 @@ t.test('a salvage that was interrupted, or has lost an object, must be repeated'
   mkdirSync(unreadable)
   t.not((await site.attempt(upload)).code, 0)
   t.match(await site.attempt('backup salvage --finish'), { code: exitCode.rejected, stderr: /was interrupted/ })
+  t.match((await site.run('backup salvage --finish --skip-interrupted')).stdout, /LOST.*upload was interrupted/)
   rmSync(unreadable, { recursive: true })
   await site.run(upload)
   for (const chunk of globSync(`${site.store}/data/*/${basename(orders)}/0-*`)) rmSync(chunk)
