@@ -150,7 +150,7 @@ const longestOf = <Key extends Head>(keys: readonly Key[]): Key =>
 
 const recordsOf = (keys: readonly Head[]): number => keys.reduce((sum, key) => sum + 1 + key.waitingCount, 0)
 
-/** Whether a delivery has ended without finishing the record. Unlike `failingMs`, the count survives an election. */
+/** Whether a delivery has ended without finishing the record. Unlike `failingMs`, the count is saved at any level. */
 const hasFailed = ({ deliveryCount, memberId }: Head): boolean => deliveryCount > (memberId === null ? 0 : 1)
 
 /** A head that does not move is worse than a backlog, which ends by itself. */

@@ -23,7 +23,7 @@ import {
   unlocked
 } from './record-state.ts'
 import { noRow } from './rows.ts'
-import { isolated, lapsed, survived } from './turns/suspects.ts'
+import { accompanied, isolated, lapsed, survived } from './turns/suspects.ts'
 import type { Window } from './window.ts'
 
 /** Ending locks and back-offs takes a walk over the window, which happens at most this often. */
@@ -52,6 +52,8 @@ export class Locks {
   dueAt = 0
   /** Whether no record may be locked, because the leader is about to change. */
   isDraining = false
+  /** The highest offset that has become the head of its key because the record before it failed for good. */
+  afterFailureOffset = -1
   readonly #window: Window
   readonly #group: GroupFacts
   readonly #events: ShareEvents
@@ -331,6 +333,8 @@ export class Locks {
       }
       case AcknowledgeType.isolate:
         return state => isolated(this.#transitionOf(AcknowledgeType.renew, now)(state))
+      case AcknowledgeType.accompany:
+        return state => accompanied(this.#transitionOf(AcknowledgeType.renew, now)(state))
       case AcknowledgeType.giveBack:
         // An expired lock stays counted, or a record that always outlasts its lock would never reach a limit.
         return state => state.memberId === null ? { ...unlocked(state), expired: null } : givenBack(state)
@@ -358,11 +362,18 @@ export class Locks {
     for (const row of rows) {
       const before = window.stateAt(row)
       const after = transition(before)
+      if (reason !== null && after === finished) this.#noteLastFailure(row, reason)
       window.set(row, after)
       if (before.memberId !== null && after.memberId === null && !before.isInherited) ended++
-      if (reason !== null && after === finished) this.#events.skipped(this.#group.groupId, window.offsetAt(row), reason)
     }
     this.#add(memberId, -ended)
+  }
+
+  #noteLastFailure (row: number, reason: 'rejected' | 'exhausted'): void {
+    const window = this.#window
+    const next = window.isHead(row) ? window.chains.rowBehind(row, 1) : noRow
+    if (next !== noRow) this.afterFailureOffset = Math.max(this.afterFailureOffset, window.offsetAt(next))
+    this.#events.skipped(this.#group.groupId, window.offsetAt(row), reason)
   }
 
   #add (memberId: string, change: number): void {

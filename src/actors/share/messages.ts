@@ -151,7 +151,7 @@ export interface BlockedKey {
   readonly deliveryCount: number
   /** The member that holds the head's lock, if it is locked. */
   readonly memberId: string | null
-  /** How long ago this leader first saw the head fail, or -1 if it has not failed. */
+  /** How long ago the head first failed, or -1 if it has not failed. */
   readonly failingMs: number
   /** The time until the head's lock or back-off ends, or 0 if it is available. */
   readonly remainingMs: number

@@ -25,7 +25,7 @@ export interface RecordState {
   readonly firmUntil: number
   /** The last lock that expired, until its holder acknowledges it. */
   readonly expired: ExpiredLock | null
-  /** When this leader first saw the record fail, or Infinity. */
+  /** When the record first failed, or Infinity. The time from its last save to a change of leader is left out. */
   readonly failedAt: number
   /** Whether an earlier leader granted the lock. */
   readonly isInherited: boolean

@@ -37,6 +37,8 @@ interface Extras {
   expired?: number[]
   /** Two numbers for each state of suspects: its index, and its group size. */
   suspects?: number[]
+  /** Two numbers for each state that first failed at least a second ago: its index, and the seconds since then. */
+  failing?: number[]
 }
 
 type Fields = [start: number, term: number, members: string[], states: number[], runs: Uint8Array]
@@ -65,10 +67,11 @@ export function encodeState (window: Window, isWhole: boolean, term: number, now
   const indexOf = (id: string): number => members.get(id) ?? members.set(id, members.size).size - 1
   const msTo = (time: number): number => time === 0 ? 0 : Math.max(1, Math.ceil(time - now))
   for (let index = fixedStates.length; index < runs.states.length; index++) {
-    const { deliveryCount, lapses, groupSize, memberId, until, firmUntil, expired } = runs.states[index]!
+    const { deliveryCount, lapses, groupSize, memberId, until, firmUntil, expired, failedAt } = runs.states[index]!
     states.push(deliveryCount, lapses, memberId === null ? -1 : indexOf(memberId), msTo(until))
     if (firmUntil !== 0 && firmUntil < until) (extras.extended ??= []).push(index, Math.floor(until - firmUntil))
     if (groupSize !== 0) (extras.suspects ??= []).push(index, groupSize)
+    if (now - failedAt >= 1000) (extras.failing ??= []).push(index, Math.floor((now - failedAt) / 1000))
     if (expired === null || !allowsExtras) continue
     extras.expired ??= []
     extras.expired.push(index, indexOf(expired.memberId), expired.deliveryCount, msTo(expired.barredUntil))
@@ -147,7 +150,10 @@ function decodeRecord (numbers: readonly number[], members: readonly string[], n
 }
 
 function decodeLocks (extras: Extras, states: RecordState[], members: readonly string[], now: number): void {
-  const { extended = [], expired = [], suspects = [] } = extras
+  const { extended = [], expired = [], suspects = [], failing = [] } = extras
+  for (let at = 0; at < failing.length; at += 2) {
+    states[failing[at]!] = { ...states[failing[at]!]!, failedAt: now - 1000 * failing[at + 1]! }
+  }
   for (let at = 0; at < suspects.length; at += 2) {
     states[suspects[at]!] = { ...states[suspects[at]!]!, groupSize: suspects[at + 1]! }
   }

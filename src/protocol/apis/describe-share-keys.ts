@@ -47,7 +47,7 @@ export const describeShareKeys = defineApi({
           state: string(),
           /** The time until the lock or the back-off ends. */
           remainingMs: int32().or(0),
-          /** The time since this leader first saw the head fail, or -1 if it has not failed. */
+          /** The time since the head first failed, or -1 if it has not failed. */
           failingMs: int64().or(-1),
           /** For how long the head is known to have been locked. */
           runningMs: int64().tagged(0),

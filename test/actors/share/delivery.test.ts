@@ -65,6 +65,9 @@ t.test('a failed head backs off, and blocks only its key', async t => {
   t.hasStrict(leader.describe().keys, [
     { offset: 0, waitingCount: 1, deliveryCount: 8, memberId: null, failingMs: 91_070, remainingMs: 30_000 }
   ])
+  leader.changeLeader()
+  leader.take('A')
+  t.equal(leader.describe().keys[0].failingMs, 91_000, 'the next leader knows the age of the failure')
 })
 
 t.test('at level 14, other keys pass a failing one until it fills the window, and saves stay small', async t => {

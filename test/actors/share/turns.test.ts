@@ -85,6 +85,16 @@ for (const [keys, windowMax] of [['a', 10_000], ['a', 400], ['abc', 1000]] as co
   })
 }
 
+for (const type of ['reject', 'release'] as const) {
+  t.test(`short chains whose records all end with a ${type} take turns with the keys behind them`, async t => {
+    const leader = new Leader('key', { deliveryLimit: 1 }).append('ab'.repeat(20), 'xyzxyz')
+    for (const offset of [0, 1, 2, 40, 41, 42, 3, 4, 43, 44, 45]) {
+      t.same(leader.take('A', 1), [offset])
+      leader.acknowledge('A', offset < 40 ? type : 'accept', [offset])
+    }
+  })
+}
+
 t.test('suspects are halved through changes of leader, and only the crash of a lone one counts', async t => {
   const leader = withSuspects(40)
   const crashes = []
@@ -116,6 +126,15 @@ t.test('a crash of the SDK counts only once it has said that the suspect is alon
   leader.acknowledge('A', 'isolate', [0])
   crash(leader)
   t.match(leader.acquireWith('A', asSdk), { ranges: [0, 0, 5], lapses: [3] })
+})
+
+t.test('a crash no longer counts once the SDK has started other records beside the suspect', async t => {
+  const leader = withSuspects(1)
+  leader.acquireWith('A', asSdk)
+  for (const type of ['isolate', 'accompany'] as const) leader.acknowledge('A', type, [0])
+  leader.changeLeader()
+  crash(leader)
+  t.match(leader.acquireWith('A', asSdk), { ranges: [0, 0, 4], lapses: [3], suspectsMax: 1 })
 })
 
 t.test('a suspect that merely fails is cleared until its next lapse', async t => {

@@ -25,6 +25,9 @@ export const survived: Transition = state => state.groupSize > 0 ? { ...state, g
 /** Notes that a suspect's consumer now works on nothing else. */
 export const isolated: Transition = state => state.groupSize > 1 ? { ...state, groupSize: 1 } : state
 
+/** Notes that a suspect's consumer has stopped waiting for it, and starts other records. */
+export const accompanied: Transition = state => state.groupSize === 1 ? { ...state, groupSize: 2 } : state
+
 /**
  * Puts a suspect into a group of `count`.
  * @param reportsIsolation  whether the member will say when the suspect is alone. Until then it has company

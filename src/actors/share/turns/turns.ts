@@ -76,8 +76,8 @@ export class Turns {
     if (apart === 0 && retriesLead) return { ...this.#groupOf(retryRows[0]!, request, allowance), isContested }
     if (apart >= 0) retryRows.length = apart
     if (!retriesLead && retryRows.length === countMax) retryRows.pop()
-    const firstRows = (hasBacklog && this.#isKeysTurn ? this.#keys.rows() : this.#firstRows())
-      .take(countMax - retryRows.length).toArray()
+    const isKeysTurn = hasBacklog && (this.#isKeysTurn || this.#mayFollowFailure(this.#lowestFirstRow()))
+    const firstRows = (isKeysTurn ? this.#keys.rows() : this.#firstRows()).take(countMax - retryRows.length).toArray()
     const rows = retriesLead ? retryRows.concat(firstRows) : firstRows.concat(retryRows)
     return { rows, suspectsMax: 0, isContested }
   }
@@ -105,11 +105,23 @@ export class Turns {
     return this.#retries.rows().filter(row => barredMemberOf(this.#window.stateAt(row)) !== memberId)
   }
 
-  #startsWithBacklog (): boolean {
-    const { available, firstRow, states, chains, parked } = this.#window
+  #lowestFirstRow (): number {
+    const { available, firstRow, states } = this.#window
     let row = available.next(firstRow)
     while (states[row]!.deliveryCount > 0) row = available.next(row + 1)
-    return parked.get(chains.keyAt(row)) !== undefined || chains.rowBehind(row, shareLimits.backlogRows) !== noRow
+    return row
+  }
+
+  #startsWithBacklog (): boolean {
+    const { chains, parked } = this.#window
+    const row = this.#lowestFirstRow()
+    return this.#mayFollowFailure(row) || parked.get(chains.keyAt(row)) !== undefined ||
+      chains.rowBehind(row, shareLimits.backlogRows) !== noRow
+  }
+
+  /** The next record of a failed key is likely to fail too, and failures are often slow. */
+  #mayFollowFailure (row: number): boolean {
+    return this.#window.offsetAt(row) <= this.#locks.afterFailureOffset
   }
 
   /** While first attempts wait, retries get half of what the member will hold, and half of the partition's locks. */

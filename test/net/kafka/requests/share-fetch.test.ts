@@ -233,7 +233,10 @@ t.test('suspects come without the records of other partitions, unless the client
   const rows = rowsOf(await kit.fetch({ acknowledgesElsewhere: true, handlers: 10, maxRetries: 10 }))
   t.same(kit.received('share-acknowledge').map(({ index }) => index), [0, 2])
   t.equal(rows.length, 3)
-  t.match(rows.find(({ index }) => index === 2), { maxSuspects: 1, acquiredRecords: [{ deliveryCount: 3, lapses: 2 }] })
+  t.match(rows.find(({ index }) => index === 2), {
+    maxSuspects: 1,
+    acquiredRecords: [{ deliveryCount: 3, lapses: 2, omittedLapses: 3 }]
+  })
 })
 
 t.test('a new connection continues a session with unacknowledged records, if it has the next epoch', async t => {

@@ -19,7 +19,7 @@ interface RecordFields {
   readonly records: Uint8Array
   readonly maxSuspects: number
   readonly acquiredRecords: ReadonlyArray<
-    { firstOffset: number, lastOffset: number, deliveryCount: number, lapses: number }
+    { firstOffset: number, lastOffset: number, deliveryCount: number, lapses: number, omittedLapses: number }
   >
 }
 
@@ -99,11 +99,13 @@ export class AcquiredRecords {
     for (let i = 0; i < ranges.length; i += 3) {
       // Every version of the SDK excuses two lapses, so the others are taken off the count.
       const excused = withLapses ? lapses[i / 3]! : 0
+      const omittedLapses = Math.max(0, excused - suspectLapses)
       acquiredRecords.push({
         firstOffset: ranges[i]!,
         lastOffset: ranges[i + 1]!,
-        deliveryCount: ranges[i + 2]! - Math.max(0, excused - suspectLapses),
-        lapses: Math.min(excused, suspectLapses)
+        deliveryCount: ranges[i + 2]! - omittedLapses,
+        lapses: excused - omittedLapses,
+        omittedLapses
       })
     }
     return { records: bytes, acquiredRecords, maxSuspects: this.#knowsSuspects ? suspectsMax : -1 }
