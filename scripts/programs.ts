@@ -117,6 +117,10 @@ const trial: Choices = {
     about: 'compares the uploads of 30 backups of a compacted topic with those of an earlier release',
     command: 'test/backup/chain/run.ts'
   },
+  damage: {
+    about: 'damages each file of a store and two survivors, and compares each recovery with a model',
+    command: 'test/backup/damage/run.ts'
+  },
   deployments: { about: 'redeploys the example services while they handle orders', command: 'test/deployments/run.ts' },
   kubernetes: {
     about: "installs the Helm chart in Kubernetes' API server, and runs its pods as processes",
