@@ -8,7 +8,7 @@ import { type Disk, errorCode } from '../../disk/disk.ts'
 import { walkValidBatches } from '../../log/recovery/scan.ts'
 import { segmentPath } from '../../log/segments/segment.ts'
 import { gapBatch } from '../../record/gap-batch.ts'
-import { baseOffsetOf, batchBytesOf, leaderEpochOf, nextOffsetOf } from '../../record/record-batch.ts'
+import { baseOffsetOf, batchBytesOf, leaderEpochOf, nextOffsetOf, stamp } from '../../record/record-batch.ts'
 
 /** The size of one read. */
 const extentBytes = 1 << 20
@@ -23,7 +23,7 @@ export interface OffsetRange {
 interface Extent extends OffsetRange {
   end: Offset
   bytes: number
-  readonly term: Term
+  term: Term
   readonly path: string | undefined
   readonly position: number
 }
@@ -31,6 +31,8 @@ interface Extent extends OffsetRange {
 export class IntactBatches {
   readonly #disk: Disk
   readonly #extents: Extent[] = []
+  /** The number of extents that precede the last batch and the hole before it. */
+  #settledCount = 0
   end: Offset
 
   constructor (disk: Disk, firstOffset: Offset) {
@@ -59,6 +61,7 @@ export class IntactBatches {
       await walkValidBatches(this.#disk, path, 0, nextOffset(), (batch, position) => {
         // No checksum covers a batch's offset and term, so they must fit those of the batch before it.
         const fits = position > nextPosition || baseOffsetOf(batch, 0) === nextOffset()
+        if (baseOffsetOf(batch, 0) === nextOffset()) this.capLastTerm(leaderEpochOf(batch, 0) as Term)
         if (fits && leaderEpochOf(batch, 0) >= (this.#extents.at(-1)?.term ?? 0)) {
           this.#add(path, position, batch)
           nextPosition = position + batch.length
@@ -72,9 +75,19 @@ export class IntactBatches {
     }
   }
 
+  /**
+   * Lowers the last batch's term, if only that batch exceeds `term`. One changed bit would otherwise discredit all later
+   * batches, and let this log win against intact copies.
+   */
+  capLastTerm (term: Term): void {
+    if ((this.#extents[this.#settledCount - 1]?.term ?? 0) > term) return
+    for (const extent of this.#extents.slice(this.#settledCount)) extent.term = Math.min(extent.term, term) as Term
+  }
+
   #add (path: string, position: number, batch: Uint8Array): void {
     const [start, end] = [baseOffsetOf(batch, 0) as Offset, nextOffsetOf(batch, 0) as Offset]
     const term = leaderEpochOf(batch, 0) as Term
+    this.#settledCount = this.#extents.length
     if (start > this.end) this.#extents.push({ start: this.end, end: start, term, path: undefined, position, bytes: 0 })
     const last = this.#extents.at(-1)
     const continues = last?.path === path && last.term === term && last.position + last.bytes === position
@@ -91,11 +104,13 @@ export class IntactBatches {
 
   /** Returns at least the batch that holds `offset`, and no batch that begins at or after `endOffset`. */
   async read (offset: Offset, endOffset: Offset): Promise<Uint8Array> {
-    const { path, position, bytes: size, end, term } = this.#extentAt(offset)!
+    const { path, position, bytes: size, start, end, term } = this.#extentAt(offset)!
     if (path === undefined) return gapBatch({ offset, endOffset: end, term, forgottenMax: -1 })
     const bytes = new Uint8Array(size)
     const file = await this.#disk.open(path, 'read')
     await readAt(file, bytes, position).finally(() => file.close())
+    // Only the first batch of an extent can have had its term lowered.
+    stamp(bytes, 0, start, term)
     let from = 0
     while (from < size && nextOffsetOf(bytes, from) <= offset) from += batchBytesOf(bytes, from)
     let to = from

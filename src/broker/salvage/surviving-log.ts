@@ -142,11 +142,14 @@ export async function readStateMachine (
 }
 
 async function scan (
-  { disk, directory, bases }: SurvivingFiles,
+  { disk, directory, bases, checkpoint, epochs }: SurvivingFiles,
   visit: (batch: Uint8Array) => void
 ): Promise<IntactBatches> {
   const batches = new IntactBatches(disk, bases[0] ?? 0 as Offset)
   for (const base of bases) await batches.scan(directory, base, visit)
+  // The list of terms is saved with the checkpoint, so it may lack those of later batches.
+  const listed = batches.end <= (checkpoint?.written.offset ?? 0) ? epochs.termAt(batches.end - 1 as Offset) : undefined
+  if (listed !== undefined) batches.capLastTerm(listed)
   return batches
 }
 
