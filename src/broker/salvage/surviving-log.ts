@@ -11,6 +11,7 @@ import { type CheckpointState, readCheckpoint } from '../../log/recovery/checkpo
 import { finishRestart } from '../../log/recovery/log-restart.ts'
 import { epochsFormatVersion, epochsPath } from '../../log/recovery/recovery.ts'
 import { StateSnapshots } from '../../log/recovery/state-snapshots.ts'
+import { segmentSpanMax } from '../../log/segments/offset-index.ts'
 import { SegmentSyncs } from '../../log/segments/segment-syncs.ts'
 import { offsetOfName } from '../../log/segments/segment.ts'
 import { isGap } from '../../record/gap-batch.ts'
@@ -24,6 +25,8 @@ export interface SurvivingFiles {
   readonly disk: Disk
   readonly directory: string
   readonly bases: readonly Offset[]
+  /** The bases of the segments that have an index, which may have outlived the segment. */
+  readonly indexed: readonly Offset[]
   readonly checkpoint: CheckpointState | undefined
   readonly epochs: LeaderEpochs
   readonly snapshot: { readonly bytes: Uint8Array, readonly offset: Offset } | undefined
@@ -56,10 +59,12 @@ export async function openSurvivingFiles (
   const hasLostJournal = await journals.replay(directory) !== undefined
   await finishRestart(disk, directory, 0, visibleStartIn)
   const epochs = await readChecked(disk, epochsPath(directory), epochsFormatVersion)
+  const names = await disk.list(directory)
   return {
     disk,
     directory,
-    bases: (await disk.list(directory)).flatMap(name => offsetOfName(name, 'log') ?? []),
+    bases: names.flatMap(name => offsetOfName(name, 'log') ?? []),
+    indexed: names.flatMap(name => offsetOfName(name, 'timeindex') ?? offsetOfName(name, 'index') ?? []),
     checkpoint: (await readCheckpoint(disk, directory, 0))?.state,
     epochs: epochs === undefined ? new LeaderEpochs() : LeaderEpochs.decode(epochs),
     snapshot: await (await StateSnapshots.open(disk, directory, Infinity as Offset)).newest(),
@@ -69,14 +74,15 @@ export async function openSurvivingFiles (
 
 /** Reads a partition of a topic or of the job queue. */
 export async function readPartition (files: SurvivingFiles): Promise<SurvivingPartition> {
-  const { checkpoint, snapshot, bases: [firstOffset = 0 as Offset] } = files
+  const { checkpoint, snapshot } = files
   const owner = new PartitionState()
   const state = replicaState(owner, snapshot?.bytes)
+  const firstOffset = firstOffsetOf(files, owner)
   if (firstOffset > (snapshot?.offset ?? 0)) owner.missed()
   const savedStart = Math.max(firstOffset, checkpoint?.logStartOffset ?? 0)
   const savedVisible = (checkpoint?.logStartOffset === savedStart ? checkpoint.visible?.start : undefined) ?? savedStart
   let [visibleEnd, hasGaps] = [savedVisible, false]
-  const batches = await scan(files, batch => {
+  const batches = await scan(files, firstOffset, batch => {
     if (baseOffsetOf(batch, 0) >= (snapshot?.offset ?? 0)) state.apply(batch)
     hasGaps ||= isGap(batch, 0)
     if (!isHidden(batch, 0)) visibleEnd = Math.max(visibleEnd, nextOffsetOf(batch, 0))
@@ -117,7 +123,7 @@ export async function readStateMachine (
 ): Promise<SurvivingLog> {
   const state = replicaState(entries, files.snapshot?.bytes)
   let end = entries.appliedEnd
-  const batches = await scan(files, batch => {
+  const batches = await scan(files, files.bases[0] ?? 0 as Offset, batch => {
     if (baseOffsetOf(batch, 0) !== end) return
     end = nextOffsetOf(batch, 0) as Offset
     // Raft's own batches are passed too, so that the snapshot's offset is the log's end.
@@ -141,11 +147,24 @@ export async function readStateMachine (
   }
 }
 
+/**
+ * The log start reveals most missing segments. Jobs and pending messages also need segments below it, of which only the
+ * indexes tell. An interrupted deletion can leave those behind too, so they count only where nothing better is known.
+ * @param owner  the state of the snapshot
+ */
+function firstOffsetOf ({ bases, indexed, checkpoint, snapshot }: SurvivingFiles, owner: PartitionState): Offset {
+  const [first = 0 as Offset] = bases
+  const bodiesFrom = owner.pendingFrom ?? snapshot?.offset ?? 0
+  if (checkpoint !== undefined && bodiesFrom >= first) return first
+  return indexed.find(base => base < first && first - base <= segmentSpanMax) ?? first
+}
+
 async function scan (
   { disk, directory, bases, checkpoint, epochs }: SurvivingFiles,
+  firstOffset: Offset,
   visit: (batch: Uint8Array) => void
 ): Promise<IntactBatches> {
-  const batches = new IntactBatches(disk, bases[0] ?? 0 as Offset)
+  const batches = new IntactBatches(disk, firstOffset)
   for (const base of bases) await batches.scan(directory, base, visit)
   // The list of terms is saved with the checkpoint, so it may lack those of later batches.
   const listed = batches.end <= (checkpoint?.written.offset ?? 0) ? epochs.termAt(batches.end - 1 as Offset) : undefined
