@@ -96,8 +96,14 @@ export function lossesOf ({ winner, rivals, isSnapshot }: AssembledLog, repaired
     losses.push({ kind: 'newest', text: `everything written after the backup ${source.name}${older}` })
     if (isSnapshot) return losses
   }
-  for (const { chosen: rival } of rivals.filter(({ chosen }) => chosen.copy.lastTerm >= copy.lastTerm)) {
+  for (const { chosen: rival } of rivals) {
+    const doubt = rival.losses?.find(({ kind }) => kind === 'newest')
+    if (doubt !== undefined && !losses.some(({ kind }) => kind === 'newest')) {
+      losses.push({ ...doubt, text: `${doubt.text} in ${nameOf(rival.source)}` })
+    }
     const end = Math.max(rival.copy.end, holesIn(rival.losses).at(-1)?.end ?? 0)
+    // The winner has replaced batches of a lower term, but the term of a lost end is unknown.
+    if (rival.copy.lastTerm < copy.lastTerm && end === rival.copy.end) continue
     for (const range of without({ start: copy.end, end }, holesIn(losses))) {
       losses.push(lostOffsets(range, ` in ${nameOf(rival.source)}, or follow its damage`))
     }

@@ -51,11 +51,8 @@ export class Survivor {
     { disk = new RealDisk(undefined, undefined, { isPrivate: true }), lock = true }: { disk?: Disk, lock?: boolean } =
       {}
   ): Promise<Survivor> {
-    const signs = [
-      join(path, 'meta', 'identity'),
-      join(path, 'topics', keyOf({ topicId: metadataTopicId, partition: 0 }))
-    ]
-    if ((await Promise.all(signs.map(sign => disk.stat(sign)))).every(stat => stat === undefined)) {
+    const metadata = join(path, 'topics', keyOf({ topicId: metadataTopicId, partition: 0 }))
+    if (await disk.stat(join(path, 'meta', 'identity')) === undefined && (await disk.list(metadata)).length === 0) {
       throw new BackupError('notFound', `${path} is not a broker's data folder: it has no file meta/identity`)
     }
     const directory = await DataDirectory.open({ path, disk, random: cryptoRandom, lock, mayLackIdentity: true }).catch(
@@ -122,6 +119,7 @@ export class Survivor {
       const files = await openSurvivingFiles(this.#disk, directory, this.#journals)
       const log = await read(files)
       let doubt = await notes.read() === undefined ? undefined : 'the broker was still catching up'
+      if (files.checkpoint === undefined && log.bounds.end > 0) doubt = 'its checkpoint is lost'
       if (files.hasLostJournal) doubt = 'its journal is damaged'
       if (files.bases.length === 0) doubt = 'its segments are missing'
       found.push({ ...log, copy: log.bounds, doubt })
