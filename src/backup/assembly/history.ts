@@ -1,4 +1,5 @@
 /** Proves how far another copy of a log has the history of the chosen one. See docs/internals/assembly.md. */
+import { isGap } from '../../record/gap-batch.ts'
 import { crcOf, isControl, leaderEpochOf, maxTimestampOf, nextOffsetOf } from '../../record/record-batch.ts'
 import { batchesOf } from '../batches.ts'
 import type { Chunk, PartitionCopy } from '../manifest.ts'
@@ -26,7 +27,7 @@ export class History {
   async commonEnd (other: HeldLog, start: number, mayDownload: boolean): Promise<number> {
     let common = Math.max(start, ...this.#proven.map(({ log, end }) => Math.min(end, recordedEnd(log, other))))
     for (const { log, end } of mayDownload ? this.#proven : []) {
-      if (common < end) common = Math.min(end, await this.#sharedEnd(log.copy, other.copy, common))
+      if (common < end) common = Math.min(end, await this.#sharedEnd(log, other, common))
     }
     if (common === start) return 0
     if (this.#proven.push({ log: other, end: common }) > 1 + relativesMax) this.#proven.splice(1, 1)
@@ -34,13 +35,16 @@ export class History {
   }
 
   /** Returns the end of the last batch that both copies have, but at least `start`. */
-  async #sharedEnd (a: PartitionCopy, b: PartitionCopy, start: number): Promise<number> {
+  async #sharedEnd (one: HeldLog, other: HeldLog, start: number): Promise<number> {
+    const [a, b] = [one.copy, other.copy]
+    const arePeers = one.source.kind === 'survivor' && other.source.kind === 'survivor'
     for (const ofA of a.chunks.filter(({ end }) => end > start).reverse()) {
       for (const ofB of b.chunks.filter(chunk => chunk.end > start && overlap(chunk, ofA)).reverse()) {
         const end = await this.#reader.once(
-          `${ofA.name} ${a.end === ofA.end} ${ofB.name} ${b.end === ofB.end}`,
+          `${ofA.name} ${a.end === ofA.end} ${ofB.name} ${b.end === ofB.end} ${arePeers}`,
           async () => {
-            const [own, others] = [await this.#fingerprints(a, ofA), await this.#fingerprints(b, ofB)]
+            const own = await this.#fingerprints(a, ofA, arePeers)
+            const others = await this.#fingerprints(b, ofB, arePeers)
             return [...own.keys()].findLast(end => own.get(end) === others.get(end)) ?? 0
           }
         )
@@ -51,11 +55,11 @@ export class History {
   }
 
   /** Returns the term and CRC of a chunk's batches by their ends. */
-  async #fingerprints ({ end, lastTerm, lastCrc }: PartitionCopy, chunk: Chunk): Promise<Map<number, string>> {
+  async #fingerprints ({ end, lastTerm, lastCrc }: PartitionCopy, chunk: Chunk, arePeers: boolean) {
     const found = new Map<number, string>()
     for (const batch of batchesOf(await this.#reader.read(chunk) ?? new Uint8Array(0))) {
-      // Such a batch, for example a gap, can be the same in two histories.
-      if (isControl(batch, 0) && maxTimestampOf(batch, 0) <= 0) continue
+      // A batch without a time can be the same before and after a rollback, which never separates two survivors.
+      if (arePeers ? isGap(batch, 0) : isControl(batch, 0) && maxTimestampOf(batch, 0) <= 0) continue
       found.set(nextOffsetOf(batch, 0), `${leaderEpochOf(batch, 0)} ${crcOf(batch, 0)}`)
     }
     if (found.size === 0 && chunk.end === end && lastCrc !== undefined) found.set(end, `${lastTerm} ${lastCrc}`)

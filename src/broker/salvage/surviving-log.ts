@@ -44,6 +44,7 @@ export interface SurvivingLog {
 export interface SurvivingPartition extends SurvivingLog {
   readonly owner: PartitionState
   readonly cleanEnd: Offset
+  readonly epochs: LeaderEpochs
 }
 
 /**
@@ -108,6 +109,7 @@ export async function readPartition (files: SurvivingFiles): Promise<SurvivingPa
     batches,
     lost: [...lostBefore(files, firstOffset), ...batches.holes, ...lostAfter(files, batches, end)],
     owner,
+    epochs: files.epochs,
     // A log that has lost this file must not pass for one that still has all its tombstones.
     cleanEnd: (await readCleaned(files.disk, files.directory)).cleanEnd || (hasGaps ? owner.purgeTo : 0) as Offset
   }

@@ -4,11 +4,11 @@ import { without } from '../../backup/assembly/holdings.ts'
 import { unlessUnusable } from '../../backup/backup-error.ts'
 import { Copier, type CopierOptions } from '../../backup/copy/copier.ts'
 import { Draft, emptyCopy } from '../../backup/copy/draft.ts'
-import type { PartitionName, StoredObject } from '../../backup/manifest.ts'
+import type { PartitionCopy, PartitionName, StoredObject } from '../../backup/manifest.ts'
 import type { LogSource, LogStatus } from '../../backup/source.ts'
 import type { Store } from '../../backup/stores/store.ts'
 import { systemClock } from '../../base/clock.ts'
-import type { NodeId, Term } from '../../base/ids.ts'
+import type { NodeId, Offset, Term } from '../../base/ids.ts'
 import { cryptoRandom, uuidHex } from '../../base/prng.ts'
 import { realDelay } from '../../base/host/real-timers.ts'
 import { notesOf } from '../../domain/backup-note.ts'
@@ -66,12 +66,14 @@ export async function uploadSurvivor (
     { draft, copier }: typeof intact
   ): Promise<SalvagedLog> => {
     const { topic, bounds, state, lost, doubt } = found
+    const noted = notedBase(draft, { ...place, topic }, found)
     await dropDamaged(draft, { ...place, topic })
     const backedUp = new Set(draft.get({ ...place, topic }).chunks)
     const copy = await copier.finish({ ...place, topic, bounds, log: sourceOf(found), state: async () => state })
     const filled = copy.chunks.filter(chunk => backedUp.has(chunk))
       .map(({ start, end }) => ({ start: Math.max(start, bounds.firstOffset), end }))
-    return { copy, lost: lost.flatMap(range => without(range, filled)), doubt }
+    const extended = copy.extended ?? noted
+    return { copy: { ...copy, extended }, lost: lost.flatMap(range => without(range, filled)), doubt }
   }
   const spares: SalvagedLog[] = []
   const partitions = await intact.copier.map(await survivor.listPartitions(), async place => {
@@ -96,6 +98,17 @@ export async function uploadSurvivor (
   // Versions of RingMQ before 0.4.0 would take this one for an interrupted salvage.
   await store.remove(begunName).catch(() => {})
   return { inventory, uploadedBytes: runs.reduce((sum, { copier }) => sum + copier.uploadedBytes, 0) }
+}
+
+/**
+ * Returns the backup that the log continues according to the cluster's note and the list of terms. This proof holds
+ * even if damage to either copy keeps the copier from comparing or sharing their batches.
+ */
+function notedBase (draft: Draft, name: PartitionName, found: FoundPartition): PartitionCopy['extended'] {
+  const { chunks, lastTerm, extended } = draft.get(name)
+  const last = chunks.at(-1)
+  if (last === undefined || !draft.isNoted(last) || last.end > found.bounds.end || !('epochs' in found)) return undefined
+  return found.epochs.termAt(last.end - 1 as Offset) === lastTerm ? extended : undefined
 }
 
 function sourceOf (found: FoundPartition): LogSource {
