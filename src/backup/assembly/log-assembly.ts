@@ -21,6 +21,8 @@ import {
 } from './holdings.ts'
 
 const gapOffsetsMax = 2 ** 31 - 1
+/** Each part of a piece costs two objects in the store, and a line in the list of losses. */
+const partsMax = 64
 
 export class LogAssembly {
   readonly chosen: HeldLog
@@ -130,22 +132,25 @@ export class LogAssembly {
         refuse({ start: Math.max(start, commonEnd), end }, 'nothing proves that they are the same messages')
       }
       if (start >= commonEnd) continue
-      if (await this.#fitsCompaction(piece, other, commonEnd)) {
-        insert(this.#pieces, piece)
-        this.#isChanged = true
-      } else refuse(piece, 'it is compacted differently, so deleted keys could return')
+      const parts = await this.#safeParts(piece, other, commonEnd)
+      for (const part of parts) insert(this.#pieces, { ...piece, ...part })
+      for (const rest of without(piece, parts)) refuse(rest, 'it is compacted differently, so deleted keys could return')
+      this.#isChanged ||= parts.length > 0
     }
     return isAllUsed
   }
 
-  async #fitsCompaction (piece: Piece, other: HeldLog, commonEnd: number): Promise<boolean> {
+  /** If compaction may have removed records from a piece that this log needs, only those offsets remain holes. */
+  async #safeParts (piece: Piece, other: HeldLog, commonEnd: number): Promise<Range[]> {
     const { copy } = this.chosen
     const laterHoles = without({ start: piece.end, end: copy.end }, this.#pieces).map(hole => ({ ...hole, copy }))
     const conflicts = [...this.#pieces, ...laterHoles].filter(part => mayMissDeletion(piece, part))
-    if (conflicts.some(({ start }) => start > piece.start)) return false
-    if (!(await this.#batchesOf(piece)).some(isThinned)) return true
-    return conflicts.length === 0 &&
+    if (conflicts.some(({ start }) => start > piece.start)) return []
+    const thinned = [...(await this.#batchesOf(piece)).filter(isThinned).map(rangeOf)]
+    if (thinned.length === 0) return [piece]
+    const isSafe = conflicts.length === 0 &&
       (piece.copy === copy || !await mayBeCompactedBeyond(this.#reader, other, commonEnd))
+    return isSafe ? [piece] : without(piece, thinned).slice(-partsMax)
   }
 
   /**
