@@ -43,7 +43,8 @@ export class Model {
     this.#copies = new Map(logs.map(log => [log, [...backups, ...survivors].map(source => this.#copyOf(log, source))]))
   }
 
-  expect (method: Method, files: Files): Expected {
+  /** @param recovered  tells only where each log ends, because a salvage can have a choice */
+  expect (method: Method, files: Files, recovered: Manifest): Expected {
     const { survivors, files: whole } = this.#scene
     const isWhole = (path: string): boolean => files.get(path) === whole.get(path)
     // A chunk has one checksum, whereas each batch of a segment has its own.
@@ -59,7 +60,16 @@ export class Model {
       const copies = all.filter(({ source }) => sources.includes(source))
       const electable = copies.filter(({ source }) => candidates.includes(source))
       const end = Math.max(...electable.map(({ batches }) => endOf(batches)))
-      return [log, { end, usable: usableBatches(log, electable, copies, isIntact) }]
+      const options = electable.map(copy => ({
+        // A manifest states where its copy ends, even if the last chunk is lost.
+        reach: endOf(survivors.includes(copy.source) ? copy.batches.filter(isIntact) : copy.batches),
+        usable: usableBatches(log, copy, copies, isIntact)
+      })).sort((a, b) => b.reach - a.reach || countOf(b.usable) - countOf(a.usable))
+      // The copy that reaches furthest may give way only to one that has at least as many offsets.
+      const chosen = options.find(({ reach, usable }) =>
+        reach === copyIn(recovered, log)?.end && countOf(usable) >= countOf(options[0]!.usable)
+      )
+      return [log, { end, usable: (chosen ?? options[0]!).usable }]
     }))
     const newestOf = (topic: string) => sources.findLast(source => this.#stateOf(topic, source).every(isWhole))
     const coordinatorMs = newestOf('__transactions')?.atMs ?? 0
@@ -96,7 +106,7 @@ export class Model {
       const isCommitted = ({ start, term }: Batch) => log.batches.some(one => one.start === start && one.term === term)
       return { source, batches: segments.flatMap(path => read([path])).filter(isCommitted) }
     }
-    const copy = manifest.partitions.find(({ topicId, partition }) => `${topicId}-${partition}` === log.folder)
+    const copy = copyIn(manifest, log)
     const batches = (copy?.chunks ?? []).flatMap(({ name }) =>
       read(inFolder.filter(path => path.startsWith('store/') && files.get(path)!.equals(files.get(`store/${name}`)!)))
     )
@@ -114,17 +124,13 @@ export class Model {
   }
 }
 
-/** Returns the intact batches of the copy that reaches furthest, and those of other copies that provably fill its holes. */
+/** Returns the intact batches of a copy, and those of other copies that provably fill its holes. */
 function usableBatches (
   log: Log,
-  electable: readonly Copy[],
+  chosen: Copy,
   copies: readonly Copy[],
   isIntact: (batch: StoredBatch) => boolean
 ): Batch[] {
-  // A manifest states where its copy ends, even if the last chunk is lost.
-  const reachOf = ({ source, batches }: Copy): number =>
-    endOf(source.path.startsWith('store/') ? batches : batches.filter(isIntact))
-  const chosen = electable.toSorted((a, b) => reachOf(a) - reachOf(b)).at(-1)!
   const own = chosen.batches.filter(isIntact)
   const fillers = copies.flatMap(copy => {
     const intact = copy.batches.filter(isIntact)
@@ -155,5 +161,11 @@ function markerOf (transaction: Transaction, { entries, batches }: Log): Batch |
   return batches.slice(batches.findIndex(({ names }) => names.includes(name)))
     .find(({ kind, producerId }) => kind === 'marker' && producerId === transaction.producerId)
 }
+
+const copyIn = ({ partitions }: Manifest, { folder }: Log) =>
+  partitions.find(({ topicId, partition }) => `${topicId}-${partition}` === folder)
+
+const countOf = (batches: readonly Batch[]): number =>
+  new Set(batches.flatMap(({ start, end }) => Array.from({ length: end - start }, (_, index) => start + index))).size
 
 const endOf = (batches: readonly Batch[]): number => batches.at(-1)?.end ?? 0

@@ -49,7 +49,8 @@ export class Trial {
       if (changed !== undefined) return [['overwritten', changed[0]]]
       const content = hash('sha256', await this.#recovery.contentOf(recovered))
       if (!this.#restored.has(content)) this.#restored.set(content, await this.#recovery.restore(recovered))
-      return [...judge(this.#model.expect(method, files), recovered, this.#restored.get(content)!)]
+      const expected = this.#model.expect(method, files, recovered.manifest)
+      return [...judge(expected, recovered, this.#restored.get(content)!)]
     } catch (error) {
       return [['failed', String(error)]]
     }
