@@ -134,7 +134,9 @@ export class LogAssembly {
       if (start >= commonEnd) continue
       const parts = await this.#safeParts(piece, other, commonEnd)
       for (const part of parts) insert(this.#pieces, { ...piece, ...part })
-      for (const rest of without(piece, parts)) refuse(rest, 'it is compacted differently, so deleted keys could return')
+      for (const rest of without(piece, parts)) {
+        refuse(rest, 'it is compacted differently, so deleted keys could return')
+      }
       this.#isChanged ||= parts.length > 0
     }
     return isAllUsed

@@ -107,7 +107,9 @@ export async function uploadSurvivor (
 function notedBase (draft: Draft, name: PartitionName, found: FoundPartition): PartitionCopy['extended'] {
   const { chunks, lastTerm, extended } = draft.get(name)
   const last = chunks.at(-1)
-  if (last === undefined || !draft.isNoted(last) || last.end > found.bounds.end || !('epochs' in found)) return undefined
+  if (last === undefined || !draft.isNoted(last) || last.end > found.bounds.end || !('epochs' in found)) {
+    return undefined
+  }
   return found.epochs.termAt(last.end - 1 as Offset) === lastTerm ? extended : undefined
 }
 

@@ -138,7 +138,12 @@ export class Clients {
       records: [{ key, value: traits.isTombstone === true ? null : 'x'.repeat(20), headers }],
       timestamp: beginningMs + Math.floor(this.#cluster.world.nowMs)
     })
-    const request = { ...producer, acks: -1, timeoutMs: 2000, topics: [{ name: topic, partitions: [{ index, records }] }] }
+    const request = {
+      ...producer,
+      acks: -1,
+      timeoutMs: 2000,
+      topics: [{ name: topic, partitions: [{ index, records }] }]
+    }
     this.#ask(this.#cluster.caller(topic), index, produce, versions[producer?.protocol ?? 1].produce, request)
     assert.equal(log.batches.filter(({ names }) => names.includes(name)).length, 1, `${name} is stored once`)
   }

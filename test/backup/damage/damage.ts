@@ -35,7 +35,9 @@ export function pair (files: Files, random: RandomSource): Damage[] {
   const way = pick(['any files', 'data', 'one log'])
   const paths = [...files.keys()].filter(path => way === 'any files' || /^store|\.log$/.test(path))
   const first = pick(paths)
-  const ofLog = [...files.keys()].filter(path => path.includes(`/${first.split('/').at(-2)}/`) && !path.endsWith('index'))
+  const ofLog = [...files.keys()].filter(path =>
+    path.includes(`/${first.split('/').at(-2)}/`) && !path.endsWith('index')
+  )
   const second = pick((way === 'one log' ? ofLog : paths).filter(path => path !== first))
   return [first, second].map(path => damageTo(files, path, pick(kinds), random))
 }

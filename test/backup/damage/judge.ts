@@ -52,7 +52,9 @@ function* judgeLog (log: Log, expected: Expected, recovered: Recovered, restored
   for (const { name, offset } of received) {
     // The stray message is right for a log that ends before the term that has replaced it.
     const isLastWord = name === strayName && copy!.end === offset! + 1
-    if (!isLastWord && !entries.some(entry => entry.name === name)) yield ['foreign', `${topic} has ${name} at ${offset}`]
+    if (!isLastWord && !entries.some(entry => entry.name === name)) {
+      yield ['foreign', `${topic} has ${name} at ${offset}`]
+    }
   }
   for (const entry of entries) {
     const { name, key, transaction, removedAt = Infinity, batch: { start: offset, kind, names } } = entry
@@ -77,8 +79,9 @@ function* judgeLog (log: Log, expected: Expected, recovered: Recovered, restored
     if (entry.isTombstone === true && (versions.findLast(isReceived)?.isTombstone ?? false) === true) continue
     if (entry.isTombstone === true && !versions.some(isReceived)) continue
     const isIntact = usable.some(batch => batch.start === offset && batch.names.includes(name))
-    if (isIntact && (transaction === undefined || expected.isProven(transaction, log, offset))) yield ['missing', detail]
-    else if (!isListed(offset) && !(transaction !== undefined && isIn('transaction', offset))) {
+    if (isIntact && (transaction === undefined || expected.isProven(transaction, log, offset))) {
+      yield ['missing', detail]
+    } else if (!isListed(offset) && !(transaction !== undefined && isIn('transaction', offset))) {
       yield [entry.isTombstone === true ? 'deleted' : 'unlisted', detail]
     }
   }

@@ -56,21 +56,23 @@ export class Model {
     const backups = this.#scene.backups.filter(({ path, isUndone }) => isWhole(path) && isUndone !== true)
     const candidates = [backups.at(-1)!, ...method === 'salvage' ? survivors : []]
     const sources = [...backups, ...candidates].sort((a, b) => a.atMs - b.atMs)
-    const logs = new Map(this.#copies.entries().map(([log, all]) => {
-      const copies = all.filter(({ source }) => sources.includes(source))
-      const electable = copies.filter(({ source }) => candidates.includes(source))
-      const end = Math.max(...electable.map(({ batches }) => endOf(batches)))
-      const options = electable.map(copy => ({
-        // A manifest states where its copy ends, even if the last chunk is lost.
-        reach: endOf(survivors.includes(copy.source) ? copy.batches.filter(isIntact) : copy.batches),
-        usable: usableBatches(log, copy, copies, isIntact)
-      })).sort((a, b) => b.reach - a.reach || countOf(b.usable) - countOf(a.usable))
-      // The copy that reaches furthest may give way only to one that has at least as many offsets.
-      const chosen = options.find(({ reach, usable }) =>
-        reach === copyIn(recovered, log)?.end && countOf(usable) >= countOf(options[0]!.usable)
-      )
-      return [log, { end, usable: (chosen ?? options[0]!).usable }]
-    }))
+    const logs = new Map(
+      this.#copies.entries().map(([log, all]) => {
+        const copies = all.filter(({ source }) => sources.includes(source))
+        const electable = copies.filter(({ source }) => candidates.includes(source))
+        const end = Math.max(...electable.map(({ batches }) => endOf(batches)))
+        const options = electable.map(copy => ({
+          // A manifest states where its copy ends, even if the last chunk is lost.
+          reach: endOf(survivors.includes(copy.source) ? copy.batches.filter(isIntact) : copy.batches),
+          usable: usableBatches(log, copy, copies, isIntact)
+        })).sort((a, b) => b.reach - a.reach || countOf(b.usable) - countOf(a.usable))
+        // The copy that reaches furthest may give way only to one that has at least as many offsets.
+        const chosen = options.find(({ reach, usable }) =>
+          reach === copyIn(recovered, log)?.end && countOf(usable) >= countOf(options[0]!.usable)
+        )
+        return [log, { end, usable: (chosen ?? options[0]!).usable }]
+      })
+    )
     const newestOf = (topic: string) => sources.findLast(source => this.#stateOf(topic, source).every(isWhole))
     const coordinatorMs = newestOf('__transactions')?.atMs ?? 0
     return {
@@ -98,7 +100,8 @@ export class Model {
 
   #copyOf (log: Log, source: Source): Copy {
     const { files } = this.#scene
-    const read = (paths: string[]): StoredBatch[] => batchesIn(files.get(paths[0]!)!).map(batch => ({ ...batch, paths }))
+    const read = (paths: string[]): StoredBatch[] =>
+      batchesIn(files.get(paths[0]!)!).map(batch => ({ ...batch, paths }))
     const inFolder = [...files.keys()].filter(path => path.includes(`/${log.folder}/`)).sort()
     const manifest = this.#manifests.get(source)
     if (manifest === undefined) {

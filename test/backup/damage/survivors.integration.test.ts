@@ -15,7 +15,8 @@ for (const name of ['chain', 'full'] as const) {
     const trial = await Trial.open(plans[name], 1)
     const { files, logs } = trial.scene
     const segments = [...files.keys()].filter(path => /^survivor-1.*\.log$/.test(path)).sort()
-    const check = async (damage: Damage) => t.same(await trial.faultsOf('salvage', [damage]), [], trial.describe([damage]))
+    const check = async (damage: Damage) =>
+      t.same(await trial.faultsOf('salvage', [damage]), [], trial.describe([damage]))
     for (const path of ['survivor-1/meta/identity', ...segments]) await check({ path, kind: 'removed', position: 0 })
 
     const orders = segments.filter(path => path.includes(logs.find(({ topic }) => topic === 'orders')!.folder))

@@ -45,7 +45,9 @@ export class Trial {
     const files = damaged(this.scene.files, damages)
     try {
       const recovered = await this.#recovery[method](files)
-      const changed = filesIn(files, 'store').find(([name, bytes]) => recovered.store.objects.get(name)?.bytes !== bytes)
+      const changed = filesIn(files, 'store').find(([name, bytes]) =>
+        recovered.store.objects.get(name)?.bytes !== bytes
+      )
       if (changed !== undefined) return [['overwritten', changed[0]]]
       const content = hash('sha256', await this.#recovery.contentOf(recovered))
       if (!this.#restored.has(content)) this.#restored.set(content, await this.#recovery.restore(recovered))
@@ -58,7 +60,9 @@ export class Trial {
 
   /** Names damage with topics in place of their ids. */
   describe (damages: readonly Damage[]): string {
-    const texts = damages.map(({ path, kind, position }) => `${path} ${kind}${kind === 'removed' ? '' : ` at ${position}`}`)
+    const texts = damages.map(({ path, kind, position }) =>
+      `${path} ${kind}${kind === 'removed' ? '' : ` at ${position}`}`
+    )
     return this.scene.logs.reduce(
       (text, { folder, topic, partition }) => text.replaceAll(folder, `${topic}-${partition}`),
       texts.join(' and ') || 'no damage'
