@@ -107,7 +107,7 @@ t.test('a copy that is compacted beyond the end fills no hole with its gaps', as
   scene.log.cleanEnd = 25
   await scene.add(10, { full: true })
   scene.lose(older, 0)
-  t.match((await scene.assemble(older)).losses, [/offsets 0 to 9 .* compacted differently/])
+  t.match((await scene.assemble(older)).losses, [/offsets 2 to 3 .* compacted differently/])
 })
 
 t.test('the gap of a repair without a list of losses fills nothing, and is filled when its file returns', async t => {
