@@ -67,6 +67,7 @@ export async function uploadSurvivor (
   ): Promise<SalvagedLog> => {
     const { topic, bounds, state, lost, doubt } = found
     const noted = notedBase(draft, { ...place, topic }, found)
+    dropOutdated(draft, { ...place, topic }, found)
     await dropDamaged(draft, { ...place, topic })
     const backedUp = new Set(draft.get({ ...place, topic }).chunks)
     const copy = await copier.finish({ ...place, topic, bounds, log: sourceOf(found), state: async () => state })
@@ -130,6 +131,13 @@ function sourceOf (found: FoundPartition): LogSource {
       previousTerm: termAt(offset - 1)
     })
   }
+}
+
+/** Once tombstones are purged, a less compacted copy cannot fill another survivor's holes, whereas this log can. */
+function dropOutdated (draft: Draft, name: PartitionName, found: FoundPartition): void {
+  const copy = draft.get(name)
+  const isOutdated = 'owner' in found && found.owner.purgeTo > 0 && found.cleanEnd > copy.cleanEnd
+  if (isOutdated && found.lost.every(({ start }) => start >= (copy.chunks.at(-1)?.end ?? 0))) draft.set(emptyCopy(copy))
 }
 
 /** Downloads what the upload would take over from the store, because the folder may hold the last intact copy of it. */
