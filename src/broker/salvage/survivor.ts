@@ -37,6 +37,8 @@ export class Survivor {
   clusterId: string | undefined
   readonly #disk: Disk
   readonly #journals: JournalReplay
+  /** Names for deleted topics, whose files may still be there. Files without a name would pass for a lost topic. */
+  readonly #deleted = new Map<TopicId, string>()
 
   private constructor (directory: DataDirectory, disk: Disk) {
     this.directory = directory
@@ -83,6 +85,10 @@ export class Survivor {
   async readMetadata (): Promise<Found<SurvivingLog & { readonly entries: MetadataEntries }>> {
     const logs = await this.#read({ topicId: metadataTopicId, partition: 0 }, async files => {
       const entries = metadataEntries()
+      entries.machine.observer = {
+        applied: (_, { deleted }) => deleted && this.#deleted.set(deleted.id, `deleted-${deleted.id}`),
+        replaced: () => {}
+      }
       return { ...await readStateMachine(files, entries), entries }
     })
     const found = logs[0]!
@@ -103,7 +109,10 @@ export class Survivor {
       const entries = coordinatedEntries(holds)
       if (entries !== undefined) return { ...await readStateMachine(files, entries), topic: name! }
       const log = await readPartition(files)
-      return { ...log, topic: name ?? (log.owner.highestJob > 0 ? jobsTopic.name : '') }
+      return {
+        ...log,
+        topic: name ?? (log.owner.highestJob > 0 ? jobsTopic.name : this.#deleted.get(place.topicId) ?? '')
+      }
     })
   }
 

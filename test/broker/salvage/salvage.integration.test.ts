@@ -207,3 +207,13 @@ t.test('wrong folders and flags are refused', async t => {
   t.match(finished, { clusterId, sources: { length: 1 }, partitions: [{ topic: 'orders', end: 40 }] })
   t.notMatch((await site.salvage()).stdout, clusterId, 'a finished salvage does not get in the way of the next')
 })
+
+t.test('a topic stays deleted if the broker has died before it removed the files', async t => {
+  const site = await openSite(t)
+  site.copy('late', 'running')
+  await using running = await site.start('running')
+  await running.sdk.admin().deleteTopic('orders')
+  await until(() => !existsSync(site.path('running', orders)))
+  for (const folder of ['meta', `topics/${metadataGroupKey}`]) site.copy(`running/${folder}`, `late/${folder}`)
+  t.notMatch((await site.salvage('late')).stdout, /orders|salvaged-/)
+})
