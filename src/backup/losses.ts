@@ -8,8 +8,9 @@ export interface Loss {
    * - `state`: the partition's snapshot is lost, but none of its messages.
    * - `transaction`: the outcome of a transaction with messages in `offsets` is unknown, so it is aborted.
    * - `pending`: delayed messages, half messages or jobs are back that may have ended in lost offsets.
+   * - `settings`: groups have lost settings with their coordinator's partition.
    */
-  readonly kind: 'offsets' | 'partition' | 'newest' | 'state' | 'transaction' | 'pending'
+  readonly kind: 'offsets' | 'partition' | 'newest' | 'state' | 'transaction' | 'pending' | 'settings'
   /** The topic's name, or that of {@link metadataLog} or {@link allLogs}. */
   readonly topic: string
   readonly partition: number

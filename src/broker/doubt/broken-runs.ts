@@ -109,19 +109,37 @@ export class BrokenRuns {
 
   /** Narrows the inquiries by whether each producer's newest transaction includes this partition. */
   compare (coordinated: ReadonlyMap<number, Coordinated>): void {
-    const { copy: { topicId, partition }, isCurrent } = this.log
     for (const { inquiry, hole, followsLoss } of this.#runs) {
       const { row, log } = coordinated.get(inquiry.producerId) ?? {}
       if (row?.phase !== 'open' && row?.phase !== 'ending') continue
-      if (row.participants.without([[topicId, [partition]]]).length > 0) {
+      if (!this.#isIn(row)) {
         if (log!.isCurrent) inquiry.narrow(0, row.number - 1)
       } else if (row.writer!.epoch === inquiry.epoch && row.number >= inquiry.first) {
         // No later transaction begins before this one's marker. A marker as old as an earlier backup may be forgotten.
         if (!followsLoss && (inquiry.first > 1 || !log!.lacksEnd)) inquiry.narrow(0, row.number)
         // A current partition has the markers of all earlier transactions.
-        if (isCurrent && hole === this.#holes.length) inquiry.narrow(row.number, Infinity)
+        if (this.log.isCurrent && hole === this.#holes.length) inquiry.narrow(row.number, Infinity)
       }
     }
+  }
+
+  hasDoubtBefore (end: number): boolean {
+    return this.#runs.some(({ inquiry, start }) => start < end && inquiry.isCommit === undefined)
+  }
+
+  /** Narrows the inquiries by a coordinator of an earlier cut, at which this log ended at `cutEnd`. */
+  compareCut (rows: ReadonlyMap<number, TransactionRow>, cutEnd: number): void {
+    for (const { inquiry, start, end } of this.#runs) {
+      const row = rows.get(inquiry.producerId)
+      if (row === undefined || start >= cutEnd) continue
+      const wasOpen = cutEnd <= this.log.copy.end && !this.log.hasLost(end, cutEnd)
+      inquiry.narrow(wasOpen && this.#isIn(row) ? row.number : 0, row.number)
+      inquiry.addRow(row, false)
+    }
+  }
+
+  #isIn ({ participants }: TransactionRow): boolean {
+    return participants.without([[this.log.copy.topicId, [this.log.copy.partition]]]).length === 0
   }
 
   /** Reads the log again, and passes each marker to the inquiries about its producer. */
@@ -163,7 +181,7 @@ export class BrokenRuns {
           kind: 'transaction',
           offsets: { start, end },
           text: `the end of a transaction of ${nameOf(producerId)}, which is possibly split: ` +
-            `its messages at offsets ${start} to ${end - 1} are ${fate}`
+            `its messages among offsets ${start} to ${end - 1} are ${fate}`
         }))
       // Later entries may deliver the run's pending messages, and the marker must precede those.
       if (next === !isCommit || (hasPendingMessages && hole < this.#holes.length)) {
@@ -178,7 +196,10 @@ export class BrokenRuns {
       following.set(marker ?? producerId, isCommit)
       if (proved === undefined) list('aborted')
     }
-    return { outcomes: { committed, markers, dropped }, losses: losses.reverse() }
+    return {
+      outcomes: { committed, markers, dropped },
+      losses: losses.sort((a, b) => a.offsets!.start - b.offsets!.start)
+    }
   }
 }
 

@@ -1,4 +1,5 @@
 /** One partition of a repaired or salvaged backup, with what the manifest says about its damage. */
+import { holesIn, overlap } from '../../backup/assembly/holdings.ts'
 import type { Range } from '../../backup/batches.ts'
 import type { Loss } from '../../backup/losses.ts'
 import type { PartitionCopy } from '../../backup/manifest.ts'
@@ -31,7 +32,7 @@ export class DamagedLog {
   readonly isCurrent: boolean
 
   constructor ({ store, copy, losses, distrustsGaps, endsTogether }: DamagedLogOptions) {
-    const lost = losses.flatMap(({ kind, offsets }) => kind === 'offsets' ? offsets! : [])
+    const lost = holesIn(losses)
     this.#store = store
     // A snapshot stands for the offsets before the log's first.
     this.#lost = losses.some(({ kind }) => kind === 'state') && copy.firstOffset > 0
@@ -48,7 +49,7 @@ export class DamagedLog {
   }
 
   hasLost (start: number, end: number): boolean {
-    return this.#lost.some(lost => lost.start < end && start < lost.end)
+    return this.#lost.some(lost => overlap(lost, { start, end }))
   }
 
   /** Whether the batch stands for lost offsets. */

@@ -4,7 +4,7 @@
  */
 import type { MetadataState } from '../../actors/controller/metadata/state.ts'
 import { GroupTable } from '../../actors/groups/group-table.ts'
-import { TransactionTable } from '../../actors/transactions/transaction-table.ts'
+import type { ListedBackup } from '../../backup/catalog.ts'
 import { forEach } from '../../backup/copy/concurrency.ts'
 import { type Loss, metadataLog } from '../../backup/losses.ts'
 import { isCut, type Manifest, type Outcomes } from '../../backup/manifest.ts'
@@ -15,6 +15,7 @@ import { groupsTopic, heldBy, jobsTopic, transactionsTopic } from '../../domain/
 import { LogEntries } from '../../replica/log-entries.ts'
 import { metadataEntries } from '../salvage/stored-states.ts'
 import { BrokenRuns, type Coordinated } from './broken-runs.ts'
+import { consultCuts, readCoordinator } from './coordinators.ts'
 import { DamagedLog } from './damaged-log.ts'
 import { Inquiry } from './inquiry.ts'
 import { judgeWaitingRows } from './waiting-rows.ts'
@@ -22,20 +23,33 @@ import { judgeWaitingRows } from './waiting-rows.ts'
 /** How many logs are searched at once. Each holds one chunk in memory. */
 const concurrency = 4
 
-/** Decides the outcomes of a backup that a version before 0.4.0 has repaired or salvaged. Others need nothing. */
+/** The kinds of losses that follow from the others. */
+const derivedKinds: ReadonlyArray<Loss['kind']> = ['transaction', 'pending', 'settings']
+
+/**
+ * Decides the outcomes of a backup that a version before 0.4.0 has repaired or salvaged. It consults no other backup,
+ * because all founders of a restore must decide alike, whatever is pruned meanwhile.
+ */
 export async function withOutcomes (store: Store, manifest: Manifest): Promise<Manifest> {
   return manifest.origin === 'cluster' || manifest.outcomes !== undefined
     ? manifest
-    : await decideOutcomes(store, manifest)
+    : await decideOutcomes(store, manifest, [])
 }
 
-/** Returns the manifest with its `outcomes`, and with a loss for each doubt. Earlier decisions are replaced. */
-export async function decideOutcomes (store: Store, manifest: Manifest): Promise<Manifest> {
+/**
+ * Returns the manifest with its `outcomes`, and with a loss for each doubt. Earlier decisions are replaced.
+ * @param backups  the cluster's backups, oldest first
+ */
+export async function decideOutcomes (
+  store: Store,
+  manifest: Manifest,
+  backups: readonly ListedBackup[]
+): Promise<Manifest> {
   const metadata = metadataEntries(await getObject(store, manifest.metadata)).machine.state
   const logs = logsOf(store, manifest, metadata)
   const holding = (holds: string | undefined): DamagedLog[] =>
     logs.filter(({ copy }) => heldBy(metadata.topics.get(copy.topicId)!) === holds)
-  const coordinated = await readCoordinators(holding(transactionsTopic.holds))
+  const coordinated = await readCoordinators(store, holding(transactionsTopic.holds))
   const staged = await Array.fromAsync(holding(groupsTopic.holds), findStaged)
   const mayTransact = metadata.topicByName(transactionsTopic.name) !== undefined || !hasWholeMetadata(manifest)
   const partitions: BrokenRuns[] = []
@@ -43,10 +57,15 @@ export async function decideOutcomes (store: Store, manifest: Manifest): Promise
   await forEach([...searched.entries()], concurrency, async ([index, log]) => {
     partitions[index] = await BrokenRuns.find(log)
   })
-  await inquire(staged.flatMap(({ open }) => open.map(({ inquiry }) => inquiry)), partitions, coordinated)
+  const stagedInquiries = staged.flatMap(({ open }) => open.map(({ inquiry }) => inquiry))
+  const unsettled = askCoordinators(stagedInquiries, partitions, coordinated)
+  await consultCuts(store, backups, partitions)
+  // The order decides which outcomes a full inquiry keeps, so the logs are read in turn.
+  for (const runs of partitions) await runs.testify(unsettled)
 
   const outcomes: Record<string, Outcomes> = {}
-  const losses = (manifest.losses ?? []).filter(({ kind }) => kind !== 'transaction' && kind !== 'pending')
+  const losses = (manifest.losses ?? []).filter(({ kind }) => !derivedKinds.includes(kind))
+  losses.push(...lostGroupSettings(losses))
   const note = ({ copy }: DamagedLog, decided: Outcomes, doubts: readonly Loss[]): void => {
     if (Object.values(decided).flat().length > 0) outcomes[groupOf(copy.topicId, copy.partition)] = decided
     for (const doubt of doubts) losses.push(doubt)
@@ -94,13 +113,10 @@ function logsOf (store: Store, manifest: Manifest, { topics }: MetadataState): D
   })
 }
 
-/** Returns the newest transaction of each producer. */
-async function readCoordinators (logs: readonly DamagedLog[]): Promise<Map<number, Coordinated>> {
+async function readCoordinators (store: Store, logs: readonly DamagedLog[]): Promise<Map<number, Coordinated>> {
   const coordinated = new Map<number, Coordinated>()
   for (const log of logs) {
-    const table = new TransactionTable()
-    await log.load(new LogEntries(table))
-    for (const row of table.rows.values()) if (row.writer !== null) coordinated.set(row.writer.producerId, { row, log })
+    for (const [producerId, row] of await readCoordinator(store, log.copy)) coordinated.set(producerId, { row, log })
   }
   return coordinated
 }
@@ -121,12 +137,12 @@ async function findStaged (log: DamagedLog): Promise<Staged> {
   return { log, open }
 }
 
-/** Consults the coordinators, and then the markers for what no current coordinator has settled. */
-async function inquire (
+/** Returns the inquiries that no current coordinator has settled, by producer id. */
+function askCoordinators (
   staged: readonly Inquiry[],
   partitions: readonly BrokenRuns[],
   coordinated: ReadonlyMap<number, Coordinated>
-): Promise<void> {
+): Map<number, Inquiry[]> {
   const unsettled: Inquiry[] = []
   for (const runs of partitions) runs.compare(coordinated)
   for (const inquiry of [...staged, ...partitions.flatMap(({ inquiries }) => inquiries)]) {
@@ -134,7 +150,17 @@ async function inquire (
     if (known !== undefined) inquiry.addRow(known.row, known.log.isCurrent)
     if (known?.log.isCurrent !== true || inquiry.isCommit === undefined) unsettled.push(inquiry)
   }
-  const byProducer = Map.groupBy(unsettled, ({ producerId }) => producerId)
-  // The order decides which outcomes a full inquiry keeps, and all founders of a restore must decide alike.
-  for (const runs of partitions) await runs.testify(byProducer)
+  return Map.groupBy(unsettled, ({ producerId }) => producerId)
+}
+
+/** The name `__consumer_offsets` does not tell an operator that a share group has also lost its order. */
+function lostGroupSettings (losses: readonly Loss[]): Loss[] {
+  const damaged = Map.groupBy(losses.filter(({ topic }) => topic === groupsTopic.name), ({ partition }) => partition)
+  return Array.from(damaged, ([partition, own]) => ({
+    kind: 'settings',
+    topic: groupsTopic.name,
+    partition,
+    text: `${own.some(({ kind }) => kind === 'partition') ? 'all' : 'the newest'} settings of the groups there, ` +
+      'such as order by key; set them again before their consumers start'
+  }))
 }

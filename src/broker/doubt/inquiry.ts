@@ -16,7 +16,8 @@ export class Inquiry implements Identity {
   last: number
   /** Whether each transaction was committed, by number. The value is undefined where markers disagree. */
   readonly #marked = new Map<number, boolean | undefined>()
-  #decided: Pick<Marker, 'number' | 'isCommit'> | undefined
+  /** The same according to the coordinators. */
+  readonly #decided = new Map<number, boolean>()
   /** The number of a commit that was written in this epoch and raised it. Such a client uses each epoch once. */
   #raising: number | undefined
   #isEpochShared = false
@@ -64,7 +65,7 @@ export class Inquiry implements Identity {
     if (isCurrent || identity?.producerId !== this.producerId || identity.epoch > this.epoch) this.narrow(0, number)
     if (phase !== 'open') this.#compareEpochs({ number, isCommit, epoch: markerEpoch }, writer!.epoch)
     else this.#compareWriter(number, writer!.epoch, writer!.epoch)
-    if (phase !== 'open' || isCurrent) this.#decided = { number, isCommit: phase !== 'open' && isCommit }
+    if (phase !== 'open' || isCurrent) this.#decided.set(number, phase !== 'open' && isCommit)
   }
 
   /** A marker has the epoch of its transaction's batches or the next one, and no later transaction has a lower one. */
@@ -86,7 +87,6 @@ export class Inquiry implements Identity {
 
   /** A marker overrules the coordinator, whose salvaged log may end with a decision that was never committed. */
   #outcomeOf (number: number): boolean | undefined {
-    if (this.#marked.has(number)) return this.#marked.get(number)
-    return this.#decided?.number === number ? this.#decided.isCommit : undefined
+    return (this.#marked.has(number) ? this.#marked : this.#decided).get(number)
   }
 }

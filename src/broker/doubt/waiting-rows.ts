@@ -10,13 +10,13 @@ import type { DamagedLog } from './damaged-log.ts'
 /** How many ids or names a loss spells out. */
 const listedMax = 100
 
-const delayed = 'any delivery, release or cancellation of these delayed messages, which wait again'
-const half = 'any commit or rollback of these half messages, which are undecided again'
+const delayed = 'any delivery, release or cancellation of the delayed messages at these offsets, which wait again'
+const half = 'any commit or rollback of the half messages at these offsets, which are undecided again'
 const job = 'any completion, deletion or change of these jobs, which may run again'
 const doubts: Partial<Record<number, string>> = {
   [RowState.waiting]: delayed,
   [RowState.held]: delayed,
-  [RowState.signal]: 'any effect of these conditions, which apply again',
+  [RowState.signal]: 'any effect of the conditions at these offsets, which apply again',
   [RowState.prepared]: half,
   [RowState.inDoubt]: half,
   [RowState.job]: job,
