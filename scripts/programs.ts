@@ -121,6 +121,10 @@ const trial: Choices = {
     about: 'damages each file of a store and two survivors, and compares each recovery with a model',
     command: 'test/backup/damage/run.ts'
   },
+  salvage: {
+    about: 'kills a broker under transactions, and compares each salvage with a restart',
+    command: 'test/broker/doubt/run.ts'
+  },
   deployments: { about: 'redeploys the example services while they handle orders', command: 'test/deployments/run.ts' },
   kubernetes: {
     about: "installs the Helm chart in Kubernetes' API server, and runs its pods as processes",
