@@ -31,8 +31,8 @@ export async function skipEarlierRetries (
   }
   const found = await Promise.all((await unreadOf(all)).map(async names => {
     const ranges = await rangesOf(cluster, names.retries)
-    // Retries of a consumer group have no order to protect, so a repeat is better than skipping a message's last copy.
-    const skipped = type === 'share' || ranges.length === 0 || await hasOriginals(cluster, names, ranges) ? ranges : []
+    // A repeat is better than skipping a message's last copy.
+    const skipped = ranges.length === 0 || await hasOriginals(cluster, names, ranges) ? ranges : []
     return { ...names, ends: skipped.map(({ partition, end }) => ({ topic: names.retries, partition, offset: end })) }
   }))
   // Another consumer may have come, added retries and gone while the ends were read.

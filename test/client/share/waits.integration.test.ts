@@ -139,3 +139,16 @@ test('a group gets what was redriven while it was stopped, but not what a delete
   })
   t.same(stage.seen, ['a1/1', 'a2/1'])
 })
+
+test('a new group gets a redriven letter whose original is gone', async (t, stage) => {
+  await stage.send(['a1', 'a2'])
+  const first = stage.start({ maxRetries: 0 }, failing('a1'))
+  await stage.saw('a2/1')
+  await first.close()
+  await stage.client.admin().deleteGroup(stage.name)
+  await stage.client.admin().deleteRecords(stage.name, { 0: 2 })
+  await stage.client.deadLetters({ group: stage.name, topic: stage.name }).redrive({ all: true })
+  stage.start()
+  await until(() => stage.seen.length === 3)
+  t.equal(stage.seen[2], 'a1/1')
+})
