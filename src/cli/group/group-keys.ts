@@ -2,6 +2,7 @@
 import { type BlockedKey, findHoldups, readKey } from '../../client/admin/blocked-keys.ts'
 import { type Group, GroupAdmin } from '../../client/admin/group-admin.ts'
 import { skipMessage } from '../../client/admin/skip-message.ts'
+import { lookupFailure } from '../../client/errors/broker-error.ts'
 import { clientOn } from '../../client/open-client.ts'
 import type { Session } from '../client-session.ts'
 import { CliError, exitCode } from '../failure.ts'
@@ -52,6 +53,12 @@ export async function listKeys (session: Session, flags: GroupFlags): Promise<vo
 export async function skip (session: Session, { topic, deadLetter, ...flags }: SkipFlags): Promise<void> {
   const [partition, offset] = [wholeNumber('--partition', flags.partition), wholeNumber('--offset', flags.offset)]
   const { id: group } = await findShareGroup(session, flags)
+  const [found] = await session.cluster.existingTopics([topic]).catch(error => {
+    throw lookupFailure(error, topic, 'Read', session.cluster.username)
+  })
+  if (found !== undefined && partition >= found.partitions.length) {
+    throw new CliError(`topic ${topic} has no partition ${partition}`, exitCode.notFound)
+  }
   const skipped = await skipMessage(clientOn(session.cluster), group, { topic, partition, offset }, { deadLetter })
   const letter = skipped.deadLetterTopic === null ? 'no dead letter' : `a dead letter in ${skipped.deadLetterTopic}`
   const text = `skipped offset ${offset} of ${topic}/${partition} for group ${group}, with ${letter}`

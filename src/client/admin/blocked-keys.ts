@@ -29,7 +29,7 @@ export interface BlockedKey {
   readonly attempts: number
   /** The id of the member that is working on the message, if any. */
   readonly member: string | null
-  /** How long ago the partition's current leader first saw the message fail, or null if it has not. */
+  /** How long ago the message first failed, or null if it has not. */
   readonly failingMs: number | null
   /** For at least how long a member has been working on the message, or null if none is. */
   readonly runningMs: number | null

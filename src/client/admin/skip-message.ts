@@ -11,7 +11,7 @@ import type { Cluster } from '../cluster/cluster.ts'
 import { requestExtension } from '../cluster/extension-apis.ts'
 import type { ConsumedMessage } from '../consumer/consumed-message.ts'
 import { retrying } from '../deadlines.ts'
-import { BrokerError, check, checkTopic, isDenial } from '../errors/broker-error.ts'
+import { BrokerError, check, checkTopic, isDenial, lookupFailure } from '../errors/broker-error.ts'
 import { RingMQError, shown } from '../errors/error.ts'
 import type { OpenClient } from '../open-client.ts'
 import { messageOf as consumedOf } from '../reader/message-feed.ts'
@@ -131,7 +131,10 @@ class Skip {
 
   async #write (letter: RawMessage, names: RetryNames): Promise<void> {
     const { router, produce } = this.#client
-    if ((await this.#cluster.existingTopics([letter.topic])).length === 0) await openRetryTopics(router, [names], false)
+    const existing = await this.#cluster.existingTopics([letter.topic]).catch(error => {
+      throw lookupFailure(error, letter.topic, 'Write', this.#cluster.username)
+    })
+    if (existing.length === 0) await openRetryTopics(router, [names], false)
     await raiseSizeLimitFor(router, letter)
     // Another skip may have taken over while this client was cut off.
     await this.step('hold')

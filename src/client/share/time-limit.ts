@@ -55,7 +55,8 @@ export function withTimeLimit<Key, Value> (
   }
 }
 
-function timeoutError ({ topic, partition, offset }: SharedMessage<unknown, unknown>, limit: string): RingMQError {
-  const message = `the handler of offset ${offset} in partition ${partition} of ${topic} took longer than ${limit}`
+/** It names no offset, so that `ringmq group keys` shows it once for all keys. */
+function timeoutError ({ topic }: SharedMessage<unknown, unknown>, limit: string): RingMQError {
+  const message = `the handler of a message of ${topic} took longer than ${limit}`
   return new RingMQError('TIMEOUT', message, { canRetry: true })
 }

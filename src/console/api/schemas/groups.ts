@@ -48,7 +48,7 @@ const blockedKey = v.object({
   waiting: doc(v.number(), 'The later messages of the key, as far as the leader has looked ahead.'),
   attempts: v.number(),
   member: doc(v.nullable(v.string()), 'The id of the member that is working on the message.'),
-  failingMs: doc(known, 'How long ago the leader first saw the message fail; null if it has not.'),
+  failingMs: doc(known, 'How long ago the message first failed; null if it has not.'),
   runningMs: doc(known, 'For at least how long a member has been working on the message; null if none is.'),
   lastError: doc(v.nullable(v.string()), "The last error of the SDK's handler; null without Read on the topic."),
   isWindowFull: doc(v.boolean(), 'Whether newer messages of all keys wait in this partition.'),
