@@ -54,7 +54,7 @@ class ShareRun {
   readonly #fetchers = new Map<number, { readonly fetcher: LeaderFetcher, readonly ended: Promise<void> }>()
   readonly #fail = (error: unknown): void => this.#failed.abort(error)
 
-  constructor (client: OpenClient, options: RunOptions, { policy, limit, hungMs }: AttemptRules, signals: RunSignals) {
+  constructor (client: OpenClient, options: RunOptions, { policy, limit }: AttemptRules, signals: RunSignals) {
     const { group, handlerWith, concurrency, onError } = options
     const names = options.topics.map(topic => retryNames(topic, group))
     const topics = names.flatMap(({ topic, retries }) => [topic, retries])
@@ -77,7 +77,7 @@ class ShareRun {
       slots,
       retries,
       concurrency,
-      hungMs,
+      hasTimeLimit: limit !== undefined,
       stop,
       onError,
       fail: this.#fail

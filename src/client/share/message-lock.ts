@@ -25,6 +25,7 @@ export class MessageLock {
   readonly #holder: MemberName
   readonly #owner: LockOwner
   readonly #settled = Promise.withResolvers<void>()
+  #ended: PromiseWithResolvers<void> | undefined
   #state: 'held' | 'lost' | 'settling' = 'held'
   /** Undefined until a handler starts. */
   #controllers: Record<keyof ShareContext, AbortController> | undefined
@@ -58,6 +59,16 @@ export class MessageLock {
     return this.#settled.promise
   }
 
+  /** Whether a handler has started, and its attempt has no outcome yet. */
+  get isInUse (): boolean {
+    return this.#controllers !== undefined && this.#state !== 'settling'
+  }
+
+  /** Resolves when the attempt has an outcome, or the lock is lost. */
+  async ended (): Promise<void> {
+    if (this.#state === 'held') await (this.#ended ??= Promise.withResolvers()).promise
+  }
+
   /** Returns the handler's context. Signals are costly, and Node.js creates them only when they are read. */
   begin (): ShareContext {
     const controllers = this.#controllers = { signal: new AbortController(), abandoned: new AbortController() }
@@ -80,6 +91,7 @@ export class MessageLock {
   abandon (): void {
     if (this.#state !== 'held') return
     this.#state = 'lost'
+    this.#ended?.resolve()
     this.#stopRenewing()
     this.interrupt()
     this.#controllers?.abandoned.abort()
@@ -115,6 +127,7 @@ export class MessageLock {
     if (this.#state === 'settling') return await this.settled
     const isReported = this.#state === 'lost'
     this.#state = 'settling'
+    this.#ended?.resolve()
     this.#stopRenewing()
     const finishes = type === AcknowledgeType.accept || type === AcknowledgeType.reject
     if (this.#hasEnded && !finishes) return this.#settled.resolve()

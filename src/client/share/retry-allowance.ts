@@ -18,6 +18,8 @@ export class RetryAllowance {
   /** The leaders that have retries, in the order in which they may deliver them. */
   readonly #leaders = new Set<number>()
   #held = 0
+  /** The held retries that hang. The other handlers are divided as if there were no more. */
+  #hung = 0
   #takenAtMs = 0
   #hasSeenFirst = false
   #firstAtMs = -Infinity
@@ -34,8 +36,9 @@ export class RetryAllowance {
     if (this.#hasSeenFirst) this.#firstAtMs = nowMs
     this.#hasSeenFirst = false
     if (nowMs < Math.min(this.#rest.endMs, Math.max(this.#rest.startMs, this.#firstAtMs) + idleMs)) return 0
-    const limit = nowMs < this.#firstAtMs + arrivingMs ? Math.max(1, this.handlers >> 1) : this.handlers
-    return Math.max(0, limit - this.#held)
+    const usable = this.handlers - this.#hung
+    const limit = usable > 1 && nowMs < this.#firstAtMs + arrivingMs ? usable >> 1 : usable
+    return Math.max(0, limit - (this.#held - this.#hung))
   }
 
   /** A waiting fetch cannot learn that a retry has ended, so it waits for a fraction of the time that retries take. */
@@ -63,6 +66,13 @@ export class RetryAllowance {
     this.#hasSeenFirst = true
   }
 
+  /** Counts a held retry as hung until its run ends. */
+  async setAside (run: Promise<void>): Promise<void> {
+    this.#hung++
+    await run
+    this.#hung--
+  }
+
   /** Counts retries until the returned function is called. */
   take (count: number): () => void {
     const takenAtMs = this.#takenAtMs = this.#clock.monotonicMs()
@@ -70,7 +80,7 @@ export class RetryAllowance {
     return () => {
       const nowMs = this.#clock.monotonicMs()
       this.#held -= count
-      if (count === this.handlers) this.#rest = { startMs: nowMs, endMs: nowMs + (nowMs - takenAtMs) }
+      if (count >= this.handlers - this.#hung) this.#rest = { startMs: nowMs, endMs: nowMs + (nowMs - takenAtMs) }
     }
   }
 }

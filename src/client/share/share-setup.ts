@@ -35,14 +35,10 @@ export interface ShareOptions {
 export interface AttemptRules {
   readonly policy: CheckedPolicy
   readonly limit: TimeLimit | undefined
-  /** How long the consumer starts nothing else for the sake of suspects, before it takes a handler to be hung. */
-  readonly hungMs: number
 }
 
 /** How long a handler has to react to its timeout, if no order depends on it. */
 const reactMsMax = 1000
-/** A handler counts as hung this many lock durations after its timeout: five minutes by default. */
-const hungLocks = 10
 const defaultRetryDelayMs = 1000
 /** A dead member keeps its partitions until its session ends. A short one is safe, because locks protect messages. */
 const shortSession = { 'share.session.timeout.ms': '15000' }
@@ -91,7 +87,7 @@ export async function prepareGroup (router: TopicRouter, options: ShareOptions):
   // A handler that hangs keeps its key for as long as a consumer that is frozen would.
   const graceMs = orderBy === 'key' ? lockMs : reactMsMax
   const limit = timeoutMs === undefined ? undefined : { timeoutMs, graceMs }
-  return { policy: { ...policy, maxRetries }, limit, hungMs: (timeoutMs ?? 0) + hungLocks * lockMs }
+  return { policy: { ...policy, maxRetries }, limit }
 }
 
 /** Apache Kafka has share groups too, but lacks the additions with which this consumer counts and delays attempts. */

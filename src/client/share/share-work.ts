@@ -32,8 +32,7 @@ export interface ShareWorkOptions extends LockOwner {
   readonly slots: Slots
   readonly retries: RetryAllowance
   readonly concurrency: number
-  /** The longest wait for the handlers before a group of suspects, and for those of the group. */
-  readonly hungMs: number
+  readonly hasTimeLimit: boolean
   readonly stop: AbortSignal
   /** Stops the consumer with an error. */
   readonly fail: (error: unknown) => void
@@ -43,6 +42,8 @@ interface Work extends Delivery {
   readonly isRetry: boolean
   /** The leader's limit on a group of suspects. It is -1 from a leader that knows neither groups nor the allowance. */
   readonly maxSuspects: number
+  /** After this time, its handler counts as hung, and so do those for which it waits. */
+  readonly hungMs: number
 }
 
 /** Suspects that run together, and beside nothing else. Those of several partitions may join until it starts. */
@@ -67,10 +68,9 @@ export class ShareWork {
   /** Each function starts a message that waits for a running handler to end. */
   readonly #queued = new Set<() => void>()
   #running = 0
-  /** The running handlers that started in an earlier era. Suspects do not wait for them again. */
-  #hung = 0
-  #era = 0
-  /** Resolved when a handler ends and leaves only hung ones. */
+  /** The locks of the queued and running handlers, except those for which suspects have once waited in vain. */
+  readonly #awaited = new Set<MessageLock>()
+  /** Resolved when the last handler ends. */
   #idle: PromiseWithResolvers<void> | undefined
   #group: Group | undefined
 
@@ -80,11 +80,13 @@ export class ShareWork {
 
   add (partition: SharePartition, { records, acquiredRecords, maxSuspects }: Acquired, lease: Lease): void {
     const decoded = this.#decode(partition, records)
-    for (const { firstOffset, lastOffset, deliveryCount, lapses } of acquiredRecords) {
+    for (const { firstOffset, lastOffset, deliveryCount, lapses, omittedLapses } of acquiredRecords) {
       // Lapses count as no attempts, because any other message may have caused the crash.
       const attempt = Math.max(1, deliveryCount - lapses)
       const isSuspect = maxSuspects !== 0 && lapses >= suspectLapses
       const isRetry = deliveryCount > 1
+      // Each crash that did not count earns more time, so that even a slow culprit is alone in the end.
+      const hungMs = lease.lockMs * (maxSuspects === 1 ? 1 + omittedLapses : 1)
       for (let offset = firstOffset; offset <= lastOffset; offset++) {
         const lock = new MessageLock(partition, offset, lease, this.#options)
         this.#locks.add(lock)
@@ -92,7 +94,7 @@ export class ShareWork {
         if (record === undefined) this.#settle(lock, decoded ? AcknowledgeType.gap : AcknowledgeType.giveBack)
         else {
           this.#process(
-            { message: messageOf(partition, record), lock, attempt, isSuspect, isRetry, maxSuspects },
+            { message: messageOf(partition, record), lock, attempt, isSuspect, isRetry, maxSuspects, hungMs },
             partition,
             lease
           )
@@ -104,7 +106,7 @@ export class ShareWork {
   /** Asks the running handlers to finish, and resolves when they have. */
   async drain (): Promise<void> {
     for (const lock of this.#locks) lock.interrupt()
-    while (this.#running > 0) await this.#nextIdle()
+    while (this.#running > 0) await (this.#idle ??= Promise.withResolvers()).promise
   }
 
   /** Gives back the messages whose handlers have not ended, and resolves when all locks are settled. */
@@ -155,7 +157,7 @@ export class ShareWork {
   }
 
   async #retry (work: Work): Promise<void> {
-    const { retries, concurrency } = this.#options
+    const { retries, concurrency, hasTimeLimit } = this.#options
     // Several fetches may have stated the same allowance. An older leader would only send the message again at once.
     if (retries.free === 0 && work.maxSuspects >= 0) return
     const release = retries.take(work.isSuspect ? concurrency : 1)
@@ -166,7 +168,12 @@ export class ShareWork {
       const [run] = await this.#group.ended
       release()
       await run
-    } else await this.#run(work).then(release)
+    } else {
+      const run = this.#runAndSettle(work)
+      await (hasTimeLimit ? work.lock.ended() : endsWithin(work.lock.ended(), work.hungMs))
+      await retries.setAside(run)
+      release()
+    }
   }
 
   async #join (group: Group, work: Work): Promise<void> {
@@ -177,18 +184,23 @@ export class ShareWork {
     await runs[group.members.indexOf(work)]
   }
 
+  /** Also ends the lock of a message whose handler could not start. */
+  async #runAndSettle (delivery: Delivery): Promise<void> {
+    await this.#run(delivery)
+    delivery.lock.settle(AcknowledgeType.giveBack)
+  }
+
   async #run (delivery: Delivery): Promise<void> {
     const { attempts, concurrency, stop } = this.#options
+    this.#awaited.add(delivery.lock)
     if (this.#running < concurrency) this.#running++
     else if (!await this.#succeedHandler()) return
-    const era = this.#era
     while (this.#turns.isDue()) await this.#turns.next()
     if (delivery.lock.isDoubtful) await delivery.lock.renew()
     if (delivery.lock.isHeld && !stop.aborted) delivery.lock.settle(await attempts.run(delivery))
-    if (era !== this.#era) this.#hung--
     const [next] = this.#queued
     if (next !== undefined) next()
-    else if (--this.#running === this.#hung) {
+    else if (--this.#running === 0) {
       this.#idle?.resolve()
       this.#idle = undefined
     }
@@ -210,18 +222,16 @@ export class ShareWork {
   /** Processes suspects while the consumer holds nothing else, so that another crash narrows the search to them. */
   async #runApart (members: readonly Work[]): Group['ended'] {
     const { slots, concurrency } = this.#options
+    const { lock, maxSuspects, hungMs } = members[0]!
     slots.take(concurrency)
-    await this.#untilIdleOrHung()
+    await this.#untilIdleOrHung(hungMs)
     this.#group!.room = 0
     await this.#flush(this.#locks.difference(new Set(members.map(({ lock }) => lock))))
-    const { lock, maxSuspects } = members[0]!
-    const isAlone = members.length === 1 && this.#running === 0
-    if (isAlone && maxSuspects > 0) await endsWithin(lock.renew(AcknowledgeType.isolate), flushMsMax)
-    const runs = members.map(async work => {
-      await this.#run(work)
-      work.lock.settle(AcknowledgeType.giveBack)
-    })
-    await this.#untilIdleOrHung()
+    const isAlone = members.length === 1 && this.#running === 0 && maxSuspects > 0
+    if (isAlone) await endsWithin(lock.renew(AcknowledgeType.isolate), flushMsMax)
+    const runs = members.map(work => this.#runAndSettle(work))
+    await this.#untilIdleOrHung(hungMs)
+    if (isAlone && lock.isHeld) await Promise.race([lock.renew(AcknowledgeType.accompany), lock.ended()])
     await this.#flush(this.#locks)
     slots.release(concurrency)
     this.#group = undefined
@@ -229,24 +239,20 @@ export class ShareWork {
   }
 
   async #flush (locks: Iterable<MessageLock>): Promise<void> {
-    await endsWithin(Promise.all(Array.from(locks, ({ settled }) => settled)), flushMsMax)
+    await endsWithin(Promise.all([...locks].filter(lock => !lock.isInUse).map(lock => lock.settled)), flushMsMax)
   }
 
   /** Gives up after a time, or one handler that never ends would stop all keys of this consumer. */
-  async #untilIdleOrHung (): Promise<void> {
-    const { stop, hungMs } = this.#options
-    if (this.#running === this.#hung || await endsWithin(untilAborted(this.#nextIdle(), stop), hungMs)) return
-    this.#era++
-    this.#hung = this.#running
-  }
-
-  async #nextIdle (): Promise<void> {
-    await (this.#idle ??= Promise.withResolvers()).promise
+  async #untilIdleOrHung (hungMs: number): Promise<void> {
+    const ended = Promise.all(Array.from(this.#awaited, lock => lock.ended()))
+    await untilAborted(endsWithin(ended, hungMs), this.#options.stop)
+    this.#awaited.clear()
   }
 
   /** Settles the lock with `type`, unless its handler has decided already, and then forgets it. */
   async #settle (lock: MessageLock, type: AcknowledgeType): Promise<void> {
     await lock.settle(type)
     this.#locks.delete(lock)
+    this.#awaited.delete(lock)
   }
 }

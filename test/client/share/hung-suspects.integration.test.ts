@@ -2,24 +2,63 @@
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { join } from 'node:path'
-import t from 'tap'
+import t, { type Test } from 'tap'
 import { openBroker } from '../../broker/kit.ts'
 import { until } from '../../until.ts'
 import { Stage } from './kit.ts'
 
 t.setTimeout(600_000)
-t.jobs = 2
+t.jobs = 4
 
 const { address } = await openBroker(t, { logFlush: 'os', logInternalFlush: 'os' })
 
+const startWorker = ({ name }: Stage, ...rest: string[]) =>
+  spawn(process.execPath, [join(import.meta.dirname, 'crashing-worker.ts'), address, name, ...rest], {
+    stdio: 'ignore'
+  })
+
+async function withMessage (t: Test): Promise<Stage> {
+  const stage = new Stage(t, address)
+  await stage.client.admin().createTopic({ name: stage.name, partitions: 1 })
+  await stage.lockFor(1000)
+  await stage.send(['7'])
+  return stage
+}
+
+async function withSuspect (t: Test): Promise<Stage> {
+  const stage = await withMessage(t)
+  for (let i = 0; i < 2; i++) await once(startWorker(stage), 'exit')
+  return stage
+}
+
+t.test('a message that takes longer than a lock to kill its consumer becomes a dead letter', async t => {
+  const stage = await withSuspect(t)
+  let worker = startWorker(stage, '1500')
+  t.teardown(() => worker.kill('SIGKILL'))
+  await until(async () => {
+    if (worker.signalCode !== null) worker = startWorker(stage, '1500')
+    return (await stage.deadLetters()).length > 0
+  })
+  t.match(await stage.deadLetters(), [{ offset: 0, error: /crashed/ }])
+})
+
+t.test('a hung retry leaves an allowance for others while first attempts keep arriving', async t => {
+  const stage = await withMessage(t)
+  stage.start({ concurrency: 3 }, async ({ value, attempt }, { signal }) => {
+    if (String(value) !== 'healthy' && attempt === 1) throw new Error('not yet')
+    if (String(value) === '7') await once(signal, 'abort')
+  })
+  await stage.saw('7/2')
+  await stage.send(['later'])
+  await t.resolves(until(async () => {
+    await stage.send(['healthy'])
+    return stage.seen.includes('later/2')
+  }))
+})
+
 for (const hung of ['7', 'other']) {
   t.test(`a consumer with the suspect 7 continues although the handler of ${hung} hangs`, async t => {
-    const stage = new Stage(t, address)
-    await stage.client.admin().createTopic({ name: stage.name, partitions: 1 })
-    await stage.lockFor(1000)
-    await stage.send(['7'])
-    const args = [join(import.meta.dirname, 'crashing-worker.ts'), address, stage.name]
-    for (let i = 0; i < 2; i++) await once(spawn(process.execPath, args, { stdio: 'ignore' }), 'exit')
+    const stage = await withSuspect(t)
     await stage.send(['other'])
     const consumer = stage.start({ orderBy: 'none', concurrency: 4 }, async ({ value, attempt }, { signal }) => {
       if (String(value) === hung) await once(signal, 'abort')
