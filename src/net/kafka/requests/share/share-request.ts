@@ -95,5 +95,6 @@ export function respondWith (
     hints ??= new LeaderHints(context, exchange.session.listener)
     result.currentLeader = hints.of(errorCode, context.metadata.byId(topicId)?.partitions[index]) ?? undefined
   }
-  exchange.respond({ acquisitionLockTimeoutMs, topics: [...topics.values()], nodeEndpoints: hints?.endpoints, hasRetries })
+  const nodeEndpoints = hints?.endpoints
+  exchange.respond({ acquisitionLockTimeoutMs, topics: [...topics.values()], nodeEndpoints, hasRetries })
 }
