@@ -89,7 +89,7 @@ groups:
           severity: critical
         annotations:
           summary: A partition is not served, because its log is damaged
-          description: The broker's log names the partition. Restore it from a backup, or delete its topic.
+          description: The broker's log names the partition. Delete nothing, and follow docs/operations/damaged-data.md.
       - alert: RingMQDiskFull
         expr: ringmq_disk_used_ratio > 0.9
         for: 1m

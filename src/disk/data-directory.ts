@@ -132,7 +132,7 @@ export class DataDirectory {
       } else if (await disk.stat(identityPath) !== undefined) {
         throw new Error(
           await readChecked(disk, identityPath, Infinity) === undefined
-            ? `${identityPath} is damaged: restore it, or start with an empty data_dir`
+            ? `${identityPath} is damaged: keep the folder, and see docs/operations/damaged-data.md`
             : `a newer version of RingMQ has used ${path}: start that version, and keep the folder`
         )
       } else {

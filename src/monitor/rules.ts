@@ -154,7 +154,7 @@ export function alertRules (config: MonitorConfig): Readonly<Record<RuleName, Ru
       ...own,
       severity: 'critical',
       condition: 'A partition is not served, because its log is damaged',
-      remedy: "The broker's log names the partition. Restore it from a backup, or delete its topic.",
+      remedy: "The broker's log names the partition. Delete nothing, and follow docs/operations/damaged-data.md.",
       promql: 'ringmq_quarantined_partitions > 0',
       check: above('quarantined', 0),
       summary: (broker, count) => `Broker ${broker} has ${counted(count, 'damaged partition')}`

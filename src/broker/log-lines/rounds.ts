@@ -27,7 +27,10 @@ export function roundLogger (logger: Logger, name: LogName, onDamage: () => void
       lastUnreadable = unreadable
     } else if (outcome.state === 'damaged') {
       onDamage()
-      logger.error({ ...name, ...outcome.damage }, 'compaction has stopped at a damaged segment; restore the partition')
+      logger.error(
+        { ...name, ...outcome.damage },
+        'compaction has stopped at a damaged segment; see docs/operations/damaged-data.md'
+      )
     } else if (outcome.state === 'full' && isNew) {
       logger.warn({ ...name }, 'the disk is too full for compaction, which resumes when more is free')
     } else if (outcome.state === 'failed' && isNew) {

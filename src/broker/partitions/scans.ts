@@ -137,7 +137,7 @@ export class Scans {
       this.#onDamage()
       this.#logger.error(
         { partition: name, ...damage },
-        'a closed segment is damaged on disk; restore it from a backup'
+        'a closed segment is damaged on disk; see docs/operations/damaged-data.md'
       )
     }
     return true

@@ -50,7 +50,7 @@ async function replayInto (
 ): Promise<void> {
   const name = requireTopic(config)
   if ((await cluster.existingTopics([target])).length > 0) {
-    throw new BackupError('rejected', `topic ${target} exists already; delete it, or choose another name with --as`)
+    throw new BackupError('rejected', `topic ${target} exists already; choose another name with --as`)
   }
   const { backupOfPredecessor, newestBackupWith, storedTopic } = await import('../../broker/salvage/stored-topic.ts')
   const { clusterId } = await (await cluster.any()).request(metadata, 12, { topics: [], allowAutoTopicCreation: false })
