@@ -44,6 +44,10 @@ t.test('the chart', needs('helm'), async t => {
     render('backup=null,restore=null,rack=null,jobs=null,userId=null'),
     'reused values may lack sections'
   )
+  t.strictSame(await podOf('volumeName=null'), pod, 'and then keep their volumes')
+  const { volumeClaimTemplates, template } = find(await render('volumeName=restored'), 'StatefulSet').spec
+  t.equal(volumeClaimTemplates[0].metadata.name, 'restored')
+  t.equal(template.spec.containers[0].volumeMounts.find(({ name }: any) => name === 'restored').mountPath, '/data')
   t.notOk('runAsUser' in (await podOf('userId=auto')).spec.securityContext)
 
   const objects = await render('config.bind_addr=::,jobs.enabled=true,rack.names={a,b,c},security.mode=migrate')

@@ -20,14 +20,33 @@ export function textOf (page: string): string {
     .replace(/<!-- ([^:\n]+): begin \(npm run [^]*?<!-- \1: end -->/g, block => block.replace(/.+/g, ''))
 }
 
+const fencedBlock = /^( *)```(\w*)\n([^]*?)^\1```/gm
+
 /** The fenced blocks of a page that are in one of these languages, or all if none is given. */
 export function blocksOf (page: string, ...languages: string[]): Block[] {
   const text = textOf(page)
-  return Array.from(text.matchAll(/^( *)```(\w*)\n([^]*?)^\1```/gm), ({ 1: indent, 2: language, 3: code, index }) => ({
+  return Array.from(text.matchAll(fencedBlock), ({ 1: indent, 2: language, 3: code, index }) => ({
     language: language!,
     code: code!.replace(new RegExp(`^${indent}`, 'gm'), ''),
     place: `${page}:${text.slice(0, index).split('\n').length}`
   })).filter(({ language }) => languages.length === 0 || languages.includes(language))
+}
+
+export interface Section {
+  readonly heading: string
+  /** The text up to the next heading of any level, without its blocks. */
+  readonly prose: string
+  readonly blocks: readonly Block[]
+}
+
+export function sectionsOf (page: string): Section[] {
+  const blocks = blocksOf(page)
+  // A comment in a block would look like a heading.
+  return textOf(page).replace(fencedBlock, '\0').split(/^(?=#+ )/m).map(text => {
+    const heading = /^#+ (.*)/.exec(text)?.[1] ?? ''
+    const parts = text.split('\0')
+    return { heading, prose: parts.join(''), blocks: blocks.splice(0, parts.length - 1) }
+  })
 }
 
 /** The name under which a reader saves the block, if its first line is a comment with a file name. */

@@ -105,6 +105,9 @@ storage:
   size: 50Gi
   # Empty: the cluster's default class.
   className: ""
+# The names of the brokers' claims begin with this. A release that is installed with a new name gets empty volumes, as
+# for a restore, and leaves the old ones alone.
+volumeName: data
 
 resources:
   requests: { cpu: "2", memory: 1Gi }

@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict'
 import { mkdtempSync, writeFileSync } from 'node:fs'
 import { resolve } from 'node:path'
+import { sectionsOf } from '../../docs/pages.ts'
 import { until } from '../../until.ts'
 import { Container, type ContainerSpec, type Hosts } from '../container.ts'
 import { containerOf } from '../pod.ts'
@@ -21,7 +22,8 @@ export class Release {
 
   /** Installs or upgrades the release, and returns what Helm printed. @param settings  as for `--set` */
   async apply (values: string, ...settings: string[]): Promise<string> {
-    writeFileSync('values.yaml', values)
+    // The manual's steps append to this file.
+    writeFileSync('values.yaml', `${values.replace(/^ {4}/gm, '')}\n`)
     const flags = ['--values=values.yaml', ...settings.map(setting => `--set=${setting}`)]
     const { stdout, stderr } = await run('helm', 'upgrade', '--install', 'mq', chart, ...flags)
     assert.doesNotMatch(stderr, /warning/i)
@@ -53,6 +55,22 @@ export class Release {
     const output = await new Container(spec!, newFolder(), this.#hosts, this.#hosts.places.length - 1).complete()
     await kubectl('delete job now --cascade=foreground')
     return output
+  }
+
+  /** Follows the manual's steps for a restore, and calls `check` when the brokers are ready after each. */
+  async restore (id: string, check: () => Promise<void>): Promise<void> {
+    const { blocks } = sectionsOf('docs/operations/kubernetes.md').find(({ heading }) =>
+      heading === 'Restore a backup'
+    )!
+    const claims = async () => new Set((await list('pvc')).map(({ metadata }) => metadata.uid))
+    const oldClaims = await claims()
+    for (const { code } of blocks) {
+      await this.#stop()
+      await run('sh', '-ec', `ID=${id}\n${code.replaceAll('deploy/helm/ringmq', `'${chart}'`)}`)
+      await this.start()
+      await check()
+    }
+    assert(oldClaims.isSubsetOf(await claims()), 'the old volumes are kept')
   }
 
   /** Removes the release and the volumes of its brokers. */

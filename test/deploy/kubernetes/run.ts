@@ -139,17 +139,13 @@ async function bucket (): Promise<void> {
   )
   await produce(security.login())
   const { id } = JSON.parse(await release.backUp())
-  await release.destroy()
 
   startups.length = 0
-  await release.apply(text, `restore.backup=${id}`)
-  await release.start()
-  assert.deepEqual(new Set(startups), new Set([false]), 'the liveness probe does not begin during the download')
-  assert(await isLive(release, 0))
-  await checkMessages(security.login())
-  await release.apply(text)
-  await release.start()
-  await checkMessages(security.login())
+  await release.restore(id, async () => {
+    assert.deepEqual(new Set(startups), new Set([false]), 'the liveness probe does not begin during the download')
+    assert(await isLive(release, 0))
+    await checkMessages(security.login())
+  })
   assert.notEqual(JSON.parse(await release.backUp()).id, id)
   await release.destroy()
   await seaweed.close()
@@ -169,10 +165,7 @@ async function claim (): Promise<void> {
   await release.start()
   await produce()
   const { id } = JSON.parse(await release.backUp())
-  await release.destroy()
-  await release.apply(text, `restore.backup=${id}`)
-  await release.start()
-  await checkMessages()
+  await release.restore(id, checkMessages)
   await release.destroy()
 }
 

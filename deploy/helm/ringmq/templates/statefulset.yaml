@@ -1,5 +1,6 @@
 {{- $name := include "ringmq.name" . }}
 {{- $mode := include "ringmq.securityMode" . }}
+{{- $volume := .Values.volumeName | default "data" | quote }}
 {{- $restored := (.Values.restore).backup }}
 {{- $backupClaim := and $restored (.Values.backup).claim }}
 apiVersion: apps/v1
@@ -120,7 +121,7 @@ spec:
             successThreshold: 5
           resources: {{ toJson .Values.resources }}
           volumeMounts:
-            - { name: data, mountPath: /data }
+            - { name: {{ $volume }}, mountPath: /data }
             - { name: tmp, mountPath: /tmp }
             - { name: config, mountPath: /etc/ringmq/config, readOnly: true }
             {{- if ne $mode "off" }}
@@ -158,7 +159,7 @@ spec:
         - { name: secret-{{ $index }}, secret: { secretName: {{ quote $secret }}, defaultMode: 288 } }
         {{- end }}
   volumeClaimTemplates:
-    - metadata: { name: data }
+    - metadata: { name: {{ $volume }} }
       spec:
         accessModes: [ReadWriteOnce]
         {{- with .Values.storage.className }}
