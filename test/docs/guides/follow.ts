@@ -7,12 +7,13 @@
  *   print what the page shows. `…` stands for any part of a line, and on a line of its own for any lines.
  * - A command that ends with `&` runs until `kill %N` or the end of the pass. The page shows how its output begins.
  */
+import { spawnSync } from 'node:child_process'
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import type { Test } from 'tap'
 import { freePorts } from '../../ports.ts'
 import { until } from '../../until.ts'
-import { blocksOf, fileNameOf, transcriptOf } from '../pages.ts'
+import { type Block, fileNameOf, sectionsOf, transcriptOf } from '../pages.ts'
 import { readersProject } from './project.ts'
 import { type Run, Terminal } from './terminal.ts'
 
@@ -23,12 +24,25 @@ export interface GuideOptions {
   readonly continuedBy?: readonly string[]
   /** A script that runs once, before the page. */
   readonly before?: string
+  /** By heading, what happens before a section, such as the accident that it deals with. Written as a `console` block. */
+  readonly given?: Readonly<Record<string, string>>
+  /** By heading, what must hold when the reader reaches the next heading. Written as a `console` block. */
+  readonly outcomes?: Readonly<Record<string, string>>
   /** Text of the page, and what the test uses in its place. */
   readonly replace?: Readonly<Record<string, string>>
   /** Commands that show a state which takes a moment, such as a new cluster's. They are repeated until they show it. */
   readonly repeat?: RegExp
   /** A page that is no guide may describe something that is done only once. */
   readonly passes?: number
+}
+
+/** The variable would give a jobs port to secured brokers, and the same one to all brokers of a cluster. */
+export const noJobsPort = 'unset RINGMQ_JOBS_PORT'
+export const ownBrokers = { broker: false, passes: 1 }
+
+export function needs (...programs: string[]): { skip: string | false } {
+  const missing = programs.find(program => spawnSync('which', [program]).status !== 0)
+  return { skip: missing !== undefined && `${missing} is not installed` }
 }
 
 const shownPorts = ['9092', '9093', '9094', '7001', '7002', '7003', '11300', '3000']
@@ -59,7 +73,7 @@ export async function followGuide (parent: Test, page: string, options: GuideOpt
     await runScript(t, terminal, local(before))
     for (let pass = 1; pass <= passes; pass++) {
       t.comment(`pass ${pass}`)
-      for (const shown of [page, ...continuedBy].flatMap(one => blocksOf(one))) {
+      for (const shown of stepsOf([page, ...continuedBy], options)) {
         const block = { ...shown, code: local(shown.code) }
         const name = fileNameOf(block)
         if (name !== undefined) save(join(terminal.folder, name), block.code)
@@ -74,6 +88,21 @@ export async function followGuide (parent: Test, page: string, options: GuideOpt
       t.notOk((await terminal.run(stopJobs)).hasFailed, 'no background job has failed')
       await terminal.run(`cd '${terminal.folder}'`)
     }
+  })
+}
+
+/** The blocks of the pages, with those that the test adds around their sections. */
+function stepsOf (pages: readonly string[], { given = {}, outcomes = {} }: GuideOptions): Block[] {
+  const sections = pages.flatMap(sectionsOf)
+  const unknown = Object.keys({ ...given, ...outcomes }).find(name => !sections.some(({ heading }) => heading === name))
+  if (unknown !== undefined) throw new Error(`there is no section "${unknown}"`)
+  return sections.flatMap(({ heading, blocks }) => {
+    const added = (text = ''): Block => ({
+      language: 'console',
+      code: `${text.replace(/^\s+/gm, '')}\n`,
+      place: heading
+    })
+    return [added(given[heading]), ...blocks, added(outcomes[heading])]
   })
 }
 

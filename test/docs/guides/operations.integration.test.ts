@@ -1,24 +1,15 @@
 /**
  * Follows the guides on security and the console twice, and the pages for operators once. The commands of
  * docs/operations/deploy.md need root, Docker or Kubernetes, so test/deploy checks their files instead.
+ * The pages that begin with an accident are in runbooks.integration.test.ts.
  */
-import { spawnSync } from 'node:child_process'
 import { join } from 'node:path'
 import t from 'tap'
 import { lightJavaFlags } from '../../../bench/peers/jvm.ts'
 import { kafkaClasspath, kafkaTool } from '../../../bench/peers/kafka.ts'
 import { EtcdServer, withoutEtcd } from '../../discovery/kit.ts'
 import { freePorts } from '../../ports.ts'
-import { followGuide } from './follow.ts'
-
-/** The variable would give a jobs port to secured brokers, and the same one to all brokers of a cluster. */
-const noJobsPort = 'unset RINGMQ_JOBS_PORT'
-const ownBrokers = { broker: false, passes: 1 }
-
-function needs (...programs: string[]): { skip: string | false } {
-  const missing = programs.find(program => spawnSync('which', [program]).status !== 0)
-  return { skip: missing !== undefined && `${missing} is not installed` }
-}
+import { followGuide, needs, noJobsPort, ownBrokers } from './follow.ts'
 
 const kafkaConfigs = async (): Promise<Record<string, string>> => ({
   'kafka-configs.sh': `java ${lightJavaFlags.join(' ')} -cp '${await kafkaClasspath()}' ${kafkaTool.configs}`
@@ -37,20 +28,12 @@ t.test('the security guides', needs('openssl', 'kcat'), async t => {
 
 t.test('the console', async t => await followGuide(t, 'docs/guides/console.md'))
 
-t.test('a blocked key', async t => {
-  await followGuide(t, 'docs/operations/blocked-keys.md', { passes: 1, repeat: /^ringmq group keys / })
-})
-
 t.test('making backups', async t => await followGuide(t, 'docs/operations/backup.md'))
 
 t.test('one broker', needs('openssl', 'jq'), async t => {
   // test/package packs and installs the package.
   const replace = { 'npm ': ': npm ', 'docker ': ': docker ' }
   await followGuide(t, 'docs/operations/install.md', { ...ownBrokers, replace })
-  await followGuide(t, 'docs/operations/folder-copy.md', {
-    ...ownBrokers,
-    continuedBy: ['docs/operations/troubleshooting.md', 'docs/operations/damaged-data.md']
-  })
   await followGuide(t, 'docs/operations/alerts.md', ownBrokers)
   await followGuide(t, 'docs/operations/thread-addresses.md', ownBrokers)
 })
@@ -83,7 +66,15 @@ t.test('certificates and secrets', needs('openssl'), async t => {
     ...ownBrokers,
     before: `${noJobsPort}; export RINGMQ_PROFILE=security/profile.yaml
       ringmq security init security localhost:9092
-      ringmq broker --security on --security-dir security/broker &`
+      ringmq broker --security on --security-dir security/broker &`,
+    given: {
+      'Secure a running cluster': `
+        $ kill %1; mkdir open; cd open; unset RINGMQ_PROFILE
+        $ ringmq broker &
+        $ ringmq produce orders paid
+        …`
+    },
+    outcomes: { 'Secure a running cluster': '$ ringmq consume orders --profile security/profile.yaml\npaid' }
   })
 })
 
@@ -96,10 +87,6 @@ t.test('a cluster that changes', needs('jq', 'java', 'mvn'), async t => {
     replace: { 'port 9095': `port ${port}`, ':7004': `:${port + 1}`, ...await kafkaConfigs() },
     repeat: /cluster (status|remove)/
   })
-})
-
-t.test('disasters', needs('jq'), async t => {
-  await followGuide(t, 'docs/operations/disasters.md', { ...ownBrokers, before: noJobsPort, repeat: /cluster status/ })
 })
 
 t.test('a secured cluster', needs('openssl'), async t => {
