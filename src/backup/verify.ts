@@ -48,8 +48,10 @@ export async function verifyBackup (
       archived.push(object.name)
       // Listings do not show every archive, such as those of Amazon's Intelligent-Tiering.
       const mark = object.name + archiveSuffix
-      if (!marks.has(mark)) await store.put(mark, []).catch((error: Error) => reader.markFailure = error.message)
-      return
+      if (marks.has(mark)) return
+      return await store.put(mark, []).catch((error: Error) => {
+        reader.markFailure = error.message
+      })
     }
     if (problem !== undefined) problems.push(`${owner}: ${problem}`)
     // The object has been put back, so backups may share it again.

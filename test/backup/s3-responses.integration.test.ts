@@ -32,7 +32,7 @@ server.on('connect', (_, socket) => socket.on('error', () => {}).end('HTTP/1.1 4
 await once(server.listen(0, '127.0.0.1'), 'listening')
 const { port } = server.address() as AddressInfo
 const address = `127.0.0.1:${port}`
-t.teardown(() => void server.close())
+t.teardown(async () => await server[Symbol.asyncDispose]())
 t.beforeEach(() => {
   respond = () => undefined
   writes.length = 0
