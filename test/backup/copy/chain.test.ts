@@ -161,7 +161,7 @@ t.test("an excluded topic's last backup stays for as long as the topic", async t
   t.equal((await world.ids()).length, 1)
 })
 
-t.test("a removed backup's objects stay for a day, and pruning replaces no object", async t => {
+t.test("a removed backup's objects stay for a day, and no object is replaced", async t => {
   const world = new World()
   const locked = intercepted(world.store, async (operation, what) => {
     assert(!what.startsWith('put') || !world.store.objects.has(what.slice(4)), what)
@@ -169,7 +169,7 @@ t.test("a removed backup's objects stay for a day, and pruning replaces no objec
   })
   const pruneAfter = async (days: number, full = false): Promise<void> => {
     world.nowMs += days * dayMs
-    await new Pruning(locked, (await world.backUp({ full })).manifest).run(1)
+    await new Pruning(locked, (await world.backUp({ store: locked, full })).manifest).run(1)
   }
   world.log.append(20)
   const { manifest } = await world.backUp()
