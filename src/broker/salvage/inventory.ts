@@ -63,9 +63,10 @@ export async function readInventories (
     if (clusterId !== undefined && stem.split('/')[1] !== clusterId) continue
     let [newest, complete]: Array<Inventory | undefined> = []
     for (const [index, { name }] of versions.filter(isDocument).entries()) {
-      const read = await getDocument<Inventory>(store, name).catch(
-        ifDamaged(({ message }) => onDamaged(message, name))
-      )
+      const read = await getDocument<Inventory>(store, name).catch(ifDamaged(({ message }) => {
+        onDamaged(message, name)
+        return undefined
+      }))
       if (index === 0) newest = read
       if (read?.isComplete !== true) continue
       complete = read
