@@ -1,4 +1,4 @@
-/** A repair loses the chunks that ended transactions, pending messages and jobs, and a real broker restores the rest. */
+/** A repair loses the chunks that ended transactions, pending messages and jobs, and a broker restores the rest. */
 import { rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import t from 'tap'
