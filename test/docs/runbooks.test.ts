@@ -24,9 +24,8 @@ const checklists = [
   'Write errors'
 ]
 
-const destroys = new RegExp(
-  String.raw`(?<![\w-])(?:rm|truncate|kubectl delete|etcdctl del|ringmq \w+ (?:delete|drop|purge))\b(?![^;&]*--dry-run)`
-)
+const destroys =
+  /(?<![\w-])(?:rm|truncate|kubectl delete|etcdctl del|ringmq \w+ (?:delete|drop|purge))\b(?![^;&]*--dry-run)/
 const saves = /\b(?:cp -a|tar -c\w+|ringmq backup (?:create|verify)) /
 
 /** The commands that would destroy something even if nothing had been saved. */
