@@ -81,7 +81,7 @@ t.test('a lost end is proved or listed', async t => {
   const renewed = await useNames('new')
   await delayed.reschedule(moved, new Date(Date.now() + 7_200_000))
   const carls = (await Array.fromAsync(delayed.list({ topic }))).find(({ id }) => id !== moved && id !== renewed)!.id
-  await delayed.reschedule(carls, new Date())
+  await delayed.reschedule(carls!, new Date())
   await until(async () => (await original.values(topic)).length > 0)
   const last = await backUp(site, original)
   const groupsOf = ({ partitions }: Manifest) => partitions.find(({ topic }) => topic === '__consumer_offsets')!
@@ -100,7 +100,7 @@ t.test('a lost end is proved or listed', async t => {
   await using restored = await site.restore(id)
   t.same(await restored.values('payments'), ['committed', 'later'])
   t.same(await restored.values(topic), ['in a transaction'])
-  const states = await Array.fromAsync([old, carls, cancelled, moved, renewed], message => stateOf(restored, message))
+  const states = await Array.fromAsync([old, carls, cancelled, moved, renewed], id => stateOf(restored, id!))
   t.same(states.map(state => state === 'waiting'), [false, false, true, true, true])
   const queue = restored.sdk.jobs()
   t.same((await queue.peekBatch('mail', 'ready', 9)).map(({ body }) => String(body)), ['deleted', 'new'])
