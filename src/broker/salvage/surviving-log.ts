@@ -44,6 +44,8 @@ export interface SurvivingLog {
 export interface SurvivingPartition extends SurvivingLog {
   readonly owner: PartitionState
   readonly cleanEnd: Offset
+  /** The replica may have removed tombstones below this offset. */
+  readonly purgeEnd: number
   readonly epochs: LeaderEpochs
 }
 
@@ -89,6 +91,12 @@ export async function readPartition (files: SurvivingFiles): Promise<SurvivingPa
     if (!isHidden(batch, 0)) visibleEnd = Math.max(visibleEnd, nextOffsetOf(batch, 0))
   })
   const { end } = batches
+  const lost = [...lostBefore(files, firstOffset), ...batches.holes, ...lostAfter(files, batches, end)]
+  const cleaned = await readCleaned(files.disk, files.directory)
+  // A log that has lost this file, or the entry that allowed a purge, must not pass for one with all its tombstones.
+  const cleanEnd = cleaned.cleanEnd || (hasGaps ? owner.purgeTo : 0) as Offset
+  const mayLackEntry = lost.some(({ end }) => end > (snapshot?.offset ?? 0))
+  const purgeEnd = Math.min(cleanEnd, Math.max(owner.purgeTo, mayLackEntry ? cleaned.agedEnd : 0))
   // The snapshot may cover batches that are lost.
   owner.truncate(end)
   owner.starts.commit(end)
@@ -107,11 +115,11 @@ export async function readPartition (files: SurvivingFiles): Promise<SurvivingPa
     },
     state: state.snapshot(firstOffset, Math.min(firstOffset, visibleStart) as Offset),
     batches,
-    lost: [...lostBefore(files, firstOffset), ...batches.holes, ...lostAfter(files, batches, end)],
+    lost,
     owner,
     epochs: files.epochs,
-    // A log that has lost this file must not pass for one that still has all its tombstones.
-    cleanEnd: (await readCleaned(files.disk, files.directory)).cleanEnd || (hasGaps ? owner.purgeTo : 0) as Offset
+    cleanEnd,
+    purgeEnd
   }
 }
 

@@ -116,10 +116,10 @@ function notedBase (draft: Draft, name: PartitionName, found: FoundPartition): P
 
 function sourceOf (found: FoundPartition): LogSource {
   const { batches, lost, bounds: { firstOffset, previousTerm, end } } = found
-  const [cleanEnd, purgeTo] = 'owner' in found ? [found.cleanEnd, found.owner.purgeTo] : [0, 0]
+  const [cleanEnd, purgeEnd] = 'owner' in found ? [found.cleanEnd, found.purgeEnd] : [0, 0]
   // The copier drops a backup's chunks that are much larger than the log, but a damaged log needs them.
   const bytes = lost.length === 0 ? batches.bytes : Infinity
-  const status: LogStatus = { firstOffset, end, bytes, cleanEnd, purgeEnd: Math.min(purgeTo, cleanEnd) }
+  const status: LogStatus = { firstOffset, end, bytes, cleanEnd, purgeEnd }
   const termAt = (offset: number): Term | undefined =>
     offset === firstOffset - 1 ? previousTerm : batches.termAt(offset)
   return {
@@ -136,7 +136,7 @@ function sourceOf (found: FoundPartition): LogSource {
 /** Once tombstones are purged, a less compacted copy cannot fill another survivor's holes, whereas this log can. */
 function dropOutdated (draft: Draft, name: PartitionName, found: FoundPartition): void {
   const copy = draft.get(name)
-  const isOutdated = 'owner' in found && found.owner.purgeTo > 0 && found.cleanEnd > copy.cleanEnd
+  const isOutdated = 'owner' in found && found.purgeEnd > 0 && found.cleanEnd > copy.cleanEnd
   if (isOutdated && found.lost.every(({ start }) => start >= (copy.chunks.at(-1)?.end ?? 0))) draft.set(emptyCopy(copy))
 }
 
