@@ -38,7 +38,7 @@ export function pair (files: Files, random: RandomSource): Damage[] {
   const ofLog = [...files.keys()].filter(path =>
     path.includes(`/${first.split('/').at(-2)}/`) && !path.endsWith('index')
   )
-  const second = pick((way === 'one log' ? ofLog : paths).filter(path => path !== first))
+  const second = pick((way === 'one log' && ofLog.length > 1 ? ofLog : paths).filter(path => path !== first))
   return [first, second].map(path => damageTo(files, path, pick(kinds), random))
 }
 

@@ -3,6 +3,7 @@
  *
  *   --pairs N               default 2000, shared among the scenes
  *   --seed N                chooses what the clients do, and the damage
+ *   --scene NAME            runs only that scene's share
  *   --only PATTERN          runs the cases whose line matches, such as "full 212 " or "repair.*orders"
  *   --release-writes        version 0.3 writes the store and the folders
  *   --release-recovers      version 0.3 also repairs, salvages and restores, which shows its faults
@@ -18,6 +19,7 @@ const { values } = parseArgs({
   options: {
     pairs: { type: 'string', default: '2000' },
     seed: { type: 'string', default: String(Math.floor(Math.random() * 1_000_000)) },
+    scene: { type: 'string' },
     only: { type: 'string', default: '' },
     'release-writes': { type: 'boolean', default: false },
     'release-recovers': { type: 'boolean', default: false }
@@ -30,6 +32,7 @@ const pairs = Math.ceil(Number(values.pairs) / Object.keys(plans).length)
 
 console.log(`seed=${seed}`)
 for (const [index, [name, plan]] of Object.entries(plans).entries()) {
+  if (name !== (values.scene ?? name)) continue
   const [trial, random] = [await Trial.open(plan, seed + index, parts), seededRandom(seed + index)]
   const { files } = trial.scene
   const cases = [[], ...singles(files, random), ...Array.from({ length: pairs }, () => pair(files, random))]
