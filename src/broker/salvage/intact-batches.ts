@@ -76,8 +76,8 @@ export class IntactBatches {
   }
 
   /**
-   * Lowers the last batch's term, if only that batch exceeds `term`. One changed bit would otherwise discredit all later
-   * batches, and let this log win against intact copies.
+   * Lowers the last batch's term, if only that batch exceeds `term`. One changed bit would otherwise discredit all
+   * later batches, and let this log win against intact copies.
    */
   capLastTerm (term: Term): void {
     if ((this.#extents[this.#settledCount - 1]?.term ?? 0) > term) return

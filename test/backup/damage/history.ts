@@ -1,4 +1,4 @@
-/** Makes a scene: three brokers work for four rounds, with a backup after each of the first three, and are then lost. */
+/** Makes a scene: three brokers work for four rounds, are backed up after the first three, and are then lost. */
 import assert from 'node:assert/strict'
 import { retentionPace } from '../../../src/actors/partition/maintenance.ts'
 import { copyTuning } from '../../../src/backup/copy/tuning.ts'

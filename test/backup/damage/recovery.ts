@@ -58,7 +58,7 @@ export async function salvageInto (store: MemoryStore, files: Files): Promise<Fi
 }
 
 /**
- * Verifies a backup, and returns a text that is equal for backups that differ only in their id and their objects' names.
+ * Verifies a backup, and returns a text that is equal for backups that differ only in their ids and names.
  * @throws Error  if the backup is not intact
  */
 export async function contentOf ({ store, manifest }: Recovered): Promise<string> {
