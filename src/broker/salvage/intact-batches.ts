@@ -5,6 +5,7 @@
 import type { Offset, Term } from '../../base/ids.ts'
 import { readAt } from '../../disk/checked-file.ts'
 import { type Disk, errorCode } from '../../disk/disk.ts'
+import type { LeaderEpochs } from '../../log/leader-epochs.ts'
 import { walkValidBatches } from '../../log/recovery/scan.ts'
 import { segmentPath } from '../../log/segments/segment.ts'
 import { gapBatch } from '../../record/gap-batch.ts'
@@ -30,13 +31,15 @@ interface Extent extends OffsetRange {
 
 export class IntactBatches {
   readonly #disk: Disk
+  readonly #epochs: LeaderEpochs
   readonly #extents: Extent[] = []
   /** The number of extents that precede the last batch and the hole before it. */
   #settledCount = 0
   end: Offset
 
-  constructor (disk: Disk, firstOffset: Offset) {
+  constructor (disk: Disk, firstOffset: Offset, epochs: LeaderEpochs) {
     this.#disk = disk
+    this.#epochs = epochs
     this.end = firstOffset
   }
 
@@ -80,8 +83,11 @@ export class IntactBatches {
    * later batches, and let this log win against intact copies.
    */
   capLastTerm (term: Term): void {
-    if ((this.#extents[this.#settledCount - 1]?.term ?? 0) > term) return
-    for (const extent of this.#extents.slice(this.#settledCount)) extent.term = Math.min(extent.term, term) as Term
+    const before = this.#extents[this.#settledCount - 1]?.term ?? 0
+    if (before > term || (this.#extents.at(-1)?.term ?? 0) <= term) return
+    // A delivered message must keep the term of the entry before it, or it is delivered again.
+    const listed = Math.max(before, this.#epochs.termAt(this.end - 1 as Offset) ?? (before || term))
+    for (const extent of this.#extents.slice(this.#settledCount)) extent.term = Math.min(listed, term) as Term
   }
 
   #add (path: string, position: number, batch: Uint8Array): void {

@@ -174,7 +174,7 @@ async function scan (
   firstOffset: Offset,
   visit: (batch: Uint8Array) => void
 ): Promise<IntactBatches> {
-  const batches = new IntactBatches(disk, firstOffset)
+  const batches = new IntactBatches(disk, firstOffset, epochs)
   for (const base of bases) await batches.scan(directory, base, visit)
   // The list of terms is saved with the checkpoint, so it may lack those of later batches.
   const listed = batches.end <= (checkpoint?.written.offset ?? 0) ? epochs.termAt(batches.end - 1 as Offset) : undefined
