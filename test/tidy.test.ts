@@ -128,7 +128,7 @@ const homes: Readonly<Record<string, readonly string[]>> = {
   'cli-progress': ['src/cli/'],
   '@peculiar/x509': ['src/cli/security/authority.ts'],
   'reflect-metadata': ['src/cli/security/authority.ts'],
-  'node:zlib': ['src/record/compression.ts', 'src/base/logging/log-file.ts'],
+  'node:zlib': ['src/record/compression.ts', 'src/base/logging/log-file.ts', 'src/backup/objects.ts'],
   'node:fs': [
     'src/disk/disk.ts',
     'src/base/package-version.ts',

@@ -3,6 +3,7 @@
  *
  * ```
  * backups/CLUSTER/ID.json                             the manifest of a finished backup
+ * spares/CLUSTER/ID.json.gz                           a compressed copy of that manifest
  * drafts/CLUSTER/ID.VERSION.json                      what an unfinished run has uploaded so far
  * removed/CLUSTER/ID-RANDOM.json                      the objects of a backup that was removed within the last day
  * data/CLUSTER/TOPIC_ID-PARTITION/START-END-RANDOM    a chunk
@@ -16,6 +17,7 @@ import { type RandomSource, uuidHex } from '../base/prng.ts'
 import type { PartitionName } from './manifest.ts'
 
 export const manifestsFolder = 'backups/'
+export const sparesFolder = 'spares/'
 export const draftsFolder = (clusterId: string): string => `drafts/${clusterId}/`
 export const removedFolder = (clusterId: string): string => `removed/${clusterId}/`
 export const dataFolder = (clusterId: string): string => `data/${clusterId}/`
@@ -26,6 +28,7 @@ export const archiveSuffix = '.archived'
 export const withoutMark = (name: string): string => name.replace(damageSuffix, '').replace(archiveSuffix, '')
 
 export const manifestName = (clusterId: string, id: string): string => `${manifestsFolder}${clusterId}/${id}.json`
+export const spareOf = (manifest: string): string => `${manifest.replace(manifestsFolder, sparesFolder)}.gz`
 
 /** Returns an id such as `20270104-031500-250f3a`: the time in UTC, its milliseconds and a random part. */
 export function newBackupId (wallMs: number, random: RandomSource): string {

@@ -1,5 +1,7 @@
 /** Writes and reads a store's objects with their SHA-256, so that a reader never uses one that has changed. */
+import { constants } from 'node:buffer'
 import { createHash } from 'node:crypto'
+import { gunzipSync, gzipSync } from 'node:zlib'
 import { BackupError } from './backup-error.ts'
 import type { Manifest, StoredObject } from './manifest.ts'
 import { dataFolder } from './names.ts'
@@ -68,10 +70,14 @@ export async function checkPresent (store: Store, manifest: Manifest, objects = 
   throw new BackupError('damaged', `backup ${manifest.id} is incomplete: ${store.url}/${first} is missing${others}`)
 }
 
-/** Stores a value as JSON with its own checksum, for objects such as manifests whose hash no other object records. */
+/**
+ * Stores a value as JSON with its own checksum, for objects such as manifests whose hash no other object records.
+ * It is compressed if the name ends with `.gz`.
+ */
 export async function putDocument (store: Store, name: string, content: object): Promise<void> {
   const text = JSON.stringify(content)
-  await store.put(name, [Buffer.from(`{"format":${format},"sha256":"${sha256Of([text])}","content":${text}}\n`)])
+  const bytes = Buffer.from(`{"format":${format},"sha256":"${sha256Of([text])}","content":${text}}\n`)
+  await store.put(name, [name.endsWith('.gz') ? gzipSync(bytes) : bytes])
 }
 
 /**
@@ -84,7 +90,8 @@ export async function getDocument<Content> (store: Store, name: string): Promise
   if (bytes === undefined) return undefined
   let document: { readonly format?: number, readonly sha256?: string, readonly content?: Content }
   try {
-    document = JSON.parse(new TextDecoder().decode(bytes)) ?? {}
+    const plain = name.endsWith('.gz') ? gunzipSync(bytes, { maxOutputLength: constants.MAX_STRING_LENGTH }) : bytes
+    document = JSON.parse(new TextDecoder().decode(plain)) ?? {}
   } catch {
     throw damaged(store, name, 'it is not valid JSON')
   }

@@ -1,7 +1,7 @@
 /** Downloads and checks a backup. It marks damaged objects in the store, so that the next backup replaces them. */
 import { CheckedReader } from './assembly/checked-reader.ts'
 import { ObjectArchived } from './backup-error.ts'
-import { readManifest } from './catalog.ts'
+import { manifestProblem, readManifest } from './catalog.ts'
 import { forEach } from './copy/concurrency.ts'
 import { copyTuning } from './copy/tuning.ts'
 import type { Chunk, Manifest, PartitionCopy, StoredObject } from './manifest.ts'
@@ -25,7 +25,8 @@ export async function verifyBackup (
   manifest: Manifest,
   onChecked?: (bytes: number) => void
 ): Promise<Verification> {
-  const problems: string[] = []
+  const ofManifest = await manifestProblem(store, manifest)
+  const problems = ofManifest === undefined ? [] : [`the manifest: ${ofManifest}`]
   const parts: Array<[owner: string, object: StoredObject | Chunk]> = [['the metadata', manifest.metadata]]
   for (const copy of manifest.partitions) {
     const owner = `partition ${copy.partition} of ${copy.topic}`

@@ -96,10 +96,30 @@ t.test('lost snapshots and manifests cost no more than they must, and every comm
 
   await remove(older.metadata)
   await writeFile(join(site.store, 'backups', newer.clusterId, `${id}.json`), '{')
+  await rm(join(site.store, 'spares'), { recursive: true })
   await using bare = await site.restore(await repair())
   t.same(await bare.values('orders'), ['a', 'b'])
   t.match((await site.run('backup verify')).stdout, `because the manifest of ${id} is damaged`)
 
   await rm(join(site.store, 'data'), { recursive: true })
   t.match(await site.attempt('backup repair'), { code: 8, stderr: /is it a complete copy/ })
+})
+
+t.test('the only backup survives the damage or loss of its manifest', async t => {
+  const site = await Site.open(t)
+  await using running = await site.start('data')
+  await running.run('produce orders a')
+  const { id, clusterId } = JSON.parse((await running.run('backup create --json')).stdout)
+  const pathOf = (id: string): string => join(site.store, 'backups', clusterId, `${id}.json`)
+  await rm(pathOf(id))
+  const { stdout, stderr } = await site.run('backup repair --json')
+  t.match(stderr, `the manifest of backup ${id} is missing`)
+  const repaired = JSON.parse(stdout)
+  t.same(repaired.losses, [])
+
+  await writeFile(pathOf(repaired.id), '{')
+  await using restored = await site.restore(repaired.id)
+  t.same(await restored.values('orders'), ['a'])
+  t.match((await site.run('backup repair')).stdout, /^made backup/)
+  t.match((await site.run('backup verify')).stdout, /^backup .* is intact/)
 })

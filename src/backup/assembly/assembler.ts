@@ -1,7 +1,7 @@
 /** Chooses a copy of each log, and fills its holes from all others in the store. See docs/internals/assembly.md. */
 import { BackupError, ifDamaged } from '../backup-error.ts'
 import type { Range } from '../batches.ts'
-import { type ListedBackup, readManifest } from '../catalog.ts'
+import { isOnlySpare, type ListedBackup, readManifest } from '../catalog.ts'
 import { forEach } from '../copy/concurrency.ts'
 import { copyTuning } from '../copy/tuning.ts'
 import type { LogEnd, Manifest, PartitionName } from '../manifest.ts'
@@ -131,8 +131,14 @@ export async function intactManifest (
   { reader, warn }: Pick<Sources, 'reader' | 'warn'>,
   backup: ListedBackup
 ): Promise<Manifest | undefined> {
-  return await readManifest(reader.store, backup).catch(ifDamaged(async ({ message }) => {
-    await reader.once(backup.name, async () => warn(`backup ${backup.id} is not used: ${message}`))
+  const { id, name } = backup
+  let warning = isOnlySpare(backup)
+    ? `the manifest of backup ${id} is missing, so its spare copy ${reader.store.url}/${name} is used`
+    : undefined
+  const manifest = await readManifest(reader.store, backup, text => warning = text).catch(ifDamaged(({ message }) => {
+    warning = `backup ${id} is not used: ${message}`
     return undefined
   }))
+  if (warning !== undefined) await reader.once(name, async () => warn(warning!))
+  return manifest
 }

@@ -1,8 +1,7 @@
 /** Chooses the backup that a run extends. See "The chain of backups" in docs/internals/backup.md. */
 import { unlessUnusable } from '../backup-error.ts'
-import { backupsOf } from '../catalog.ts'
-import type { Manifest, PartitionCopy } from '../manifest.ts'
-import { getDocument } from '../objects.ts'
+import { backupsOf, getManifest } from '../catalog.ts'
+import type { PartitionCopy } from '../manifest.ts'
 import type { DescribedCluster } from '../source.ts'
 import type { Store } from '../stores/store.ts'
 
@@ -34,7 +33,7 @@ export async function findBase (
   for (const backup of new Set([...newest.slice(0, 1), ...noted, ...newest])) {
     const [{ id, name }, isNoted] = [backup, noted.includes(backup)]
     if (!isNoted && unproven !== undefined) break
-    const manifest = await getDocument<Manifest>(store, name).catch(unlessUnusable)
+    const manifest = await getManifest(store, name).catch(unlessUnusable)
     // A salvage may have replaced damaged batches with gaps, so it is never extended.
     if (manifest?.origin !== 'cluster') continue
     const copies = manifest.partitions.map(copy => ({ ...copy, extended: { backup: id, end: copy.end } }))

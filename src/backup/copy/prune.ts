@@ -1,9 +1,18 @@
 /** Removes a cluster's old backups, and then the objects that no backup and no unfinished run needs. */
 import { cryptoRandom, type RandomSource, uuidHex } from '../../base/prng.ts'
 import { BackupError, ObjectLocked, StoreFull, unlessUnusable } from '../backup-error.ts'
-import { backupsOf, type ListedBackup, readManifest } from '../catalog.ts'
+import { backupsOf, getManifest, type ListedBackup, readManifest } from '../catalog.ts'
 import type { Manifest } from '../manifest.ts'
-import { dataFolder, draftsFolder, manifestName, manifestsFolder, removedFolder, withoutMark } from '../names.ts'
+import {
+  dataFolder,
+  draftsFolder,
+  manifestName,
+  manifestsFolder,
+  removedFolder,
+  spareOf,
+  sparesFolder,
+  withoutMark
+} from '../names.ts'
 import { checkPresent, getDocument, objectsOf, putDocument } from '../objects.ts'
 import type { ListedObject, Store } from '../stores/store.ts'
 import { isDocument, listVersions } from '../versions.ts'
@@ -89,6 +98,7 @@ export class Pruning {
     for (const backup of surplus) {
       if (this.#options.isStoreFull !== true) await this.leaveList(backup)
       if (!await this.#remove(backup.name)) break
+      await this.#remove(spareOf(backup.name))
       removed.push(backup.id)
     }
     let freedBytes = 0
@@ -100,7 +110,7 @@ export class Pruning {
 
   /** Protects a backup's objects for a day. Those that a later backup shares get their day when that one is removed. */
   async leaveList ({ id, clusterId, name }: ListedBackup): Promise<void> {
-    const manifest = await getDocument<Manifest>(this.#store, name).catch(unlessUnusable)
+    const manifest = await getManifest(this.#store, name).catch(unlessUnusable)
     if (manifest === undefined) return
     const names = objectsOf(manifest).map(({ name }) => name).filter(name => !this.#needed.has(name))
     for (const name of names) this.#needed.add(name)
@@ -112,8 +122,9 @@ export class Pruning {
   }
 
   async readDrafts (): Promise<void> {
-    await this.#read<DraftContent>(
+    await this.#read(
       draftsFolder(this.#backup.clusterId),
+      getDocument<DraftContent>,
       ({ copies, dropped }) => [...copies.flatMap(namesIn), ...dropped]
     )
   }
@@ -132,7 +143,7 @@ export class Pruning {
     let kept = 1
     for (const backup of older.reverse()) {
       const isWanted = kept < keep
-      const manifest = isWanted || sought.size > 0 ? await getDocument<Manifest>(this.#store, backup.name) : undefined
+      const manifest = isWanted || sought.size > 0 ? await getManifest(this.#store, backup.name) : undefined
       const lastCopies = manifest?.partitions.filter(copy => sought.has(copy[key])) ?? []
       if (!isWanted && lastCopies.length === 0) surplus.push(backup)
       else if (!isWanted) spared.push({ id: backup.id, topics: [...new Set(lastCopies.map(({ topic }) => topic))] })
@@ -159,8 +170,11 @@ export class Pruning {
       }
     }
     const unused = manifests.filter(object => object.name.endsWith('.tmp') && isOld(object))
-    for await (const object of this.#store.list(dataFolder(this.#backup.clusterId))) {
-      if (isOld(object) && !this.#needed.has(withoutMark(object.name))) unused.push(object)
+    for (const { name } of manifests) this.#needed.add(spareOf(name))
+    for (const folder of [`${sparesFolder}${this.#backup.clusterId}/`, dataFolder(this.#backup.clusterId)]) {
+      for await (const object of this.#store.list(folder)) {
+        if (isOld(object) && !this.#needed.has(withoutMark(object.name))) unused.push(object)
+      }
     }
     return unused
   }
@@ -173,16 +187,20 @@ export class Pruning {
     for (let round = 0; round < roundsMax; round++) {
       const countBefore = this.#readDocuments.size
       await this.readDrafts()
-      await this.#read<Manifest>(this.#manifestsFolder, manifest => objectsOf(manifest).map(({ name }) => name))
+      await this.#read(this.#manifestsFolder, getManifest, manifest => objectsOf(manifest).map(({ name }) => name))
       if (this.#readDocuments.size === countBefore) return
     }
     throw new BackupError('failed', `other backups keep starting in ${this.#store.url}`)
   }
 
-  async #read<Content> (folder: string, namesOf: (content: Content) => readonly string[]): Promise<void> {
+  async #read<Content> (
+    folder: string,
+    get: (store: Store, name: string) => Promise<Content | undefined>,
+    namesOf: (content: Content) => readonly string[]
+  ): Promise<void> {
     for (const [stem, [newest]] of await listVersions(this.#store, folder)) {
       if (!isDocument(newest!) || this.#readDocuments.has(stem)) continue
-      const content = await getDocument<Content>(this.#store, newest!.name)
+      const content = await get(this.#store, newest!.name)
       // A version that has vanished causes another round, which looks for its successor.
       this.#readDocuments.add(content === undefined ? newest!.name : stem)
       for (const needed of content === undefined ? [] : namesOf(content)) this.#needed.add(needed)

@@ -4,7 +4,7 @@ import { CheckedReader } from '../../backup/assembly/checked-reader.ts'
 import { heldByBackup, holesIn, keyOf, metadataName, type Source } from '../../backup/assembly/holdings.ts'
 import { BackupError } from '../../backup/backup-error.ts'
 import type { Range } from '../../backup/batches.ts'
-import { backupsOf, nextBackupId } from '../../backup/catalog.ts'
+import { listRecoverable, nextBackupId } from '../../backup/catalog.ts'
 import { allLogs, type Loss } from '../../backup/losses.ts'
 import { isCut, type Manifest } from '../../backup/manifest.ts'
 import type { ClusterPort } from '../../backup/source.ts'
@@ -65,7 +65,7 @@ export async function finishSalvage (
   }
   const { clusterId } = inventories[0]!
   const unread = damaged.filter(name => name.split('/')[1] === clusterId)
-  const [reader, backups] = [new CheckedReader(store), (await backupsOf(store, clusterId)).reverse()]
+  const [reader, backups] = [new CheckedReader(store), (await listRecoverable(store, clusterId)).reverse()]
   let backup: Manifest | undefined
   for (let index = 0; index < backups.length && backup === undefined; index++) {
     const manifest = await intactManifest({ reader, warn }, backups[index]!)

@@ -1,7 +1,7 @@
 /** Finds the cluster of a survivor whose file `meta/identity` is lost. */
 import type { MetadataState } from '../../actors/controller/metadata/state.ts'
 import { BackupError, ifDamaged } from '../../backup/backup-error.ts'
-import { listBackups, readManifest } from '../../backup/catalog.ts'
+import { listRecoverable, readManifest } from '../../backup/catalog.ts'
 import type { StoredObject } from '../../backup/manifest.ts'
 import { getObject } from '../../backup/objects.ts'
 import type { Store } from '../../backup/stores/store.ts'
@@ -23,7 +23,7 @@ export async function findCluster (store: Store, state: MetadataState): Promise<
   const isSame = async (metadata: StoredObject): Promise<boolean> =>
     foldersIn(metadataEntries(await getObject(store, metadata)).machine.state).some(id => folders.includes(id))
   const no = ifDamaged(() => false)
-  for (const backup of (await listBackups(store)).reverse()) {
+  for (const backup of (await listRecoverable(store)).reverse()) {
     if (await readManifest(store, backup).then(({ metadata }) => isSame(metadata)).catch(no)) return backup.clusterId
   }
   for (const { clusterId, metadata } of await readInventories(store, undefined, () => {})) {

@@ -1,5 +1,5 @@
 /** The last step of a repair and of a salvage, which turns the assembled logs into a backup. */
-import { backupsOf, writeManifest } from '../../backup/catalog.ts'
+import { listRecoverable, writeManifest } from '../../backup/catalog.ts'
 import type { Manifest } from '../../backup/manifest.ts'
 import { checkPresent } from '../../backup/objects.ts'
 import type { Store } from '../../backup/stores/store.ts'
@@ -11,7 +11,7 @@ import { decideOutcomes } from '../doubt/decide-outcomes.ts'
  */
 export async function publish (store: Store, manifest: Manifest): Promise<Manifest> {
   await checkPresent(store, manifest)
-  const decided = await decideOutcomes(store, manifest, await backupsOf(store, manifest.clusterId))
+  const decided = await decideOutcomes(store, manifest, await listRecoverable(store, manifest.clusterId))
   await writeManifest(store, decided)
   return decided
 }

@@ -6,7 +6,14 @@ import { intactManifest } from '../../backup/assembly/assembler.ts'
 import type { CheckedReader } from '../../backup/assembly/checked-reader.ts'
 import { heldByBackup } from '../../backup/assembly/holdings.ts'
 import { BackupError } from '../../backup/backup-error.ts'
-import { backupsOf, type ListedBackup, readManifest, repairedId } from '../../backup/catalog.ts'
+import {
+  isOnlySpare,
+  type ListedBackup,
+  listRecoverable,
+  manifestProblem,
+  readManifest,
+  repairedId
+} from '../../backup/catalog.ts'
 import { allLogs, type Loss } from '../../backup/losses.ts'
 import { isCut, type Manifest } from '../../backup/manifest.ts'
 import { objectsOf } from '../../backup/objects.ts'
@@ -23,7 +30,7 @@ export async function repairBackup (
   random: RandomSource = cryptoRandom
 ): Promise<Manifest> {
   const { store } = reader
-  const backups = (await backupsOf(store, clusterId)).reverse()
+  const backups = (await listRecoverable(store, clusterId)).reverse()
   let repaired: Manifest | undefined
   for (const backup of backups) if (backup.id <= id) repaired ??= await intactManifest({ reader, warn }, backup)
   if (repaired === undefined) {
@@ -33,7 +40,9 @@ export async function repairBackup (
   const sources = { reader, choices: [heldByBackup(repaired)], survivors, backups, repaired, warn }
   const { content, logs } = await recover(sources, clusterId, repaired, random)
   const namesIn = (manifest: Manifest): string => objectsOf(manifest).map(({ name }) => name).join()
-  if (repaired.id === id && namesIn({ ...repaired, ...content }) === namesIn(repaired)) return repaired
+  const listed = backups.find(backup => backup.id === repaired.id)!
+  const hasManifest = listed.id === id && !isOnlySpare(listed) && await manifestProblem(store, repaired) === undefined
+  if (hasManifest && namesIn({ ...repaired, ...content }) === namesIn(repaired)) return repaired
 
   const assembled = new Set(logs.map(({ topic, partition }) => `${topic}/${partition}`))
   const losses: Loss[] = (repaired.losses ?? []).filter(({ topic, partition }) =>
@@ -44,7 +53,7 @@ export async function repairBackup (
     losses.push({ kind: 'newest', ...allLogs, text })
   }
   // Objects that pruning has removed meanwhile are no damage.
-  await readManifest(store, repaired.id)
+  await readManifest(store, listed)
   return await publish(store, {
     ...repaired,
     ...content,

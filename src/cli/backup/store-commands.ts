@@ -1,7 +1,7 @@
 /** Implements `ringmq backup list`, `verify` and `repair`, which need only the store. */
 import { CheckedReader } from '../../backup/assembly/checked-reader.ts'
 import { BackupError, ifDamaged } from '../../backup/backup-error.ts'
-import { findBackup, listBackups, readManifest } from '../../backup/catalog.ts'
+import { findRecoverable, listBackups, readManifest } from '../../backup/catalog.ts'
 import { describeLosses } from '../../backup/losses.ts'
 import type { Manifest } from '../../backup/manifest.ts'
 import { bytesOf, objectsOf } from '../../backup/objects.ts'
@@ -70,17 +70,20 @@ async function* describeAll (store: Store) {
   const unread = await listBackups(store)
   while (unread.length > 0) {
     const manifests: Manifest[] = []
+    const fromSpares = new Set<number>()
     for (let objects = 0; objects < listedObjectsMax && unread.length > 0;) {
       const backup = unread.pop()!
       try {
-        manifests.push(await readManifest(store, backup))
+        manifests.push(await readManifest(store, backup, () => fromSpares.add(manifests.length)))
         objects += objectsOf(manifests.at(-1)!).length
       } catch (error) {
         if (!(error instanceof BackupError) || !['damaged', 'rejected', 'notFound'].includes(error.problem)) throw error
         yield { id: backup.id, clusterId: backup.clusterId, problem: error.message }
       }
     }
-    yield* (await countDamaged(store, manifests)).map((count, index) => describe(manifests[index]!, count))
+    yield* (await countDamaged(store, manifests)).map((count, index) =>
+      describe(manifests[index]!, count + Number(fromSpares.has(index)))
+    )
   }
 }
 
@@ -121,7 +124,7 @@ export async function repair (wanted: string | undefined, flags: StoreFlags): Pr
   const store = await openStore(flags.store)
   try {
     const { repairBackup } = await import('../../broker/salvage/repair.ts')
-    const backup = await findBackup(store, wanted)
+    const backup = await findRecoverable(store, wanted)
     const bytes = await readManifest(store, backup).then(bytesOf, ifDamaged(() => 0))
     const { id, losses = [] } = await withProgress(
       bytes,

@@ -29,6 +29,7 @@ interface Program {
   readonly root?: string
   /** How far its clock is ahead. */
   readonly skewMs?: number
+  readonly nodeFlags?: readonly string[]
 }
 
 export class Accounts implements AsyncDisposable {
@@ -73,10 +74,10 @@ export class Accounts implements AsyncDisposable {
   }
 
   /** Runs a command of `ringmq backup`. */
-  async run (line: string, store: string, { root = projectRoot, skewMs = 0 }: Program = {}) {
+  async run (line: string, store: string, { root = projectRoot, skewMs = 0, nodeFlags }: Program = {}) {
     const clock = `--import=data:text/javascript,const now=Date.now;Date.now=()=>now()+${skewMs}`
     const words = [
-      ...startCommand(root).slice(1, -1),
+      ...startCommand(root, nodeFlags).slice(1, -1),
       'backup',
       ...line.split(' '),
       '--store',

@@ -126,7 +126,7 @@ t.test("pruning keeps other clusters' backups, and does not count a salvage", as
 
 t.test('an unreadable manifest stops pruning, but not the backup', async t => {
   const world = await withOldBackups()
-  await world.store.put(world.names('backups/')[1]!, [Buffer.from('{')])
+  for (const folder of ['backups/', 'spares/']) await world.store.put(world.names(folder)[1]!, [Buffer.from('{')])
   const { manifest, uploadedBytes } = await world.backUp()
   t.equal(uploadedBytes, metadataBytes, 'the backup before it is extended')
   const before = world.names('')

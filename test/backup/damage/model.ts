@@ -2,6 +2,7 @@
  * The plain model of a recovery. It compares the damaged files with the whole ones to find the intact batches, and
  * follows the rules of docs/internals/backup.md to say which of them must return. It uses no code of the product.
  */
+import { gunzipSync } from 'node:zlib'
 import type { Manifest } from '../../../src/backup/manifest.ts'
 import { type Batch, batchesIn } from './batches.ts'
 import { type Files, type Log, purgedTopic, type Scene, type Source, type Transaction } from './scene.ts'
@@ -53,7 +54,9 @@ export class Model {
         isWhole(path) ||
         (path.endsWith('.log') && files.get(path)?.subarray(position, position + bytes.length).equals(bytes))
       )
-    const backups = this.#scene.backups.filter(({ path, isUndone }) => isWhole(path) && isUndone !== true)
+    const backups = this.#scene.backups.filter(({ path, isUndone }) =>
+      (isWhole(path) || hasSpare(files, path)) && isUndone !== true
+    )
     const candidates = [backups.at(-1)!, ...method === 'salvage' ? survivors : []]
     const sources = [...backups, ...candidates].sort((a, b) => a.atMs - b.atMs)
     const logs = new Map(
@@ -124,6 +127,15 @@ export class Model {
     if (manifest !== undefined) return [`store/${state.name}`]
     const folder = `${source.path}/topics/${topicId}`
     return [...this.#scene.files.keys()].filter(path => path.startsWith(folder) && /\.(log|snapshot)$/.test(path))
+  }
+}
+
+/** Some bytes of a compressed file do not matter, so a changed spare may still be readable. */
+function hasSpare (files: Files, manifest: string): boolean {
+  try {
+    return gunzipSync(files.get(`${manifest.replace('/backups/', '/spares/')}.gz`) ?? '').length > 0
+  } catch {
+    return false
   }
 }
 

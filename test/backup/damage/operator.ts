@@ -1,6 +1,6 @@
 /** Repairs and salvages as the commands do. Only the losses that the stored manifest keeps count as listed. */
 import { CheckedReader } from '../../../src/backup/assembly/checked-reader.ts'
-import { findBackup, readManifest } from '../../../src/backup/catalog.ts'
+import { findRecoverable, readManifest } from '../../../src/backup/catalog.ts'
 import { seededRandom } from '../../../src/base/prng.ts'
 import { repairBackup } from '../../../src/broker/salvage/repair.ts'
 import type { MemoryStore } from '../memory-store.ts'
@@ -11,7 +11,7 @@ export { contentOf, restore } from './recovery.ts'
 
 export async function repair (files: Files): Promise<Recovered> {
   const store = storeOf(files)
-  await repairBackup(new CheckedReader(store), await findBackup(store, undefined), () => {}, seededRandom(1))
+  await repairBackup(new CheckedReader(store), await findRecoverable(store, undefined), () => {}, seededRandom(1))
   return await newestIn(store)
 }
 

@@ -36,7 +36,7 @@ t.test('create, list, verify and repair', async t => {
   await run(create)
   t.match(await json(`backup verify --store ${store}`), { intact: true })
 
-  writeFileSync(globSync(`${store}/backups/*/*`).sort()[0]!, '')
+  for (const folder of ['backups', 'spares']) writeFileSync(globSync(`${store}/${folder}/*/*`).sort()[0]!, '')
   t.match(await run(`backup list --store ${store}`), { code: 0, stdout: /unreadable.*\n.*without clicks/ })
   t.match(await run(`${create} --keep 9`), { code: 8, stderr: /is complete, but old backups could not be removed/ })
 })
