@@ -1,6 +1,7 @@
 /** A store in a folder. Only its owner can read it, because a backup holds all messages and password verifiers. */
 import { constants, type FileHandle, mkdir, open, readdir, rename, rm, rmdir, stat } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
+import { realDelay } from '../../base/host/real-timers.ts'
 import { cryptoRandom } from '../../base/prng.ts'
 import { whenFree } from '../../disk/busy-paths.ts'
 import { errorCode, isDiskFull, isMissing, privateModes } from '../../disk/disk.ts'
@@ -13,6 +14,7 @@ import { isForeign, type ListedObject, type Store } from './store.ts'
 const createAttemptsMax = 3
 /** A folder is read again if one of its files vanishes during a listing, because that file may have a successor. */
 const listPassesMax = 5
+const rereadPauseMs = 250
 
 export class FolderStore implements Store {
   readonly url: string
@@ -43,11 +45,19 @@ export class FolderStore implements Store {
 
   async get (name: string): Promise<Uint8Array | undefined> {
     const path = this.#pathOf(name)
-    return await this.#explained(orAbsent(readAtOnce(path))).catch((error: Error) => {
-      // A bad sector, or a file system's own checksum, shows as EIO. New backups must stop using such a file.
-      if (errorCode(error.cause) !== 'EIO') throw error
-      throw new BackupError('damaged', `${path} is damaged: the disk cannot read it (EIO)`, { cause: error.cause })
-    })
+    for (let isRetry = false;; isRetry = true) {
+      try {
+        return await this.#explained(orAbsent(readAtOnce(path)))
+      } catch (error) {
+        const { cause } = error as BackupError
+        if (errorCode(cause) !== 'EIO') throw error
+        // A bad sector, or a file system's own checksum, shows as EIO. New backups must stop using such a file.
+        if (isRetry) throw new BackupError('damaged', `${path} is damaged: the disk cannot read it (EIO)`, { cause })
+      }
+      // So does a network mount's timeout, which either passes or affects the folder too.
+      await realDelay(rereadPauseMs)
+      await this.#explained(orAbsent(readdir(dirname(path))))
+    }
   }
 
   /** Also lists the temporary files of killed runs, so that pruning removes them like any other unused object. */

@@ -4,13 +4,14 @@ import { existsSync, globSync, promises, utimesSync, writeFileSync } from 'node:
 import { syncBuiltinESMExports } from 'node:module'
 import { basename, dirname, join } from 'node:path'
 import t, { type Test } from 'tap'
+import { openStore } from '../../../src/backup/stores/open-store.ts'
 import { exitCode } from '../../../src/cli/failure.ts'
 import { Site } from '../../broker/salvage/kit.ts'
 
 t.setTimeout(300_000)
 
 /** Makes a function of the file system fail for some paths, until the test ends. */
-function failing (t: Test, name: 'rename' | 'open', code: string, fails: (path: string) => boolean): void {
+function failing (t: Test, name: 'rename' | 'open' | 'readdir', code: string, fails: (path: string) => boolean): void {
   const real = promises[name] as (...given: unknown[]) => Promise<unknown>
   const use = (replacement: typeof real): void => {
     Object.assign(promises, { [name]: replacement })
@@ -72,6 +73,17 @@ t.test('a folder store', async t => {
 
   await site.run(`backup salvage --data-dir ${site.path('empty')}`)
   t.match((await site.run('backup list')).stderr, 'waits for "backup salvage --finish"')
+})
+
+t.test("a network mount's timeout is no damage", async t => {
+  const store = await openStore(t.testdir({ chunk: 'lamp' }))
+  let failures = 1
+  for (const name of ['open', 'readdir'] as const) {
+    failing(t, name, 'EIO', path => path.startsWith(store.url) && failures-- > 0)
+  }
+  t.equal(String(await store.get('chunk')), 'lamp')
+  failures = 3
+  await t.rejects(store.get('chunk'), { problem: 'failed' })
 })
 
 t.test('a read-only disk is named as the cause', async t => {
