@@ -9,6 +9,8 @@ import type { Chunk, Manifest } from '../../src/backup/manifest.ts'
 import { chunkName } from '../../src/backup/names.ts'
 import { putObject } from '../../src/backup/objects.ts'
 import type { Store } from '../../src/backup/stores/store.ts'
+import { compactionBatch } from '../../src/record/control-record.ts'
+import { stamp } from '../../src/record/record-batch.ts'
 import { gapsIn, intercepted, shrinkChunks, World } from './copy/kit.ts'
 
 t.teardown(shrinkChunks())
@@ -74,6 +76,21 @@ t.test('the history that a rollback has undone fills nothing, and is named', asy
   const { content, losses } = await scene.assemble(newest)
   t.same(gapsIn(content), [[10, 20]], 'the first chunk has a twin')
   t.match(losses, [`offsets 10 to 19 are damaged; backup ${undone.id} has some of them, but nothing proves`])
+})
+
+t.test('an equal chunk without messages replaces its twin, but proves nothing about earlier offsets', async t => {
+  const scene = new Scene()
+  const entry = compactionBatch({ cleanTo: 3, purgeTo: 0 }).slice()
+  stamp(entry, 0, 10, 1)
+  scene.log.append(10, 'undone').batches.push(entry)
+  await scene.add(0)
+  scene.log.batches.length = 0
+  scene.log.append(10, 'real').batches.push(entry)
+  const newest = await scene.add(0, { full: true })
+  for (const index of [0, 1]) {
+    scene.lose(newest, index)
+    t.same(gapsIn((await scene.assemble(newest)).content), [[0, 10]])
+  }
 })
 
 t.test('a salvage takes what is left of the newest backup, or else the next one', async t => {

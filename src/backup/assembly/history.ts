@@ -25,7 +25,11 @@ export class History {
    * @param mayDownload  whether it is worth comparing batches
    */
   async commonEnd (other: HeldLog, start: number, mayDownload: boolean): Promise<number> {
-    let common = Math.max(start, ...this.#proven.map(({ log, end }) => Math.min(end, recordedEnd(log, other))))
+    let common = start
+    for (const { log, end } of this.#proven) {
+      common = Math.max(common, Math.min(end, recordedEnd(log, other)))
+      if (common < end) common = Math.min(end, await this.#twinEnd(log, other, common))
+    }
     for (const { log, end } of mayDownload ? this.#proven : []) {
       if (common < end) common = Math.min(end, await this.#sharedEnd(log, other, common))
     }
@@ -34,10 +38,26 @@ export class History {
     return common
   }
 
+  /** Returns the end of the last chunk that both copies have, but at least `start`. */
+  async #twinEnd (one: HeldLog, other: HeldLog, start: number): Promise<number> {
+    const own = new Map(one.copy.chunks.map(chunk => [chunk.sha256, chunk]))
+    for (const { chunk, end } of piecesOf(other, { start, end: other.copy.end }).reverse()) {
+      const twin = own.get(chunk.sha256)
+      if (twin === undefined) continue
+      if (twin.name === chunk.name || areSurvivors(one, other)) return end
+      const isProof = await this.#reader.once(`twins ${twin.name} ${chunk.name}`, async () => {
+        const bytes = await this.#reader.read(twin) ?? await this.#reader.read(chunk)
+        return bytes === undefined || !batchesOf(bytes).every(isTimeless)
+      })
+      if (isProof) return end
+    }
+    return start
+  }
+
   /** Returns the end of the last batch that both copies have, but at least `start`. */
   async #sharedEnd (one: HeldLog, other: HeldLog, start: number): Promise<number> {
     const [a, b] = [one.copy, other.copy]
-    const arePeers = one.source.kind === 'survivor' && other.source.kind === 'survivor'
+    const arePeers = areSurvivors(one, other)
     for (const ofA of a.chunks.filter(({ end }) => end > start).reverse()) {
       for (const ofB of b.chunks.filter(chunk => chunk.end > start && overlap(chunk, ofA)).reverse()) {
         const end = await this.#reader.once(
@@ -57,24 +77,28 @@ export class History {
   /** Returns the term and CRC of a chunk's batches by their ends. */
   async #fingerprints ({ end, lastTerm, lastCrc }: PartitionCopy, chunk: Chunk, arePeers: boolean) {
     const found = new Map<number, string>()
-    for (const batch of batchesOf(await this.#reader.read(chunk) ?? new Uint8Array(0))) {
-      // A batch without a time can be the same before and after a rollback, which never separates two survivors.
-      if (arePeers ? isGap(batch, 0) : isControl(batch, 0) && maxTimestampOf(batch, 0) <= 0) continue
+    const bytes = await this.#reader.read(chunk)
+    for (const batch of batchesOf(bytes ?? new Uint8Array(0))) {
+      if (arePeers ? isGap(batch, 0) : isTimeless(batch)) continue
       found.set(nextOffsetOf(batch, 0), `${leaderEpochOf(batch, 0)} ${crcOf(batch, 0)}`)
     }
-    if (found.size === 0 && chunk.end === end && lastCrc !== undefined) found.set(end, `${lastTerm} ${lastCrc}`)
+    if (bytes === undefined && chunk.end === end && lastCrc !== undefined) found.set(end, `${lastTerm} ${lastCrc}`)
     return found
   }
 }
 
-/** Returns how far two copies agree according to their manifests alone. */
+/** Such a batch can be the same before and after a rollback. */
+const isTimeless = (batch: Uint8Array): boolean => isControl(batch, 0) && maxTimestampOf(batch, 0) <= 0
+
+/** A rollback never separates two survivors. */
+const areSurvivors = (a: HeldLog, b: HeldLog): boolean => a.source.kind === 'survivor' && b.source.kind === 'survivor'
+
+/** Returns how far two copies agree because one extended the other, or both a third. */
 function recordedEnd (a: HeldLog, b: HeldLog): number {
-  const hashes = new Set(a.copy.chunks.map(({ sha256 }) => sha256))
-  const shared = piecesOf(b, { start: 0, end: b.copy.end }).findLast(({ chunk }) => hashes.has(chunk.sha256))
   const ends = ancestorsOf(a).flatMap(one =>
     ancestorsOf(b).map(other => one.backup === other.backup ? Math.min(one.end, other.end) : 0)
   )
-  return Math.max(shared?.end ?? 0, ...ends)
+  return Math.max(0, ...ends)
 }
 
 function ancestorsOf ({ source, copy: { end, extended } }: HeldLog) {

@@ -127,11 +127,12 @@ export class LogAssembly {
     }
     // The last piece comes first, because an earlier one may need its tombstones.
     for (const { start, end, chunk } of offered.reverse()) {
-      const piece = { start, end: Math.min(end, commonEnd), chunk, copy: hashes.has(chunk.sha256) ? copy : other.copy }
-      if (end > commonEnd) {
+      const isTwin = hashes.has(chunk.sha256)
+      const piece = { start, end: isTwin ? end : Math.min(end, commonEnd), chunk, copy: isTwin ? copy : other.copy }
+      if (end > piece.end) {
         refuse({ start: Math.max(start, commonEnd), end }, 'nothing proves that they are the same messages')
       }
-      if (start >= commonEnd) continue
+      if (start >= piece.end) continue
       const parts = await this.#safeParts(piece, other, commonEnd)
       for (const part of parts) insert(this.#pieces, { ...piece, ...part })
       for (const rest of without(piece, parts)) {
