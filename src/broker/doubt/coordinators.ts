@@ -35,16 +35,20 @@ export async function consultCuts (
     partitions.filter(runs => runs.hasDoubtBefore(Infinity))
       .map(runs => [keyOf(runs.log.copy), { runs, chunks: namesIn(runs.log.copy) }])
   )
-  if (doubtful.size === 0) return
   for (const backup of backups.slice(-cutsMax).reverse()) {
+    if (doubtful.size === 0) return
     const cut = await readManifest(store, backup).catch(ifDamaged(() => undefined))
     if (cut?.origin !== 'cluster') continue
     const continued: Array<[BrokenRuns, end: number]> = []
     for (const copy of cut.partitions) {
       const known = doubtful.get(keyOf(copy))
-      if (known?.chunks.has(copy.chunks.at(-1)?.name ?? '') !== true) continue
-      known.chunks = known.chunks.union(namesIn(copy))
-      if (known.runs.hasDoubtBefore(copy.end)) continued.push([known.runs, copy.end])
+      if (known === undefined) continue
+      // Even older cuts cannot know the transaction either, and an archived one would stop the command.
+      if (!known.runs.hasDoubtBefore(copy.end)) doubtful.delete(keyOf(copy))
+      else if (known.chunks.has(copy.chunks.at(-1)?.name ?? '')) {
+        known.chunks = known.chunks.union(namesIn(copy))
+        continued.push([known.runs, copy.end])
+      }
     }
     if (continued.length === 0) continue
     for (const copy of cut.partitions.filter(({ topic }) => topic === transactionsTopic.name)) {

@@ -2,11 +2,14 @@
 import { rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import t from 'tap'
-import { readManifest } from '../../../src/backup/catalog.ts'
+import { ObjectArchived } from '../../../src/backup/backup-error.ts'
+import { listBackups, readManifest } from '../../../src/backup/catalog.ts'
 import type { Manifest } from '../../../src/backup/manifest.ts'
 import { openStore } from '../../../src/backup/stores/open-store.ts'
+import { decideOutcomes } from '../../../src/broker/doubt/decide-outcomes.ts'
 import { parseMessageId } from '../../../src/client/delayed/message-id.ts'
 import { TransactionState } from '../../../src/index.ts'
+import { intercepted } from '../../backup/copy/kit.ts'
 import { until } from '../../until.ts'
 import { type Running, Site } from '../salvage/kit.ts'
 import { Teller } from './teller.ts'
@@ -46,6 +49,8 @@ t.test('a lost end is proved or listed', async t => {
     return (await delayed.send({ topic, value, delay, idempotencyKey: 'key' })).id
   }
 
+  const oldest = await backUp(site, original)
+  const older = await backUp(site, original)
   await anna.send('payments', 0, 'aborted')
   await ben.send('payments', 0, 'committed')
   const old = await useNames('old')
@@ -84,8 +89,10 @@ t.test('a lost end is proved or listed', async t => {
   await delayed.reschedule(carls!, new Date())
   await until(async () => (await original.values(topic)).length > 0)
   const last = await backUp(site, original)
-  const groupsOf = ({ partitions }: Manifest) => partitions.find(({ topic }) => topic === '__consumer_offsets')!
-  for (const backup of [before, middle, last]) lost.add(groupsOf(backup).state.name)
+  const copies = [oldest, older, before, middle, last].flatMap(({ partitions }) => partitions)
+  for (const { topic, partition, state } of copies) {
+    if (topic === '__consumer_offsets' && partition === 0) lost.add(state.name)
+  }
   const { id, stdout } = await repairWithout(site, lost, last.id)
 
   t.match(stdout, /payments partition 0: .*"anna", which is possibly split/)
@@ -94,6 +101,13 @@ t.test('a lost end is proved or listed', async t => {
   t.match(stdout, `which wait again: ${parseMessageId(cancelled)!.offset}\n`)
   t.match(stdout, `which are undecided again: ${parseMessageId(half.messageId)!.offset}\n`)
   t.match(stdout, 'jobs, which may run again: 2\n')
+
+  const store = intercepted(await openStore(site.store), async (operation, what) => {
+    if (what.includes(oldest.id)) throw new ObjectArchived(what)
+    return await operation()
+  })
+  const decided = decideOutcomes(store, await readManifest(store, id), await listBackups(store))
+  await t.resolves(decided, 'the search ends at the first cut that precedes all doubts')
 
   await original.run(`backup replay ${id} --topic payments --as replayed`)
   t.same(await original.values('replayed'), ['committed', 'later'])
