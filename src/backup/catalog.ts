@@ -60,9 +60,16 @@ export function nextBackupId (earlier: readonly ListedBackup[], wallMs: number, 
   return newBackupId(wallMs > lastMs ? wallMs : lastMs + idStepMs * (1 + random.next()), random)
 }
 
-/** Returns the id for a repair. It sorts directly after the original's, so old data does not become the newest. */
-export const repairedId = (original: string, random: RandomSource): string =>
-  newBackupId(timeInId(original) + 1, random)
+/**
+ * Returns the id for a repair. It sorts directly after the original and its earlier repairs, so that it supersedes
+ * those, but old data does not become the newest.
+ */
+export function repairedId (original: string, all: readonly ListedBackup[], random: RandomSource): string {
+  const taken = new Set(all.map(({ id }) => timeInId(id)))
+  let ms = timeInId(original) + 1
+  while (taken.has(ms)) ms++
+  return newBackupId(ms, random)
+}
 
 /** The spare comes first, so that no interruption leaves a backup without one. */
 export async function writeManifest (store: Store, manifest: Manifest): Promise<void> {

@@ -151,13 +151,16 @@ export class Copier {
     if (last === undefined || crcOf(last, 0) !== copy.lastCrc) return false
     if (!isControl(last, 0)) return true
     // Two histories can have the same control batch at the same offset, such as a new leader's first entry.
-    const stored = await getObject(this.#draft.store, copy.chunks.at(-1)!).catch(unlessUnusable)
-    if (stored === undefined) return false
-    const message = [...batchesOf(stored)].findLast(batch => !isControl(batch, 0))
-    if (message === undefined) return true
-    const offset = baseOffsetOf(message, 0) as Offset
-    const { batches } = await this.#read(log, offset, offset + 1 as Offset, 1)
-    return batches.length > 0 && crcOf(batches, 0) === crcOf(message, 0)
+    for (const chunk of copy.chunks.toReversed()) {
+      const stored = await getObject(this.#draft.store, chunk).catch(unlessUnusable)
+      if (stored === undefined) return false
+      const message = [...batchesOf(stored)].findLast(batch => !isControl(batch, 0))
+      if (message === undefined) continue
+      const offset = baseOffsetOf(message, 0) as Offset
+      const { batches } = await this.#read(log, offset, offset + 1 as Offset, 1)
+      return batches.length > 0 && crcOf(batches, 0) === crcOf(message, 0)
+    }
+    return true
   }
 
   /** Copies the batches before the copy's start, which this replica has kept longer than the one that was read. */

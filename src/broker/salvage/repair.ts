@@ -57,7 +57,7 @@ export async function repairBackup (
   return await publish(store, {
     ...repaired,
     ...content,
-    id: repairedId(id, random),
+    id: repairedId(id, backups, random),
     origin: 'repair',
     losses: [...losses, ...content.losses],
     keepsCut: isCut(repaired) && logs.every(({ winner, rivals }) => winner === rivals[0])

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import t from 'tap'
 import { MetadataState } from '../../../src/actors/controller/metadata/state.ts'
-import { repairedId, writeManifest } from '../../../src/backup/catalog.ts'
+import { listBackups, repairedId, writeManifest } from '../../../src/backup/catalog.ts'
 import { makeRoom, Pruning } from '../../../src/backup/copy/prune.ts'
 import { newBackupId } from '../../../src/backup/names.ts'
 import { checkPresent } from '../../../src/backup/objects.ts'
@@ -84,6 +84,28 @@ t.test('an equal control batch at the end does not make two histories equal', as
   t.equal(await uploadedBatches(world), 0, 'an equal message does, even without a note')
 })
 
+t.test('nor does an equal chunk without messages', async t => {
+  const world = new World()
+  const putBack = copyFolder(world)
+  const entry = compactionBatch({ cleanTo: 3, purgeTo: 0 }).slice()
+  stamp(entry, 0, 10, 1)
+  world.log.append(10, 'undone').batches.push(entry)
+  await world.backUp()
+  putBack()
+  world.log.append(10, 'real').batches.push(entry)
+  t.ok(world.log.content.equals(await world.restored((await world.backUp()).manifest)))
+})
+
+t.test('each repair of a backup supersedes the earlier ones', async t => {
+  const world = new World()
+  const { manifest } = await world.backUp()
+  for (let repair = 0; repair < 5; repair++) {
+    const id = repairedId(manifest.id, await listBackups(world.store), world.port.random)
+    await writeManifest(world.store, { ...manifest, id, origin: 'repair' })
+    t.equal((await world.ids()).at(-1), id)
+  }
+})
+
 t.test('two stores under one URL are extended in turn, also across an upgrade and restarts', async t => {
   const world = Object.assign(new World(), { notesStores: false })
   const [first, second] = [world.store, new MemoryStore()]
@@ -132,7 +154,7 @@ t.test('ids follow one in the future, also in a restored cluster, and leave room
   await writeManifest(world.store, { ...manifest, createdMs, id: newBackupId(createdMs, world.port.random) })
   Object.assign(world, { metadata: new MetadataState([]), incarnation: 2 })
   for (const clusterId of ['first', 'first', 'restored']) {
-    const repaired = repairedId((await world.ids()).at(-1)!, world.port.random)
+    const repaired = repairedId((await world.ids()).at(-1)!, [], world.port.random)
     t.ok(repaired > (await world.ids()).at(-1)!)
     const next = await Object.assign(world, { clusterId }).backUp({ keep: 1 })
     t.ok(next.manifest.id > repaired)
