@@ -70,20 +70,16 @@ export async function verifyBackup (
   return { problems: problems.sort(), markFailure: reader.markFailure }
 }
 
-/** Counts for each backup the objects that are missing, marked or of a wrong size. It downloads nothing. */
-export async function countDamaged (store: Store, manifests: readonly Manifest[]): Promise<number[]> {
-  const unseen = new Map(manifests.flatMap(objectsOf).map(({ name, bytes }) => [name, bytes]))
-  const marks = new Set<string>()
-  for (const clusterId of new Set(manifests.map(({ clusterId }) => clusterId))) {
-    for await (const { name, bytes } of store.list(dataFolder(clusterId))) {
-      if (name.endsWith(damageSuffix)) marks.add(name)
-      else if (unseen.get(name) === bytes) unseen.delete(name)
-    }
-  }
-  return manifests.map(one =>
-    objectsOf(one).filter(({ name }) => unseen.has(name) || marks.has(name + damageSuffix)).length
-  )
+/** Returns the sizes of a cluster's objects and marks, by their names. */
+export async function listSizes (store: Store, clusterId: string): Promise<Map<string, number>> {
+  const sizes = new Map<string, number>()
+  for await (const { name, bytes } of store.list(dataFolder(clusterId))) sizes.set(name, bytes)
+  return sizes
 }
+
+/** Counts the objects of a backup that are missing, marked or of a wrong size. */
+export const countDamaged = (manifest: Manifest, sizes: ReadonlyMap<string, number>): number =>
+  objectsOf(manifest).filter(({ name, bytes }) => sizes.get(name) !== bytes || sizes.has(name + damageSuffix)).length
 
 function isCovered ({ chunks, firstOffset, end }: PartitionCopy): boolean {
   if (chunks.length === 0) return firstOffset === end

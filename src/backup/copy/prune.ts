@@ -21,13 +21,15 @@ import { type DraftContent, namesIn } from './draft.ts'
 import { copyTuning } from './tuning.ts'
 
 const roundsMax = 10
+/** Pruning passes this many locked backups, which a legal hold may keep forever. A bucket may have thousands. */
+const refusalsMax = 8
 
 export interface Pruned {
   /** The ids of the removed backups. */
   readonly removed: readonly string[]
   /** The surplus backups that stay, because each is the last with some excluded topics. */
   readonly spared: ReadonlyArray<{ readonly id: string, readonly topics: readonly string[] }>
-  /** How many surplus backups stay until the bucket's lock on the oldest of them expires. */
+  /** How many surplus backups stay until the bucket's locks expire. */
   readonly lockedCount: number
   readonly freedBytes: number
 }
@@ -95,11 +97,13 @@ export class Pruning {
     const { surplus, spared } = await this.#choose(keep)
     for (const { name } of objectsOf(this.#backup)) this.#needed.add(name)
     const removed: string[] = []
+    let refusals = 0
     for (const backup of surplus) {
       if (this.#options.isStoreFull !== true) await this.leaveList(backup)
-      if (!await this.#remove(backup.name)) break
-      await this.#remove(spareOf(backup.name))
-      removed.push(backup.id)
+      if (await this.#remove(backup.name)) {
+        await this.#remove(spareOf(backup.name))
+        removed.push(backup.id)
+      } else if (++refusals === refusalsMax) break
     }
     let freedBytes = 0
     await forEach(await this.#findUnused(lastWritten), copyTuning.partitionsMax, async ({ name, bytes }) => {

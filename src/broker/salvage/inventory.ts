@@ -73,7 +73,9 @@ export async function readInventories (
       break
     }
     const inventory = newest ?? complete
-    if (inventory !== undefined) inventories.push({ ...inventory, partitions: complete?.partitions ?? [] })
+    if (inventory === undefined) continue
+    const { partitions = [], spares } = complete ?? {}
+    inventories.push({ ...inventory, partitions, ...spares && { spares } })
   }
   return inventories.sort((a, b) => b.createdMs - a.createdMs)
 }

@@ -4,10 +4,10 @@ import { BackupError, ifDamaged } from '../../backup/backup-error.ts'
 import { findRecoverable, listBackups, readManifest } from '../../backup/catalog.ts'
 import { describeLosses } from '../../backup/losses.ts'
 import type { Manifest } from '../../backup/manifest.ts'
-import { bytesOf, objectsOf } from '../../backup/objects.ts'
+import { bytesOf } from '../../backup/objects.ts'
 import { openStore } from '../../backup/stores/open-store.ts'
 import type { Store } from '../../backup/stores/store.ts'
-import { countDamaged, verifyBackup } from '../../backup/verify.ts'
+import { countDamaged, listSizes, verifyBackup } from '../../backup/verify.ts'
 import { formatBytes } from '../../base/text/units.ts'
 import { readInventories } from '../../broker/salvage/inventory.ts'
 import { internalTopic } from '../../domain/internal-topics.ts'
@@ -22,8 +22,6 @@ export interface StoreFlags {
 }
 
 const originNotes = { cluster: '', salvage: 'salvaged', repair: 'repaired' }
-/** The list reads manifests until they name this many objects, and then compares them with one listing of the store. */
-const listedObjectsMax = 250_000
 
 const warn = (text: string): void => printNote(`warning: ${text}`)
 
@@ -50,7 +48,7 @@ export async function list (flags: StoreFlags): Promise<void> {
       printNote(`ringmq: ${backup.problem}`)
       continue
     }
-    const { id, createdMs, clusterId, topics, bytes, origin, excluded, damagedFiles, losses } = backup
+    const { id, createdMs, clusterId, topics, bytes, origin, excluded, damagedFiles = 0, losses } = backup
     const time = new Date(createdMs).toISOString().slice(0, 16).replace('T', ' ')
     const notes = [
       damagedFiles > 0 ? `DAMAGED in ${plural(damagedFiles, 'file')}` : '',
@@ -66,28 +64,28 @@ export async function list (flags: StoreFlags): Promise<void> {
 }
 
 /** Summarises each backup. An unreadable manifest becomes a `problem`, so that it does not hide the other backups. */
-async function* describeAll (store: Store) {
-  const unread = await listBackups(store)
-  while (unread.length > 0) {
-    const manifests: Manifest[] = []
-    const fromSpares = new Set<number>()
-    for (let objects = 0; objects < listedObjectsMax && unread.length > 0;) {
-      const backup = unread.pop()!
+export async function* describeAll (store: Store) {
+  for (const [clusterId, backups] of Map.groupBy(await listBackups(store), ({ clusterId }) => clusterId)) {
+    // The manifests are read afterwards, so a backup that is pruned meanwhile does not pass for a damaged one.
+    const sizes = await listSizes(store, clusterId).catch((error: unknown) => {
+      if (!(error instanceof BackupError)) throw error
+      warn(`the backups of cluster ${clusterId} are not checked for missing files: ${error.message}`)
+      return undefined
+    })
+    for (const backup of backups) {
       try {
-        manifests.push(await readManifest(store, backup, () => fromSpares.add(manifests.length)))
-        objects += objectsOf(manifests.at(-1)!).length
+        let damagedManifests = 0
+        const manifest = await readManifest(store, backup, () => damagedManifests++)
+        yield describe(manifest, sizes && countDamaged(manifest, sizes) + damagedManifests)
       } catch (error) {
         if (!(error instanceof BackupError) || !['damaged', 'rejected', 'notFound'].includes(error.problem)) throw error
-        yield { id: backup.id, clusterId: backup.clusterId, problem: error.message }
+        yield { id: backup.id, clusterId, problem: error.message }
       }
     }
-    yield* (await countDamaged(store, manifests)).map((count, index) =>
-      describe(manifests[index]!, count + Number(fromSpares.has(index)))
-    )
   }
 }
 
-function describe (manifest: Manifest, damagedFiles: number) {
+function describe (manifest: Manifest, damagedFiles: number | undefined) {
   const { id, clusterId, createdMs, origin, version, securityMode, excluded, partitions, losses = [] } = manifest
   const topics = [...new Set(partitions.map(({ topic }) => topic))].filter(topic => !internalTopic(topic)).sort()
   const bytes = bytesOf(manifest)

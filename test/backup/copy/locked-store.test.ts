@@ -1,7 +1,7 @@
 /** Backups and inventories in a store that locks or archives its objects. */
 import assert from 'node:assert/strict'
 import t from 'tap'
-import { ObjectArchived, ObjectLocked } from '../../../src/backup/backup-error.ts'
+import { BackupError, ObjectArchived, ObjectLocked } from '../../../src/backup/backup-error.ts'
 import { Draft } from '../../../src/backup/copy/draft.ts'
 import { Pruning } from '../../../src/backup/copy/prune.ts'
 import { copyTuning } from '../../../src/backup/copy/tuning.ts'
@@ -9,6 +9,7 @@ import { checkPresent, objectsOf, putDocument } from '../../../src/backup/object
 import type { Store } from '../../../src/backup/stores/store.ts'
 import { verifyBackup } from '../../../src/backup/verify.ts'
 import { type Inventory, readInventories, writeInventory } from '../../../src/broker/salvage/inventory.ts'
+import { describeAll } from '../../../src/cli/backup/store-commands.ts'
 import { batchBytes, dayMs, intercepted, metadataBytes, shrinkChunks, World } from './kit.ts'
 
 t.beforeEach(t => t.teardown(shrinkChunks()))
@@ -63,6 +64,35 @@ t.test('pruning removes backups, drafts and data as their locks expire', async t
   t.equal(counts.at(-1), counts.at(-2), 'the store has stopped growing')
 })
 
+t.test('a legal hold on one backup does not stop the pruning of later ones', async t => {
+  const world = new World()
+  world.log.append(20)
+  const { id } = (await world.backUp()).manifest
+  const store = intercepted(world.store, async (operation, what) => {
+    if (what === `remove backups/first/${id}.json`) throw new ObjectLocked(what)
+    return await operation()
+  })
+  for (let day = 0; day < 4; day++, world.nowMs += 2 * dayMs) await world.backUp({ store, full: true, keep: 1 })
+  t.match(await world.ids(), { length: 2, 0: id })
+  t.same(await world.problems(), [])
+})
+
+t.test("the list of backups lists a cluster's data once, and works without that right", async t => {
+  const world = new World()
+  world.log.append(20)
+  const { manifest } = await world.backUp()
+  await world.backUp({ full: true })
+  await world.store.remove(manifest.metadata.name)
+  let listings = 0
+  const store = intercepted(world.store, async (operation, what) => {
+    if (what.startsWith('list data/') && listings++ > 0) throw new BackupError('denied', what)
+    return await operation()
+  })
+  const counts = async () => await Array.fromAsync(describeAll(store), one => 'problem' in one || one.damagedFiles)
+  t.strictSame(await counts(), [1, 0])
+  t.strictSame(await counts(), [undefined, undefined])
+})
+
 t.test('pruning follows a draft whose version is superseded before it is read', async t => {
   const world = new World()
   world.log.append(20)
@@ -114,12 +144,13 @@ for (const [folder, isListed] of [['data/', true], ['data/', false], ['', true]]
 t.test('an inventory keeps its logs when a later version is incomplete or damaged', async t => {
   const world = new World()
   const store = locked(world)
-  const whole = { clusterId: 'a', directoryId: '7', partitions: [{}], isComplete: true } as unknown as Inventory
+  const begun: Inventory = { clusterId: 'a', directoryId: '7', partitions: [], isComplete: false } as never
+  const whole = { ...begun, partitions: [{}], spares: [{}], isComplete: true } as unknown as Inventory
   const damaged: string[] = []
   const read = async () => await readInventories(store, 'a', (_, name) => damaged.push(name))
   await putDocument(store, 'salvage/a/7.json', whole)
   t.same(await read(), [whole])
-  await writeInventory(store, { ...whole, partitions: [], isComplete: false })
+  await writeInventory(store, begun)
   t.same(await read(), [{ ...whole, isComplete: false }])
   const name = await writeInventory(store, { ...whole, backup: 'done' })
   t.same(await read(), [{ ...whole, backup: 'done' }])
