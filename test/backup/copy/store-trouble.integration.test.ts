@@ -83,7 +83,7 @@ t.test("a network mount's timeout is no damage", async t => {
   }
   t.equal(String(await store.get('chunk')), 'lamp')
   failures = 3
-  await t.rejects(store.get('chunk'), { problem: 'failed' })
+  await t.rejects(store.get('chunk'), { problem: 'failed', message: /cannot use the store/ })
 })
 
 t.test('a read-only disk is named as the cause', async t => {
