@@ -2,7 +2,8 @@
 import t from 'tap'
 import { assemble } from '../../src/backup/assembly/assembler.ts'
 import { CheckedReader } from '../../src/backup/assembly/checked-reader.ts'
-import { heldByBackup } from '../../src/backup/assembly/holdings.ts'
+import { heldByBackup, keyOf } from '../../src/backup/assembly/holdings.ts'
+import { mixedHistories } from '../../src/backup/assembly/mixed-histories.ts'
 import { BackupError } from '../../src/backup/backup-error.ts'
 import { listBackups, writeManifest } from '../../src/backup/catalog.ts'
 import type { Chunk, Manifest } from '../../src/backup/manifest.ts'
@@ -11,7 +12,7 @@ import { putObject } from '../../src/backup/objects.ts'
 import type { Store } from '../../src/backup/stores/store.ts'
 import { compactionBatch } from '../../src/record/control-record.ts'
 import { stamp } from '../../src/record/record-batch.ts'
-import { gapsIn, intercepted, shrinkChunks, World } from './copy/kit.ts'
+import { batchBytes, FakeLog, gapsIn, intercepted, shrinkChunks, World } from './copy/kit.ts'
 
 t.teardown(shrinkChunks())
 
@@ -24,6 +25,11 @@ class Scene extends World {
 
   lose ({ partitions }: Manifest, ...indexes: number[]): void {
     for (const index of indexes) this.store.objects.delete(partitions[0]!.chunks[index]!.name)
+  }
+
+  /** Replaces the file of the first chunk. */
+  change ({ partitions }: Manifest, bytes: Uint8Array): void {
+    this.store.objects.set(partitions[0]!.chunks[0]!.name, { bytes, modifiedMs: this.nowMs })
   }
 
   async assemble (backup: Manifest, { isSalvage = false, store = this.store as Store } = {}) {
@@ -47,6 +53,88 @@ class Scene extends World {
     const manifest: Manifest = { ...backup, id: `${backup.id}r`, origin: 'repair', partitions: [copy] }
     return { manifest, content: await this.restored(manifest), losses: log!.winner!.losses.map(({ text }) => text) }
   }
+}
+
+function flipped (bytes: Uint8Array, ...positions: number[]): Uint8Array {
+  return Uint8Array.from(bytes, (byte, position) => positions.includes(position) ? byte ^ 1 : byte)
+}
+
+t.test('batches that give the hash of a lost chunk replace it', async t => {
+  const scene = new Scene()
+  for (const count of [4, 4, 4]) await scene.add(count)
+  const newest = await scene.add(9, { full: true })
+  scene.lose(newest, 0, 1)
+  const { content, losses } = await scene.assemble(newest)
+  t.same(gapsIn(content), [[10, 20]])
+  t.match(losses, [/nothing proves .* replay that backup/])
+})
+
+t.test('the rest of a damaged chunk proves an older backup', async t => {
+  for (const [damaged, gaps] of [[[4], []], [[0, 7], [[7, 8]]]] as const) {
+    const scene = new Scene()
+    await scene.add(5)
+    const newest = await scene.add(5, { full: true })
+    scene.change(newest, flipped(scene.log.content, ...damaged.map(index => index * batchBytes + 80)))
+    t.same(gapsIn((await scene.assemble(newest)).content), gaps)
+  }
+})
+
+t.test('a changed byte costs at most its batch, and changes no other', async t => {
+  const scene = new Scene()
+  scene.log.append(2).term = 3
+  const backup = await scene.add(2)
+  const wrong: number[] = []
+  for (const position of scene.log.content.keys()) {
+    scene.change(backup, flipped(scene.log.content, position))
+    const [offset, isTerm] = [Math.floor(position / batchBytes), position % batchBytes >> 2 === 3]
+    const expected = Object.assign(new FakeLog(), { batches: scene.log.batches, term: offset === 0 ? 1 : 3 })
+    if (!isTerm) expected.compact(offset, offset + 1)
+    if (!(await scene.assemble(backup)).content.equals(expected.content)) wrong.push(position)
+  }
+  t.same(wrong, [])
+})
+
+t.test('a chunk of another length keeps its batches, but another chunk in its place gives none', async t => {
+  const scene = new Scene()
+  const backup = await scene.add(8)
+  const gapsWith = async (...parts: Uint8Array[]): Promise<number[][]> => {
+    scene.change(backup, Buffer.concat(parts))
+    return gapsIn((await scene.assemble(backup)).content)
+  }
+  const [{ content }, other] = [scene.log, (count: number) => new FakeLog().append(count, 'other').content]
+  t.same(await gapsWith(content, Buffer.from('\n')), [])
+  t.same(await gapsWith(content.subarray(0, -1)), [[7, 8]])
+  t.same(await gapsWith(content.subarray(0, 280), content.subarray(281)), [[2, 3]])
+  for (const count of [0, 5, 8, 9]) t.same(await gapsWith(other(count)), [[0, 8]])
+  for (const count of [8, 9]) t.same(await gapsWith(flipped(other(count), 280)), [[0, 8]])
+})
+
+t.test('a salvage prefers an older backup to the smaller remains of a chunk', async t => {
+  const scene = new Scene()
+  await scene.add(5)
+  const { content } = scene.log
+  const newest = await scene.add(3, { full: true })
+  scene.change(newest, content.subarray(0, 150))
+  t.same((await scene.assemble(newest, { isSalvage: true })).content, content)
+})
+
+for (
+  const [text, term, isMixed] of [['value', 2, false], ['stray', 1, false], ['new', 2, true], ['new', 3, true]] as const
+) {
+  t.test(`a log from a backup is named only if a survivor contradicts it (${text} in term ${term})`, async t => {
+    const scene = new Scene()
+    scene.logs.set('lacking', new FakeLog().append(3))
+    scene.log.append(3).term = 2
+    const backup = await scene.add(3)
+    const [reader, backups] = [new CheckedReader(scene.store), await listBackups(scene.store)]
+    Object.assign(scene.log, { batches: scene.log.batches.slice(0, 3), term })
+    const copy = (await scene.add(5, { full: true, text })).partitions[0]!
+    const source = { kind: 'survivor', name: 'one', createdMs: 0 } as const
+    const survivors = [new Map([[keyOf(copy), { source, copy, losses: [] }]])]
+    const sources = { reader, backups, survivors, choices: [...survivors, heldByBackup(backup)], warn: () => {} }
+    const logs = await assemble(sources, backup.partitions.map(name => ({ ...name, isSnapshot: false })))
+    t.same((await mixedHistories(sources, logs)).map(({ topic }) => topic), isMixed ? ['lacking'] : [])
+  })
 }
 
 t.test('a copy with other chunks fills a hole if it shares a later batch', async t => {

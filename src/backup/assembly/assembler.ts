@@ -53,7 +53,8 @@ export async function assemble (sources: Sources, wanted: readonly WantedLog[]):
     await forEach([...lacking].filter(log => holdings.has(keyOf(log))), copyTuning.chunksMax, async log => {
       const substitute = await LogAssembly.open(reader, holdings.get(keyOf(log))!)
       if (!isUsable(log, substitute)) return
-      lacking.delete(log)
+      if (!substitute.isRemnant) lacking.delete(log)
+      else if (log.rivals.some(rival => isUsable(log, rival))) return
       log.rivals.push(substitute)
       substitutes.push(substitute)
     })
@@ -92,7 +93,7 @@ function isUsable ({ isSnapshot }: WantedLog, { state, isVoid, chosen: { copy, l
 function isSupplied (log: AssembledLog): boolean {
   const isCutShort = ({ chosen, losses }: LogAssembly): boolean =>
     log.isSnapshot && chosen.source.kind === 'survivor' && losses.length > 0
-  return log.rivals.some(rival => isUsable(log, rival) && !isCutShort(rival))
+  return log.rivals.some(rival => isUsable(log, rival) && !rival.isRemnant && !isCutShort(rival))
 }
 
 /** A proof may lead through a copy that comes later, so after a refusal the sources are read in the other direction. */
@@ -122,7 +123,7 @@ async function fill (sources: Sources, logs: readonly LogAssembly[]): Promise<vo
   for (const [{ isWhole }, error] of failures) if (!isWhole) throw error
 }
 
-async function holdingsOf (sources: Sources, backup: ListedBackup): Promise<Holdings> {
+export async function holdingsOf (sources: Sources, backup: ListedBackup): Promise<Holdings> {
   const manifest = await intactManifest(sources, backup)
   return manifest === undefined ? new Map() : heldByBackup(manifest)
 }

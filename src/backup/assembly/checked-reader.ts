@@ -1,10 +1,12 @@
 /** Downloads and checks objects. It marks the damaged ones in the store, so that the next upload replaces them. */
-import { ifDamaged } from '../backup-error.ts'
-import { checkChunk } from '../batches.ts'
+import { BackupError, ifDamaged } from '../backup-error.ts'
+import { batchesOf, checkChunk, trimBatches } from '../batches.ts'
 import type { Chunk, StoredObject } from '../manifest.ts'
 import { damageSuffix } from '../names.ts'
 import { getObject } from '../objects.ts'
 import type { Store } from '../stores/store.ts'
+import { remainsOf, type Run } from './chunk-remains.ts'
+import { overlap, type Piece, rangeOf } from './holdings.ts'
 
 const resultsMax = 100_000
 
@@ -43,6 +45,42 @@ export class CheckedReader {
 
   async read (object: StoredObject): Promise<Uint8Array | undefined> {
     return await this.isIntact(object) ? await getObject(this.store, object) : undefined
+  }
+
+  /** Returns the parts of the pieces whose batches are intact, even if their chunks are not. */
+  async intactParts (pieces: readonly Piece[]): Promise<Piece[]> {
+    const parts: Piece[] = []
+    for (const piece of pieces) {
+      const { chunk, holder: { firstOffset, lastTerm, end } } = piece
+      const runs = await this.isIntact(chunk) ? [chunk] : await this.once(
+        `runs ${chunk.name} ${firstOffset} ${lastTerm} ${end === chunk.end}`,
+        async () => (await this.#runsOf(piece)).map(({ start, end }) => ({ start, end }))
+      )
+      for (const run of runs.filter(run => overlap(run, piece))) {
+        parts.push({ ...piece, start: Math.max(piece.start, run.start), end: Math.min(piece.end, run.end) })
+      }
+    }
+    return parts
+  }
+
+  /** Returns the intact batches that overlap a piece. */
+  async batchesIn (piece: Omit<Piece, 'copy'>): Promise<Uint8Array[]> {
+    const batches = (await this.#runsOf(piece)).flatMap(({ bytes }) => [...batchesOf(bytes)])
+    return batches.filter(batch => overlap(rangeOf(batch), piece))
+  }
+
+  /** @param piece  one of {@link intactParts} */
+  async bytesOf (piece: Piece): Promise<Uint8Array> {
+    const run = (await this.#runsOf(piece)).find(({ start, end }) => start <= piece.start && piece.end <= end)
+    if (run !== undefined) return trimBatches(run.bytes, piece, piece.chunk.name)
+    throw new BackupError('failed', `${this.store.url}/${piece.chunk.name} has changed while it was being read`)
+  }
+
+  async #runsOf ({ chunk, holder }: Omit<Piece, 'copy'>): Promise<Run[]> {
+    const bytes = await this.read(chunk)
+    if (bytes !== undefined) return [{ start: chunk.start, end: chunk.end, bytes }]
+    const file = await this.store.get(chunk.name).catch(ifDamaged(() => undefined))
+    return file === undefined ? [] : remainsOf(file, chunk, holder)
   }
 
   /** Remembers a small result of downloads, because many backups share the same objects. */

@@ -7,7 +7,7 @@ import { batchesOf } from '../batches.ts'
 import type { CheckedReader } from './checked-reader.ts'
 import { type HeldLog, holesIn, type Piece } from './holdings.ts'
 
-type Part = Omit<Piece, 'chunk'>
+type Part = Omit<Piece, 'chunk' | 'holder'>
 
 /** Whether the later part may have purged a tombstone or an abort marker that a record of the earlier one needs. */
 export function mayMissDeletion (a: Part, b: Part): boolean {

@@ -75,14 +75,15 @@ export class History {
   }
 
   /** Returns the term and CRC of a chunk's batches by their ends. */
-  async #fingerprints ({ end, lastTerm, lastCrc }: PartitionCopy, chunk: Chunk, arePeers: boolean) {
+  async #fingerprints (holder: PartitionCopy, chunk: Chunk, arePeers: boolean) {
+    const { end, lastTerm, lastCrc } = holder
     const found = new Map<number, string>()
-    const bytes = await this.#reader.read(chunk)
-    for (const batch of batchesOf(bytes ?? new Uint8Array(0))) {
+    const isIntact = await this.#reader.isIntact(chunk)
+    for (const batch of await this.#reader.batchesIn({ ...chunk, chunk, holder })) {
       if (arePeers ? isGap(batch, 0) : isTimeless(batch)) continue
       found.set(nextOffsetOf(batch, 0), `${leaderEpochOf(batch, 0)} ${crcOf(batch, 0)}`)
     }
-    if (bytes === undefined && chunk.end === end && lastCrc !== undefined) found.set(end, `${lastTerm} ${lastCrc}`)
+    if (!isIntact && chunk.end === end && lastCrc !== undefined) found.set(end, `${lastTerm} ${lastCrc}`)
     return found
   }
 }
@@ -94,7 +95,7 @@ const isTimeless = (batch: Uint8Array): boolean => isControl(batch, 0) && maxTim
 const areSurvivors = (a: HeldLog, b: HeldLog): boolean => a.source.kind === 'survivor' && b.source.kind === 'survivor'
 
 /** Returns how far two copies agree because one extended the other, or both a third. */
-function recordedEnd (a: HeldLog, b: HeldLog): number {
+export function recordedEnd (a: HeldLog, b: HeldLog): number {
   const ends = ancestorsOf(a).flatMap(one =>
     ancestorsOf(b).map(other => one.backup === other.backup ? Math.min(one.end, other.end) : 0)
   )

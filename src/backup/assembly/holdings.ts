@@ -1,5 +1,6 @@
 /** The copies of logs that backups and survivors hold, in one form. */
 import { groupOf, type Offset, type TopicId } from '../../base/ids.ts'
+import { baseOffsetOf, nextOffsetOf } from '../../record/record-batch.ts'
 import type { Range } from '../batches.ts'
 import { type Loss, metadataLog } from '../losses.ts'
 import type { Chunk, Manifest, PartitionCopy, PartitionName } from '../manifest.ts'
@@ -50,9 +51,11 @@ export function lostOffsets ({ start, end }: Range, reason = ''): LogLoss {
 export const holesIn = (losses: readonly LogLoss[] = []): Range[] =>
   losses.flatMap(({ kind, offsets }) => kind === 'offsets' ? offsets! : []).sort((a, b) => a.start - b.start)
 
-/** A part of a chunk of `copy`. */
+/** A part of a chunk of `holder`. */
 export interface Piece extends Range {
   readonly chunk: Chunk
+  readonly holder: PartitionCopy
+  /** The copy that says how far the piece is compacted. It is the chosen one if that had the same bytes. */
   readonly copy: PartitionCopy
 }
 
@@ -63,10 +66,13 @@ export function piecesOf ({ copy, losses }: HeldLog, range: Range): Piece[] {
       start: Math.max(part.start, chunk.start),
       end: Math.min(part.end, chunk.end),
       chunk,
+      holder: copy,
       copy
     }))
   )
 }
+
+export const rangeOf = (batch: Uint8Array): Range => ({ start: baseOffsetOf(batch, 0), end: nextOffsetOf(batch, 0) })
 
 export const overlap = (a: Range, b: Range): boolean => Math.max(a.start, b.start) < Math.min(a.end, b.end)
 

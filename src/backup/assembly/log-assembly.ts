@@ -1,10 +1,11 @@
 /** One log in the making: the intact pieces of the chosen copy, and those of other copies that fill its holes. */
+import { createHash } from 'node:crypto'
 import type { Offset, Term } from '../../base/ids.ts'
 import { gapBatch, isGap } from '../../record/gap-batch.ts'
 import { baseOffsetOf, leaderEpochOf, nextOffsetOf } from '../../record/record-batch.ts'
-import { batchesOf, type Range, trimBatches } from '../batches.ts'
+import { ifDamaged } from '../backup-error.ts'
+import type { Range } from '../batches.ts'
 import type { Chunk, PartitionCopy, StoredObject } from '../manifest.ts'
-import { getObject } from '../objects.ts'
 import type { CheckedReader } from './checked-reader.ts'
 import { isThinned, mayBeCompactedBeyond, mayMissDeletion } from './compacted-pieces.ts'
 import { History } from './history.ts'
@@ -17,6 +18,7 @@ import {
   overlap,
   type Piece,
   piecesOf,
+  rangeOf,
   without
 } from './holdings.ts'
 
@@ -38,6 +40,7 @@ export class LogAssembly {
   readonly #pieces: Piece[] = []
   /** The pieces that could not be used. They do not overlap, which bounds their number. */
   readonly #refusals: Array<Range & { readonly reason: string }> = []
+  readonly #damaged = new Set<StoredObject>()
   #isChanged = false
 
   private constructor (reader: CheckedReader, chosen: HeldLog) {
@@ -52,15 +55,14 @@ export class LogAssembly {
   /** Downloads and checks all objects of the copy. */
   static async open (reader: CheckedReader, chosen: HeldLog): Promise<LogAssembly> {
     const [log, { state, chunks }] = [new LogAssembly(reader, chosen), chosen.copy]
-    const intact = new Set<StoredObject>()
     for (const object of [state, ...chunks]) {
       const problem = await reader.problemOf(object)
-      if (problem === undefined) intact.add(object)
+      if (problem !== undefined) log.#damaged.add(object)
       log.problem ??= problem
     }
-    log.state = intact.has(state) ? state : undefined
-    log.#isChanged = !chunks.every(chunk => intact.has(chunk))
-    for (const piece of piecesOf(chosen, log.#range).filter(({ chunk }) => intact.has(chunk))) {
+    log.state = log.#damaged.has(state) ? undefined : state
+    log.#isChanged = chunks.some(chunk => log.#damaged.has(chunk))
+    for (const piece of await reader.intactParts(piecesOf(chosen, log.#range))) {
       const parts = await log.#withoutUnlistedHoles(chosen, piece)
       // In a compacted log, a gap is suspect only if it fills its chunk, as those of a repair do.
       for (const part of chosen.copy.cleanEnd > 0 && parts.length > 0 ? [piece] : parts) log.#pieces.push(part)
@@ -79,6 +81,11 @@ export class LogAssembly {
   /** Whether all of the batches that the log should have are lost. */
   get isVoid (): boolean {
     return this.#pieces.length === 0 && this.holes.length > 0
+  }
+
+  /** Whether the log has holes, and nothing but the remains of its damaged chunks. */
+  get isRemnant (): boolean {
+    return this.#pieces.every(({ chunk }) => this.#damaged.has(chunk)) && this.holes.length > 0
   }
 
   get hasAnything (): boolean {
@@ -112,9 +119,15 @@ export class LogAssembly {
       this.state = state
     }
     if (holes.length === 0) return true
+    const rebuilt: Chunk[] = []
+    for (const chunk of copy.chunks.filter(one => this.#damaged.has(one) && holes.some(hole => overlap(hole, one)))) {
+      if (await this.#canRebuild(chunk, other)) rebuilt.push(chunk)
+    }
+    // Each offered piece lies either within the rebuilt chunks or outside them.
+    const missing = holes.flatMap(hole => [...without(hole, rebuilt), ...without(hole, without(hole, rebuilt))])
+      .sort(byStart)
     const offered: Piece[] = []
-    for (const piece of holes.flatMap(hole => piecesOf(other, hole))) {
-      if (!await reader.isIntact(piece.chunk)) continue
+    for (const piece of await reader.intactParts(missing.flatMap(range => piecesOf(other, range)))) {
       for (const part of await this.#withoutUnlistedHoles(other, piece)) offered.push(part)
     }
     const commonEnd = await this.#history.commonEnd(other, holes[0]!.start, offered.length > 0)
@@ -126,13 +139,15 @@ export class LogAssembly {
       isAllUsed = false
     }
     // The last piece comes first, because an earlier one may need its tombstones.
-    for (const { start, end, chunk } of offered.reverse()) {
-      const isTwin = hashes.has(chunk.sha256)
-      const piece = { start, end: isTwin ? end : Math.min(end, commonEnd), chunk, copy: isTwin ? copy : other.copy }
-      if (end > piece.end) {
-        refuse({ start: Math.max(start, commonEnd), end }, 'nothing proves that they are the same messages')
+    for (const offer of offered.reverse()) {
+      const isOwn = hashes.has(offer.chunk.sha256) || rebuilt.some(chunk => overlap(chunk, offer))
+      const piece = isOwn ? { ...offer, copy } : { ...offer, end: Math.min(offer.end, commonEnd) }
+      if (piece.end < offer.end) {
+        const advice = other.source.kind === 'backup' ? '; to read them, replay that backup with --as' : ''
+        const rest = { start: Math.max(offer.start, piece.end), end: offer.end }
+        refuse(rest, `nothing proves that they are the same messages${advice}`)
       }
-      if (start >= piece.end) continue
+      if (piece.start >= piece.end) continue
       const parts = await this.#safeParts(piece, other, commonEnd)
       for (const part of parts) insert(this.#pieces, { ...piece, ...part })
       for (const rest of without(piece, parts)) {
@@ -143,13 +158,30 @@ export class LogAssembly {
     return isAllUsed
   }
 
+  /** Whether another copy's batches, with those that this log has, give the SHA-256 of a damaged chunk. */
+  async #canRebuild (chunk: Chunk, other: HeldLog): Promise<boolean> {
+    const reader = this.#reader
+    const own = this.#pieces.filter(piece => overlap(piece, chunk))
+      .map(piece => ({ ...piece, start: Math.max(piece.start, chunk.start), end: Math.min(piece.end, chunk.end) }))
+    const added = await reader.intactParts(without(chunk, own).flatMap(range => piecesOf(other, range)))
+    const pieces = [...own, ...added].sort(byStart)
+    if (without(chunk, pieces).length > 0) return false
+    const key = pieces.map(({ start, end, chunk }) => `${start} ${end} ${chunk.name}`).join()
+    return chunk.sha256 === await reader.once(key, async () => {
+      const hash = createHash('sha256')
+      // The batches of another history may straddle the ends of a piece.
+      for (const piece of pieces) hash.update(await reader.bytesOf(piece).catch(ifDamaged(() => '')))
+      return hash.digest('hex')
+    })
+  }
+
   /** If compaction may have removed records from a piece that this log needs, only those offsets remain holes. */
   async #safeParts (piece: Piece, other: HeldLog, commonEnd: number): Promise<Range[]> {
     const { copy } = this.chosen
     const laterHoles = without({ start: piece.end, end: copy.end }, this.#pieces).map(hole => ({ ...hole, copy }))
     const conflicts = [...this.#pieces, ...laterHoles].filter(part => mayMissDeletion(piece, part))
     if (conflicts.some(({ start }) => start > piece.start)) return []
-    const thinned = [...(await this.#batchesOf(piece)).filter(isThinned).map(rangeOf)]
+    const thinned = (await this.#reader.batchesIn(piece)).filter(isThinned).map(rangeOf)
     if (thinned.length === 0) return [piece]
     const isSafe = conflicts.length === 0 &&
       (piece.copy === copy || !await mayBeCompactedBeyond(this.#reader, other, commonEnd))
@@ -186,8 +218,8 @@ export class LogAssembly {
       const { start, end, chunk } = piece
       // Terms must never fall within a log, so a gap takes the term of the next intact batch.
       if (offset < start) await addGaps(start, leaderEpochOf(await this.#batchAt(piece, start), 0))
-      if (start === chunk.start && end === chunk.end) chunks.push(chunk)
-      else chunks.push(await put(piece, trimBatches(await getObject(this.#reader.store, chunk), piece, chunk.name)))
+      if (start === chunk.start && end === chunk.end && await this.#reader.isIntact(chunk)) chunks.push(chunk)
+      else chunks.push(await put(piece, await this.#reader.bytesOf(piece)))
       cleanEnd = Math.min(cleanEnd, piece.copy.cleanEnd)
       purgeEnd = Math.max(purgeEnd, Math.min(piece.copy.purgeEnd ?? 0, end))
       offset = end
@@ -198,20 +230,16 @@ export class LogAssembly {
 
   async #withoutUnlistedHoles ({ losses }: HeldLog, piece: Piece): Promise<Piece[]> {
     if (losses !== undefined) return [piece]
-    const gaps = (await this.#batchesOf(piece)).filter(batch => isGap(batch, 0)).map(rangeOf)
-    return without(piece, [...gaps]).map(range => ({ ...piece, ...range }))
+    const gaps = (await this.#reader.batchesIn(piece)).filter(batch => isGap(batch, 0)).map(rangeOf)
+    return without(piece, gaps).map(range => ({ ...piece, ...range }))
   }
 
   async #batchAt (piece: Piece, offset: number): Promise<Uint8Array> {
-    return (await this.#batchesOf(piece)).find(batch => nextOffsetOf(batch, 0) > offset)!
-  }
-
-  async #batchesOf (piece: Piece): Promise<IteratorObject<Uint8Array>> {
-    return batchesOf(await getObject(this.#reader.store, piece.chunk)).filter(batch => overlap(rangeOf(batch), piece))
+    return (await this.#reader.batchesIn(piece)).find(batch => nextOffsetOf(batch, 0) > offset)!
   }
 }
 
-const rangeOf = (batch: Uint8Array): Range => ({ start: baseOffsetOf(batch, 0), end: nextOffsetOf(batch, 0) })
+const byStart = (a: Range, b: Range): number => a.start - b.start
 
 function insert<Part extends Range> (ascending: Part[], part: Part): void {
   ascending.splice(ascending.findLastIndex(({ start }) => start < part.start) + 1, 0, part)

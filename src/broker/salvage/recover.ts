@@ -2,6 +2,7 @@
 import { PartitionState } from '../../actors/partition/partition-state.ts'
 import { assemble, type AssembledLog, type Sources } from '../../backup/assembly/assembler.ts'
 import { holesIn, type LogLoss, lostOffsets, metadataName, nameOf, without } from '../../backup/assembly/holdings.ts'
+import { mixedHistories } from '../../backup/assembly/mixed-histories.ts'
 import { BackupError } from '../../backup/backup-error.ts'
 import type { Loss } from '../../backup/losses.ts'
 import type { Chunk, Manifest, PartitionCopy } from '../../backup/manifest.ts'
@@ -65,6 +66,7 @@ export async function recover (
       `no messages, but what it knew of producers, duplicates and ordered routing before offset ${copy.firstOffset}`
     losses.push({ kind: 'state', topic, partition, text })
   }
+  if (repaired === undefined) losses.push(...await mixedHistories(sources, [metadata, ...logs]))
   const { end, lastTerm } = (metadata.winner ?? metadata.rivals[0]!).chosen.copy
   const snapshot = repaired !== undefined && metadata.winner === metadata.rivals[0]
     ? metadata.winner!.state!

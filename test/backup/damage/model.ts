@@ -48,11 +48,14 @@ export class Model {
   expect (method: Method, files: Files, recovered: Manifest): Expected {
     const { survivors, files: whole } = this.#scene
     const isWhole = (path: string): boolean => files.get(path) === whole.get(path)
-    // A chunk has one checksum, whereas each batch of a segment has its own.
+    // A chunk that is cut between two batches looks like another, shorter chunk.
+    const isDisguised = (path: string): boolean =>
+      path.startsWith('store/') &&
+      batchesIn(whole.get(path)!).some(({ position }) => position === files.get(path)!.length)
     const isIntact = ({ paths, position, bytes }: StoredBatch): boolean =>
       paths.some(path =>
         isWhole(path) ||
-        (path.endsWith('.log') && files.get(path)?.subarray(position, position + bytes.length).equals(bytes))
+        (files.get(path)?.subarray(position, position + bytes.length).equals(bytes) === true && !isDisguised(path))
       )
     const backups = this.#scene.backups.filter(({ path, isUndone }) =>
       (isWhole(path) || hasSpare(files, path)) && isUndone !== true
