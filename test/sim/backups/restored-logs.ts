@@ -36,7 +36,10 @@ export class RestoredLogs implements Invariant {
   opened (group: GroupView, { broker, entries, logEnd }: ReplicaView, before: ReplicaView | undefined): void {
     // An internal topic gets further replicas if the new cluster is larger, and those begin empty.
     if (logEnd === 0 && group.committedEnd > 0 && this.#internal.has(group)) return
-    if (this.#unopened.delete(group)) {
+    // A restore creates the job queue if the backup has none, with one entry that no leader has written.
+    const isNewQueue = group.committedEnd + group.leaders.size === 0 && logEnd === 1 && isAdded(entries[0]!)
+    if (isNewQueue) this.#internal.add(group)
+    if (this.#unopened.delete(group) || isNewQueue) {
       commit(group, entries.filter(entry => entry.base >= group.restoredEnd && isAdded(entry)))
       this.#ends.set(group, group.committedEnd)
     }
