@@ -7,10 +7,11 @@ export interface Loss {
    * - `newest`: the log ends early, or may do so. A coordinator or the metadata has an older snapshot.
    * - `state`: the partition's snapshot is lost, but none of its messages.
    * - `transaction`: the outcome of a transaction with messages in `offsets` is unknown, so it is aborted.
+   * - `parts`: committed transactions may have had messages at the partition's lost offsets.
    * - `pending`: delayed messages, half messages or jobs are back that may have ended in lost offsets.
    * - `settings`: groups have lost settings with their coordinator's partition.
    */
-  readonly kind: 'offsets' | 'partition' | 'newest' | 'state' | 'transaction' | 'pending' | 'settings'
+  readonly kind: 'offsets' | 'partition' | 'newest' | 'state' | 'transaction' | 'parts' | 'pending' | 'settings'
   /** The topic's name, or that of {@link metadataLog} or {@link allLogs}. */
   readonly topic: string
   readonly partition: number
@@ -18,6 +19,9 @@ export interface Loss {
   /** Says what is lost, in words that follow the partition's name and a colon. */
   readonly text: string
 }
+
+/** The kinds of losses that follow from the others. */
+export const derivedKinds: ReadonlyArray<Loss['kind']> = ['transaction', 'parts', 'pending', 'settings']
 
 export const metadataLog = { topic: '(metadata)', partition: 0 }
 /** Stands for every log, if a whole manifest or inventory is lost. */

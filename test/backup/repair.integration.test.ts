@@ -86,7 +86,7 @@ t.test('lost snapshots and manifests cost no more than they must, and every comm
   await remove(newer.metadata)
   const id = await repair()
   t.equal((await readManifest(await openStore(site.store), id)).keepsCut, false)
-  const loss = new RegExp(`LOST {2}the metadata.* after the backup ${older.id}, which is \\d+ min older`)
+  const loss = new RegExp(`LOST {2}the metadata.* after the backup ${older.id}, which is \\d+ (s|min) older`)
   for (const line of ['backup list', 'backup verify']) t.match((await site.run(line)).stdout, loss)
   t.match((await running.run('backup replay --topic recent --as recent-2')).stderr, loss)
   await using restored = await site.restore(id)

@@ -45,7 +45,7 @@ interface Run {
 export class BrokenRuns {
   readonly log: DamagedLog
   hasPendingMessages = false
-  #hasMarkers = false
+  hasMarkers = false
   readonly #runs: Run[] = []
   /** The offsets of each hole that are free for markers. */
   readonly #holes: Array<{ readonly start: number, end: number }> = []
@@ -99,7 +99,7 @@ export class BrokenRuns {
   }
 
   #mark (broken: readonly Run[], marker: Marker): void {
-    this.#hasMarkers = true
+    this.hasMarkers = true
     this.#unmarked.delete(marker.producerId)
     for (const run of broken) {
       if (isFromCoordinator(marker)) run.inquiry.narrow(0, marker.number)
@@ -144,7 +144,7 @@ export class BrokenRuns {
 
   /** Reads the log again, and passes each marker to the inquiries about its producer. */
   async testify (inquiries: ReadonlyMap<number, readonly Inquiry[]>): Promise<void> {
-    if (!this.#hasMarkers || inquiries.size === 0) return
+    if (!this.hasMarkers || inquiries.size === 0) return
     const writerEpochs = new Map<number, number>()
     await this.log.read(batch => {
       const producerId = producerIdOf(batch, 0)

@@ -6,7 +6,7 @@ import type { MetadataState } from '../../actors/controller/metadata/state.ts'
 import { GroupTable } from '../../actors/groups/group-table.ts'
 import type { ListedBackup } from '../../backup/catalog.ts'
 import { forEach } from '../../backup/copy/concurrency.ts'
-import { type Loss, metadataLog } from '../../backup/losses.ts'
+import { derivedKinds, type Loss, metadataLog } from '../../backup/losses.ts'
 import { isCut, type Manifest, type Outcomes } from '../../backup/manifest.ts'
 import { getObject } from '../../backup/objects.ts'
 import type { Store } from '../../backup/stores/store.ts'
@@ -22,9 +22,6 @@ import { judgeWaitingRows } from './waiting-rows.ts'
 
 /** How many logs are searched at once. Each holds one chunk in memory. */
 const concurrency = 4
-
-/** The kinds of losses that follow from the others. */
-const derivedKinds: ReadonlyArray<Loss['kind']> = ['transaction', 'pending', 'settings']
 
 /**
  * Decides the outcomes of a backup that a version before 0.4.0 has repaired or salvaged. It consults no other backup,
@@ -81,6 +78,13 @@ export async function decideOutcomes (
     const { outcomes, losses } = runs.decide(nameOf)
     note(runs.log, outcomes, losses)
     if (runs.hasPendingMessages) await noteWaiting(runs.log, outcomes, false)
+  }
+  if (coordinated.size > 0 || partitions.some(({ hasMarkers }) => hasMarkers)) {
+    // A hole can swallow a transaction's batches together with their marker, and leave no trace in its partition.
+    const text = 'any parts of transactions at the damaged offsets, although their other parts stay committed'
+    for (const { log } of partitions) {
+      if (log.hasLost(log.copy.firstOffset, Infinity)) losses.push(log.loss({ kind: 'parts', text }))
+    }
   }
   for (const log of holding(jobsTopic.holds)) await noteWaiting(log, { committed: [] }, true)
   for (const { log, open } of staged) {

@@ -113,6 +113,8 @@ export function lossesOf ({ winner, rivals, isSnapshot }: AssembledLog, repaired
   return losses
 }
 
-/** Rounds up to whole minutes or hours. */
-const formatAge = (ms: number): string =>
-  ms > 7_200_000 ? `${Math.ceil(ms / 3_600_000)} h` : `${Math.max(1, Math.ceil(ms / 60_000))} min`
+/** Rounds up to whole seconds, minutes or hours. */
+function formatAge (ms: number): string {
+  if (ms > 7_200_000) return `${Math.ceil(ms / 3_600_000)} h`
+  return ms > 120_000 ? `${Math.ceil(ms / 60_000)} min` : `${Math.max(1, Math.ceil(ms / 1000))} s`
+}

@@ -96,6 +96,7 @@ t.test('a lost end is proved or listed', async t => {
   const { id, stdout } = await repairWithout(site, lost, last.id)
 
   t.match(stdout, /payments partition 0: .*"anna", which is possibly split/)
+  t.match(stdout, 'payments partition 0: any parts of transactions')
   t.match(stdout, /__consumer_offsets .*: all settings of the groups there, such as order by key/)
   t.notMatch(stdout, /"ben"|"carl"|schedules/)
   t.match(stdout, `which wait again: ${parseMessageId(cancelled)!.offset}\n`)
