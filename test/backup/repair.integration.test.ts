@@ -1,5 +1,5 @@
 /** A backup with damaged files is repaired, and a real broker restores what is left. */
-import { rm, writeFile } from 'node:fs/promises'
+import { readFile, rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import t from 'tap'
 import { readManifest } from '../../src/backup/catalog.ts'
@@ -99,7 +99,7 @@ t.test('lost snapshots and manifests cost no more than they must, and every comm
   await rm(join(site.store, 'spares'), { recursive: true })
   await using bare = await site.restore(await repair())
   t.same(await bare.values('orders'), ['a', 'b'])
-  t.match((await site.run('backup verify')).stdout, `because the manifest of ${id} is damaged`)
+  t.notMatch((await site.run('backup verify')).stdout, 'all topics', 'the original replaces its damaged repair')
 
   await rm(join(site.store, 'data'), { recursive: true })
   t.match(await site.attempt('backup repair'), { code: 8, stderr: /is it a complete copy/ })
@@ -122,4 +122,42 @@ t.test('the only backup survives the damage or loss of its manifest', async t =>
   t.same(await restored.values('orders'), ['a'])
   t.match((await site.run('backup repair')).stdout, /^made backup/)
   t.match((await site.run('backup verify')).stdout, /^backup .* is intact/)
+})
+
+t.test('a file that turns up is used by the next repair, which becomes the newest backup', async t => {
+  const site = await Site.open(t)
+  await using running = await site.start('data')
+  const commit = 'group reset-offsets --group billing --topic orders --to-latest --execute'
+  for (const value of ['a', 'b']) {
+    for (const line of [`topic create ${value}`, `produce orders ${value}`, commit, 'backup create']) {
+      await running.run(line)
+    }
+  }
+  await rm(join(site.store, 'spares'), { recursive: true })
+  const { id, clusterId, metadata, partitions } = await readManifest(await openStore(site.store))
+  const json = async (line: string) => JSON.parse((await site.run(`backup ${line} --json`)).stdout)
+  const groups = partitions.filter(({ topic }) => topic === '__consumer_offsets').sort((a, b) => b.end - a.end)[0]!
+  const chunk = partitions.find(({ topic }) => topic === 'orders')!.chunks.at(-1)!
+  site.copy('store', 'intact')
+  for (const name of [`backups/${clusterId}/${id}.json`, metadata.name, groups.state.name, chunk.name]) {
+    for (const again of ['repair', `repair ${id}`]) {
+      await rm(site.store, { recursive: true })
+      site.copy('intact', 'store')
+      await writeFile(join(site.store, name), '{')
+      t.match(await site.attempt('backup verify'), { code: 8, stderr: '"backup repair"' })
+      await json('repair')
+      const lossy = await json(`repair ${id}`)
+      t.not(lossy.losses.length, 0, name)
+      t.same(await json('repair'), lossy, 'the later repair is the newest, and needs no other')
+      await writeFile(join(site.store, name), await readFile(site.path('intact', name)))
+      const whole = await json(again)
+      t.same(whole.losses, [], `${again} with ${name}`)
+      t.same(await json('repair'), whole)
+    }
+  }
+
+  const newest = await json('verify')
+  await using other = await site.start('other')
+  await other.run('backup create')
+  t.match((await site.run('backup repair')).stderr, `for cluster ${clusterId}, give the id ${newest.id}`)
 })

@@ -3,6 +3,7 @@ import { backOffMs } from '../../base/back-off.ts'
 import { decode } from '../../base/encoding/msgpack.ts'
 import { type Noted, notesOf } from '../../domain/backup-note.ts'
 import { backupRead } from '../../protocol/apis/backup-read.ts'
+import { lostMajorityAdvice } from '../../domain/lost-majority.ts'
 import { BackupError } from '../backup-error.ts'
 import type { ClusterPort, ClusterSource, Cut, DescribedCluster, SourcePartition } from '../source.ts'
 import {
@@ -89,6 +90,9 @@ export class RunningCluster implements ClusterSource {
       } finally {
         await attempt.release()
       }
+    }).catch((error: unknown) => {
+      if (!(error instanceof Unavailable)) throw error
+      throw new Unavailable(`${error.message}; a backup needs a majority of the brokers; ${lostMajorityAdvice}`)
     })
   }
 

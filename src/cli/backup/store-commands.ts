@@ -22,6 +22,7 @@ export interface StoreFlags {
 }
 
 const originNotes = { cluster: '', salvage: 'salvaged', repair: 'repaired' }
+const repairNote = 'note: if the cluster is lost, "backup repair" makes a backup from the intact parts'
 
 const warn = (text: string): void => printNote(`warning: ${text}`)
 
@@ -95,12 +96,12 @@ function describe (manifest: Manifest, damagedFiles: number | undefined) {
 export async function verify (wanted: string | undefined, flags: StoreFlags): Promise<void> {
   const store = await openStore(flags.store)
   try {
-    const manifest = await readManifest(store, wanted)
+    const manifest = await readManifest(store, wanted).catch(ifDamaged(error => {
+      printNote(repairNote)
+      throw error
+    }))
     const [{ id, clusterId, losses = [] }, bytes] = [manifest, bytesOf(manifest)]
-    // After a disaster, the newest backup may be that of the empty cluster which has started in place of the lost one.
-    if (wanted === undefined && (await listBackups(store)).some(other => other.clusterId !== clusterId)) {
-      printNote(`note: the store has backups of several clusters; checking only the newest, of cluster ${clusterId}`)
-    }
+    if (wanted === undefined) await noteOtherClusters(store, clusterId, 'checking')
     const { problems, markFailure } = await withProgress(bytes, onChecked => verifyBackup(store, manifest, onChecked))
     const intact = problems.length === 0
     if (flags.json !== true) describeLosses(losses).forEach(printLine)
@@ -108,7 +109,7 @@ export async function verify (wanted: string | undefined, flags: StoreFlags): Pr
     else if (intact) printLine(`backup ${id} is intact: ${formatBytes(bytes)} checked`)
     else problems.forEach(printLine)
     if (intact) return
-    printNote('note: if the cluster is lost, "backup repair" makes a backup from the intact parts')
+    printNote(repairNote)
     const advice = markFailure === undefined
       ? 'make a new backup, which will not use the damaged parts'
       : `make a new backup with --full, because the damage could not be marked: ${markFailure}`
@@ -123,18 +124,28 @@ export async function repair (wanted: string | undefined, flags: StoreFlags): Pr
   try {
     const { repairBackup } = await import('../../broker/salvage/repair.ts')
     const backup = await findRecoverable(store, wanted)
+    if (wanted === undefined) await noteOtherClusters(store, backup.clusterId, 'repairing')
     const bytes = await readManifest(store, backup).then(bytesOf, ifDamaged(() => 0))
-    const { id, losses = [] } = await withProgress(
+    const { manifest: { id, clusterId, losses = [] }, source } = await withProgress(
       bytes,
       onChecked => repairBackup(new CheckedReader(store, onChecked), backup, warn)
     )
-    if (flags.json === true) return printJson({ id, losses })
+    if (flags.json === true) return printJson({ id, clusterId, losses })
     describeLosses(losses).forEach(printLine)
     if (id === backup.id) return printLine(`backup ${id} has no damaged or missing file`)
-    printLine(`made backup ${id} from the intact parts of ${backup.id}`)
+    printLine(`made backup ${id} from the intact parts of ${source.id}`)
   } finally {
     store.close()
   }
+}
+
+/** The newest backup may be another team's, or that of the empty cluster which has started in place of a lost one. */
+async function noteOtherClusters (store: Store, chosen: string, action: string): Promise<void> {
+  const newest = new Map((await listBackups(store)).map(({ clusterId, id }) => [clusterId, id]))
+  newest.delete(chosen)
+  if (newest.size === 0) return
+  printNote(`note: the store has backups of several clusters; ${action} only the newest, of cluster ${chosen}`)
+  for (const [clusterId, id] of newest) printNote(`note: for cluster ${clusterId}, give the id ${id}`)
 }
 
 async function withProgress<Result> (
