@@ -220,7 +220,9 @@ const digestOf = (algorithm: string, parts: readonly Uint8Array[]): string =>
  * client then makes a plain agent for each large upload.
  */
 function proxyAgents (idleMs: number): { httpAgent: http.Agent, httpsAgent: https.Agent } | undefined {
-  const proxyEnv = https.globalAgent.options?.proxyEnv ?? (http.globalAgent as https.Agent).options?.proxyEnv
+  // The types of Node.js 22.15 lack this option.
+  const proxyOf = (agent: object) => (agent as { options?: { proxyEnv?: NodeJS.ProcessEnv } }).options?.proxyEnv
+  const proxyEnv = proxyOf(https.globalAgent) ?? proxyOf(http.globalAgent)
   if (proxyEnv === undefined) return undefined
   const options = { proxyEnv, keepAlive: true, timeout: idleMs }
   return { httpAgent: new http.Agent(options), httpsAgent: new https.Agent(options) }
