@@ -1,11 +1,11 @@
 /** One log in the making: the intact pieces of the chosen copy, and those of other copies that fill its holes. */
-import { createHash } from 'node:crypto'
 import type { Offset, Term } from '../../base/ids.ts'
 import { gapBatch, isGap } from '../../record/gap-batch.ts'
 import { baseOffsetOf, leaderEpochOf, nextOffsetOf } from '../../record/record-batch.ts'
 import { ifDamaged } from '../backup-error.ts'
 import type { Range } from '../batches.ts'
 import type { Chunk, PartitionCopy, StoredObject } from '../manifest.ts'
+import { sha256Of } from '../objects.ts'
 import type { CheckedReader } from './checked-reader.ts'
 import { isThinned, mayBeCompactedBeyond, mayMissDeletion } from './compacted-pieces.ts'
 import { History } from './history.ts'
@@ -167,11 +167,18 @@ export class LogAssembly {
     const pieces = [...own, ...added].sort(byStart)
     if (without(chunk, pieces).length > 0) return false
     const key = pieces.map(({ start, end, chunk }) => `${start} ${end} ${chunk.name}`).join()
-    return chunk.sha256 === await reader.once(key, async () => {
-      const hash = createHash('sha256')
-      // The batches of another history may straddle the ends of a piece.
-      for (const piece of pieces) hash.update(await reader.bytesOf(piece).catch(ifDamaged(() => '')))
-      return hash.digest('hex')
+    return await reader.once(`${chunk.sha256} from ${key}`, async () => {
+      // The pieces are copied, because views would keep all of their chunks in memory.
+      const bytes = new Uint8Array(chunk.bytes)
+      let size = 0
+      for (const piece of pieces) {
+        // The batches of another history may straddle the ends of a piece.
+        const part = await reader.bytesOf(piece).catch(ifDamaged(() => undefined))
+        if (part === undefined || size + part.length > bytes.length) return false
+        bytes.set(part, size)
+        size += part.length
+      }
+      return sha256Of([bytes.subarray(0, size)]) === chunk.sha256
     })
   }
 
