@@ -45,7 +45,8 @@ for (const release of ['50de253', '0727fdaa']) {
     const emptied = isSecured ? [] : ['broker-1/topics/*[0-7]-*/*.log', 'broker-2/topics/*[89a-f]-*/*.log']
     for (const path of globSync(emptied.map(pattern => site.path(pattern)))) truncateSync(path)
     const { id, stdout } = await site.salvage('broker-1', ...isSecured ? [] : ['broker-2'])
-    t.notMatch(stdout, /LOST/)
+    // Only one replica of each log is left, so the lost ones may have committed the transactions that were open.
+    t.notMatch(stdout, /LOST(?!.*: the end of a transaction of producer "\w+-(open|abandoned|unfinished)")/)
     t.equal(stdout.includes('--security on'), isSecured)
 
     const brokers = await install(t, 1, isSecured ? security : undefined)
