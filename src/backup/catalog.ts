@@ -96,7 +96,9 @@ export async function manifestProblem (store: Store, { clusterId, id }: Manifest
   const name = manifestName(clusterId, id)
   let problem: string | undefined
   try {
-    await getManifest(store, name, text => problem = text)
+    await getManifest(store, name, text => {
+      problem = text
+    })
     await getDocument(store, spareOf(name))
   } catch (error) {
     if (!(error instanceof ObjectArchived)) return ifDamaged(({ message }) => message)(error)

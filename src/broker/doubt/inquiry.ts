@@ -39,7 +39,8 @@ export class Inquiry implements Identity {
   get isCommit (): boolean | undefined {
     const first = this.number ?? this.first
     const outcome = first > this.last ? undefined : this.#outcomeOf(first)
-    for (let number = first + 1; outcome !== undefined && number <= this.last; number++) {
+    if (outcome === undefined) return undefined
+    for (let number = first + 1; number <= this.last; number++) {
       if (this.#outcomeOf(number) !== outcome) return undefined
     }
     return outcome

@@ -79,7 +79,10 @@ export class ShareKit {
   }
 
   #react (message: AnyMessage): void {
-    if (message.opens === true) return void this.opened.push(message.index)
+    if (message.opens === true) {
+      this.opened.push(message.index)
+      return
+    }
     this.#received.push(message)
     const { kind, index, recordsMax, bytesMax } = message
     const available = this.available[index]!
