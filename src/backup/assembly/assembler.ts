@@ -136,11 +136,11 @@ export async function intactManifest (
   let warning = isOnlySpare(backup)
     ? `the manifest of backup ${id} is missing, so its spare copy ${reader.store.url}/${name} is used`
     : undefined
-  const warn = (text: string): undefined => {
+  const note = (text: string): undefined => {
     warning = text
   }
-  const manifest = await readManifest(reader.store, backup, warn)
-    .catch(ifDamaged(({ message }) => warn(`backup ${id} is not used: ${message}`)))
+  const manifest = await readManifest(reader.store, backup, note)
+    .catch(ifDamaged(({ message }) => note(`backup ${id} is not used: ${message}`)))
   if (warning !== undefined) await reader.once(name, async () => warn(warning!))
   return manifest
 }
