@@ -24,6 +24,8 @@ export class NeverEarly implements Invariant {
         rows = new PlainRows(({ type, id, entry, row }) => {
           // A half message is delivered when it is committed.
           if (type !== ControlType.deliver || row?.state !== RowState.waiting) return
+          // The original cluster's run has judged a restored delivery, by that cluster's clocks.
+          if (entry.base < group.restoredEnd) return
           const early = row.due - baseTimestampOf(entry.hidden!, 0)
           // It may have been due by a clock that was put back before it was written.
           if (early > 0 && row.due > this.#promises.putBackFromMs(group.leaders.get(entry.term)!)) {
