@@ -50,6 +50,8 @@ t.test('50 topics need only a few lookups', async t => {
   const retry = async (client: RingMQ): Promise<void> =>
     await untilFetching(client.retryingConsumer({ group: 'retrying', topics }).forEach(() => {}))
   await count(retry)
+  // That consumer has created the retry topics, and may have committed offsets before it closed.
+  await newClient().admin().deleteGroup('retrying').catch(error => t.equal(error.code, 'GROUP_ID_NOT_FOUND'))
   const { metadata, ...rest } = await count(retry)
   t.same(rest, { configs: 4, offsets: 3 }, 'a group without offsets also finds the starts and ends of its retry topics')
   t.ok(metadata <= 15, `${metadata} Metadata requests with retry topics that exist`)
