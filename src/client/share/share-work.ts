@@ -44,6 +44,8 @@ interface Work extends Delivery {
   readonly maxSuspects: number
   /** After this time, its handler counts as hung, and so do those for which it waits. */
   readonly hungMs: number
+  /** The crashes beyond the second that counted as no attempt. */
+  readonly omittedLapses: number
 }
 
 /** Suspects that run together, and beside nothing else. Those of several partitions may join until it starts. */
@@ -58,6 +60,8 @@ interface Group {
 const queuedMsMax = 100
 /** How long the consumer waits, before and after suspects, for the acknowledgements that a crash would lose. */
 const flushMsMax = 2000
+/** After this many omitted lapses, a hung handler no longer excuses a suspect, or the crashes would never end. */
+const excusedLapsesMax = 3
 
 export class ShareWork {
   readonly #options: ShareWorkOptions
@@ -93,11 +97,9 @@ export class ShareWork {
         const record = decoded?.get(offset)
         if (record === undefined) this.#settle(lock, decoded ? AcknowledgeType.gap : AcknowledgeType.giveBack)
         else {
-          this.#process(
-            { message: messageOf(partition, record), lock, attempt, isSuspect, isRetry, maxSuspects, hungMs },
-            partition,
-            lease
-          )
+          const message = messageOf(partition, record)
+          const work = { message, lock, attempt, isSuspect, isRetry, maxSuspects, hungMs, omittedLapses }
+          this.#process(work, partition, lease)
         }
       }
     }
@@ -222,12 +224,12 @@ export class ShareWork {
   /** Processes suspects while the consumer holds nothing else, so that another crash narrows the search to them. */
   async #runApart (members: readonly Work[]): Group['ended'] {
     const { slots, concurrency } = this.#options
-    const { lock, maxSuspects, hungMs } = members[0]!
+    const { lock, maxSuspects, hungMs, omittedLapses } = members[0]!
     slots.take(concurrency)
     await this.#untilIdleOrHung(hungMs)
     this.#group!.room = 0
     await this.#flush(this.#locks.difference(new Set(members.map(({ lock }) => lock))))
-    const isAlone = members.length === 1 && this.#running === 0 && maxSuspects > 0
+    const isAlone = members.length === 1 && maxSuspects > 0 && (this.#running === 0 || omittedLapses >= excusedLapsesMax)
     if (isAlone) await endsWithin(lock.renew(AcknowledgeType.isolate), flushMsMax)
     const runs = members.map(work => this.#runAndSettle(work))
     await this.#untilIdleOrHung(hungMs)

@@ -17,11 +17,11 @@ const startWorker = ({ name }: Stage, ...rest: string[]) =>
     stdio: 'ignore'
   })
 
-async function withMessage (t: Test): Promise<Stage> {
+async function withMessage (t: Test, before: string[] = []): Promise<Stage> {
   const stage = new Stage(t, address)
   await stage.client.admin().createTopic({ name: stage.name, partitions: 1 })
   await stage.lockFor(1000)
-  await stage.send(['7'])
+  await stage.send([...before, '7'])
   return stage
 }
 
@@ -31,15 +31,22 @@ async function withSuspect (t: Test): Promise<Stage> {
   return stage
 }
 
-t.test('a message that takes longer than a lock to kill its consumer becomes a dead letter', async t => {
-  const stage = await withSuspect(t)
-  let worker = startWorker(stage, '1500')
+async function restartUntilDeadLetter (t: Test, stage: Stage, ...rest: string[]): Promise<object[]> {
+  let worker = startWorker(stage, ...rest)
   t.teardown(() => worker.kill('SIGKILL'))
-  await until(async () => {
-    if (worker.signalCode !== null) worker = startWorker(stage, '1500')
-    return (await stage.deadLetters()).length > 0
-  })
-  t.match(await stage.deadLetters(), [{ offset: 0, error: /crashed/ }])
+  for (let crashes = 0; crashes < 12 && (await stage.deadLetters()).length === 0; crashes++) {
+    if (worker.signalCode !== null) worker = startWorker(stage, ...rest)
+    await until(async () => worker.signalCode !== null || (await stage.deadLetters()).length > 0)
+  }
+  return await stage.deadLetters()
+}
+
+t.test('a message that takes longer than a lock to kill its consumer becomes a dead letter', async t => {
+  t.match(await restartUntilDeadLetter(t, await withSuspect(t), '1500'), [{ offset: 0, error: /crashed/ }])
+})
+
+t.test('a message that kills its consumer becomes a dead letter although an earlier one always hangs', async t => {
+  t.match(await restartUntilDeadLetter(t, await withMessage(t, ['hangs'])), [{ offset: 1, error: /crashed/ }])
 })
 
 t.test('a hung retry leaves an allowance for others while first attempts keep arriving', async t => {
