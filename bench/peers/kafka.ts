@@ -11,6 +11,8 @@ import { type Finished, runProgram, Server } from '../process-stats.ts'
 import { lightJavaFlags, mavenClasspath } from './jvm.ts'
 
 export const kafkaVersion = '4.3.1'
+/** The last release of Kafka 3, which only trials outside CI install. */
+export const olderKafkaVersion = '3.9.1'
 /** On a machine that does much else. */
 export const startsWithinMs = 300_000
 
@@ -19,6 +21,14 @@ export async function kafkaClasspath (): Promise<string> {
   return await mavenClasspath('kafka', [
     `org.apache.kafka:kafka_2.13:${kafkaVersion}`,
     `org.apache.kafka:kafka-tools:${kafkaVersion}`,
+    'org.apache.logging.log4j:log4j-slf4j-impl:2.25.4'
+  ])
+}
+
+/** Returns the class path of the older Kafka's server, which includes ZooKeeper. */
+export async function olderKafkaClasspath (): Promise<string> {
+  return await mavenClasspath('kafka-3-server', [
+    `org.apache.kafka:kafka_2.13:${olderKafkaVersion}`,
     'org.apache.logging.log4j:log4j-slf4j-impl:2.25.4'
   ])
 }
@@ -102,6 +112,10 @@ export interface KafkaOptions {
   readonly javaFlags?: readonly string[]
   /** Its place in a cluster, whose only controller is node 1. By default it is node 1, on free ports. */
   readonly member?: { readonly id: number, readonly port: number, readonly controllerPort: number }
+  /** Whether it runs {@link olderKafkaVersion}. */
+  readonly isOlder?: boolean
+  /** The port of a ZooKeeper, which an older node then uses instead of KRaft. */
+  readonly zooKeeperPort?: number
 }
 
 const startScriptFlags = [
@@ -115,7 +129,7 @@ const startScriptFlags = [
 ]
 
 /**
- * Starts one KRaft node on the loopback; the first start in `dataDir` formats it.
+ * Starts one node on the loopback; the first start in `dataDir` formats it.
  * Kafka leaves syncing to the kernel unless a topic has `flush.messages=1`.
  */
 export async function startKafka (
@@ -126,12 +140,15 @@ export async function startKafka (
     settings = ['log.segment.delete.delay.ms=1000'],
     listeners = [],
     javaFlags = startScriptFlags,
-    member
+    member,
+    isOlder = false,
+    zooKeeperPort
   }: KafkaOptions = {}
 ): Promise<KafkaNode> {
-  const classpath = await kafkaClasspath()
+  const classpath = isOlder ? await olderKafkaClasspath() : await kafkaClasspath()
   const { id, port, controllerPort } = member ?? { id: 1, port: await freePort(), controllerPort: await freePort() }
-  const isController = id === 1
+  const isKraft = zooKeeperPort === undefined
+  const isController = isKraft && id === 1
   const all = [
     { name: 'PLAINTEXT', protocol: 'PLAINTEXT', port },
     { name: 'CONTROLLER', protocol: 'PLAINTEXT', port: controllerPort },
@@ -139,18 +156,21 @@ export async function startKafka (
   ]
   const addresses = all.filter(({ name }) => isController || name !== 'CONTROLLER')
     .map(({ name, port }) => `${name}://127.0.0.1:${port}`).join(',')
+  const quorum = [
+    `process.roles=${isController ? 'broker,controller' : 'broker'}`,
+    `controller.quorum.bootstrap.servers=127.0.0.1:${controllerPort}`,
+    'controller.listener.names=CONTROLLER'
+  ]
   const fresh = !existsSync(join(dataDir, 'log', 'meta.properties'))
   mkdirSync(dataDir, { recursive: true })
   const properties = join(dataDir, 'server.properties')
   writeFileSync(
     properties,
     [
-      `process.roles=${isController ? 'broker,controller' : 'broker'}`,
       `node.id=${id}`,
-      `controller.quorum.bootstrap.servers=127.0.0.1:${controllerPort}`,
+      ...isKraft ? quorum : [`zookeeper.connect=127.0.0.1:${zooKeeperPort}`],
       `listeners=${addresses}`,
       `advertised.listeners=${addresses}`,
-      'controller.listener.names=CONTROLLER',
       `listener.security.protocol.map=${all.map(({ name, protocol }) => `${name}:${protocol}`).join(',')}`,
       'inter.broker.listener.name=PLAINTEXT',
       `log.dirs=${join(dataDir, 'log')}`,
@@ -164,15 +184,19 @@ export async function startKafka (
       ''
     ].join('\n')
   )
-  if (fresh) {
-    await runKafkaTool('storage', [
+  if (fresh && isKraft) {
+    await runProgram('java', [
+      ...lightJavaFlags,
+      '-cp',
+      classpath,
+      kafkaTool.storage,
       'format',
       isController ? '--standalone' : '--no-initial-controllers',
       '--cluster-id',
       'cmluZ21xLWJlbmNoLXBlZQ',
       '-c',
       properties
-    ], { javaFlags: lightJavaFlags, withinMs: startsWithinMs })
+    ], { withinMs: startsWithinMs })
   }
   const server = await Server.start(
     {
