@@ -46,7 +46,7 @@ export async function createBackup (options: BackupOptions): Promise<CreatedBack
   const { clusterId, partitions, notes, incarnation } = cluster
   for await (const text of warningsAbout(cluster, options)) options.onWarning?.(text)
   const draft = await Draft.open({ store, clusterId, port, full, notes, incarnation })
-  const copier = new Copier(draft, options, incarnation)
+  const copier = new Copier(draft, { ...options, ...source.kafka }, incarnation)
   let backup: CreatedBackup
   try {
     await copyUpToNow(partitions.filter(({ topic }) => !excluded.includes(topic)))
@@ -95,10 +95,17 @@ export async function createBackup (options: BackupOptions): Promise<CreatedBack
     const copies = await copier.map(cut.partitions, async partition => await unlessDeleted(copier.finish(partition)))
     const deleted = new Map(cut.partitions.filter((_, index) => !copies[index]).map(one => [one.topicId, one.topic]))
     for (const topic of deleted.values()) options.onWarning?.(`${topic} was deleted during the backup, and is left out`)
+    for (const topic of copier.overdueTopics) {
+      options.onWarning?.(
+        `copying ${topic} took more than half of its delete.retention.ms, so deleted keys may return; ` +
+          'raise that setting in Kafka and import again, or check the result with "backup compare --full"'
+      )
+    }
     const manifest: Manifest = {
       id: nextBackupId(earlier, createdMs, port.random),
       clusterId,
-      origin: 'cluster',
+      origin: source.kafka === undefined ? 'cluster' : 'kafka',
+      ...source.kafka,
       createdMs,
       version,
       featureLevel,

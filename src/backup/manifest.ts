@@ -44,6 +44,14 @@ export interface LogBounds extends LogEnd {
   readonly visibleEnd: Offset
 }
 
+/** The start of a pass over one of Kafka's logs. */
+export interface Pass {
+  /** By the client's clock. */
+  readonly wallMs: number
+  /** The topic's `delete.retention.ms`, if it was compacted. */
+  readonly tombstoneMs?: number | undefined
+}
+
 /** One partition. A coordinator's partition is only a snapshot: it has no chunks, and `firstOffset` equals `end`. */
 export interface PartitionCopy extends PartitionName, LogBounds {
   /** The snapshot with which a replica starts its log at `firstOffset`, in the form that `reset-log` carries. */
@@ -54,6 +62,8 @@ export interface PartitionCopy extends PartitionName, LogBounds {
   readonly cleanEnd: number
   /** The highest offset below which one of those replicas may have removed tombstones. */
   readonly purgeEnd?: number
+  /** In an import, this takes the place of `purgeEnd`: the copy misses no deletion from before this pass. */
+  readonly pass?: Pass | undefined
   /** The checksum of the last batch, unless compaction had reached it. The next backup compares it with the log's. */
   readonly lastCrc?: number | undefined
   /** The incarnation of a broker at the time when the copy last agreed with the log. */
@@ -84,8 +94,10 @@ export interface Manifest {
   /** The time of the cut and a random part, such as `20270104-031500-250f3a`. Ids sort by time. */
   readonly id: string
   readonly clusterId: string
-  /** What was copied: a running cluster, the folders of stopped brokers, or the intact parts of another backup. */
-  readonly origin: 'cluster' | 'salvage' | 'repair'
+  /** What was copied: a running cluster, Apache Kafka, the folders of stopped brokers, or parts of another backup. */
+  readonly origin: 'cluster' | 'kafka' | 'salvage' | 'repair'
+  /** Whether Kafka was idle throughout an import. Only imports and their repairs have this field. */
+  readonly isFinal?: boolean
   /** The time of the cut, in milliseconds since 1970. */
   readonly createdMs: number
   /** The version of RingMQ that wrote the backup. */
@@ -110,5 +122,8 @@ export interface Manifest {
   readonly keepsCut?: boolean
 }
 
+/** Whether a backup was copied from running brokers, so that it has lost nothing. */
+export const isOriginal = ({ origin }: Manifest): boolean => origin === 'cluster' || origin === 'kafka'
+
 /** Whether each partition reaches as far as the coordinators' snapshots imply. It may still have listed holes. */
-export const isCut = ({ origin, keepsCut }: Manifest): boolean => origin === 'cluster' || keepsCut === true
+export const isCut = (manifest: Manifest): boolean => isOriginal(manifest) || manifest.keepsCut === true

@@ -3,7 +3,7 @@ import type { Offset, Term, TopicId } from '../base/ids.ts'
 import type { RandomSource } from '../base/prng.ts'
 import type { StoreNote } from '../domain/backup-note.ts'
 import type { AnyApi, RequestToWrite, ResponseToRead } from '../protocol/api.ts'
-import type { LogBounds, LogEnd, Manifest, PartitionName } from './manifest.ts'
+import type { LogBounds, LogEnd, Manifest, PartitionName, Pass } from './manifest.ts'
 
 /** One replica's log at one moment. */
 export interface LogStatus {
@@ -17,6 +17,10 @@ export interface LogStatus {
   readonly cleanEnd: number
   /** The replica may have removed tombstones and transaction markers below this offset. It is at most `cleanEnd`. */
   readonly purgeEnd: number
+  /** Set only by Kafka's logs, which cannot tell their `purgeEnd`. Its time is from before `end` was read. */
+  readonly pass?: Pass
+  /** Whether Kafka has no batch at `firstOffset`. A copy may still have one, which may begin below that offset. */
+  readonly startsInHole?: boolean
 }
 
 /** The result of a read, with the status of the log from which the batches came. */
@@ -83,6 +87,8 @@ export interface DescribedCluster extends ClusterFacts {
 }
 
 export interface ClusterSource {
+  /** Set if the source is Apache Kafka. */
+  readonly kafka?: { readonly isFinal: boolean }
   describe(): Promise<DescribedCluster>
   /** Returns undefined if a partition's leader does not say at once. */
   countSchedules(topic: string): Promise<number | undefined>

@@ -1,7 +1,7 @@
 /** Chooses the backup that a run extends. See "The chain of backups" in docs/internals/backup.md. */
 import { unlessUnusable } from '../backup-error.ts'
 import { backupsOf, getManifest } from '../catalog.ts'
-import type { PartitionCopy } from '../manifest.ts'
+import { isOriginal, type PartitionCopy } from '../manifest.ts'
 import type { DescribedCluster } from '../source.ts'
 import type { Store } from '../stores/store.ts'
 
@@ -35,7 +35,7 @@ export async function findBase (
     if (!isNoted && unproven !== undefined) break
     const manifest = await getManifest(store, name).catch(unlessUnusable)
     // A salvage may have replaced damaged batches with gaps, so it is never extended.
-    if (manifest?.origin !== 'cluster') continue
+    if (manifest === undefined || !isOriginal(manifest)) continue
     const copies = manifest.partitions.map(copy => ({ ...copy, extended: { backup: id, end: copy.end } }))
     const base = { name, copies, isNoted }
     if (isNoted || (incarnation !== undefined && copies[0]?.checkedIn === incarnation)) return base

@@ -3,7 +3,8 @@
  * log. Reading continues while full chunks are hashed and uploaded.
  */
 import type { Offset, Term } from '../../base/ids.ts'
-import { baseOffsetOf, crcOf, isControl } from '../../record/record-batch.ts'
+import { isGap } from '../../record/gap-batch.ts'
+import { baseOffsetOf, crcOf, isControl, nextOffsetOf } from '../../record/record-batch.ts'
 import { BackupError, unlessUnusable } from '../backup-error.ts'
 import { batchesOf, intactStart, trimBatches } from '../batches.ts'
 import type { Chunk, PartitionCopy, PartitionName, StoredObject } from '../manifest.ts'
@@ -12,6 +13,7 @@ import { getObject, putObject, sha256Of, sizeOf } from '../objects.ts'
 import type { ClusterPort, CutPartition, LogRead, LogSource, LogStatus, SourcePartition } from '../source.ts'
 import { forEach, Semaphore } from './concurrency.ts'
 import { type Draft, emptyCopy, type LogCopy } from './draft.ts'
+import { isOverdue } from './passes.ts'
 import { copyTuning } from './tuning.ts'
 
 /** How often a copy is attempted while retention, compaction or a new leader keeps changing its log. */
@@ -25,6 +27,8 @@ export interface CopierOptions {
   /** Stops the work after the requests in flight. */
   readonly signal?: AbortSignal | undefined
   readonly onCopied?: ((bytes: number) => void) | undefined
+  /** Set for the last import, during which all clients wait. It copies nothing again merely to tidy the store. */
+  readonly isFinal?: boolean
 }
 
 /** Where a copy ends, and what the next batches must agree with. The copy is empty if `start` equals `end`. */
@@ -35,6 +39,8 @@ interface Tip extends Pick<LogCopy, 'cleanEnd' | 'purgeEnd' | 'lastTerm' | 'last
 
 export class Copier {
   uploadedBytes = 0
+  /** Kafka's topics that took so long to copy that they may lack deletions. */
+  readonly overdueTopics = new Set<string>()
   readonly #draft: Draft
   readonly #options: CopierOptions
   readonly #chunksInMemory = new Semaphore(copyTuning.chunksMax)
@@ -81,6 +87,8 @@ export class Copier {
       const copy = this.#draft.get(partition)
       const state = await this.storeState(partition, await partition.state(), copy.state)
       const finished = { ...copy, ...partition.bounds, state }
+      if (status.startsInHole === true) finished.firstOffset = await this.#batchStart(copy, status.firstOffset)
+      if (this.#isOverdue(copy, status)) this.overdueTopics.add(copy.topic)
       await this.#record(finished)
       return finished
     }
@@ -106,19 +114,46 @@ export class Copier {
   /** Returns false if the log changed before the copy reached its end. */
   async #extend ({ log, ...name }: SourcePartition, status: LogStatus): Promise<boolean> {
     const copy = { ...await this.#reusablePart(this.#draft.get(name), log, status), checkedIn: this.#incarnation }
+    const { pass } = status
+    if (pass !== undefined) copy.pass ??= { ...pass, wallMs: this.#options.port.clock.wallMs() }
     this.#draft.set(copy)
-    return await this.#append(copy, log, status, async longer => await this.#record(longer))
+    if (!await this.#append(copy, log, status, async longer => await this.#record(longer))) return false
+    // A pass that was interrupted or too slow keeps the earlier time, so that it cannot hide a missed deletion.
+    const extended = this.#draft.get(name)
+    if (pass !== undefined && !this.#isOverdue(extended, status)) {
+      this.#draft.set({ ...extended, pass: { ...pass, wallMs: Math.max(pass.wallMs, copy.pass!.wallMs) } })
+    }
+    return true
+  }
+
+  #isOverdue (copy: LogCopy, { pass }: LogStatus): boolean {
+    return pass !== undefined && copy.chunks.length > 0 && isOverdue(copy.pass, pass, this.#options.port.clock.wallMs())
+  }
+
+  /** Returns where the stored batch around `offset` begins, because a restore can divide only a gap. */
+  async #batchStart ({ chunks: [chunk] }: LogCopy, offset: Offset): Promise<Offset> {
+    if (chunk === undefined || chunk.start >= offset) return offset
+    await this.#chunksInMemory.acquire()
+    const stored = await getObject(this.#draft.store, chunk).finally(() => this.#chunksInMemory.release())
+    const batch = batchesOf(stored).find(batch => nextOffsetOf(batch, 0) > offset)!
+    return isGap(batch, 0) ? offset : baseOffsetOf(batch, 0) as Offset
   }
 
   async #reusablePart (earlier: LogCopy, log: LogSource, status: LogStatus): Promise<LogCopy> {
     let copy: LogCopy = { ...earlier, chunks: earlier.chunks.filter(({ end }) => end > status.firstOffset) }
     const { start, end, purgeEnd = 0 } = tipOf(copy, status)
-    const isWasteful = sizeOf(copy.chunks) > 2 * status.bytes
+    const { isFinal = false } = this.#options
+    const mayBePurged = status.pass?.tombstoneMs !== undefined
+    // Kafka's sizes leave out tiered storage, which only compacted topics cannot use.
+    const hasSize = status.pass === undefined || (mayBePurged && status.bytes > 0)
+    const isWasteful = !isFinal && hasSize && sizeOf(copy.chunks) > 2 * status.bytes
     // Batches from before the copy's start could bring back a key whose tombstone the copy no longer has.
-    const needsUnsafeHead = status.firstOffset < start && purgeEnd > start
+    const needsUnsafeHead = status.firstOffset < start && (purgeEnd > start || mayBePurged)
     if (start === end || end > status.end || isWasteful || needsUnsafeHead) return emptyCopy(copy)
-    if (!await this.#endsLikeLog(copy, log, status)) return emptyCopy(copy)
-    if (end < status.end) copy = await withoutSmallChunks(copy, log)
+    if (this.#isOverdue(copy, status) || !await this.#endsLikeLog(copy, log, status)) return emptyCopy(copy)
+    if (end < status.end && !isFinal) copy = await withoutSmallChunks(copy, log)
+    // The dropped chunks may have held tombstones that Kafka no longer has.
+    if (mayBePurged && tipOf(copy, status).end < end) return emptyCopy(copy)
     if (copy.chunks.length > 0) this.#confirmed.add(copy.chunks.at(-1)!)
     return this.mayMissDeletion(tipOf(copy, status), status) ? emptyCopy(copy) : copy
   }

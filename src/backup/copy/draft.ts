@@ -5,7 +5,7 @@
 import { groupOf, type Term } from '../../base/ids.ts'
 import { BackupError, unlessUnusable } from '../backup-error.ts'
 import { listBackups } from '../catalog.ts'
-import type { PartitionCopy, PartitionName, StoredObject } from '../manifest.ts'
+import type { PartitionCopy, PartitionName, Pass, StoredObject } from '../manifest.ts'
 import { dataFolder, draftsFolder, newBackupId, withoutMark } from '../names.ts'
 import { getDocument, putDocument } from '../objects.ts'
 import type { ClusterPort } from '../source.ts'
@@ -30,6 +30,7 @@ export interface LogCopy
     Pick<PartitionCopy, 'chunks' | 'cleanEnd' | 'purgeEnd' | 'lastTerm' | 'lastCrc' | 'checkedIn' | 'extended'>
 {
   readonly state?: StoredObject | undefined
+  readonly pass?: Pass | undefined
 }
 
 export interface DraftContent {

@@ -2,7 +2,7 @@
 import { cryptoRandom, type RandomSource, uuidHex } from '../../base/prng.ts'
 import { BackupError, ObjectLocked, StoreFull, unlessUnusable } from '../backup-error.ts'
 import { backupsOf, getManifest, type ListedBackup, readManifest } from '../catalog.ts'
-import type { Manifest } from '../manifest.ts'
+import { isOriginal, type Manifest } from '../manifest.ts'
 import {
   dataFolder,
   draftsFolder,
@@ -27,7 +27,7 @@ const refusalsMax = 8
 export interface Pruned {
   /** The ids of the removed backups. */
   readonly removed: readonly string[]
-  /** The surplus backups that stay, because each is the last with some excluded topics. */
+  /** The surplus backups that stay, because each is the last with some excluded topics, or the last final import. */
   readonly spared: ReadonlyArray<{ readonly id: string, readonly topics: readonly string[] }>
   /** How many surplus backups stay until the bucket's locks expire. */
   readonly lockedCount: number
@@ -60,7 +60,7 @@ export async function makeRoom (
 ): Promise<Pruned | undefined> {
   for (const listed of (await backupsOf(store, clusterId)).reverse()) {
     const manifest = await readManifest(store, listed)
-    if (manifest.origin !== 'cluster' || manifest.createdMs > wallMs) continue
+    if (!isOriginal(manifest) || manifest.createdMs > wallMs) continue
     await checkPresent(store, manifest)
     // An empty file usually still fits, and tells the store's time. Later pruning removes it like any temporary file.
     const probe = `${listed.name}.${uuidHex(cryptoRandom)}.tmp`
@@ -145,15 +145,21 @@ export class Pruning {
     const surplus: ListedBackup[] = []
     const spared: Array<Pruned['spared'][number]> = []
     let kept = 1
+    // A forgotten schedule of rehearsals must not remove the import from which the new cluster is restored.
+    let seeksFinal = this.#backup.isFinal === false
     for (const backup of older.reverse()) {
       const isWanted = kept < keep
-      const manifest = isWanted || sought.size > 0 ? await getManifest(this.#store, backup.name) : undefined
+      const manifest = isWanted || seeksFinal || sought.size > 0
+        ? await getManifest(this.#store, backup.name)
+        : undefined
       const lastCopies = manifest?.partitions.filter(copy => sought.has(copy[key])) ?? []
-      if (!isWanted && lastCopies.length === 0) surplus.push(backup)
+      const isLastFinal = seeksFinal && manifest?.isFinal === true
+      if (!isWanted && !isLastFinal && lastCopies.length === 0) surplus.push(backup)
       else if (!isWanted) spared.push({ id: backup.id, topics: [...new Set(lastCopies.map(({ topic }) => topic))] })
       // A salvage may lack data, so it counts neither as one of the backups to keep, nor as a topic's last one.
-      if (manifest?.origin !== 'cluster') continue
+      if (manifest === undefined || !isOriginal(manifest)) continue
       kept++
+      if (isLastFinal) seeksFinal = false
       for (const copy of lastCopies) sought.delete(copy[key])
     }
     return { surplus: surplus.reverse(), spared }

@@ -21,7 +21,7 @@ export interface StoreFlags {
   readonly json?: boolean
 }
 
-const originNotes = { cluster: '', salvage: 'salvaged', repair: 'repaired' }
+const originNotes = { cluster: '', kafka: 'from Kafka', salvage: 'salvaged', repair: 'repaired' }
 const repairNote = 'note: if the cluster is lost, "backup repair" makes a backup from the intact parts'
 
 const warn = (text: string): void => printNote(`warning: ${text}`)

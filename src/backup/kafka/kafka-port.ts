@@ -1,0 +1,178 @@
+/**
+ * Sends read-only requests to Apache Kafka, or to RingMQ for a comparison. Each connection negotiates its own versions,
+ * because the brokers of a cluster differ during an upgrade. TLS and logins are those of the SDK's `Cluster`.
+ */
+import { assert } from '../../base/assert.ts'
+import { systemClock } from '../../base/clock.ts'
+import type { Cluster } from '../../client/cluster/cluster.ts'
+import type { Connection, SocketReads } from '../../client/cluster/connection.ts'
+import type { Metadata } from '../../client/cluster/leader-epochs.ts'
+import { isRetriable } from '../../client/deadlines.ts'
+import { BrokerError } from '../../client/errors/broker-error.ts'
+import { sleep, untilAborted } from '../../client/timers.ts'
+import { ErrorCode, errorName, isRetriable as isRetriableCode } from '../../domain/error-code.ts'
+import type { AnyApi, RequestToWrite, ResponseToRead } from '../../protocol/api.ts'
+import { apiVersions, ownSoftware } from '../../protocol/apis/api-versions.ts'
+import { metadata } from '../../protocol/apis/metadata.ts'
+import { BackupError } from '../backup-error.ts'
+
+export const kafkaWaits = {
+  /** How long a missing broker, leader or coordinator is awaited by default. */
+  outageMs: 60_000,
+  retryMs: 250,
+  /** A connection ends when its broker has been silent for this long. */
+  silenceMs: 30_000
+}
+
+/** Metadata is missing here, because it can create topics. {@link KafkaPort.metadata} never does. */
+const readOnly = /^(describe|list)|Describe$|^(apiVersions|fetch|findCoordinator|offsetFetch|offsetForLeaderEpoch)$/
+/** The version that Kafka 3.1 introduced, together with fetches by topic id. */
+const metadataVersion = 12
+
+type Offer = ResponseToRead<typeof apiVersions>
+
+export interface KafkaPortOptions {
+  readonly signal?: AbortSignal | undefined
+  /** How long {@link KafkaPort.retrying} goes on after the first failure. */
+  readonly waitMs?: number | undefined
+}
+
+export interface RequestOptions {
+  /** The first and last version that the caller can handle. The newest one that the broker serves is sent. */
+  readonly versions?: readonly [number, number]
+  /** Selects a separate connection, which may have its own memory for responses. */
+  readonly lane?: { readonly name: string, readonly reads?: SocketReads }
+}
+
+/**
+ * Throws unless the code is 0. {@link KafkaPort.retrying} repeats an attempt after the errors that may pass.
+ * @param action  completes "cannot …", such as `list the groups`
+ */
+export function checkCode (errorCode: number, action: string): void {
+  if (errorCode === ErrorCode.NONE) return
+  const name = errorName(errorCode)
+  if (isRetriableCode(errorCode)) throw new BrokerError(errorCode, name)
+  if (!name.endsWith('AUTHORIZATION_FAILED')) throw new BackupError('failed', `cannot ${action}: ${name}`)
+  throw new BackupError('denied', `this login may not ${action} (${name})`)
+}
+
+export class KafkaPort {
+  readonly cluster: Cluster
+  readonly waitMs: number
+  readonly #signal: AbortSignal | undefined
+  readonly #connections = new Map<string, Promise<Connection>>()
+  readonly #offers = new WeakMap<Connection, Promise<Offer>>()
+  #pause: Promise<unknown> | undefined
+  #hasResponded = false
+
+  /** The port's connections stay open until the cluster is closed, so use one port for all runs. */
+  constructor (cluster: Cluster, { signal, waitMs = kafkaWaits.outageMs }: KafkaPortOptions = {}) {
+    this.cluster = cluster
+    this.waitMs = waitMs
+    this.#signal = signal
+    signal?.addEventListener('abort', () => {
+      for (const connection of this.#connections.values()) connection.then(open => open.close(), () => {})
+    })
+  }
+
+  /** Asks once for the brokers and the named topics, or all topics for null. */
+  async metadata (names: readonly string[] | null): Promise<Metadata> {
+    if (!this.#hasResponded) {
+      const offer = await this.cluster.lookups.ask(async connection => await this.#offerOf(connection))
+      requireVersion(offer, metadata, [metadataVersion, metadataVersion])
+      this.#hasResponded = true
+    }
+    const response = await this.cluster.lookups.metadata(names, false)
+    // Until its controller has reached it, a restarted broker describes an empty cluster.
+    if (response.brokers.length === 0) throw new BrokerError(ErrorCode.LEADER_NOT_AVAILABLE, 'no broker is ready')
+    return response
+  }
+
+  /** Returns the newest version that both sides support, or undefined if there is none. */
+  async versionOf (node: number | undefined, api: AnyApi): Promise<number | undefined> {
+    return commonVersion(await this.#offerOf(await this.#connect(node)), api)
+  }
+
+  /**
+   * Sends a request once. Call it within {@link retrying}.
+   * @param node  a broker's id, or undefined for any broker
+   */
+  async request<A extends AnyApi> (
+    node: number | undefined,
+    api: A,
+    request: RequestToWrite<A>,
+    { versions, lane }: RequestOptions = {}
+  ): Promise<ResponseToRead<A>> {
+    assert(readOnly.test(api.name), 'an import only reads')
+    const connection = await this.#connect(node, lane)
+    return await connection.request(api, requireVersion(await this.#offerOf(connection), api, versions), request)
+  }
+
+  /**
+   * Repeats an attempt while it fails in a way that may pass. Attempts that fail together are also repeated together,
+   * so that they can share requests again.
+   * @param action  completes "cannot …"
+   * @throws BackupError  `unreachable` once `waitMs` have passed
+   */
+  async retrying<Result> (action: string, attempt: () => Promise<Result>): Promise<Result> {
+    for (let deadlineMs: number | undefined;;) {
+      this.#signal?.throwIfAborted()
+      try {
+        return await attempt()
+      } catch (error) {
+        // If no broker has ever responded, the address is probably wrong, and retries would only delay the message.
+        if (!isRetriable(error) || !this.#hasResponded) throw error
+        deadlineMs ??= systemClock.monotonicMs() + this.waitMs
+        if (systemClock.monotonicMs() >= deadlineMs) {
+          const text = `cannot ${action}, even after ${this.waitMs / 1000} s: ${(error as Error).message}`
+          throw new BackupError('unreachable', text, { cause: error })
+        }
+      }
+      await (this.#pause ??= this.#awaitBrokers().finally(() => (this.#pause = undefined)))
+    }
+  }
+
+  /** A broker may return at another address, so the list is renewed before each retry. */
+  async #awaitBrokers (): Promise<void> {
+    await sleep(kafkaWaits.retryMs, this.#signal)
+    await untilAborted(this.metadata([]).catch(() => {}), this.#signal ?? this.cluster.closed)
+  }
+
+  async #connect (node: number | undefined, lane?: RequestOptions['lane']): Promise<Connection> {
+    if (!this.#hasResponded) await this.metadata([])
+    if (node === undefined) return await this.cluster.any()
+    const key = `${node}/${lane?.name}`
+    const open = (): Promise<Connection> =>
+      this.cluster.openTo(node, kafkaWaits.silenceMs, lane?.reads).catch((error: unknown) => {
+        this.#connections.delete(key)
+        throw error
+      })
+    const connection = this.#connections.get(key)?.then(known => known.isOpen ? known : open()) ?? open()
+    this.#connections.set(key, connection)
+    return await connection
+  }
+
+  async #offerOf (connection: Connection): Promise<Offer> {
+    // Every Kafka understands version 0, so even one that is too old can say so.
+    if (!this.#offers.has(connection)) this.#offers.set(connection, connection.request(apiVersions, 0, ownSoftware))
+    return await this.#offers.get(connection)!.catch((error: unknown) => {
+      this.#offers.delete(connection)
+      throw error
+    })
+  }
+}
+
+function commonVersion ({ apiKeys }: Offer, api: AnyApi, [first, last] = api.versions): number | undefined {
+  const served = apiKeys.find(({ apiKey }) => apiKey === api.key)
+  const version = Math.min(served?.maxVersion ?? -1, last, api.versions[1])
+  return version >= Math.max(first, served?.minVersion ?? 0) ? version : undefined
+}
+
+function requireVersion (offer: Offer, api: AnyApi, versions?: readonly [number, number]): number {
+  const version = commonVersion(offer, api, versions)
+  if (version !== undefined) return version
+  throw new BackupError(
+    'rejected',
+    `the broker serves no usable version of the request "${api.name}"; Kafka 3.1 or later is needed`
+  )
+}

@@ -1,0 +1,156 @@
+/**
+ * Asks the leaders of Kafka's partitions. Each call is about one partition and fails only for that one, but calls that
+ * begin together share a request. They belong within `KafkaPort.retrying`.
+ */
+import { systemClock } from '../../base/clock.ts'
+import { byTopic } from '../../client/cluster/by-topic.ts'
+import { type Isolation, isolationLevels } from '../../client/cluster/isolation.ts'
+import { SharedLookups } from '../../client/cluster/shared-lookups.ts'
+import { BrokerError } from '../../client/errors/broker-error.ts'
+import { ErrorCode } from '../../domain/error-code.ts'
+import type { ResponseToRead } from '../../protocol/api.ts'
+import { fetch } from '../../protocol/apis/fetch.ts'
+import { listOffsets } from '../../protocol/apis/list-offsets.ts'
+import type { metadata } from '../../protocol/apis/metadata.ts'
+import { offsetForLeaderEpoch } from '../../protocol/apis/offset-for-leader-epoch.ts'
+import { ResponseBuffers } from '../copy/response-buffers.ts'
+import { copyTuning } from '../copy/tuning.ts'
+import type { PartitionName } from '../manifest.ts'
+import { TopicDeleted } from '../source.ts'
+import { checkCode, type KafkaPort, type RequestOptions } from './kafka-port.ts'
+
+const itemsAtOnce = 1000
+/** What one partition may contribute to a shared fetch. */
+const sharedBytesMax = 64 * 1024
+/** Kafka responds at once if it has the batches on its disk, but needs time for those in tiered storage. */
+const remoteWaitMs = 10_000
+const committed = isolationLevels['read-committed']
+
+/** A partition with its leader. Every request names the epoch, so no other leader's log can respond to it. */
+export interface Led extends PartitionName {
+  readonly leaderId: number
+  readonly leaderEpoch: number
+}
+
+type RowOf<Api extends typeof fetch | typeof listOffsets | typeof offsetForLeaderEpoch> = ResponseToRead<
+  Api
+>['topics'][number]['partitions'][number]
+export type Fetched = RowOf<typeof fetch>
+type Position = Led & { readonly offset: number }
+
+export const describePartition = ({ topic, partition }: PartitionName): string => `partition ${partition} of ${topic}`
+
+export class Leaders {
+  readonly port: KafkaPort
+  readonly buffers = new ResponseBuffers()
+  readonly #topics = new SharedLookups<string, ResponseToRead<typeof metadata>['topics'][number]>(itemsAtOnce, String)
+  readonly #offsets = new SharedLookups<Led, RowOf<typeof listOffsets>>(itemsAtOnce, keyOf)
+  readonly #epochs = new SharedLookups<Led & { epoch: number }, RowOf<typeof offsetForLeaderEpoch>>(itemsAtOnce, keyOf)
+  readonly #fetches = new SharedLookups<Position, Fetched>(copyTuning.partitionsMax, keyOf)
+  #fetchCount = 0
+  #servedAtMs = -Infinity
+
+  constructor (port: KafkaPort) {
+    this.port = port
+  }
+
+  /** Finds the leader after a failure. Kafka tells a deleted topic from a forbidden one only when asked by name. */
+  async locate (name: PartitionName): Promise<Led> {
+    this.port.cluster.distrustLeaders(name.topic)
+    const [found] = await this.#topics.ask(
+      '',
+      [name.topic],
+      async names => (await this.port.metadata(names)).topics.map(topic => [topic.name!, topic])
+    )
+    const isAbsent = found?.errorCode === ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
+    if (isAbsent || checked(name, found).topicId !== name.topicId) throw new TopicDeleted()
+    const { leaderId, leaderEpoch } = checked(name, found!.partitions.find(({ index }) => index === name.partition))
+    return { ...name, leaderId, leaderEpoch }
+  }
+
+  /** Returns the log's start or its last stable offset. */
+  async offsetOf (led: Led, bound: 'start' | 'end'): Promise<number> {
+    const [row] = await this.#offsets.ask(`${led.leaderId} ${bound}`, [led], async all => {
+      const topics = byTopic(all, one => ({ ...fenced(one), timestamp: bound === 'start' ? -2 : -1 }))
+      const request = { isolationLevel: committed, timeoutMs: remoteWaitMs, topics }
+      // From version 5 on, a new leader reports no end until it has caught up with its predecessor's.
+      return rowsOf((await this.port.request(led.leaderId, listOffsets, request, { versions: [5, 11] })).topics)
+    })
+    if (checked(led, row).offset < 0) throw new BrokerError(ErrorCode.OFFSET_NOT_AVAILABLE)
+    return row!.offset
+  }
+
+  /** Returns the newest epoch of the log that is at most `epoch`, and where the next one begins. */
+  async endOfEpoch (led: Led, epoch: number): Promise<RowOf<typeof offsetForLeaderEpoch>> {
+    const [row] = await this.#epochs.ask(String(led.leaderId), [{ ...led, epoch }], async all => {
+      const topics = byTopic(all, one => ({ ...fenced(one), leaderEpoch: one.epoch }))
+      return rowsOf((await this.port.request(led.leaderId, offsetForLeaderEpoch, { replicaId: -1, topics })).topics)
+    })
+    return checked(led, row)
+  }
+
+  /** Fetches a little, beside other partitions. Kafka may leave out a batch that is large or in tiered storage. */
+  async fetchShared (position: Position): Promise<Fetched> {
+    const [row] = await this.#fetches.ask(
+      String(position.leaderId),
+      [position],
+      async all =>
+        await this.#fetch(all, sharedBytesMax, { maxWaitMs: 0, isolationLevel: committed }, { name: 'shared' })
+    )
+    return checked(position, row)
+  }
+
+  /** Fetches at least one batch, whatever its size. The caller should give the batches back to `buffers`. */
+  async fetchAlone (position: Position, bytesMax: number, isolation: Isolation): Promise<Fetched> {
+    // Kafka's send buffer of 100 KiB limits each connection on a distant network.
+    const lane = { name: String(this.#fetchCount++ % copyTuning.chunksMax), reads: this.buffers.reads }
+    const limits = { maxWaitMs: Math.min(remoteWaitMs, this.port.waitMs), isolationLevel: isolationLevels[isolation] }
+    const [row] = await this.#fetch([position], bytesMax, limits, lane)
+    return checked(position, row?.[1])
+  }
+
+  async #fetch (
+    all: readonly Position[],
+    partitionMaxBytes: number,
+    limits: { readonly maxWaitMs: number, readonly isolationLevel: number },
+    lane: NonNullable<RequestOptions['lane']>
+  ): Promise<Array<[string, Fetched]>> {
+    const names = new Map<string, string>(all.map(({ topicId, topic }) => [topicId, topic]))
+    const topics = Array.from(Map.groupBy(all, ({ topicId }) => topicId), ([topicId, own]) => ({
+      topicId,
+      partitions: own.map(one => ({ ...fenced(one), fetchOffset: one.offset, partitionMaxBytes }))
+    }))
+    const request = { ...limits, minBytes: 1, topics }
+    // Under a quota, some fetches lose to others for a long time. That is no outage while any of them is served.
+    do {
+      const response = await this.port.request(all[0]!.leaderId, fetch, request, { versions: [13, 18], lane })
+      checkCode(response.errorCode, `read ${describePartition(all[0]!)}`)
+      if (response.topics.length === 0 && response.throttleTimeMs > 0) continue
+      this.#servedAtMs = systemClock.monotonicMs()
+      return rowsOf(response.topics.map(({ topicId, partitions }) => ({ name: names.get(topicId)!, partitions })))
+    } while (systemClock.monotonicMs() - this.#servedAtMs < this.port.waitMs)
+    throw new BrokerError(
+      ErrorCode.THROTTLING_QUOTA_EXCEEDED,
+      'Kafka throttles this login; raise its consumer_byte_rate'
+    )
+  }
+}
+
+const keyOf = ({ topic, partition }: Omit<PartitionName, 'topicId'>): string => `${topic} ${partition}`
+const fenced = ({ partition, leaderEpoch }: Led) => ({ index: partition, currentLeaderEpoch: leaderEpoch })
+
+function rowsOf<Row extends { readonly index: number }> (
+  topics: ReadonlyArray<{ readonly name: string, readonly partitions: readonly Row[] }>
+): Array<[string, Row]> {
+  return topics.flatMap(({ name: topic, partitions }) =>
+    partitions.map((row): [string, Row] => [keyOf({ topic, partition: row.index }), row])
+  )
+}
+
+function checked<Row extends { readonly errorCode: number }> (name: PartitionName, row: Row | undefined): Row {
+  const errorCode = row?.errorCode ?? ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
+  // Retention has overtaken the read, and the next attempt takes new bounds.
+  if (errorCode === ErrorCode.OFFSET_OUT_OF_RANGE) throw new BrokerError(errorCode, null, true)
+  checkCode(errorCode, `read ${describePartition(name)}`)
+  return row!
+}
