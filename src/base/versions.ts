@@ -142,6 +142,9 @@ export const shareSkipLevel = 15
 /** From this level on, the metadata notes the last backup in each of several stores. */
 export const storeNotesLevel = 15
 
+/** From this level on, a broker's registration says how long it keeps the offsets of idle groups. */
+export const offsetsRetentionLevel = 15
+
 /** The feature level of a cluster whose metadata log records none. */
 export const firstFeatureLevel = 1
 
@@ -168,5 +171,6 @@ export const featureLevels: Readonly<Record<number, string>> = {
     'share groups and group settings',
   15: 'brokers that are unfit to lead; fewer heartbeats; rebalancing; three replicas by default in new clusters; ' +
     'schedules whose runs wait; pinned partitions for the keys of delayed messages; ' +
-    'parked keys and skips in share groups; a note of the last backup in each store'
+    'parked keys and skips in share groups; a note of the last backup in each store; ' +
+    'the longest `offsets.retention_minutes` of any broker applies'
 }

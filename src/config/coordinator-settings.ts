@@ -1,6 +1,6 @@
 /**
- * The settings that limit the transaction and session timeouts that clients may ask for. Their keys resemble Kafka's,
- * because the error messages of Kafka clients tell the user to change these settings by their Kafka names.
+ * The settings of the group and transaction coordinators. Their keys resemble Kafka's, because the error messages
+ * of Kafka clients tell the user to change these settings by their Kafka names.
  */
 import { duration, setting, type Values } from './setting.ts'
 
@@ -26,6 +26,14 @@ export const coordinatorSettings = {
     duration(1),
     "Longest session timeout that a consumer may ask for. Files may also use Kafka's `group.max.session.timeout.ms`",
     { alias: 'group.max.session.timeout.ms' }
+  ),
+  offsetsRetentionMs: setting(
+    'offsets.retention_minutes',
+    '7d',
+    duration(60_000, 'm'),
+    'Time for which a consumer group without members keeps its offsets; if brokers differ, the longest applies. ' +
+      "Files may also use Kafka's `offsets.retention.minutes`",
+    { alias: 'offsets.retention.minutes' }
   )
 } as const
 

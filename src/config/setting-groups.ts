@@ -4,7 +4,7 @@ import { type SettingName, settingNames, settings } from './config.ts'
 /** A setting belongs to the first group whose pattern matches its key. */
 const patterns = Object.entries({
   Basics: /^(node_id|data_dir|threads|bind_|jobs_port)/,
-  Clients: /^(advertised_(addr|port)|listeners|max_|message_|jobs_|transaction\.|group\.)|idle_timeout/,
+  Clients: /^(advertised_(addr|port)|listeners|max_|message_|jobs_|transaction\.|group\.|offsets\.)|idle_timeout/,
   'Defaults for topics': /^(auto_create_|num_partitions|default_|compression_|deduplication_)/,
   Storage: /^log\./,
   Cluster: /^(advertised_)?raft_addr|^(discovery\.|rack|cluster_|controller_|broker_|enable_follower_)/,

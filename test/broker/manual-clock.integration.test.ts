@@ -78,6 +78,21 @@ t.test('committed offsets expire by the date, and members stay', async t => {
   await consumer.disconnect()
 })
 
+t.test('a monthly consumer keeps its offsets if their retention is longer', async t => {
+  const broker = await openBroker(t, { clock: 'manual', offsetsRetentionMs: 60 * day })
+  const { admin } = await openKafka(t, broker.address)
+  const resources = [{ type: 4, name: '1', configNames: ['offsets.retention.minutes'] }]
+  t.match(await admin.describeConfigs({ resources, includeSynonyms: false }), {
+    resources: [{ configEntries: [{ configValue: /^86400$/ }] }]
+  })
+  await admin.createTopics({ topics: [{ topic: 'read' }] })
+  await admin.setOffsets({ groupId: 'monthly', topic: 'read', partitions: [{ partition: 0, offset: '0' }] })
+  await broker.clock.advance('59d')
+  t.match(await admin.fetchOffsets({ groupId: 'monthly' }), [{ partitions: [{ offset: '0' }] }])
+  await broker.clock.advance('2d')
+  t.same((await admin.listGroups()).groups, [])
+})
+
 t.test('the date stands still, and goes only ahead', async t => {
   const before = Date.now()
   const { clock } = await openBroker(t, { clock: 'manual' })

@@ -365,10 +365,11 @@ t.test('the default session of a broker lasts at least as long as the election t
 })
 
 t.test("the limits of coordinators have Kafka's names too, and must leave room for a session", t => {
-  const text = 'transaction.max.timeout.ms: 7200000\ngroup.min.session.timeout.ms: 1000'
+  const text = 'transaction.max.timeout.ms: 7200000\ngroup.min.session.timeout.ms: 1000\noffsets.retention.minutes: 90'
   t.match(loadConfig({ file: { name: 'f', text } }).config, {
     transactionTimeoutMsMax: 7_200_000,
-    groupSessionMsMin: 1000
+    groupSessionMsMin: 1000,
+    offsetsRetentionMs: 5_400_000
   })
   t.match(problemsOf(() => loadConfig({ flags: { groupSessionMsMax: '1s' } })), [
     /at least group.min_session_timeout_ms/

@@ -172,7 +172,7 @@ function placementImage (state: MetadataState, voters: Members): PlacementImage 
 }
 
 export function brokerImage (
-  { nodeId, member, name, host, port, raftHost, raftPort, rack, fenced, listeners }: Omit<
+  { nodeId, member, name, host, port, raftHost, raftPort, rack, fenced, listeners, offsetsRetentionMs }: Omit<
     BrokerState,
     'epoch' | 'draining' | 'features' | 'directoryId'
   >
@@ -187,6 +187,7 @@ export function brokerImage (
     raftPort,
     rack,
     fenced,
-    ...listeners === undefined ? {} : { listeners }
+    ...listeners === undefined ? {} : { listeners },
+    ...offsetsRetentionMs !== undefined && { offsetsRetentionMs }
   }
 }

@@ -421,14 +421,18 @@ export interface BrokerRegistration {
   readonly name: string
   /** The id of the broker's data folder. */
   readonly directoryId: string
+  /** The address for clients. */
   readonly host: string
   readonly port: number
+  /** The address for other brokers. */
   readonly raftHost: string
   readonly raftPort: number
   readonly rack: string | null
   readonly features: FeatureRange
   /** Any Kafka listeners besides `default`. They are stored only if the feature level is at least `securityLevel`. */
   readonly listeners?: readonly AdvertisedListener[] | undefined
+  /** Its `offsets.retention_minutes`, unless that is the default. It is stored from `offsetsRetentionLevel` on. */
+  readonly offsetsRetentionMs?: number | undefined
 }
 
 /**
@@ -526,23 +530,12 @@ export const noActor = -1 as ActorId
 /** The placeholder for an unknown node. */
 export const noNode = -1 as NodeId
 
-export interface BrokerImage {
+export interface BrokerImage extends Omit<BrokerRegistration, 'directoryId' | 'features'> {
   readonly nodeId: NodeId
   /** The member id of the broker's current data folder. */
   readonly member: MemberId
-  /** The broker's name, from its `node_id` setting. */
-  readonly name: string
-  /** The address for clients. */
-  readonly host: string
-  readonly port: number
-  /** The address for other brokers. */
-  readonly raftHost: string
-  readonly raftPort: number
-  readonly rack: string | null
   /** Each thread's client port on `host`, by thread index. Omitted if the threads have no ports of their own. */
   readonly threadPorts?: readonly number[] | undefined
-  /** The addresses for the clients of other listeners than `default`. Omitted if there are none. */
-  readonly listeners?: readonly AdvertisedListener[] | undefined
   /**
    * Whether the broker's session has expired. A fenced broker gets no new work, and leads no partition that another
    * broker can lead.

@@ -6,7 +6,7 @@ import { hostPattern } from '../../base/address.ts'
 import { listenersMax } from '../../config/listener-names.ts'
 import { ErrorCode } from '../../domain/error-code.ts'
 import type { MemberId, NodeId } from '../../base/ids.ts'
-import { securityLevel } from '../../base/versions.ts'
+import { offsetsRetentionLevel, securityLevel } from '../../base/versions.ts'
 import { noNode, type AdvertisedListener, type BrokerRegistration, type FeatureRange } from './messages.ts'
 import type { BrokerRegistered, MetadataRecord } from './metadata/record.ts'
 import type { BrokerState, MetadataState } from './metadata/state.ts'
@@ -63,10 +63,10 @@ export function decideJoin (
           'to return to this folder, stop the other broker and then start this one again'
       )
     }
-    // A join request does not list the broker's client listeners, so keep the stored ones until it sends new ones.
-    const { listeners } = state.brokers.get(nodeId) ?? {}
+    // A join request lacks these settings, so keep the stored ones until the broker sends new ones.
+    const { listeners, offsetsRetentionMs } = state.brokers.get(nodeId) ?? {}
     return decideRegistration(
-      { kind: 'register-broker', nodeId, member, body: { ...body, listeners } },
+      { kind: 'register-broker', nodeId, member, body: { ...body, listeners, offsetsRetentionMs } },
       { state, isReachable }
     )
   }
@@ -117,13 +117,14 @@ function removalText ({ name }: BrokerRegistration, nodeId: NodeId, { brokers }:
 
 /** Returns the part of a registration that brokers at this feature level can store. */
 export function atLevel (body: BrokerRegistration, level: number): BrokerRegistration {
-  const { listeners: _listeners, ...older } = body
-  return level >= securityLevel ? body : older
+  const { offsetsRetentionMs: _retention, ...older } = body
+  const { listeners: _listeners, ...oldest } = older
+  return level >= offsetsRetentionLevel ? body : level >= securityLevel ? older : oldest
 }
 
 /** Whether a registration is well formed. It comes from the network, so it is validated before use. */
 function isWellFormed (
-  { name, directoryId, host, port, raftHost, raftPort, rack, features, listeners = [] }: {
+  { name, directoryId, host, port, raftHost, raftPort, rack, features, listeners = [], offsetsRetentionMs = 0 }: {
     readonly [Field in keyof BrokerRegistration]: unknown
   }
 ): boolean {
@@ -137,7 +138,7 @@ function isWellFormed (
   return isText(name, namePattern) && isText(directoryId, /^[\w-]{1,64}$/) && isText(host, hostPattern) &&
     isPort(port) && isText(raftHost, hostPattern) && isPort(raftPort) &&
     (rack === null || isText(rack, /^.{1,255}$/)) && Number.isInteger(min) && Number.isInteger(max) &&
-    isList(listeners, listenersMax, isListener)
+    isList(listeners, listenersMax, isListener) && Number.isSafeInteger(offsetsRetentionMs)
 }
 
 const isList = (value: unknown, countMax: number, isItem: (item: never) => boolean): boolean =>
@@ -190,12 +191,13 @@ function registered (
   member: MemberId,
   broker: BrokerState | undefined
 ): RegistrationDecided {
-  const { name, directoryId, host, port, raftHost, raftPort, rack, features } = body
+  const { name, directoryId, host, port, raftHost, raftPort, rack, features, offsetsRetentionMs } = body
   const listeners = body.listeners?.map(({ name, host, port, threadPorts }) => ({ name, host, port, threadPorts }))
   const same = broker !== undefined && broker.name === name && broker.host === host && broker.port === port &&
     broker.raftHost === raftHost && broker.raftPort === raftPort &&
     broker.rack === rack && broker.features.min === features.min && broker.features.max === features.max &&
-    broker.directoryId === directoryId && JSON.stringify(broker.listeners) === JSON.stringify(listeners)
+    broker.directoryId === directoryId && JSON.stringify(broker.listeners) === JSON.stringify(listeners) &&
+    broker.offsetsRetentionMs === offsetsRetentionMs
   const record: BrokerRegistered | undefined = same
     ? undefined
     : {
@@ -211,6 +213,7 @@ function registered (
       rack,
       features: { min: features.min, max: features.max },
       ...listeners === undefined ? {} : { listeners },
+      ...offsetsRetentionMs !== undefined && { offsetsRetentionMs },
       // A new broker runs nothing yet, so it starts out of service (fenced), until a heartbeat reports it as ready.
       fenced: broker?.fenced ?? true
     }

@@ -611,7 +611,8 @@ export class GroupCoordinator implements Actor<GroupMessage> {
    * @returns false if the limit per check was reached, so that expired groups may remain
    */
   #expire (out: Outbox, now: number): boolean {
-    const { offsetsRetentionMs, emptyRetentionMs } = this.#config
+    const { emptyRetentionMs } = this.#config
+    const offsetsRetentionMs = this.#offsetsRetentionMs()
     const wallMs = this.#options.wallMs(now)
     const entries: GroupEntry[] = []
     for (const [id, { at, isEmpty, offsets, type }] of this.#table.groups) {
@@ -645,7 +646,12 @@ export class GroupCoordinator implements Actor<GroupMessage> {
   }
 
   #retainedSince (now: number): number {
-    return this.#options.wallMs(now) - this.#config.offsetsRetentionMs
+    return this.#options.wallMs(now) - this.#offsetsRetentionMs()
+  }
+
+  /** The longest setting of any broker applies, so that a broker that lacks the setting deletes nothing early. */
+  #offsetsRetentionMs (): number {
+    return Math.max(this.#config.offsetsRetentionMs, this.#options.catalog?.offsetsRetentionMs() ?? 0)
   }
 
   /**

@@ -120,6 +120,6 @@ export function groupConfig (config: BrokerConfig): Partial<GroupConfig> {
     sessionTimeoutMinMs: config.groupSessionMsMin,
     sessionTimeoutMaxMs: config.groupSessionMsMax,
     transactionTimeoutMsMax: config.transactionTimeoutMsMax,
-    ...suspendsExpiry(config) && { offsetsRetentionMs: Infinity }
+    offsetsRetentionMs: suspendsExpiry(config) ? Infinity : config.offsetsRetentionMs
   }
 }

@@ -1,5 +1,6 @@
 /** Lets the group coordinators read their thread's copies of the metadata and the ACLs. */
 import type { TopicCatalog } from '../../actors/groups/assigned/topic-index.ts'
+import { groupConfigDefaults } from '../../actors/groups/group-config.ts'
 import { Operation, ResourceType } from '../../domain/acl.ts'
 import { isInternal } from '../../domain/internal-topics.ts'
 import type { Gateway } from '../../net/gateway/gateway.ts'
@@ -16,6 +17,12 @@ export function topicCatalog (current: () => Gateway | undefined): TopicCatalog 
       return `${image?.leader}/${image?.thread}`
     },
     featureLevel: () => current()!.metadata.cluster.featureLevel,
+    offsetsRetentionMs: () => {
+      const metadata = current()?.metadata
+      if (metadata?.ready !== true) return Infinity
+      const { brokers } = metadata.cluster
+      return Math.max(...brokers.map(broker => broker.offsetsRetentionMs ?? groupConfigDefaults.offsetsRetentionMs))
+    },
     aclVersion: () => current()?.security?.tables.version ?? 0,
     canDecide: caller => current()!.rights?.restricts(caller) !== true || current()!.security!.isCurrent,
     mayDescribe: (caller, topic) =>

@@ -10,6 +10,7 @@ import type { BrokerRegistration } from '../../actors/controller/messages.ts'
 import { metadataGroupKey, metadataTopicId, timingFor } from '../../actors/controller/options.ts'
 import { TooOld } from '../../actors/controller/registration.ts'
 import type { JoinAttempted } from '../../actors/controller/rejoin.ts'
+import { groupConfigDefaults } from '../../actors/groups/group-config.ts'
 import { GroupsInMemory } from '../../actors/groups/groups-in-memory.ts'
 import type { ActorId } from '../../base/ids.ts'
 import { featureRange } from '../../base/versions.ts'
@@ -75,6 +76,7 @@ export async function openController (
   const { config, membership, broker, raftAddress, directoryId } = init
   const ofThreads = <Id>(idOf: (thread: number) => Id): Id[] =>
     Array.from({ length: threads }, (_, index) => idOf(index))
+  const { offsetsRetentionMs } = config
   const registration: BrokerRegistration = {
     name: config.nodeId,
     directoryId,
@@ -84,7 +86,8 @@ export async function openController (
     raftPort: raftAddress?.port ?? 0,
     rack: config.rack === '' ? null : config.rack,
     features: featureRange,
-    ...init.listeners.length === 0 ? {} : { listeners: init.listeners }
+    ...init.listeners.length === 0 ? {} : { listeners: init.listeners },
+    ...offsetsRetentionMs !== groupConfigDefaults.offsetsRetentionMs && { offsetsRetentionMs }
   }
   const reportRejection = (reason: string, isServing: boolean): void => {
     context.askMain?.({ kind: 'report-removal', reason, isServing } satisfies MainRequest).catch(() => {})

@@ -102,6 +102,13 @@ export function describedSettings (
       ),
       fallback: ''
     },
+    {
+      name: 'offsets.retention.minutes',
+      type: 'int',
+      value: minutes(config.offsetsRetentionMs),
+      fallback: minutes(defaults.offsetsRetentionMs),
+      doc: 'How long a consumer group without members keeps its offsets.'
+    },
     ...others.map(([name, type, setting, doc]) => ({ name, type, ...ofConfig(setting), doc })),
     ...constants.map(([name, type, value, doc]) => ({ name, type, value, fallback: value, doc })),
     ...topicSettings.flatMap(({ brokerWide, type, fallback, doc }) =>
@@ -126,3 +133,4 @@ function kafkaName ({ name, tls, mechanisms }: ListenerConfig): string {
 }
 
 const text = (value: Value): string | null => value === '' ? null : String(value)
+const minutes = (ms: number): string => String(Math.min(Math.floor(ms / 60_000), 2 ** 31 - 1))

@@ -2,6 +2,7 @@
 import t from 'tap'
 import { ErrorCode } from '../../../src/domain/error-code.ts'
 import type { TopicId } from '../../../src/base/ids.ts'
+import { noCatalog } from '../../../src/actors/groups/assigned/topic-index.ts'
 import type { Joined } from '../../../src/actors/groups/messages.ts'
 import { joinFields, text } from './group-kit.ts'
 import { LogKit } from './log-kit.ts'
@@ -291,6 +292,20 @@ t.test('the next coordinator goes on counting the time of an empty group', t => 
   t.equal(kit.coordinator.groupCount, 1)
   kit.advance(160_001)
   t.equal(kit.coordinator.groupCount, 0)
+  t.end()
+})
+
+t.test('a coordinator keeps offsets for as long as any broker would', t => {
+  let longestMs = 5_000_000
+  const catalog = { ...noCatalog, offsetsRetentionMs: () => longestMs }
+  const kit = new LogKit({ offsetsRetentionMs: 1_000_000 }, { catalog })
+  kit.commit()
+  kit.takeOver()
+  kit.advance(4_000_000)
+  t.same(kit.committed(), ['t-0=5'])
+  longestMs = 1_000_000
+  kit.advance(60_001)
+  t.equal(kit.coordinator.groupCount, 0, 'until all have lowered the setting')
   t.end()
 })
 

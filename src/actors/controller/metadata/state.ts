@@ -533,6 +533,7 @@ export class MetadataState {
       rack,
       features,
       ...record.listeners === undefined ? {} : { listeners: record.listeners },
+      ...record.offsetsRetentionMs !== undefined && { offsetsRetentionMs: record.offsetsRetentionMs },
       fenced,
       epoch: (before?.epoch ?? 0) + 1,
       // A draining broker keeps draining when it returns with a new data folder.

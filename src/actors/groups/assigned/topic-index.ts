@@ -18,6 +18,8 @@ export interface TopicCatalog {
   /** Names the broker and thread that lead a partition. Clients see a thread with its own port as a broker. */
   leaderOf(topicId: TopicId, partition: number): string
   featureLevel(): number
+  /** Returns the longest retention of offsets among the cluster's brokers, or Infinity while that is unknown. */
+  offsetsRetentionMs(): number
   /** Returns a number that changes whenever the ACLs do. */
   aclVersion(): number
   /** Whether the ACLs are current enough to decide about this caller. Right after startup, they may be stale. */
@@ -31,6 +33,7 @@ export const noCatalog: TopicCatalog = {
   topics: () => [],
   leaderOf: () => '',
   featureLevel: () => 0,
+  offsetsRetentionMs: () => 0,
   aclVersion: () => 0,
   canDecide: () => false,
   mayDescribe: () => false

@@ -15,7 +15,7 @@ import {
   decideCreateTopics,
   decideDeleteTopics
 } from '../../../../src/actors/controller/active/topic-decisions.ts'
-import { compactionLevel, dedupLevel, securityLevel } from '../../../../src/base/versions.ts'
+import { compactionLevel, dedupLevel, offsetsRetentionLevel, securityLevel } from '../../../../src/base/versions.ts'
 import { ErrorCode } from '../../../../src/domain/error-code.ts'
 import { seededRandom } from '../../../../src/base/prng.ts'
 import { created, founders, member, members, node, registered, registration, topicId } from '../records.ts'
@@ -361,6 +361,29 @@ t.test('a founder has its place before it registers, by its folder', async t => 
     { errorCode: 0, nodeId: 2, member: 4 },
     'its disk was erased before'
   )
+})
+
+t.test('the retention of offsets is registered from its feature level on', async t => {
+  const state = cluster(3)
+  const context = { state, isReachable: () => true }
+  const body = registration(2, { features: { min: 1, max: offsetsRetentionLevel } })
+  const decide = (offsetsRetentionMs?: number) =>
+    decideRegistration(
+      { kind: 'register-broker', nodeId: node(2), member: member(2), body: { ...body, offsetsRetentionMs } },
+      context
+    )
+  const stored = (ms?: number): number | undefined => {
+    state.apply(decide(ms).record!)
+    t.equal(decide(ms).record, undefined, 'the broker registers only once')
+    return state.brokers.get(node(2))!.offsetsRetentionMs
+  }
+  state.apply({ kind: 'feature-finalized', level: offsetsRetentionLevel - 1 })
+  t.equal(stored(60_000), undefined)
+  state.apply({ kind: 'feature-finalized', level: offsetsRetentionLevel })
+  t.equal(stored(60_000), 60_000)
+  t.equal(decideJoin(body, context).record, undefined, 'a repeated join keeps it')
+  t.equal(decide(NaN).errorCode, ErrorCode.INVALID_REQUEST)
+  t.equal(stored(), undefined)
 })
 
 t.test('listeners are registered from their feature level on', async t => {

@@ -31,6 +31,7 @@ export class MemberKit extends LogKit {
             .map(([id, partitionCount]) => ({ id: id as TopicId, name: id.replace("'", ''), partitionCount })),
         leaderOf: () => '',
         featureLevel: () => world.featureLevel,
+        offsetsRetentionMs: () => 0,
         aclVersion: () => world.denied.length,
         canDecide: () => world.areAclsCurrent,
         mayDescribe: ({ principal }, topic) => !world.denied.includes(`${principal} ${topic}`)
