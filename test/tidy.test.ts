@@ -112,6 +112,8 @@ const homes: Readonly<Record<string, readonly string[]>> = {
   'openid-client': ['src/net/http/console/identity-provider.ts'],
   pino: ['src/base/logging/logger.ts'],
   'prom-client': ['src/net/http/metrics-page.ts'],
+  protobufjs: ['src/schemas/protobuf/descriptor.ts'],
+  '@bufbuild/protobuf': ['src/schemas/protobuf/'],
   re2js: ['src/base/text/pattern.ts'],
   croner: ['src/base/timing/cron.ts', 'src/base/timing/bundled-croner.ts'],
   valibot: ['src/config/setting.ts', 'src/console/'],

@@ -36,14 +36,17 @@ export interface ProtobufCodec extends Codec {
 export interface ProtobufSchema {
   /**
    * Selects a message by its indexes, or by its full or short name. The default is the file's first message.
+   * Serializers disagree on some indexes of nested messages, and then the message's `bytes` decide.
    * @throws CodecError
    */
-  message(which?: readonly number[] | string): ProtobufCodec
+  message(which?: readonly number[] | string, bytes?: Uint8Array): ProtobufCodec
 }
 
 export const codecLimits = {
   /** The characters of a schema and its references together. */
   schemaLengthMax: 2 * 1024 * 1024,
+  /** The characters of a type's full name. */
+  nameLengthMax: 500,
   /** How deeply types and values may be nested. */
   depthMax: 200,
   /** The values in one message. Its size does not bound them, because some values take no bytes. */

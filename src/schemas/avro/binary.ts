@@ -1,0 +1,48 @@
+/** Avro's numbers and byte strings. A length is checked against the message before anything is allocated. */
+import { bufferOf } from '../../base/buffers.ts'
+import type { Walk } from '../values/walk.ts'
+
+export class Cursor {
+  readonly #bytes: Buffer
+  readonly #walk: Walk
+  #position = 0
+
+  constructor (bytes: Uint8Array, walk: Walk) {
+    this.#bytes = bufferOf(bytes)
+    this.#walk = walk
+  }
+
+  long (): bigint {
+    let zigzag = 0n
+    for (let shift = 0n;; shift += 7n) {
+      const byte = this.#bytes[this.#position++] ?? this.#walk.fail('the message ends too early')
+      if (shift === 63n && byte > 1) this.#walk.fail('the number has more than 64 bits')
+      zigzag |= BigInt(byte & 0x7f) << shift
+      if (byte < 0x80) return (zigzag >> 1n) ^ -(zigzag & 1n)
+    }
+  }
+
+  int (): number {
+    const value = Number(this.long())
+    return (value | 0) === value ? value : this.#walk.fail('the number has more than 32 bits')
+  }
+
+  /** Without a length, reads the one that precedes the bytes. */
+  bytes (length = this.int()): Buffer {
+    if (length < 0) this.#walk.fail('the length is negative')
+    if (length > this.#bytes.length - this.#position) this.#walk.fail('the message ends too early')
+    return this.#bytes.subarray(this.#position, this.#position += length)
+  }
+
+  end (): void {
+    const { length } = this.#bytes
+    if (this.#position < length) this.#walk.fail(`the schema describes only ${this.#position} of ${length} bytes`)
+  }
+}
+
+export function longBytes (value: bigint | number): number[] {
+  const bytes: number[] = []
+  let zigzag = (BigInt(value) << 1n) ^ (BigInt(value) >> 63n)
+  for (; zigzag >= 0x80n; zigzag >>= 7n) bytes.push(Number(zigzag & 0x7fn) | 0x80)
+  return [...bytes, Number(zigzag)]
+}

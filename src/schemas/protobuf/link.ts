@@ -1,0 +1,117 @@
+/** Loads a Protobuf schema with its imports, and resolves the names of types. */
+import { create, createFileRegistry, type DescFile, type FileRegistry } from '@bufbuild/protobuf'
+import { protoCamelCase } from '@bufbuild/protobuf/reflect'
+import {
+  type DescriptorProto,
+  type FieldDescriptorProto,
+  FieldDescriptorProto_Type as FieldType,
+  type FileDescriptorProto,
+  FileDescriptorSetSchema
+} from '@bufbuild/protobuf/wkt'
+import { CodecError, codecLimits, type SchemaSource } from '../codec.ts'
+import { shortened } from '../values/walk.ts'
+import { builtInFile } from './built-in-files.ts'
+import { descriptorOf } from './descriptor.ts'
+
+const rootPath = '(schema)'
+const fieldNumberMax = 2 ** 29 - 1
+/** Each part of a full name is a scope in which types are looked up. protoc nests at most 32 messages. */
+const namePartsMax = 48
+
+/** @throws CodecError */
+export function link ({ text, references }: SchemaSource): { file: DescFile, registry: FileRegistry } {
+  const linker = new Linker(new Map([...references ?? [], [rootPath, text]]))
+  linker.load(rootPath, [])
+  const files = create(FileDescriptorSetSchema, { file: [...linker.files.values()] })
+  const registry = explained(rootPath, () => createFileRegistry(files))
+  return { file: registry.getFile(rootPath)!, registry }
+}
+
+class Linker {
+  /** Every file follows its imports. */
+  readonly files = new Map<string, FileDescriptorProto>()
+  readonly #texts: ReadonlyMap<string, string>
+  readonly #types = new Map<string, FieldType>()
+  /** A missing import is an error only if a field needs it. Many imports define nothing but options. */
+  readonly #missing = new Set<string>()
+
+  constructor (texts: ReadonlyMap<string, string>) {
+    this.#texts = texts
+  }
+
+  load (path: string, importers: readonly string[]): void {
+    if (this.files.has(path)) return
+    explained(path, () => {
+      if (importers.includes(path)) throw new Error('it imports itself')
+      if (importers.length > codecLimits.depthMax) throw new Error('the chain of imports is too long')
+      const text = this.#texts.get(path)
+      const file = text === undefined ? builtInFile(path) : descriptorOf(text)
+      if (file === undefined) return this.#missing.add(path)
+      for (const imported of file.dependency) this.load(imported, [...importers, path])
+      const top = { ...file, nestedType: file.messageType, field: [] }
+      const scope = file.package && `.${file.package}`
+      this.#declare(top, scope)
+      this.#resolve(top, scope)
+      const dependency = file.dependency.filter(imported => this.files.has(imported))
+      this.files.set(path, Object.assign(file, { name: path, dependency, extension: top.extension, service: [] }))
+    })
+  }
+
+  #declare (members: Members, scope: string): void {
+    if (scope.length > codecLimits.nameLengthMax || scope.split('.').length > namePartsMax) {
+      throw new Error(`the name ${shortened(scope.slice(1))} is too long`)
+    }
+    for (const { name, value } of members.enumType) {
+      if (value.length === 0) throw new Error(`the enum ${name} has no values`)
+      this.#types.set(`${scope}.${name}`, FieldType.ENUM)
+    }
+    for (const message of members.nestedType) {
+      this.#types.set(`${scope}.${message.name}`, FieldType.MESSAGE)
+      this.#declare(message, `${scope}.${message.name}`)
+    }
+  }
+
+  #resolve (members: Members, scope: string): void {
+    members.extension = members.extension.filter(field => {
+      field.extendee = this.#fullName(field.extendee, scope) ?? ''
+      return field.extendee !== '' && !field.extendee.startsWith('.google.protobuf.')
+    })
+    for (const field of [...members.field, ...members.extension]) this.#resolveField(field, scope)
+    for (const message of members.nestedType) this.#resolve(message, `${scope}.${message.name}`)
+  }
+
+  /** The descriptors that Confluent's registry makes from text need this too. */
+  #resolveField (field: FieldDescriptorProto, scope: string): void {
+    const place = `the field ${scope.slice(1)}.${field.name}`
+    if (field.number < 1 || field.number > fieldNumberMax) throw new Error(`${place} has the number ${field.number}`)
+    field.jsonName ||= protoCamelCase(field.name)
+    if (field.typeName === '') return
+    const name = this.#fullName(field.typeName, scope)
+    if (name === undefined) {
+      const hint = this.#missing.size === 0 ? '' : `; these imports were not found: ${[...this.#missing].join(', ')}`
+      throw new Error(`the type ${field.typeName} of ${place} is not defined${hint}`)
+    }
+    field.typeName = name
+    if (field.type !== FieldType.GROUP) field.type = this.#types.get(name)!
+  }
+
+  /** Searches from the innermost scope outwards. */
+  #fullName (name: string, scope: string): string | undefined {
+    const candidate = name.startsWith('.') ? name : `${scope}.${name}`
+    if (this.#types.has(candidate)) return candidate
+    return scope === '' ? undefined : this.#fullName(name, scope.slice(0, scope.lastIndexOf('.')))
+  }
+}
+
+type Members = Pick<DescriptorProto, 'nestedType' | 'enumType' | 'field' | 'extension'>
+
+/** Both packages report an invalid schema with plain errors. */
+function explained<Result> (path: string, work: () => Result): Result {
+  try {
+    return work()
+  } catch (cause) {
+    if (cause instanceof CodecError) throw cause
+    const subject = path === rootPath ? 'the Protobuf schema' : `the import ${shortened(path)}`
+    throw new CodecError(`${subject} is invalid: ${shortened((cause as Error).message, 600)}`, { cause })
+  }
+}

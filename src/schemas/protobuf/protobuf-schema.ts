@@ -1,0 +1,85 @@
+/** A Protobuf schema, and the choice of one of its messages. */
+import type { DescFile } from '@bufbuild/protobuf'
+import type { DescriptorProto } from '@bufbuild/protobuf/wkt'
+import { checkSchemaLength, CodecError, type ProtobufCodec, type ProtobufSchema, type SchemaSource } from '../codec.ts'
+import { decoding, encoding, shortened } from '../values/walk.ts'
+import { impliedEntries } from './descriptor.ts'
+import { link } from './link.ts'
+import { messageTypesOf, unknownKey } from './message-types.ts'
+import { Reader } from './read.ts'
+import { Writer } from './write.ts'
+
+/**
+ * Confluent's Java client counts only the messages that the schema spells out. Its other clients count as protoc does,
+ * which also gives an index to each `map<…>` before a nested message. RingMQ writes the former, and reads both.
+ */
+interface Position {
+  readonly name: string
+  readonly indexes: readonly number[]
+  readonly protocIndexes: readonly number[]
+}
+
+/** @throws CodecError */
+export function protobufSchema (source: SchemaSource): ProtobufSchema {
+  checkSchemaLength(source)
+  const { file, registry } = link(source)
+  const types = messageTypesOf(registry)
+  const { messageType, package: name } = definingFile(file).proto
+  const codecs = positionsOf(messageType, { name, indexes: [], protocIndexes: [] }).map(position => {
+    const type = types.get(position.name)
+    if (type === undefined) throw new CodecError(`the Protobuf schema defines ${position.name} twice`)
+    return {
+      ...position,
+      decode: (bytes: Uint8Array) => decoding(walk => new Reader(types, walk).message(type, [bytes])),
+      encode: (json: string) => encoding(json, (value, walk) => new Writer(types, walk).encode(type, value))
+    }
+  })
+  const byIndexes = new Map(codecs.map(codec => [codec.indexes.join(), codec]))
+  const byProtocIndexes = new Map(codecs.map(codec => [codec.protocIndexes.join(), codec]))
+  return {
+    message (which = [], bytes) {
+      if (codecs.length === 0) throw new CodecError('the Protobuf schema defines no message')
+      if (typeof which === 'string') return named(codecs, which.replace(/^\./, ''))
+      const key = which.join() || '0'
+      const other = byProtocIndexes.get(key)
+      const codec = byIndexes.get(key) ?? other
+      if (codec === undefined) throw new CodecError(`the schema has no message with the indexes ${shortened(key)}`)
+      if (other === undefined || other === codec || bytes === undefined) return codec
+      return !fits(codec, bytes) && fits(other, bytes) ? other : codec
+    }
+  }
+}
+
+/** Confluent lets a file that only re-exports another one stand for it. */
+const definingFile = (file: DescFile): DescFile =>
+  file.messages.length + file.enums.length === 0 && file.dependencies.length === 1 ? file.dependencies[0]! : file
+
+function positionsOf (messages: readonly DescriptorProto[], parent: Position): Position[] {
+  const spelledOut = [...messages.entries()].filter(([, message]) => !impliedEntries.has(message))
+  return spelledOut.flatMap(([protocIndex, message], index) => {
+    const position = {
+      name: parent.name === '' ? message.name : `${parent.name}.${message.name}`,
+      indexes: [...parent.indexes, index],
+      protocIndexes: [...parent.protocIndexes, protocIndex]
+    }
+    return message.options?.mapEntry ? [] : [position, ...positionsOf(message.nestedType, position)]
+  })
+}
+
+function named (codecs: readonly ProtobufCodec[], wanted: string): ProtobufCodec {
+  const matches = codecs.filter(({ name }) => name.endsWith(`.${wanted}`))
+  const codec = codecs.find(({ name }) => name === wanted) ?? (matches.length === 1 ? matches[0] : undefined)
+  if (codec !== undefined) return codec
+  const choices = shortened((matches.length > 0 ? matches : codecs).map(({ name }) => name).join(', '), 600)
+  const count = matches.length > 0 ? 'several messages' : 'no message'
+  throw new CodecError(`the schema has ${count} named ${shortened(wanted)}; choose one of ${choices}`)
+}
+
+function fits (codec: ProtobufCodec, bytes: Uint8Array): boolean {
+  try {
+    return !codec.decode(bytes).includes(`"${unknownKey}":`)
+  } catch (error) {
+    if (error instanceof CodecError) return false
+    throw error
+  }
+}

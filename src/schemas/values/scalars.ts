@@ -1,0 +1,124 @@
+/** The JSON forms of numbers, text and bytes. The functions named `…From` check what a user typed. */
+import { isUtf8 } from 'node:buffer'
+import { bufferOf } from '../../base/buffers.ts'
+import { digitsOf } from '../../base/text/exact-json.ts'
+import { checkMessageLength, type Walk } from './walk.ts'
+
+/** The number `unscaled` × 10 ^ -`scale`. */
+export interface Decimal {
+  readonly unscaled: bigint
+  readonly scale: number
+}
+
+/** PostgreSQL's largest declared precision. Converting far longer numbers would take long. */
+const digitsMax = 1000
+const decimalBytesMax = 512
+const numberPattern = /^([+-]?)(?=\.?\d)(\d*)(?:\.(\d*))?(?:e([+-]?\d{1,4}))?$/i
+
+/** Matches a number that was typed with or without quotes. */
+function numberParts (value: unknown): RegExpExecArray | null {
+  const text = typeof value === 'number' || typeof value === 'string' ? String(value) : digitsOf(value) ?? ''
+  return text.length > 2 * digitsMax ? null : numberPattern.exec(text)
+}
+
+function parseDecimal (value: unknown): Decimal | undefined {
+  const [, sign, whole, fraction = '', exponent = '0'] = numberParts(value) ?? []
+  const scale = fraction.length - Number(exponent)
+  if (sign === undefined || Math.abs(scale) > digitsMax) return undefined
+  return { unscaled: BigInt(`${sign}${whole}${fraction}`), scale }
+}
+
+export const decimalFrom = (value: unknown, walk: Walk): Decimal =>
+  parseDecimal(value) ?? walk.expected('a decimal number such as "12.50"', value)
+
+export const isScale = (scale: number): boolean => Number.isInteger(scale) && Math.abs(scale) <= digitsMax
+
+/** Returns the unscaled value at another scale, or undefined if that would drop digits. */
+export function rescaled ({ unscaled, scale }: Decimal, wanted: number): bigint | undefined {
+  const factor = 10n ** BigInt(Math.abs(wanted - scale))
+  return wanted >= scale ? unscaled * factor : unscaled % factor === 0n ? unscaled / factor : undefined
+}
+
+export const digitCount = (value: bigint): number => String(value).replace('-', '').length
+
+export function decimalText ({ unscaled, scale }: Decimal): string {
+  if (scale <= 0) return scale === 0 ? String(unscaled) : `${unscaled}e+${-scale}`
+  const digits = String(unscaled).replace('-', '').padStart(scale + 1, '0')
+  return `${unscaled < 0n ? '-' : ''}${digits.slice(0, -scale)}.${digits.slice(-scale)}`
+}
+
+/** Prints a decimal whose unscaled value is in big-endian two's complement. */
+export function shownDecimal (bytes: Buffer, scale: number, walk: Walk): string {
+  if (bytes.length > decimalBytesMax || !isScale(scale)) walk.fail(`the decimal has more than ${digitsMax} digits`)
+  const text = decimalText({ unscaled: BigInt.asIntN(8 * bytes.length, BigInt(`0x0${bytes.toString('hex')}`)), scale })
+  // A large scale makes a long text from one byte.
+  walk.count(text.length >> 6)
+  return text
+}
+
+/** Returns big-endian two's complement in `sizeMin` bytes, or in more if the value needs them. */
+export function twosComplement (value: bigint, sizeMin = 1): Buffer {
+  const size = Math.max(sizeMin, ((value < 0n ? ~value : value).toString(2).length >> 3) + 1)
+  return Buffer.from(BigInt.asUintN(8 * size, value).toString(16).padStart(2 * size, '0'), 'hex')
+}
+
+export const ranges = {
+  int32: [-(2n ** 31n), 2n ** 31n - 1n],
+  int64: [-(2n ** 63n), 2n ** 63n - 1n],
+  uint32: [0n, 2n ** 32n - 1n],
+  uint64: [0n, 2n ** 64n - 1n]
+} as const
+
+export function integerFrom (value: unknown, [min, max]: readonly [bigint, bigint], walk: Walk): bigint {
+  const decimal = parseDecimal(value)
+  const integer = decimal && rescaled(decimal, 0)
+  if (integer === undefined) return walk.expected('a whole number', value)
+  return integer >= min && integer <= max ? integer : walk.expected(`a number from ${min} to ${max}`, value)
+}
+
+export function floatFrom (value: unknown, type: 'float' | 'double', walk: Walk): number {
+  if (value === 'NaN' || value === 'Infinity' || value === '-Infinity') return Number(value)
+  const number = typeof value === 'number' ? value : Number(numberParts(value)?.[0] ?? walk.expected('a number', value))
+  const stored = type === 'float' ? Math.fround(number) : number
+  return Number.isFinite(stored) ? stored : walk.expected(`a number within the range of a ${type}`, value)
+}
+
+/** JSON has no numbers for NaN and the infinities. */
+export const shownDouble = (value: number): number | string => Number.isFinite(value) ? value : String(value)
+
+/** Returns a short number that gives the same 32 bits, such as 0.1 for 0.10000000149011612. */
+export function shownFloat (value: number): number | string {
+  for (let digits = 6; digits <= 9 && value !== 0; digits++) {
+    const short = Number(value.toPrecision(digits))
+    if (Math.fround(short) === value) return shownDouble(short)
+  }
+  return shownDouble(value)
+}
+
+export const booleanFrom = (value: unknown, walk: Walk): boolean =>
+  typeof value === 'boolean' ? value : walk.expected('true or false', value)
+
+export function textFrom (value: unknown, walk: Walk): string {
+  if (typeof value !== 'string') return walk.expected('a string', value)
+  return value.isWellFormed() ? value : walk.fail('the string contains half of a surrogate pair')
+}
+
+export function shownText (bytes: Uint8Array, walk: Walk): string {
+  checkMessageLength(bytes.length)
+  return isUtf8(bytes) ? bufferOf(bytes).toString() : walk.fail('the string is not valid UTF-8')
+}
+
+export function shownBytes (bytes: Uint8Array): string {
+  checkMessageLength(bytes.length)
+  return bufferOf(bytes).toString('base64')
+}
+
+/** Accepts both alphabets of base64, with or without padding. `Buffer.from` alone would skip other characters. */
+export function bytesFrom (value: unknown, walk: Walk): Buffer {
+  if (typeof value === 'string') {
+    const bytes = Buffer.from(value, 'base64')
+    const plain = value.replace(/==?$/, '').replaceAll('+', '-').replaceAll('/', '_')
+    if (bytes.toString('base64url') === plain) return bytes
+  }
+  return walk.expected('bytes in base64', value)
+}
