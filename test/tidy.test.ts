@@ -35,7 +35,7 @@ const mayImport: Readonly<Record<string, readonly string[]>> = {
   monitor: ['base', 'domain', 'config', 'disk'],
   client: ['base', 'domain', 'config', 'record', 'protocol', 'sasl'],
   jobs: ['base', 'domain', 'config', 'client'],
-  backup: ['base', 'domain', 'config', 'record', 'protocol', 'disk', 'client'],
+  backup: ['base', 'domain', 'config', 'record', 'protocol', 'disk', 'client', 'security'],
   // The page runs in a browser. Of the rest it knows only `pageMayImport`.
   ui: [],
   console: ['base', 'domain', 'record', 'protocol', 'sasl', 'security', 'client', 'jobs']

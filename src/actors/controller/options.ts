@@ -17,6 +17,8 @@ import type { MetadataRecord } from './metadata/record.ts'
 /** The metadata log is stored among the partition logs, under an id that no topic can get. */
 export const metadataTopicId = '0'.repeat(31) + '1' as TopicId
 export const metadataGroupKey = `${metadataTopicId}-0` as RaftGroupKey
+/** The most partitions that a cluster holds. */
+export const partitionsMax = 50_000
 
 /** Starts and removes partition actors; the supervisor behind it chooses their threads. */
 export interface Placer {

@@ -7,7 +7,7 @@ import { Capacities } from '../../actors/controller/capacities.ts'
 import type { DiskHealth } from '../../actors/controller/fitness/messages.ts'
 import { Controller } from '../../actors/controller/controller.ts'
 import type { BrokerRegistration } from '../../actors/controller/messages.ts'
-import { metadataGroupKey, metadataTopicId, timingFor } from '../../actors/controller/options.ts'
+import { metadataGroupKey, metadataTopicId, partitionsMax, timingFor } from '../../actors/controller/options.ts'
 import { TooOld } from '../../actors/controller/registration.ts'
 import type { JoinAttempted } from '../../actors/controller/rejoin.ts'
 import { groupConfigDefaults } from '../../actors/groups/group-config.ts'
@@ -29,8 +29,6 @@ import type { ReactorLogs } from '../partitions/reactor-logs.ts'
 import type { ReactorParts } from './reactor-parts.ts'
 import type { ReplicaFactory } from '../partitions/replica-factory.ts'
 import { reachableThreads } from './request-settings.ts'
-
-const partitionsMax = 50_000
 
 export interface ControllerParts extends ReactorParts {
   readonly logs: ReactorLogs

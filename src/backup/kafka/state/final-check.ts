@@ -1,0 +1,59 @@
+/** Kafka offers no consistent cut, so a final import must find it idle and unchanged from its start to its end. */
+import { isDeepStrictEqual } from 'node:util'
+import { aclText } from '../../../domain/acl.ts'
+import { entityText } from '../../../security/quota.ts'
+import { BackupError } from '../../backup-error.ts'
+import { someNames } from './requests.ts'
+import type { KafkaState } from './state.ts'
+
+export interface PartitionEnd {
+  readonly topic: string
+  readonly partition: number
+  /** The last stable offset. */
+  readonly end: number
+  readonly highWatermark: number
+}
+
+/** Kafka's state, and the ends of its topics as they were read afterwards. */
+export interface Survey {
+  readonly state: KafkaState
+  readonly ends: readonly PartitionEnd[]
+}
+
+export const nameOf = ({ topic, partition }: { topic: string, partition: number }): string => `${topic}-${partition}`
+
+/**
+ * Call it with each survey of a run, the last of which must follow the copying.
+ * @throws BackupError  `rejected`, with all causes
+ */
+export function checkFinal (now: Survey, first: Survey = now): void {
+  const changed = (entriesOf: (survey: Survey) => Array<readonly [string, unknown]>): string[] => {
+    const [before, after] = [new Map(entriesOf(first)), new Map(entriesOf(now))]
+    return [...new Set(before.keys()).union(after)].filter(key => !isDeepStrictEqual(before.get(key), after.get(key)))
+  }
+  const causes = Object.entries({
+    'groups have members, which may stay until their sessions expire': now.state.groups
+      .filter(({ hasMembers }) => hasMembers).map(({ id }) => id),
+    'transactions are open': now.state.transactions.filter(({ isOpen }) => isOpen).map(({ id }) => id),
+    'open transactions hold back partitions': now.ends.filter(one => one.end < one.highWatermark).map(nameOf),
+    'topics were created, deleted or changed during the run': changed(({ state }) =>
+      state.topics.map(({ name, topicId, partitions, settings }) => [name, [topicId, partitions.length, settings]])
+    ),
+    'messages were written during the run': changed(({ ends }) =>
+      ends.filter(({ highWatermark }) => highWatermark > 0).map(one => [nameOf(one), one.highWatermark])
+    ),
+    'the committed offsets of groups changed during the run': changed(({ state }) =>
+      state.groups.filter(({ offsets }) => offsets.length > 0).map(({ id, offsets }) => [id, offsets])
+    ),
+    'ACLs, quotas or the settings of groups changed during the run': changed(({ state }) => [
+      ...(state.acls ?? []).map(acl => [aclText(acl), true] as const),
+      ...(state.quotas ?? []).map(({ entity, values }) => [entityText(entity), values] as const),
+      ...state.groupSettings.entries().filter(([, all]) => Object.values(all).some(({ source }) => source === 'own'))
+    ])
+  }).flatMap(([cause, names]) => names.length === 0 ? [] : `${cause} (${someNames(names)})`)
+  if (causes.length === 0) return
+  throw new BackupError(
+    'rejected',
+    `--final needs an idle Kafka, but ${causes.join('; ')}; stop all clients and try again`
+  )
+}

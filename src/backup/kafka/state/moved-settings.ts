@@ -1,0 +1,89 @@
+/** Translates the settings of Kafka's topics and groups, and points out those of its brokers, which do not move. */
+import { isThrottledReplicas } from '../../../config/replication-rates.ts'
+import { readTopicSetting, topicSetting } from '../../../config/topic-config.ts'
+import {
+  groupSettingDefault,
+  type GroupSettingName,
+  groupSettingProblem,
+  groupSettingsConflict,
+  type GroupSettingValues
+} from '../../../domain/group-settings.ts'
+import type { Note } from './moved-state.ts'
+import type { Settings } from './settings.ts'
+import type { KafkaState } from './state.ts'
+
+const unlimited = String(2n ** 63n - 1n)
+const offsetsRetentionMinutes = 7 * 24 * 60
+/** The brokers' defaults that decide which messages a topic accepts and keeps. */
+const topicDefault = /^(log\.retention\.(?!check)|log\.(cleanup|message)\.|message\.max|min\.insync|compression\.type)/
+/** The other settings of brokers that clients notice. */
+const clientsNotice = /^(num\.part|default\.|auto\.create|delete\.topic|group\.|max\.conn)|policy\.class/
+const clientLimit = /^(transaction|socket\.request|offset\.metadata)\.max/
+
+/** Returns every effective value, unless it is the default of all RingMQ brokers whatever their configuration. */
+export function movedTopicSettings (settings: Settings, drop: (problem: string) => void): Record<string, string> {
+  const { 'message.timestamp.difference.max.ms': difference, ...current } = { ...settings }
+  // In Kafka 3, that setting stands in for each of its two successors that is missing or has its default.
+  for (const name of ['message.timestamp.before.max.ms', 'message.timestamp.after.max.ms']) {
+    if (difference !== undefined && (current[name]?.value ?? unlimited) === unlimited) current[name] = difference
+  }
+  const config: Record<string, string> = {}
+  for (const [name, { value, source }] of Object.entries(current)) {
+    const read = value === null ? { problem: `Kafka withholds ${name}` } : readTopicSetting(name, value)
+    if (read.problem !== undefined) {
+      if (source !== 'default') drop(read.problem)
+    } else if (isThrottledReplicas(name) && read.value.includes(':')) drop(`${name} names Kafka's brokers`)
+    else if (read.value !== topicSetting(name)!.fallback) config[name] = read.value
+  }
+  return config
+}
+
+/** A group keeps its own settings, and those for its type that it has inherited from Kafka's brokers. */
+export function movedGroupSettings (
+  { groups, groupSettings }: KafkaState,
+  note: Note
+): Map<string, GroupSettingValues> {
+  const types = new Map(groups.map(({ id, type }) => [id, type]))
+  const moved = new Map<string, GroupSettingValues>()
+  for (const [id, settings] of groupSettings) {
+    const drop = (problem: string): void => note(`a group setting does not move (${problem})`, id)
+    let kept = Object.entries(settings).flatMap(([name, { value, source }]) => {
+      if (value === null || (source !== 'own' && !name.startsWith(`${types.get(id)}.`))) return []
+      const problem = groupSettingProblem(name, value)
+      if (problem !== undefined && source !== 'default') drop(problem)
+      if (problem !== undefined) return []
+      return source === 'own' || value !== groupSettingDefault({}, name as GroupSettingName)
+        ? [[name, value] as const]
+        : []
+    })
+    const conflict = groupSettingsConflict(Object.fromEntries(kept))
+    if (conflict !== undefined) {
+      drop(conflict)
+      kept = kept.filter(([name]) => !/\.(session|heartbeat)\./.test(name))
+    }
+    if (kept.length > 0) moved.set(id, Object.fromEntries(kept))
+  }
+  return moved
+}
+
+/** Returns the different values that the brokers have for a setting. */
+export const valuesOf = (brokers: readonly Settings[], name: string): string[] => [
+  ...new Set(brokers.flatMap(settings => settings[name]?.value ?? []))
+]
+
+export function noteBrokerSettings (brokers: readonly Settings[], note: Note): void {
+  for (const [name, { value, source }] of brokers.flatMap(settings => Object.entries(settings))) {
+    const matters = [topicDefault, clientsNotice, clientLimit].some(pattern => pattern.test(name))
+    if (value === null || source === 'default' || !matters) continue
+    note("the brokers' settings do not move, though existing topics keep their values", `${name}=${value}`)
+    if (topicDefault.test(name) && brokers.some(other => other[name]?.value !== value)) {
+      note("Kafka's brokers differ in these defaults, so each topic gets those of its first replica", name)
+    }
+  }
+  const minutes = Math.max(...valuesOf(brokers, 'offsets.retention.minutes').map(Number))
+  if (minutes <= offsetsRetentionMinutes) return
+  note(
+    `Kafka keeps the offsets of idle groups for longer than RingMQ's 7 days; ` +
+      `set offsets.retention.minutes to ${minutes} in RingMQ's configuration`
+  )
+}

@@ -1,0 +1,91 @@
+/** Decides what Kafka's state becomes in RingMQ, and lists all that changes or stays behind. */
+import type { TopicId } from '../../../base/ids.ts'
+import { printable } from '../../../base/text/printable.ts'
+import type { GroupSettingValues } from '../../../domain/group-settings.ts'
+import { internalTopic } from '../../../domain/internal-topics.ts'
+import { BackupError } from '../../backup-error.ts'
+import { nameOf, type PartitionEnd } from './final-check.ts'
+import type { KafkaGroup } from './groups.ts'
+import { type MovedSecurity, movedSecurity } from './moved-security.ts'
+import { movedGroupSettings, movedTopicSettings, noteBrokerSettings } from './moved-settings.ts'
+import { someNames } from './requests.ts'
+import type { KafkaState } from './state.ts'
+
+export interface MovedTopic {
+  readonly name: string
+  readonly topicId: TopicId
+  readonly config: Readonly<Record<string, string>>
+  /** One for each partition. */
+  readonly replicaCounts: readonly number[]
+}
+
+export interface MovedState extends MovedSecurity {
+  readonly topics: readonly MovedTopic[]
+  /** Only those that have offsets. None has the type `streams`. */
+  readonly groups: readonly KafkaGroup[]
+  /** Only for the groups that have any. */
+  readonly groupSettings: ReadonlyMap<string, GroupSettingValues>
+  /** What the user must know or do, as printable lines. */
+  readonly warnings: readonly string[]
+}
+
+/** Adds a warning. Those with the same text become one line, which ends with all their subjects. */
+export type Note = (text: string, subject?: string) => void
+
+/**
+ * @param ends  adds a warning about committed offsets that lie beyond them
+ * @throws BackupError  `rejected` if a topic has a name that RingMQ reserves, or if a denial cannot be stored
+ */
+export function movedState (state: KafkaState, ends: readonly PartitionEnd[] = []): MovedState {
+  const notes = new Map<string, Set<string>>()
+  const note: Note = (text, subject) => {
+    if (!notes.has(text)) notes.set(text, new Set())
+    if (subject !== undefined) notes.get(text)!.add(subject)
+  }
+  const moved = {
+    topics: state.topics.map(topic => movedTopic(topic, note)),
+    groups: state.groups.map(group => movedGroup(group, note)).filter(({ offsets }) => offsets.length > 0),
+    groupSettings: movedGroupSettings(state, note),
+    ...movedSecurity(state, note)
+  }
+  const highs = new Map(ends.map(one => [nameOf(one), one.highWatermark]))
+  for (const { id, offsets } of moved.groups) {
+    if (!offsets.some(one => one.offset > (highs.get(nameOf(one)) ?? Infinity))) continue
+    note('groups have committed offsets beyond the end of a partition, and will continue at that end', id)
+  }
+  noteBrokerSettings(state.brokerSettings, note)
+  if (state.brokers.some(({ rack }) => rack !== null)) {
+    note('a restore ignores racks when it places replicas; run "ringmq cluster rebalance" afterwards')
+  }
+  if (state.transactions.length > 0) {
+    const ids = someNames(state.transactions.map(({ id }) => id).sort())
+    note('transactional ids do not move, so their producers must restart, and cannot resume a transaction', ids)
+  }
+  const lines = notes.entries().map(([text, all]) => all.size === 0 ? text : `${text}: ${[...all].join(', ')}`)
+  return { ...moved, warnings: lines.map(printable).toArray() }
+}
+
+function movedTopic ({ name, topicId, settings, partitions }: KafkaState['topics'][number], note: Note): MovedTopic {
+  if (internalTopic(name) !== undefined) {
+    throw new BackupError('rejected', `RingMQ reserves the topic name ${name}; leave it out with --exclude ${name}`)
+  }
+  const counts = partitions.map(({ replicaNodes }) => replicaNodes.length)
+  if (counts.includes(2)) note('topics with two replicas get three, because a majority must survive a failure', name)
+  const config = movedTopicSettings(settings, problem => note(`a topic setting does not move (${problem})`, name))
+  return { name, topicId, config, replicaCounts: counts.map(count => count === 2 ? 3 : count) }
+}
+
+function movedGroup (group: KafkaGroup, note: Note): KafkaGroup {
+  const { id, type } = group
+  const offsets = group.offsets.filter(({ offset }) => offset >= 0)
+  if (type === 'share') {
+    note('share groups keep only their start offsets, so acknowledged messages beyond those are delivered again', id)
+    for (const missing of group.offsets.filter(({ offset }) => offset < 0)) {
+      const text = `Kafka reports no start offset of the share group ${id}, so share.auto.offset.reset will apply`
+      note(text, nameOf(missing))
+    }
+  }
+  if (type !== 'streams') return { ...group, offsets }
+  note('streams groups become classic groups, so their applications need group.protocol=classic', id)
+  return { ...group, type: 'classic', protocolType: 'consumer', offsets }
+}

@@ -1,0 +1,36 @@
+/** What the readers of Kafka's state share: the size of their requests, and the wording of their refusals. */
+import { printable } from '../../../base/text/printable.ts'
+import { errorName } from '../../../domain/error-code.ts'
+import { BackupError } from '../../backup-error.ts'
+import { checkCode } from '../kafka-port.ts'
+
+const namesPerRequest = 200
+const namesShownMax = 10
+
+/** Asks about a bounded number of items at a time, and joins the results. */
+export async function inParts<Item, Result> (
+  items: readonly Item[],
+  ask: (part: Item[]) => Promise<readonly Result[]>
+): Promise<Result[]> {
+  const results: Result[] = []
+  for (let at = 0; at < items.length; at += namesPerRequest) {
+    results.push(...await ask(items.slice(at, at + namesPerRequest)))
+  }
+  return results
+}
+
+export function someNames (names: readonly string[]): string {
+  const more = names.length > namesShownMax ? ` and ${names.length - namesShownMax} more` : ''
+  return printable(names.slice(0, namesShownMax).join(', ')) + more
+}
+
+export const isDenial = (errorCode: number): boolean => errorName(errorCode).endsWith('AUTHORIZATION_FAILED')
+
+export const denial = (action: string, right: string): BackupError =>
+  new BackupError('denied', `this login may not ${action}: it needs ${right}, and no ACL may deny that`)
+
+/** Like {@link checkCode}, but a denial names the missing right. */
+export function checkRight (errorCode: number, action: string, right: string): void {
+  if (isDenial(errorCode)) throw denial(action, right)
+  checkCode(errorCode, action)
+}

@@ -1,0 +1,54 @@
+/**
+ * Reads all of a cluster but its logs into plain data, from Kafka or from RingMQ. It fails rather than return a part.
+ * docs/internals/import-state.md lists the responses in which Kafka omits something without an error.
+ */
+import type { KafkaPort } from '../kafka-port.ts'
+import { type KafkaTopic, type KafkaTopics, listTopics } from '../topics.ts'
+import { type KafkaGroup, readGroups } from './groups.ts'
+import { type KafkaSecurity, readSecurity } from './security.ts'
+import { readBrokerSettings, readGroupSettings, readTopicSettings, type Settings } from './settings.ts'
+import { checkTopicsVisible, type KafkaTransaction, readTransactions } from './visibility.ts'
+
+export interface KafkaState extends KafkaTopics, KafkaSecurity {
+  /** Without the internal and the excluded topics. */
+  readonly topics: ReadonlyArray<KafkaTopic & { readonly settings: Settings }>
+  readonly excludedTopics: readonly KafkaTopic[]
+  /** One entry for each live broker. */
+  readonly brokerSettings: readonly Settings[]
+  /** They have offsets only in `topics`. */
+  readonly groups: readonly KafkaGroup[]
+  /** By group id. A group can have settings without existing. */
+  readonly groupSettings: ReadonlyMap<string, Settings>
+  /** It is empty for RingMQ. */
+  readonly transactions: readonly KafkaTransaction[]
+  readonly hasLoggedIn: boolean
+}
+
+/**
+ * Call it before reading the ends of the logs, so that no committed offset is newer than they are.
+ * @throws BackupError  `denied` with the missing right, or `unreachable` if a coordinator stays away
+ */
+export async function readState (port: KafkaPort, excluded: readonly string[] = []): Promise<KafkaState> {
+  // This comes first, because it proves Describe on the cluster, without which later lists would be filtered.
+  const security = await readSecurity(port)
+  const listed = await listTopics(port)
+  await checkTopicsVisible(port, listed, security.acls ?? [], excluded)
+  const ofUsers = listed.topics.filter(({ isInternal }) => !isInternal)
+  const settings = await readTopicSettings(port, ofUsers.filter(({ name }) => !excluded.includes(name)))
+  const topics = ofUsers.filter(({ name }) => settings.has(name))
+    .map(topic => ({ ...topic, settings: settings.get(topic.name)! }))
+  // A transaction that ends after this listing may still commit offsets, so the groups are read later.
+  const transactions = await readTransactions(port, security.acls ?? [])
+  const groups = await readGroups(port, topics)
+  return {
+    ...listed,
+    ...security,
+    topics,
+    excludedTopics: ofUsers.filter(({ name }) => excluded.includes(name)),
+    transactions,
+    groups,
+    groupSettings: await readGroupSettings(port, groups),
+    brokerSettings: await readBrokerSettings(port),
+    hasLoggedIn: port.cluster.username !== undefined
+  }
+}

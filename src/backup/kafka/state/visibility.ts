@@ -1,0 +1,95 @@
+/**
+ * Finds out whether Kafka hides topics or transactions from this login. It leaves them out of its lists without an
+ * error, but denies a request that names one, whether that exists or not.
+ */
+import { topicNameProblem } from '../../../config/topic-config.ts'
+import { type Acl, PatternType, ResourceType, wildcard } from '../../../domain/acl.ts'
+import { ErrorCode } from '../../../domain/error-code.ts'
+import { describeCluster } from '../../../protocol/apis/describe-cluster.ts'
+import { describeLogDirs } from '../../../protocol/apis/describe-log-dirs.ts'
+import { describeTransactions } from '../../../protocol/apis/describe-transactions.ts'
+import { listTransactions } from '../../../protocol/apis/list-transactions.ts'
+import { checkCode, type KafkaPort } from '../kafka-port.ts'
+import type { KafkaTopics } from '../topics.ts'
+import { listFromAll, probeName } from './coordinators.ts'
+import { denial, inParts, isDenial, someNames } from './requests.ts'
+
+export interface KafkaTransaction {
+  readonly id: string
+  readonly isOpen: boolean
+}
+
+/** @throws BackupError  `denied` if a topic that is not excluded is hidden, or may be */
+export async function checkTopicsVisible (
+  port: KafkaPort,
+  { topics }: KafkaTopics,
+  acls: readonly Acl[],
+  excluded: readonly string[]
+): Promise<void> {
+  const known = new Set([...topics.map(({ name }) => name), ...excluded])
+  const replicaNodes = topics.flatMap(({ partitions }) => partitions.flatMap(partition => partition.replicaNodes))
+  await port.retrying('look for hidden topics', async () => {
+    const { names, isAll } = await storedTopics(port, replicaNodes)
+    await check(names, '')
+    if (!isAll) await check(probesFor(ResourceType.Topic, acls), ', if it exists on a disk that Kafka does not list')
+  })
+
+  async function check (names: readonly string[], condition: string): Promise<void> {
+    const unlisted = [...new Set(names).difference(known)].filter(name => topicNameProblem(name) === undefined)
+    const described = await inParts(unlisted, async part => (await port.metadata(part)).topics)
+    const hidden = described.filter(({ errorCode }) => isDenial(errorCode)).map(({ name }) => name!)
+    if (hidden.length === 0) return
+    const right = 'Describe, DescribeConfigs and Read on every topic that is not excluded'
+    throw denial(`see the topic ${patternsOf(hidden)}${condition}`, right)
+  }
+}
+
+/** Returns the topics on the brokers' disks, which Kafka does not filter, and whether every disk was listed. */
+async function storedTopics (port: KafkaPort, replicaNodes: number[]): Promise<{ names: string[], isAll: boolean }> {
+  const live = (await port.metadata([])).brokers.map(({ nodeId }) => nodeId)
+  const registered = await port.versionOf(undefined, describeCluster) === 2
+    ? (await port.request(undefined, describeCluster, { includeFencedBrokers: true })).brokers
+    : []
+  const disks = await Promise.all(live.map(async node =>
+    await port.versionOf(node, describeLogDirs) === undefined
+      ? []
+      : (await port.request(node, describeLogDirs, { topics: null })).results
+  ))
+  return {
+    names: disks.flat().flatMap(({ topics }) => topics.map(({ name }) => name)),
+    isAll: [...replicaNodes, ...registered.map(({ brokerId }) => brokerId)].every(node => live.includes(node)) &&
+      disks.every(own => own.length > 0 && own.every(({ errorCode }) => errorCode === ErrorCode.NONE))
+  }
+}
+
+/** @throws BackupError  `denied` if the cluster has had transactions, and this login may not see all possible ids */
+export async function readTransactions (port: KafkaPort, acls: readonly Acl[]): Promise<KafkaTransaction[]> {
+  const action = 'list the transactions'
+  const describe = async (node: number, transactionalIds: string[]) =>
+    (await port.request(node, describeTransactions, { transactionalIds })).transactions
+  return await port.retrying(action, () => listFromAll(port, { topic: '__transaction_state', describe, list }))
+
+  async function list (node: number): Promise<KafkaTransaction[]> {
+    const probed = await inParts(probesFor(ResourceType.TransactionalId, acls), part => describe(node, part))
+    const hidden = probed.filter(({ errorCode }) => isDenial(errorCode)).map(({ transactionalId }) => transactionalId)
+    if (hidden.length > 0) {
+      throw denial(`see the transactions with the id ${patternsOf(hidden)}`, 'Describe on every transactional id')
+    }
+    const listed = await port.request(node, listTransactions, { statesFilter: [], producerIdsFilter: [] })
+    checkCode(listed.errorCode, action)
+    return listed.transactions.map(one => ({ id: one.transactionalId, isOpen: /^(Ongoing|Prepare)/.test(one.state) }))
+  }
+}
+
+/**
+ * Returns a name for each pattern in the ACLs, and one that none matches. A login that may see these may see all names.
+ * The ACLs of other users count too, because they end the effect of `allow.everyone.if.no.acl.found`.
+ */
+function probesFor (type: ResourceType, acls: readonly Acl[]): string[] {
+  const names = acls.filter(acl => acl.resourceType === type && acl.resourceName !== wildcard)
+    .map(({ resourceName, patternType }) => resourceName + (patternType === PatternType.Prefixed ? probeName : ''))
+  return [...new Set([probeName, ...names])]
+}
+
+const patternsOf = (names: readonly string[]): string =>
+  someNames(names.map(name => name.replace(probeName, wildcard)).sort())
