@@ -66,7 +66,13 @@ function wholeRange ({ type, min, max }: ValueRange): [min: bigint, max: bigint]
 function readDecimal (text: string, range: ValueRange): ReadValue {
   const { min = -Infinity, max = Infinity } = range
   const number = decimal.test(text) ? Number(text.replace(/[df]$/i, '')) : NaN
-  return number >= min && number <= max ? { value: String(number) } : rejection(range)
+  return number >= min && number <= max ? { value: javaDouble(number) } : rejection(range)
+}
+
+/** Writes a number as Java's Double.toString does, such as `1.0` or `1.0E-4`, because tools compare the text. */
+function javaDouble (number: number): string {
+  const isPlain = number === 0 || (Math.abs(number) >= 1e-3 && Math.abs(number) < 1e7)
+  return (isPlain ? String(number) : number.toExponential().replace(/e\+?/, 'E')).replace(/^-?\d+(?=E|$)/, '$&.0')
 }
 
 function readList (text: string, range: ValueRange): ReadValue {

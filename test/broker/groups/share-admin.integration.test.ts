@@ -34,9 +34,9 @@ async function served<Result extends { errorCode: number }> (
   return result
 }
 
-async function settingsAt (client: RawClient): Promise<string[]> {
+async function settingsAt (client: RawClient, resource = group): Promise<string[]> {
   const { configs } = await served(async () =>
-    (await client.call(apis.describeConfigs, 4, { resources: [group] })).results[0]!
+    (await client.call(apis.describeConfigs, 4, { resources: [resource] })).results[0]!
   )
   return configs.filter(({ configSource }) => configSource === 8).map(({ name, value }) => `${name}=${value}`)
 }
@@ -67,6 +67,19 @@ t.test('any broker serves settings, also before the first group exists', async t
   const resources = [{ ...group, configs: [{ name: 'share.auto.offset.reset', value: 'earliest' }] }]
   await served(async () => (await second.call(apis.alterConfigs, 2, { resources, validateOnly: false })).resources[0]!)
   t.same(await settingsAt(first), ['share.auto.offset.reset=earliest'], 'AlterConfigs replaces all settings')
+})
+
+t.test('values are described as Kafka spells them', async t => {
+  const configs = [
+    { name: 'share.record.lock.duration.ms', value: ' 045000' },
+    { name: 'share.renew.acknowledge.enable', value: 'FALSE' }
+  ]
+  const resources = [{ ...group, resourceName: 'spelled', configs }]
+  await served(async () => (await second.call(apis.alterConfigs, 2, { resources, validateOnly: false })).resources[0]!)
+  t.same(await settingsAt(first, resources[0]), [
+    'share.record.lock.duration.ms=45000',
+    'share.renew.acknowledge.enable=false'
+  ])
 })
 
 t.test('offsets are set, described with their lag, and deleted', async t => {

@@ -11,7 +11,12 @@ import type {
 } from '../../../../actors/groups/share/messages.ts'
 import { ErrorCode } from '../../../../domain/error-code.ts'
 import { groupPartition } from '../../../../domain/group-partition.ts'
-import type { GroupSettingValues } from '../../../../domain/group-settings.ts'
+import { readValue } from '../../../../config/setting-value.ts'
+import {
+  groupSettingDefinitions,
+  type GroupSettingName,
+  type GroupSettingValues
+} from '../../../../domain/group-settings.ts'
 import { groupsTopic, isClosed } from '../../../../domain/internal-topics.ts'
 import type { Reply } from '../../../../runtime/actor.ts'
 import type { ActorRequest } from '../../../gateway/actor-request.ts'
@@ -75,7 +80,10 @@ export class GroupConfigs {
     return await this.#ask<GroupAltered>(partitionOf(groupId), {
       kind: 'alter-group-settings',
       groupId,
-      changes: changes.map(({ name, operation, value }) => ({ name, value: operation === 'delete' ? null : value })),
+      changes: changes.map(({ name, operation, value }) => ({
+        name,
+        value: operation === 'delete' ? null : canonical(name, value!)
+      })),
       replaces,
       validateOnly
     }) ?? noCoordinator
@@ -109,6 +117,12 @@ export class GroupConfigs {
     }
     return undefined
   }
+}
+
+/** Like Kafka, takes ` 045000` for `45000` and `TRUE` for `true`. The coordinator rejects what is still invalid. */
+function canonical (name: string, value: string): string {
+  const definition = groupSettingDefinitions.get(name as GroupSettingName)
+  return (definition && readValue(value, definition).value) ?? value
 }
 
 const partitionOf = (groupId: string): number => groupPartition(groupId, groupsTopic.partitions)
