@@ -27,6 +27,8 @@ const distinctPerClient = 10
 export const detailedMax = 20
 /** Longer texts are cut. No valid name of a topic, a tube or a user is as long. */
 const textCharsMax = 512
+/** The details of a change have room for all settings of a topic, which tools such as MirrorMaker send at once. */
+const detailCharsMax = 2048
 /** How many recent lines are kept for the web console per event type, so that logins cannot displace changes. */
 const recentMax = 500
 
@@ -108,7 +110,7 @@ export class AuditLog implements Audit {
       ...clientFields(client),
       api,
       resource: shown(resource),
-      detail: detail && shown(detail),
+      detail: detail && shown(detail, detailCharsMax),
       reason: failure && shown(failure)
     }
     const { failedChanges, routineChanges } = this.#repeats
@@ -190,7 +192,7 @@ function clientFields ({ principal, host, listener }: AuditedClient): AuditedCli
 }
 
 /** Makes a client's text short, and safe to show on a terminal. */
-function shown (text: string): string {
-  const escaped = printable(text.slice(0, textCharsMax + 1))
-  return escaped.length > textCharsMax ? `${escaped.slice(0, textCharsMax).toWellFormed()}…` : escaped
+function shown (text: string, charsMax = textCharsMax): string {
+  const escaped = printable(text.slice(0, charsMax + 1))
+  return escaped.length > charsMax ? `${escaped.slice(0, charsMax).toWellFormed()}…` : escaped
 }

@@ -2,6 +2,7 @@
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t, { type Test } from 'tap'
+import { topicSettings } from '../../src/config/topic-config.ts'
 import { type Acl, clusterResource, Operation, ResourceType } from '../../src/domain/acl.ts'
 import { ErrorCode } from '../../src/domain/error-code.ts'
 import { timingOf } from '../../src/client/schedule-timing.ts'
@@ -310,7 +311,41 @@ t.test("the audit log has the changes of a share group's settings and offsets", 
   await admin.call(apis.deleteShareGroupOffsets, 0, { groupId, topics })
   await audited('alterConfigs', 'Group:audited', 'ringmq.share.order=key')
   await audited('alterShareGroupOffsets', 'Group:audited', 'set offsets in open: 0 to 7')
-  await audited('deleteShareGroupOffsets', 'Group:audited', 'offsets in open')
+  await audited('deleteShareGroupOffsets', 'Group:audited', 'delete offsets in open')
+})
+
+t.test('the audit log names the operation of each change', async () => {
+  const name = 'altered'
+  await createTopic(admin, name)
+  const resource = { resourceType: 2, resourceName: name }
+  const alter = async (configOperation: number, names: string[], value: string, target = resource) =>
+    await admin.call(apis.incrementalAlterConfigs, 1, {
+      resources: [{ ...target, configs: names.map(name => ({ name, configOperation, value })) }],
+      validateOnly: false
+    })
+  for (const [code, operation] of ['set', 'delete', 'append', 'subtract', 'operation 4'].entries()) {
+    await alter(code, ['cleanup.policy'], 'compact')
+    await audited('Topic:altered', `"${operation} cleanup.policy${operation === 'delete' ? '' : '=compact'}"`)
+  }
+  const all = topicSettings.map(({ name }) => name)
+  await alter(1, all, '1')
+  await audited('Topic:altered', ...all.map(name => `delete ${name}`))
+  await alter(0, ['leader.replication.throttled.rate'], '9000000', { resourceType: 4, resourceName: '' })
+  await audited('set leader.replication.throttled.rate=9000000')
+  await alter(0, ['root'], 'FATAL', { resourceType: 8, resourceName: '1' })
+  await audited('set root=FATAL')
+  for (const configs of [[{ name: 'retention.ms', value: '5000' }], []]) {
+    await admin.call(apis.alterConfigs, 2, { resources: [{ ...resource, configs }], validateOnly: false })
+  }
+  await audited('Topic:altered', 'replace all settings with retention.ms=5000')
+  await audited('Topic:altered', 'delete all settings')
+
+  await admin.call(apis.offsetDelete, 0, { groupId: name, topics: [{ name, partitions: [{ index: 0 }] }] })
+  await audited('Group:altered', 'delete offsets in altered: 0')
+  const topics = [{ name, partitionIndexes: [0] }]
+  const markers = [{ producerId: 5, producerEpoch: 0, committed: true, topics, coordinatorEpoch: 0 }]
+  await admin.call(apis.writeTxnMarkers, 1, { markers })
+  await audited('Topic:altered', 'commit the transaction of producer 5')
 })
 
 t.test('the audit log has each change with its outcome, even if the client does not wait for it', async t => {

@@ -2,7 +2,9 @@
 import { Operation } from '../../../domain/acl.ts'
 import { groupSettingProblem } from '../../../domain/group-settings.ts'
 import { topicSettings } from '../../../config/topic-config.ts'
-import { configResource } from '../requests/admin/config-resources.ts'
+import { isRate } from '../../../config/replication-rates.ts'
+import { rootLogger } from '../requests/admin/broker-loggers.ts'
+import { configOperations, configResource } from '../requests/admin/config-resources.ts'
 import { audited, type Change } from './changes.ts'
 import { mayClaim, withClaimOwner } from './claim-rules.ts'
 import { both, cluster, depending, group, named, type Need, needs, topic } from './needs.ts'
@@ -15,8 +17,14 @@ interface Configured {
   readonly resourceName: string
 }
 
+interface Setting {
+  readonly name: string
+  readonly value: string | null
+  readonly configOperation?: number
+}
+
 interface Altered extends Configured {
-  readonly configs: ReadonlyArray<{ readonly name: string, readonly value: string | null }>
+  readonly configs: readonly Setting[]
 }
 
 /** Requires the operation on the topic or group being configured, or on the cluster for any other resource type. */
@@ -55,19 +63,27 @@ const typeNames = new Map<number, string>([
 const textOf = ({ resourceType, resourceName }: Configured): string =>
   `${typeNames.get(resourceType) ?? resourceType}:${resourceName}`
 
-/** Only the values of topic and group settings are logged, because other values could be passwords. */
+/** Only the values of known settings are logged, because other values could be passwords. */
 const isLoggable = (name: string, value: string): boolean =>
-  topicSettings.some(setting => setting.name === name) || groupSettingProblem(name, value) === undefined
+  topicSettings.some(setting => setting.name === name) || groupSettingProblem(name, value) === undefined ||
+  isRate(name) || name === rootLogger
 
-function changesOf ({ resources }: { readonly resources: readonly Altered[] }): Change[] {
-  return resources.map(resource => ({
-    name: textOf(resource),
-    resource: textOf(resource),
-    detail: resource.configs.map(({ name, value }) =>
-      value !== null && isLoggable(name, value) ? `${name}=${value}` : name
-    ).join(', ')
-  }))
-}
+const settingText = ({ name, value }: Setting): string =>
+  value !== null && isLoggable(name, value) ? `${name}=${value}` : name
+
+/** AlterConfigs also resets the settings that it does not name. */
+const replacementText = (configs: readonly Setting[]): string =>
+  configs.length === 0 ? 'delete all settings' : `replace all settings with ${configs.map(settingText).join(', ')}`
+
+const operationsText = (configs: readonly Setting[]): string =>
+  configs.map(setting => {
+    const operation = configOperations[setting.configOperation!] ?? `operation ${setting.configOperation}`
+    // MirrorMaker sends a value with a deletion, which ignores it.
+    return `${operation} ${operation === 'delete' ? setting.name : settingText(setting)}`
+  }).join(', ')
+
+const changesOf = (resources: readonly Altered[], detailOf: (configs: readonly Setting[]) => string): Change[] =>
+  resources.map(one => ({ name: textOf(one), resource: textOf(one), detail: detailOf(one.configs) }))
 
 const outcomesOf = (
   { resources }: { readonly resources: ReadonlyArray<Configured & { errorCode: number }> }
@@ -84,12 +100,12 @@ export const configRules: Rules<ConfigApi> = {
   ),
   alterConfigs: chain(
     each('resources', 'resources', alters, (resource, denial) => ({ ...resource, ...denial })),
-    audited(changesOf, outcomesOf),
+    audited(({ resources }) => changesOf(resources, replacementText), outcomesOf),
     ownsClaims()
   ),
   incrementalAlterConfigs: chain(
     each('resources', 'resources', alters, (resource, denial) => ({ ...resource, ...denial })),
-    audited(changesOf, outcomesOf),
+    audited(({ resources }) => changesOf(resources, operationsText), outcomesOf),
     ownsClaims()
   ),
   listConfigResources: whole(needs(DescribeConfigs, cluster), denial => ({ ...denial, configResources: [] }))

@@ -220,7 +220,10 @@ export const groupRules: Rules<GroupApi> = {
     whole(needs(Delete, group), denial => ({ ...denial, topics: [] })),
     eachTopic(readsTopic, {}),
     audited(
-      ({ groupId, topics }) => topics.map(({ name }) => ({ ...changeOf(group, groupId, `offsets in ${name}`), name })),
+      ({ groupId, topics }) => topics.map(({ name, partitions }) => ({
+        ...changeOf(group, groupId, `delete offsets in ${name}: ${partitions.map(({ index }) => index).join(', ')}`),
+        name
+      })),
       ({ topics }) => topics
     )
   ),

@@ -50,8 +50,8 @@ const describeCluster = needs(Operation.Describe, cluster)
 const byLeader: Need<unknown> = () => undefined
 
 /** Describes a JobTubes request for the audit log. Returns undefined if the request only lists tubes. */
-function changeIn ({ kick, pauseMs, isEndless }: Request<'jobTubes'>): string | undefined {
-  if (kick > 0) return `kick up to ${kick} jobs`
+function changeIn ({ kick, buriedOnly, pauseMs, isEndless }: Request<'jobTubes'>): string | undefined {
+  if (kick > 0) return `kick up to ${kick} jobs${buriedOnly ? ', only buried ones' : ''}`
   return pauseMs < 0 ? undefined : isEndless && pauseMs > 0 ? 'pause without end' : `pause for ${pauseMs} ms`
 }
 

@@ -54,7 +54,8 @@ export const shareOffsetRules: Rules<`${'describe' | 'alter' | 'delete'}ShareGro
     whole(needs(Delete, group), denial => denial),
     each('topics', 'topics', readsTopic, ({ name }, denial) => ({ name, ...denial })),
     audited(
-      ({ groupId, topics }) => topics.map(({ name }) => ({ ...changeOf(group, groupId, `offsets in ${name}`), name })),
+      ({ groupId, topics }) =>
+        topics.map(({ name }) => ({ ...changeOf(group, groupId, `delete offsets in ${name}`), name })),
       ({ topics }) => topics!
     )
   )

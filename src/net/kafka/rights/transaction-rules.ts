@@ -93,8 +93,10 @@ export const transactionRules: Rules<TransactionApi> = {
     })),
     audited(
       ({ markers }) =>
-        markers.flatMap(({ producerId, topics }) =>
-          topics.map(({ name }) => changeOf(topic, name, `abort the transaction of producer ${producerId}`))
+        markers.flatMap(({ producerId, committed, topics }) =>
+          topics.map(({ name }) =>
+            changeOf(topic, name, `${committed ? 'commit' : 'abort'} the transaction of producer ${producerId}`)
+          )
         ),
       ({ markers }) => markers.flatMap(({ topics }) => topics)
     )

@@ -14,7 +14,7 @@ import type { Exchange } from '../../session.ts'
 import type { RequestContext } from '../../request-context.ts'
 import { askController } from '../ask-controller.ts'
 import { alterLoggers } from './broker-loggers.ts'
-import { configResource, done, isThisBroker, type Outcome, rejection } from './config-resources.ts'
+import { configOperations, configResource, done, isThisBroker, type Outcome, rejection } from './config-resources.ts'
 import { GroupConfigs } from './group-configs.ts'
 import { repeated } from '../distinct.ts'
 import { continueLater } from '../respond-later.ts'
@@ -50,8 +50,6 @@ export function handleAlterConfigs (
   return true
 }
 
-const operations: ReadonlyArray<ConfigChange['operation']> = ['set', 'delete', 'append', 'subtract']
-
 /** Changes individual settings of a resource. */
 export function handleIncrementalAlterConfigs (
   exchange: Exchange,
@@ -68,10 +66,10 @@ export function handleIncrementalAlterConfigs (
       replace: false,
       changes: configs.map(({ name, configOperation, value }) => ({
         name,
-        operation: operations[configOperation] ?? 'set',
+        operation: configOperations[configOperation] ?? 'set',
         value
       })),
-      unknownOperation: configs.find(({ configOperation }) => operations[configOperation] === undefined)
+      unknownOperation: configs.find(({ configOperation }) => configOperations[configOperation] === undefined)
         ?.configOperation
     }))
   )

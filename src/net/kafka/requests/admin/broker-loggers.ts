@@ -8,7 +8,7 @@ import type { LogLevel } from '../../../../base/logging/shared-level.ts'
 import type { RequestOptions } from '../../request-context.ts'
 import { done, type Outcome, rejection } from './config-resources.ts'
 
-const rootLogger = 'root'
+export const rootLogger = 'root'
 const levels = ['TRACE', 'DEBUG', 'INFO', 'WARN', 'ERROR', 'FATAL']
 
 /** Returns the name and the level of each logger, in Kafka's spelling. */

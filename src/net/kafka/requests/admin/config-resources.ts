@@ -15,6 +15,9 @@ export const configSource = {
   group: 8
 } as const
 
+/** The operations of IncrementalAlterConfigs, by their codes. */
+export const configOperations = ['set', 'delete', 'append', 'subtract'] as const
+
 export interface Outcome {
   readonly errorCode: number
   readonly errorMessage: string | null

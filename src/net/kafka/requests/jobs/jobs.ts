@@ -294,7 +294,7 @@ function limitsAsText ({ tube, retry, isStrict, ...limits }: RequestOf<typeof jo
   const given = Object.entries(limits).filter(([, value]) => value !== 0)
   return given.length === 0
     ? 'remove the limits'
-    : `limit ${given.map(([name, value]) => `${name}=${value}`).join(' ')}`
+    : `limit ${given.map(([name, value]) => `${name}=${value}`).join(' ')}${isStrict ? ' strictly' : ''}`
 }
 
 /** Truncates an error message or stack instead of rejecting it, so that a worker can always end its reservation. */
