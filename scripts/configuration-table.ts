@@ -5,6 +5,7 @@
 import { readFileSync, writeFileSync } from 'node:fs'
 import { pathToFileURL } from 'node:url'
 import { settingFlag, type SettingName, settingNames, settings, settingVariable } from '../src/config/config.ts'
+import { kafkaNames } from '../src/config/kafka-names.ts'
 import { type Setting, withoutEffect } from '../src/config/setting.ts'
 import { settingGroups } from '../src/config/setting-groups.ts'
 import { allowedValues } from '../src/config/setting-value.ts'
@@ -52,7 +53,15 @@ function groupSettingsTable (): string {
   return ['| setting | default | meaning | allowed |', '|---|---|---|---|', ...rows].join('\n')
 }
 
+function kafkaSettingsTable (): string {
+  const rows = kafkaNames().map(([name, key, note = '']) =>
+    `| \`${name}\` | ${key === null ? 'none' : `\`${key}\``} | ${note} |`
+  )
+  return ['| Kafka | RingMQ | note |', '|---|---|---|', ...rows].join('\n')
+}
+
 const tables: Tables = {
+  'Kafka settings': kafkaSettingsTable,
   settings: settingsTable,
   'topic settings': topicSettingsTable,
   'group settings': groupSettingsTable

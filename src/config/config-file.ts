@@ -38,13 +38,15 @@ const partsMax = 5
  * Returns the values of a file by setting name. Appends a line to `problems` for each key that is unknown or has two
  * different values. Appends a line to `warnings` for each key without a value; that setting keeps its default.
  *
+ * @param hintOn  returns the end of the error about an unknown key
  * @throws ConfigError  the text is not valid YAML
  */
 export function readConfigFile (
   file: ConfigFile,
   settings: Record<string, Setting>,
   problems: string[],
-  warnings: string[] = []
+  warnings: string[] = [],
+  hintOn = suggestion
 ): Map<string, Given> {
   const nameByKey = new Map(
     Object.entries(settings).flatMap(([name, { key, alias }]) =>
@@ -62,7 +64,7 @@ export function readConfigFile (
   )) {
     const name = nameByKey.get(key)
     if (name === undefined) {
-      problems.push(`${key}: unknown key in ${place}${suggestion(key, nameByKey.keys())}`)
+      problems.push(`${key}: unknown key in ${place}${hintOn(key, nameByKey.keys())}`)
     } else if (value === null) {
       warnings.push(`${key} (from ${place}) has no value, so its default is used`)
     } else {

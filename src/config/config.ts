@@ -5,11 +5,11 @@
 import { raftPortProblems } from './raft-port.ts'
 import { type ConfigFile, readConfigFile } from './config-file.ts'
 import { coordinatorProblems, coordinatorSettings } from './coordinator-settings.ts'
+import { settingHint } from './kafka-names.ts'
 import { listenersOf } from './listeners.ts'
 import { monitorProblems, monitorSettings } from './monitor-settings.ts'
 import { restoreProblems, restoreSettings } from './restore-settings.ts'
 import { missingSecuritySettings, securitySettings } from './security-settings.ts'
-import { suggestion } from '../base/text/nearest.ts'
 import {
   address,
   advertisedAddress,
@@ -482,6 +482,7 @@ export type SettingName = keyof typeof settings
 export type BrokerConfig = Values<typeof settings>
 
 export const settingNames = Object.keys(settings) as readonly SettingName[]
+export const nameOfKey = (key: string): SettingName => settingNames.find(name => settings[name].key === key)!
 export const settingFlag = (name: SettingName): string =>
   '--' + (settings[name].short ?? settings[name].key).replaceAll(/[._]/g, '-')
 const variableOf = (key: string): string => 'RINGMQ_' + key.replaceAll('.', '_').toUpperCase()
@@ -517,7 +518,7 @@ export function loadConfig (sources: ConfigSources): LoadedConfig {
   const warnings: string[] = []
   const given = sources.file === undefined
     ? new Map<string, Given>()
-    : readConfigFile(sources.file, settings, problems, warnings)
+    : readConfigFile(sources.file, settings, problems, warnings, settingHint)
   readEnvironment(sources.environment ?? {}, given, warnings)
   for (const [name, value] of Object.entries(sources.flags ?? {})) {
     if (value !== undefined) {
@@ -552,8 +553,9 @@ export function brokerConfig (options: Partial<Record<SettingName, unknown>> = {
   const problems: string[] = []
   const given = new Map<string, Given>()
   for (const [name, value] of Object.entries(options)) {
-    if (!Object.hasOwn(settings, name)) problems.push(`${name}: unknown option${suggestion(name, settingNames)}`)
-    else if (value !== undefined) {
+    if (!Object.hasOwn(settings, name)) {
+      problems.push(`${name}: unknown option${settingHint(name, settingNames, nameOfKey)}`)
+    } else if (value !== undefined) {
       given.set(name, { value: withUnit(value, settings[name as SettingName].unit), from: `option ${name}` })
     }
   }
@@ -676,7 +678,7 @@ export function unknownVariables (environment: Readonly<Record<string, string | 
     )
     .map(([variable]) =>
       `${variable}: unknown environment variable, ignored${
-        suggestion(variable, [...nameByVariable.keys(), ...clientVariables])
+        settingHint(variable, [...nameByVariable.keys(), ...clientVariables], variableOf)
       }`
     )
 }

@@ -29,7 +29,7 @@ export function suggestion (name: string, known: Iterable<string>): string {
 }
 
 /** Splits a name into lower-case words: `bindPort`, `bind-port` and `BIND_PORT` give the same two. */
-function words (name: string): string[] {
+export function words (name: string): string[] {
   return name.replaceAll(/([a-z])([A-Z])/g, '$1_$2').toLowerCase().split(/[^a-z0-9]+/).filter(word => word !== '')
 }
 

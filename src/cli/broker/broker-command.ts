@@ -9,11 +9,13 @@ import {
   type BrokerConfig,
   type LoadedConfig,
   loadConfig,
+  nameOfKey,
   type SettingName,
   settingFlag,
   settingNames,
   settings
 } from '../../config/config.ts'
+import { kafkaHint } from '../../config/kafka-names.ts'
 import { settingGroups } from '../../config/setting-groups.ts'
 import { type Setting, withoutEffect } from '../../config/setting.ts'
 import { type Command, Option } from 'commander'
@@ -35,7 +37,15 @@ export function addBrokerFlags (command: Command): Command {
   for (const [heading, names] of settingGroups()) {
     for (const name of names) command.addOption(optionOf(name).helpGroup(`${heading}:`))
   }
-  return command
+  const { outputError } = command.configureOutput()
+  return command.configureOutput({ outputError: (text, write) => outputError!(withKafkaHint(text), write) })
+}
+
+/** Replaces Commander's suggestion of a similar flag if an unknown flag is named after a Kafka setting. */
+function withKafkaHint (error: string): string {
+  const flag = /unknown option '(--[\w.-]+)/.exec(error)?.[1] ?? ''
+  const hint = kafkaHint(flag, key => settingFlag(nameOfKey(key)))
+  return hint === undefined ? error : `unknown option '${flag}'${hint}`
 }
 
 function optionOf (name: SettingName): Option {
