@@ -9,6 +9,7 @@ import { startKafka } from '../../bench/peers/kafka.ts'
 import type { RingMQ } from '../../src/client/index.ts'
 import { CompactedTopic } from './compacted-topic.ts'
 import { type Properties, quickWorker, startJava } from './java.ts'
+import { fillHistory, hasHistory, kafkaDefaults } from './mirrored-history.ts'
 import type { Program } from './program.ts'
 import type { Rig } from './rig.ts'
 import { asText, feed, follow } from './traffic.ts'
@@ -16,7 +17,7 @@ import { asText, feed, follow } from './traffic.ts'
 const partitions = 2
 
 export async function mirror (rig: Rig): Promise<string> {
-  const options = { heapMegabytes: 384, javaFlags: lightJavaFlags }
+  const options = { heapMegabytes: 384, javaFlags: lightJavaFlags, settings: kafkaDefaults }
   const { server, port } = await startKafka(join(rig.folder, 'kafka'), options)
   rig.atEnd(async () => await server.stop('SIGKILL'))
   const address = `127.0.0.1:${port}`
@@ -37,6 +38,8 @@ async function migrate (rig: Rig, kafka: RingMQ, kafkaAddress: string): Promise<
   await kafka.producer().sendBatch(old)
   await kafka.admin().deleteRecords(topic, { 0: deleted, 1: deleted })
 
+  await fillHistory(kafka)
+
   const orders = new MirroredTopic(rig, topic, kafka, rig.client)
   const stopFeed = feed(rig, async () => await orders.send())
   const billed = new Set<string>()
@@ -53,11 +56,7 @@ async function migrate (rig: Rig, kafka: RingMQ, kafkaAddress: string): Promise<
   }
   const finishOnKafka = bill(kafka)
 
-  const maker = await startMirrorMaker(rig, 'from-kafka', kafkaAddress, {
-    'refresh.groups.interval.seconds': 2,
-    'emit.checkpoints.interval.seconds': 1,
-    'sync.group.offsets.interval.seconds': 1
-  })
+  const maker = await startMirrorMaker(rig, 'from-kafka', kafkaAddress, { 'sync.topic.configs.interval.seconds': 3 })
   const positions = await CompactedTopic.open(rig, 'mm2-offsets.kafka.internal')
   await CompactedTopic.open(rig, 'kafka.checkpoints.internal')
   await orders.surviveKills(maker, rig.size.kills)
@@ -70,6 +69,7 @@ async function migrate (rig: Rig, kafka: RingMQ, kafkaAddress: string): Promise<
     const { offsets } = (await rig.client.admin().getGroupInfo(group))!
     assert.deepEqual(offsets.toSorted((a, b) => a.partition - b.partition).map(({ offset }) => offset), orders.copyEnds)
   })
+  await hasHistory(rig, kafka)
   // These orders reach the group only through RingMQ.
   for (let i = 0; i < 10; i++) await orders.send()
   await orders.isCopied(orders.sent)
@@ -92,6 +92,12 @@ async function copyBack (rig: Rig, kafka: RingMQ, kafkaAddress: string): Promise
   await stopFeed()
   await reminders.isCopied(reminders.sent)
   assert.equal((await kafka.admin().getTopicInfo(topic)).config['retention.ms'], '86400000')
+  await rig.client.admin().resetOffsets('mailing', { topic, to: 'latest' })
+  await rig.eventually(async () => {
+    assert.equal((await kafka.admin().getGroupInfo('mailing'))?.offsets.length, partitions)
+    // Kafka's only broker could not hold the three replicas that MirrorMaker asks for by default.
+    await kafka.admin().getTopicInfo('heartbeats')
+  })
   return `${reminders.sent} messages to Kafka`
 }
 
@@ -109,6 +115,9 @@ async function startMirrorMaker (rig: Rig, name: string, kafkaAddress: string, m
       'plugin.discovery': 'service_load',
       // MirrorMaker tries again to create a topic only at this interval.
       'refresh.topics.interval.seconds': 5,
+      'refresh.groups.interval.seconds': 2,
+      'emit.checkpoints.interval.seconds': 1,
+      'sync.group.offsets.interval.seconds': 1,
       ...Object.fromEntries(worker) as Properties,
       ...more
     }
