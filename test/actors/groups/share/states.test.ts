@@ -174,6 +174,11 @@ t.test('a reset creates a share group, but does not take over a consumer group',
   t.same(kit.codes(consumer, { ...consumer, epoch: -1 }, { ...reset, groupId: 'c' }), [NONE, NONE, GROUP_ID_NOT_FOUND])
 })
 
+t.test('unlike in Kafka, the isolation level changes only in an empty group', async t => {
+  const committed = set({ 'share.isolation.level': 'read_committed' })
+  t.same(new Kit().codes(join, committed, leave, committed), [NONE, NON_EMPTY_GROUP, NONE, NONE])
+})
+
 t.test('the order changes only in an empty group, fences its leaders, and outlives the group', async t => {
   const kit = new Kit()
   const ordered = set({ 'ringmq.share.order': 'key' })
