@@ -18,7 +18,7 @@ import {
   FileDescriptorProtoSchema
 } from '@bufbuild/protobuf/wkt'
 import protobuf from 'protobufjs'
-import { prepareText, restoredName } from './proto-text.ts'
+import { groupMark, prepareText, restoredName } from './proto-text.ts'
 
 /** The entry types that `map<…>` implies, unlike those that a schema spells out. */
 export const impliedEntries = new WeakSet<DescriptorProto>()
@@ -83,15 +83,10 @@ function messageOf (type: protobuf.Type, declared: string[]): DescriptorProto {
 
 function fieldOf (field: protobuf.FieldBase, oneofs: protobuf.OneOf[]): FieldDescriptorProto {
   const { packed, json_name: jsonName, proto3_optional: isOptional } = field.options ?? {}
-  const sibling = field.parent?.get(field.type)
-  // Another field may use a group's type as an ordinary message.
-  const isGroup = sibling instanceof protobuf.Type && Reflect.get(sibling, 'group') === true &&
-    field.name.toLowerCase() === field.type.toLowerCase()
   const isRequired = Reflect.get(field, 'rule') === 'required'
   return create(FieldDescriptorProtoSchema, {
     ...typeOf(field.map ? entryName(field) : field.type),
-    ...isGroup && { type: FieldType.GROUP },
-    name: restoredName(isGroup ? field.name.toLowerCase() : field.name),
+    name: restoredName(field.name),
     number: field.id,
     label: field.repeated || field.map ? Label.REPEATED : isRequired ? Label.REQUIRED : Label.OPTIONAL,
     jsonName: typeof jsonName === 'string' ? restoredName(jsonName) : undefined,
@@ -114,7 +109,8 @@ function entryOf (map: protobuf.MapField): DescriptorProto {
 
 const entryName = (map: protobuf.FieldBase): string => protoCamelCase(`_${restoredName(map.name)}_entry`)
 
-function typeOf (name: string): { type: number } | { typeName: string } {
+function typeOf (name: string): { type?: number, typeName?: string } {
+  if (name.startsWith(groupMark)) return { ...typeOf(name.slice(groupMark.length)), type: FieldType.GROUP }
   const scalar = /^[a-z][a-z\d]+$/.test(name) ? ScalarType[name.toUpperCase() as keyof typeof ScalarType] : undefined
   return scalar === undefined ? { typeName: restoredName(name) } : { type: scalar }
 }

@@ -84,7 +84,7 @@ class Linker {
   #resolveField (field: FieldDescriptorProto, scope: string): void {
     const place = `the field ${scope.slice(1)}.${field.name}`
     if (field.number < 1 || field.number > fieldNumberMax) throw new Error(`${place} has the number ${field.number}`)
-    field.jsonName ||= protoCamelCase(field.name)
+    if (!Object.hasOwn(field, 'jsonName')) field.jsonName = protoCamelCase(field.name)
     if (field.typeName === '') return
     const name = this.#fullName(field.typeName, scope)
     if (name === undefined) {

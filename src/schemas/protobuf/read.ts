@@ -103,7 +103,7 @@ export class Reader {
   #any (fields: Fields): Decoded | undefined {
     const [url, base64] = [...fields.values()] as [string, string]
     const type = typeAt(this.#types, url)
-    if (type === undefined) return undefined
+    if (type === undefined) return url === '' && base64 === '' ? new Map() : undefined
     // Each level of nesting copies the bytes.
     this.#walk.count(base64.length >> 7)
     const value = this.#walk.at('value', () => this.message(type, [Buffer.from(base64, 'base64')]))
