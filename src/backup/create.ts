@@ -10,7 +10,7 @@ import { Copier, type CopierOptions } from './copy/copier.ts'
 import { Draft } from './copy/draft.ts'
 import type { Manifest } from './manifest.ts'
 import { bytesOf, checkPresent, sha256Of, sizeOf } from './objects.ts'
-import { type ClusterSource, type Cut, type DescribedCluster, type SourcePartition, TopicDeleted } from './source.ts'
+import { type ClusterSource, type Cut, type DescribedCluster, type SourcePartition, unlessDeleted } from './source.ts'
 import type { Store } from './stores/store.ts'
 
 /** A pass over the logs that takes this long is repeated before the cut, because much may have arrived meanwhile. */
@@ -42,11 +42,12 @@ export interface CreatedBackup extends Pick<Cut, 'pauseMs'> {
 /** A run that fails or is aborted leaves a draft, from which the next one resumes. */
 export async function createBackup (options: BackupOptions): Promise<CreatedBackup> {
   const { source, store, port, full, excluded = [] } = options
+  const isFinal = source.kafka?.isFinal === true
   const cluster = await source.describe()
   const { clusterId, partitions, notes, incarnation } = cluster
   for await (const text of warningsAbout(cluster, options)) options.onWarning?.(text)
   const draft = await Draft.open({ store, clusterId, port, full, notes, incarnation })
-  const copier = new Copier(draft, { ...options, ...source.kafka }, incarnation)
+  const copier = new Copier(draft, { ...options, isFinal }, incarnation)
   let backup: CreatedBackup
   try {
     await copyUpToNow(partitions.filter(({ topic }) => !excluded.includes(topic)))
@@ -74,6 +75,8 @@ export async function createBackup (options: BackupOptions): Promise<CreatedBack
         return { bytes: Math.max(0, (status?.bytes ?? 0) - sizeOf(copied)) }
       })
     ))
+    // Kafka is idle during a final import, so the pass during the cut is enough.
+    if (isFinal) return
     for (let pass = 0, previousMs = Infinity; pass < passesMax; pass++) {
       const startMs = port.clock.monotonicMs()
       await copier.map(included, async partition => await unlessDeleted(copier.advance(partition)))
@@ -94,7 +97,12 @@ export async function createBackup (options: BackupOptions): Promise<CreatedBack
     const { createdMs, featureLevel, securityMode, pauseMs, excludedIds, metadata: { state, end, lastTerm } } = cut
     const copies = await copier.map(cut.partitions, async partition => await unlessDeleted(copier.finish(partition)))
     const deleted = new Map(cut.partitions.filter((_, index) => !copies[index]).map(one => [one.topicId, one.topic]))
-    for (const topic of deleted.values()) options.onWarning?.(`${topic} was deleted during the backup, and is left out`)
+    for (const topic of deleted.values()) {
+      if (isFinal) {
+        throw new BackupError('rejected', `--final needs an idle Kafka, but ${topic} was deleted during the run`)
+      }
+      options.onWarning?.(`${topic} was deleted during the backup, and is left out`)
+    }
     for (const topic of copier.overdueTopics) {
       options.onWarning?.(
         `copying ${topic} took more than half of its delete.retention.ms, so deleted keys may return; ` +
@@ -156,11 +164,4 @@ async function* warningsAbout (cluster: DescribedCluster, options: BackupOptions
     }; ` +
       'set them again after a restore'
   }
-}
-
-async function unlessDeleted<Result> (work: Promise<Result>): Promise<Result | undefined> {
-  return await work.catch((error: unknown) => {
-    if (error instanceof TopicDeleted) return undefined
-    throw error
-  })
 }

@@ -51,13 +51,20 @@ export class TopicDeleted extends Error {
   override name = 'TopicDeleted'
 }
 
+export async function unlessDeleted<Result> (work: Promise<Result>): Promise<Result | undefined> {
+  return await work.catch((error: unknown) => {
+    if (error instanceof TopicDeleted) return undefined
+    throw error
+  })
+}
+
 export type ClusterFacts = Pick<Manifest, 'clusterId' | 'featureLevel' | 'securityMode'>
 
 export interface SourcePartition extends PartitionName {
   readonly log: LogSource
 }
 
-/** A partition at the cut. Its `log` always has the `firstOffset` and `end` of `bounds`. A coordinator's is empty. */
+/** A partition at the cut. Its `bounds` agree with the last status of its `log`. A coordinator's log is empty. */
 export interface CutPartition extends SourcePartition {
   readonly bounds: LogBounds
   /** Downloads the snapshot with which a replica starts its log at `bounds.firstOffset`. */

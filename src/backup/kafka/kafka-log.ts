@@ -35,9 +35,9 @@ interface View {
 }
 
 export class KafkaLog implements LogSource {
-  facts: LogFacts = { bytes: 0, tombstoneMs: undefined }
   readonly #leaders: Leaders
   readonly #name: string
+  #facts: LogFacts = { bytes: 0, tombstoneMs: undefined }
   #led: Led
   #view: View | undefined
   /** The view of the last status, on which the copier is working. */
@@ -61,8 +61,12 @@ export class KafkaLog implements LogSource {
   }
 
   /** Takes new bounds. Logs that do so together share their requests. */
-  async survey (): Promise<void> {
-    await this.#attempt(true, async () => {})
+  async survey (facts: LogFacts): Promise<Record<'end' | 'highWatermark', number>> {
+    this.#facts = facts
+    return await this.#attempt(true, async ({ end }) => ({
+      end,
+      highWatermark: await this.#leaders.offsetOf(this.#led, 'highWatermark')
+    }))
   }
 
   async status (): Promise<LogStatus> {
@@ -97,7 +101,7 @@ export class KafkaLog implements LogSource {
   }
 
   #statusOf (view: View): LogStatus {
-    const [{ end, wallMs, logStart, headOffset = 0 }, { bytes, tombstoneMs }] = [view, this.facts]
+    const [{ end, wallMs, logStart, headOffset = 0 }, { bytes, tombstoneMs }] = [view, this.#facts]
     return {
       firstOffset: firstOffsetOf(view),
       end,
@@ -158,7 +162,7 @@ export class KafkaLog implements LogSource {
     // The batch after a hole may belong to an open transaction.
     const later = unlessEmpty(await leaders.fetchAlone(position, 1, 'read-uncommitted'))
     if (later !== undefined && baseOffsetOf(later.bytes, 0) >= end) return later
-    const remedy = this.facts.tombstoneMs === undefined
+    const remedy = this.#facts.tombstoneMs === undefined
       ? ''
       : '; if compaction has removed them, write one more message'
     throw new BrokerError(

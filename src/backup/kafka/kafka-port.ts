@@ -141,11 +141,15 @@ export class KafkaPort {
   async #connect (node: number | undefined, lane?: RequestOptions['lane']): Promise<Connection> {
     if (!this.#hasResponded) await this.metadata([])
     if (node === undefined) return await this.cluster.any()
+    if (node < 0) throw new BrokerError(ErrorCode.LEADER_NOT_AVAILABLE, 'it has no leader')
     const key = `${node}/${lane?.name}`
     const open = (): Promise<Connection> =>
       this.cluster.openTo(node, kafkaWaits.silenceMs, lane?.reads).catch((error: unknown) => {
         this.#connections.delete(key)
-        throw error
+        // The SDK's own text would advise on RingMQ's majorities.
+        throw error instanceof BrokerError
+          ? new BrokerError(ErrorCode.LEADER_NOT_AVAILABLE, `broker ${node} is down`)
+          : error
       })
     const connection = this.#connections.get(key)?.then(known => known.isOpen ? known : open()) ?? open()
     this.#connections.set(key, connection)

@@ -18,6 +18,7 @@ import { copyTuning } from '../copy/tuning.ts'
 import type { PartitionName } from '../manifest.ts'
 import { TopicDeleted } from '../source.ts'
 import { checkCode, type KafkaPort, type RequestOptions } from './kafka-port.ts'
+import { checkRight } from './state/requests.ts'
 
 const itemsAtOnce = 1000
 /** What one partition may contribute to a shared fetch. */
@@ -68,11 +69,12 @@ export class Leaders {
     return { ...name, leaderId, leaderEpoch }
   }
 
-  /** Returns the log's start or its last stable offset. */
-  async offsetOf (led: Led, bound: 'start' | 'end'): Promise<number> {
+  /** The `end` is the last stable offset. */
+  async offsetOf (led: Led, bound: 'start' | 'end' | 'highWatermark'): Promise<number> {
     const [row] = await this.#offsets.ask(`${led.leaderId} ${bound}`, [led], async all => {
       const topics = byTopic(all, one => ({ ...fenced(one), timestamp: bound === 'start' ? -2 : -1 }))
-      const request = { isolationLevel: committed, timeoutMs: remoteWaitMs, topics }
+      const isolationLevel = isolationLevels[bound === 'end' ? 'read-committed' : 'read-uncommitted']
+      const request = { isolationLevel, timeoutMs: remoteWaitMs, topics }
       // From version 5 on, a new leader reports no end until it has caught up with its predecessor's.
       return rowsOf((await this.port.request(led.leaderId, listOffsets, request, { versions: [5, 11] })).topics)
     })
@@ -151,6 +153,6 @@ function checked<Row extends { readonly errorCode: number }> (name: PartitionNam
   const errorCode = row?.errorCode ?? ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
   // Retention has overtaken the read, and the next attempt takes new bounds.
   if (errorCode === ErrorCode.OFFSET_OUT_OF_RANGE) throw new BrokerError(errorCode, null, true)
-  checkCode(errorCode, `read ${describePartition(name)}`)
+  checkRight(errorCode, `read ${describePartition(name)}`, 'Read on every topic that is not excluded')
   return row!
 }

@@ -32,6 +32,8 @@ export function addBackupCommands (program: Command): void {
     .option('--rate <size>', 'read at most this many bytes a second, such as 50MB')
     .option('--exclude <topic>', "leave out a topic's messages; repeat it or use commas for more", collect)
     .option('--full', 'copy everything again, and share nothing with earlier backups')
+    .option('--from-kafka', 'import Apache Kafka with the same offsets; --broker and the login then name Kafka')
+    .option('--final', 'with --from-kafka: fail unless all clients have stopped and nothing changes during the run')
 
   addStoreCommand('list', 'list the backups in a store', ['list --store backups'])
     .action(async (flags: StoreFlags) => await (await import('./store-commands.ts')).list(flags))

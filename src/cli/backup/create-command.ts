@@ -1,4 +1,4 @@
-/** Implements `ringmq backup create`, which makes one backup or repeats it at an interval. */
+/** Implements `ringmq backup create`, which makes one backup or import, or repeats it at an interval. */
 import { StoreFull } from '../../backup/backup-error.ts'
 import { clusterPort } from '../../backup/cluster/cluster-port.ts'
 import { makeRoom, type Pruned, Pruning } from '../../backup/copy/prune.ts'
@@ -22,6 +22,7 @@ const everyMsMax = 24 * 86_400_000
 /** A failed backup is repeated after this time if the interval is longer, so a short outage does not cost a day. */
 const retryMs = 5 * 60_000
 const bytesPerSecondMin = 1000
+const eraseLine = '\r\x1b[K'
 
 export interface CreateFlags {
   readonly store: string
@@ -30,12 +31,22 @@ export interface CreateFlags {
   readonly rate?: string
   readonly exclude?: readonly string[]
   readonly full?: boolean
+  readonly fromKafka?: boolean
+  readonly final?: boolean
   readonly json?: boolean
 }
 
-interface Run extends ReturnType<typeof parseFlags> {
-  readonly session: Session
+type Settings = ReturnType<typeof parseFlags>
+
+/** The connections that all runs share. */
+interface Origin {
   readonly port: ClusterPort
+  /** Returns the source for one run. */
+  sourceOf(onWarning: (text: string) => void, onStep?: (step: string) => void): ClusterSource
+}
+
+interface Run extends Settings, Origin {
+  readonly session: Session
   readonly store: Store
   readonly signal: AbortSignal
 }
@@ -44,14 +55,16 @@ export async function createBackups (session: Session, flags: CreateFlags): Prom
   const settings = parseFlags(flags)
   const store = await openStore(flags.store, { create: true })
   const stop = new StopSignal()
-  const run = { ...settings, session, store, port: clusterPort(session.cluster), signal: stop.signal }
+  const { signal } = stop
   try {
+    const origin = await (settings.fromKafka ? kafkaOrigin(session, signal, settings) : ringmqOrigin(session, signal))
+    const run = { ...settings, ...origin, session, store, signal }
     if (run.everyMs !== undefined) return await repeat(run, run.everyMs)
     await report(run, await copyOrMakeRoom(run))
   } catch (error) {
     if (stop.code === undefined) throw error
     throw new CliError(
-      `stopped; the next backup ${run.full === true ? 'without --full ' : ''}continues where this one ended`,
+      `stopped; the next backup ${flags.full === true ? 'without --full ' : ''}continues where this one ended`,
       stop.code
     )
   } finally {
@@ -60,7 +73,10 @@ export async function createBackups (session: Session, flags: CreateFlags): Prom
   }
 }
 
-function parseFlags ({ every, keep, rate, exclude = [], full, json }: CreateFlags) {
+function parseFlags (flags: CreateFlags) {
+  const { every, keep, rate, exclude = [], full, json, fromKafka = false, final: isFinal = false } = flags
+  if (isFinal && !fromKafka) throw new CliError('--final needs --from-kafka', exitCode.usage)
+  if (isFinal && every !== undefined) throw new CliError('--final cannot be used with --every', exitCode.usage)
   const everyMs = every === undefined ? undefined : parseSpan('--every', every)
   if (everyMs !== undefined && (everyMs < 1000 || everyMs > everyMsMax)) reject('--every', every!, '1s to 24d')
   if (keep !== undefined && !/^[1-9]\d*$/.test(keep)) reject('--keep', keep, 'a number of backups, at least 1')
@@ -68,9 +84,18 @@ function parseFlags ({ every, keep, rate, exclude = [], full, json }: CreateFlag
   if (bytesPerSecond < bytesPerSecondMin) reject('--rate', rate!, 'a size such as 50MB, at least 1KB')
   const excluded = [...new Set(exclude.flatMap(names => names.match(/[^,\s]+/g) ?? []))]
   for (const name of excluded) {
-    if (internalTopic(name) !== undefined) reject('--exclude', name, 'any topic that is not internal')
+    if (!fromKafka && internalTopic(name) !== undefined) reject('--exclude', name, 'any topic that is not internal')
   }
-  return { everyMs, keep: keep === undefined ? undefined : Number(keep), bytesPerSecond, excluded, full, json }
+  return {
+    everyMs,
+    keep: keep === undefined ? undefined : Number(keep),
+    bytesPerSecond,
+    excluded,
+    full,
+    json,
+    fromKafka,
+    isFinal
+  }
 }
 
 /** Makes backups until a signal arrives. That is the normal end of a service, so it is no failure. */
@@ -105,7 +130,7 @@ async function copyOrMakeRoom (run: Run): Promise<CreatedBackup> {
       const failure = new StoreFull(keep === 1 ? error.message : `${error.message}; ${remedy}`, { cause: error })
       if (keep === undefined || !isFirst) throw failure
       warn(`${error.message}; looking for old backups and unused data to remove`)
-      const { clusterId, wallMs } = await (await sourceOf(run)).describe()
+      const { clusterId, wallMs } = await run.sourceOf(() => {}).describe()
       const pruned = await makeRoom(store, clusterId, keep, wallMs, signal)
       if (pruned === undefined) throw failure
       printPruned(run, pruned)
@@ -114,29 +139,54 @@ async function copyOrMakeRoom (run: Run): Promise<CreatedBackup> {
   }
 }
 
-async function sourceOf ({ port, signal }: Pick<Run, 'port' | 'signal'>): Promise<ClusterSource> {
+async function ringmqOrigin ({ cluster }: Session, signal: AbortSignal): Promise<Origin> {
   const { RunningCluster } = await import('../../backup/cluster/running-cluster.ts')
-  return new RunningCluster(port, { signal, onWarning: warn, onRepeat: reason => warn(`${reason}; trying again`) })
+  const port = clusterPort(cluster)
+  return {
+    port,
+    sourceOf: onWarning =>
+      new RunningCluster(port, { signal, onWarning, onRepeat: reason => onWarning(`${reason}; trying again`) })
+  }
 }
 
-async function copy ({ store, port, signal, excluded, full, bytesPerSecond }: Run): Promise<CreatedBackup> {
-  const bar = await showProgress('copying {bar} {percentage}% {copied}', 100, { copied: '' })
+async function kafkaOrigin ({ cluster, given }: Session, signal: AbortSignal, settings: Settings): Promise<Origin> {
+  const [{ KafkaPort }, { Leaders }, { KafkaSource }] = await Promise.all([
+    import('../../backup/kafka/kafka-port.ts'),
+    import('../../backup/kafka/leaders.ts'),
+    import('../../broker/import/kafka-source.ts')
+  ])
+  const waitMs = given.has('timeoutMs') ? cluster.timeoutMs : undefined
+  const leaders = new Leaders(new KafkaPort(cluster, { signal, waitMs }))
+  return {
+    port: { ...clusterPort(cluster), recycle: bytes => leaders.buffers.recycle(bytes) },
+    sourceOf: (onWarning, onStep) => new KafkaSource(leaders, { ...settings, onWarning, onStep })
+  }
+}
+
+async function copy ({ sourceOf, store, port, signal, excluded, full, bytesPerSecond }: Run): Promise<CreatedBackup> {
+  const bar = await showProgress('{step} {bar} {percentage}% {copied}', 100, { step: 'copying', copied: '' })
   let [copiedBytes, estimatedBytes] = [0, 0]
+  // A managed Kafka may not tell its sizes.
+  const percentage = (): number => estimatedBytes === 0 ? 0 : Math.min(99, 100 * copiedBytes / estimatedBytes)
+  const onWarning = (text: string): void => {
+    if (bar !== undefined) process.stderr.write(eraseLine)
+    warn(text)
+  }
   return await createBackup({
-    source: await sourceOf({ port, signal }),
+    source: sourceOf(onWarning, step => bar?.update(percentage(), { step })),
     store,
     port,
     signal,
     excluded,
     full,
     bytesPerSecond,
-    onWarning: warn,
+    onWarning,
     onEstimate: bar && (bytes => {
       estimatedBytes = bytes
     }),
     onCopied: bytes => {
       copiedBytes += bytes
-      bar?.update(Math.min(99, 100 * copiedBytes / estimatedBytes), { copied: formatBytes(copiedBytes) })
+      bar?.update(percentage(), { copied: formatBytes(copiedBytes) })
     }
   }).then(backup => {
     bar?.update(100)
@@ -147,16 +197,19 @@ async function copy ({ store, port, signal, excluded, full, bytesPerSecond }: Ru
 /** Reports a finished backup to the user and to the cluster, and then removes old ones. */
 async function report (run: Run, { manifest, note, uploadedBytes, pauseMs }: CreatedBackup): Promise<void> {
   const { session, store, signal, keep, json } = run
-  const { id, clusterId, createdMs } = manifest
+  const { id, clusterId, createdMs, isFinal } = manifest
   const { bytes } = note
-  const result = { id, clusterId, createdMs, bytes, uploadedBytes, pauseMs }
+  const result = { id, clusterId, createdMs, bytes, uploadedBytes, pauseMs, isFinal }
   session.logger?.info(result, 'backup created')
   if (json !== true) printLine(`created backup ${id}: ${formatBytes(bytes)}, ${formatBytes(uploadedBytes)} uploaded`)
   else if (run.everyMs === undefined) printJson(result)
   else console.log(JSON.stringify(result))
-  await new ClusterAdmin(session.cluster).noteBackup(note).catch((error: Error) =>
-    warn(`the backup is complete, but the cluster could not record it for its console and alerts: ${error.message}`)
-  )
+  if (isFinal === false) printNote('note: this import is a rehearsal; to switch, stop all clients and add --final')
+  if (!run.fromKafka) {
+    await new ClusterAdmin(session.cluster).noteBackup(note).catch((error: Error) =>
+      warn(`the backup is complete, but the cluster could not record it for its console and alerts: ${error.message}`)
+    )
+  }
   if (keep === undefined) return
   const pruned = await new Pruning(store, manifest, { signal }).run(keep).catch((error: unknown) => {
     const { text, code } = describeFailure(error)
@@ -169,7 +222,9 @@ async function report (run: Run, { manifest, note, uploadedBytes, pauseMs }: Cre
 function printPruned ({ json }: Run, { removed, spared, lockedCount, freedBytes }: Pruned): void {
   const print = json === true ? printNote : printLine
   if (removed.length > 0) print(`removed ${plural(removed.length, 'old backup')}`)
-  for (const { id, topics } of spared) print(`kept backup ${id}, which is the last with ${topics.join(', ')}`)
+  for (const { id, topics } of spared) {
+    print(`kept backup ${id}, which is the last ${topics.length === 0 ? 'final import' : `with ${topics.join(', ')}`}`)
+  }
   if (lockedCount > 0) print(`kept ${plural(lockedCount, 'old backup')} until the bucket's lock expires`)
   if (freedBytes > 0) print(`removed ${formatBytes(freedBytes)} of unused data`)
 }

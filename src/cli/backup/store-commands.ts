@@ -54,6 +54,7 @@ export async function list (flags: StoreFlags): Promise<void> {
     const notes = [
       damagedFiles > 0 ? `DAMAGED in ${plural(damagedFiles, 'file')}` : '',
       originNotes[origin] + (losses.length > 0 ? ' with losses' : ''),
+      backup.isFinal === undefined ? '' : backup.isFinal ? 'final' : 'rehearsal',
       excluded.length > 0 ? `without ${excluded.join(', ')}` : ''
     ]
     table.push([id, time, clusterId, topics.length, formatBytes(bytes), notes.filter(note => note !== '').join(', ')])
@@ -90,7 +91,20 @@ function describe (manifest: Manifest, damagedFiles: number | undefined) {
   const { id, clusterId, createdMs, origin, version, securityMode, excluded, partitions, losses = [] } = manifest
   const topics = [...new Set(partitions.map(({ topic }) => topic))].filter(topic => !internalTopic(topic)).sort()
   const bytes = bytesOf(manifest)
-  return { id, clusterId, createdMs, origin, version, securityMode, bytes, topics, excluded, damagedFiles, losses }
+  return {
+    id,
+    clusterId,
+    createdMs,
+    origin,
+    version,
+    securityMode,
+    bytes,
+    topics,
+    excluded,
+    damagedFiles,
+    losses,
+    isFinal: manifest.isFinal
+  }
 }
 
 export async function verify (wanted: string | undefined, flags: StoreFlags): Promise<void> {

@@ -229,7 +229,8 @@ export class ShareWork {
     await this.#untilIdleOrHung(hungMs)
     this.#group!.room = 0
     await this.#flush(this.#locks.difference(new Set(members.map(({ lock }) => lock))))
-    const isAlone = members.length === 1 && maxSuspects > 0 && (this.#running === 0 || omittedLapses >= excusedLapsesMax)
+    const isAlone = members.length === 1 && maxSuspects > 0 &&
+      (this.#running === 0 || omittedLapses >= excusedLapsesMax)
     if (isAlone) await endsWithin(lock.renew(AcknowledgeType.isolate), flushMsMax)
     const runs = members.map(work => this.#runAndSettle(work))
     await this.#untilIdleOrHung(hungMs)

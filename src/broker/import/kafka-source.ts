@@ -1,0 +1,141 @@
+/** Apache Kafka as the source of one backup. Only the command line loads it. See docs/internals/import.md. */
+import { PartitionState } from '../../actors/partition/partition-state.ts'
+import { BackupError } from '../../backup/backup-error.ts'
+import { KafkaLog } from '../../backup/kafka/kafka-log.ts'
+import type { Leaders } from '../../backup/kafka/leaders.ts'
+import { checkFinal, type Survey } from '../../backup/kafka/state/final-check.ts'
+import { type MovedState, movedState } from '../../backup/kafka/state/moved-state.ts'
+import type { Settings } from '../../backup/kafka/state/settings.ts'
+import { type KafkaState, readState } from '../../backup/kafka/state/state.ts'
+import { type KafkaTopic, readSizes } from '../../backup/kafka/topics.ts'
+import type { PartitionName } from '../../backup/manifest.ts'
+import {
+  type ClusterFacts,
+  type ClusterSource,
+  type Cut,
+  type DescribedCluster,
+  unlessDeleted
+} from '../../backup/source.ts'
+import { systemClock } from '../../base/clock.ts'
+import { groupOf } from '../../base/ids.ts'
+import { featureRange } from '../../base/versions.ts'
+import { apiVersions, ownSoftware } from '../../protocol/apis/api-versions.ts'
+import { replicaState } from '../salvage/stored-states.ts'
+import { snapshotsOf } from './snapshots.ts'
+
+export interface KafkaSourceOptions {
+  readonly isFinal: boolean
+  readonly excluded: readonly string[]
+  readonly onWarning: (text: string) => void
+  /** Receives a few words for a progress bar whenever the run turns to other work. */
+  readonly onStep?: ((step: string) => void) | undefined
+}
+
+interface Found extends Survey {
+  readonly moved: MovedState
+  readonly cut: Cut
+}
+
+export class KafkaSource implements ClusterSource {
+  readonly kafka: { readonly isFinal: boolean }
+  readonly #leaders: Leaders
+  readonly #options: KafkaSourceOptions
+  readonly #logs = new Map<string, KafkaLog>()
+  #first: Found | undefined
+
+  constructor (leaders: Leaders, options: KafkaSourceOptions) {
+    this.kafka = { isFinal: options.isFinal }
+    this.#leaders = leaders
+    this.#options = options
+  }
+
+  /** Prepares a whole cut, so that most refusals come before the hours of copying. */
+  async describe (): Promise<DescribedCluster> {
+    await this.#refuseRingmq()
+    const { state, cut } = this.#first = await this.#prepareCut()
+    const partitions = [...state.topics, ...state.excludedTopics].flatMap(topic => this.#partitionsOf(topic))
+    // Kafka keeps no notes. A fixed incarnation lets terms and checksums alone decide whether a copy is extended.
+    return { ...cut, partitions, wallMs: systemClock.wallMs(), incarnation: 0, notes: [] }
+  }
+
+  async countSchedules (): Promise<number> {
+    return 0
+  }
+
+  async withCut<Result> (_excluded: readonly string[], copy: (cut: Cut) => Promise<Result>): Promise<Result> {
+    if (!this.kafka.isFinal) return await copy((await this.#prepareCut()).cut)
+    const result = await copy(this.#first!.cut)
+    this.#options.onStep?.('checking that Kafka was idle')
+    checkFinal(await this.#survey(), this.#first)
+    return result
+  }
+
+  /** After the switch, Kafka's address may lead to RingMQ, whose complete backups an import would then displace. */
+  async #refuseRingmq (): Promise<void> {
+    const { port } = this.#leaders
+    const offer = await port.retrying(
+      'reach Kafka',
+      async () => await port.request(undefined, apiVersions, ownSoftware)
+    )
+    if (!offer.supportedFeatures.some(({ name }) => name.startsWith('ringmq.'))) return
+    throw new BackupError('rejected', 'this broker is RingMQ, not Kafka; check --broker, or leave out --from-kafka')
+  }
+
+  async #prepareCut (): Promise<Found> {
+    const { onStep, onWarning } = this.#options
+    onStep?.("reading Kafka's topics and groups")
+    const { state, ends } = await this.#survey()
+    const [moved, createdMs] = [movedState(state), systemClock.wallMs()]
+    for (const text of moved.warnings) if (this.#first?.moved.warnings.includes(text) !== true) onWarning(text)
+    if (this.kafka.isFinal) checkFinal({ state, ends })
+    const { metadata, partitions: coordinators } = snapshotsOf(moved, createdMs)
+    const snapshot = replicaState(new PartitionState(), undefined).snapshot()
+    const logs = state.topics.flatMap(topic => this.#partitionsOf(topic)).map(partition => ({
+      ...partition,
+      state: async () => snapshot,
+      get bounds () {
+        return partition.log.bounds
+      }
+    }))
+    const excludedIds = state.excludedTopics.map(({ topicId }) => topicId)
+    const partitions = [...logs, ...coordinators]
+    onStep?.('copying')
+    const cut = { ...factsOf(state, moved), createdMs, pauseMs: 0, metadata, excludedIds, partitions }
+    return { state, ends, moved, cut }
+  }
+
+  /** Reads the committed offsets before the ends, so that none lies beyond its log. */
+  async #survey (): Promise<Survey> {
+    const { port } = this.#leaders
+    const state = await readState(port, this.#options.excluded)
+    const sizes = await readSizes(port, state)
+    const ends = await Promise.all(
+      state.topics.flatMap(one =>
+        this.#partitionsOf(one).map(async ({ topic, partition, log }) => {
+          const facts = { bytes: sizes.get(topic)?.[partition] ?? 0, tombstoneMs: tombstoneMsOf(one.settings) }
+          const found = await unlessDeleted(log.survey(facts))
+          return found === undefined ? [] : { topic, partition, ...found }
+        })
+      )
+    )
+    return { state, ends: ends.flat() }
+  }
+
+  #partitionsOf ({ name: topic, topicId, partitions }: KafkaTopic): Array<PartitionName & { log: KafkaLog }> {
+    return partitions.map(({ index: partition, leaderId, leaderEpoch }) => {
+      const [name, key] = [{ topic, topicId, partition }, groupOf(topicId, partition)]
+      if (!this.#logs.has(key)) this.#logs.set(key, new KafkaLog(this.#leaders, { ...name, leaderId, leaderEpoch }))
+      return { ...name, log: this.#logs.get(key)! }
+    })
+  }
+}
+
+/** The cluster's id becomes the name of a folder, and Kafka accepts any text for it. */
+function factsOf ({ clusterId }: KafkaState, { securityMode }: MovedState): ClusterFacts {
+  return { clusterId: clusterId.replace(/[^\w-]/g, '_') || 'kafka', featureLevel: featureRange.max, securityMode }
+}
+
+function tombstoneMsOf (settings: Settings): number | undefined {
+  const isCompacted = settings['cleanup.policy']?.value?.includes('compact') === true
+  return isCompacted ? Number(settings['delete.retention.ms']?.value ?? 0) : undefined
+}

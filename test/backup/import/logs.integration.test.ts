@@ -1,0 +1,177 @@
+/** What one import makes of Kafka's logs, and how it copes with a Kafka that changes or fails meanwhile. */
+import t from 'tap'
+import { readManifest } from '../../../src/backup/catalog.ts'
+import { kafkaWaits } from '../../../src/backup/kafka/kafka-port.ts'
+import { Cluster } from '../../../src/client/cluster/cluster.ts'
+import { clusterAt } from '../../../src/client/cluster/cluster-options.ts'
+import { writeHeader } from '../../../src/record/frame-records.ts'
+import { batchHeaderBytes, leaderEpochOf, stamp } from '../../../src/record/record-batch.ts'
+import { buildBatch } from '../../../src/record/records.ts'
+import { runHere } from '../../cli/in-process.ts'
+import { timestamp } from './scripted-kafka.ts'
+import { large, openSite, override } from './site.ts'
+
+t.test('a restored import has the offsets of Kafka', async t => {
+  const { kafka, run, stored, batches, copyOf, restore } = await openSite(t)
+  kafka.create('paid').transact(1, 'no').transact(2, 'a b').finish(1, 'abort').transact(1, 'c').finish(2, 'commit')
+    .finish(1, 'commit')
+  kafka.create('holes').write('a').skip(3).elect().skip(5e9).write('b')
+    .append(writeHeader(new Uint8Array(batchHeaderBytes), { lastOffsetDelta: 2, count: 0, timestampMs: timestamp }))
+  kafka.create('inside').write('a').write('b c d').start = 2
+  kafka.create('empty').write('a b c').elect().start = 3
+  const records = [{ value: 'a', headers: [{ key: 'ringmq-delay-ms', value: '86400000' }] }]
+  kafka.create('flags').write('', { records, attributes: 0x48 })
+  kafka.create('__jobs').write('a')
+  const { id } = await run('--final', '--exclude', '__jobs')
+
+  t.equal(await stored('paid'), '0:gap 1:a,b 3:marker 4:c 5:marker 6:marker')
+  t.match(await stored('holes'), /^0:a 1:gap 4:gap (\d+:gap ){4}5000000004:b 5000000005:gap 5000000007:marker$/)
+  t.same((await batches('holes')).slice(0, 3).map(batch => leaderEpochOf(batch, 0)), [1, 1, 3])
+  t.has(await copyOf('inside'), { firstOffset: 1, logStart: 2, visibleStart: 2 })
+  t.same(await batches('flags'), [Buffer.from(buildBatch({ records, timestamp, attributes: 0x08, term: 1 }))])
+
+  const { address } = await restore(id)
+  const cluster = new Cluster(clusterAt({ brokers: address }))
+  t.teardown(() => cluster.close())
+  const expected = { paid: [1, 2, 4], holes: [0, 5e9 + 4], inside: [2, 3], empty: [], flags: [0] }
+  for (const [topic, offsets] of Object.entries(expected)) {
+    const { start, end } = kafka.topics.get(topic)!.logs[0]!
+    t.same((await cluster.topicWithOffsets(topic, () => [0], 'read-committed')).offsets.get(0), { start, end }, topic)
+    const { stdout } = await runHere(t, ['consume', '--topic', topic, '--count', '9', '--json', '--broker', address])
+    t.same(Array.from(stdout.matchAll(/"offset": ?(\d+)/g), found => Number(found[1])), offsets, topic)
+  }
+})
+
+t.test('batches may exceed a fetch, and an aborted transaction may span several', async t => {
+  const { kafka, run, stored } = await openSite(t)
+  kafka.create('orders', {}, 3)
+  for (const log of kafka.topics.get('orders')!.logs) {
+    log.transact(1, large('no')).write('a').transact(1, large('no')).write(large('b')).finish(1, 'abort')
+  }
+  await run()
+  for (const partition of [0, 1, 2]) t.equal(await stored('orders', partition), '0:gap 1:a 2:gap 3:b 4:marker')
+})
+
+t.test('partitions share their requests', async t => {
+  const { kafka, run, stored } = await openSite(t)
+  kafka.create('wide', {}, 200)
+  for (const log of kafka.topics.get('wide')!.logs) log.write('a').elect().write('b')
+  let widest = 0
+  kafka.intercept = (api, request) => {
+    if (api === 'fetch') widest = Math.max(widest, request.topics[0].partitions.length)
+  }
+  await run()
+  t.equal(await stored('wide', 199), '0:a 1:b')
+  t.ok(kafka.requests.filter(api => /offset/i.test(api)).length < 50)
+  t.ok(widest > 1)
+})
+
+t.test('old formats, damage and an old Kafka are refused', async t => {
+  const { kafka, refuses } = await openSite(t)
+  const second = (): Uint8Array => kafka.create('orders').write('a').write('b').write('c').batches[1]!
+  for (const format of [0, 1]) {
+    second()[16] = format
+    await refuses(new RegExp(`partition 0 of orders has message format ${format} at offset 1`))
+  }
+  second()[65]! ^= 1
+  await refuses(/partition 0 of orders has a damaged batch at offset 1/)
+  stamp(second(), 0, 2 ** 40, 0)
+  await refuses(/damaged batch at offset 1/)
+  kafka.versions.metadata = 11
+  await refuses(/Kafka 3.1 or later/)
+})
+
+t.test('an empty fetch is repeated, and only a later batch proves a hole', async t => {
+  const { kafka, run, refuses, stored } = await openSite(t)
+  const log = kafka.create('orders').write('a').write('b')
+  const { topicId } = kafka.topics.get('orders')!
+  const throttled = { throttleTimeMs: 1, topics: [] }
+  const tiered = { topics: [{ topicId, partitions: [{ index: 0, errorCode: 0, highWatermark: 2 }] }] }
+  const responses = [throttled, tiered, throttled, tiered]
+  kafka.intercept = api => api === 'fetch' ? responses.shift() : undefined
+  await run()
+  t.equal(await stored('orders'), '0:a 1:b')
+  override(t, kafkaWaits, { outageMs: 20 })
+  log.skip(2)
+  await refuses(/partition 0 of orders.* none of the offsets 2 to 3/)
+  log.transact(1, 'open')
+  await run()
+  t.equal(await stored('orders'), '0:a 1:b 2:gap')
+  kafka.intercept = api => api === 'fetch' ? throttled : undefined
+  await refuses(/consumer_byte_rate/)
+})
+
+for (const flags of [[], ['--final']]) {
+  t.test(`retention overtakes a read ${flags.join()}`, async t => {
+    const { kafka, run, stored, copyOf } = await openSite(t)
+    const log = kafka.create('orders').write(large('a')).write(large('b')).write('c d')
+    kafka.beforeFetch(1, () => (log.start = 3))
+    await run(...flags)
+    t.equal(await stored('orders'), '2:c,d')
+    t.has(await copyOf('orders'), { firstOffset: 2, logStart: 3 })
+  })
+}
+
+t.test('an unclean election rewrites offsets during a run', async t => {
+  const { kafka, run, stored } = await openSite(t)
+  const log = kafka.create('orders').write(large('a')).write(large('b')).write(large('c'))
+  kafka.beforeFetch(2, () => log.truncate(1).elect().write('x y z'))
+  await run()
+  t.equal(await stored('orders'), '0:a 1:x,y,z')
+})
+
+t.test('a lost connection or a missing leader is awaited, but not forever', async t => {
+  const { kafka, run, refuses, stored } = await openSite(t)
+  const log = kafka.create('orders').write(large('a')).write(large('b'))
+  kafka.beforeFetch(1, () => {
+    let count = 0
+    log.hasLeader = false
+    kafka.intercept = () => {
+      if (++count === 20) log.elect().hasLeader = true
+      return count < 10 ? 'end' : undefined
+    }
+  })
+  await run('--final')
+  t.equal(await stored('orders'), '0:a 1:b')
+  override(t, kafkaWaits, { outageMs: 20 })
+  log.hasLeader = false
+  await refuses(/cannot read partition 0 of orders, even after/)
+})
+
+t.test('a topic that is deleted during a run is left out, but not one that becomes hidden', async t => {
+  const { kafka, store, run, refuses } = await openSite(t)
+  const deleteMeanwhile = (): void => {
+    kafka.create('orders').write('a')
+    kafka.beforeFetch(0, () => kafka.topics.delete('orders'))
+  }
+  deleteMeanwhile()
+  await run()
+  t.notOk((await readManifest(store)).partitions.some(({ topic }) => topic === 'orders'))
+  deleteMeanwhile()
+  await refuses(/orders was deleted during the run/, '--final')
+  const log = kafka.create('secret').write('a')
+  kafka.beforeFetch(0, () => {
+    log.elect()
+    kafka.topics.get('secret')!.isHidden = true
+  })
+  await refuses(/may not read partition 0 of secret: it needs Read/)
+  await refuses(/may not see the topic secret/)
+})
+
+t.test('a final import refuses a writer', async t => {
+  const { kafka, refuses } = await openSite(t)
+  const log = kafka.create('orders').write('a')
+  kafka.beforeFetch(0, () => log.write('b'))
+  await refuses(/written during the run \(orders-0\)/, '--final')
+  await refuses(/--final cannot be used with --every/, '--final', '--every', '1h')
+})
+
+t.test('a managed Kafka may keep its sizes to itself, and have any id', async t => {
+  const { kafka, store, run, stored } = await openSite(t)
+  delete kafka.versions.describeLogDirs
+  kafka.clusterId = 'eu/prod 1'
+  kafka.create('orders').write('a')
+  await run()
+  t.equal(await stored('orders'), '0:a')
+  t.has(await readManifest(store), { origin: 'kafka', isFinal: false, clusterId: 'eu_prod_1' })
+})
