@@ -1,7 +1,7 @@
 /**
  * Every example of every `--help` works as it stands, in a folder and with a broker that have what it names. The
  * others: bench-command.integration.test.ts, broker-examples.integration.test.ts, cluster-examples.integration.test.ts,
- * security-examples.integration.test.ts.
+ * security-examples.integration.test.ts, and those of `backup compare` in test/backup/compare.
  */
 import t from 'tap'
 import { RingMQ } from '../../src/index.ts'
@@ -139,7 +139,9 @@ const preparations: ReadonlyArray<[start: RegExp, prepare: Preparation]> = [
   [/^jobs kick /, async () => ({ 17: await putJob('--delay 1h') })]
 ]
 
-for (const example of examples(/^(?!(bench|broker|cluster|log|security|whoami|user|acl|quota|profile)\b)/)) {
+for (
+  const example of examples(/^(?!(backup compare|bench|broker|cluster|log|security|whoami|user|acl|quota|profile)\b)/)
+) {
   t.test(example, async t => {
     await run('create-topic --topic demo')
     let line = example

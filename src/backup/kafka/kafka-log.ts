@@ -61,9 +61,10 @@ export class KafkaLog implements LogSource {
   }
 
   /** Takes new bounds. Logs that do so together share their requests. */
-  async survey (facts: LogFacts): Promise<Record<'end' | 'highWatermark', number>> {
+  async survey (facts: LogFacts): Promise<Record<'logStart' | 'end' | 'highWatermark', number>> {
     this.#facts = facts
-    return await this.#attempt(true, async ({ end }) => ({
+    return await this.#attempt(true, async ({ logStart, end }) => ({
+      logStart,
       end,
       highWatermark: await this.#leaders.offsetOf(this.#led, 'highWatermark')
     }))

@@ -39,7 +39,8 @@ type RowOf<Api extends typeof fetch | typeof listOffsets | typeof offsetForLeade
 export type Fetched = RowOf<typeof fetch>
 type Position = Led & { readonly offset: number }
 
-export const describePartition = ({ topic, partition }: PartitionName): string => `partition ${partition} of ${topic}`
+export const describePartition = ({ topic, partition }: Omit<PartitionName, 'topicId'>): string =>
+  `partition ${partition} of ${topic}`
 
 export class Leaders {
   readonly port: KafkaPort

@@ -3,6 +3,7 @@ import type { Command } from 'commander'
 import { addClientCommand } from '../client-command.ts'
 import { collect } from '../command.ts'
 import { examples } from '../help.ts'
+import type { CompareFlags } from './compare-command.ts'
 import type { CreateFlags } from './create-command.ts'
 import type { ReplayFlags } from './replay-command.ts'
 import type { SalvageFlags } from './salvage-command.ts'
@@ -61,6 +62,18 @@ export function addBackupCommands (program: Command): void {
     .requiredOption(...storeFlag)
     .option('--topic <name>', 'the topic in the backup')
     .option('--as <name>', 'the topic to create, which must not exist (default: the same name)')
+
+  addClientCommand<CompareFlags>(
+    backup,
+    'compare',
+    'compare this cluster with the Kafka that it was imported from; fails if they differ',
+    ['compare --kafka kafka-1:9092', 'compare --kafka-profile kafka.properties --full --exclude demo'],
+    async (session, flags) => await (await import('./compare-command.ts')).compareWithKafka(session, flags)
+  )
+    .option('--kafka <host:port>', 'any broker of Kafka; repeat it or use commas for more', collect)
+    .option('--kafka-profile <name>', "Kafka's brokers and login: a profile, or Kafka's client.properties")
+    .option('--exclude <topic>', 'leave out a topic, as in the import; repeat it or use commas for more', collect)
+    .option('--full', 'compare all messages (default: the last ones of each partition)')
 
   addStoreCommand(
     'salvage',

@@ -1,0 +1,85 @@
+/** Compares a Kafka cluster with the RingMQ cluster that was restored from its import. It only reads from both. */
+import { BackupError } from '../backup-error.ts'
+import { forEach, Semaphore } from '../copy/concurrency.ts'
+import { copyTuning } from '../copy/tuning.ts'
+import { Leaders } from '../kafka/leaders.ts'
+import { movedState } from '../kafka/state/moved-state.ts'
+import { type KafkaState, readState } from '../kafka/state/state.ts'
+import { Findings, type Report } from './findings.ts'
+import { PartitionComparison } from './partition.ts'
+import { askBoth, type Both, ComparedLog, type Side } from './side.ts'
+import { compareStates, type Logs, paired } from './states.ts'
+
+/** Logs that are surveyed together share their requests. */
+const surveysMax = 2000
+
+export interface CompareOptions {
+  readonly excluded: readonly string[]
+  readonly full: boolean
+  /** Reports the share of the messages that is done, from 0 to 1. */
+  readonly onProgress: (share: number) => void
+}
+
+export interface Comparison extends Report {
+  /** What Kafka has. */
+  readonly compared: Readonly<Record<'topics' | 'partitions' | 'groups' | 'acls' | 'quotas', number>>
+}
+
+export async function compareClusters (
+  sides: Both<Side>,
+  { excluded, full, onProgress }: CompareOptions
+): Promise<Comparison> {
+  const readStates = () => askBoth(sides, ({ port, fail }) => readState(port, excluded).catch(fail))
+  const states = await readStates()
+  if (states[0].clusterId === states[1].clusterId) {
+    throw new BackupError('usage', `--kafka and --broker lead to the same cluster, ${states[0].clusterId}`)
+  }
+  const { topics, groups, acls, quotas } = movedState(states[0])
+  const logs = commonLogs(sides, states)
+  const allLogs = [...logs.values()].flat(2)
+  await forEach(allLogs, surveysMax, log => log.survey())
+
+  const report = { differences: new Findings(), expected: new Findings() }
+  let done = 0
+  const onWork = (amount: number): void => onProgress((done += amount) / total)
+  const context = { ...report, full, manyKeys: new Semaphore(1), onWork }
+  const partitions = topics.flatMap(({ name, config }) =>
+    (logs.get(name) ?? []).map(both => new PartitionComparison(both, config, context))
+  )
+  const total = partitions.reduce((sum, { work }) => sum + work, 0)
+  await forEach(partitions, copyTuning.partitionsMax, partition => partition.run())
+
+  // Reading everything can take hours, and a forgotten client may have run meanwhile.
+  const latest = full ? await readStates() : states
+  await forEach(allLogs, surveysMax, async log => {
+    const { highWatermark, name, side } = log
+    await log.survey()
+    if (log.highWatermark === highWatermark) return
+    const text = `the end in ${side.name} moved from ${highWatermark} to ${log.highWatermark} during the comparison`
+    report.differences.add('end', name, text)
+  })
+  compareStates(latest, logs, report)
+  const compared = {
+    topics: topics.length,
+    partitions: topics.reduce((sum, { replicaCounts }) => sum + replicaCounts.length, 0),
+    groups: groups.length,
+    acls: acls.length,
+    quotas: quotas.length
+  }
+  return { ...report, compared }
+}
+
+function commonLogs (sides: Both<Side>, [kafka, ringmq]: Both<KafkaState>): Logs {
+  const leaders = sides.map(({ port }) => new Leaders(port))
+  const open = (at: 0 | 1, { name, topicId, partitions }: KafkaState['topics'][number], partition: number) => {
+    const { leaderId, leaderEpoch } = partitions[partition]!
+    return new ComparedLog(sides[at], leaders[at]!, { topic: name, topicId, partition, leaderId, leaderEpoch })
+  }
+  const logs = new Map<string, Array<Both<ComparedLog>>>()
+  for (const [name, a, b] of paired(kafka.topics, ringmq.topics, topic => topic.name)) {
+    if (a === undefined || b === undefined) continue
+    const length = Math.min(a.partitions.length, b.partitions.length)
+    logs.set(name, Array.from({ length }, (_, partition) => [open(0, a, partition), open(1, b, partition)]))
+  }
+  return logs
+}

@@ -1,0 +1,87 @@
+/** One of the two clusters of a comparison, and its partitions. Both are read as the import reads Kafka. */
+import type { Offset } from '../../base/ids.ts'
+import { describeLogDirs } from '../../protocol/apis/describe-log-dirs.ts'
+import { BackupError } from '../backup-error.ts'
+import { copyTuning } from '../copy/tuning.ts'
+import { KafkaLog } from '../kafka/kafka-log.ts'
+import type { KafkaPort } from '../kafka/kafka-port.ts'
+import { describePartition, type Leaders, type Led } from '../kafka/leaders.ts'
+
+/** How often in a row a read may find that the log has changed. */
+const attemptsMax = 10
+/** Only the copier needs these. */
+const noFacts = { bytes: 0, tombstoneMs: undefined }
+
+export interface Side {
+  readonly name: 'Kafka' | 'RingMQ'
+  readonly port: KafkaPort
+  /** Throws an error that says in which cluster the given one occurred. */
+  readonly fail: (error: unknown) => never
+}
+
+export type Both<Item> = readonly [kafka: Item, ringmq: Item]
+
+export const askBoth = <Item, Result>(both: Both<Item>, ask: (item: Item) => Promise<Result>): Promise<Both<Result>> =>
+  Promise.all([ask(both[0]), ask(both[1])])
+
+export class ComparedLog {
+  readonly side: Side
+  readonly name: string
+  /** It rises when retention overtakes a read. */
+  start = 0
+  /** The last stable offset at the last survey. */
+  end = 0
+  highWatermark = 0
+  readonly #leaders: Leaders
+  readonly #led: Led
+  readonly #log: KafkaLog
+  #hasStatus = false
+
+  constructor (side: Side, leaders: Leaders, led: Led) {
+    this.side = side
+    this.name = describePartition(led)
+    this.#leaders = leaders
+    this.#led = led
+    this.#log = new KafkaLog(leaders, led)
+  }
+
+  async survey (): Promise<void> {
+    const { logStart, end, highWatermark } = await this.#log.survey(noFacts).catch(this.side.fail)
+    this.start = logStart
+    this.end = end
+    this.highWatermark = highWatermark
+  }
+
+  /**
+   * Returns batches from `offset` or from the start, with gaps for the aborted ones. It returns none only if the start
+   * has reached `end`.
+   * @param used  the result of an earlier read, which may now be overwritten
+   */
+  async read (offset: number, end: number, used: Uint8Array): Promise<Uint8Array> {
+    this.#leaders.buffers.recycle(used)
+    try {
+      for (let attempt = 0; attempt < attemptsMax; attempt++) {
+        if (attempt > 0 || !this.#hasStatus) await this.#log.status()
+        this.#hasStatus = true
+        this.start = Math.max(this.start, this.#log.bounds.logStart)
+        if (this.start >= end) return new Uint8Array()
+        const from = Math.max(offset, this.start)
+        const { batches } = await this.#log.read(from as Offset, end as Offset, copyTuning.readBytes)
+        if (batches.length > 0) return batches
+      }
+      throw new BackupError('failed', `${this.name} was truncated during the comparison`)
+    } catch (error) {
+      return this.side.fail(error)
+    }
+  }
+
+  /** Returns the size of the leader's log. */
+  async bytes (): Promise<number> {
+    const { port, fail } = this.side
+    const { results } = await port.retrying(`read the size of ${this.name}`, async () => {
+      const { leaderId, topic, partition } = await this.#leaders.locate(this.#led)
+      return await port.request(leaderId, describeLogDirs, { topics: [{ name: topic, partitions: [partition] }] })
+    }).catch(fail)
+    return results.flatMap(({ topics }) => topics)[0]?.partitions[0]?.partitionSize ?? 0
+  }
+}
