@@ -175,6 +175,8 @@ export class Maintenance {
       this.#endSeen = log.logEndOffset
       this.#written = true
     }
+    // Once a full disk has room again, segments must wait for their snapshot again.
+    if (this.#options.state.savedEnd > log.snapshotOffset) this.#noteSaved()
     if (this.#isScheduled) return
     const isWaiting = log.needsMaintenance || this.#deletions.isWaiting || this.#canSaveSnapshot() ||
       this.#isDeletedUnsaved()

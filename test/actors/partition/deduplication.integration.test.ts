@@ -306,12 +306,12 @@ t.test('a start knows what was sent before, after a stop and after a kill', asyn
 })
 
 /** Deletes several segments, of which the first has the message `a` from an idempotent producer. */
-async function deleted (beforeDeletion: (leader: Replying) => void = () => {}) {
+async function deleted (beforeDeletion: (leader: Replying, cluster: PartitionCluster) => unknown = () => {}) {
   const cluster = new PartitionCluster({ dedup: byId, initial: [1], config: { segmentBytesMax: 200 } })
   const leader = await cluster.elected()
   const { baseOffset } = await sent(cluster, leader, ['a'], { producerId: 7, producerEpoch: 0, baseSequence: 0 })
   await cluster.fill(5, 1, 100)
-  beforeDeletion(leader)
+  await beforeDeletion(leader, cluster)
   await cluster.call(leader, { kind: 'delete-records', offset: -1 })
   const restarted = async (): Promise<Replying> => {
     leader.crash(true)
@@ -340,6 +340,19 @@ t.test('a disk without space for a snapshot is freed by a deletion, and gets the
   await cluster.until(() => leader.log.segmentCount === 1, 'the files are removed')
   leader.disk.fault = undefined
   await cluster.until(() => leader.log.snapshotOffset >= leader.log.firstOffset, 'a snapshot', 60_000)
+  t.match(await sent(cluster, await restarted(), ['a']), { errorCode: 0, baseOffset })
+  await cluster.close()
+})
+
+t.test('a deletion waits for its snapshot again as soon as a full disk has room', async t => {
+  const { cluster, baseOffset, restarted } = await deleted(async (leader, cluster) => {
+    leader.disk.fault = operation => operation === 'write' ? 'ENOSPC' : undefined
+    send(cluster, leader, ['b'])
+    await cluster.until(() => leader.log.rejection === 'full', 'the disk is full')
+    leader.disk.fault = undefined
+    await cluster.until(() => leader.log.rejection === undefined, 'writes are accepted')
+  })
+  await cluster.run(100)
   t.match(await sent(cluster, await restarted(), ['a']), { errorCode: 0, baseOffset })
   await cluster.close()
 })
