@@ -81,8 +81,8 @@ export interface BrokersOptions {
 export class Brokers {
   readonly port: ClusterPort
   readonly #signal: AbortSignal | undefined
-  /** Selects the broker that describes the cluster. It advances when that broker fails. */
-  #turn = 0
+  /** The broker with this id or the next describes the cluster until it fails. The list of brokers may change. */
+  #describer: number | undefined
   #clusterId: string | undefined
   /** The partitions of the most recently requested description that has arrived, and that request's number. */
   #known = { number: 0, partitions: new Map<string, Located>() }
@@ -157,9 +157,10 @@ export class Brokers {
   async describe (cutId: number): Promise<Description> {
     const brokers = await this.ids()
     const number = ++this.#descriptions
-    const broker = brokers[this.#turn % brokers.length] ?? -1
+    const [wanted, ascending] = [this.#describer ?? brokers[0]!, brokers.toSorted((a, b) => a - b)]
+    const broker = this.#describer = ascending.find(id => id >= wanted) ?? ascending[0] ?? -1
     const response = await this.request(broker, backupStep, { cutId, step: 'describe' }).catch((error: unknown) => {
-      this.#turn++
+      this.#describer = broker + 1
       throw error
     })
     const { topics, ...facts } = response.cluster!
