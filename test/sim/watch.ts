@@ -191,7 +191,7 @@ export class Watch {
   begin (): void {
     const watch = this
     const { open } = Log
-    const { append, truncate, restart } = Log.prototype
+    const { append, applyRetention, truncate, restart } = Log.prototype
     const { inSync, receive, start, takeLead } = Replica.prototype
     const { judge } = Editions.prototype
     let discards = false
@@ -216,6 +216,12 @@ export class Watch {
       const base = append.call(this, batch, term, lastOffsetDelta, maxTimestamp, lender)
       if (view !== undefined) watch.#appended(view, entryOf(batch, 0, base, term, watch.#keepsBatches))
       return base
+    }
+    // Retention runs on a timer, and the broker may be killed before its replica receives another message.
+    Log.prototype.applyRetention = function (...parameters) {
+      applyRetention.apply(this, parameters)
+      const group = watch.#byLog.get(this)?.group
+      if (group !== undefined) group.removedEnd = Math.max(group.removedEnd, this.wantedStartOffset)
     }
     Log.prototype.truncate = function (offset, out) {
       watch.#cuts(this, offset)
@@ -325,7 +331,7 @@ export class Watch {
       Editions.prototype.judge = judge
       HardStateStore.open = openStore
       HardStateStore.prototype.save = save
-      Object.assign(Log.prototype, { append, truncate, restart })
+      Object.assign(Log.prototype, { append, applyRetention, truncate, restart })
       Object.assign(Replica.prototype, { inSync, receive, start, takeLead })
     }
   }

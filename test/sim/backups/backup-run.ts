@@ -127,7 +127,10 @@ export class BackupRun implements ClusterPort {
       port: this,
       full
     })
-    await this.request((await this.brokers())[0]!, noteBackup, note).catch(() => {})
+    // Like the SDK, this turns to another broker if one is down.
+    for (const broker of await this.brokers()) {
+      if (await this.request(broker, noteBackup, note).catch(() => undefined) !== undefined) break
+    }
     if (keep !== undefined) await new Pruning(store, manifest, { random: this.random }).run(keep)
     return 'finished'
   }
