@@ -12,8 +12,12 @@ import type { TopicId } from '../../base/ids.ts'
 import { allBrokers, isThrottledReplicas } from '../../config/replication-rates.ts'
 import { internalConfig, internalReplicas, jobsTopic } from '../../domain/internal-topics.ts'
 
-/** How many producer ids and job ids a restore skips, because programs may hold ids issued after the backup. */
-export const skippedIds = 2 ** 32
+/**
+ * Returns how many producer ids and job ids a restore skips, because programs may hold ids issued after the backup.
+ * They may also hold those of another restore of it, so the new data folders add a random number below 2⁴⁰.
+ */
+export const skippedIds = (founders: readonly Founder[]): number =>
+  2 ** 32 + Number.parseInt(sha256Of(founders.map(({ directoryId }) => directoryId)).slice(0, 10), 16)
 
 /** Creates the job queue if the backup predates it, because only its log can record that job ids are skipped. */
 export function addJobQueue (state: MetadataState, founders: readonly Founder[], { id }: Manifest): void {
@@ -50,7 +54,7 @@ export function restoredMetadata (
     ...saved.movePlan && { movePlan: undefined },
     ...saved.storeNotes && { storeNotes: undefined },
     brokerConfigs: defaults === undefined ? {} : { [allBrokers]: defaults },
-    producerIdEnd: saved.producerIdEnd + skippedIds,
+    producerIdEnd: saved.producerIdEnd + skippedIds(founders),
     // The saved metadata knows only the backup before this one.
     ...origin === 'cluster' && { lastBackup: { id, createdMs, bytes: bytesOf(manifest) } },
     topics: saved.topics.filter(({ id }) => !manifest.deletedIds?.includes(id)).map(topic => ({

@@ -228,7 +228,7 @@ export class RestoredReplicas {
     const added = copy === undefined ? [] : this.#transactions.markersFor(copy, state, outcomes)
     const holdsJobs = heldBy(group) === jobsTopic.holds
     added.push(...endRows(outcomes?.ended ?? [], holdsJobs, manifest.createdMs))
-    if (holdsJobs) added.push(skipJobIds(state, this.#metadata, manifest.createdMs))
+    if (holdsJobs) added.push(skipJobIds(state, this.#metadata, this.#options))
     // The log may end between a delivery's entry and its batch. A record of the same term would pass for that batch.
     for (const [index, batch] of added.entries()) stamp(batch, 0, log.end + index, log.lastTerm + 1)
     await append(added.values())
@@ -274,10 +274,14 @@ async function* download (store: Store, chunks: readonly Chunk[]): AsyncGenerato
  * Returns a batch that puts no job, but raises the highest job id. Raising it only in the snapshot is not enough,
  * because a replica that is added later may copy the whole log and no snapshot.
  */
-function skipJobIds ({ highestJob }: PartitionState, { state }: Metadata, timestampMs: number): Uint8Array {
-  // A lost job queue has forgotten the skips of earlier restores, but the producer ids show how many there were.
-  const highest = Math.max(highestJob + skippedIds, state.producerIdEnd - state.producerIdEnd % skippedIds)
-  return new EntryWriter(true).frame(0, { type: ControlType.put, offsets: 1, timestampMs }, highest)
+function skipJobIds (
+  { highestJob }: PartitionState,
+  { state }: Metadata,
+  { membership, manifest }: RestoredReplicasOptions
+): Uint8Array {
+  // A lost job queue has forgotten the skips of earlier restores, but the producer ids include them.
+  const highest = Math.max(highestJob + skippedIds(membership.metadataInitialVoters), state.producerIdEnd)
+  return new EntryWriter(true).frame(0, { type: ControlType.put, offsets: 1, timestampMs: manifest.createdMs }, highest)
 }
 
 /** Yields the batches that remove pending messages or jobs. */

@@ -72,7 +72,7 @@ t.test('one broker restores a salvage whose partitions and coordinators disagree
     const from = { time: Date.UTC(2020, 0, 1, 0, 0, second) }
     t.equal((await readTo(client, 'new', { partitions: [1], from })).length, 7 - second, 'a search by time')
   }
-  t.equal(await client.jobs().put('mail', 'new'), 2 ** 32 + 1)
+  t.ok(await client.jobs().put('mail', 'new') > 2 ** 32)
 
   const wrong = await ringmq([
     'broker',

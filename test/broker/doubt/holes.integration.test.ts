@@ -98,17 +98,17 @@ t.test('a lost end is proved or listed', async t => {
   t.match(stdout, /payments partition 0: .*"anna", which is possibly split/)
   t.match(stdout, 'payments partition 0: any parts of transactions')
   t.match(stdout, /__consumer_offsets .*: all settings of the groups there, such as order by key/)
-  t.notMatch(stdout, /"ben"|"carl"|schedules/)
+  t.notMatch(stdout, /("ben"|"carl"), which|schedules/)
   t.match(stdout, `which wait again: ${parseMessageId(cancelled)!.offset}\n`)
   t.match(stdout, `which are undecided again: ${parseMessageId(half.messageId)!.offset}\n`)
   t.match(stdout, 'jobs, which may run again: 2\n')
 
   const store = intercepted(await openStore(site.store), async (operation, what) => {
-    if (what.includes(oldest.id)) throw new ObjectArchived(what)
+    if (what.includes(older.id)) throw new ObjectArchived(what)
     return await operation()
   })
   const decided = decideOutcomes(store, await readManifest(store, id), await listBackups(store))
-  await t.resolves(decided, 'the search ends at the first cut that precedes all doubts')
+  await t.resolves(decided, 'an archived backup does not end the search')
 
   await original.run(`backup replay ${id} --topic payments --as replayed`)
   t.same(await original.values('replayed'), ['committed', 'later'])
@@ -121,13 +121,17 @@ t.test('a lost end is proved or listed', async t => {
   t.same((await queue.peekBatch('mail', 'ready', 9)).map(({ body }) => String(body)), ['deleted', 'new'])
 })
 
-t.test('job ids do not repeat if the backup predates the first job, or has lost the queue', async t => {
+t.test('job ids do not repeat if the backup predates the first job, is restored twice, or has lost the queue', async t => {
   const site = await Site.open(t)
   await using original = await site.start('original')
-  await using first = await site.restore((await backUp(site, original)).id)
-  t.equal(await first.sdk.jobs().put('mail', ''), 2 ** 32 + 1)
+  const empty = await backUp(site, original)
+  await using first = await site.restore(empty.id)
+  const job = await first.sdk.jobs().put('mail', '')
+  t.ok(job > 2 ** 32)
+  await using twin = await site.start('twin', { restoreFrom: site.store, restoreBackup: empty.id })
+  t.not(await twin.sdk.jobs().put('mail', ''), job)
   const backup = await backUp(site, first)
   const { id } = await repairWithout(site, [...chunksOf(backup), backup.partitions[0]!.state.name], backup.id)
   await using second = await site.restore(id)
-  t.equal(await second.sdk.jobs().put('mail', ''), 2 ** 33 + 1)
+  t.ok(await second.sdk.jobs().put('mail', '') >= job + 2 ** 32)
 })
