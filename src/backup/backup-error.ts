@@ -46,10 +46,27 @@ export function unlessUnusable (error: unknown): undefined {
   return error instanceof ObjectArchived ? undefined : ifDamaged(() => undefined)(error)
 }
 
+/** A handler for `catch` that also passes over what is forbidden or too new, as another team's objects may be. */
+export function unlessUnreadable (error: unknown): undefined {
+  if (error instanceof BackupError && error.problem !== 'unreachable') return undefined
+  throw error
+}
+
+/** Returns a handler for `catch` that accepts only an archived object. */
+export const ifArchived = <Result>(handle: (error: BackupError) => Result) =>
+  accepting(error => error instanceof ObjectArchived, handle)
+
+/** Returns a handler for `catch` that accepts only a missing right. */
+export const ifDenied = <Result>(handle: (error: BackupError) => Result) =>
+  accepting(({ problem }) => problem === 'denied', handle)
+
 /** Returns a handler for `catch` that accepts only damage. A store that cannot be read has lost nothing. */
-export function ifDamaged<Result> (handle: (error: BackupError) => Result): (error: unknown) => Result {
-  return error => {
-    if (error instanceof BackupError && error.problem === 'damaged') return handle(error)
+export const ifDamaged = <Result>(handle: (error: BackupError) => Result) =>
+  accepting(({ problem }) => problem === 'damaged', handle)
+
+function accepting<Result> (accepts: (error: BackupError) => boolean, handle: (error: BackupError) => Result) {
+  return (error: unknown): Result => {
+    if (error instanceof BackupError && accepts(error)) return handle(error)
     throw error
   }
 }

@@ -6,7 +6,7 @@
 import { version } from '../base/package-version.ts'
 import type { RandomSource } from '../base/prng.ts'
 import { featureRange } from '../base/versions.ts'
-import { BackupError, ifDamaged, ObjectArchived } from './backup-error.ts'
+import { BackupError, ifDamaged, ifDenied, ObjectArchived, unlessUnreadable } from './backup-error.ts'
 import type { Manifest } from './manifest.ts'
 import { manifestName, manifestsFolder, newBackupId, spareOf, sparesFolder, timeInId } from './names.ts'
 import { getDocument, putDocument } from './objects.ts'
@@ -44,7 +44,7 @@ export async function listBackups (store: Store, folders = [manifestsFolder]): P
 
 /** Also returns the backups of which only the spare is left. They may have been removed on purpose. */
 export async function listRecoverable (store: Store, clusterId?: string): Promise<ListedBackup[]> {
-  const backups = await listBackups(store, [sparesFolder, manifestsFolder])
+  const backups = await listBackups(store, [sparesFolder, manifestsFolder]).catch(ifDenied(() => listBackups(store)))
   return backups.filter(backup => clusterId === undefined || backup.clusterId === clusterId)
 }
 
@@ -71,22 +71,24 @@ export function repairedId (original: string, all: readonly ListedBackup[], rand
   return newBackupId(ms, random)
 }
 
-/** The spare comes first, so that no interruption leaves a backup without one. */
-export async function writeManifest (store: Store, manifest: Manifest): Promise<void> {
+/** The spare comes first, so that no interruption leaves a backup without one. A key may predate its folder. */
+export async function writeManifest (store: Store, manifest: Manifest, warn?: OnSpare): Promise<void> {
   const name = manifestName(manifest.clusterId, manifest.id)
-  await putDocument(store, spareOf(name), manifest)
+  await putDocument(store, spareOf(name), manifest).catch(
+    ifDenied(({ message }) => warn?.(`the manifest gets no spare copy: ${message}`))
+  )
   await putDocument(store, name, manifest)
 }
 
-/** Reads a manifest, or its spare if it is damaged. Returns undefined if the manifest is missing. */
+/** Reads a manifest, or its spare if it is damaged or archived. Returns undefined if the manifest is missing. */
 export async function getManifest (store: Store, name: string, onSpare?: OnSpare): Promise<Manifest | undefined> {
   return await getDocument<Manifest>(store, name).catch(async (error: unknown) => {
     // No checksum covers the number of the format, so damage can also look like a newer version.
     const mayBeDamage = error instanceof BackupError && ['damaged', 'rejected'].includes(error.problem)
-    if (!mayBeDamage || error instanceof ObjectArchived) throw error
-    const spare = await getDocument<Manifest>(store, spareOf(name)).catch(ifDamaged(() => undefined))
+    if (!mayBeDamage) throw error
+    const spare = await getDocument<Manifest>(store, spareOf(name)).catch(unlessUnreadable)
     if (spare === undefined) throw error
-    onSpare?.(`${store.url}/${name} is damaged, so its spare copy is used`)
+    if (!(error instanceof ObjectArchived)) onSpare?.(`${store.url}/${name} is damaged, so its spare copy is used`)
     return spare
   })
 }
@@ -99,7 +101,7 @@ export async function manifestProblem (store: Store, { clusterId, id }: Manifest
     await getManifest(store, name, text => {
       problem = text
     })
-    await getDocument(store, spareOf(name))
+    await getDocument(store, spareOf(name)).catch(ifDenied(() => {}))
   } catch (error) {
     if (!(error instanceof ObjectArchived)) return ifDamaged(({ message }) => message)(error)
   }
@@ -139,7 +141,7 @@ async function findBackup (store: Store, wanted: string | undefined): Promise<Li
   const backups = await listBackups(store)
   const found = backups.findLast(({ id }) => wanted === undefined || id === wanted)
   if (found !== undefined) return found
-  const spare = (await listBackups(store, [sparesFolder])).findLast(({ id }) => wanted === undefined || id === wanted)
+  const spare = (await listRecoverable(store)).findLast(({ id }) => wanted === undefined || id === wanted)
   if (spare !== undefined) {
     throw new BackupError(
       'notFound',

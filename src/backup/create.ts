@@ -59,7 +59,7 @@ export async function createBackup (options: BackupOptions): Promise<CreatedBack
     await draft.save(true).catch(() => {})
     throw error
   }
-  await writeManifest(store, backup.manifest).catch(async (error: unknown) => {
+  await writeManifest(store, backup.manifest, options.onWarning).catch(async (error: unknown) => {
     // The failed write may still take effect, so the draft must go on protecting the manifest's objects.
     await draft.save().catch(() => {})
     throw error

@@ -1,10 +1,9 @@
 /** Which copies may fill the holes of a log. The cases follow docs/internals/assembly.md. */
 import t from 'tap'
-import { assemble } from '../../src/backup/assembly/assembler.ts'
+import { assemble, mixedHistories } from '../../src/backup/assembly/assembler.ts'
 import { CheckedReader } from '../../src/backup/assembly/checked-reader.ts'
-import { heldByBackup, keyOf } from '../../src/backup/assembly/holdings.ts'
-import { mixedHistories } from '../../src/backup/assembly/mixed-histories.ts'
-import { BackupError } from '../../src/backup/backup-error.ts'
+import { heldByBackup, keyOf, metadataName } from '../../src/backup/assembly/holdings.ts'
+import { BackupError, ObjectArchived } from '../../src/backup/backup-error.ts'
 import { listBackups, writeManifest } from '../../src/backup/catalog.ts'
 import type { Chunk, Manifest } from '../../src/backup/manifest.ts'
 import { chunkName } from '../../src/backup/names.ts'
@@ -12,6 +11,7 @@ import { putObject } from '../../src/backup/objects.ts'
 import type { Store } from '../../src/backup/stores/store.ts'
 import { compactionBatch } from '../../src/record/control-record.ts'
 import { stamp } from '../../src/record/record-batch.ts'
+import { buildBatch } from '../../src/record/records.ts'
 import { batchBytes, FakeLog, gapsIn, intercepted, shrinkChunks, World } from './copy/kit.ts'
 
 t.teardown(shrinkChunks())
@@ -32,13 +32,31 @@ class Scene extends World {
     this.store.objects.set(partitions[0]!.chunks[0]!.name, { bytes, modifiedMs: this.nowMs })
   }
 
+  readonly warnings: string[] = []
+
+  async sourcesOf (backup: Manifest, store: Store = this.store) {
+    const [reader, backups] = [new CheckedReader(store), (await listBackups(store)).reverse()]
+    return {
+      reader,
+      backups,
+      choices: [heldByBackup(backup)],
+      survivors: [],
+      warn: (text: string) => this.warnings.push(text)
+    }
+  }
+
+  /** Returns the sources for a salvage whose survivor has the present log, without some of its chunks. */
+  async withSurvivor (backup: Manifest, ...lost: number[]) {
+    const sources = await this.sourcesOf(backup)
+    const upload = await this.add(0, { full: true })
+    this.lose(upload, ...lost)
+    const [copy, source] = [upload.partitions[0]!, { kind: 'survivor', name: 'one', createdMs: 0 } as const]
+    const survivors = [new Map([[keyOf(copy), { source, copy, losses: [] }]])]
+    return { ...sources, survivors, choices: [...survivors, ...sources.choices] }
+  }
+
   async assemble (backup: Manifest, { isSalvage = false, store = this.store as Store } = {}) {
-    const [reader, backups, name] = [
-      new CheckedReader(store),
-      (await listBackups(store)).reverse(),
-      backup.partitions[0]!
-    ]
-    const sources = { reader, backups, choices: [heldByBackup(backup)], survivors: [], warn: () => {} }
+    const [sources, name] = [await this.sourcesOf(backup, store), backup.partitions[0]!]
     const [log] = await assemble(isSalvage ? sources : { ...sources, repaired: backup }, [{
       ...name,
       isSnapshot: false
@@ -96,6 +114,7 @@ t.test('a changed byte costs at most its batch, and changes no other', async t =
 
 t.test('a chunk of another length keeps its batches, but another chunk in its place gives none', async t => {
   const scene = new Scene()
+  scene.logs.set('other', new FakeLog().append(5, 'other'))
   const backup = await scene.add(8)
   const gapsWith = async (...parts: Uint8Array[]): Promise<number[][]> => {
     scene.change(backup, Buffer.concat(parts))
@@ -105,6 +124,7 @@ t.test('a chunk of another length keeps its batches, but another chunk in its pl
   t.same(await gapsWith(content, Buffer.from('\n')), [])
   t.same(await gapsWith(content.subarray(0, -1)), [[7, 8]])
   t.same(await gapsWith(content.subarray(0, 280), content.subarray(281)), [[2, 3]])
+  for (const count of [1, 5, 7]) t.same(await gapsWith(content.subarray(0, count * batchBytes)), [[count, 8]])
   for (const count of [0, 5, 8, 9]) t.same(await gapsWith(other(count)), [[0, 8]])
   for (const count of [8, 9]) t.same(await gapsWith(flipped(other(count), 280)), [[0, 8]])
 })
@@ -126,12 +146,8 @@ for (
     scene.logs.set('lacking', new FakeLog().append(3))
     scene.log.append(3).term = 2
     const backup = await scene.add(3)
-    const [reader, backups] = [new CheckedReader(scene.store), await listBackups(scene.store)]
-    Object.assign(scene.log, { batches: scene.log.batches.slice(0, 3), term })
-    const copy = (await scene.add(5, { full: true, text })).partitions[0]!
-    const source = { kind: 'survivor', name: 'one', createdMs: 0 } as const
-    const survivors = [new Map([[keyOf(copy), { source, copy, losses: [] }]])]
-    const sources = { reader, backups, survivors, choices: [...survivors, heldByBackup(backup)], warn: () => {} }
+    Object.assign(scene.log, { batches: scene.log.batches.slice(0, 3), term }).append(5, text)
+    const sources = await scene.withSurvivor(backup)
     const logs = await assemble(sources, backup.partitions.map(name => ({ ...name, isSnapshot: false })))
     t.same((await mixedHistories(sources, logs)).map(({ topic }) => topic), isMixed ? ['lacking'] : [])
   })
@@ -239,3 +255,59 @@ t.test('an object that the store denies is no loss', async t => {
   scene.lose(oldest!, 0)
   await t.rejects(scene.assemble(newest!, { store }), { message: 'no right' })
 })
+
+t.test('an archived manifest gives way to its spare, or is named and passed over', async t => {
+  const scene = new Scene()
+  const [older, newest] = [await scene.add(10), await scene.add(1, { full: true })]
+  scene.lose(newest, 0)
+  for (const [archived, count] of [[`backups/first/${older.id}`, 0], [older.id, 1]] as const) {
+    const store = intercepted(scene.store, async (operation, what) => {
+      if (what.includes(archived)) throw new ObjectArchived('it is archived')
+      return await operation()
+    })
+    t.same([(await scene.assemble(newest, { store })).losses.length, scene.warnings.length], [count, count])
+  }
+})
+
+t.test("a survivor's later messages win over a backup that has more, which is named", async t => {
+  const scene = new Scene()
+  const backup = await scene.add(15)
+  scene.log.append(7)
+  const [log] = await assemble(await scene.withSurvivor(backup, 1), [{ ...backup.partitions[0]!, isSnapshot: false }])
+  t.equal(log!.winner!.chosen.copy.end, 22)
+  t.match(log!.winner!.losses, [{ text: `offsets 10 to 19 are damaged; backup ${backup.id} has some` }])
+})
+
+t.test('a message of a lower term that was written after the backup reveals a rollback', async t => {
+  const scene = new Scene()
+  scene.log.append(3).term = 2
+  const backup = await scene.add(1)
+  stamp(scene.log.batches[3] = buildBatch({ records: [{ value: 'new' }], timestamp: scene.nowMs + 1 }), 0, 3, 1)
+  scene.log.term = 1
+  const sources = await scene.withSurvivor(backup)
+  const logs = await assemble(sources, [{ ...backup.partitions[0]!, isSnapshot: false }])
+  t.match(await mixedHistories(sources, logs), [{ topic: 'orders' }])
+})
+
+for (const count of [0, 5]) {
+  t.test(`an undone backup supplies no coordinator, and its metadata is listed (${count} new messages)`, async t => {
+    const [scene, groups] = [new Scene(), new FakeLog()]
+    scene.logs.set('groups', groups)
+    const common = await scene.add(3)
+    groups.state = 'undone'
+    const undone = await scene.add(3)
+    scene.log.batches.length = 3
+    groups.state = 'lost'
+    const newest = await scene.add(count, { full: true, text: 'other' })
+    const repaired = { ...newest, metadata: { ...newest.metadata, sha256: 'other' } }
+    await scene.store.remove(repaired.partitions[1]!.state.name)
+    const sources = { ...await scene.sourcesOf(repaired), repaired }
+    const logs = await assemble(
+      sources,
+      [repaired.partitions[1]!, metadataName].map(name => ({ ...name, isSnapshot: true }))
+    )
+    t.same(logs.map(({ winner }) => winner!.chosen.source.name), [common.id, undone.id])
+    t.match(scene.warnings, [`backup ${undone.id} are not used`])
+    t.same((await mixedHistories(sources, logs)).map(({ topic }) => topic), [metadataName.topic])
+  })
+}

@@ -122,6 +122,10 @@ t.test('the only backup survives the damage or loss of its manifest', async t =>
   t.same(await restored.values('orders'), ['a'])
   t.match((await site.run('backup repair')).stdout, /^made backup/)
   t.match((await site.run('backup verify')).stdout, /^backup .* is intact/)
+
+  const newest = JSON.parse((await running.run('backup create --json')).stdout).id
+  await rm(pathOf(newest))
+  t.match((await site.run('backup verify')).stderr, `the newer backup ${newest} has lost its manifest`)
 })
 
 t.test('a file that turns up is used by the next repair, which becomes the newest backup', async t => {

@@ -1,13 +1,15 @@
 /** Chooses a copy of each log, and fills its holes from all others in the store. See docs/internals/assembly.md. */
-import { BackupError, ifDamaged } from '../backup-error.ts'
+import { BackupError, ifArchived, ifDamaged } from '../backup-error.ts'
 import type { Range } from '../batches.ts'
 import { isOnlySpare, type ListedBackup, readManifest } from '../catalog.ts'
 import { forEach } from '../copy/concurrency.ts'
 import { copyTuning } from '../copy/tuning.ts'
+import { type Loss, metadataLog } from '../losses.ts'
 import type { LogEnd, Manifest, PartitionName } from '../manifest.ts'
 import type { CheckedReader } from './checked-reader.ts'
-import { heldByBackup, type Holdings, keyOf } from './holdings.ts'
+import { heldByBackup, type Holdings, keyOf, without } from './holdings.ts'
 import { LogAssembly } from './log-assembly.ts'
+import { findContradiction } from './mixed-histories.ts'
 
 export interface Sources {
   readonly reader: CheckedReader
@@ -50,9 +52,18 @@ export async function assemble (sources: Sources, wanted: readonly WantedLog[]):
   for (const backup of backups.filter(({ id }) => repaired === undefined || id < repaired.id)) {
     if (lacking.size === 0) break
     const holdings = await holdingsOf(sources, backup)
+    let contradiction: Promise<string | undefined> | undefined
     await forEach([...lacking].filter(log => holdings.has(keyOf(log))), copyTuning.chunksMax, async log => {
       const substitute = await LogAssembly.open(reader, holdings.get(keyOf(log))!)
       if (!isUsable(log, substitute)) return
+      // The coordinators of another history would skip messages, and give transactions the outcomes of others.
+      const isCoordinator = log.isSnapshot && log.topic !== metadataLog.topic
+      if (isCoordinator && await (contradiction ??= findContradiction(reader, choices, holdings)) !== undefined) {
+        return await warnOnce(
+          sources,
+          `the coordinators of backup ${backup.id} are not used: it contradicts ${await contradiction}`
+        )
+      }
       if (!substitute.isRemnant) lacking.delete(log)
       else if (log.rivals.some(rival => isUsable(log, rival))) return
       log.rivals.push(substitute)
@@ -67,10 +78,31 @@ export async function assemble (sources: Sources, wanted: readonly WantedLog[]):
       copy: { end: rival.chosen.copy.end, lastTerm: await rival.lastTerm() },
       lost: rival.holes
     }))
+    const [best, ...others] = ranked(usable)
+    // What only a backup has can still be replayed from it, whereas a survivor's later messages would be gone.
+    const later = best?.rival.chosen.source.kind !== 'backup'
+      ? undefined
+      : others.find(({ rival: { chosen }, copy, lost }) =>
+        chosen.source.kind === 'survivor' && copy.lastTerm === best.copy.lastTerm &&
+        without({ start: best.copy.end, end: chosen.copy.visibleEnd }, lost).length > 0
+      )
     // A partition without any batch still keeps its bounds, so that its offsets are not used again.
-    log.winner = ranked(usable)[0]?.rival ?? log.rivals.find(({ state }) => !log.isSnapshot || state !== undefined)
+    log.winner = (later ?? best)?.rival ?? log.rivals.find(({ state }) => !log.isSnapshot || state !== undefined)
   }
   return logs
+}
+
+/** Lists the logs from a backup with another history. They are kept, because either side may be the undone one. */
+export async function mixedHistories (sources: Sources, logs: readonly AssembledLog[]): Promise<Loss[]> {
+  const bySource = Map.groupBy(logs, ({ winner }) => winner?.chosen.source.name)
+  const losses: Loss[] = []
+  for (const backup of sources.backups.filter(({ id }) => bySource.has(id))) {
+    const witness = await findContradiction(sources.reader, sources.choices, await holdingsOf(sources, backup))
+    if (witness === undefined) continue
+    const text = `it may hold writes that a rollback has undone, because backup ${backup.id} contradicts ${witness}`
+    for (const { topic, partition } of bySource.get(backup.id)!) losses.push({ kind: 'newest', topic, partition, text })
+  }
+  return losses
 }
 
 /**
@@ -123,8 +155,12 @@ async function fill (sources: Sources, logs: readonly LogAssembly[]): Promise<vo
   for (const [{ isWhole }, error] of failures) if (!isWhole) throw error
 }
 
-export async function holdingsOf (sources: Sources, backup: ListedBackup): Promise<Holdings> {
-  const manifest = await intactManifest(sources, backup)
+async function holdingsOf (sources: Sources, backup: ListedBackup): Promise<Holdings> {
+  const manifest = await intactManifest(sources, backup).catch(
+    ifArchived(({ message }) =>
+      warnOnce(sources, `backup ${backup.id} may have what is listed as lost, but is not used: ${message}`)
+    )
+  )
   return manifest === undefined ? new Map() : heldByBackup(manifest)
 }
 
@@ -141,6 +177,10 @@ export async function intactManifest (
   }
   const manifest = await readManifest(reader.store, backup, note)
     .catch(ifDamaged(({ message }) => note(`backup ${id} is not used: ${message}`)))
-  if (warning !== undefined) await reader.once(name, async () => warn(warning!))
+  if (warning !== undefined) await warnOnce({ reader, warn }, warning)
   return manifest
+}
+
+async function warnOnce ({ reader, warn }: Pick<Sources, 'reader' | 'warn'>, text: string): Promise<undefined> {
+  await reader.once(text, async () => warn(text))
 }

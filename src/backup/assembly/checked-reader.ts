@@ -1,11 +1,12 @@
 /** Downloads and checks objects. It marks the damaged ones in the store, so that the next upload replaces them. */
-import { BackupError, ifDamaged } from '../backup-error.ts'
+import { BackupError, ifDamaged, unlessUnreadable } from '../backup-error.ts'
 import { batchesOf, checkChunk, trimBatches } from '../batches.ts'
+import { getManifest, listRecoverable } from '../catalog.ts'
 import type { Chunk, StoredObject } from '../manifest.ts'
 import { damageSuffix } from '../names.ts'
-import { getObject } from '../objects.ts'
+import { getObject, objectsOf, sha256Of } from '../objects.ts'
 import type { Store } from '../stores/store.ts'
-import { remainsOf, type Run } from './chunk-remains.ts'
+import { isCutCleanly, remainsOf, type Run } from './chunk-remains.ts'
 import { overlap, type Piece, rangeOf } from './holdings.ts'
 
 const resultsMax = 100_000
@@ -15,7 +16,7 @@ export class CheckedReader {
   /** Why a damaged object could not be marked, for example because the store is read-only. */
   markFailure: string | undefined
   readonly #onChecked: ((bytes: number) => void) | undefined
-  readonly #results = new Map<string, unknown>()
+  readonly #results = new Map<string, Promise<unknown>>()
 
   constructor (store: Store, onChecked?: (bytes: number) => void) {
     this.store = store
@@ -80,14 +81,25 @@ export class CheckedReader {
     const bytes = await this.read(chunk)
     if (bytes !== undefined) return [{ start: chunk.start, end: chunk.end, bytes }]
     const file = await this.store.get(chunk.name).catch(ifDamaged(() => undefined))
-    return file === undefined ? [] : remainsOf(file, chunk, holder)
+    if (file === undefined || (isCutCleanly(file, chunk) && await this.#isInAnyBackup(sha256Of([file])))) return []
+    return remainsOf(file, chunk, holder)
+  }
+
+  async #isInAnyBackup (hash: string): Promise<boolean> {
+    return await this.once(`known ${hash}`, async () => {
+      for (const { name } of await listRecoverable(this.store)) {
+        const manifest = await getManifest(this.store, name).catch(unlessUnreadable)
+        if (manifest !== undefined && objectsOf(manifest).some(({ sha256 }) => sha256 === hash)) return true
+      }
+      return false
+    })
   }
 
   /** Remembers a small result of downloads, because many backups share the same objects. */
   async once<Result> (key: string, compute: () => Promise<Result>): Promise<Result> {
     if (this.#results.size >= resultsMax) this.#results.clear()
-    if (!this.#results.has(key)) this.#results.set(key, await compute())
-    return this.#results.get(key) as Result
+    if (!this.#results.has(key)) this.#results.set(key, compute())
+    return await this.#results.get(key) as Result
   }
 
   /** A missing object needs no mark, and may still arrive if the store is being copied. */

@@ -30,8 +30,10 @@ export function remainsOf (file: Uint8Array, chunk: Chunk, copy: PartitionCopy):
   const termMin = chunk.start < copy.firstOffset ? 0 : copy.previousTerm
   const termsOf = (batches: Uint8Array[]) => [termMin, ...batches.map(batch => leaderEpochOf(batch, 0)), copy.lastTerm]
   const head = intactStart(file)
-  // Without a damaged batch, only the hash can tell this file from a chunk of another partition or history.
-  if (head.bytes === file.length || (head.start === chunk.start && head.end >= chunk.end)) {
+  // If no batch is damaged or missing, only the hash can tell this file from a chunk of another partition or history.
+  if (
+    (head.bytes === file.length && !isCutCleanly(file, chunk)) || (head.start === chunk.start && head.end >= chunk.end)
+  ) {
     // A guess changes the bytes, so they are copied.
     const bytes = new Uint8Array(file.subarray(0, chunk.bytes))
     const { start, end, bytes: size } = intactStart(bytes)
@@ -45,6 +47,12 @@ export function remainsOf (file: Uint8Array, chunk: Chunk, copy: PartitionCopy):
   const endsOtherwise = runs.at(-1)?.end === copy.end && copy.lastCrc !== undefined &&
     crcOf(batches.at(-1)!, 0) !== copy.lastCrc
   return endsOtherwise || firstFall(offsets) >= 0 || firstFall(termsOf(batches)) >= 0 ? [] : runs
+}
+
+/** Whether the file looks like the chunk without its last batches. Another, shorter chunk can look the same. */
+export function isCutCleanly (file: Uint8Array, chunk: Chunk): boolean {
+  const { start, end, bytes } = intactStart(file)
+  return bytes > 0 && bytes === file.length && bytes < chunk.bytes && start === chunk.start && end < chunk.end
 }
 
 /** No checksum covers a batch's offset, so a neighbour or an end of the chunk must confirm it. */

@@ -1,6 +1,6 @@
 /** Removes a cluster's old backups, and then the objects that no backup and no unfinished run needs. */
 import { cryptoRandom, type RandomSource, uuidHex } from '../../base/prng.ts'
-import { BackupError, ObjectLocked, StoreFull, unlessUnusable } from '../backup-error.ts'
+import { BackupError, ifArchived, ifDenied, ObjectLocked, StoreFull, unlessUnusable } from '../backup-error.ts'
 import { backupsOf, getManifest, type ListedBackup, readManifest } from '../catalog.ts'
 import { isOriginal, type Manifest } from '../manifest.ts'
 import {
@@ -32,6 +32,8 @@ export interface Pruned {
   /** How many surplus backups stay until the bucket's locks expire. */
   readonly lockedCount: number
   readonly freedBytes: number
+  /** Names an archived document. It may need any object, so none was removed. */
+  readonly archived: string | undefined
 }
 
 export interface PruningOptions {
@@ -106,10 +108,15 @@ export class Pruning {
       } else if (++refusals === refusalsMax) break
     }
     let freedBytes = 0
-    await forEach(await this.#findUnused(lastWritten), copyTuning.partitionsMax, async ({ name, bytes }) => {
+    let archived: string | undefined
+    const unused = await this.#findUnused(lastWritten).catch(ifArchived(({ message }) => {
+      archived = message
+      return []
+    }))
+    await forEach(unused, copyTuning.partitionsMax, async ({ name, bytes }) => {
       if (await this.#remove(name)) freedBytes += bytes
     })
-    return { removed, spared, lockedCount: surplus.length - removed.length, freedBytes }
+    return { removed, spared, lockedCount: surplus.length - removed.length, freedBytes, archived }
   }
 
   /** Protects a backup's objects for a day. Those that a later backup shares get their day when that one is removed. */
@@ -119,10 +126,12 @@ export class Pruning {
     const names = objectsOf(manifest).map(({ name }) => name).filter(name => !this.#needed.has(name))
     for (const name of names) this.#needed.add(name)
     const listName = `${removedFolder(clusterId)}${id}-${uuidHex(this.#options.random ?? cryptoRandom)}.json`
-    await putDocument(this.#store, listName, { names } satisfies RemovedList).catch((error: unknown) => {
-      // A full store needs its pruning most.
-      if (!(error instanceof StoreFull)) throw error
-    })
+    await putDocument(this.#store, listName, { names } satisfies RemovedList).catch(ifDenied(() => {})).catch(
+      (error: unknown) => {
+        // A full store needs its pruning most.
+        if (!(error instanceof StoreFull)) throw error
+      }
+    )
   }
 
   async readDrafts (): Promise<void> {
@@ -150,8 +159,13 @@ export class Pruning {
     for (const backup of older.reverse()) {
       const isWanted = kept < keep
       const manifest = isWanted || seeksFinal || sought.size > 0
-        ? await getManifest(this.#store, backup.name)
+        ? await getManifest(this.#store, backup.name).catch(ifArchived(() => null))
         : undefined
+      // An archived backup counts, so that it becomes surplus in its turn. It stays if it may be a topic's last one.
+      if (manifest === null) {
+        kept++
+        continue
+      }
       const lastCopies = manifest?.partitions.filter(copy => sought.has(copy[key])) ?? []
       const isLastFinal = seeksFinal && manifest?.isFinal === true
       if (!isWanted && !isLastFinal && lastCopies.length === 0) surplus.push(backup)
@@ -172,7 +186,7 @@ export class Pruning {
     const isOld = ({ modifiedMs }: ListedObject): boolean => nowMs - modifiedMs > copyTuning.abandonedMs
     await this.#findNeeded()
     // A list is written before its manifest is removed, so reading the lists last misses no backup.
-    for (const list of await Array.fromAsync(this.#store.list(removedFolder(this.#backup.clusterId)))) {
+    for (const list of await this.#listIfAllowed(removedFolder(this.#backup.clusterId))) {
       // A locked bucket may keep a list for much longer than the old objects that it names.
       if (isOld(list)) await this.#store.remove(list.name).catch(() => {})
       else if (isDocument(list) && this.#options.isStoreFull !== true) {
@@ -181,8 +195,9 @@ export class Pruning {
     }
     const unused = manifests.filter(object => object.name.endsWith('.tmp') && isOld(object))
     for (const { name } of manifests) this.#needed.add(spareOf(name))
-    for (const folder of [`${sparesFolder}${this.#backup.clusterId}/`, dataFolder(this.#backup.clusterId)]) {
-      for await (const object of this.#store.list(folder)) {
+    const spares = await this.#listIfAllowed(`${sparesFolder}${this.#backup.clusterId}/`)
+    for (const objects of [spares, this.#store.list(dataFolder(this.#backup.clusterId))]) {
+      for await (const object of objects) {
         if (isOld(object) && !this.#needed.has(withoutMark(object.name))) unused.push(object)
       }
     }
@@ -217,11 +232,17 @@ export class Pruning {
     }
   }
 
+  /** A key may be limited to the folders that versions before 0.4.0 used. */
+  async #listIfAllowed (folder: string): Promise<ListedObject[]> {
+    return await Array.fromAsync(this.#store.list(folder)).catch(ifDenied(() => []))
+  }
+
   /** Returns false if the object is still locked. A later run then removes it. */
   async #remove (name: string): Promise<boolean> {
     this.#options.signal?.throwIfAborted()
     return await this.#store.remove(name).then(() => true, (error: unknown) => {
       if (error instanceof ObjectLocked) return false
+      if (name.startsWith(sparesFolder)) return ifDenied(() => false)(error)
       throw error
     })
   }

@@ -5,12 +5,13 @@
 import { PartitionState } from '../../actors/partition/partition-state.ts'
 import type { ProducerState } from '../../actors/partition/writing/producer-state.ts'
 import type { TransactionRow } from '../../actors/transactions/transaction-table.ts'
-import type { Loss } from '../../backup/losses.ts'
+import { asRanges, type Loss } from '../../backup/losses.ts'
 import type { DroppedBatches, Outcomes, PlacedMarker } from '../../backup/manifest.ts'
 import { isEntry, isInTransaction, isJoined } from '../../pending/entries.ts'
 import { hiddenTypeOf, hiddenValueAt } from '../../record/hidden-batch.ts'
 import {
   baseOffsetOf,
+  baseSequenceOf,
   isTransactional,
   maxTimestampOf,
   nextOffsetOf,
@@ -33,6 +34,8 @@ interface Run {
   end: number
   /** Whether a marker of the producer may be lost between its last known one and this run. */
   readonly followsLoss: boolean
+  /** Whether its transaction may have begun in a hole. */
+  readonly mayLackStart: boolean
   hasPendingMessages: boolean
   /** The index of the first hole after the run. */
   readonly hole: number
@@ -51,6 +54,8 @@ export class BrokenRuns {
   readonly #holes: Array<{ readonly start: number, end: number }> = []
   /** Each producer's runs since its last marker. */
   readonly #unmarked = new Map<number, Run[]>()
+  /** An offset of each committed transaction that may have had messages in a hole. */
+  readonly #split: Array<{ readonly producerId: number, readonly start: number }> = []
   #followsJoined = false
 
   private constructor (log: DamagedLog) {
@@ -81,16 +86,19 @@ export class BrokenRuns {
     const runs = this.#unmarked.get(producerId) ?? []
     let run = runs.at(-1)
     if (run !== undefined && run.hole < hole) run.holesEnd = hole
+    const ended = producers.endedOf(producerId)
+    const followsLoss = run?.hole !== hole && this.log.hasLost(ended?.offset ?? 0, start)
     if (isMarker(batch, 0)) {
       const marker = markerOf(batch)
+      const last = run?.hole === hole ? run : { start, mayLackStart: hole > 0 && followsLoss }
+      if (marker.isCommit && last.mayLackStart) this.#split.push({ producerId, start: last.start })
       producers.end(producerId, { ...marker, offset: start }, maxTimestampOf(batch, 0), end)
       return this.#mark(runs.filter(run => run.hole < hole), marker)
     }
     if (run?.hole !== hole) {
-      const ended = producers.endedOf(producerId)
       const inquiry = new Inquiry({ producerId, epoch: producerEpochOf(batch, 0) }, (ended?.number ?? 0) + 1)
-      const followsLoss = this.log.hasLost(ended?.offset ?? 0, start)
-      run = { inquiry, start, end, hole, followsLoss, hasPendingMessages: false }
+      const mayLackStart = hole > 0 && followsLoss && baseSequenceOf(batch, 0) !== 0
+      run = { inquiry, start, end, hole, followsLoss, mayLackStart, hasPendingMessages: false }
       runs.push(run)
       this.#unmarked.set(producerId, runs)
     }
@@ -156,6 +164,25 @@ export class BrokenRuns {
         writerEpochs.delete(producerId)
       } else writerEpochs.set(producerId, producerEpochOf(batch, 0))
     })
+  }
+
+  /** Names the committed transactions that border on a hole, with a line for each producer. */
+  listSplit (nameOf: (producerId: number) => string): Loss[] {
+    const broken = this.#runs
+      .filter(({ inquiry, hole, mayLackStart }) =>
+        inquiry.isCommit === true && (hole < this.#holes.length || mayLackStart)
+      )
+      .map(({ inquiry: { producerId }, start }) => ({ producerId, start }))
+    return Array.from(
+      Map.groupBy([...broken, ...this.#split], one => one.producerId),
+      ([producerId, parts]) =>
+        this.log.loss({
+          kind: 'parts',
+          text:
+            `possibly some messages of the transactions that ${nameOf(producerId)} has committed at these offsets: ` +
+            asRanges(parts.map(({ start }) => start))
+        })
+    )
   }
 
   /**

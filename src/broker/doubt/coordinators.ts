@@ -1,7 +1,7 @@
 /** Reads the snapshots of the transaction coordinators, also those of earlier backups with the same history. */
 import { type TransactionRow, TransactionTable } from '../../actors/transactions/transaction-table.ts'
 import { keyOf } from '../../backup/assembly/holdings.ts'
-import { ifDamaged } from '../../backup/backup-error.ts'
+import { unlessUnusable } from '../../backup/backup-error.ts'
 import { type ListedBackup, readManifest } from '../../backup/catalog.ts'
 import type { PartitionCopy } from '../../backup/manifest.ts'
 import { getObject } from '../../backup/objects.ts'
@@ -37,13 +37,13 @@ export async function consultCuts (
   )
   for (const backup of backups.slice(-cutsMax).reverse()) {
     if (doubtful.size === 0) return
-    const cut = await readManifest(store, backup).catch(ifDamaged(() => undefined))
+    const cut = await readManifest(store, backup).catch(unlessUnusable)
     if (cut?.origin !== 'cluster') continue
     const continued: Array<[BrokenRuns, end: number]> = []
     for (const copy of cut.partitions) {
       const known = doubtful.get(keyOf(copy))
       if (known === undefined) continue
-      // Even older cuts cannot know the transaction either, and an archived one would stop the command.
+      // Even older cuts cannot know the transaction either.
       if (!known.runs.hasDoubtBefore(copy.end)) doubtful.delete(keyOf(copy))
       else if (known.chunks.has(copy.chunks.at(-1)?.name ?? '')) {
         known.chunks = known.chunks.union(namesIn(copy))
@@ -52,7 +52,7 @@ export async function consultCuts (
     }
     if (continued.length === 0) continue
     for (const copy of cut.partitions.filter(({ topic }) => topic === transactionsTopic.name)) {
-      const rows = await readCoordinator(store, copy).catch(ifDamaged(() => new Map<number, TransactionRow>()))
+      const rows = await readCoordinator(store, copy).catch(unlessUnusable) ?? new Map<number, TransactionRow>()
       for (const [runs, end] of continued) runs.compareCut(rows, end)
     }
   }

@@ -76,7 +76,7 @@ export async function decideOutcomes (
     `producer ${JSON.stringify(coordinated.get(producerId)?.row.id ?? producerId)}`
   for (const runs of partitions) {
     const { outcomes, losses } = runs.decide(nameOf)
-    note(runs.log, outcomes, losses)
+    note(runs.log, outcomes, [...losses, ...runs.listSplit(nameOf)])
     if (runs.hasPendingMessages) await noteWaiting(runs.log, outcomes, false)
   }
   if (coordinated.size > 0 || partitions.some(({ hasMarkers }) => hasMarkers)) {

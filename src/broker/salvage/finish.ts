@@ -99,7 +99,7 @@ export async function finishSalvage (
       })),
       ...content.losses
     ]
-  })
+  }, warn)
   for (const inventory of inventories) await writeInventory(store, { ...inventory, backup: manifest.id })
   const sources = choices.flatMap(holdings => holdings.get(keyOf(metadataName))?.source ?? [])
   // A salvage that was finished long ago may have been pruned since, but a new one should be whole.

@@ -1,6 +1,6 @@
 /** Finds the cluster of a survivor whose file `meta/identity` is lost. */
 import type { MetadataState } from '../../actors/controller/metadata/state.ts'
-import { BackupError, ifDamaged } from '../../backup/backup-error.ts'
+import { BackupError, unlessUnreadable } from '../../backup/backup-error.ts'
 import { listRecoverable, readManifest } from '../../backup/catalog.ts'
 import type { StoredObject } from '../../backup/manifest.ts'
 import { getObject } from '../../backup/objects.ts'
@@ -22,12 +22,15 @@ export async function findCluster (store: Store, state: MetadataState): Promise<
   }
   const isSame = async (metadata: StoredObject): Promise<boolean> =>
     foldersIn(metadataEntries(await getObject(store, metadata)).machine.state).some(id => folders.includes(id))
-  const no = ifDamaged(() => false)
   for (const backup of (await listRecoverable(store)).reverse()) {
-    if (await readManifest(store, backup).then(({ metadata }) => isSame(metadata)).catch(no)) return backup.clusterId
+    if (await readManifest(store, backup).then(({ metadata }) => isSame(metadata)).catch(unlessUnreadable)) {
+      return backup.clusterId
+    }
   }
-  for (const { clusterId, metadata } of await readInventories(store, undefined, () => {})) {
-    if (clusterId !== folders[0] && await isSame(metadata.copy).catch(no)) return clusterId
+  for (
+    const { clusterId, metadata } of await readInventories(store, undefined, () => {}).catch(unlessUnreadable) ?? []
+  ) {
+    if (clusterId !== folders[0] && await isSame(metadata.copy).catch(unlessUnreadable)) return clusterId
   }
   return folders[0]!
 }

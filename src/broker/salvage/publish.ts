@@ -9,9 +9,9 @@ import { decideOutcomes } from '../doubt/decide-outcomes.ts'
  * @param manifest  its objects are intact, and its losses of the kind `offsets` name every gap that damage has left
  * @returns the manifest as it was written
  */
-export async function publish (store: Store, manifest: Manifest): Promise<Manifest> {
+export async function publish (store: Store, manifest: Manifest, warn: (text: string) => void): Promise<Manifest> {
   await checkPresent(store, manifest)
   const decided = await decideOutcomes(store, manifest, await listRecoverable(store, manifest.clusterId))
-  await writeManifest(store, decided)
+  await writeManifest(store, decided, warn)
   return decided
 }

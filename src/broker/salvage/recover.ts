@@ -1,8 +1,7 @@
 /** Assembles the metadata and all partitions for a repair or a salvage, and says what is lost. */
 import { PartitionState } from '../../actors/partition/partition-state.ts'
-import { assemble, type AssembledLog, type Sources } from '../../backup/assembly/assembler.ts'
+import { assemble, type AssembledLog, mixedHistories, type Sources } from '../../backup/assembly/assembler.ts'
 import { holesIn, type LogLoss, lostOffsets, metadataName, nameOf, without } from '../../backup/assembly/holdings.ts'
-import { mixedHistories } from '../../backup/assembly/mixed-histories.ts'
 import { BackupError } from '../../backup/backup-error.ts'
 import type { Loss } from '../../backup/losses.ts'
 import type { Chunk, Manifest, PartitionCopy } from '../../backup/manifest.ts'
@@ -66,7 +65,7 @@ export async function recover (
       `no messages, but what it knew of producers, duplicates and ordered routing before offset ${copy.firstOffset}`
     losses.push({ kind: 'state', topic, partition, text })
   }
-  if (repaired === undefined) losses.push(...await mixedHistories(sources, [metadata, ...logs]))
+  losses.push(...await mixedHistories(sources, [metadata, ...logs]))
   const { end, lastTerm } = (metadata.winner ?? metadata.rivals[0]!).chosen.copy
   const snapshot = repaired !== undefined && metadata.winner === metadata.rivals[0]
     ? metadata.winner!.state!
@@ -87,7 +86,7 @@ export function lossesOf ({ winner, rivals, isSnapshot }: AssembledLog, repaired
   if (winner === undefined) {
     const reason = rivals.length === 0
       ? 'no survivor or backup has a copy'
-      : 'its snapshot is damaged, and no older one is left'
+      : 'its snapshot is damaged, and no older one can be used'
     return [{ kind: 'partition', text: `everything, because ${reason}` }]
   }
   const { losses, chosen: { copy, source } } = winner

@@ -5,7 +5,7 @@
 import { intactManifest } from '../../backup/assembly/assembler.ts'
 import type { CheckedReader } from '../../backup/assembly/checked-reader.ts'
 import { heldByBackup } from '../../backup/assembly/holdings.ts'
-import { BackupError, ifDamaged } from '../../backup/backup-error.ts'
+import { BackupError, ifArchived, unlessUnusable } from '../../backup/backup-error.ts'
 import {
   isOnlySpare,
   type ListedBackup,
@@ -55,13 +55,13 @@ export async function repairBackup (
   const { store } = reader
   const backups = (await listRecoverable(store, clusterId)).reverse()
   const context = { reader, clusterId, backups, warn, random }
-  const read = async (backup: ListedBackup) => await intactManifest(context, backup)
+  const read = async (backup: ListedBackup) => await intactManifest(context, backup).catch(unlessUnusable)
   const { originalId, latestId } = await seriesOf(id, backups.toReversed(), read)
   let best = await attempt(context, id)
   let isLatestSound = true
   // Only the original names the snapshots that may have returned, and only a repair may have what is lost since.
   for (const otherId of new Set([originalId, latestId]).difference(new Set([id]))) {
-    const other = await attempt(context, otherId).catch(ifDamaged(() => undefined))
+    const other = await attempt(context, otherId).catch(unlessUnusable)
     if (other !== undefined && isBetter(other, best)) best = other
     if (otherId === latestId) isLatestSound = other?.isUnchanged === true && !isBetter(best, other)
   }
@@ -74,7 +74,7 @@ export async function repairBackup (
     keepsCut: isCut(manifest),
     ...manifest.origin === 'cluster' && { losses: [] }
   }
-  return { source, manifest: await publish(store, { ...manifest, ...fields, origin: 'repair' }) }
+  return { source, manifest: await publish(store, { ...manifest, ...fields, origin: 'repair' }, warn) }
 }
 
 const isBetter = (one: Attempt, other: Attempt): boolean =>
@@ -87,7 +87,9 @@ async function attempt ({ reader, clusterId, backups, warn, random }: Context, i
   if (repaired === undefined) {
     throw new BackupError('damaged', `the manifest of backup ${id} is damaged, and its cluster has no older one`)
   }
-  const survivors = (await readInventories(store, clusterId, warn)).flatMap(heldBySurvivor)
+  const inventories = await readInventories(store, clusterId, warn)
+    .catch(ifArchived(({ message }) => warn(`the salvaged folders are not used: ${message}`)))
+  const survivors = (inventories ?? []).flatMap(heldBySurvivor)
   const sources = { reader, choices: [heldByBackup(repaired)], survivors, backups, repaired, warn }
   const { content, logs } = await recover(sources, clusterId, repaired, random)
   const namesIn = (manifest: Manifest): string => objectsOf(manifest).map(({ name }) => name).join()

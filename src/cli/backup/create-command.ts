@@ -219,7 +219,7 @@ async function report (run: Run, { manifest, note, uploadedBytes, pauseMs }: Cre
   printPruned(run, pruned)
 }
 
-function printPruned ({ json }: Run, { removed, spared, lockedCount, freedBytes }: Pruned): void {
+function printPruned ({ json }: Run, { removed, spared, lockedCount, freedBytes, archived }: Pruned): void {
   const print = json === true ? printNote : printLine
   if (removed.length > 0) print(`removed ${plural(removed.length, 'old backup')}`)
   for (const { id, topics } of spared) {
@@ -227,6 +227,7 @@ function printPruned ({ json }: Run, { removed, spared, lockedCount, freedBytes 
   }
   if (lockedCount > 0) print(`kept ${plural(lockedCount, 'old backup')} until the bucket's lock expires`)
   if (freedBytes > 0) print(`removed ${formatBytes(freedBytes)} of unused data`)
+  if (archived !== undefined) warn(`unused data stays while an archived backup may need it: ${archived}`)
 }
 
 const warn = (text: string): void => printNote(`ringmq: ${text}`)

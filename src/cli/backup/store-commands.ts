@@ -1,7 +1,7 @@
 /** Implements `ringmq backup list`, `verify` and `repair`, which need only the store. */
 import { CheckedReader } from '../../backup/assembly/checked-reader.ts'
 import { BackupError, ifDamaged } from '../../backup/backup-error.ts'
-import { findRecoverable, listBackups, readManifest } from '../../backup/catalog.ts'
+import { findRecoverable, isOnlySpare, listBackups, readManifest } from '../../backup/catalog.ts'
 import { describeLosses } from '../../backup/losses.ts'
 import type { Manifest } from '../../backup/manifest.ts'
 import { bytesOf } from '../../backup/objects.ts'
@@ -115,7 +115,15 @@ export async function verify (wanted: string | undefined, flags: StoreFlags): Pr
       throw error
     }))
     const [{ id, clusterId, losses = [] }, bytes] = [manifest, bytesOf(manifest)]
-    if (wanted === undefined) await noteOtherClusters(store, clusterId, 'checking')
+    if (wanted === undefined) {
+      await noteOtherClusters(store, clusterId, 'checking')
+      const newest = await findRecoverable(store, undefined)
+      if (isOnlySpare(newest)) {
+        warn(
+          `the newer backup ${newest.id} has lost its manifest; unless it was removed on purpose, run "backup repair"`
+        )
+      }
+    }
     const { problems, markFailure } = await withProgress(bytes, onChecked => verifyBackup(store, manifest, onChecked))
     const intact = problems.length === 0
     if (flags.json !== true) describeLosses(losses).forEach(printLine)

@@ -157,3 +157,29 @@ t.test('an inventory keeps its logs when a later version is incomplete or damage
   await world.store.put(name, [])
   t.same([await read(), damaged], [[whole], [name]])
 })
+
+t.test('an archived backup keeps its data, and is pruned in its turn', async t => {
+  const world = new World()
+  const [oldest, old] = [(await world.backUp()).manifest, (await world.backUp()).manifest]
+  const store = intercepted(world.store, async (operation, what) => {
+    if (what.startsWith('get') && what.includes(`${old.id}.json`)) throw new ObjectArchived('archived')
+    return await operation()
+  })
+  for (const [{ id }, archived] of [[oldest, 'archived'], [old, undefined]] as const) {
+    world.nowMs += 2 * dayMs
+    t.has(await new Pruning(store, (await world.backUp({ store })).manifest).run(2), { removed: [id], archived })
+    t.same(await world.problems(), [])
+  }
+  t.notOk(world.store.objects.has(old.metadata.name))
+})
+
+t.test('a key that may not delete makes its backup, but the pruning fails', async t => {
+  const world = new World()
+  const store = intercepted(world.store, async (operation, what) => {
+    if (what.startsWith('remove')) throw new BackupError('denied', what)
+    return await operation()
+  })
+  await world.backUp({ store })
+  await t.rejects(world.backUp({ store, keep: 1 }), { problem: 'denied', message: 'remove backups' })
+  t.same([(await world.ids()).length, await world.problems()], [2, []])
+})

@@ -1,7 +1,8 @@
 /** The spare copies of manifests, in backups and pruning. */
 import t from 'tap'
-import { StoreFull } from '../../../src/backup/backup-error.ts'
+import { BackupError, StoreFull } from '../../../src/backup/backup-error.ts'
 import { findRecoverable, readManifest } from '../../../src/backup/catalog.ts'
+import { verifyBackup } from '../../../src/backup/verify.ts'
 import { dayMs, intercepted, metadataBytes, World } from './kit.ts'
 
 for (const text of ['{', '{"format":3}']) {
@@ -62,3 +63,22 @@ for (const folder of ['spares/', 'backups/']) {
     t.same(await world.problems(), [])
   })
 }
+
+t.test('a key that is limited to the folders of version 0.3 works, with a warning', async t => {
+  const [world, warnings] = [new World(), [] as string[]]
+  const store = intercepted(world.store, async (operation, what) => {
+    if (!/ (backups|drafts|data|salvage)\//.test(what)) throw new BackupError('denied', what)
+    return await operation()
+  })
+  for (const keep of [2, 1]) await world.backUp({ store, keep })
+  world.nowMs += 2 * dayMs
+  const { manifest } = await world.backUp({ store, keep: 1, onWarning: text => warnings.push(text) })
+  t.match(warnings, [/no spare copy/])
+  t.same(
+    [await world.ids(), world.names('data/first/metadata/').length],
+    [[manifest.id], 2],
+    'data goes in the next run'
+  )
+  t.same((await verifyBackup(store, manifest)).problems, [])
+  t.equal((await findRecoverable(store, undefined)).id, manifest.id)
+})

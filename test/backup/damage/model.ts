@@ -48,10 +48,10 @@ export class Model {
   expect (method: Method, files: Files, recovered: Manifest): Expected {
     const { survivors, files: whole } = this.#scene
     const isWhole = (path: string): boolean => files.get(path) === whole.get(path)
-    // A chunk that is cut between two batches looks like another, shorter chunk.
+    // A chunk that is cut between two batches may equal another, shorter chunk.
     const isDisguised = (path: string): boolean =>
       path.startsWith('store/') &&
-      batchesIn(whole.get(path)!).some(({ position }) => position === files.get(path)!.length)
+      whole.entries().some(([other, bytes]) => other.startsWith('store/') && bytes.equals(files.get(path)!))
     const isIntact = ({ paths, position, bytes }: StoredBatch): boolean =>
       paths.some(path =>
         isWhole(path) ||

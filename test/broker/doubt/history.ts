@@ -72,7 +72,8 @@ export class History {
       }
     }
     const doubts = manifest.losses!.filter(({ kind }) => kind === 'transaction')
-    return { values, doubts, offsetsOf: outcomesOf(manifest, manifest.partitions.at(-1)!)!.committed }
+    const parts = manifest.losses!.filter(({ kind }) => kind === 'parts')
+    return { values, doubts, parts, offsetsOf: outcomesOf(manifest, manifest.partitions.at(-1)!)!.committed }
   }
 
   async #backUp (store: MemoryStore, { source, lost = [], lags = [], coordinatorLag = 0 }: Damage): Promise<Manifest> {

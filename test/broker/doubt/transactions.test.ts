@@ -46,6 +46,18 @@ t.test('a hole within a transaction costs only its own offsets', async t => {
   t.equal(await recover(history, { source: 'cluster', lost: [[1]], coordinatorLag: 99 }), 'a c')
 })
 
+t.test('a committed transaction that borders on a hole is named, but no other', async t => {
+  const history = new History()
+  history.producer().send('before', 0).end(true).mark()
+  const aborted = history.producer().send('aborted', 0)
+  history.producer().send('a', 0, 1).send('b', 0).end(true).mark().send('after', 0).end(true).mark()
+  aborted.end(false).mark()
+  for (const [lost, offsets] of [[[3], '4'], [[4], '3, 5'], [[3, 4], '5']] as const) {
+    const { parts } = await history.recover({ source: 'cut', lost: [lost] })
+    t.same(parts.flatMap(({ text }) => /"(.*)".*: (.*)/.exec(text)?.slice(1) ?? []), ['teller-3', offsets])
+  }
+})
+
 t.test('a hole that is too small for its markers', async t => {
   const history = new History()
   const producers = [1, 2].map(() => history.producer().send('aborted', 1).end(false).send('before', 0))

@@ -96,6 +96,8 @@ t.test('a log that the broker had begun to fetch again fills the one that it has
 t.test('a folder without its identity and its first segment finds its cluster, whose backup has the rest', async t => {
   const site = await openSite(t, { hasBackup: true })
   writeFileSync(site.path('late/meta/identity'), 'damaged')
+  mkdirSync(`${site.store}/backups/other-team`)
+  writeFileSync(`${site.store}/backups/other-team/29990101-000000-000abc.json`, '{"format":99}')
   rmSync(site.path('late', orders, `${'0'.repeat(20)}.log`))
   const { id, stdout } = await site.salvage('late')
   t.notMatch(stdout, /LOST/)
