@@ -68,7 +68,7 @@ export async function openSite (t: Test) {
     const broker = await startBroker({
       port: 0,
       threads: 1,
-      logLevel: 'error',
+      loggingLevel: 'error',
       dataDir,
       restoreFrom: url,
       restoreBackup
