@@ -117,6 +117,10 @@ const trial: Choices = {
     about: 'compares the uploads of 30 backups of a compacted topic with those of an earlier release',
     command: 'test/backup/chain/run.ts'
   },
+  'from-kafka': {
+    about: 'imports Apache Kafka under load and kills, and moves Kafka Streams and Spark to RingMQ',
+    command: 'test/backup/move/run.ts'
+  },
   damage: {
     about: 'damages each file of a store and two survivors, and compares each recovery with a model',
     command: 'test/backup/damage/run.ts'

@@ -2,6 +2,7 @@
  * Installs and compiles the Java, Go and Python programs of all tiers of tests into .peers. It needs a JDK, Maven, Go
  * and Python. A test installs what it misses by itself, so this program only does the work earlier and in parallel.
  */
+import { compileWitness } from '../backup/move/witness.ts'
 import { compileProgram, wordCountSource } from '../ecosystem/libraries.ts'
 import { buildGoPrograms } from './go.ts'
 import { java, olderJava } from './java.ts'
@@ -14,6 +15,7 @@ await Promise.all([
   results.run('Java: Apache Kafka and its client', java.prepare),
   results.run('Java: the older client', olderJava.prepare),
   results.run('Java: Streams, Connect and MirrorMaker', async () => await compileProgram(wordCountSource, 'ecosystem')),
+  results.run('Java: the witness of a move from Kafka', compileWitness),
   ...environments.map(async name => await results.run(`Python: ${name}`, async () => await pythonEnvironment(name)))
 ])
 results.finish()

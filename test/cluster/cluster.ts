@@ -112,14 +112,14 @@ export class Cluster {
   }
 
   /** Starts a broker that is down, on what its folder holds. Resolves when it says that it is ready. */
-  async start (index: number): Promise<void> {
+  async start (index: number, flags: readonly string[] = []): Promise<void> {
     const node = this.nodes[index]!
     const { network, each } = this.#options
     const { env, root = this.#options.root } = each?.(index) ?? {}
     node.process = BrokerProcess.spawn({
       dataDir: node.dataDir,
       port: node.place.clientPort,
-      flags: this.#flags(node),
+      flags: [...this.#flags(node), ...flags],
       wrapper: network.wrapper(index),
       ...env === undefined ? {} : { env },
       ...root === undefined ? {} : { root }

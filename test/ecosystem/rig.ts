@@ -21,6 +21,8 @@ export interface Size {
   readonly isSecured?: boolean
   /** Flags of the brokers, which add to the usual ones or replace them. */
   readonly flags?: readonly string[]
+  /** Whether the trial starts the brokers itself. */
+  readonly startsBrokers?: boolean
 }
 
 interface Kills {
@@ -59,7 +61,7 @@ export class Rig {
     const folder = await mkdtemp(join(tmpdir(), 'ringmq-ecosystem-'))
     const network = await openNetwork('plain', 3)
     using security = size.isSecured === true ? await Security.open(folder, network) : undefined
-    const cluster = await Cluster.start({
+    const cluster = await Cluster[size.startsBrokers === true ? 'prepare' : 'start']({
       network,
       folder,
       ...security?.clusterOptions,

@@ -66,6 +66,10 @@ export class KafkaCluster {
     }
   }
 
+  get isOlder (): boolean {
+    return this.#options.older !== undefined
+  }
+
   /** Starts a broker that is down. `settings` replace those of the cluster's options for this process. */
   async start (index: number, settings = this.#options.settings ?? []): Promise<void> {
     const { older, brokers = 1 } = this.#options
@@ -75,7 +79,7 @@ export class KafkaCluster {
       : 'org.apache.kafka.metadata.authorizer.StandardAuthorizer'
     const { server } = await startKafka(dataDir, {
       member: { id: index + 1, port, controllerPort: this.#firstPort },
-      isOlder: older !== undefined,
+      isOlder: this.isOlder,
       zooKeeperPort: older === 'zookeeper' ? this.#firstPort : undefined,
       listeners: [{ name: 'LOGIN', protocol: 'SASL_SSL', port: port + 1 }],
       heapMegabytes: 384,

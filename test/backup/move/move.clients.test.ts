@@ -4,16 +4,23 @@
  */
 import t from 'tap'
 import { temporaryFolder } from '../../broker/kit.ts'
-import { runHere } from '../../cli/in-process.ts'
 import { securityFolder } from '../../security/kit.ts'
 import { KafkaCluster } from './kafka-cluster.ts'
+import { Move } from './move.ts'
+import { refusesPartialLogins, refusesWriter } from './refusals.ts'
+import { moveShop, shopSettings } from './shop.ts'
 
 t.setTimeout(1_800_000)
 
 const security = await securityFolder(t)
-const kafka = await KafkaCluster.start(await temporaryFolder(t), security)
+const kafka = await KafkaCluster.start(await temporaryFolder(t), security, { settings: shopSettings })
 t.teardown(async () => await kafka.close())
 
-t.test("the command line logs in with Kafka's client properties", async t => {
-  t.match(await runHere(t, ['user', 'list', '--command-config', kafka.commandConfig()]), { code: 0, stdout: /admin/ })
+t.test('a shop moves through a killed import and two refusals, and continues on RingMQ', async t => {
+  const summary = await Move.run(async () => kafka, async move =>
+    await moveShop(move, ['import'], async () => {
+      await refusesPartialLogins(move, 1)
+      await refusesWriter(move)
+    }))
+  t.pass(summary)
 })

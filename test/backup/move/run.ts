@@ -1,0 +1,66 @@
+/**
+ * `npm run trial from-kafka`: moves from a real Apache Kafka with TLS, SCRAM and ACLs to three brokers of RingMQ. It
+ * needs a JDK, Maven and kcat. A trial that fails keeps its folder, where store.log has the output of every import.
+ *
+ *   --trial A,B   only these trials: cluster, kafka-3, zookeeper, streams, streams-protocol, spark
+ *   --runs N      imports before the final one, in the first two trials; default 10
+ */
+import { join } from 'node:path'
+import { parseArgs } from 'node:util'
+import { initSecurity } from '../../../src/cli/security/security-folder.ts'
+import { Results } from '../../clients/results.ts'
+import type { Rig } from '../../ecosystem/rig.ts'
+import { SecurityFolder } from '../../security/kit.ts'
+import { KafkaCluster, type KafkaClusterOptions } from './kafka-cluster.ts'
+import { Move } from './move.ts'
+import { moveSpark, moveStreams } from './processors.ts'
+import * as refusals from './refusals.ts'
+import { moveShop, shopSettings } from './shop.ts'
+
+const { values } = parseArgs({ options: { trial: { type: 'string' }, runs: { type: 'string', default: '10' } } })
+if (!/^[1-9]\d?$/.test(values.runs)) throw new Error(`--runs ${values.runs}: expected 1 to 99`)
+const faults = Array.from(
+  { length: Number(values.runs) },
+  (_, run) => (['import', 'broker', 'none'] as const)[run % 3]!
+)
+
+const trials: Readonly<Record<string, readonly [KafkaClusterOptions, (move: Move) => Promise<string>]>> = {
+  cluster: [{ brokers: 3 }, async move =>
+    await moveShop(move, faults, async () => {
+      await refusals.refusesPartialLogins(move)
+      await refusals.refusesWriter(move)
+      await refusals.refusesIdleClients(move)
+    })],
+  'kafka-3': [{ older: 'kraft' }, async move =>
+    await moveShop(move, faults, async () => {
+      await refusals.refusesPartialLogins(move, 2)
+      await refusals.refusesWriter(move)
+    })],
+  zookeeper: [{ older: 'zookeeper', settings: refusals.oldFormatSettings }, async move => {
+    await refusals.writeOldFormats(move, shopSettings)
+    await refusals.refusesOldFormats(move)
+    return await moveShop(move, ['none'])
+  }],
+  streams: [{}, async move => await moveStreams(move, 'classic')],
+  'streams-protocol': [{}, async move => await moveStreams(move, 'streams')],
+  spark: [{}, moveSpark]
+}
+
+/** Kafka has another CA and other passwords than RingMQ. */
+async function startKafka (rig: Rig, options: KafkaClusterOptions): Promise<KafkaCluster> {
+  const dir = join(rig.folder, 'kafka-security')
+  await initSecurity(dir, ['127.0.0.1'])
+  const kafka = await KafkaCluster.start(rig.folder, new SecurityFolder(dir), { settings: shopSettings, ...options })
+  rig.atEnd(async () => await kafka.close())
+  return kafka
+}
+
+const names = values.trial?.split(',') ?? Object.keys(trials)
+const unknown = names.find(name => !Object.hasOwn(trials, name))
+if (unknown !== undefined) throw new Error(`--trial ${unknown}: there are ${Object.keys(trials).join(', ')}`)
+const results = new Results()
+for (const name of names) {
+  const [options, trial] = trials[name]!
+  await results.run(name, async () => console.log(await Move.run(async rig => await startKafka(rig, options), trial)))
+}
+results.finish()
