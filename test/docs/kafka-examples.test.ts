@@ -41,4 +41,12 @@ t.test('the manual names the differences that surprise users of Kafka', async t 
     facts.filter(fact => !textOf(page).replaceAll(/\s+/g, ' ').includes(fact))
   const differences = ['Tailing', 'Mimir', 'Pinot', 'kafka-ui', 'share.isolation.level', 'cannot change while it runs']
   t.same(missing('docs/reference/compatibility.md', ...differences), [])
+  const losses = [
+    'LogAppendTime',
+    '__debezium',
+    'STATIC_BROKER',
+    'nearly the whole topic',
+    'default_replication_factor'
+  ]
+  t.same(missing('docs/guides/from-kafka.md', ...losses), [])
 })

@@ -22,6 +22,8 @@ export interface GuideOptions {
   readonly broker?: boolean
   /** Pages that continue this one, with its files and background jobs. */
   readonly continuedBy?: readonly string[]
+  /** Chooses sections by their headings, on a page that offers several ways. */
+  readonly follows?: (heading: string) => boolean
   /** A script that runs once, before the page. */
   readonly before?: string
   /** By heading, what happens before a section, such as the accident that it deals with. Written as a `console` block. */
@@ -92,8 +94,8 @@ export async function followGuide (parent: Test, page: string, options: GuideOpt
 }
 
 /** The blocks of the pages, with those that the test adds around their sections. */
-function stepsOf (pages: readonly string[], { given = {}, outcomes = {} }: GuideOptions): Block[] {
-  const sections = pages.flatMap(sectionsOf)
+function stepsOf (pages: readonly string[], { given = {}, outcomes = {}, follows }: GuideOptions): Block[] {
+  const sections = pages.flatMap(sectionsOf).filter(({ heading }) => follows?.(heading) ?? true)
   const unknown = Object.keys({ ...given, ...outcomes }).find(name => !sections.some(({ heading }) => heading === name))
   if (unknown !== undefined) throw new Error(`there is no section "${unknown}"`)
   return sections.flatMap(({ heading, blocks }) => {
