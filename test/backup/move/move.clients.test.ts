@@ -5,6 +5,7 @@
 import t from 'tap'
 import { temporaryFolder } from '../../broker/kit.ts'
 import { securityFolder } from '../../security/kit.ts'
+import { followImport } from './guide.ts'
 import { KafkaCluster } from './kafka-cluster.ts'
 import { Move } from './move.ts'
 import { refusesPartialLogins, refusesWriter } from './refusals.ts'
@@ -24,3 +25,5 @@ t.test('a shop moves through a killed import and two refusals, and continues on 
     }))
   t.pass(summary)
 })
+
+await followImport(t, kafka)
