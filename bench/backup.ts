@@ -11,12 +11,11 @@ import assert from 'node:assert/strict'
 import { rmSync } from 'node:fs'
 import { seededRandom } from '../src/base/prng.ts'
 import { parseSize } from '../src/base/text/units.ts'
-import { until } from '../test/until.ts'
+import { backUp, limits, memoryRow, restore, row, withClient } from './backup-steps.ts'
 import { benchOptions, figure, median, seed, settleDisk, takeCount, takeOption, total, warmMemory } from './harness.ts'
-import { Client } from './loads/client.ts'
+import type { Client } from './loads/client.ts'
 import { cpuSince, runProgram } from './process-stats.ts'
-import { startCommand } from './start-command.ts'
-import { dataFolder, startRingmq, type Subject } from './subjects.ts'
+import { dataFolder, startRingmq } from './subjects.ts'
 import { produceRequest, recordBatch } from './wire.ts'
 
 const [size, cache = 'warm', partitions = 8] = [takeOption('--size'), takeOption('--cache'), takeCount('--partitions')]
@@ -26,19 +25,9 @@ assert(cache === 'warm' || cache === 'cold', '--cache: expected warm or cold')
 const addedBytes = smoke ? 1e6 : 100e6
 const [dataDir, copyDir, store] = [dataFolder('ringmq'), dataFolder('copy'), dataFolder('store')]
 const topic = 'orders'
-const limits = { withinMs: 3_600_000 }
 const batch = recordBatch({ count: 100, valueBytes: 1000, timestamp: Date.now(), random: seededRandom(seed).uint32 })
 
-/** Makes a process print its status as it exits, because the kernel forgets its peak memory afterwards. */
-const statusAtExit = '--import=data:text/javascript,process.on("exit", () => ' +
-  'console.error(process.getBuiltinModule("fs").readFileSync("/proc/self/status", "latin1")))'
-
 const remove = (folder: string): void => rmSync(folder, { recursive: true, force: true })
-
-async function withClient<Result> ({ port }: Subject, use: (client: Client) => Promise<Result>): Promise<Result> {
-  const client = await Client.connect(port)
-  return await use(client).finally(() => client.close())
-}
 
 async function write (client: Client, bytes: number): Promise<void> {
   for (let count = 0; count * batch.length < bytes; count++) {
@@ -55,18 +44,6 @@ async function prepare (): Promise<void> {
   await runProgram('find', [dataDir, '-type', 'f', '-exec', 'dd', 'if={}', 'of=/dev/null', ...flags, ';'], limits)
   warmMemory(dataBytes)
 }
-
-/** Runs the command in a process of its own. Its time includes the start of that process. */
-async function backUp ({ port }: Subject) {
-  const [node, ...words] = startCommand(undefined, [statusAtExit]).slice(0, -1)
-  const flags = ['--store', store, '--broker', `127.0.0.1:${port}`, '--json']
-  const { stdout, stderr, seconds } = await runProgram(node!, [...words, 'backup', 'create', ...flags], limits)
-  const { id, uploadedBytes } = JSON.parse(stdout) as { id: string, uploadedBytes: number }
-  return { id, uploadedBytes, seconds, peakBytes: 1024 * Number(/^VmHWM:\s+(\d+)/m.exec(stderr)![1]) }
-}
-
-const row = (what: string, value: number): void => console.log(`| ${what} | ${figure(value)} |`)
-const memoryRow = (what: string, bytes: number): void => row(`${what}, MiB`, bytes / 2 ** 20)
 
 const broker = await startRingmq({ flush: 'os', dataDir })
 await withClient(broker, async client => {
@@ -85,7 +62,7 @@ for (let round = 0; round < rounds; round++) {
   )
   await prepare()
   const cpuBefore = broker.server.cpu
-  const backup = await backUp(broker)
+  const backup = await backUp(broker, store)
   assert(backup.uploadedBytes >= dataBytes, 'the first backup uploads everything')
   console.error(`round ${round + 1}: cp and sync ${figure(copy.seconds)} s, backup ${figure(backup.seconds)} s`)
   turns.push({ ...backup, copySeconds: copy.seconds, cpuSeconds: total(cpuSince(cpuBefore, broker.server.cpu))! })
@@ -103,21 +80,12 @@ const ends = await withClient(broker, async client => {
   await write(client, addedBytes)
   return await client.offsets(topic, partitions, -1)
 })
-const second = await backUp(broker)
+const second = await backUp(broker, store)
 row(`second backup after ${addedBytes / 1e6} MB of writes, MB uploaded`, second.uploadedBytes / 1e6)
 row('second backup, s', second.seconds)
 await broker.stop()
 remove(dataDir)
 if (!smoke) settleDisk()
 
-const startMs = performance.now()
-const flags = ['--restore-from', store, '--restore-backup', second.id]
-const restored = await startRingmq({ flush: 'os', dataDir, flags, ...limits })
-await withClient(restored, async client => {
-  let found: number[] = []
-  await until(async () => (found = await client.offsets(topic, partitions, -1).catch(() => [])).length > 0)
-  assert.deepEqual(found, ends, 'each restored partition ends where the original did')
-})
-row('restore until all partitions serve, s', (performance.now() - startMs) / 1000)
-memoryRow('peak memory of the restoring broker', restored.server.memory.peakRssBytes)
+const restored = await restore(dataDir, store, second.id, topic, ends)
 await restored.stop()

@@ -113,6 +113,10 @@ const trial: Choices = {
     about: 'backs up a cluster under load and faults, and restores and checks every backup',
     command: 'test/backup/trial/run.ts'
   },
+  'import-speed': {
+    about: 'measures an import from Apache Kafka and its restore, beside a backup of the restored broker',
+    command: 'test/backup/import/speed.ts'
+  },
   'backup-chain': {
     about: 'compares the uploads of 30 backups of a compacted topic with those of an earlier release',
     command: 'test/backup/chain/run.ts'

@@ -12,6 +12,8 @@ type Part = Omit<Piece, 'chunk' | 'holder'>
 /** Whether the later part may have purged a tombstone or an abort marker that a record of the earlier one needs. */
 export function mayMissDeletion (a: Part, b: Part): boolean {
   const [earlier, later] = a.start < b.start ? [a, b] : [b, a]
+  // Kafka does not report how far it has purged.
+  if (later.copy.pass?.tombstoneMs !== undefined) return a.copy !== b.copy
   const purgeEnd = Math.min(later.copy.purgeEnd ?? 0, later.end)
   return a.copy !== b.copy && purgeEnd > later.start && purgeEnd > earlier.copy.cleanEnd
 }

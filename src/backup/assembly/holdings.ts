@@ -37,7 +37,7 @@ export function metadataCopy ({ end, lastTerm, ...state }: Manifest['metadata'])
 export function heldByBackup ({ id, createdMs, origin, metadata, partitions, losses }: Manifest): Holdings {
   const source: Source = { kind: 'backup', name: id, createdMs }
   const listed = Map.groupBy(losses ?? [], ({ topic, partition }) => `${topic}/${partition}`)
-  const none = origin === 'cluster' || losses !== undefined ? [] : undefined
+  const none = origin === 'cluster' || origin === 'kafka' || losses !== undefined ? [] : undefined
   return new Map([metadataCopy(metadata), ...partitions].map(copy => [
     keyOf(copy),
     { source, copy, losses: listed.get(`${copy.topic}/${copy.partition}`) ?? none }

@@ -47,7 +47,7 @@ export async function listTopics (port: KafkaPort): Promise<KafkaTopics> {
   })
 }
 
-/** Returns the size of each partition's largest replica, by topic. It is only an estimate, so any part may be missing. */
+/** Returns the size of each partition's largest replica, by topic. Any of these estimates may be missing. */
 export async function readSizes (port: KafkaPort, { brokers }: KafkaTopics): Promise<Map<string, number[]>> {
   const sizes = new Map<string, number[]>()
   await Promise.allSettled(brokers.map(async ({ nodeId }) => {

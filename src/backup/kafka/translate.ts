@@ -79,7 +79,10 @@ export function translate (
   const aborting = new Set<number>()
   const parts: Uint8Array[] = []
   let [keptAt, at, next, era] = [0, 0, start, eras[0]!]
-  const termAt = (offset: number): number => (offset < era.end ? era : era = eraOf(eras, offset)).term
+  const termAt = (offset: number): number => {
+    if (offset >= era.end) era = eraOf(eras, offset)
+    return era.term
+  }
   const insert = (batch: Uint8Array): void => {
     if (keptAt < at) parts.push(bytes.subarray(keptAt, at))
     keptAt = at

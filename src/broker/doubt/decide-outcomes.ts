@@ -7,7 +7,7 @@ import { GroupTable } from '../../actors/groups/group-table.ts'
 import type { ListedBackup } from '../../backup/catalog.ts'
 import { forEach } from '../../backup/copy/concurrency.ts'
 import { derivedKinds, type Loss, metadataLog } from '../../backup/losses.ts'
-import { isCut, type Manifest, type Outcomes } from '../../backup/manifest.ts'
+import { isCut, isOriginal, type Manifest, type Outcomes } from '../../backup/manifest.ts'
 import { getObject } from '../../backup/objects.ts'
 import type { Store } from '../../backup/stores/store.ts'
 import { groupOf } from '../../base/ids.ts'
@@ -28,7 +28,7 @@ const concurrency = 4
  * because all founders of a restore must decide alike, whatever is pruned meanwhile.
  */
 export async function withOutcomes (store: Store, manifest: Manifest): Promise<Manifest> {
-  return manifest.origin === 'cluster' || manifest.outcomes !== undefined
+  return isOriginal(manifest) || manifest.outcomes !== undefined
     ? manifest
     : await decideOutcomes(store, manifest, [])
 }

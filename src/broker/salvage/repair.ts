@@ -15,7 +15,7 @@ import {
   repairedId
 } from '../../backup/catalog.ts'
 import { allLogs, type Loss } from '../../backup/losses.ts'
-import { isCut, type Manifest } from '../../backup/manifest.ts'
+import { isCut, isOriginal, type Manifest } from '../../backup/manifest.ts'
 import { objectsOf } from '../../backup/objects.ts'
 import { cryptoRandom, type RandomSource } from '../../base/prng.ts'
 import { losesLess, seriesOf } from './earlier-repairs.ts'
@@ -72,7 +72,7 @@ export async function repairBackup (
   const fields = {
     id: repairedId(id, backups, random),
     keepsCut: isCut(manifest),
-    ...manifest.origin === 'cluster' && { losses: [] }
+    ...isOriginal(manifest) && { losses: [] }
   }
   return { source, manifest: await publish(store, { ...manifest, ...fields, origin: 'repair' }, warn) }
 }

@@ -21,6 +21,7 @@ t.test('a restored import has the offsets of Kafka', async t => {
   kafka.create('empty').write('a b c').elect().start = 3
   const records = [{ value: 'a', headers: [{ key: 'ringmq-delay-ms', value: '86400000' }] }]
   kafka.create('flags').write('', { records, attributes: 0x48 })
+  kafka.create('nanoseconds').write('a', { timestamp: 2 ** 60 }).write('b', { timestamp: -5 }).write('c')
   kafka.create('__jobs').write('a')
   const { id } = await run('--final', '--exclude', '__jobs')
 
@@ -33,7 +34,14 @@ t.test('a restored import has the offsets of Kafka', async t => {
   const { address } = await restore(id)
   const cluster = new Cluster(clusterAt({ brokers: address }))
   t.teardown(() => cluster.close())
-  const expected = { paid: [1, 2, 4], holes: [0, 5e9 + 4], inside: [2, 3], empty: [], flags: [0] }
+  const expected = {
+    paid: [1, 2, 4],
+    holes: [0, 5e9 + 4],
+    inside: [2, 3],
+    empty: [],
+    flags: [0],
+    nanoseconds: [0, 1, 2]
+  }
   for (const [topic, offsets] of Object.entries(expected)) {
     const { start, end } = kafka.topics.get(topic)!.logs[0]!
     t.same((await cluster.topicWithOffsets(topic, () => [0], 'read-committed')).offsets.get(0), { start, end }, topic)

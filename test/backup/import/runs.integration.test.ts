@@ -17,7 +17,7 @@ const failedFetch = { errorCode: ErrorCode.UNKNOWN_SERVER_ERROR, topics: [] }
 function travel (t: Test): (hours: number) => void {
   let aheadMs = 0
   override(t, systemClock, { wallMs: () => Date.now() + aheadMs })
-  return hours => void (aheadMs += hours * hourMs)
+  return hours => (aheadMs += hours * hourMs)
 }
 
 t.test('the next run copies only what is new, such as a transaction that was open', async t => {
@@ -111,6 +111,17 @@ t.test('the start moves into a batch that only the copy or only another replica 
   log.elect().batches = batches
   await run()
   t.equal(await stored('table'), '1:b,c 3:d')
+})
+
+t.test('a repair brings no deleted key back from an earlier import', async t => {
+  const { kafka, store, url, run, stored, copyOf } = await openSite(t)
+  const log = kafka.create('table', compacted).write('a').write(large('b')).write(large('c'))
+  await run()
+  log.compact(0).skip(1).write('d')
+  await run('--full')
+  await store.remove((await copyOf('table')).chunks[0]!.name)
+  await runHere(t, ['backup', 'repair', '--store', url])
+  t.match(await stored('table'), /^0:gap.* 4:d$/)
 })
 
 t.test('an import resumes after a failure and a kill', async t => {

@@ -1,6 +1,6 @@
 /**
  * A Kafka on a real socket whose logs a test writes by hand, for what a real one cannot be made to do at a chosen
- * moment. It offers the versions of Kafka 3.1, has no groups or authorizer, and serves no request that changes anything.
+ * moment. It offers the versions of Kafka 3.1, has no groups or authorizer, and serves only requests that read.
  */
 import assert from 'node:assert/strict'
 import { randomBytes } from 'node:crypto'

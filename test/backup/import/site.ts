@@ -23,7 +23,7 @@ export const large = (word: string): string => word.padEnd(70_000, '.')
 export function override<Target extends object> (t: Test, target: Target, fields: Partial<Target>): void {
   const before = { ...target }
   Object.assign(target, fields)
-  t.teardown(() => void Object.assign(target, before))
+  t.teardown(() => Object.assign(target, before))
 }
 
 export async function openSite (t: Test) {
