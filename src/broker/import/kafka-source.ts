@@ -65,7 +65,7 @@ export class KafkaSource implements ClusterSource {
   async withCut<Result> (_excluded: readonly string[], copy: (cut: Cut) => Promise<Result>): Promise<Result> {
     if (!this.kafka.isFinal) return await copy((await this.#prepareCut()).cut)
     const result = await copy(this.#first!.cut)
-    this.#options.onStep?.('checking that Kafka was idle')
+    this.#options.onStep?.('checking for changes')
     checkFinal(await this.#survey(), this.#first)
     return result
   }
@@ -83,7 +83,7 @@ export class KafkaSource implements ClusterSource {
 
   async #prepareCut (): Promise<Found> {
     const { onStep, onWarning } = this.#options
-    onStep?.("reading Kafka's topics and groups")
+    onStep?.('reading metadata')
     const { state, ends } = await this.#survey()
     const [moved, createdMs] = [movedState(state), systemClock.wallMs()]
     for (const text of moved.warnings) if (this.#first?.moved.warnings.includes(text) !== true) onWarning(text)
