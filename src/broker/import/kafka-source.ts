@@ -85,7 +85,7 @@ export class KafkaSource implements ClusterSource {
     const { onStep, onWarning } = this.#options
     onStep?.('reading metadata')
     const { state, ends } = await this.#survey()
-    const [moved, createdMs] = [movedState(state), systemClock.wallMs()]
+    const [moved, createdMs] = [movedState(state, ends), systemClock.wallMs()]
     for (const text of moved.warnings) if (this.#first?.moved.warnings.includes(text) !== true) onWarning(text)
     if (this.kafka.isFinal) checkFinal({ state, ends })
     const { metadata, partitions: coordinators } = snapshotsOf(moved, createdMs)

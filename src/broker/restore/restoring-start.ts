@@ -130,7 +130,7 @@ export class RestoringStart implements Restore {
   }
 
   async #readManifest (): Promise<Manifest> {
-    const { config: { securityMode }, lowerSecurity, openStore, signal } = this.#options
+    const { config: { securityMode }, lowerSecurity, openStore, logger, signal } = this.#options
     const store = this.#store = await openStore()
     signal.throwIfAborted()
     const manifest = await readManifest(store, this.backupId)
@@ -143,6 +143,19 @@ export class RestoringStart implements Restore {
       )
     }
     await checkPresent(store, manifest)
+    if (manifest.isFinal === false) {
+      logger.warn(
+        {},
+        `backup ${manifest.id} is a rehearsal: it was imported from Kafka without --final, so it may lack messages ` +
+          'and hold parts of transactions; do not move clients to this cluster'
+      )
+    }
+    if (manifest.isFinal !== undefined && manifest.securityMode === 'on' && securityMode !== 'off') {
+      logger.warn(
+        {},
+        'an import from Kafka holds no passwords; log in as admin, and run "ringmq user add" for each user'
+      )
+    }
     return manifest
   }
 }

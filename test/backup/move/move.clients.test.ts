@@ -10,12 +10,15 @@ import { KafkaCluster } from './kafka-cluster.ts'
 import { Move } from './move.ts'
 import { refusesPartialLogins, refusesWriter } from './refusals.ts'
 import { moveShop, shopSettings } from './shop.ts'
+import { movesState } from './state-cases.ts'
 
 t.setTimeout(1_800_000)
 
 const security = await securityFolder(t)
 const kafka = await KafkaCluster.start(await temporaryFolder(t), security, { settings: shopSettings })
 t.teardown(async () => await kafka.close())
+
+t.test('settings, groups and rights', async t => await movesState(t, kafka, security))
 
 t.test('a shop moves through a killed import and two refusals, and continues on RingMQ', async t => {
   const summary = await Move.run(async () => kafka, async move =>

@@ -110,6 +110,27 @@ t.test('founders that crash at random form one cluster with identical logs', asy
   }
 })
 
+t.test('the restore of an import warns about a rehearsal, and about missing passwords', async t => {
+  const warningsFor = async (fields: Partial<Manifest>): Promise<string> => {
+    const { world, store, alone } = await setUp({ fields })
+    const lines: string[] = []
+    world.find = async options => {
+      const logger = Object.assign(Object.create(options.logger), {
+        warn: (_: object, line: string) => lines.push(line)
+      })
+      const config = { ...options.config, securityMode: fields.securityMode ?? 'off' }
+      await new RestoringStart({ ...options, config, logger, lowerSecurity: false, openStore: async () => store })
+        .check()
+      throw new Error('checked')
+    }
+    t.equal(await start(alone), 'checked')
+    return lines.join()
+  }
+  t.match(await warningsFor({ origin: 'kafka', isFinal: false }), /is a rehearsal.*--final/)
+  t.match(await warningsFor({ origin: 'kafka', isFinal: true, securityMode: 'on' }), /^an import.*no passwords/)
+  t.same([await warningsFor({ origin: 'kafka', isFinal: true }), await warningsFor({ securityMode: 'on' })], ['', ''])
+})
+
 t.test('a refusal names its cause, and leaves the folder free for another start', async t => {
   type Setting = Awaited<ReturnType<typeof setUp>>
   const refuses = async ({ alone }: Setting, cause: RegExp, backup = sampleId): Promise<void> => {

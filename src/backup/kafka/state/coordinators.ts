@@ -26,14 +26,15 @@ export async function listFromAll<Item> (port: KafkaPort, coordinators: Coordina
   for (let count = 0; probes.size < before.length; count++) {
     probes.set(groupPartition(`${probeName}-${count}`, before.length), `${probeName}-${count}`)
   }
-  const lists = await Promise.all(
-    Map.groupBy(before, ({ leaderId }) => leaderId).entries().map(async ([node, led]) => {
-      for (const { errorCode } of await coordinators.describe(node, led.map(({ index }) => probes.get(index)!))) {
-        if (isRetriable(errorCode)) checkCode(errorCode, 'reach a coordinator')
-      }
-      return await coordinators.list(node)
-    })
-  )
+  const leaders = Map.groupBy(before, ({ leaderId }) => leaderId)
+  for (const [node, led] of leaders) {
+    for (const { errorCode } of await coordinators.describe(node, led.map(({ index }) => probes.get(index)!))) {
+      if (isRetriable(errorCode)) checkCode(errorCode, 'reach a coordinator')
+    }
+  }
+  // A managed service may have coordinators without admitting to their topic.
+  const nodes = leaders.size > 0 ? [...leaders.keys()] : (await port.metadata([])).brokers.map(({ nodeId }) => nodeId)
+  const lists = await Promise.all(nodes.map(node => coordinators.list(node)))
   if (isDeepStrictEqual(before, await leadersOf(port, coordinators.topic))) return lists.flat()
   throw new BrokerError(ErrorCode.NOT_COORDINATOR, `the leaders of ${coordinators.topic} keep changing`)
 }

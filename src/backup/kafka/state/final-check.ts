@@ -34,7 +34,7 @@ export function checkFinal (now: Survey, first: Survey = now): void {
   const causes = Object.entries({
     'groups have members, which may stay until their sessions expire': now.state.groups
       .filter(({ hasMembers }) => hasMembers).map(({ id }) => id),
-    'transactions are open': now.state.transactions.filter(({ isOpen }) => isOpen).map(({ id }) => id),
+    'transactions are open': (now.state.transactions ?? []).filter(({ isOpen }) => isOpen).map(({ id }) => id),
     'open transactions hold back partitions': now.ends.filter(one => one.end < one.highWatermark).map(nameOf),
     'topics were created, deleted or changed during the run': changed(({ state }) =>
       state.topics.map(({ name, topicId, partitions, settings }) => [name, [topicId, partitions.length, settings]])

@@ -83,7 +83,7 @@ export function noteBrokerSettings (brokers: readonly Settings[], note: Note): v
   const minutes = Math.max(...valuesOf(brokers, 'offsets.retention.minutes').map(Number))
   if (minutes <= offsetsRetentionMinutes) return
   note(
-    `Kafka keeps the offsets of idle groups for longer than RingMQ's 7 days; ` +
+    "Kafka keeps the offsets of idle groups for longer than RingMQ's 7 days; " +
       `set offsets.retention.minutes to ${minutes} in RingMQ's configuration`
   )
 }

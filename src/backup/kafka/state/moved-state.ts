@@ -57,7 +57,9 @@ export function movedState (state: KafkaState, ends: readonly PartitionEnd[] = [
   if (state.brokers.some(({ rack }) => rack !== null)) {
     note('a restore ignores racks when it places replicas; run "ringmq cluster rebalance" afterwards')
   }
-  if (state.transactions.length > 0) {
+  if (state.transactions === undefined) {
+    note('this Kafka does not list transactions, so --final notices only the open ones that have written messages')
+  } else if (state.transactions.length > 0) {
     const ids = someNames(state.transactions.map(({ id }) => id).sort())
     note('transactional ids do not move, so their producers must restart, and cannot resume a transaction', ids)
   }

@@ -19,8 +19,8 @@ export interface KafkaState extends KafkaTopics, KafkaSecurity {
   readonly groups: readonly KafkaGroup[]
   /** By group id. A group can have settings without existing. */
   readonly groupSettings: ReadonlyMap<string, Settings>
-  /** It is empty for RingMQ. */
-  readonly transactions: readonly KafkaTransaction[]
+  /** Undefined if the cluster does not serve the request. */
+  readonly transactions: readonly KafkaTransaction[] | undefined
   readonly hasLoggedIn: boolean
 }
 

@@ -11,7 +11,7 @@ import { describeTransactions } from '../../../protocol/apis/describe-transactio
 import { listTransactions } from '../../../protocol/apis/list-transactions.ts'
 import { checkCode, type KafkaPort } from '../kafka-port.ts'
 import type { KafkaTopics } from '../topics.ts'
-import { listFromAll, probeName } from './coordinators.ts'
+import { leadersOf, listFromAll, probeName } from './coordinators.ts'
 import { denial, inParts, isDenial, someNames } from './requests.ts'
 
 export interface KafkaTransaction {
@@ -63,18 +63,24 @@ async function storedTopics (port: KafkaPort, replicaNodes: number[]): Promise<{
 }
 
 /** @throws BackupError  `denied` if the cluster has had transactions, and this login may not see all possible ids */
-export async function readTransactions (port: KafkaPort, acls: readonly Acl[]): Promise<KafkaTransaction[]> {
+export async function readTransactions (
+  port: KafkaPort,
+  acls: readonly Acl[]
+): Promise<KafkaTransaction[] | undefined> {
   const action = 'list the transactions'
-  const describe = async (node: number, transactionalIds: string[]) =>
+  const topic = '__transaction_state'
+  const describe = async (node: number | undefined, transactionalIds: string[]) =>
     (await port.request(node, describeTransactions, { transactionalIds })).transactions
-  return await port.retrying(action, () => listFromAll(port, { topic: '__transaction_state', describe, list }))
+  return await port.retrying(action, async () => {
+    if (await port.versionOf(undefined, listTransactions) === undefined) return undefined
+    const probes = (await leadersOf(port, topic)).length > 0 ? probesFor(ResourceType.TransactionalId, acls) : []
+    const probed = await inParts(probes, part => describe(undefined, part))
+    const hidden = probed.filter(({ errorCode }) => isDenial(errorCode)).map(({ transactionalId }) => transactionalId)
+    if (hidden.length === 0) return await listFromAll(port, { topic, describe, list })
+    throw denial(`see the transactions with the id ${patternsOf(hidden)}`, 'Describe on every transactional id')
+  })
 
   async function list (node: number): Promise<KafkaTransaction[]> {
-    const probed = await inParts(probesFor(ResourceType.TransactionalId, acls), part => describe(node, part))
-    const hidden = probed.filter(({ errorCode }) => isDenial(errorCode)).map(({ transactionalId }) => transactionalId)
-    if (hidden.length > 0) {
-      throw denial(`see the transactions with the id ${patternsOf(hidden)}`, 'Describe on every transactional id')
-    }
     const listed = await port.request(node, listTransactions, { statesFilter: [], producerIdsFilter: [] })
     checkCode(listed.errorCode, action)
     return listed.transactions.map(one => ({ id: one.transactionalId, isOpen: /^(Ongoing|Prepare)/.test(one.state) }))

@@ -1,0 +1,41 @@
+/** A final import names everything that shows Kafka to be in use. */
+import t from 'tap'
+import { checkFinal, type Survey } from '../../../../src/backup/kafka/state/final-check.ts'
+import type { KafkaState } from '../../../../src/backup/kafka/state/state.ts'
+import { allow, group, settings, stateWith, topic } from './kit.ts'
+
+const [billing, acls] = [group('billing', [3]), [allow('User:ann'), allow('User:bob')]]
+const survey = (fields: Partial<KafkaState>, end = 5, highWatermark = end): Survey => ({
+  state: stateWith({ groups: [billing], acls, ...fields }),
+  ends: [{ topic: 'orders', partition: 0, end, highWatermark }]
+})
+
+t.test('changes that lose nothing are accepted', async t => {
+  const later = survey({
+    topics: [topic('orders', {}, [3])],
+    excludedTopics: [topic('logs')],
+    groups: [billing, group('empty', [])],
+    acls: acls.toReversed(),
+    transactions: [{ id: 'pay', isOpen: false }]
+  })
+  t.doesNotThrow(() => checkFinal(later, survey({})))
+})
+
+t.test('each cause is named', async t => {
+  const crowd = Array.from({ length: 1000 }, (_, index) => ({ ...group(`g${index}`, []), hasMembers: true }))
+  const cases: Array<[Survey, RegExp]> = [
+    [survey({ groups: crowd }), /have members.*g9 and 990 more\); the committed offsets.*\(billing\)/],
+    [survey({ transactions: [{ id: 'pay', isOpen: true }] }), /transactions are open \(pay\)/],
+    [survey({}, 4, 5), /hold back partitions \(orders-0\)/],
+    [survey({}, 6), /written.*\(orders-0\)/],
+    [survey({ groups: [group('billing', [4])] }), /offsets.*\(billing\)/],
+    [survey({ topics: [topic('new')] }), /topics were.*\(orders, new\)/],
+    [survey({ topics: [{ ...topic('again'), name: 'orders' }] }), /topics were.*\(orders\)/],
+    [survey({ topics: [topic('orders', {}, [1, 1])] }), /topics were.*\(orders\)/],
+    [survey({ topics: [topic('orders', settings('own', { 'retention.ms': '-1' }))] }), /topics were.*\(orders\)/],
+    [survey({ acls: acls.slice(1) }), /ACLs.*\(Allow User:ann/],
+    [survey({ quotas: [{ entity: { user: 'ann' }, values: { request_percentage: 1 } }] }), /quotas.*\(user=ann\)/],
+    [survey({ groupSettings: new Map([['work', settings('own', { a: 'b' })]]) }), /settings of groups.*\(work\)/]
+  ]
+  for (const [later, message] of cases) t.throws(() => checkFinal(later, survey({})), { problem: 'rejected', message })
+})
