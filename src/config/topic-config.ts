@@ -6,9 +6,14 @@
  * RingMQ always does, and give a `reason` for rejecting others. The rest are `idle`: they belong to features that
  * RingMQ does not have, so every valid value is accepted without effect.
  */
-import type { BrokerConfig } from './config.ts'
 import { listElements, readValue, type ReadValue, type ValueRange } from './setting-value.ts'
 import { durationWarning, parseDuration, parseSize, retentionWarning } from '../base/text/units.ts'
+
+/** The broker's settings that are defaults for topics. */
+type BrokerDefault =
+  `log${'RetentionMs' | 'RetentionBytes' | 'SegmentBytes' | 'Flush' | 'IndexIntervalBytes'}` |
+  `deduplication${'TtlMs' | 'MaxSize'}` |
+  'messageMaxBytes'
 
 export interface TopicSetting extends ValueRange {
   readonly name: string
@@ -16,7 +21,7 @@ export interface TopicSetting extends ValueRange {
   /** Kafka's name for the broker's setting that applies to topics without their own value. */
   readonly brokerWide?: string
   /** The default: a value, or the broker's setting that it comes from. */
-  readonly fallback: string | { readonly setting: keyof BrokerConfig }
+  readonly fallback: string | { readonly setting: BrokerDefault }
   readonly idle?: true
   readonly reason?: string
 }

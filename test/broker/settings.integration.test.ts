@@ -224,6 +224,15 @@ t.test('settings that change outlive a restart', async t => {
   t.strictSame(await own(again), [['retention.ms', longMax], [throttled, '1:1']])
 })
 
+t.test("unlike in Kafka, a broker's defaults cannot change while it runs", async t => {
+  const client = await openClient(t, await openBroker(t))
+  const configs = [{ name: 'log.retention.ms', configOperation: 0, value: '60000' }]
+  const resources = [{ resourceType: 4, resourceName: '', configs }]
+  t.match(await client.call(incrementalAlterConfigs, 1, { resources, validateOnly: false }), {
+    resources: [{ errorCode: ErrorCode.INVALID_REQUEST, errorMessage: /cannot change while the broker runs/ }]
+  })
+})
+
 t.test('ListConfigResources names topics and brokers', async t => {
   const client = await openClient(t, await openBroker(t))
   await createTopic(client, 'a')
