@@ -47,7 +47,7 @@ export class Findings {
   get listed (): Finding[] {
     const { compare } = new Intl.Collator('en', { numeric: true })
     return [...this.#kinds.values()].flatMap(({ listed }) => listed)
-      .sort((a, b) => compare(a.kind, b.kind) || compare(a.subject, b.subject))
+      .sort((a, b) => compare(a.kind, b.kind) || compare(a.subject, b.subject) || compare(a.text, b.text))
   }
 }
 

@@ -69,7 +69,7 @@ const groupText = ({ id, type }: KafkaGroup): string => `${type === 'share' ? 's
 function compareTopic (wanted: Topic & MovedTopic, found: Topic, brokerCount: number, report: Report): void {
   const [{ differences, expected }, subject] = [report, `topic ${wanted.name}`]
   if (wanted.topicId !== found.topicId) {
-    differences.add('topic', subject, 'its ids differ, so it was created again or was not imported')
+    return differences.add('topic', subject, 'its ids differ, so it was created again or was not imported')
   }
   if (wanted.partitions.length !== found.partitions.length) {
     const counts = inBoth(wanted.partitions.length, found.partitions.length)
