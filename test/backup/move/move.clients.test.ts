@@ -5,6 +5,7 @@
 import t from 'tap'
 import { temporaryFolder } from '../../broker/kit.ts'
 import { securityFolder } from '../../security/kit.ts'
+import { plantDifferences } from '../compare/planted.ts'
 import { followImport } from './guide.ts'
 import { KafkaCluster } from './kafka-cluster.ts'
 import { Move } from './move.ts'
@@ -30,3 +31,7 @@ t.test('a shop moves through a killed import and two refusals, and continues on 
 })
 
 await followImport(t, kafka)
+
+t.test('a comparison names a planted difference of each kind', async t => {
+  await plantDifferences(t, kafka.addresses[0]!, security, kafka.commandConfig())
+})
