@@ -7,8 +7,7 @@ import { entityText, isEntityType, type Quota, quotaProblem } from '../../../sec
 import { respelled } from '../../../security/subject-spelling.ts'
 import { aclKey, nameLengthMax } from '../../../security/tables.ts'
 import { BackupError } from '../../backup-error.ts'
-import { valuesOf } from './moved-settings.ts'
-import type { Note } from './moved-state.ts'
+import { type Note, valuesOf } from './moved-settings.ts'
 import type { Settings } from './settings.ts'
 import type { KafkaState } from './state.ts'
 

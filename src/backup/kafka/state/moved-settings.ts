@@ -8,9 +8,11 @@ import {
   groupSettingsConflict,
   type GroupSettingValues
 } from '../../../domain/group-settings.ts'
-import type { Note } from './moved-state.ts'
 import type { Settings } from './settings.ts'
 import type { KafkaState } from './state.ts'
+
+/** Adds a warning. Those with the same text become one line, which ends with all their subjects. */
+export type Note = (text: string, subject?: string) => void
 
 const unlimited = String(2n ** 63n - 1n)
 const offsetsRetentionMinutes = 7 * 24 * 60

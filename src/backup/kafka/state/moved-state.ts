@@ -7,7 +7,7 @@ import { BackupError } from '../../backup-error.ts'
 import { nameOf, type PartitionEnd } from './final-check.ts'
 import type { KafkaGroup } from './groups.ts'
 import { type MovedSecurity, movedSecurity } from './moved-security.ts'
-import { movedGroupSettings, movedTopicSettings, noteBrokerSettings } from './moved-settings.ts'
+import { movedGroupSettings, movedTopicSettings, type Note, noteBrokerSettings } from './moved-settings.ts'
 import { someNames } from './requests.ts'
 import type { KafkaState } from './state.ts'
 
@@ -28,9 +28,6 @@ export interface MovedState extends MovedSecurity {
   /** What the user must know or do, as printable lines. */
   readonly warnings: readonly string[]
 }
-
-/** Adds a warning. Those with the same text become one line, which ends with all their subjects. */
-export type Note = (text: string, subject?: string) => void
 
 /**
  * @param ends  adds a warning about committed offsets that lie beyond them
