@@ -36,9 +36,10 @@ const mayImport: Readonly<Record<string, readonly string[]>> = {
   client: ['base', 'domain', 'config', 'record', 'protocol', 'sasl'],
   jobs: ['base', 'domain', 'config', 'client'],
   backup: ['base', 'domain', 'config', 'record', 'protocol', 'disk', 'client', 'security'],
+  schemas: ['base', 'config', 'record', 'client'],
   // The page runs in a browser. Of the rest it knows only `pageMayImport`.
   ui: [],
-  console: ['base', 'domain', 'record', 'protocol', 'sasl', 'security', 'client', 'jobs']
+  console: ['base', 'domain', 'record', 'protocol', 'sasl', 'security', 'client', 'jobs', 'schemas']
 }
 /** What actors say to the network and hear from brokers that join, as types and constants. */
 const messageFile = /^src\/(actors\/[a-z/-]+\/messages|replica\/link-messages)\.ts$/
@@ -116,7 +117,7 @@ const homes: Readonly<Record<string, readonly string[]>> = {
   '@bufbuild/protobuf': ['src/schemas/protobuf/'],
   re2js: ['src/base/text/pattern.ts'],
   croner: ['src/base/timing/cron.ts', 'src/base/timing/bundled-croner.ts'],
-  valibot: ['src/config/setting.ts', 'src/console/'],
+  valibot: ['src/config/setting.ts', 'src/console/', 'src/schemas/registry.ts'],
   '@valibot/to-json-schema': ['src/console/api/openapi.ts'],
   '@hono/node-server': ['src/console/server.ts'],
   hono: ['src/console/'],
@@ -152,6 +153,7 @@ const homes: Readonly<Record<string, readonly string[]>> = {
     'src/backup/stores/folder-store.ts',
     'src/console/ui-files.ts',
     'src/discovery/etcd-access.ts',
+    'src/schemas/registry-client.ts',
     'src/monitor/post.ts',
     'src/broker/security/read-security-files.ts',
     'src/disk/disk.ts',
@@ -204,6 +206,7 @@ const homes: Readonly<Record<string, readonly string[]>> = {
     'src/monitor/post.ts',
     'src/net/http/',
     'src/console/',
+    'src/schemas/registry-client.ts',
     'src/discovery/etcd-client.ts'
   ],
   'node:diagnostics_channel': ['src/client/tracing/diagnostics.ts'],
@@ -400,6 +403,7 @@ t.test('a broker loads nothing that only clients use', async t => {
     t.equal(loaded.get(name), undefined, name)
   }
   t.same([...loaded.keys()].filter(path => path.startsWith('src/jobs/')), [], 'the job library is apart')
+  t.same([...loaded.keys()].filter(path => path.startsWith('src/schemas/')), [])
   t.ok(loaded.size > 100)
 })
 

@@ -13,6 +13,7 @@ import { shownSettings } from '../config/shown-settings.ts'
 import type { NodeFlags } from '../base/node-flags.ts'
 import { brokerConfig, type BrokerConfig } from '../config/config.ts'
 import { listenersOf } from '../config/listeners.ts'
+import { registryAccessOf } from '../config/registry-settings.ts'
 import { formatAddress } from '../base/address.ts'
 import { type Clock, systemClock } from '../base/clock.ts'
 import { loggerOptions, openLog, type Logger, type LoggerOptions } from '../base/logging/logger.ts'
@@ -212,7 +213,13 @@ export async function startBroker (options: BrokerOptions = {}, hooks: BrokerHoo
   )
   const consoleSocket = listenersOf(config).some(({ http }) => http !== 'monitoring') ? newLocalSocket() : undefined
   const consoleProcess = consoleSocket &&
-    new ConsoleProcess({ socket: consoleSocket, entry: entryUrl('console/main'), logger: log.logger, memoryBytes })
+    new ConsoleProcess({
+      socket: consoleSocket,
+      entry: entryUrl('console/main'),
+      logger: log.logger,
+      memoryBytes,
+      registry: registryAccessOf(config)
+    })
   // The threads need the socket's address, which may be known only once it listens.
   const consoleListens = consoleProcess?.listen()
   const init = Promise.all([place, consoleListens]).then(async ([found]) => ({

@@ -5,6 +5,7 @@ import { type ClientConfig, loadClient, type LoadedClientConfig } from '../confi
 import type { ConfigFile } from '../config/config-file.ts'
 import { brokerVariable } from '../config/config.ts'
 import { expandHome } from '../config/home-path.ts'
+import type { RegistryAccess } from '../config/registry-settings.ts'
 import type { LogOutput, Logger } from '../base/logging/logger.ts'
 import { decodeText } from '../base/text/text-encoding.ts'
 import type { Cluster } from '../client/cluster/cluster.ts'
@@ -60,6 +61,10 @@ export interface Session {
   readonly credentials: Credentials
   /** The client's logger, or undefined if no log file is configured. */
   readonly logger: Logger | undefined
+  /** The schema registry that the profile names. */
+  readonly registry: RegistryAccess | undefined
+  /** Aborted when the command has ended. */
+  readonly ended: AbortSignal
 }
 
 export const clientConfig = (flags: ClientFlags): ClientConfig => loadConfig(flags).config
@@ -119,15 +124,17 @@ export async function withSession (
   const cluster = new Cluster({ brokers, timeoutMs, rack: flags.clientRack, ...securityOptions(credentials) })
   const log = config.logFile === '' ? undefined : await openClientLog(config.logFile)
   const logger = log?.logger
+  const [registry, ended] = [target.profile?.registry, new AbortController()]
   try {
     logger?.info({ command: name, brokers: config.brokerAddrs, topic: config.topic }, 'command started')
-    await run({ config, given: loaded.given, cluster, credentials, logger })
+    await run({ config, given: loaded.given, cluster, credentials, logger, registry, ended: ended.signal })
     logger?.info({ command: name }, 'command done')
   } catch (error) {
     logger?.error({ command: name, error }, 'command failed')
     const { text, code } = describeFailure(error, { ...placeOf(config), isCluster: cluster.brokerCount > 1 })
     throw new CliError(text, code)
   } finally {
+    ended.abort()
     cluster.close()
     await log?.close()
   }

@@ -8,6 +8,7 @@ import { coordinatorProblems, coordinatorSettings } from './coordinator-settings
 import { settingHint } from './kafka-names.ts'
 import { listenersOf } from './listeners.ts'
 import { monitorProblems, monitorSettings } from './monitor-settings.ts'
+import { registryProblems, registrySettings } from './registry-settings.ts'
 import { restoreProblems, restoreSettings } from './restore-settings.ts'
 import { missingSecuritySettings, securitySettings } from './security-settings.ts'
 import {
@@ -432,6 +433,7 @@ export const settings = {
     'Timeout of requests to etcd, and to other brokers while joining a cluster'
   ),
   ...restoreSettings,
+  ...registrySettings,
   ...securitySettings,
   ...monitorSettings,
 
@@ -598,7 +600,7 @@ function check (given: ReadonlyMap<string, Given>, problems: string[]): BrokerCo
   if (config.discoveryType !== undefined && config.discoveryEndpoints !== undefined) checkDiscovery(config, problems)
   if (problems.length === 0) {
     problems.push(...missingSecuritySettings(config), ...monitorProblems(config), ...coordinatorProblems(config))
-    problems.push(...restoreProblems(config))
+    problems.push(...restoreProblems(config), ...registryProblems(config))
   }
   if (problems.length > 0) throw new ConfigError(problems)
   const hasJobsListener = listenersOf({ ...config, jobsPort: 0 }).some(({ protocol }) => protocol === 'jobs')

@@ -11,7 +11,7 @@ const patterns = Object.entries({
   Replication: /^(raft\.|replica|performance\.max_batch)/,
   Restore: /^restore\./,
   Security: /^security\./,
-  Console: /^http\./,
+  Console: /^(http|schema_registry)\./,
   Logging: /^(log_dir|logging\.)/,
   'Metrics and alerts': /^(metrics|monitor|alerts)\./,
   Tuning: /./

@@ -286,6 +286,10 @@ export const httpsUrl = shaped(text => {
   const url = URL.parse(text)
   return url?.protocol === 'https:' && url.username === '' && url.password === ''
 }, 'an https:// address without a user or password')
+export const serviceUrl = shaped(
+  text => /^https?:\/\/[^\s@?#,]+$/i.test(text) && URL.canParse(text),
+  'one http:// or https:// address without a user, password or query'
+)
 export const network = shaped(text => {
   const [, host, bits = 0] = /^([^/%]+)(?:\/(\d{1,3}))?$/.exec(text) ?? []
   return v.is(v.pipe(v.string(), v.ip()), host) && Number(bits) <= (host.includes(':') ? 128 : 32)

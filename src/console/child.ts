@@ -17,8 +17,8 @@ export function serveBroker (apps: Apps): void {
   process.on('SIGINT', () => {})
   // An unhandled rejection in one request must not crash the process and so end all other requests.
   process.on('unhandledRejection', error => console.error('ringmq: console:', error))
-  process.once('message', ({ key, idleMs }: ConsoleStart) => {
-    const server = new ConsoleServer(apps, key)
+  process.once('message', ({ key, idleMs, registry }: ConsoleStart) => {
+    const server = new ConsoleServer(apps, key, registry)
     let [connections, open] = [0, 0]
     const idle = setTimeout(() => open === 0 && tell({ kind: 'idle', connections }), idleMs)
     process.on('message', (_message, socket?: Socket) => {

@@ -8,6 +8,7 @@ import { clientOn, type OpenClient } from '../client/open-client.ts'
 import { RingMQ } from '../client/ringmq.ts'
 import type { AnyApi, RequestToWrite, ResponseToRead } from '../protocol/api.ts'
 import type { Caller } from '../security/caller.ts'
+import type { ConsoleStart } from '../security/delegation.ts'
 
 /** The clients of one caller. They share one pool of connections and outlive a request, so no route may close them. */
 export interface Clients {
@@ -26,7 +27,7 @@ export interface Clients {
   ): Promise<ResponseToRead<A>>
 }
 
-export interface RouteContext extends Clients {
+export interface RouteContext extends Clients, Pick<ConsoleStart, 'registry'> {
   readonly caller: Caller
   /** Whether the caller is authenticated by a cookie from the console's login form. */
   readonly hasCookie?: boolean

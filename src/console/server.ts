@@ -26,6 +26,7 @@ export interface Apps {
 
 export class ConsoleServer {
   readonly #key: Buffer
+  readonly #registry: RouteContext['registry']
   readonly #server: http.Server
   readonly #clients = new ClientCache()
   readonly #slots = new RequestSlots()
@@ -33,7 +34,8 @@ export class ConsoleServer {
   readonly #dispatch: ReturnType<typeof getRequestListener>
   readonly #bodies = new SharedPool(bodyPoolBytes, bodyShareBytesMin)
 
-  constructor ({ api, pages }: Apps, key: string) {
+  constructor ({ api, pages }: Apps, key: string, registry?: RouteContext['registry']) {
+    this.#registry = registry
     this.#key = Buffer.from(key)
     // Route by whether the broker has attached a caller, not by the path. The broker and this router may parse a path
     // like /ui/../api differently, which must not let an unauthenticated request reach the API.
@@ -74,6 +76,7 @@ export class ConsoleServer {
         pathPrefix,
         nodeId,
         clusterId,
+        registry: this.#registry,
         signal
       })
     }

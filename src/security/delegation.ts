@@ -9,6 +9,7 @@
  * ```
  */
 import type { HostPort } from '../base/address.ts'
+import type { RegistryAccess } from '../config/registry-settings.ts'
 import type { Caller } from './caller.ts'
 
 /** A local socket and its random key. Any local user can connect, so only peers that know the key are served. */
@@ -74,4 +75,5 @@ export type ConsoleNews = { readonly kind: 'ready' } | { readonly kind: 'idle', 
 export interface ConsoleStart {
   readonly key: string
   readonly idleMs: number
+  readonly registry?: RegistryAccess | undefined
 }

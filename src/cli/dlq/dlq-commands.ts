@@ -1,5 +1,6 @@
 /** Implements `dlq list`, `show`, `redrive` and `drop`, for messages that consumers have given up on. */
 import { systemClock } from '../../base/clock.ts'
+import { writeJson } from '../../base/text/json-text.ts'
 import { clientOn } from '../../client/open-client.ts'
 import { DeadLetterBox, type Settlement } from '../../client/retries/dead-letter-box.ts'
 import { choiceOf, type DeadLetterFilter } from '../../client/retries/dead-letters.ts'
@@ -9,11 +10,12 @@ import type { RetryNames } from '../../client/retries/retry-names.ts'
 import type { ClientFlags, Session } from '../client-session.ts'
 import { countsAsText, letterAsJson, letterAsText, type LetterCount, lettersAsText } from './dlq-view.ts'
 import { CliError, exitCode } from '../failure.ts'
+import { type SchemaFlags, usesSchemas } from '../messages/schema-flags.ts'
 import { printJson, printLine, printNote } from '../terminal/output.ts'
 import { plural } from '../terminal/table.ts'
 import { commandLine, shellWord } from '../command-line.ts'
 
-export interface DlqFlags extends ClientFlags {
+export interface DlqFlags extends ClientFlags, SchemaFlags {
   readonly group?: string
   readonly error?: string
   readonly all?: boolean
@@ -75,12 +77,27 @@ export async function showDeadLetters (session: Session, flags: DlqFlags, ids: r
   for await (const letter of new DeadLetterBox(clientOn(session.cluster), names).letters()) {
     if (isChosen(letter) && letters.push(letter) === ids.length) break
   }
-  if (flags.json === true) printJson(letters.map(letterAsJson))
+  if (usesSchemas(flags)) await printDecoded(session, flags, letters)
+  else if (flags.json === true) printJson(letters.map(letterAsJson))
   else for (const line of letters.flatMap(letterAsText)) printLine(line)
   const missing = ids.filter(id => !letters.some(letter => letter.id === id))
   if (missing.length > 0) {
     throw new CliError(`${names.deadLetters} has no dead letter ${missing.join(', ')}`, exitCode.notFound)
   }
+}
+
+async function printDecoded (session: Session, flags: DlqFlags, letters: readonly DeadLetter[]): Promise<void> {
+  const decoder = await (await import('../messages/message-decoder.ts')).MessageDecoder.open(session, flags)
+  const objects: object[] = []
+  for (const letter of letters) {
+    const headers = Object.entries(letter.headers).map(([key, value]) => ({ key, value }))
+    const { key, value, fields } = await decoder.decode({ ...letter, headers })
+    if (flags.json === true) objects.push({ ...letterAsJson(letter), ...fields })
+    else {
+      letterAsText({ ...letter, key: key && Buffer.from(key), value: value && Buffer.from(value) }).forEach(printLine)
+    }
+  }
+  if (flags.json === true) console.log(writeJson(objects))
 }
 
 export async function settleDeadLetters (

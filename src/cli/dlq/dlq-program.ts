@@ -1,6 +1,7 @@
 /** Defines the `ringmq dlq` commands, with their flags and help. */
 import type { Command } from 'commander'
 import { addClientGroup } from '../client-command.ts'
+import { addSchemaFlags } from '../messages/schema-flags.ts'
 
 export function addDlqCommands (program: Command): void {
   const add = addClientGroup(
@@ -22,13 +23,14 @@ export function addDlqCommands (program: Command): void {
     'list orders --error timeout'
   ], commands => commands.listDeadLetters))
     .option('--count <n>', 'maximum number of dead letters (default: 100)')
-  ofGroup(add(
+  const show = ofGroup(add(
     'show <ids...>',
     'show dead letters with their headers and values',
     ['show 0-17 --topic orders'],
     commands => commands.showDeadLetters
   ))
     .option(...topicOption)
+  addSchemaFlags(show, 'decode')
   filtered(add('redrive [ids...]', 'redeliver dead letters to the group that failed to process them', [
     'redrive 0-17 --topic orders',
     'redrive --topic orders --error timeout',

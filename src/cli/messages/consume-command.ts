@@ -6,6 +6,7 @@ import { RingMQError } from '../../client/errors/error.ts'
 import type { Session } from '../client-session.ts'
 import { type ConsumeFlags, findRange } from './consume-range.ts'
 import { MessagePrinter } from './message-printer.ts'
+import { usesSchemas } from './schema-flags.ts'
 import { printNote } from '../terminal/output.ts'
 import { isStdoutClosed } from '../terminal/stdout.ts'
 import { onStopSignal } from '../terminal/stop-signal.ts'
@@ -24,10 +25,16 @@ export async function consume (session: Session, flags: ConsumeFlags): Promise<v
   const stop = new AbortController()
   const groups = flags.group === undefined ? undefined : await import('./consume-group.ts')
   groups?.checkGroupFlags(flags)
-  const { topic: name, positions: whole, grows, isolation, isWanted } = await findRange(session, flags, stop.signal)
+  const decoder = usesSchemas(flags)
+    ? await (await import('./message-decoder.ts')).MessageDecoder.open(session, flags)
+    : undefined
+  const range = await findRange(session, flags, stop.signal, decoder)
+  const { topic: name, positions: whole, grows, isolation, isWanted } = range
   const printer = new MessagePrinter(config, flags)
   if (config.count === 0) return
-  if (groups !== undefined && flags.follow === true) return await groups.followAsMember(session, flags, printer)
+  if (groups !== undefined && flags.follow === true) {
+    return await groups.followAsMember(session, flags, printer, decoder)
+  }
   const group = await groups?.resumeGroup(session, flags.group!, whole)
   const positions = group?.positions ?? whole
 
@@ -50,8 +57,9 @@ export async function consume (session: Session, flags: ConsumeFlags): Promise<v
       }
       let nextOffset = 0
       for (const message of messagesIn(fetched, onDamage)) {
-        if (!isWanted(message)) continue
-        printer.print(fetched.partition, message)
+        const wanted = isWanted(message)
+        if (wanted === false || (wanted !== true && !await wanted)) continue
+        printer.print(fetched.partition, message, decoder && await decoder.decode(message))
         nextOffset = message.offset + 1
         if (printer.isFull) await printer.flush()
         if (printer.remaining === 0) stop.abort()

@@ -10,6 +10,7 @@ import { CliError, exitCode } from '../failure.ts'
 import { isStdoutClosed } from '../terminal/stdout.ts'
 import { onStopSignal } from '../terminal/stop-signal.ts'
 import { type ConsumeFlags, parseIsolation } from './consume-range.ts'
+import type { MessageDecoder } from './message-decoder.ts'
 import type { MessagePrinter } from './message-printer.ts'
 
 export function checkGroupFlags (flags: ConsumeFlags): void {
@@ -37,7 +38,12 @@ export async function resumeGroup ({ config, cluster }: Session, group: string, 
   }
 }
 
-export async function followAsMember (session: Session, flags: ConsumeFlags, printer: MessagePrinter): Promise<void> {
+export async function followAsMember (
+  session: Session,
+  flags: ConsumeFlags,
+  printer: MessagePrinter,
+  decoder?: MessageDecoder
+): Promise<void> {
   const group = flags.group!
   // If the check fails, the consumer reports the cause or waits out the outage.
   const kind = await new GroupAdmin(session.cluster).kindOf(group).catch(() => undefined)
@@ -56,7 +62,9 @@ export async function followAsMember (session: Session, flags: ConsumeFlags, pri
       const headers = Object.entries(message.headers).flatMap(([key, last]) =>
         (message.repeatedHeaders?.[key] ?? [last]).map(value => ({ key, value }))
       )
-      printer.print(message.partition, { ...message, headers })
+      const received = { ...message, headers }
+      printer.print(message.partition, received, decoder && await decoder.decode(received))
+      if (printer.isFull) await printer.flush()
     }
     await printer.flush()
     if (!isStdoutClosed()) {

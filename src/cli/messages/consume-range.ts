@@ -8,12 +8,14 @@ import { isReached } from '../../client/reader/find-offsets.ts'
 import type { ReadPosition, ReceivedMessage } from '../../client/reader/topic-reader.ts'
 import { type ClientFlags, requireTopic, type Session } from '../client-session.ts'
 import { CliError, exitCode } from '../failure.ts'
+import type { MessageDecoder } from './message-decoder.ts'
+import type { SchemaFlags } from './schema-flags.ts'
 import { newestStarts } from './newest-messages.ts'
 import { printNote } from '../terminal/output.ts'
 import { chosenPartitions, offsetsFrom, parsePlace } from './positions.ts'
 import { parseMoment, reject } from '../terminal/times.ts'
 
-export interface ConsumeFlags extends ClientFlags {
+export interface ConsumeFlags extends ClientFlags, SchemaFlags {
   readonly group?: string
   readonly from?: string
   readonly until?: string
@@ -27,14 +29,16 @@ export interface ConsumeRange {
   /** Whether partitions that are added to the topic later are read too. */
   readonly grows: boolean
   readonly isolation: Isolation
-  readonly isWanted: (message: ReceivedMessage) => boolean
+  /** It returns a promise only if it has to decode the key. */
+  readonly isWanted: (message: ReceivedMessage) => boolean | Promise<boolean>
 }
 
 /** @throws CliError  the flags are invalid or conflict */
 export async function findRange (
   { config, cluster }: Session,
   flags: ConsumeFlags,
-  signal: AbortSignal
+  signal: AbortSignal,
+  decoder?: MessageDecoder
 ): Promise<ConsumeRange> {
   const { from, until, follow = false } = flags
   const name = requireTopic(config)
@@ -51,10 +55,12 @@ export async function findRange (
   const key = flags.key === undefined ? undefined : Buffer.from(flags.key)
   const isWanted = key === undefined
     ? () => true
-    : (message: ReceivedMessage) => message.key !== null && key.equals(message.key)
+    : (message: ReceivedMessage) =>
+      message.key !== null && (key.equals(message.key) || (decoder?.hasKey(message, flags.key!) ?? false))
 
-  // With --key, only the key's partition is read, unless the user chooses the partition.
-  const isPlaced = key !== undefined && flags.partition === undefined && config.partition < 0
+  // With --key, only the key's partition is read, unless the user chooses the partition. A decoded key does not tell
+  // its partition, which depends on the id of its schema too.
+  const isPlaced = key !== undefined && decoder === undefined && flags.partition === undefined && config.partition < 0
   const ofGroup = isPlaced ? await partitionOfGroup(cluster, name, flags.key!) : []
   const found = await cluster.topicWithOffsets(
     name,

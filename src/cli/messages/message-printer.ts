@@ -1,9 +1,11 @@
 /** Prints the messages of `consume` as plain lines or JSON lines, and counts them. */
+import { writeJson } from '../../base/text/json-text.ts'
 import type { ReceivedMessage } from '../../client/reader/topic-reader.ts'
 import type { ClientConfig } from '../../config/client-config.ts'
 import { messageAsJson } from '../terminal/output.ts'
 import { GatheredOutput, isStdoutClosed } from '../terminal/stdout.ts'
 import type { ConsumeFlags } from './consume-range.ts'
+import type { DecodedMessage } from './message-decoder.ts'
 
 const newline = Buffer.from('\n')
 const tab = Buffer.from('\t')
@@ -26,11 +28,12 @@ export class MessagePrinter extends GatheredOutput {
   }
 
   /** Prints one message. With --with-keys, a tombstone has no tab after its key, unlike an empty value. */
-  print (partition: number, message: ReceivedMessage): void {
-    const { key, value } = message
+  print (partition: number, message: ReceivedMessage, decoded?: DecodedMessage): void {
+    const { key, value } = decoded ?? message
     this.count++
     if (this.#flags.json === true) {
-      const json = JSON.stringify({ topic: this.#config.topic, partition, ...messageAsJson(message) })
+      const fields = { topic: this.#config.topic, partition, ...messageAsJson(message) }
+      const json = decoded === undefined ? JSON.stringify(fields) : writeJson({ ...fields, ...decoded.fields })
       this.write([Buffer.from(json), newline])
     } else if (this.#flags.withKeys !== true) this.write([value ?? nothing, newline])
     else this.write(value === null ? [key ?? nothing, newline] : [key ?? nothing, tab, value, newline])

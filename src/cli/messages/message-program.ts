@@ -4,6 +4,7 @@ import { acceptClientFileFlags, addClientCommand } from '../client-command.ts'
 import { collect } from '../command.ts'
 import type { ConsumeFlags } from './consume-range.ts'
 import type { ProduceFlags } from './produce-input.ts'
+import { addSchemaFlags } from './schema-flags.ts'
 
 export function addMessageCommands (program: Command): void {
   const produce = addClientCommand<ProduceFlags>(
@@ -64,5 +65,7 @@ export function addMessageCommands (program: Command): void {
         "\n--key reads only the partitions that RingMQ and Kafka's Java client choose for the key. " +
         'Others, such as kcat, may choose another one: --partition -1 reads all.'
     )
+  addSchemaFlags(produce, 'encode')
+  addSchemaFlags(consume, 'decode')
   for (const command of [produce, consume]) acceptClientFileFlags(command)
 }

@@ -12,7 +12,7 @@ interface Found {
 
 export interface NewestOptions extends ReadOptions {
   readonly count: number
-  readonly isWanted: (message: ReceivedMessage) => boolean
+  readonly isWanted: (message: ReceivedMessage) => boolean | Promise<boolean>
   readonly signal: AbortSignal
 }
 
@@ -43,7 +43,10 @@ export async function newestStarts (
       const messages = older.get(fetched.partition)!
       // Damage is ignored here, and reported when the batch is read again for printing.
       for (const message of messagesIn(fetched, () => {})) {
-        if (isWanted(message)) messages.push({ offset: message.offset, timestamp: message.timestamp })
+        const wanted = isWanted(message)
+        if (wanted === true || (wanted !== false && await wanted)) {
+          messages.push({ offset: message.offset, timestamp: message.timestamp })
+        }
       }
       messages.splice(0, messages.length - count)
     }

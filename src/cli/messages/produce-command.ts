@@ -12,8 +12,9 @@ import { LineSplitter } from '../terminal/lines.ts'
 import { printNote, printResult } from '../terminal/output.ts'
 import { showProgress } from '../terminal/progress.ts'
 import { parseAcks, parseCompression } from './produce-arguments.ts'
-import { type Envelope, envelopeOf, parseJsonLine, type ProduceFlags } from './produce-input.ts'
+import { type Envelope, envelopeOf, parseJsonLine, type ParseLine, type ProduceFlags } from './produce-input.ts'
 import type { ProducerSink, SinkOptions } from './producer-sink.ts'
+import { usesSchemas } from './schema-flags.ts'
 import { parseSpan } from '../terminal/times.ts'
 import { StopSignal } from '../terminal/stop-signal.ts'
 
@@ -21,7 +22,8 @@ const lineBytesMax = 64 * 2 ** 20
 
 type Writer = TopicWriter | ProducerSink
 
-export async function produce ({ config, cluster, logger }: Session, flags: ProduceFlags): Promise<void> {
+export async function produce (session: Session, flags: ProduceFlags): Promise<void> {
+  const { config, cluster, logger } = session
   const topic = requireTopic(config)
   const compression = parseCompression(flags.compression ?? 'none')
   const acks = parseAcks(flags.acks ?? 'all')
@@ -37,7 +39,9 @@ export async function produce ({ config, cluster, logger }: Session, flags: Prod
   if (flags.idempotencyKey !== undefined && !hasText) {
     throw new CliError('--idempotency-key names one message, so it needs a text instead of lines', exitCode.usage)
   }
-  const envelope = envelopeOf(flags)
+  const [envelope, parse] = usesSchemas(flags)
+    ? await (await import('./message-encoder.ts')).openEncoder(session, flags, envelopeOf(flags))
+    : [envelopeOf(flags), flags.fromJson === true ? parseJsonLine : undefined]
   const startedMs = systemClock.monotonicMs()
   const writer = await openWriter(cluster, {
     topic,
@@ -48,7 +52,7 @@ export async function produce ({ config, cluster, logger }: Session, flags: Prod
     messageGroup: flags.messageGroup,
     idempotencyKey: flags.delay === undefined ? undefined : flags.idempotencyKey
   })
-  const sender = new Sender(writer, envelope, flags.fromJson === true)
+  const sender = new Sender(writer, envelope, parse)
 
   const stop = new StopSignal()
   try {
@@ -184,20 +188,20 @@ async function sendStdin (writer: Writer, sender: Sender, count: number, signal:
 class Sender {
   readonly #writer: Writer
   readonly #envelope: Envelope
-  readonly #isJson: boolean
+  readonly #parse: ParseLine | undefined
   nowMs = systemClock.wallMs()
   messages = 0
   bytes = 0
 
-  constructor (writer: Writer, envelope: Envelope, isJson: boolean) {
+  constructor (writer: Writer, envelope: Envelope, parse: ParseLine | undefined) {
     this.#writer = writer
     this.#envelope = envelope
-    this.#isJson = isJson
+    this.#parse = parse
   }
 
   offer (line: Uint8Array | null): boolean {
-    return this.#isJson && line !== null
-      ? this.#offer(...parseJsonLine(line, this.messages + 1, this.#envelope))
+    return this.#parse !== undefined && line !== null
+      ? this.#offer(...this.#parse(line, this.messages + 1, this.#envelope))
       : this.#offer(line, this.#envelope)
   }
 

@@ -5,8 +5,9 @@ import type { ClientFlags } from '../client-session.ts'
 import { CliError, exitCode } from '../failure.ts'
 import { parseHeader } from '../terminal/headers.ts'
 import { parseMoment, reject } from '../terminal/times.ts'
+import type { SchemaFlags } from './schema-flags.ts'
 
-export interface ProduceFlags extends ClientFlags {
+export interface ProduceFlags extends ClientFlags, SchemaFlags {
   readonly header?: readonly string[]
   readonly timestamp?: string
   readonly fromJson?: boolean
@@ -24,8 +25,13 @@ export interface Envelope {
   readonly block: HeaderBlock
 }
 
+/** Turns a line of the input into a value and its envelope. @throws CliError */
+export type ParseLine = typeof parseJsonLine
+
 /** The fields that `consume --json` prints. The last three say where a message was read, and are ignored. */
 const jsonFields = ['key', 'keyBase64', 'value', 'valueBase64', 'headers', 'timestamp', 'topic', 'partition', 'offset']
+/** The fields that `--decode` adds. They are ignored too, so that a copy has the original bytes. */
+const decodedField = /^(key|value)(Decoded|Schema|DecodeError)$/
 
 /** @throws CliError */
 export function envelopeOf (
@@ -59,7 +65,7 @@ export function parseJsonLine (line: Uint8Array, number: number, flags: Envelope
     const json = JSON.parse(new TextDecoder('utf-8', { fatal: true }).decode(line))
     // A missing value is an error rather than null, because null would write a tombstone and delete the key.
     if (json?.value === undefined && json?.valueBase64 === undefined) throw new Error('it has no value')
-    const unknown = Object.keys(json).find(name => !jsonFields.includes(name))
+    const unknown = Object.keys(json).find(name => !jsonFields.includes(name) && !decodedField.test(name))
     if (unknown !== undefined) throw new Error(`there is no field ${unknown}`)
     const { timestamp = -1, headers = [] } = json
     if (!Number.isSafeInteger(timestamp)) throw new Error('timestamp must be milliseconds since 1970')

@@ -1,6 +1,6 @@
 /**
  * Reads Kafka's client.properties as a profile, with the keys of the Java client or of librdkafka. Keys that concern
- * neither the brokers' addresses nor security are ignored. As in Kafka, paths are relative to the working folder.
+ * neither addresses nor security are ignored. As in Kafka, paths are relative to the working folder.
  */
 import { fileURLToPath } from 'node:url'
 import { expandHome } from '../../config/home-path.ts'
@@ -21,6 +21,7 @@ export function readKafkaProperties (path: string): Profile {
     label: path,
     brokers: file.brokers(),
     isBound: false,
+    registry: file.registry(),
     tls: protocol.endsWith('SSL') ? file.tls() : undefined,
     sasl: protocol.startsWith('SASL') ? file.sasl(protocol) : undefined
   }
@@ -57,6 +58,15 @@ class PropertiesFile {
     const { list } = checkValues(settings, new Map([['list', { value, from: this.#path }]]), problems)
     if (problems.length > 0) throw new ConfigError(problems)
     return list
+  }
+
+  /** Nothing is validated here, because most commands use no registry. */
+  registry (): Profile['registry'] {
+    const get = (key: string): string | undefined => this.#values.get(`schema.registry.${key}`)
+    const url = get('url')?.split(',')[0]!.trim()
+    const login = get('basic.auth.user.info') ?? this.#values.get('basic.auth.user.info') ?? ''
+    const [, user, password] = /^(.*?):(.*)$/.exec(login) ?? []
+    return url ? { url, user, password, caFile: get('ssl.ca.location') } : undefined
   }
 
   tls (): Profile['tls'] {

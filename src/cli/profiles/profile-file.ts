@@ -6,6 +6,7 @@ import { existsSync, statSync } from 'node:fs'
 import { homedir } from 'node:os'
 import { dirname, join, resolve } from 'node:path'
 import { type ConfigFile, readConfigFile, topLevelKeys, withTopLevelKey } from '../../config/config-file.ts'
+import { registryAccessOf, registryProblems, registrySettings } from '../../config/registry-settings.ts'
 import {
   boolean,
   brokers,
@@ -41,7 +42,8 @@ const settings = {
   username: setting('sasl.username', '', text('a user name'), 'User name'),
   passwordFile: setting('sasl.password_file', '', file, 'Without it: RINGMQ_PASSWORD, or a prompt'),
   tokenFile: setting('sasl.token_file', '', file, 'Without it: RINGMQ_TOKEN'),
-  allowPlaintext: setting('sasl.allow_plaintext', false, boolean, 'Send a password or token without TLS')
+  allowPlaintext: setting('sasl.allow_plaintext', false, boolean, 'Send a password or token without TLS'),
+  ...registrySettings
 } as const
 
 /** The settings of a profile, with absolute paths. An empty string means that the setting is not given. */
@@ -119,22 +121,12 @@ export function checkedProfile (
     const isOffByKey = given.has('tls') && !values.tls
     const problem = isOffByKey && usesTls(values)
       ? 'tls.enabled is false, but other tls keys are set'
-      : conflict(values)
+      : conflict(values) ?? registryProblems(values)[0]
     if (problem !== undefined) problems.push(`${place}: ${problem}`)
   }
   if (problems.length > 0) throw new ConfigError(problems)
-  const absolute = (name: keyof ProfileValues & `${string}File`): object =>
-    values[name] === '' ? {} : { [name]: resolve(folder, values[name]) }
-  const files = [
-    'caFile',
-    'certFile',
-    'keyFile',
-    'keystoreFile',
-    'keyPasswordFile',
-    'passwordFile',
-    'tokenFile'
-  ] as const
-  return Object.assign({}, values, ...files.map(absolute))
+  const files = Object.entries(values).filter(([name, value]) => name.endsWith('File') && value !== '')
+  return { ...values, ...Object.fromEntries(files.map(([name, file]) => [name, resolve(folder, file as string)])) }
 }
 
 const usesTls = ({ tls, caFile, certFile, keystoreFile, serverName }: ProfileValues): boolean =>
@@ -176,6 +168,7 @@ export function profileOf (label: string, values: ProfileValues): Profile {
     label,
     brokers,
     isBound: true,
+    registry: registryAccessOf(values),
     tls: usesTls(values) ? { ...files, servername: serverName || undefined, checksHost: true } : undefined,
     sasl: mechanism &&
       { mechanism, username: username || undefined, secret: source(passwordFile || tokenFile), allowPlaintext }

@@ -20,6 +20,7 @@ export function addProfileCommands (program: Command): void {
     .option('--username <name>', 'log in as this user')
     .option('--password-file <file>', 'file with the password (default: RINGMQ_PASSWORD, else a prompt)')
     .option('--token-file <file>', 'file with an OAuth access token')
+    .option('--schema-registry-url <url>', 'the schema registry for consume --decode and produce --subject')
     .option('--if-not-exists', 'succeed if the profile exists, and leave it unchanged')
     .addHelpText(
       'after',

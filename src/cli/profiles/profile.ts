@@ -1,5 +1,6 @@
 /** A profile says where a cluster is and how to log in to it. It comes from a YAML file or Kafka's properties. */
 import type { SecurityOptions, TlsOptions } from '../../client/security/security-options.ts'
+import type { RegistryAccess } from '../../config/registry-settings.ts'
 import type { SaslMechanism } from '../../sasl/mechanisms.ts'
 import { CliError, exitCode } from '../failure.ts'
 import { readSecret } from '../secret-files.ts'
@@ -13,6 +14,7 @@ export interface Profile {
   readonly brokers: readonly string[]
   /** Whether the credentials may be sent only to `brokers`. It is false for Kafka's client.properties. */
   readonly isBound: boolean
+  readonly registry?: RegistryAccess | undefined
   readonly tls?: TlsSources | undefined
   readonly sasl?: {
     readonly mechanism: SaslMechanism

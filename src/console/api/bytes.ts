@@ -3,6 +3,7 @@ import { isUtf8 } from 'node:buffer'
 import { bufferOf } from '../../base/buffers.ts'
 import { parseExactly } from '../../base/text/exact-json.ts'
 import { type JsonPath, JsonText } from '../../base/text/json-text.ts'
+import type { Content } from '../../schemas/wire.ts'
 import { invalid } from './problem.ts'
 import type { Bytes, BytesIn } from './schemas/common.ts'
 
@@ -31,27 +32,12 @@ const isShallow = (value: unknown, depth = 0): boolean =>
   (depth < depthMax && Object.values(value).every(inner => isShallow(inner, depth + 1)))
 
 /** Parses a text as JSON. Returns undefined if it is invalid or nested too deeply. */
-export function jsonIn (text: string): { json: unknown } | undefined {
+export function jsonIn (text: string, { mayBeDeep = false } = {}): { json: unknown } | undefined {
   try {
     const json = parseExactly(text.replace(/^\uFEFF/, ''))
-    return isShallow(json) ? { json } : undefined
+    return mayBeDeep || isShallow(json) ? { json } : undefined
   } catch {
     return undefined
-  }
-}
-
-interface Content {
-  readonly key: Uint8Array | null
-  readonly value: Uint8Array | null
-  readonly headers: ReadonlyArray<{ readonly key: string, readonly value: Uint8Array | null }>
-}
-
-export function showContent ({ key, value, headers }: Content, showing: Showing) {
-  const show = (bytes: Uint8Array | null): Bytes | null => bytes === null ? null : showBytes(bytes, showing)
-  return {
-    key: show(key),
-    value: show(value),
-    headers: headers.map(({ key, value }) => ({ name: key, value: show(value) }))
   }
 }
 

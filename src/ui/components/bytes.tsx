@@ -1,13 +1,13 @@
-/** Shows message keys, values, headers and job bodies in one of three views: JSON, text or hexadecimal. */
+/** Shows message keys, values, headers and job bodies as JSON, text or hexadecimal, or decoded by their schema. */
 import type { VNode } from 'preact'
 import { useMemo, useState } from 'preact/hooks'
-import type { Bytes } from '../../console/api/schemas/common.ts'
+import type { Payload } from '../../console/api/schemas/common.ts'
 import type { Message } from '../../console/api/schemas/messages.ts'
 import { hexDump, rawBytes, textOf } from '../text/bytes.ts'
 import { type Call, urlOf } from '../text/command.ts'
-import { bytes as size } from '../text/format.ts'
+import { bytes as size, sentence } from '../text/format.ts'
 import { indentedJson } from '../text/json.ts'
-import { Badge, Segments } from './basics.tsx'
+import { Badge, Notice, Segments } from './basics.tsx'
 import { Code } from './code.tsx'
 import { Icon } from './icon.tsx'
 
@@ -16,20 +16,44 @@ export const excerptBytes = 300
 export const shownMax = 100_000
 
 /** Shows the start of a key, value or job body on one line, for a table cell. */
-export function Excerpt ({ bytes }: { bytes: Bytes | null }): VNode {
+export function Excerpt ({ bytes }: { bytes: Payload | null }): VNode {
+  if (bytes?.decoded !== undefined) return <Excerpt bytes={bytes.decoded} />
   if (bytes === null || bytes.size === 0) return <span class='muted'>{bytes === null ? 'null' : 'empty'}</span>
   return <>
-    {bytes.base64 !== undefined && <Badge>binary</Badge>}
+    {bytes.decodeError === undefined
+      ? bytes.base64 !== undefined && <Badge>binary</Badge>
+      : <Badge tone='warning'>not decoded</Badge>}
     <code>{textOf(bytes).slice(0, excerptBytes)}</code>
   </>
 }
 
+/** Says why keys or values are shown as bytes although they name a schema. */
+export function DecodeErrors ({ of }: { of: ReadonlyArray<Payload | null> }): VNode | null {
+  const reasons = [...new Set(of.flatMap(bytes => bytes?.decodeError ?? []))]
+  if (reasons.length === 0) return null
+  return <Notice tone='warning' title='Shown as bytes.'>{reasons.slice(0, 3).map(sentence).join(' ')}</Notice>
+}
+
+const formatNames = { avro: 'Avro', protobuf: 'Protobuf', json: 'JSON' }
+
+function summaryOf ({ size: bytes, base64, schema }: Payload): string {
+  const facts = schema === undefined
+    ? [base64 !== undefined && 'not UTF-8']
+    : [schema.name, `${schema.format === undefined ? '' : `${formatNames[schema.format]} `}schema ${schema.id}`]
+  return [size(bytes), ...facts].filter(Boolean).join(', ')
+}
+
 type View = 'json' | 'text' | 'hex'
 
-export function BytesView ({ label, bytes, download }: { label: string, bytes: Bytes | null, download?: Call }): VNode {
-  const text = bytes === null ? '' : textOf(bytes)
+export function BytesView (
+  { label, bytes, download }: { label: string, bytes: Payload | null, download?: Call }
+): VNode {
+  const text = bytes === null ? '' : textOf(bytes.decoded ?? bytes)
   const tokens = useMemo(() => text.length > shownMax ? undefined : indentedJson(text), [text])
-  const [view, setView] = useState<View>(bytes?.base64 !== undefined ? 'hex' : tokens === undefined ? 'text' : 'json')
+  const [chosen, setView] = useState<View>()
+  const isDecoded = bytes?.decoded !== undefined
+  const isBinary = !isDecoded && (bytes?.base64 ?? bytes?.decodeError) !== undefined
+  const view = chosen ?? (isBinary ? 'hex' : tokens === undefined ? 'text' : 'json')
   if (bytes === null) {
     return <div class='part'>
       <h3>
@@ -43,7 +67,7 @@ export function BytesView ({ label, bytes, download }: { label: string, bytes: B
     <div>
       <h3>
         {label}
-        <span class='muted'>{size(bytes.size)}{bytes.base64 !== undefined && ', not UTF-8'}</span>
+        <span class='muted'>{summaryOf(bytes)}</span>
       </h3>
       <div class='actions'>
         <Segments<View>
@@ -57,6 +81,7 @@ export function BytesView ({ label, bytes, download }: { label: string, bytes: B
           </a>}
       </div>
     </div>
+    <DecodeErrors of={[bytes]} />
     <Code label={label} text={view === 'hex' ? shown : text}>
       {view === 'json'
         ? tokens?.map(({ kind, text }, index) =>
@@ -64,7 +89,8 @@ export function BytesView ({ label, bytes, download }: { label: string, bytes: B
         )
         : shown}
     </Code>
-    {(bytes.truncated || (view === 'hex' ? bytes.size : text.length) > shownMax) &&
+    {((view === 'hex' ? bytes : bytes.decoded ?? bytes).truncated ||
+      (view === 'hex' ? bytes.size : text.length) > shownMax) &&
       <p class='muted'>Only the beginning is shown.</p>}
   </div>
 }

@@ -3,7 +3,7 @@ import type { VNode } from 'preact'
 import type { DeadLetter, DeadLetterBox } from '../../console/api/schemas/dead-letters.ts'
 import { Action, onTopic, Opener } from '../components/action.tsx'
 import { Card, Empty, Facts, Time } from '../components/basics.tsx'
-import { BytesView, Excerpt, Headers } from '../components/bytes.tsx'
+import { BytesView, DecodeErrors, Excerpt, Headers } from '../components/bytes.tsx'
 import { Code } from '../components/code.tsx'
 import { Dialog } from '../components/dialog.tsx'
 import { Loaded, Page } from '../components/page.tsx'
@@ -100,6 +100,7 @@ function Letters ({ box: { topic, group } }: { box: DeadLetterBox }): VNode {
     <Loaded from={letters}>
       {({ items, cursor }) =>
         <>
+          <DecodeErrors of={items.flatMap(({ key, value }) => [value, key])} />
           <Table<DeadLetter>
             label='Dead letters'
             rows={items}

@@ -8,20 +8,17 @@ import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import t, { type Test } from 'tap'
-import { installMsMax, installOnce } from '../../../bench/peers/install-once.ts'
-import { lightJavaFlags, runMaven } from '../../../bench/peers/jvm.ts'
-import { adopt, runProgram } from '../../../bench/process-stats.ts'
-import { openBroker, temporaryFolder } from '../../broker/kit.ts'
+import { adopt } from '../../../bench/process-stats.ts'
+import { openBroker } from '../../broker/kit.ts'
 import { connect, numbers } from '../../client/consumer-kit.ts'
 import { OutageProxy } from '../../client/outage-kit.ts'
-import { freePort } from '../../ports.ts'
+import { confluentPath, startApicurio } from '../../schemas/apicurio.ts'
 import { until } from '../../until.ts'
 import { blocksOf, fileNameOf } from '../pages.ts'
 import { followGuide } from './follow.ts'
 import { readersProject } from './project.ts'
 
 const page = 'docs/guides/schema-registry.md'
-const version = '2.3.1.Final'
 const outageMs = 1000 * Number(process.argv[2] ?? 3)
 t.setTimeout(1_200_000)
 
@@ -40,27 +37,8 @@ function start (t: Test, cwd: string, command: string, ...args: string[]) {
   return program
 }
 
-/** Starts the registry, and returns its port. */
-async function startRegistry (t: Test): Promise<number> {
-  const folder = await installOnce('apicurio', [version], async cwd => {
-    const artifact = `io.apicurio:apicurio-registry-app:${version}:tar.gz:all`
-    await runMaven(cwd, 'dependency:copy', `-Dartifact=${artifact}`, '-DoutputDirectory=.')
-    await runProgram('tar', ['xzf', `apicurio-registry-app-${version}-all.tar.gz`], { cwd, withinMs: installMsMax })
-  })
-  const [port, cwd] = [await freePort(), await temporaryFolder(t)]
-  const flags = [
-    ...lightJavaFlags,
-    '-Dquarkus.http.host=127.0.0.1',
-    `-Dquarkus.http.port=${port}`,
-    `-Djava.io.tmpdir=${cwd}`
-  ]
-  const server = start(t, cwd, 'java', ...flags, '-jar', join(folder, `apicurio-registry-app-${version}-runner.jar`))
-  await until(() => server.stdout.includes('Listening on'))
-  return port
-}
-
-const proxy = await OutageProxy.open(t, await startRegistry(t))
-const [shownUrl, url] = ['http://127.0.0.1:8081', `http://${proxy.address}/apis/ccompat/v6`]
+const proxy = await OutageProxy.open(t, await startApicurio(t))
+const [shownUrl, url] = ['http://127.0.0.1:8081', `http://${proxy.address}${confluentPath}`]
 
 await t.test(
   'an outage with a rebalance and a stop delays messages, and fails only bad ones',

@@ -8,7 +8,7 @@ import type { DeadLetter } from '../../../client/retries/failed-message.ts'
 import { findDeadLetters } from '../../../client/retries/find-dead-letters.ts'
 import { type RetryNames, retryNames, retryOf } from '../../../client/retries/retry-names.ts'
 import type { RouteContext } from '../../route-context.ts'
-import { type Showing, showContent } from '../bytes.ts'
+import { Contents } from '../contents.ts'
 import { chunksOf, cursorOf, keyIn, padded, pageOf } from '../paging.ts'
 import { invalid, notFound, problemOf } from '../problem.ts'
 import { route } from '../route.ts'
@@ -45,12 +45,16 @@ export const deadLetterRoutes = [
     const [after = ''] = query.cursor === undefined ? [] : keyIn(query.cursor)
     // Dead letters from different partitions arrive unsorted, so read them all to find the first ones after the cursor.
     const page: Array<{ key: string, bytes: number, letter: schemas.DeadLetter }> = []
+    const contents = new Contents(context, query)
     let [beyond, pageBytes] = ['z', 0]
     for await (const letter of new DeadLetterBox(context.parts, await find(context, params)).letters(context.signal)) {
       const key = letter.id.split('-').map(part => padded(Number(part))).reverse().join()
       if (key <= after || key >= beyond || !isChosen(letter)) continue
-      const bytes = Math.min(letter.value?.length ?? 0, query.truncate ?? Infinity)
-      page.splice(page.findLastIndex(other => other.key < key) + 1, 0, { key, bytes, letter: show(letter, query) })
+      const item = await show(letter, contents)
+      contents.release()
+      const bytes = [item.value, item.value?.decoded, item.key?.decoded]
+        .reduce((sum, part) => sum + Math.min(part?.size ?? 0, query.truncate ?? Infinity), 0)
+      page.splice(page.findLastIndex(other => other.key < key) + 1, 0, { key, bytes, letter: item })
       pageBytes += bytes
       while (page.length > query.limit || (pageBytes > pageBytesMax && page.length > 1)) {
         const last = page.pop()!
@@ -136,7 +140,7 @@ async function count (survey: Survey, names: RetryNames, timeout: AbortSignal): 
   return [{ topic, group, deadLetterTopic: deadLetters, count, lastMs, errors: sorted }]
 }
 
-function show (letter: DeadLetter, showing: Showing): schemas.DeadLetter {
+async function show (letter: DeadLetter, contents: Contents): Promise<schemas.DeadLetter> {
   const { id, partition, offset, timestamp, key, value, attempts, error, firstFailure, lastFailure } = letter
   const headers = Object.entries({ ...letter.headers, ...letter.repeatedHeaders })
     .flatMap(([key, values]) => [values].flat().map(value => ({ key, value })))
@@ -145,7 +149,7 @@ function show (letter: DeadLetter, showing: Showing): schemas.DeadLetter {
     partition,
     offset,
     timestamp,
-    ...showContent({ key, value, headers }, showing),
+    ...await contents.show({ key, value, headers }),
     attempts,
     error,
     firstFailureMs: firstFailure?.getTime() ?? null,

@@ -9,7 +9,7 @@ import { parseMessageId } from '../../../client/delayed/message-id.ts'
 import { shown } from '../../../client/errors/error.ts'
 import { listHalves } from '../../../client/half/half-list.ts'
 import type { RouteContext } from '../../route-context.ts'
-import { showContent } from '../bytes.ts'
+import { Contents } from '../contents.ts'
 import { keyIn, padded, pageOf, takePage } from '../paging.ts'
 import { conflict, invalid, notFound } from '../problem.ts'
 import { route } from '../route.ts'
@@ -52,7 +52,7 @@ export const delayedRoutes = [
     if (message.state === 'unknown') {
       throw notFound(`there is no delayed message ${shown(params.id)}: ${history.at(-1)}`)
     }
-    return { ...show(message), ...content && showContent(content, query), history }
+    return { ...show(message), ...content && await new Contents(context, query).show(content), history }
   }),
 
   route(schemas.cancelDelayed, async (context, { params, query }) => {

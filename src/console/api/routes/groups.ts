@@ -13,7 +13,6 @@ import { conflict, invalid, notFound, type Refusal } from '../problem.ts'
 import { route } from '../route.ts'
 import type { InputOf } from '../schemas/endpoint.ts'
 import * as schemas from '../schemas/groups.ts'
-import { showMessage } from '../search/matches.ts'
 import { searchOrWait } from '../search/search.ts'
 import { holdupsOf } from '../survey/blocked-keys.ts'
 import { allGroups, groupPositions, type ListedGroup, memberCounts } from '../survey/groups.ts'
@@ -71,13 +70,14 @@ export const groupRoutes = [
     if (state !== 'Empty') throw hasMembers(group)
     const committed = (await admin.offsets(group)).filter(offset => offset.topic === topic)
     const cursor = new Map(committed.map(({ partition, offset }) => [partition, offset]))
-    const { page, positions } = await searchOrWait(context, topic, { isolation, cursor }, body)
+    const { as, truncate } = body
+    const { page, positions } = await searchOrWait(context, topic, { isolation, cursor, as, truncate }, body)
     const offsets = Array.from(positions, ([partition, offset]) => ({ topic, partition, offset }))
     context.signal.throwIfAborted()
     if (body.commit) {
       await commit(context, group, offsets.filter(({ partition, offset }) => cursor.get(partition) !== offset))
     }
-    return { items: page.items.map(found => showMessage(found, body)), offsets, incomplete: page.incomplete }
+    return { items: page.items, offsets, incomplete: page.incomplete }
   }),
 
   route(schemas.commitOffsets, async (context, { params: { group }, body }) => {

@@ -12,7 +12,8 @@ import { tickOf } from '../../../client/schedules/schedule-pages.ts'
 import type { Schedule, ScheduleTick } from '../../../client/schedules/schedule.ts'
 import { childTrees, scheduledFlow } from '../../../client/schedules/scheduled-flow.ts'
 import type { RouteContext } from '../../route-context.ts'
-import { bytesFrom, headersFrom, showBytes, showContent } from '../bytes.ts'
+import { bytesFrom, headersFrom, showBytes } from '../bytes.ts'
+import { Contents } from '../contents.ts'
 import { chunksOf, padded, pageOf, type PageQuery } from '../paging.ts'
 import { invalid, notFound } from '../problem.ts'
 import { route } from '../route.ts'
@@ -59,10 +60,10 @@ export const scheduleRoutes = [
     return show(await client.delayedProducer().setSchedule(name, message, timing))
   }),
 
-  route(schemas.getTopicSchedule, async ({ client }, { params, query }) => {
-    const found = await client.delayedProducer().getSchedule({ ...params, partition: query.partition })
+  route(schemas.getTopicSchedule, async (context, { params, query }) => {
+    const found = await context.client.delayedProducer().getSchedule({ ...params, partition: query.partition })
     if (found === undefined) throw notInTopic(params)
-    return { ...show(found), ...showContent(found, query) }
+    return { ...show(found), ...await new Contents(context, query).show(found) }
   }),
 
   route(schemas.deleteTopicSchedule, async ({ client }, { params, query }) => {

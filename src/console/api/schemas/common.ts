@@ -96,6 +96,19 @@ export const bytes = v.object({
 })
 export type Bytes = Shape<typeof bytes>
 
+/** The key or value of a message. The further fields are present only if it names a schema. */
+export const payload = v.object({
+  ...bytes.entries,
+  decoded: v.optional(doc(bytes, 'The content as JSON with exact numbers: in `text`, or with `as=json` in `json`.')),
+  schema: v.optional(v.object({
+    id: v.optional(doc(v.union([v.number(), v.string()]), 'Its id or GUID in the schema registry.')),
+    format: v.optional(v.picklist(['avro', 'protobuf', 'json'])),
+    name: v.optional(doc(v.string(), 'The name of the record or message.'))
+  })),
+  decodeError: v.optional(doc(v.string(), 'Why there is no `decoded`.'))
+})
+export type Payload = Shape<typeof payload>
+
 /** The query parameters that choose how a response shows bytes. */
 export const showing = {
   as: v.optional(

@@ -1,7 +1,6 @@
 /** The endpoints for consumer groups and share groups: their lag, offsets and settings. */
 import * as v from 'valibot'
 import {
-  bytes,
   doc,
   dryRun,
   duration,
@@ -13,6 +12,7 @@ import {
   moment,
   page,
   paging,
+  payload,
   search,
   setting,
   showing,
@@ -44,7 +44,7 @@ const blockedKey = v.object({
   topic: v.string(),
   partition: v.number(),
   offset: doc(v.number(), "The offset of the key's first unfinished message."),
-  key: v.optional(doc(v.nullable(bytes), 'Absent without Read on the topic, or if the message is gone.')),
+  key: v.optional(doc(v.nullable(payload), 'Absent without Read on the topic, or if the message is gone.')),
   waiting: doc(v.number(), 'The later messages of the key, as far as the leader has looked ahead.'),
   attempts: v.number(),
   member: doc(v.nullable(v.string()), 'The id of the member that is working on the message.'),

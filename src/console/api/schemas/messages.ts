@@ -13,6 +13,7 @@ import {
   messageDelay,
   moment,
   paging,
+  payload,
   showing,
   text,
   whole
@@ -21,8 +22,8 @@ import { endpoint, type Shape } from './endpoint.ts'
 import { ofPartition, ofTopic } from './topics.ts'
 
 export const content = {
-  key: v.nullable(bytes),
-  value: v.nullable(bytes),
+  key: v.nullable(payload),
+  value: v.nullable(payload),
   headers: v.array(v.object({ name: v.string(), value: v.nullable(bytes) }))
 }
 
@@ -48,9 +49,21 @@ const sending = {
   messageGroup: v.optional(doc(text(1), 'Messages of one group stay in order.'))
 }
 
+const subject = {
+  subject: doc(text(1), 'The subject of the schema registry with which the JSON is encoded.'),
+  version: v.optional(doc(int32(1), "The subject's version; the latest by default.")),
+  messageType: v.optional(doc(text(1), "The name of a Protobuf message; the schema's first by default."))
+}
+const bySubject = v.union([
+  v.strictObject({ ...subject, json: v.unknown() }),
+  v.strictObject({ ...subject, text: v.string() })
+])
+export type BySubject = v.InferOutput<typeof bySubject>
+const payloadIn = v.union([bytesIn, bySubject], `${bytesIn.message}, or {"subject": "…", "json": …}`)
+
 export const newMessage = v.strictObject({
-  value: v.nullable(bytesIn),
-  key: v.optional(v.nullable(bytesIn)),
+  value: v.nullable(payloadIn),
+  key: v.optional(v.nullable(payloadIn)),
   headers: v.optional(
     v.union([
       v.array(v.strictObject({ name: text(), value: v.nullable(bytesIn) })),
@@ -89,7 +102,8 @@ export const produceBatch = endpoint({
   method: 'POST',
   path: '/topics/:topic/messages/batch',
   summary: 'Send several messages',
-  description: 'A batch is not atomic. If some messages fail, the problem has the outcome of each in `results`.',
+  description: 'A batch is not atomic. If some messages fail, the problem has the outcome of each in `results`. ' +
+    'A key or value such as `{"subject": "orders-value", "json": …}` is encoded with that schema of the registry.',
   right: 'Write on the topic',
   params: ofTopic,
   body: v.strictObject({ messages: v.pipe(v.array(newMessage), v.minLength(1), v.maxLength(10_000)) }),
@@ -117,6 +131,7 @@ export const selecting = {
   since: v.optional(moment),
   isolation,
   ...filtering,
+  decode: v.optional(doc(v.boolean(), 'Whether keys and values that name a schema are decoded.'), true),
   ...showing
 }
 

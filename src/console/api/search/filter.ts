@@ -3,6 +3,7 @@ import { bufferOf } from '../../../base/buffers.ts'
 import { digitsOf } from '../../../base/text/exact-json.ts'
 import { shown } from '../../../client/errors/error.ts'
 import type { ReceivedMessage } from '../../../client/reader/fetched-messages.ts'
+import { type Part, typedKey } from '../../../schemas/wire.ts'
 import { jsonIn } from '../bytes.ts'
 import { invalid } from '../problem.ts'
 
@@ -15,31 +16,29 @@ export interface FilterQuery {
 }
 
 export interface Filter {
-  /** Returns false if no message in a batch can match. Scanning its raw bytes is far cheaper than decoding them. */
+  /** Returns false if `matches` holds for no message in a batch. This is far cheaper than reading the messages. */
   mayMatch(records: Buffer): boolean
   matches(message: ReceivedMessage): boolean
+  /** How a message whose bytes do not match may still match by the JSON of its decoded key or value. */
+  readonly decoded?: Partial<Record<Part, (json: string) => boolean>>
 }
 
-/** @throws Refusal */
-export function filterOf ({ contains, key, keyBase64, header = [], json = [] }: FilterQuery): Filter {
-  const filters = [
-    ...contains === undefined ? [] : [containing(contains)],
-    ...key === undefined ? [] : [withKey(Buffer.from(key))],
-    ...keyBase64 === undefined ? [] : [withKey(Buffer.from(keyBase64, 'base64'))],
-    ...header.map(withHeader),
-    ...json.map(withJson)
-  ]
-  return {
-    mayMatch: records => filters.every(filter => filter.mayMatch(records)),
-    matches: message => filters.every(filter => filter.matches(message))
-  }
-}
+/** Returns the filters that a message must all pass, the cheapest first. @throws Refusal */
+export const filtersOf = ({ contains, key, keyBase64, header = [], json = [] }: FilterQuery): Filter[] => [
+  ...keyBase64 === undefined ? [] : [withKey(Buffer.from(keyBase64, 'base64'))],
+  ...header.map(withHeader),
+  ...key === undefined ? [] : [withTypedKey(key)],
+  ...contains === undefined ? [] : [containing(contains)],
+  ...json.map(withJson)
+]
 
 function containing (text: string): Filter {
   const needle = Buffer.from(text)
   const has = (bytes: Uint8Array | null): boolean => bytes !== null && bufferOf(bytes).includes(needle)
+  const isIn = (json: string): boolean => json.includes(text)
   return {
     mayMatch: has,
+    decoded: { key: isIn, value: isIn },
     matches: ({ key, value, headers }) =>
       has(value) || has(key) || headers.some(({ key, value }) => key.includes(text) || has(value))
   }
@@ -48,6 +47,11 @@ function containing (text: string): Filter {
 const withKey = (wanted: Buffer): Filter => ({
   mayMatch: records => records.includes(wanted),
   matches: ({ key }) => key !== null && wanted.equals(key)
+})
+
+const withTypedKey = (text: string): Filter => ({
+  ...withKey(Buffer.from(text)),
+  decoded: { key: json => json === text || typedKey(json) === text }
 })
 
 /** Splits `NAME:VALUE`. The value is undefined if there is no colon. */
@@ -73,10 +77,9 @@ const step = /\.?([^.[\]=!<>~\s]+)|\[(\d+|\*)\]|\["([^"]*)"\]/gy
 const anyElement = Symbol('any element')
 type Step = string | typeof anyElement
 
-const numeric = /^-?\d+(\.\d+)?([eE][+-]?\d+)?$/
-/** Parses integers as bigints, so that 64-bit ids stay exact. A non-number gives NaN, which fails comparisons. */
-const numberOf = (text: string): number | bigint =>
-  /^-?\d{1,100}$/.test(text) ? BigInt(text) : numeric.test(text) ? Number(text) : NaN
+const numeric = /^(-?)(\d+)(?:\.(\d+))?(?:[eE]([+-]?\d+))?$/
+/** Matches a decoded long or decimal, but no code with leading zeros. */
+const decimal = /^-?(0|[1-9]\d*)(\.\d+)?$/
 
 const comparisons: Readonly<Record<string, (found: string, wanted: string) => boolean>> = {
   '=': (found, wanted) => found === wanted,
@@ -90,9 +93,28 @@ const comparisons: Readonly<Record<string, (found: string, wanted: string) => bo
 
 /** Orders numbers by size, and other text, such as ISO dates, by its characters. */
 function order (found: string, wanted: string): number {
-  const [a, b] = numeric.test(wanted) ? [numberOf(found), numberOf(wanted)] : [found, wanted]
-  return a < b ? -1 : a > b ? 1 : a >= b ? 0 : NaN
+  if (!numeric.test(wanted)) return textOrder(found, wanted)
+  if (!numeric.test(found)) return NaN
+  if (Number(found) !== Number(wanted)) return Number(found) - Number(wanted)
+  // Different longs and decimals can round to the same double.
+  const [a, b] = [scientific(found), scientific(wanted)]
+  return a.sign - b.sign || a.sign && a.sign * (a.exponent - b.exponent || textOrder(a.digits, b.digits))
 }
+
+const textOrder = (a: string, b: string): number => a < b ? -1 : a > b ? 1 : 0
+
+function scientific (number: string): { sign: number, exponent: number, digits: string } {
+  const [, minus, whole, fraction = '', exponent = 0] = numeric.exec(number)!
+  const { 0: digits = '', index = 0 } = /[1-9](?:\d*[1-9])?/.exec(whole + fraction) ?? {}
+  return { sign: digits === '' ? 0 : minus ? -1 : 1, exponent: Number(exponent) + whole!.length - index, digits }
+}
+
+/** Gives an ISO time nine decimals, so that times of different precision compare rightly as text. */
+const inNanoseconds = (text: string): string =>
+  text.replace(
+    /^([\d-]{10}T[\d:]{8})(?:\.(\d{1,9}))?(?=Z?$)/,
+    (_, seconds, fraction = '') => `${seconds}.${fraction.padEnd(9, '0')}`
+  )
 
 function withJson (condition: string): Filter {
   const text = condition.trim().replace(/^\$(?=[.[=!<>~\s])/, '')
@@ -112,10 +134,18 @@ function withJson (condition: string): Filter {
   const mayMatch = (bytes: Buffer): boolean =>
     needle === undefined || bytes.includes(needle) || bytes.includes('\\') ||
     (wanted.length > 1 && (!/^-?\d+$/.test(wanted[1]!) || /\d[eE][+-]?\d+\s*[,}\]]/.test(bytes.toString('latin1'))))
+  const compareDecoded = (found: string): boolean => {
+    if (operator === '~') return found.includes(literal)
+    // A decimal is decoded as a string with all the digits of its scale, and "20.50" must equal 20.5.
+    const isSameNumber = wanted.length > 1 && decimal.test(found) && order(found, literal) === 0
+    return isSameNumber ? compare(found, found) : compare(inNanoseconds(found), inNanoseconds(wanted.at(-1)!))
+  }
   return {
     mayMatch,
+    decoded: { value: json => valuesAt(jsonIn(json, { mayBeDeep: true })?.json, path).some(compareDecoded) },
+    // A value with a schema's prefix is never JSON, and a failed parse is slow.
     matches: ({ value }) =>
-      value !== null && mayMatch(bufferOf(value)) &&
+      value !== null && value[0] !== 0 && mayMatch(bufferOf(value)) &&
       valuesAt(jsonIn(bufferOf(value).toString())?.json, path).some(found => compare(found, wanted.at(-1)!))
   }
 }

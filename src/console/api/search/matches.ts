@@ -1,17 +1,17 @@
 /** Finds the matching messages in fetched batches. */
-import { setImmediate } from 'node:timers/promises'
 import { bufferOf } from '../../../base/buffers.ts'
-import { systemClock } from '../../../base/clock.ts'
 import {
   batchesIn,
-  type DamagedBatch,
   type FetchedBatches,
   limitUnpackedBytes,
   messagesIn,
   type ReceivedMessage
 } from '../../../client/reader/fetched-messages.ts'
 import { batchBytesOf, maxTimestampOf, nextOffsetOf } from '../../../record/record-batch.ts'
-import { type Showing, showContent } from '../bytes.ts'
+import type { Decoding } from '../../../schemas/schema.ts'
+import { frameOf, mayHaveFrames, type Part } from '../../../schemas/wire.ts'
+import type { Contents } from '../contents.ts'
+import type { Gap } from '../schemas/common.ts'
 import type { Message } from '../schemas/messages.ts'
 import type { Filter } from './filter.ts'
 
@@ -23,40 +23,84 @@ export interface Found extends ReceivedMessage {
 
 export interface SearchedBatch {
   /** The matching messages, decoded lazily. Each is a view into the batch, and keeps the whole batch in memory. */
-  readonly matches: Iterable<ReceivedMessage>
+  readonly matches: AsyncIterable<ReceivedMessage>
   /** The size of the decompressed records. It is known once the iteration has begun. */
   bytes: number
   readonly nextOffset: number
   readonly timestamp: number
 }
 
-/** After running for this long, a search yields to the event loop so that other requests can run. */
-const sliceMs = 10
+export interface Matching {
+  readonly filters: readonly Filter[]
+  readonly contents: Contents
+  /** Reports offsets that may have matched, but could not be read. */
+  onSkip(skipped: Gap & { readonly offsets: number }): void
+}
 
-export async function* searchBatches (
-  fetched: FetchedBatches,
-  filter: Filter,
-  onDamage: (batch: DamagedBatch) => void
-): AsyncGenerator<SearchedBatch> {
+export const undecoded = 'UNDECODED_MESSAGE'
+
+export async function* searchBatches (fetched: FetchedBatches, matching: Matching): AsyncGenerator<SearchedBatch> {
   const { bytes } = fetched
-  let sliceEndMs = systemClock.monotonicMs() + sliceMs
   for (const at of batchesIn(bytes)) {
     const one = { ...fetched, bytes: bytes.subarray(at, at + batchBytesOf(bytes, at)) }
     const batch: SearchedBatch = {
-      matches: messagesIn(one, onDamage, records => {
-        batch.bytes = records.length
-        return filter.mayMatch(bufferOf(records))
-      }).filter(filter.matches),
+      matches: matchesIn(one, matching, bytes => (batch.bytes = bytes)),
       bytes: one.bytes.length,
       nextOffset: Math.min(fetched.end, nextOffsetOf(bytes, at)),
       timestamp: maxTimestampOf(bytes, at)
     }
     yield batch
     if (batch.nextOffset >= fetched.end) return
-    if (systemClock.monotonicMs() < sliceEndMs) continue
-    await setImmediate()
-    sliceEndMs = systemClock.monotonicMs() + sliceMs
+    await matching.contents.maybeYield()
   }
+}
+
+async function* matchesIn (
+  batch: FetchedBatches,
+  matching: Matching,
+  onSize: (bytes: number) => void
+): AsyncGenerator<ReceivedMessage> {
+  const { filters, contents, onSkip } = matching
+  let decodes = contents.decodes && filters.some(({ decoded }) => decoded !== undefined)
+  const messages = messagesIn(batch, ({ first, last, reason }) => {
+    const detail = `offsets ${first} to ${last} of partition ${batch.partition} cannot be decoded: ${reason}`
+    onSkip({ code: 'CORRUPT_MESSAGE', detail, offsets: last - first + 1 })
+  }, records => {
+    onSize(records.length)
+    decodes &&= mayHaveFrames(bufferOf(records))
+    return filters.every(filter => (decodes && filter.decoded !== undefined) || filter.mayMatch(bufferOf(records)))
+  })
+  for (const message of messages) {
+    const isMatch = decodes && (frameOf(message, 'value') ?? frameOf(message, 'key')) !== undefined
+      ? await matchesDecoded(message, batch.partition, matching)
+      : filters.every(filter => filter.matches(message))
+    if (isMatch) yield message
+  }
+}
+
+/** Decodes only the parts that the result depends on, and reports a failure only if the message might have matched. */
+async function matchesDecoded (message: ReceivedMessage, partition: number, matching: Matching): Promise<boolean> {
+  const decodings: Partial<Record<Part, Decoding | undefined>> = {}
+  let reason: string | undefined
+  for (const filter of matching.filters) {
+    let isMatch = filter.matches(message)
+    let failure: string | undefined
+    for (const part of ['value', 'key'] as const) {
+      const matches = filter.decoded?.[part]
+      if (isMatch || matches === undefined) continue
+      const { json, error } = (decodings[part] ??= await matching.contents.decode(message, part)) ?? {}
+      isMatch = json !== undefined && matches(json)
+      failure ??= error
+    }
+    if (isMatch) continue
+    if (failure === undefined) return false
+    reason = failure
+  }
+  if (reason === undefined) return true
+  const detail = `some messages could not be decoded for the search, such as offset ${message.offset} of partition ` +
+    `${partition}: ${reason}`
+  matching.onSkip({ code: undecoded, detail, offsets: 1 })
+  return false
 }
 
 /** Copies a message, so that its batch can be freed. */
@@ -72,10 +116,7 @@ export function kept (partition: number, { offset, timestamp, key, value, header
   }
 }
 
-export function showMessage (found: Found, showing: Showing): Message {
+export async function showMessage (found: Found, contents: Contents): Promise<Message> {
   const { partition, offset, timestamp } = found
-  return { partition, offset, timestamp, ...showContent(found, showing) }
+  return { partition, offset, timestamp, ...await contents.show(found) }
 }
-
-export const damageText = (partition: number, { first, last, reason }: DamagedBatch): string =>
-  `offsets ${first} to ${last} of partition ${partition} cannot be decoded: ${reason}`

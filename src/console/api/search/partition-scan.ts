@@ -1,16 +1,13 @@
 /** Searches one partition step by step, forwards or backwards. */
-import type { FetchedBatches, DamagedBatch } from '../../../client/reader/fetched-messages.ts'
+import type { FetchedBatches } from '../../../client/reader/fetched-messages.ts'
 import { sizeOf } from '../bytes.ts'
-import type { Filter } from './filter.ts'
-import { type Found, kept, searchBatches } from './matches.ts'
+import { type Found, kept, type Matching, searchBatches } from './matches.ts'
 
 /** The state that is shared by the scans of all partitions in one search. */
-export interface ScanContext {
-  readonly filter: Filter
+export interface ScanContext extends Matching {
   readonly isBackwards: boolean
   /** Returns batches from `offset` on, or undefined if the partition cannot be read. */
   fetch(partition: number, offset: number, maxBytes: number): Promise<Uint8Array | undefined>
-  onDamage(partition: number, batch: DamagedBatch): void
   /** Counts the decompressed bytes that were searched. */
   bytes: number
 }
@@ -83,7 +80,7 @@ export class PartitionScan {
     let [heldBytes, searchedBytes] = [0, 0]
     for await (const batch of this.#batches(this.#start, this.#end)) {
       let next = batch.nextOffset
-      for (const message of batch.matches) {
+      for await (const message of batch.matches) {
         if (matches.length === limit || heldBytes > stepBytes) {
           next = message.offset
           break
@@ -108,7 +105,7 @@ export class PartitionScan {
     let timestamp: number | undefined
     while (offset < this.#end) {
       for await (const batch of this.#batches(offset, this.#end)) {
-        for (const message of batch.matches) {
+        for await (const message of batch.matches) {
           matches.push({ ...message, partition: this.partition })
           heldBytes += sizeOf(message)
           while (matches.length - first > limit || (heldBytes > stepBytes && matches.length - first > 1)) {
@@ -142,7 +139,7 @@ export class PartitionScan {
     if (bytes === undefined) this.hasFailed = true
     else {
       const fetched: FetchedBatches = { partition, offset, end, bytes }
-      yield* searchBatches(fetched, this.#context.filter, batch => this.#context.onDamage(partition, batch))
+      yield* searchBatches(fetched, this.#context)
     }
   }
 }

@@ -8,7 +8,8 @@ import { fetchPartition } from '../../../client/cluster/wire.ts'
 import { BrokerError, checkTopic, isDenial, lookupFailure } from '../../../client/errors/broker-error.ts'
 import { endOf } from '../../../client/reader/topic-reader.ts'
 import type { RouteContext } from '../../route-context.ts'
-import { sizeOf } from '../bytes.ts'
+import { type Showing, sizeOf } from '../bytes.ts'
+import { Contents } from '../contents.ts'
 import { invalid } from '../problem.ts'
 import type { SearchResult } from '../schemas/messages.ts'
 import { logEnd, logStart, offsetsAt } from '../survey/partitions.ts'
@@ -16,12 +17,13 @@ import { explainDenial } from '../survey/rights.ts'
 import { requirePartitions, Survey, topicOf } from '../survey/survey.ts'
 import { arrivals } from './arrivals.ts'
 import { formatCursor, parseCursor, type Positions } from './cursor.ts'
-import { type FilterQuery, filterOf } from './filter.ts'
-import { damageText, type Found } from './matches.ts'
+import { type FilterQuery, filtersOf } from './filter.ts'
+import { type Found, showMessage, undecoded } from './matches.ts'
 import { pace } from './pace.ts'
 import { PartitionScan, type ScanContext } from './partition-scan.ts'
 
-export interface SearchQuery extends FilterQuery {
+export interface SearchQuery extends FilterQuery, Partial<Showing> {
+  readonly decode?: boolean
   readonly partition?: readonly number[] | undefined
   readonly from?: string | undefined
   readonly since?: number | undefined
@@ -47,27 +49,35 @@ export class Search {
   #hasUnread = false
 
   /** Starts a search and fixes the offset range of each partition. Messages that arrive later are not searched. */
-  static async open (context: RouteContext, name: string, query: SearchQuery): Promise<Search> {
+  static async open (
+    context: RouteContext,
+    name: string,
+    query: SearchQuery,
+    contents = new Contents(context, query)
+  ): Promise<Search> {
     const topic = await topicOf(context, name).catch((error: unknown) => {
       throw lookupFailure(error, name, 'Read', undefined)
     })
     if (topic.internal) throw invalid(`topic ${name} is internal, and has no messages that clients can read`)
     // Check the Read permission explicitly, because for an empty topic there is no fetch that the broker could deny.
     await explainDenial(context, 'Read', 'topic', name)
-    const search = new Search(new Survey(context), topic, query)
+    const search = new Search(new Survey(context), topic, query, contents)
     await search.#findRanges(query)
     return search
   }
 
-  private constructor (survey: Survey, topic: TopicInfo, query: SearchQuery) {
+  private constructor (survey: Survey, topic: TopicInfo, query: SearchQuery, contents: Contents) {
     this.topic = topic
     this.#survey = survey
     this.#isolation = query.isolation
     this.#context = {
-      filter: filterOf(query),
+      filters: filtersOf(query),
+      contents,
       isBackwards: query.order === 'newest',
       fetch: async (partition, offset, maxBytes) => await this.#fetch(partition, offset, maxBytes),
-      onDamage: (partition, batch) => survey.note('CORRUPT_MESSAGE', damageText(partition, batch)),
+      onSkip: ({ code, detail }) => {
+        if (code !== undecoded || !survey.gaps.some(gap => gap.code === code)) survey.note(code, detail)
+      },
       bytes: 0
     }
   }
@@ -203,14 +213,17 @@ export async function searchOrWait (
   name: string,
   query: SearchQuery,
   { limit, wait: waitMs }: { readonly limit: number, readonly wait: number }
-): Promise<{ page: Page, positions: Positions }> {
+): Promise<{ page: SearchResult, positions: Positions }> {
   const waiting = AbortSignal.any([context.signal, timeoutSignal(waitMs)])
   const canWait = waitMs > 0 && query.order !== 'newest' && query.until === undefined
+  const contents = new Contents(context, query)
   for (let { cursor } = query;;) {
-    const search = await Search.open(context, name, { ...query, cursor })
-    const page = await search.page(limit)
+    const search = await Search.open(context, name, { ...query, cursor }, contents)
+    const found = await search.page(limit)
+    const page = { ...found, items: await Array.fromAsync(found.items, one => showMessage(one, contents)) }
     const { positions } = search
-    if (!canWait || page.items.length > 0 || !page.done || waiting.aborted) return { page, positions }
+    const hasNews = page.items.length > 0 || page.incomplete.length > 0
+    if (!canWait || hasNews || !page.done || waiting.aborted) return { page, positions }
     const batches = arrivals(context.cluster, name, positions, waiting, query)
     const { done } = await batches.next()
     await batches.return(undefined)

@@ -6,21 +6,25 @@ import { BrokerError } from '../../../client/errors/broker-error.ts'
 import { sleep } from '../../../client/timers.ts'
 import type { RouteContext } from '../../route-context.ts'
 import { attachment, type Showing } from '../bytes.ts'
+import { Contents } from '../contents.ts'
 import { problemOf, Refusal } from '../problem.ts'
 import type { Bytes } from '../schemas/common.ts'
 import type { Message } from '../schemas/messages.ts'
 import { requirePartitions } from '../survey/survey.ts'
 import { arrivals } from './arrivals.ts'
 import { formatCursor } from './cursor.ts'
-import { filterOf } from './filter.ts'
-import { damageText, searchBatches, showMessage } from './matches.ts'
+import { filtersOf } from './filter.ts'
+import { type Matching, searchBatches, showMessage, undecoded } from './matches.ts'
 import { pace } from './pace.ts'
 import { type Page, Search, type SearchQuery } from './search.ts'
 
 /** How often an idle stream sends a keep-alive. Proxies close a response that is silent for about a minute. */
 const heartbeatMs = 15_000
 const growthMs = 5000
+/** An export waits longer for the schema registry than a page does, because it is dearer to repeat. */
+const exportWaitMs = 5000
 const chunkLength = 64 * 1024
+const exportChunkLength = 2 ** 20
 
 /** Turns a generator into a response body. It pulls the next text only when the client has read the previous one. */
 function streamOf (texts: AsyncGenerator<string, void>, heartbeat?: string): ReadableStream<Uint8Array> {
@@ -75,7 +79,7 @@ async function* tailEvents (
 ): AsyncGenerator<string, void> {
   const { cluster, signal } = context
   const { rate = Infinity, isolation } = query
-  const filter = filterOf(query)
+  const [filters, contents] = [filtersOf(query), new Contents(context, query)]
   const positions = new Map(first)
   const id = (): string => `id: ${formatCursor(topic, positions)}\n`
   const options = { isolation, growthMs: query.partition === undefined ? growthMs : undefined }
@@ -86,22 +90,27 @@ async function* tailEvents (
     for await (const fetched of arrivals(cluster, topic.name, positions, signal, options)) {
       const { partition } = fetched
       let text = ''
-      const batches = searchBatches(fetched, filter, batch => {
-        text += event('skipped', { offsets: batch.last - batch.first + 1, detail: damageText(partition, batch) })
-      })
-      for await (const { matches, nextOffset } of batches) {
+      const skipped = new Map<string, Parameters<Matching['onSkip']>[0]>()
+      const onSkip: Matching['onSkip'] = more =>
+        skipped.set(more.code, { ...more, offsets: more.offsets + (skipped.get(more.code)?.offsets ?? 0) })
+      const chunk = (): string => {
+        const events = text + Array.from(skipped.values(), gap => event('skipped', gap)).join('')
+        text = ''
+        skipped.clear()
+        contents.release()
+        return `${events}${id()}\n`
+      }
+      for await (const { matches, nextOffset } of searchBatches(fetched, { filters, contents, onSkip })) {
         if (systemClock.monotonicMs() >= secondEndMs) [secondEndMs, count] = [systemClock.monotonicMs() + 1000, 0]
-        for (const message of matches) {
-          if (++count > rate) return yield `${text}${id()}\n`
-          text += event('message', showMessage({ ...message, partition }, query))
+        for await (const message of matches) {
+          if (++count > rate) return yield chunk()
+          text += event('message', await showMessage({ ...message, partition }, contents))
           positions.set(partition, message.offset + 1)
-          if (text.length < chunkLength) continue
-          yield `${text}${id()}\n`
-          text = ''
+          if (text.length >= chunkLength) yield chunk()
         }
         positions.set(partition, nextOffset)
       }
-      if (text !== '') yield `${text}${id()}\n`
+      if (text !== '' || skipped.size > 0) yield chunk()
       await pace(context, fetched.bytes.length)
     }
   }
@@ -127,21 +136,35 @@ type ExportQuery = SearchQuery & Showing & { readonly format: 'ndjson' | 'csv', 
 
 export async function download (context: RouteContext, topic: string, query: ExportQuery): Promise<Response> {
   const { format, limit = Infinity } = query
-  const search = await Search.open(context, topic, query)
+  const contents = new Contents(context, query, exportWaitMs)
+  const search = await Search.open(context, topic, query, contents)
+  const hasRegistry = context.registry !== undefined && contents.decodes
+  // Without a registry, a search for text or a key is one among bytes, and so is complete.
+  const needsDecoding = hasRegistry || (query.json ?? []).length > 0
   const nextPage = async (left: number): Promise<Page> => {
     const page = await search.page(Math.min(left, 1000))
-    const [gap] = page.incomplete
-    if (gap !== undefined) throw new Refusal(503, gap.code, `the export would be incomplete: ${gap.detail}`)
-    return page
+    const gap = page.incomplete.find(({ code }) => code !== undecoded || needsDecoding)
+    if (gap === undefined) return page
+    const advice = gap.code === undecoded ? '; decode=false searches only the bytes' : ''
+    throw new Refusal(503, gap.code, `the export would be incomplete: ${gap.detail}${advice}`)
   }
   // Read the first page before responding, so that its failure can still be reported as an HTTP error status.
   const firstPage = await nextPage(limit)
   async function* lines (): AsyncGenerator<string, void> {
-    if (format === 'csv') yield csvHead
+    if (format === 'csv') yield `${csvHead}${hasRegistry ? ',keyDecoded,valueDecoded,decodeError' : ''}\r\n`
     for (let [page, left] = [firstPage, limit];; page = await nextPage(left)) {
-      const messages = page.items.map(found => showMessage(found, query))
-      yield messages.map(format === 'csv' ? csvLine : message => `${writeJson(message)}\n`).join('')
-      left -= messages.length
+      let text = ''
+      for (const found of page.items) {
+        const message = await showMessage(found, contents)
+        text += format === 'csv' ? csvLine(message, hasRegistry) : `${writeJson(message)}\n`
+        if (text.length < exportChunkLength) continue
+        yield text
+        text = ''
+        contents.release()
+      }
+      yield text
+      contents.release()
+      left -= page.items.length
       if (page.done || left === 0) return
     }
   }
@@ -150,9 +173,9 @@ export async function download (context: RouteContext, topic: string, query: Exp
 }
 
 /** The CSV header row. It starts with a byte order mark, without which Excel does not read the file as UTF-8. */
-const csvHead = '\uFEFFpartition,offset,timestamp,key,keyEncoding,value,valueEncoding,headers\r\n'
+const csvHead = '\uFEFFpartition,offset,timestamp,key,keyEncoding,value,valueEncoding,headers'
 
-function csvLine ({ partition, offset, timestamp, key, value, headers }: Message): string {
+function csvLine ({ partition, offset, timestamp, key, value, headers }: Message, withDecoded: boolean): string {
   const cells = (bytes: Bytes | null): string[] =>
     bytes === null
       ? ['', 'null']
@@ -161,7 +184,12 @@ function csvLine ({ partition, offset, timestamp, key, value, headers }: Message
         bytes.base64 === undefined ? 'text' : 'base64'
       ]
   const time = new Date(timestamp).toJSON() ?? ''
-  return `${[partition, offset, time, ...cells(key), ...cells(value), csvCell(writeJson(headers))].join()}\r\n`
+  const row = [partition, offset, time, ...cells(key), ...cells(value), csvCell(writeJson(headers))]
+  if (withDecoded) {
+    row.push(...[key, value].map(part => cells(part?.decoded ?? null)[0]!))
+    row.push(csvCell(value?.decodeError ?? key?.decodeError ?? ''))
+  }
+  return `${row.join()}\r\n`
 }
 
 /**

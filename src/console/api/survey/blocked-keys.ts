@@ -1,7 +1,7 @@
 /** Finds the keys that hold up a share group's messages, and reads them with the caller's rights. */
 import { holdupsAt, joinHoldups, leadersOf, readKey } from '../../../client/admin/blocked-keys.ts'
 import type { TopicInfo } from '../../../client/cluster/cluster.ts'
-import { showBytes } from '../bytes.ts'
+import { Contents } from '../contents.ts'
 import type { GroupDetails } from '../schemas/groups.ts'
 import type { Survey } from './survey.ts'
 
@@ -21,12 +21,13 @@ export async function holdupsOf (
     )
   )
   const { keys, omitted, parked, waits } = joinHoldups((await Promise.all(lists)).flat())
+  const contents = new Contents(survey.context, excerpt)
   const blockedKeys = await Promise.all(
     keys.slice(0, keysMax).map(async blocked => {
       const topic = topics.find(({ name }) => name === blocked.topic)!
       const { leader } = topic.partitions[blocked.partition]!
       const key = await survey.attempt('the keys of messages', () => readKey(cluster, topic, blocked), leader)
-      return { ...blocked, key: key && showBytes(key, excerpt) }
+      return { ...blocked, key: key && (await contents.show({ key, value: null, headers: [] })).key }
     })
   )
   return { blockedKeys, omittedKeys: omitted + keys.length - blockedKeys.length, parked, waits }

@@ -29,7 +29,7 @@ function nodeFlags (memoryBytes: number): string[] {
   return [`--max-old-space-size=${heapMib}`, '--max-semi-space-size=8', '--v8-pool-size=1']
 }
 
-export interface ConsoleProcessOptions {
+export interface ConsoleProcessOptions extends Pick<ConsoleStart, 'registry'> {
   readonly socket: LocalSocket
   /** The module that the process runs. */
   readonly entry: URL
@@ -50,7 +50,7 @@ interface Run {
 }
 
 export class ConsoleProcess {
-  readonly #options: Required<ConsoleProcessOptions>
+  readonly #options: ConsoleProcessOptions & { readonly limits: typeof consoleLimits }
   #server: net.Server | undefined
   #run: Run | undefined
   #isPaused = false
@@ -90,7 +90,7 @@ export class ConsoleProcess {
   }
 
   #start (): Run | undefined {
-    const { socket: { key }, entry, logger, limits, memoryBytes } = this.#options
+    const { socket: { key }, entry, logger, limits, memoryBytes, registry } = this.#options
     let child: ChildProcess
     try {
       const { execArgv, env } = processFlags(this.#withPreloads)
@@ -128,7 +128,7 @@ export class ConsoleProcess {
       realTimers.clearTimeout(late)
       run.isReady = true
       logger.info({ consolePid: child.pid }, "the console's process has started")
-      child.send({ key, idleMs: limits.idleMs } satisfies ConsoleStart)
+      child.send({ key, idleMs: limits.idleMs, registry } satisfies ConsoleStart)
       for (const socket of run.waiting) pass(run, socket)
     })
     return run

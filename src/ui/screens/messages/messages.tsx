@@ -5,7 +5,7 @@ import type { Message } from '../../../console/api/schemas/messages.ts'
 import type { TopicDetails } from '../../../console/api/schemas/topics.ts'
 import { Opener } from '../../components/action.tsx'
 import { Button, Card, Empty } from '../../components/basics.tsx'
-import { Excerpt, excerptBytes } from '../../components/bytes.tsx'
+import { DecodeErrors, Excerpt, excerptBytes } from '../../components/bytes.tsx'
 import { Command } from '../../components/code.tsx'
 import { AddressForm, Checkbox, Input, momentOf, Row, Select, type Values } from '../../components/fields.tsx'
 import { Icon } from '../../components/icon.tsx'
@@ -124,11 +124,12 @@ function Found ({ topic: { name, messages: stored }, submits }: { topic: TopicDe
       Produce one with the button above, with any Kafka client, or with curl.
     </Empty>
     : <Empty icon='search' title='No message matches'>
-      The whole range was searched. Text must match in upper and lower case.
+      {progress.gaps.length === 0 && 'The whole range was searched. '}Text must match in upper and lower case.
     </Empty>
   return <>
     {problem && <Failure problem={problem} />}
     <Gaps gaps={progress.gaps} />
+    <DecodeErrors of={messages.flatMap(({ key, value }) => [value, key])} />
     {messages.length > 0 ? <MessageTable messages={messages} /> : isDone && empty}
     <footer aria-busy={isRunning}>
       <span role='status'>
@@ -151,10 +152,12 @@ function Live ({ topic }: { topic: string }): VNode {
   })
   const list = useRef<HTMLDivElement>(null)
   const isHeld = (): boolean => isSelecting.value || (list.current?.querySelector('.table')?.scrollTop ?? 0) > 0
-  const { messages, skipped, isConnected, problem } = useTail(topic, call, isHeld)
+  const { messages, skipped, gaps, isConnected, problem } = useTail(topic, call, isHeld)
   useViewCall(call)
   return <div class='loaded' ref={list}>
     {problem && <Failure problem={problem} />}
+    <Gaps gaps={gaps} />
+    <DecodeErrors of={messages.flatMap(({ key, value }) => [value, key])} />
     {messages.length > 0
       ? <MessageTable messages={messages} />
       : <Empty icon='play' title='Waiting for new messages'>They appear here as soon as they are committed.</Empty>}

@@ -12,13 +12,12 @@ export function Produce ({ topic }: { topic: string }): VNode {
     title={`Produce a message to ${topic}`}
     submit='Produce'
     needs={onTopic('Write', topic)}
-    call={({ key, value = '', form, headers, partition, delay, messageGroup, ownId, hold, priority }) =>
+    call={({ headers, partition, delay, messageGroup, ownId, hold, priority, ...content }) =>
       api('POST /topics/:topic/messages/batch', {
         topic,
         body: {
           messages: [{
-            key,
-            value: form === 'null' ? null : form === 'base64' ? { base64: value.replace(/\s/g, '') } : value,
+            ...contentIn(content),
             headers: headersIn({ headers }),
             partition: numberOf(partition),
             delay,
@@ -37,8 +36,23 @@ export function Produce ({ topic }: { topic: string }): VNode {
           <Select
             name='form'
             label='Format'
-            options={[['text', 'Text or JSON'], ['base64', 'Base64'], ['null', 'Null (a tombstone)']]} />
+            options={[
+              ['text', 'Text or JSON'],
+              ['subject', 'JSON, encoded with a schema'],
+              ['base64', 'Base64'],
+              ['null', 'Null (a tombstone)']
+            ]} />
         </Row>
+        {form === 'subject' && <Row>
+          <Input
+            name='subject'
+            label='Subject'
+            initial={`${topic}-value`}
+            required
+            hint='Its latest version is used.' />
+          <Input name='keySubject' label='Subject of the key' placeholder='None' />
+          <Input name='messageType' label='Protobuf message' placeholder='The first' />
+        </Row>}
         {form !== 'null' && <TextArea name='value' label='Value' />}
         <HeadersField />
         <Row>
@@ -62,6 +76,16 @@ export function Produce ({ topic }: { topic: string }): VNode {
         </details>
       </>}
   </Action>
+}
+
+function contentIn ({ key, value = '', form, subject, keySubject, messageType }: Values) {
+  if (form === 'null') return { key, value: null }
+  if (form !== 'subject') return { key, value: form === 'base64' ? { base64: value.replace(/\s/g, '') } : value }
+  // The JSON is sent as text, because parsing it here would round large numbers.
+  return {
+    key: key === undefined || keySubject === undefined ? key : { subject: keySubject, text: key },
+    value: { subject: subject ?? '', messageType, text: value }
+  }
 }
 
 export function HeadersField ({ initial }: { initial?: string | undefined }): VNode {

@@ -1,5 +1,6 @@
 /** Follows the new messages of a topic. */
 import { useEffect, useState } from 'preact/hooks'
+import type { Gap } from '../../../console/api/schemas/common.ts'
 import type { Message } from '../../../console/api/schemas/messages.ts'
 import { api } from '../../state/api.ts'
 import { Problem, send } from '../../state/request.ts'
@@ -10,6 +11,8 @@ export interface Tail {
   readonly messages: readonly Message[]
   /** The number of offsets that the broker skipped, because messages arrive faster than the page shows them. */
   readonly skipped: number
+  /** The latest reason why messages could not be read. */
+  readonly gaps?: readonly Gap[]
   readonly isConnected: boolean
   readonly problem?: Problem | undefined
 }
@@ -54,7 +57,10 @@ export function useTail (topic: string, call: Call, isHeld: () => boolean): Tail
       source = new EventSource(urlOf({ ...call, query: { ...call.query, cursor } }))
       on('ready', () => ({ isConnected: true, problem: undefined }))
       on<Message>('message', message => ({ messages: [message, ...tail.messages.slice(0, tailMessagesMax - 1)] }))
-      on<{ offsets: number }>('skipped', ({ offsets }) => ({ skipped: tail.skipped + offsets }))
+      on<Gap | { offsets: number }>(
+        'skipped',
+        event => 'code' in event ? { gaps: [event] } : { skipped: tail.skipped + event.offsets }
+      )
       on<{ status: number, detail: string }>('problem', ({ status, detail }) => ({
         problem: new Problem(status, detail)
       }))

@@ -1,0 +1,87 @@
+/** Implements --decode and --schema for the commands that print messages. */
+import { JsonText } from '../../base/text/json-text.ts'
+import { CodecError } from '../../schemas/codec.ts'
+import { Decoder } from '../../schemas/decoder.ts'
+import { decodeFrame, type Decoding } from '../../schemas/schema.ts'
+import { type Content, frameOf, type Part, typedKey } from '../../schemas/wire.ts'
+import type { Session } from '../client-session.ts'
+import { CliError, exitCode } from '../failure.ts'
+import { printNote } from '../terminal/output.ts'
+import type { SchemaFlags } from './schema-flags.ts'
+import { openRegistry, readSchemaFile, registryAdvice, type SchemaFile } from './schema-sources.ts'
+
+const notesMax = 10
+
+export interface DecodedMessage {
+  /** Like `value`, JSON if it was decoded, and otherwise the original bytes. */
+  readonly key: Uint8Array | null
+  readonly value: Uint8Array | null
+  /** The fields that --json prints beside the original bytes. */
+  readonly fields: object
+}
+
+export class MessageDecoder {
+  readonly #decoder: Decoder
+  readonly #file: SchemaFile | undefined
+  readonly #noted = new Set<string>()
+
+  static async open (session: Session, flags: SchemaFlags): Promise<MessageDecoder> {
+    if (flags.messageType !== undefined && flags.schema === undefined) {
+      throw new CliError('--message-type needs --schema', exitCode.usage)
+    }
+    const decoder = new Decoder(openRegistry(session, flags) ?? registryAdvice, session.config.timeoutMs / 2)
+    return new MessageDecoder(decoder, await readSchemaFile(flags))
+  }
+
+  private constructor (decoder: Decoder, file: SchemaFile | undefined) {
+    this.#decoder = decoder
+    this.#file = file
+  }
+
+  async decode (content: Content): Promise<DecodedMessage> {
+    const [key, value] = [await this.#part(content, 'key'), await this.#part(content, 'value')]
+    return {
+      key: key?.json === undefined ? content.key : Buffer.from(key.json),
+      value: value?.json === undefined ? content.value : Buffer.from(value.json),
+      fields: { ...key && fieldsOf('key', key), ...value && fieldsOf('value', value) }
+    }
+  }
+
+  async hasKey (content: Content, wanted: string): Promise<boolean> {
+    const { json } = await this.#part(content, 'key') ?? {}
+    return json !== undefined && (json === wanted || typedKey(json) === wanted)
+  }
+
+  async #part (content: Content, part: Part): Promise<Decoding | undefined> {
+    const frame = frameOf(content, part)
+    const decoding = part === 'value' && this.#file !== undefined
+      ? decodeByFile(this.#file, content)
+      : frame && await this.#decoder.decode(frame)
+    if (decoding?.error !== undefined && this.#noted.size < notesMax && !this.#noted.has(decoding.error)) {
+      this.#noted.add(decoding.error)
+      printNote(`note: some messages are left as bytes, because ${decoding.error}`)
+    }
+    return decoding
+  }
+}
+
+/** The whole value is tried first, because plain Avro may begin with what looks like a prefix. */
+function decodeByFile ({ schema, codec }: SchemaFile, content: Content): Decoding | undefined {
+  if (content.value === null) return undefined
+  const frame = frameOf(content, 'value')
+  if (frame?.payload !== undefined) return decodeFrame(schema, frame)
+  const about = { format: schema.format, name: codec.name }
+  try {
+    return { json: codec.decode(content.value), schema: about }
+  } catch (error) {
+    if (!(error instanceof CodecError)) throw error
+    if (frame !== undefined) return decodeFrame(schema, frame)
+    return { error: `the bytes do not fit ${codec.name}: ${error.message}`, schema: about }
+  }
+}
+
+const fieldsOf = (part: Part, { json, error, schema }: Decoding): object => ({
+  [`${part}Decoded`]: json && new JsonText(json),
+  [`${part}Schema`]: schema,
+  [`${part}DecodeError`]: error
+})

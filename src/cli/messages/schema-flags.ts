@@ -1,0 +1,39 @@
+/** Declares the flags with which commands decode and encode messages. */
+import type { Command } from 'commander'
+import { collect } from '../command.ts'
+
+export interface SchemaFlags {
+  readonly decode?: boolean
+  readonly subject?: string
+  readonly subjectVersion?: string
+  readonly keySubject?: string
+  readonly schema?: readonly string[]
+  readonly messageType?: string
+  readonly schemaRegistryUrl?: string
+}
+
+export const usesSchemas = (flags: SchemaFlags): boolean =>
+  (flags.decode ?? flags.subject ?? flags.subjectVersion ?? flags.keySubject ?? flags.schema ?? flags.messageType ??
+    flags.schemaRegistryUrl) !== undefined
+
+export function addSchemaFlags (command: Command, direction: 'decode' | 'encode'): void {
+  command.optionsGroup('Avro, Protobuf and JSON Schema:')
+  if (direction === 'decode') command.option('--decode', 'print keys and values that name a schema as JSON')
+  else {
+    command.option('--subject <name>', 'encode each value, given as JSON, with this subject of the registry')
+      .option('--subject-version <n>', 'the version of --subject (default: the latest)')
+      .option('--key-subject <name>', 'encode --key with this subject')
+  }
+  command
+    .option(
+      '--schema-registry-url <url>',
+      "the registry (default: the profile's schema_registry.url, else RINGMQ_SCHEMA_REGISTRY_URL)"
+    )
+    .option(
+      '--schema <file>',
+      `${direction} values with an .avsc or .proto file instead of a registry; repeat it for referenced files`,
+      collect
+    )
+    .option('--message-type <name>', "the Protobuf message (default: the schema's first)")
+    .optionsGroup('Options:')
+}

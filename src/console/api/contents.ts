@@ -1,0 +1,76 @@
+/** Shows the messages of one request. A key or value that names a schema gets its decoded form beside its bytes. */
+import { setImmediate } from 'node:timers/promises'
+import { systemClock } from '../../base/clock.ts'
+import type { Decoder } from '../../schemas/decoder.ts'
+import type { Decoding } from '../../schemas/schema.ts'
+import { type Content, frameOf, type Part } from '../../schemas/wire.ts'
+import type { RouteContext } from '../route-context.ts'
+import { showBytes, type Showing } from './bytes.ts'
+import type { Payload } from './schemas/common.ts'
+
+/** After running for this long, a request yields to the event loop so that others can run. */
+const sliceMs = 10
+/** Decoded messages can be far larger than their bytes, which bound a page. */
+const decodedBytesMax = 16 * 2 ** 20
+
+export class Contents {
+  readonly decodes: boolean
+  readonly #context: RouteContext
+  readonly #showing: Showing
+  readonly #waitMs: number
+  #decoder: Decoder | undefined
+  #decodedBytes = 0
+  #sliceEndMs = 0
+
+  /** @param waitMs  how long the request waits for the registry before it shows only bytes */
+  constructor (context: RouteContext, showing: Partial<Showing> & { readonly decode?: boolean }, waitMs = 2000) {
+    this.decodes = showing.decode !== false
+    this.#context = context
+    this.#showing = { as: 'text', ...showing }
+    this.#waitMs = waitMs
+  }
+
+  /** Returns undefined for a key or value without a schema. */
+  async decode (content: Content, part: Part): Promise<Decoding | undefined> {
+    const frame = this.decodes ? frameOf(content, part) : undefined
+    if (frame === undefined) return undefined
+    await this.maybeYield()
+    this.#decoder ??= (await import('./registry.ts')).openDecoder(this.#context, this.#waitMs)
+    return await this.#decoder.decode(frame)
+  }
+
+  async maybeYield (): Promise<void> {
+    if (systemClock.monotonicMs() < this.#sliceEndMs) return
+    await setImmediate()
+    this.#context.signal.throwIfAborted()
+    this.#sliceEndMs = systemClock.monotonicMs() + sliceMs
+  }
+
+  async show (content: Content) {
+    const plain = (bytes: Uint8Array | null): Payload | null => bytes && showBytes(bytes, this.#showing)
+    const { key, value, headers } = content
+    return {
+      key: frameOf(content, 'key') === undefined ? plain(key) : await this.#showDecoded(content, 'key'),
+      value: frameOf(content, 'value') === undefined ? plain(value) : await this.#showDecoded(content, 'value'),
+      headers: headers.map(({ key, value }) => ({ name: key, value: plain(value) }))
+    }
+  }
+
+  /** Stops counting what was shown so far, because a stream has sent it, or the caller bounds it. */
+  release (): void {
+    this.#decodedBytes = 0
+  }
+
+  async #showDecoded (content: Content, part: Part): Promise<Payload> {
+    const { as, truncate = Infinity } = this.#showing
+    const bytes = showBytes(content[part]!, this.#showing)
+    if (this.#decodedBytes >= decodedBytesMax) {
+      return { ...bytes, decodeError: 'the response is too large; ask for fewer messages' }
+    }
+    const { json, error, schema } = await this.decode(content, part) ?? {}
+    if (json === undefined) return { ...bytes, schema, decodeError: error }
+    const decoded = showBytes(Buffer.from(json), { as: as === 'json' ? as : 'text', truncate })
+    this.#decodedBytes += Math.min(decoded.size, truncate)
+    return { ...bytes, schema, decoded }
+  }
+}

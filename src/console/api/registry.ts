@@ -1,0 +1,49 @@
+/** The console's use of the schema registry. This file is loaded for the first message that has a schema. */
+import { writeJson } from '../../base/text/json-text.ts'
+import { CodecError } from '../../schemas/codec.ts'
+import { Decoder } from '../../schemas/decoder.ts'
+import { RegistryError } from '../../schemas/registry-client.ts'
+import { type Encode, encodeKey, Registry } from '../../schemas/registry.ts'
+import type { Part } from '../../schemas/wire.ts'
+import type { RouteContext } from '../route-context.ts'
+import { conflict, invalid, notFound, Refusal } from './problem.ts'
+import type { BySubject } from './schemas/messages.ts'
+
+const advice = 'start the brokers with schema_registry.url'
+const subjectsMax = 16
+/** A schema's defaults can make the messages much larger than the request. */
+const encodedBytesMax = 16 * 2 ** 20
+
+let shared: Registry | undefined
+const registryOf = ({ registry }: RouteContext): Registry | undefined => registry && (shared ??= new Registry(registry))
+
+export const openDecoder = (context: RouteContext, waitMs: number): Decoder =>
+  new Decoder(registryOf(context) ?? advice, waitMs)
+
+/** Returns a function that encodes the keys and values of one request. Both throw a Refusal. */
+export function openEncoder (context: RouteContext) {
+  const registry = registryOf(context)
+  if (registry === undefined) throw conflict('NO_SCHEMA_REGISTRY', `a subject needs a schema registry; ${advice}`)
+  const encoders = new Map<string, Encode>()
+  let encodedBytes = 0
+  return async (given: BySubject, part: Part, index: number): Promise<Uint8Array> => {
+    const name = JSON.stringify([given.subject, given.version, given.messageType])
+    try {
+      if (!encoders.has(name)) encoders.set(name, await registry.encoder(given))
+      if (encoders.size > subjectsMax) throw invalid(`a batch may use at most ${subjectsMax} schemas`)
+      const [encode, json] = [encoders.get(name)!, 'text' in given ? given.text : writeJson(given.json)]
+      const bytes = part === 'key' ? encodeKey(encode, json) : encode(json)
+      encodedBytes += bytes.length
+      if (encodedBytes <= encodedBytesMax) return bytes
+      throw new Refusal(413, 'MESSAGE_TOO_LARGE', `the encoded messages exceed ${encodedBytesMax / 2 ** 20} MiB`)
+    } catch (error) {
+      if (error instanceof CodecError) {
+        throw invalid(`the ${part} of message ${index + 1} does not fit ${given.subject}: ${error.message}`)
+      }
+      if (!(error instanceof RegistryError)) throw error
+      throw error.problem === 'notFound'
+        ? notFound(error.message, 'SCHEMA_NOT_FOUND')
+        : new Refusal(503, 'SCHEMA_REGISTRY_UNAVAILABLE', error.message)
+    }
+  }
+}

@@ -1,0 +1,114 @@
+/** Reads from a schema registry over HTTP. It calls only the configured address, so it follows no redirect. */
+import { once } from 'node:events'
+import { readFile } from 'node:fs/promises'
+import http from 'node:http'
+import https from 'node:https'
+import { isErrorNamed } from '../base/host/realms.ts'
+import { decodeText } from '../base/text/text-encoding.ts'
+import type { RegistryAccess } from '../config/registry-settings.ts'
+
+const responseBytesMax = 4 * 2 ** 20
+const connectionsMax = 8
+
+/** The text is meant for users. It quotes neither the login nor the registry's response. */
+export class RegistryError extends Error {
+  override readonly name = 'RegistryError'
+  readonly problem: 'notFound' | 'denied' | 'unreachable'
+
+  constructor (what: string, problem: RegistryError['problem'] = 'unreachable') {
+    super(`the schema registry ${what}`)
+    this.problem = problem
+  }
+}
+
+export const tooSlow = 'has not responded in time'
+
+export class RegistryClient {
+  readonly #access: RegistryAccess
+  readonly #url: URL
+  readonly #agent: http.Agent
+
+  constructor (access: RegistryAccess) {
+    this.#access = access
+    this.#url = new URL(access.url)
+    const { Agent } = this.#url.protocol === 'https:' ? https : http
+    // An idle connection is closed soon, before the server or a firewall would drop it.
+    this.#agent = new Agent({ keepAlive: true, timeout: 1000, maxSockets: connectionsMax })
+  }
+
+  /**
+   * @param what  names the resource if the registry lacks it
+   * @throws RegistryError
+   */
+  async get (path: string, what: string, signal: AbortSignal): Promise<unknown> {
+    let request: http.ClientRequest | undefined
+    try {
+      request = http.get(this.#url, {
+        ...await this.#credentials(),
+        path: `${this.#url.pathname.replace(/\/+$/, '')}/${path}`,
+        agent: this.#agent,
+        signal
+      }).on('error', () => {})
+      const [response] = await once(request, 'response', { signal }) as [http.IncomingMessage]
+      const body = await bodyOf(response)
+      checkStatus(response.statusCode!, what, body)
+      return JSON.parse(body)
+    } catch (error) {
+      request?.destroy()
+      if (error instanceof RegistryError) throw error
+      if (isErrorNamed(error, 'SyntaxError')) throw notConfluent()
+      const { code, name } = error as NodeJS.ErrnoException
+      throw new RegistryError(signal.aborted ? tooSlow : `cannot be reached (${code ?? name})`)
+    }
+  }
+
+  /** Reads the files for each request, so that they can be renewed without a restart. */
+  async #credentials (): Promise<https.RequestOptions> {
+    const { user, password, passwordFile, tokenFile, caFile, certFile, keyFile } = this.#access
+    const [secret = password, token, ca, cert, key] = await Promise.all(
+      Object.entries({ password: passwordFile, token: tokenFile, ca: caFile, cert: certFile, key: keyFile })
+        .map(async ([name, path]) => path ? await readSetting(name, path) : undefined)
+    )
+    const accept = 'application/vnd.schemaregistry.v1+json, application/json'
+    return {
+      headers: { accept, 'user-agent': 'ringmq', ...token && { authorization: `Bearer ${token}` } },
+      ...user && { auth: `${user}:${secret}` },
+      ca,
+      cert,
+      key,
+      allowPartialTrustChain: ca !== undefined
+    }
+  }
+}
+
+export const notConfluent = (): RegistryError =>
+  new RegistryError("does not respond like Confluent's API; check the path in its address")
+
+async function readSetting (name: string, path: string): Promise<string> {
+  const bytes = await readFile(path).catch(({ code }: NodeJS.ErrnoException) => {
+    throw new RegistryError(`was not asked, because schema_registry.${name}_file cannot be read (${code})`, 'denied')
+  })
+  return decodeText(bytes).trim()
+}
+
+async function bodyOf (response: AsyncIterable<Buffer>): Promise<string> {
+  const chunks: Buffer[] = []
+  let bytes = 0
+  for await (const chunk of response) {
+    bytes += chunk.length
+    if (bytes > responseBytesMax) throw new RegistryError(`has sent more than ${responseBytesMax / 2 ** 20} MiB`)
+    chunks.push(chunk)
+  }
+  return Buffer.concat(chunks).toString()
+}
+
+function checkStatus (status: number, what: string, body: string): void {
+  if (status === 200) return
+  if (status === 404) {
+    throw body.includes('"error_code"') ? new RegistryError(`has no ${what}`, 'notFound') : notConfluent()
+  }
+  if (status === 401 || status === 403) {
+    throw new RegistryError(`denies access to ${what} (status ${status}); check the login`, 'denied')
+  }
+  throw new RegistryError(`responds with status ${status}${status < 400 ? '; redirects are not followed' : ''}`)
+}

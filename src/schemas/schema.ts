@@ -1,0 +1,94 @@
+/** A schema in any of the three formats. Each format's codec is loaded with the first schema that needs it. */
+import { isUtf8 } from 'node:buffer'
+import { bufferOf } from '../base/buffers.ts'
+import { JsonText } from '../base/text/json-text.ts'
+import { type Codec, CodecError, codecLimits, type SchemaSource } from './codec.ts'
+import { type Frame, type SchemaId, Varints } from './wire.ts'
+
+export type Format = 'avro' | 'protobuf' | 'json'
+
+export interface Schema {
+  readonly format: Format
+  /** Only a Protobuf schema has several types of messages to choose from. @throws CodecError */
+  message(which?: readonly number[] | string): Codec & { readonly indexes?: readonly number[] }
+}
+
+/** A key or value as JSON, or the reason why it cannot be decoded. */
+export interface Decoding {
+  readonly json?: string
+  readonly error?: string
+  readonly schema: { readonly id?: SchemaId, readonly format?: Format, readonly name?: string | undefined }
+}
+
+/** @throws CodecError */
+export async function compile (format: Format, source: SchemaSource): Promise<Schema> {
+  if (format === 'json') return jsonSchema
+  if (format === 'avro') {
+    const codec = (await import('./avro/avro-codec.ts')).avroCodec(source)
+    return { format, message: () => codec }
+  }
+  const file = (await import('./protobuf/protobuf-schema.ts')).protobufSchema(source)
+  return { format, message: which => file.message(which) }
+}
+
+/** Messages of JSON Schema are plain JSON. They are not validated, because validators turn a schema into code. */
+export const jsonSchema: Schema = {
+  format: 'json',
+  message: () => ({
+    name: '',
+    decode: bytes => oneLine(isUtf8(bytes) ? bufferOf(bytes).toString() : ''),
+    encode: json => Buffer.from(oneLine(json))
+  })
+}
+
+function oneLine (json: string): string {
+  if (json.length > codecLimits.messageLengthMax) throw new CodecError('it is too long')
+  try {
+    JSON.parse(json)
+  } catch {
+    throw new CodecError('it is not JSON')
+  }
+  return new JsonText(json).text
+}
+
+/** Confluent's serializers omit the length of a message whose whole Avro schema is `bytes`. */
+export function asRegistered (schema: Schema): Schema {
+  const codec = schema.format === 'avro' ? schema.message() : undefined
+  if (codec?.name !== 'bytes') return schema
+  const withoutLength = (bytes: Uint8Array): Uint8Array => bytes.subarray(bytes.findIndex(byte => byte < 0x80) + 1)
+  return {
+    format: 'avro',
+    message: () => ({
+      name: codec.name,
+      decode: bytes => codec.decode(Buffer.concat([Uint8Array.from(varint(2 * bytes.length)), bytes])),
+      encode: json => withoutLength(codec.encode(json))
+    })
+  }
+}
+
+export function decodeFrame ({ format, message }: Schema, { id, rest, payload }: Frame): Decoding {
+  try {
+    const varints = new Varints(rest)
+    const codec = message(format === 'protobuf' ? readIndexes(varints) : undefined)
+    const json = codec.decode(payload ?? rest.subarray(varints.at))
+    return { json, schema: { id, format, name: codec.name || undefined } }
+  } catch (error) {
+    if (!(error instanceof CodecError)) throw error
+    return { error: `the bytes do not fit schema ${id}: ${error.message}`, schema: { id, format } }
+  }
+}
+
+/** Reads a count, and that many indexes. The count 0 is short for the file's first message. */
+function readIndexes (varints: Varints): number[] {
+  const count = varints.next()
+  if (count === 0) return [0]
+  const indexes = Array.from({ length: count <= codecLimits.depthMax ? count : 0 }, () => varints.next())
+  if (indexes.length > 0 && indexes.every(index => index >= 0)) return indexes
+  throw new CodecError('the message indexes are damaged')
+}
+
+export function writeIndexes (indexes: readonly number[]): Uint8Array {
+  return Uint8Array.from(indexes.join() === '0' ? [0] : [indexes.length, ...indexes].flatMap(one => varint(2 * one)))
+}
+
+const varint = (value: number): number[] => value < 0x80 ? [value] : [value & 0x7f | 0x80, ...varint(value >>> 7)]

@@ -1,0 +1,258 @@
+/** Messages with schemas in the HTTP API and the CLI, also while the registry is missing or hangs. */
+import { spawn } from 'node:child_process'
+import { once } from 'node:events'
+import { existsSync, readFileSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import t from 'tap'
+import { adopt } from '../../bench/process-stats.ts'
+import { useCurrentBuild } from '../../scripts/build/current.mjs'
+import { RingMQ } from '../../src/index.ts'
+import { openBroker } from '../broker/kit.ts'
+import { runHere } from '../cli/in-process.ts'
+import { connect } from '../client/consumer-kit.ts'
+import { apiOf, okOf } from '../console/api/kit.ts'
+import { open } from '../console/http-kit.ts'
+import { freePort } from '../ports.ts'
+import { openSecuredBroker, securityFolder } from '../security/kit.ts'
+import { until } from '../until.ts'
+import { avroOrder, framed, guid, lamp, lamps, serveRegistry, shop } from './registry-kit.ts'
+
+t.setTimeout(300_000)
+
+/** 8,192 items of one byte each become a MiB of JSON. */
+const wide = { type: 'array', items: { type: 'enum', name: 'Wide', symbols: ['w'.repeat(125)] } }
+const registry = await serveRegistry(t, {
+  ...shop,
+  'schemas/ids/5': { schema: JSON.stringify(wide) },
+  'schemas/ids/9' () {}
+})
+const broker = await openBroker(t, { threads: 1, httpConsole: 'on', schemaRegistryUrl: registry.url })
+const [client, api] = [connect(t, broker), apiOf(broker.address)]
+const ok = okOf(api)
+const largest = '9223372036854775807'
+const atRegistry = ['--schema-registry-url', registry.url]
+const cli = async (...args: string[]) => await runHere(t, [...args, '--broker', broker.address])
+const undecoded = [{ code: 'UNDECODED_MESSAGE' }]
+
+/** On a busy machine, the first response may come before the schema. */
+const decodedAt = async (path: string, get = ok) =>
+  await until(async () => (await get(`GET ${path}`)).items.at(-1).value.decoded !== undefined)
+
+await t.test('a search finds the fields of each format, also behind plain messages of its batch', async t => {
+  for (const [topic, message] of Object.entries(lamps)) {
+    await client.producer().sendBatch([
+      { topic, key: 'k', value: 'x'.repeat(200) },
+      { topic, value: null },
+      { topic, ...message }
+    ])
+    await decodedAt(`/topics/${topic}/messages`)
+    for (const query of ['json=price=20', 'contains=%22price%22:20&order=newest', 'contains=lamp&json=price%3E19']) {
+      const { items, incomplete } = await ok(`GET /topics/${topic}/messages?${query}&as=base64`)
+      t.has(items, [{ value: { base64: message.value.toString('base64'), decoded: { text: lamp } } }], query)
+      t.same([items.length, incomplete], [1, []])
+    }
+    t.same((await ok(`GET /topics/${topic}/messages?json=price=21`)).items, [])
+    t.equal((await cli('consume', topic, '--from', '2', '--decode', ...atRegistry)).stdout, `${lamp}\n`)
+  }
+  t.has((await ok('GET /topics/header/partitions/0/messages/2?as=json')).value, {
+    decoded: { json: { price: 20 } },
+    schema: { id: guid, format: 'protobuf', name: 'Shop.Order' }
+  })
+  t.has((await ok('GET /topics/avro/messages?from=2&truncate=3')).items[0].value.decoded, {
+    text: '{"i',
+    truncated: true
+  })
+  t.match((await api('GET /topics/avro/messages/export?format=csv&json=price=20')).text, lamp.replaceAll('"', '""'))
+  t.equal((await cli('consume', 'avro', '--from', '2')).stdout, `${lamps.avro.value}\n`, 'the default output stays')
+})
+
+await t.test('without a registry, a search says what it could not read', async t => {
+  const bare = await openBroker(t, { threads: 1, httpConsole: 'on' })
+  const api = apiOf(bare.address)
+  await connect(t, bare).producer().sendBatch(Object.entries(lamps).map(([topic, message]) => ({ topic, ...message })))
+  for (const topic of ['avro', 'protobuf', 'header']) {
+    const { json } = await api(`GET /topics/${topic}/messages?json=price=20`)
+    t.match(json.incomplete, [{ ...undecoded[0], detail: 'schema_registry.url' }])
+  }
+  t.equal((await api('GET /topics/json/messages?json=price=20')).json.items.length, 1)
+  t.same((await api('GET /topics/avro/messages?json=price=20&key=other')).json.incomplete, [], 'it could not match')
+  t.equal((await api('GET /topics/avro/messages/export?contains=book')).status, 200)
+  t.equal((await api('GET /topics/avro/messages/export?json=price=20')).status, 503)
+  const messages = [{ value: { subject: 'orders', text: lamp } }]
+  t.equal((await api('POST /topics/avro/messages/batch', { messages })).json.code, 'NO_SCHEMA_REGISTRY')
+})
+
+await t.test('while the registry hangs, messages show as bytes with the reason', async t => {
+  const [value, reason] = [framed(9, 'abc'), 'the schema registry has not responded in time']
+  await client.producer().sendBatch(
+    [...Array(50).fill(value), lamps.avro.value].map(value => ({ topic: 'late', value }))
+  )
+  const { items } = await ok('GET /topics/late/messages')
+  t.has(items.slice(49), [
+    { value: { text: String(value), decodeError: reason } },
+    { value: { decoded: { text: lamp } } }
+  ])
+  t.has(await ok('GET /topics/late/messages?json=price=21&wait=60s'), { incomplete: undecoded })
+  t.match((await api('GET /topics/late/messages/export?contains=lamp&decode=false')).text, '"offset":50')
+  let events = ''
+  for await (const chunk of await open(broker.address, '/api/v1/topics/late/messages/tail?from=0&json=price=20')) {
+    if ((events += chunk).includes('"decoded"') && events.includes('"offsets"')) break
+  }
+  t.match(events, /event: skipped\n.*UNDECODED_MESSAGE.*"offsets":50/)
+  t.same(await cli('consume', 'late', '--count', '50', '--decode', ...atRegistry), {
+    code: 0,
+    stdout: `${value}\n`.repeat(50),
+    stderr: `note: some messages are left as bytes, because ${reason}\n`
+  })
+})
+
+await t.test('a page bounds its decoded messages, and an export has all', async t => {
+  await client.producer().sendBatch(
+    Array(17).fill({ topic: 'wide', value: framed(5, [0x80, 0x80, 1], '\0'.repeat(8193)) })
+  )
+  await decodedAt('/topics/wide/messages?limit=1&truncate=1')
+  t.match((await ok('GET /topics/wide/messages')).items[16].value.decodeError, 'ask for fewer messages')
+  t.equal((await api('GET /topics/wide/messages/export')).text.match(/"decoded"/g)?.length, 17)
+})
+
+await t.test('the API sends by subject, and nothing of a batch that does not fit', async t => {
+  const send = async (...messages: string[]) =>
+    await api('POST /topics/sent/messages/batch', `{"messages":[${messages}]}`)
+  const good = `{"key":{"subject":"ids","json":${largest}},"value":{"subject":"orders","json":${lamp}}}`
+  t.match((await send(good, good.replace('20}', 'true}'))).json, { status: 400, detail: /message 2 .*price/ })
+  t.match((await send(good.replace('orders', 'odrers'))).json, { status: 404, detail: 'no subject "odrers"' })
+  await send(good, good.replace('"orders"', '"orders","version":1,"messageType":"Shop.Order"'))
+  await until(async () => (await ok(`GET /topics/sent/messages?key=${largest}`)).items.length === 2)
+  t.equal((await cli('consume', 'sent')).stdout, `${lamps.avro.value}\n${lamps.protobuf.value}\n`)
+})
+
+await t.test('a caller without Write cannot make the console ask the registry', async t => {
+  const folder = await securityFolder(t)
+  const { url, requests } = await serveRegistry(t, shop)
+  const { address } = await openSecuredBroker(t, folder, { threads: 1, httpConsole: 'on', schemaRegistryUrl: url })
+  await okOf(apiOf(address, { ca: folder.ca, auth: `admin:${folder.adminPassword}` }))('PUT /users/eve', {
+    password: 'a long password'
+  })
+  const eve = apiOf(address, { ca: folder.ca, auth: 'eve:a long password' })
+  const { status } = await eve('POST /topics/sent/messages/batch', {
+    messages: [{ value: { subject: 'orders', json: {} } }]
+  })
+  t.same([status, requests.length], [403, 0])
+})
+
+await t.test('delayed messages, schedules, reads of groups and dead letters are decoded', async t => {
+  const [value, shown] = [{ base64: lamps.avro.value.toString('base64') }, { value: { decoded: { text: lamp } } }]
+  const { results } = await ok('POST /topics/sent/messages/batch', { messages: [{ value, delay: '1h' }] })
+  t.has(await ok(`GET /topics/sent/delayed/${results[0].id}`), shown)
+  await ok('PUT /topics/sent/schedules/yearly', { value, cron: '0 0 29 2 *' })
+  t.has(await ok('GET /topics/sent/schedules/yearly'), shown)
+  t.has((await ok('POST /groups/readers/read', { topic: 'sent' })).items[0], shown)
+
+  const consumer = client.retryingConsumer({
+    group: 'failing',
+    topics: ['header'],
+    retry: { maxRetries: 0 },
+    onError () {}
+  })
+  const running = consumer.forEach(({ offset }) => {
+    if (offset === 2) throw new Error('no lamps')
+  })
+  await until(async () => (await api('GET /dead-letters/header/failing/letters')).json.items?.length === 1)
+  await consumer.close()
+  await running
+  t.has((await ok('GET /dead-letters/header/failing/letters')).items, [shown])
+  t.match((await cli('dlq', 'show', '0-0', '--topic', 'header', '--decode', ...atRegistry)).stdout, `value: ${lamp}`)
+})
+
+await t.test('the CLI finds a decoded key in any partition, and copies the original bytes', async t => {
+  await client.admin().createTopic({ name: 'keyed', partitions: 5 })
+  for (const key of [largest, '9223372036854775806']) {
+    await cli('produce', 'keyed', lamp, '--subject', 'orders', '--key', key, '--key-subject', 'ids', ...atRegistry)
+  }
+  const consume = async (...args: string[]) =>
+    (await cli('consume', 'keyed', '--decode', ...atRegistry, ...args)).stdout
+  t.equal(await consume('--key', largest, '--from', '-1', '--with-keys'), `${largest}\t${lamp}\n`)
+  t.equal(await consume('--group', 'cli', '--follow', '--count', '1'), `${lamp}\n`)
+  const line = await consume('--key', largest, '--json')
+  t.match(line, `"keyDecoded":${largest},`)
+  const dir = t.testdir({ line, lines: `${lamp}\n{"item":"book"}\n` })
+  await cli('produce', 'copy', '--from-json', '--file', join(dir, 'line'))
+  t.equal((await cli('consume', 'copy')).stdout, `${lamps.avro.value}\n`)
+  t.match(await cli('produce', 'copy', '--file', join(dir, 'lines'), '--subject', 'orders', ...atRegistry), {
+    code: 2,
+    stderr: /message 2 does not fit orders: .*price.*1 message is stored/
+  })
+  t.match(await cli('produce', 'copy', lamp, '--subject', 'none', ...atRegistry), { code: 4 })
+  t.match(await cli('produce', 'copy', lamp, '--subject', 'orders'), { code: 2, stderr: '--schema-registry-url' })
+})
+
+await t.test('the CLI reads and writes with schema files', async t => {
+  const dir = t.testdir({
+    'order.avsc': avroOrder,
+    'cart.proto': 'syntax = "proto3"; import "shop/order.proto"; message Other {} message Cart { Order order = 1; }',
+    shop: { 'order.proto': 'syntax = "proto3"; message Order { string item = 1; int32 price = 2; }' }
+  })
+  const schema = (name: string): string[] => ['--schema', join(dir, name)]
+  await cli('produce', 'copy', lamp, ...schema('order.avsc'))
+  t.equal((await cli('consume', 'copy', '--from', '2')).stdout, '\x08lamp\x28\n')
+  t.equal((await cli('consume', 'copy', ...schema('order.avsc'))).stdout, `${lamp}\n`.repeat(3), 'also with a prefix')
+  const cart = [...schema('cart.proto'), ...schema('shop/order.proto'), '--message-type', 'Cart']
+  await cli('produce', 'carts', `{"order":${lamp}}`, ...cart)
+  t.equal((await cli('consume', 'carts', ...cart)).stdout, `{"order":${lamp}}\n`)
+  t.match(await cli('consume', 'carts', ...schema('cart.proto')), { code: 2, stderr: 'cart.proto cannot be used' })
+})
+
+await t.test("a profile's login goes only to its own registry", async t => {
+  const [own, other] = [await serveRegistry(t, shop), await serveRegistry(t, shop)]
+  const dir = t.testdir({ password: 'secret' })
+  for (const [name, text] of Object.entries({
+    'a.yaml':
+      `broker_addrs: ${broker.address}\nschema_registry: { url: "${own.url}", user: anna, password_file: password }`,
+    'a.properties':
+      `bootstrap.servers=${broker.address}\nschema.registry.url=${own.url}\nbasic.auth.user.info=anna:secret`
+  })) {
+    writeFileSync(join(dir, name), text)
+    for (const flags of [[], ['--schema-registry-url', other.url]]) {
+      t.match((await cli('consume', 'avro', '--decode', '--profile', join(dir, name), ...flags)).stdout, lamp)
+    }
+    const logins = [own, other].map(({ requests }) => requests.pop()!.headers.authorization)
+    t.same(logins, [`Basic ${btoa('anna:secret')}`, undefined])
+  }
+})
+
+await t.test('a broker and its console load a codec only for the first message that needs it', async t => {
+  useCurrentBuild()
+  const port = await freePort()
+  const flags = ['--data-dir', 'data', '--bind-port', `${port}`, '--jobs-port', '0', '--threads', '1', ...atRegistry]
+  // With this variable, every thread and process names the modules that it loads.
+  const options = { cwd: t.testdir(), env: { NODE_DEBUG: 'esm' } }
+  const child = adopt(
+    spawn(process.execPath, [join(import.meta.dirname, '../../dist/cli/main.js'), 'broker', ...flags], options)
+  )
+  const [client, get] = [new RingMQ({ brokers: [`127.0.0.1:${port}`] }), okOf(apiOf(`127.0.0.1:${port}`))]
+  let output = ''
+  for (const stream of [child.stdout!, child.stderr!]) stream.on('data', text => (output += text))
+  t.teardown(async () => {
+    await client.close()
+    if (child.kill()) await once(child, 'close')
+  })
+  const loaded = (): string[] => {
+    const urls = [...new Set(output.match(/file:\/\/[^\s'"]+\.js\b/g))].map(url => new URL(url)).filter(existsSync)
+    const code = urls.map(url => readFileSync(url, 'utf8')).join()
+    return ['CodecError', 'function avroCodec', 'function protobufSchema'].filter(text => code.includes(text))
+      .concat(/protobufjs|@bufbuild/.test(output) ? 'packages' : [])
+  }
+  await until(() => output.includes(`127.0.0.1:${port}`))
+  await client.producer().sendBatch([
+    { topic: 'plain', key: Buffer.from([0, 0, 0, 0, 0, 0, 0, 17]), value: lamp },
+    ...Object.entries(lamps).map(([topic, message]) => ({ topic, ...message }))
+  ])
+  t.equal((await get('GET /topics/plain/messages?json=price=20')).items.length, 1)
+  await until(() => output.includes('broker-reactor') && output.includes('console-server'))
+  t.same(loaded(), [])
+  await decodedAt('/topics/avro/messages', get)
+  await until(() => loaded().length >= 2)
+  t.same(loaded(), ['CodecError', 'function avroCodec'])
+  await decodedAt('/topics/protobuf/messages', get)
+  await until(() => loaded().length === 4)
+})

@@ -1,0 +1,118 @@
+import type { RequestListener } from 'node:http'
+import { join } from 'node:path'
+import t, { type Test } from 'tap'
+import { brokerConfig } from '../../src/config/config.ts'
+import { Decoder } from '../../src/schemas/decoder.ts'
+import { Registry, registryLimits } from '../../src/schemas/registry.ts'
+import { frameOf } from '../../src/schemas/wire.ts'
+import { securityFolder } from '../security/kit.ts'
+import { until } from '../until.ts'
+import { framed, lamp, lamps, type Routes, serveRegistry, shop } from './registry-kit.ts'
+
+async function open (t: Test, routes: Routes, { waitMs = 60_000, ...limits }: Record<string, number> = {}) {
+  const server = await serveRegistry(t, routes)
+  const registry = new Registry(server, { ...registryLimits, failureMs: 60_000, ...limits })
+  const decoder = new Decoder(registry, waitMs)
+  const decode = async (bytes: Uint8Array, part: 'key' | 'value' = 'value') => {
+    const frame = frameOf({ key: bytes, value: bytes, headers: [] }, part)
+    const decoding = frame && await decoder.decode(frame)
+    return decoding?.json ?? decoding?.error
+  }
+  return { ...server, registry, decode }
+}
+
+t.test('schemas and misses are asked for once, within the bounds of the cache', async t => {
+  const { decode, requests, registry } = await open(t, shop, { entriesMax: 2 })
+  t.same(await Promise.all([decode(lamps.avro.value), decode(lamps.avro.value)]), [lamp, lamp])
+  for (const id of [7, 8, 9, 9]) t.equal(await decode(framed(id)), `the schema registry has no schema ${id}`)
+  t.same([await decode(lamps.avro.value), requests.length, registry.known(7)], [lamp, 4, undefined])
+  t.same([await decode(lamps.protobuf.value), await decode(lamps.json.value)], [lamp, lamp])
+  t.equal(registry.known(1), undefined)
+
+  const routes = { ...shop }
+  const small = await open(t, routes, { lengthMax: 10, failureMs: 0 })
+  await small.decode(lamps.avro.value)
+  t.match(await small.decode(framed(9, [2])), 'has no schema')
+  routes['schemas/ids/9'] = { schema: '"int"' }
+  t.same([await small.decode(framed(9, [2])), small.registry.known(1)], ['1', undefined])
+})
+
+t.test('keys that are 64-bit numbers cause no error, and few requests', async t => {
+  const { decode, requests } = await open(t, shop)
+  t.equal(await decode(framed(4, [0x80, 0x80, 1]), 'key'), '8192', 'an Avro key of the same size is decoded')
+  const results = await Array.fromAsync({ length: 500 }, (_, id) => decode(framed(id, [1, 2, 3]), 'key'))
+  t.strictSame([[...new Set(results)], requests.length], [[undefined], 9])
+})
+
+t.test('each failure has a reason', async t => {
+  const status = (code: number, body = ''): RequestListener => (_, response) =>
+    response.writeHead(code, { location: '/schemas/ids/1' }).end(body)
+  const referring = (...subjects: string[]) => ({
+    schema: '"Missing"',
+    references: subjects.map(subject => ({ name: subject, subject, version: 1 }))
+  })
+  const cases: Array<[Routes[string], string]> = [
+    [status(302), 'redirects are not followed'],
+    [status(401), 'check the login'],
+    [status(500), 'status 500'],
+    [status(404, '<html>'), 'check the path'],
+    [status(200, '<html>'), 'check the path'],
+    [{ schema: 7 }, 'check the path'],
+    [status(200, ' '.repeat(5 * 2 ** 20)), 'more than 4 MiB'],
+    [{ schema: '{' }, 'cannot be used'],
+    [referring('gone'), 'has no version 1 of subject "gone"'],
+    [referring('..'), 'is not allowed'],
+    [referring('a', 'b', 'c'), 'more than 2 references'],
+    [referring('loop'), 'Missing']
+  ]
+  const routes: Routes = { ...shop, 'subjects/loop/versions/1': referring('loop') }
+  const { decode, close } = await open(t, routes, { referencesMax: 2 })
+  for (const [index, [route, reason]] of cases.entries()) {
+    routes[`schemas/ids/${10 + index}`] = route
+    t.match(await decode(framed(10 + index)), reason)
+  }
+  for (const indexes of [[], [1], [2, 1], [0xfe, 0xff, 0x7f]]) t.match(await decode(framed(2, indexes)), 'indexes')
+  close()
+  t.match(await decode(lamps.avro.value), 'cannot be reached')
+  t.same([await decode(lamps.protobuf.value), await decode(lamps.json.value)], [lamp, lamp], 'cached, and plain JSON')
+})
+
+t.test('a late response serves later messages, and lookups are bounded in number and time', async t => {
+  let respond: (() => void) | undefined
+  const hold: RequestListener = (_, response) => (respond = () => response.end('{"schema":"\\"int\\""}'))
+  const { decode, registry } = await open(t, { 'schemas/ids/1': hold }, { waitMs: 20, lookupsMax: 1 })
+  t.match(await decode(framed(1, [2])), 'has not responded in time')
+  t.match(await registry.lookUp(2).result, { message: 'is busy' })
+  await until(() => respond !== undefined)
+  respond!()
+  await until(async () => await decode(framed(1, [2])) === '1')
+
+  const stall: RequestListener = (_, response) => response.write('{')
+  const stalled = await open(t, { 'schemas/ids/1': stall }, { lookupMs: 50 })
+  t.match(await stalled.registry.lookUp(1).result, { message: 'has not responded in time' })
+})
+
+t.test('a message of the schema "bytes" has no length', async t => {
+  const routes = { 'schemas/ids/1': { schema: '"bytes"' }, 'subjects/a%2Fb/versions/latest': { id: 1 } }
+  const { decode, registry } = await open(t, routes)
+  const message = framed(1, 'x'.repeat(100))
+  t.same((await registry.encoder({ subject: 'a/b' }))((await decode(message))!), message)
+})
+
+t.test('a registry with TLS gets the login', async t => {
+  const folder = await securityFolder(t)
+  const tls = { ...await folder.serverCertificate(), ca: folder.ca, requestCert: true }
+  const { url, requests } = await serveRegistry(t, shop, tls)
+  const { cert, key } = await folder.clientCertificate('console')
+  const dir = t.testdir({ cert, key, secret: 'se:cret\r\n' })
+  const access = { url, caFile: folder.paths.ca, certFile: join(dir, 'cert'), keyFile: join(dir, 'key') }
+  const lookUp = async (more: object) => await new Registry({ ...access, ...more }).lookUp(1).result
+  t.match(await lookUp({ user: 'anna', passwordFile: join(dir, 'secret') }), { format: 'avro' })
+  await lookUp({ tokenFile: join(dir, 'secret') })
+  t.match(await lookUp({ caFile: '' }), { message: /cannot be reached \(.*(CERT|SIGNATURE)/ })
+  t.match(await lookUp({ tokenFile: join(dir, 'none') }), { message: 'token_file cannot be read' })
+  t.same(requests.map(({ headers }) => headers.authorization), [`Basic ${btoa('anna:se:cret')}`, 'Bearer se:cret'])
+
+  t.throws(() => brokerConfig({ schemaRegistryUrl: url.replace('//', '//anna:secret@') }), /\[hidden\]@/)
+  t.throws(() => brokerConfig({ schemaRegistryUrl: url, schemaRegistryUser: 'anna' }), /need each other/)
+})
