@@ -45,6 +45,8 @@ export interface ProtobufSchema {
 export const codecLimits = {
   /** The characters of a schema and its references together. */
   schemaLengthMax: 2 * 1024 * 1024,
+  /** Their types, fields and options, each of which takes far more memory than its text. */
+  definitionsMax: 20_000,
   /** The characters of a type's full name. */
   nameLengthMax: 500,
   /** How deeply types and values may be nested. */
@@ -60,5 +62,14 @@ export function checkSchemaLength ({ text, references }: SchemaSource): void {
   const length = [...references?.values() ?? []].reduce((sum, { length }) => sum + length, text.length)
   if (length > codecLimits.schemaLengthMax) {
     throw new CodecError(`the schema and its references have more than ${codecLimits.schemaLengthMax} characters`)
+  }
+}
+
+/** Returns a function that a parser calls for each definition of one schema. That function throws CodecError. */
+export function definitionCounter (): () => void {
+  const { definitionsMax } = codecLimits
+  let count = 0
+  return () => {
+    if (++count > definitionsMax) throw new CodecError(`the schema has more than ${definitionsMax} types and fields`)
   }
 }

@@ -10,7 +10,7 @@ export type Format = 'avro' | 'protobuf' | 'json'
 export interface Schema {
   readonly format: Format
   /** Only a Protobuf schema has several types of messages to choose from. @throws CodecError */
-  message(which?: readonly number[] | string): Codec & { readonly indexes?: readonly number[] }
+  message(which?: readonly number[] | string, bytes?: Uint8Array): Codec & { readonly indexes?: readonly number[] }
 }
 
 /** A key or value as JSON, or the reason why it cannot be decoded. */
@@ -28,7 +28,7 @@ export async function compile (format: Format, source: SchemaSource): Promise<Sc
     return { format, message: () => codec }
   }
   const file = (await import('./protobuf/protobuf-schema.ts')).protobufSchema(source)
-  return { format, message: which => file.message(which) }
+  return { format, message: (which, bytes) => file.message(which, bytes) }
 }
 
 /** Messages of JSON Schema are plain JSON. They are not validated, because validators turn a schema into code. */
@@ -69,8 +69,10 @@ export function asRegistered (schema: Schema): Schema {
 export function decodeFrame ({ format, message }: Schema, { id, rest, payload }: Frame): Decoding {
   try {
     const varints = new Varints(rest)
-    const codec = message(format === 'protobuf' ? readIndexes(varints) : undefined)
-    const json = codec.decode(payload ?? rest.subarray(varints.at))
+    const indexes = format === 'protobuf' ? readIndexes(varints) : undefined
+    const bytes = payload ?? rest.subarray(varints.at)
+    const codec = message(indexes, bytes)
+    const json = codec.decode(bytes)
     return { json, schema: { id, format, name: codec.name || undefined } }
   } catch (error) {
     if (!(error instanceof CodecError)) throw error

@@ -188,7 +188,7 @@ await t.test('the CLI finds a decoded key in any partition, and copies the origi
 
 await t.test('the CLI reads and writes with schema files', async t => {
   const dir = t.testdir({
-    'order.avsc': avroOrder,
+    'order.avsc': `/* A licence. */\r\n${avroOrder}`,
     'cart.proto': 'syntax = "proto3"; import "shop/order.proto"; message Other {} message Cart { Order order = 1; }',
     shop: { 'order.proto': 'syntax = "proto3"; message Order { string item = 1; int32 price = 2; }' }
   })

@@ -64,7 +64,8 @@ export async function readSchemaFile ({ schema: paths, messageType }: SchemaFlag
       imports.find(name => basename(name) === basename(path)) ?? path
   const references = new Map(others.map((other, index) => [nameOf(paths[index + 1]!), other]))
   try {
-    const schema = await compile(/^\s*["[{]/.test(text) ? 'avro' : 'protobuf', { text, references })
+    const isAvro = /^\s*["[{]/.test(text.replace(/\/\/.*|\/\*[^]*?\*\//g, ''))
+    const schema = await compile(isAvro ? 'avro' : 'protobuf', { text, references })
     return { schema, codec: schema.message(messageType) }
   } catch (error) {
     throw failureOf(error, `${paths[0]} cannot be used`)

@@ -31,7 +31,8 @@ export class Cursor {
   bytes (length = this.int()): Buffer {
     if (length < 0) this.#walk.fail('the length is negative')
     if (length > this.#bytes.length - this.#position) this.#walk.fail('the message ends too early')
-    return this.#bytes.subarray(this.#position, this.#position += length)
+    this.#position += length
+    return this.#bytes.subarray(this.#position - length, this.#position)
   }
 
   end (): void {

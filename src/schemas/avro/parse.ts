@@ -2,7 +2,7 @@
  * Parses an Avro schema with its references. It refuses only what would make messages unreadable, because registries
  * hold schemas with invalid defaults and names. A default is checked when it is used.
  */
-import { CodecError, codecLimits, type SchemaSource } from '../codec.ts'
+import { CodecError, codecLimits, definitionCounter, type SchemaSource } from '../codec.ts'
 import { described, isJsonObject, type JsonObject, parseJson, shortened } from '../values/walk.ts'
 import { logicalTypeOf } from './logical-types.ts'
 import { type AvroType, type Field, jsonKindOfType, primitives, type UnionType } from './types.ts'
@@ -24,6 +24,7 @@ export function parseAvro ({ text, references }: SchemaSource): AvroType {
 }
 
 class Parser {
+  readonly #countDefinition = definitionCounter()
   readonly #named = new Map<string, AvroType>()
   /** Uses of names. They are filled in at the end, so that the order of definitions does not matter. */
   readonly #uses: Array<[AvroType, Scope]> = []
@@ -48,6 +49,7 @@ class Parser {
   }
 
   #type (schema: unknown, outer: Scope): AvroType {
+    this.#countDefinition()
     const scope = { ...outer, depth: outer.depth + 1 }
     if (scope.depth > codecLimits.depthMax) invalid(scope, `it is nested deeper than ${codecLimits.depthMax} levels`)
     if (typeof schema === 'string') {

@@ -71,7 +71,8 @@ function readBlocks (cursor: Cursor, walk: Walk, readItem: () => void): void {
 
 /** Whether the value needs the name of its branch to be sent again, as in `{"long": 1}`. */
 function isAmbiguous ({ branches, byJson, byName }: UnionType, index: number, value: Decoded): boolean {
-  if (value instanceof Map && value.size === 1 && byName.has(value.keys().next().value!)) return true
+  const isObject = typeof value === 'object' && value !== null && !Array.isArray(value)
+  if (isObject && value.size === 1 && byName.has(value.keys().next().value!)) return true
   // The two kinds differ for a value such as "NaN".
   const kinds = [jsonKindOf(value), jsonKindOfType(branches[index]!)]
   return kinds.some(kind => byJson.get(kind)?.some(other => other !== index))

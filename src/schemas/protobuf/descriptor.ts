@@ -2,8 +2,9 @@
  * Turns one Protobuf schema into a file descriptor. protobufjs only parses here, because its other parts generate code.
  * The descriptor holds what affects messages, so it has no services, defaults or custom options.
  */
-import { create, fromBinary, ScalarType } from '@bufbuild/protobuf'
+import { create, type DescMessage, fromBinary, ScalarType } from '@bufbuild/protobuf'
 import { protoCamelCase } from '@bufbuild/protobuf/reflect'
+import { BinaryReader, WireType } from '@bufbuild/protobuf/wire'
 import {
   type DescriptorProto,
   DescriptorProtoSchema,
@@ -19,17 +20,20 @@ import {
 } from '@bufbuild/protobuf/wkt'
 import protobuf from 'protobufjs'
 import { groupMark, prepareText, restoredName } from './proto-text.ts'
+import { scalars } from './scalar-types.ts'
 
 /** The entry types that `map<…>` implies, unlike those that a schema spells out. */
 export const impliedEntries = new WeakSet<DescriptorProto>()
 
 /** The names of types are not resolved yet. @throws Error */
-export function descriptorOf (source: string): FileDescriptorProto {
+export function descriptorOf (source: string, countDefinition = (): void => {}): FileDescriptorProto {
   // Every .proto file with content has a brace or a semicolon.
   if (/^[A-Za-z][\w+/=\r\n-]*$/.test(source.trim())) {
-    return fromBinary(FileDescriptorProtoSchema, Buffer.from(source, 'base64'), { readUnknownFields: false })
+    const bytes = Buffer.from(source, 'base64')
+    countMessages(FileDescriptorProtoSchema, bytes, countDefinition)
+    return fromBinary(FileDescriptorProtoSchema, bytes, { readUnknownFields: false })
   }
-  const { text, syntax, declared } = prepareText(source)
+  const { text, syntax, declared } = prepareText(source, countDefinition)
   // The root would otherwise copy extensions into their messages, with a search of the whole file for each new type.
   const root = Object.assign(new protobuf.Root(), { _handleAdd () {} })
   const parsed = protobuf.parse(text, root, { keepCase: true })
@@ -44,6 +48,19 @@ export function descriptorOf (source: string): FileDescriptorProto {
     dependency: [...parsed.imports ?? [], ...parsed.weakImports ?? []].map(restoredName),
     messageType: nestedType
   })
+}
+
+/** Counts what `fromBinary` would allocate. Like that function, this reads a known field by its declared type. */
+function countMessages (type: DescMessage, bytes: Uint8Array, count: () => void): void {
+  count()
+  for (const reader = new BinaryReader(bytes); reader.pos < reader.len;) {
+    const [number, wireType] = reader.tag()
+    const field = type.fields.find(field => field.number === number)
+    const isPacked = field?.fieldKind === 'list' && wireType === WireType.LengthDelimited
+    if (field?.message) countMessages(field.message, reader.bytes(), count)
+    else if (field === undefined || isPacked) reader.skip(wireType, number)
+    else reader.skip(scalars[field.scalar ?? ScalarType.INT32].wireType)
+  }
 }
 
 /** Takes the names of nested types from the end of `declared`, which gives them the order that protoc gives them. */

@@ -8,7 +8,7 @@ import {
   type FileDescriptorProto,
   FileDescriptorSetSchema
 } from '@bufbuild/protobuf/wkt'
-import { CodecError, codecLimits, type SchemaSource } from '../codec.ts'
+import { CodecError, codecLimits, definitionCounter, type SchemaSource } from '../codec.ts'
 import { shortened } from '../values/walk.ts'
 import { builtInFile } from './built-in-files.ts'
 import { descriptorOf } from './descriptor.ts'
@@ -30,6 +30,7 @@ export function link ({ text, references }: SchemaSource): { file: DescFile, reg
 class Linker {
   /** Every file follows its imports. */
   readonly files = new Map<string, FileDescriptorProto>()
+  readonly #countDefinition = definitionCounter()
   readonly #texts: ReadonlyMap<string, string>
   readonly #types = new Map<string, FieldType>()
   /** A missing import is an error only if a field needs it. Many imports define nothing but options. */
@@ -45,7 +46,7 @@ class Linker {
       if (importers.includes(path)) throw new Error('it imports itself')
       if (importers.length > codecLimits.depthMax) throw new Error('the chain of imports is too long')
       const text = this.#texts.get(path)
-      const file = text === undefined ? builtInFile(path) : descriptorOf(text)
+      const file = text === undefined ? builtInFile(path) : descriptorOf(text, this.#countDefinition)
       if (file === undefined) return this.#missing.add(path)
       for (const imported of file.dependency) this.load(imported, [...importers, path])
       const top = { ...file, nestedType: file.messageType, field: [] }

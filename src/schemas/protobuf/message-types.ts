@@ -73,24 +73,26 @@ export function messageTypesOf (registry: Registry): MessageTypes {
   return types
 }
 
-function fieldOf (field: DescField | DescExtension, type: Field['type']): Field {
-  const { number, jsonName } = field
-  const common = {
-    name: field.kind === 'extension' ? jsonName : field.name,
-    jsonName,
-    number,
+function fieldOf (field: DescField | DescExtension, values: Field['type']): Field {
+  const type = field.fieldKind === 'map'
+    ? new MessageType(field.name).add(entryField('key', scalars[field.mapKey])).add(entryField('value', values))
+    : values
+  return {
+    name: field.kind === 'extension' ? field.jsonName : field.name,
+    jsonName: field.jsonName,
+    number: field.number,
+    type,
+    wireType: 'delimitedEncoding' in field && field.delimitedEncoding ? WireType.StartGroup : wireTypeOf(type),
+    rule: ruleOf(field),
     oneof: field.oneof?.name
   }
-  if (field.fieldKind === 'map') {
-    const entry = new MessageType(field.name).add(entryField('key', scalars[field.mapKey])).add(
-      entryField('value', type)
-    )
-    return { ...common, type: entry, wireType: WireType.LengthDelimited, rule: 'map' }
-  }
-  const wireType = 'delimitedEncoding' in field && field.delimitedEncoding ? WireType.StartGroup : wireTypeOf(type)
-  if (field.fieldKind === 'list') return { ...common, type, wireType, rule: field.packed ? 'packed' : 'repeated' }
-  const explicit = field.presence === Presence.LEGACY_REQUIRED ? 'required' : 'optional'
-  return { ...common, type, wireType, rule: field.presence === Presence.IMPLICIT ? 'implicit' : explicit }
+}
+
+function ruleOf (field: DescField | DescExtension): Field['rule'] {
+  if (field.fieldKind === 'map') return 'map'
+  if (field.fieldKind === 'list') return field.packed ? 'packed' : 'repeated'
+  if (field.presence === Presence.IMPLICIT) return 'implicit'
+  return field.presence === Presence.LEGACY_REQUIRED ? 'required' : 'optional'
 }
 
 function entryField (name: 'key' | 'value', type: Field['type']): Field {

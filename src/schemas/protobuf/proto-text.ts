@@ -4,8 +4,12 @@
 const standIn = '__proto__ringmq__'
 export const restoredName = (name: string): string => name.replaceAll(standIn, '__proto__')
 
-/** protobufjs compares each field with all earlier ones of its message. This allows one message with 4,000 fields. */
-const comparisonsMax = 8_100_000
+/**
+ * protobufjs compares each field with the other fields, options and reserved ranges of its message, which would take
+ * minutes in a large file. This allows one message with 3,000 fields.
+ */
+const comparisonsMax = 4_600_000
+const optionWeight = 8
 const blockDepthMax = 64
 
 /** protobufjs refuses many valid groups. Each is rewritten as a message, and a field whose type begins with this. */
@@ -27,23 +31,29 @@ interface Block {
   readonly keyword: string
   /** The index of the part with the opening brace. */
   readonly start: number
-  fields: number
+  members: number
+  /** The weight of its options and reserved ranges. */
+  clauses: number
   /** The messages of its groups, if the block itself may not contain messages. */
   hoisted: string
 }
 
 /** @throws Error */
-export function prepareText (source: string): PreparedText {
+export function prepareText (source: string, countDefinition: () => void): PreparedText {
   const rewriter = new Rewriter()
-  for (const [token] of source.replace(/\r\n?/g, '\n').matchAll(tokenPattern)) rewriter.take(token)
+  for (const [token] of source.replace(/\r\n?/g, '\n').matchAll(tokenPattern)) {
+    if (token === ';' || token === '{') countDefinition()
+    rewriter.take(token)
+  }
   return rewriter.finish()
 }
 
 class Rewriter {
   readonly #parts: string[] = []
   readonly #declared: string[] = []
-  readonly #blocks: Block[] = [{ keyword: '', start: 0, fields: 0, hoisted: '' }]
+  readonly #blocks: Block[] = [{ keyword: '', start: 0, members: 0, clauses: 0, hoisted: '' }]
   #previous: readonly [string, string] = ['', '']
+  #statement = { keyword: '', commas: 0 }
   #syntax = 'proto2'
   #group: string | undefined
   #optionDepth = 0
@@ -68,6 +78,7 @@ class Rewriter {
     const [beforeLast, last] = this.#previous
     const parts = this.#parts
     this.#previous = [last, token]
+    this.#count(token, last)
     if (token === '{') return this.#open(beforeLast, last)
     parts.push(token)
     if (token === '}' && this.#blocks.length > 1) this.#close()
@@ -78,7 +89,7 @@ class Rewriter {
       this.#group = last
     } else if (last === '=' && /^(syntax|edition)$/.test(beforeLast) && this.#blocks.length === 1) {
       this.#syntax = token.slice(1, -1)
-    } else if (last === '=' && /^(\d|max$)/i.test(token)) this.#countField()
+    }
   }
 
   #open (keyword: string, name: string): void {
@@ -86,7 +97,13 @@ class Rewriter {
     this.#group = undefined
     if (group !== undefined) this.#parts.push(';')
     if (group !== undefined || keyword === 'message') this.#declared.push(group ?? name)
-    this.#blocks.push({ keyword: group ? 'group' : keyword, start: this.#parts.length, fields: 0, hoisted: '' })
+    this.#blocks.push({
+      keyword: group ? 'group' : keyword,
+      start: this.#parts.length,
+      members: 0,
+      clauses: 0,
+      hoisted: ''
+    })
     this.#parts.push(group ? ` message ${group} {` : '{')
     if (this.#blocks.length > blockDepthMax) throw new Error('it is nested too deeply')
   }
@@ -100,9 +117,20 @@ class Rewriter {
     }
   }
 
-  #countField (): void {
+  /** Estimates the comparisons that a token causes in protobufjs. */
+  #count (token: string, last: string): void {
     const block = this.#blocks.findLast(({ keyword }) => keyword !== 'oneof')!
-    if (block.keyword !== 'enum') this.#comparisons += block.fields++
-    if (this.#comparisons > comparisonsMax) throw new Error('its messages have too many fields')
+    if (/^[;{}]?$/.test(last)) this.#statement = { keyword: token, commas: 0 }
+    const { keyword } = this.#statement
+    if (token === ',') this.#comparisons += this.#statement.commas++
+    if (token === 'option' || (keyword === 'reserved' && /^[,;]$/.test(token))) {
+      const weight = token === 'option' ? optionWeight : 1
+      this.#comparisons += weight * block.members + block.clauses
+      block.clauses += weight
+    } else if (token === ';' || token === '{') {
+      this.#comparisons += block.clauses + (/^(message|group)$/.test(block.keyword) ? block.members : 0)
+      block.members++
+    }
+    if (this.#comparisons > comparisonsMax) throw new Error('it has too many fields or options in one place')
   }
 }

@@ -89,11 +89,13 @@ export const scalars: Readonly<Record<ScalarType, Scalar>> = {
 }
 
 /** A number without a name stays a number, because a newer schema may define it. */
-export function enumScalar ({ typeName, value: byNumber, values }: DescEnum): Scalar<number> {
+export function enumScalar ({ typeName, values }: DescEnum): Scalar<number> {
   const int32 = integer32('int32')
   const numbers = new Map(values.map(({ name, number }) => [name, number]))
+  // The first of several aliases is shown.
+  const names = new Map(values.toReversed().map(({ name, number }) => [number, name]))
   const isNull = typeName === 'google.protobuf.NullValue'
-  const show = (number: number): Decoded => isNull && number === 0 ? null : byNumber[number]?.name ?? number
+  const show = (number: number): Decoded => isNull && number === 0 ? null : names.get(number) ?? number
   return {
     ...int32,
     zero: show(values[0]!.number),

@@ -1,4 +1,4 @@
-/** Encodes parsed JSON as a Protobuf message. Fields are in the order of their numbers, so equal keys give equal bytes. */
+/** Encodes parsed JSON as Protobuf. Fields are in the order of their numbers, so equal keys give equal bytes. */
 import { BinaryWriter, WireType } from '@bufbuild/protobuf/wire'
 import { bytesFrom, textFrom } from '../values/scalars.ts'
 import { isJsonObject, type JsonObject, type Walk } from '../values/walk.ts'

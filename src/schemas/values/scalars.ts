@@ -88,9 +88,9 @@ export const shownDouble = (value: number): number | string => Number.isFinite(v
 
 /** Returns a short number that gives the same 32 bits, such as 0.1 for 0.10000000149011612. */
 export function shownFloat (value: number): number | string {
-  for (let digits = 6; digits <= 9 && value !== 0; digits++) {
+  for (let digits = 6; digits <= 9; digits++) {
     const short = Number(value.toPrecision(digits))
-    if (Math.fround(short) === value) return shownDouble(short)
+    if (Object.is(Math.fround(short), value)) return shownDouble(short)
   }
   return shownDouble(value)
 }
