@@ -34,6 +34,10 @@ const trial: Choices = {
     about: 'records the requests of each client for `npm run docs compatibility`',
     command: 'test/clients/compatibility/record.ts'
   },
+  codecs: {
+    about: 'compares the Avro and Protobuf codecs with avsc and protoc, and feeds them damaged messages',
+    command: '--max-old-space-size=96 --max-semi-space-size=8 test/schemas/codecs/run.ts'
+  },
   groups: {
     about: "redeploys four clients' consumers with the protocol of KIP-848 while brokers are killed",
     command: 'test/clients/groups/run.ts'
