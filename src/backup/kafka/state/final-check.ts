@@ -35,7 +35,9 @@ export function checkFinal (now: Survey, first: Survey = now): void {
     'groups have members, which may stay until their sessions expire': now.state.groups
       .filter(({ hasMembers }) => hasMembers).map(({ id }) => id),
     'transactions are open': (now.state.transactions ?? []).filter(({ isOpen }) => isOpen).map(({ id }) => id),
-    'open transactions hold back partitions': now.ends.filter(one => one.end < one.highWatermark).map(nameOf),
+    // The high watermark is read after the end, so a plain write between the two looks like an open transaction.
+    'partitions are being written to, or have open transactions': now.ends.filter(one => one.end < one.highWatermark)
+      .map(nameOf),
     'topics were created, deleted or changed during the run': changed(({ state }) =>
       state.topics.map(({ name, topicId, partitions, settings }) => [name, [topicId, partitions.length, settings]])
     ),

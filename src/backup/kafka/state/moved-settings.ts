@@ -23,17 +23,19 @@ const clientsNotice = /^(num\.part|default\.|auto\.create|delete\.topic|group\.|
 const clientLimit = /^(transaction|socket\.request|offset\.metadata)\.max/
 
 /** Returns every effective value, unless it is the default of all RingMQ brokers whatever their configuration. */
-export function movedTopicSettings (settings: Settings, drop: (problem: string) => void): Record<string, string> {
+export function movedTopicSettings (topic: string, settings: Settings, note: Note): Record<string, string> {
   const { 'message.timestamp.difference.max.ms': difference, ...current } = { ...settings }
   // In Kafka 3, that setting stands in for each of its two successors that is missing or has its default.
   for (const name of ['message.timestamp.before.max.ms', 'message.timestamp.after.max.ms']) {
     if (difference !== undefined && (current[name]?.value ?? unlimited) === unlimited) current[name] = difference
   }
+  const drop = (problem: string): void => note(`a topic setting does not move (${problem})`, topic)
   const config: Record<string, string> = {}
   for (const [name, { value, source }] of Object.entries(current)) {
     const read = value === null ? { problem: `Kafka withholds ${name}` } : readTopicSetting(name, value)
     if (read.problem !== undefined) {
       if (source !== 'default') drop(read.problem)
+      else if (topicSetting(name) !== undefined) note("defaults of Kafka's topics do not move", `${name}=${value}`)
     } else if (isThrottledReplicas(name) && read.value.includes(':')) drop(`${name} names Kafka's brokers`)
     else if (read.value !== topicSetting(name)!.fallback) config[name] = read.value
   }

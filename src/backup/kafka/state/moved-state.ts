@@ -70,7 +70,7 @@ function movedTopic ({ name, topicId, settings, partitions }: KafkaState['topics
   }
   const counts = partitions.map(({ replicaNodes }) => replicaNodes.length)
   if (counts.includes(2)) note('topics with two replicas get three, because a majority must survive a failure', name)
-  const config = movedTopicSettings(settings, problem => note(`a topic setting does not move (${problem})`, name))
+  const config = movedTopicSettings(name, settings, note)
   return { name, topicId, config, replicaCounts: counts.map(count => count === 2 ? 3 : count) }
 }
 

@@ -26,7 +26,7 @@ t.test('each cause is named', async t => {
   const cases: Array<[Survey, RegExp]> = [
     [survey({ groups: crowd }), /have members.*g9 and 990 more\); the committed offsets.*\(billing\)/],
     [survey({ transactions: [{ id: 'pay', isOpen: true }] }), /transactions are open \(pay\)/],
-    [survey({}, 4, 5), /hold back partitions \(orders-0\)/],
+    [survey({}, 4, 5), /being written to, or have open transactions \(orders-0\)/],
     [survey({}, 6), /written.*\(orders-0\)/],
     [survey({ groups: [group('billing', [4])] }), /offsets.*\(billing\)/],
     [survey({ topics: [topic('new')] }), /topics were.*\(orders, new\)/],

@@ -35,6 +35,11 @@ t.test('a topic stores all values but the fixed defaults, and the rejected ones 
   warns(t, moved, /unclean.* is true.*: a, b$/, /withholds vendor.secret/, /throttled.replicas names Kafka's brokers/)
 })
 
+t.test('a default that RingMQ replaces with another value is listed once for all topics', async t => {
+  const all = settings('default', { 'message.downconversion.enable': 'true' })
+  warns(t, move({ topics: [topic('a', all), topic('b', all)] }), /do not move: message.downconversion.enable=true$/)
+})
+
 t.test('a topic of Kafka 3 accepts the same timestamps as before', async t => {
   const [both, before, after] = [
     'message.timestamp.difference.max.ms',
