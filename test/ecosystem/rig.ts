@@ -21,6 +21,8 @@ export interface Size {
   readonly isSecured?: boolean
   /** Flags of the brokers, which add to the usual ones or replace them. */
   readonly flags?: readonly string[]
+  /** Default 3. */
+  readonly brokers?: number
   /** Whether the trial starts the brokers itself. */
   readonly startsBrokers?: boolean
 }
@@ -59,7 +61,7 @@ export class Rig {
   /** Runs a trial on a new rig. If it fails, the folder is kept with the data and all logs, and the error names it. */
   static async run<T> (size: Size, trial: (rig: Rig) => Promise<T>): Promise<T> {
     const folder = await mkdtemp(join(tmpdir(), 'ringmq-ecosystem-'))
-    const network = await openNetwork('plain', 3)
+    const network = await openNetwork('plain', size.brokers ?? 3)
     using security = size.isSecured === true ? await Security.open(folder, network) : undefined
     const cluster = await Cluster[size.startsBrokers === true ? 'prepare' : 'start']({
       network,
@@ -69,7 +71,7 @@ export class Rig {
       flags: [
         '--threads=1',
         '--jobs-port=0',
-        '--default-replication-factor=3',
+        `--default-replication-factor=${network.places.length}`,
         '--raft-rtt-millisecond=200',
         ...size.flags ?? []
       ]

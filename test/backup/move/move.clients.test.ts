@@ -22,7 +22,7 @@ t.teardown(async () => await kafka.close())
 t.test('settings, groups and rights', async t => await movesState(t, kafka, security))
 
 t.test('a shop moves through a killed import and two refusals, and continues on RingMQ', async t => {
-  const summary = await Move.run(async () => kafka, async move =>
+  const summary = await Move.run(1, async () => kafka, async move =>
     await moveShop(move, ['import'], async () => {
       await refusesPartialLogins(move, 1)
       await refusesWriter(move)
@@ -30,7 +30,7 @@ t.test('a shop moves through a killed import and two refusals, and continues on 
   t.pass(summary)
 })
 
-await followImport(t, kafka)
+t.test('the guide', async t => await followImport(t, kafka))
 
 t.test('a comparison names a planted difference of each kind', async t => {
   await plantDifferences(t, kafka.addresses[0]!, security, kafka.commandConfig())

@@ -1,4 +1,4 @@
-/** One move: a Kafka, three brokers of RingMQ that have not started yet, and the switch from one to the other. */
+/** One move: a Kafka, a cluster of RingMQ that has not started yet, and the switch from one to the other. */
 import assert from 'node:assert/strict'
 import { join } from 'node:path'
 import { javaSettings } from '../../clients/login-settings.ts'
@@ -24,13 +24,21 @@ export class Move {
     this.importer = new Importer(kafka, join(rig.folder, 'store'))
   }
 
-  static async run<T> (kafkaFor: (rig: Rig) => Promise<KafkaCluster>, trial: (move: Move) => Promise<T>): Promise<T> {
-    return await Rig.run({ kills: 0, workers: 0, seed: 1, isSecured: true, startsBrokers: true }, async rig => {
-      const witness = await Witness.start(rig)
-      const kafka = await kafkaFor(rig)
-      await kafka.addUser('importer', importerRights)
-      return await trial(new Move(rig, kafka, witness))
-    })
+  /** @param brokers  the size of RingMQ's cluster */
+  static async run<T> (
+    brokers: number,
+    kafkaFor: (rig: Rig) => Promise<KafkaCluster>,
+    trial: (move: Move) => Promise<T>
+  ): Promise<T> {
+    return await Rig.run(
+      { kills: 0, workers: 0, seed: 1, brokers, isSecured: true, startsBrokers: true },
+      async rig => {
+        const witness = await Witness.start(rig)
+        const kafka = await kafkaFor(rig)
+        await kafka.addUser('importer', importerRights)
+        return await trial(new Move(rig, kafka, witness))
+      }
+    )
   }
 
   /** Returns the properties with which Kafka's Java client logs in to RingMQ. */

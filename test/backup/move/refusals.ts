@@ -20,7 +20,7 @@ const partialLogins: Readonly<Record<string, readonly [readonly Right[], RegExp]
   'hidden-group': [denying('Group', 'shop-billing', 'All'), /shop-billing/],
   'hidden-empty-topic': [denying('Topic', 'shop-unused', 'Describe'), /shop-unused/],
   'hidden-share-group': [denying('Group', 'shop-workers', 'Describe'), /shop-workers/],
-  'no-messages': [denying('Topic', 'shop-payments', 'Read'), /Read.*shop-payments|shop-payments.*Read/],
+  'no-messages': [denying('Topic', 'shop-payments', 'Read'), /shop-payments.*Read/],
   'no-settings': [denying('Topic', 'shop-stamped', 'DescribeConfigs'), /shop-stamped/],
   'no-groups': [without('Group', 'Describe'), /Describe.*group/i],
   'no-cluster': [without('Cluster', 'Describe'), /Describe.*cluster/i],
@@ -45,7 +45,7 @@ export async function refusesWriter ({ kafka, importer }: Move): Promise<void> {
   }
   await Promise.all([
     write(),
-    importer.refuses(/shop-stamped/, ['--final'], { meanwhile: send }).finally(() => stopped.abort())
+    importer.refuses(/written.*shop-stamped/, ['--final'], { meanwhile: send }).finally(() => stopped.abort())
   ])
 }
 
@@ -53,13 +53,13 @@ export async function refusesWriter ({ kafka, importer }: Move): Promise<void> {
 export async function refusesIdleClients ({ kafka: { client }, importer }: Move): Promise<void> {
   await client.producer({ transactionalId: 'forgotten' }).transaction(async transaction => {
     await transaction.send({ topic: 'shop-unused', value: 'open' })
-    await importer.refuses(/transaction/, ['--final'])
+    await importer.refuses(/transactions are open \(forgotten\)/, ['--final'])
   })
   await using consumer = client.consumer({ group: 'forgotten', topics: ['shop-unused'] })
   await new Promise((resolve, reject) => {
     consumer.forEach(resolve).catch(reject)
   })
-  await importer.refuses(/forgotten.*member|member.*forgotten/, ['--final'])
+  await importer.refuses(/members.*forgotten/, ['--final'])
 }
 
 /** With these settings and ZooKeeper, Kafka 3 still writes the format that a topic asks for. */
@@ -85,7 +85,7 @@ export async function refusesOldFormats ({ kafka: { client }, importer }: Move):
   for (const format of oldFormats.keys()) {
     const topic = `format-${format}`
     await client.producer().send({ topic, value: 'new' })
-    const cause = new RegExp(`^(?=.*${topic})(?=.*format ${format})(?=.*offset 0)`, 'm')
+    const cause = new RegExp(`partition 0 of ${topic} has message format ${format} at offset 0`)
     await importer.refuses(cause, ['--exclude', `format-${1 - format}`])
     await client.admin().deleteRecords(topic, { 0: 1 })
   }

@@ -61,6 +61,9 @@ if (unknown !== undefined) throw new Error(`--trial ${unknown}: there are ${Obje
 const results = new Results()
 for (const name of names) {
   const [options, trial] = trials[name]!
-  await results.run(name, async () => console.log(await Move.run(async rig => await startKafka(rig, options), trial)))
+  await results.run(
+    name,
+    async () => console.log(await Move.run(3, async rig => await startKafka(rig, options), trial))
+  )
 }
 results.finish()

@@ -6,9 +6,9 @@ const isCompacted = ({ settings }: Topic): boolean => settings['cleanup.policy']
 
 /**
  * Returns a line that says what was equal.
- * @param listed  the output of the import, which must name every setting that differs
+ * @param output  of the import, which must name every setting that differs, except defaults that RingMQ does not know
  */
-export function assertEqualClusters (kafka: Survey, ringmq: Survey, listed: string): string {
+export function assertEqualClusters (kafka: Survey, ringmq: Survey, output: string): string {
   assert.deepEqual(Object.keys(ringmq.topics), Object.keys(kafka.topics))
   const counts = { partitions: 0, messages: 0, 'table rows': 0, settings: 0 }
   const differing = new Set<string>()
@@ -31,6 +31,7 @@ export function assertEqualClusters (kafka: Survey, ringmq: Survey, listed: stri
   assert.deepEqual(ringmq.positions, kafka.positions)
   assert.deepEqual(ringmq.acls, kafka.acls)
   assert.deepEqual(ringmq.quotas, kafka.quotas)
+  const listed = output.match(/(topic setting does|topics do) not move.*/g)?.join() ?? ''
   assert.deepEqual([...differing].filter(difference => !listed.includes(difference.split(' ')[0]!)), [])
   return [
     ...Object.entries(counts).map(([what, count]) => `${count} ${what}`),

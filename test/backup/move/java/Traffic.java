@@ -53,13 +53,14 @@ class Traffic {
     for (var thread : loops.keySet()) thread.join();
   }
 
-  /** Accepts the first messages that the share group gets. */
+  /** Accepts messages one by one, because the start offset that Kafka reports lags behind the last acknowledgement. */
   static void share(Map<String, Object> client) {
-    var settings = with(client, Map.of("group.id", "shop-workers", "max.poll.records", 10));
+    var settings = with(client, Map.of("group.id", "shop-workers", "max.poll.records", 1));
     try (var consumer = new KafkaShareConsumer<>(settings, new StringDeserializer(), new ByteArrayDeserializer())) {
       consumer.subscribe(List.of("shop-stamped"));
-      while (consumer.poll(Duration.ofMillis(PACE_MS)).isEmpty()) continue;
-      consumer.commitSync();
+      for (int accepted = 0; accepted < 4; consumer.commitSync()) {
+        accepted += consumer.poll(Duration.ofMillis(PACE_MS)).count();
+      }
     }
   }
 
@@ -93,7 +94,6 @@ class Traffic {
         "isolation.level", "read_committed"));
     var consumer = new KafkaConsumer<>(settings, new StringDeserializer(), new ByteArrayDeserializer());
     consumer.subscribe(List.of("shop-orders", "shop-payments"));
-    // Every partition gets a committed offset, so that the group needs no reset later.
     while (consumer.assignment().isEmpty()) consumer.poll(Duration.ofMillis(PACE_MS));
     return consumer;
   }
@@ -143,7 +143,10 @@ class Traffic {
   private void consume(Consumer<String, byte[]> consumer, int number) {
     consumer.poll(Duration.ofMillis(PACE_MS));
     var offsets = new HashMap<TopicPartition, OffsetAndMetadata>();
-    for (var name : consumer.assignment()) offsets.put(name, new OffsetAndMetadata(consumer.position(name), "#" + number));
+    // Every partition gets a committed offset, so that the group needs no reset later.
+    for (var name : consumer.assignment()) {
+      offsets.put(name, new OffsetAndMetadata(consumer.position(name), "#" + number));
+    }
     consumer.commitSync(offsets);
   }
 }
