@@ -6,7 +6,7 @@
 import { version } from '../base/package-version.ts'
 import type { RandomSource } from '../base/prng.ts'
 import { featureRange } from '../base/versions.ts'
-import { BackupError, ifDamaged, ifDenied, ObjectArchived, unlessUnreadable } from './backup-error.ts'
+import { BackupError, ifDamaged, ifDenied, ObjectArchived } from './backup-error.ts'
 import type { Manifest } from './manifest.ts'
 import { manifestName, manifestsFolder, newBackupId, spareOf, sparesFolder, timeInId } from './names.ts'
 import { getDocument, putDocument } from './objects.ts'
@@ -86,7 +86,8 @@ export async function getManifest (store: Store, name: string, onSpare?: OnSpare
     // No checksum covers the number of the format, so damage can also look like a newer version.
     const mayBeDamage = error instanceof BackupError && ['damaged', 'rejected'].includes(error.problem)
     if (!mayBeDamage) throw error
-    const spare = await getDocument<Manifest>(store, spareOf(name)).catch(unlessUnreadable)
+    const spare = await getDocument<Manifest>(store, spareOf(name))
+      .catch(ifDamaged(() => undefined)).catch(ifDenied(() => undefined))
     if (spare === undefined) throw error
     if (!(error instanceof ObjectArchived)) onSpare?.(`${store.url}/${name} is damaged, so its spare copy is used`)
     return spare

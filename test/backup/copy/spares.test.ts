@@ -82,3 +82,14 @@ t.test('a key that is limited to the folders of version 0.3 works, with a warnin
   t.same((await verifyBackup(store, manifest)).problems, [])
   t.equal((await findRecoverable(store, undefined)).id, manifest.id)
 })
+
+t.test('a spare that cannot be read now does not count as lost', async t => {
+  const world = new World()
+  await world.backUp()
+  await world.store.put(world.names('backups/')[0]!, [Buffer.from('{')])
+  const store = intercepted(world.store, async (operation, what) => {
+    if (what.startsWith('get spares/')) throw new BackupError('failed', what)
+    return await operation()
+  })
+  await t.rejects(readManifest(store), { problem: 'failed' })
+})
