@@ -33,9 +33,10 @@ import {
   foundedBy,
   type FoundingBroker,
   type Joined,
+  marked,
   mixUp,
   type Origin,
-  originOf
+  unmarkedId
 } from './membership.ts'
 import { askToJoin, type Newcomer, reasonOf } from './newcomer.ts'
 import type { Discovered } from './peer-calls.ts'
@@ -86,12 +87,18 @@ export class ListedBrokers {
 
   /** Founders must restore the same backup, or none. Otherwise equal offsets and terms would hold different batches. */
   namesSameBackup ({ backupId }: Origin): boolean {
-    return backupId === this.#self.restore?.backupId
+    return backupId === marked(this.#self.restore).backupId
   }
 
-  /** @throws DiscoveryError  if another founder restores a different backup */
+  /** @throws DiscoveryError  if another founder restores a different backup, or runs another release */
   #checkBackup (other: Discovered): void {
     if (this.namesSameBackup(other)) return
+    if (unmarkedId(other) === this.#self.restore?.backupId) {
+      throw new DiscoveryError(
+        `the broker at ${where(other)} began its restore with another version of RingMQ: ` +
+          'restore with the same version on all first brokers, and upgrade afterwards'
+      )
+    }
     throw new DiscoveryError(
       `the broker at ${where(other)} starts from ${backupText(other)}, and this one from ` +
         `${backupText(this.#self.restore)}: start all first brokers of a cluster with the same --restore-backup`
@@ -127,7 +134,7 @@ export class ListedBrokers {
       member: 0,
       nodeId: 0,
       founders: [],
-      ...originOf(this.#self.restore)
+      ...marked(this.#self.restore)
     }
   }
 
@@ -190,7 +197,7 @@ export class ListedBrokers {
       }
       this.#checkBackup(members[0]!)
       const { nodeId, member } = founder
-      return { clusterId: clusterId!, nodeId, member, founders, peers: [], ...originOf(this.#self.restore) }
+      return { clusterId: clusterId!, nodeId, member, founders, peers: [], ...marked(this.#self.restore) }
     }
     const joined = await askToJoin(this.#self, clusterId!, members)
     return typeof joined === 'string' ? `cluster ${clusterId} to register this broker (${joined})` : joined
@@ -209,7 +216,7 @@ export class ListedBrokers {
     if (typeof again === 'string') return again
     if (JSON.stringify(again) !== JSON.stringify(brokers)) return 'brokers that have restarted'
     if (this.#others.length === 0) await this.#expectMembers()
-    const founded = foundedBy(brokers, this.#self.restore)
+    const founded = foundedBy(brokers, marked(this.#self.restore))
     this.#self.logger.info(
       { cluster: founded.clusterId, brokers: this.#self.endpoints },
       'all brokers of discovery.endpoints are up; created the cluster'
@@ -288,5 +295,6 @@ export class ListedBrokers {
 
 const isMember = (results: ProbeResult): results is Discovered =>
   typeof results !== 'string' && results.clusterId !== undefined && results.member > 0
-const backupText = ({ backupId }: Origin = {}): string => backupId === undefined ? 'no backup' : `backup ${backupId}`
+const backupText = (origin: Origin = {}): string =>
+  origin.backupId === undefined ? 'no backup' : `backup ${unmarkedId(origin)}`
 const where = (address: HostPort): string => formatAddress(address)

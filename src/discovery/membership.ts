@@ -1,15 +1,25 @@
 /** The result of discovery: the broker's ids, its cluster, and the addresses of the other members. */
 import { type Founder, type HostPort, parseAddress, type PeerAddress } from '../base/address.ts'
 import type { MemberId, NodeId } from '../base/ids.ts'
+import { featureRange } from '../base/versions.ts'
 import type { DirectoryIdentity } from '../disk/data-directory.ts'
 import type { Discovered } from './peer-calls.ts'
 
 export interface Origin {
-  /** The backup from which the cluster is restored. Omitted if the cluster begins empty. */
+  /** The backup from which the cluster is restored. It may be {@link marked}. Omitted if the cluster begins empty. */
   readonly backupId?: string
 }
 
 export const originOf = ({ backupId }: Origin = {}): Origin => backupId === undefined ? {} : { backupId }
+
+/**
+ * Each release restores a backup in its own way, so founders add their highest feature level to the backup's id.
+ * A field of its own would not stop a founder of version 0.3, which compares only the id.
+ */
+export const marked = ({ backupId }: Origin = {}): Origin =>
+  backupId === undefined ? {} : { backupId: `${backupId}_level-${featureRange.max}` }
+
+export const unmarkedId = ({ backupId }: Origin): string | undefined => backupId?.replace(/_level-\d+$/, '')
 
 /** The state that is saved to disk before the broker acts as a member. */
 export interface Joined extends Origin {

@@ -5,7 +5,7 @@ import type { BrokerConfig } from '../config/config.ts'
 import type { Logger } from '../base/logging/logger.ts'
 import type { MemberId, NodeId } from '../base/ids.ts'
 import { readJoinResponse } from './responses.ts'
-import { DiscoveryError, type Joined, type Membership, originOf, sortedEndpoints } from './membership.ts'
+import { DiscoveryError, type Joined, type Membership, originOf, sortedEndpoints, unmarkedId } from './membership.ts'
 import type { Discovered, JoinRequest, PeerCalls } from './peer-calls.ts'
 import type { Waiting } from './waiting.ts'
 
@@ -66,7 +66,7 @@ export async function askToJoin (
   const reasons: string[] = []
   for (const address of members) {
     const at = formatAddress(address)
-    if (restore !== undefined && address.backupId !== restore.backupId) {
+    if (restore !== undefined && unmarkedId(address) !== restore.backupId) {
       throw new DiscoveryError(
         `${at} belongs to cluster ${clusterId}, which was not restored from backup ${restore.backupId}: ` +
           'a restore creates a new cluster, so discovery.endpoints must name only the new brokers; ' +

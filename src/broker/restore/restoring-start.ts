@@ -17,7 +17,7 @@ import { systemClock } from '../../base/clock.ts'
 import type { BrokerConfig } from '../../config/config.ts'
 import type { SecurityMode } from '../../config/listeners.ts'
 import { findMembership, type FindOptions } from '../../discovery/find-membership.ts'
-import type { Membership } from '../../discovery/membership.ts'
+import { type Membership, unmarkedId } from '../../discovery/membership.ts'
 import type { Restore } from '../../discovery/newcomer.ts'
 import type { DataDirectory } from '../../disk/data-directory.ts'
 import type { Disk } from '../../disk/disk.ts'
@@ -109,7 +109,7 @@ export class RestoringStart implements Restore {
 
   async #checkFolder (): Promise<void> {
     const { directory, disk } = this.#options
-    const { clusterId, backupId } = directory.identity
+    const [{ clusterId }, backupId] = [directory.identity, unmarkedId(directory.identity)]
     const refusal = (text: string): BackupError => new BackupError('rejected', `data_dir ${directory.path} ${text}`)
     const isUnfinished = clusterId === undefined && await directory.isRestoring()
     if (this.backupId === '') {

@@ -15,6 +15,7 @@ import { leaderEpochOf } from '../../../src/record/record-batch.ts'
 import { isMarker } from '../../../src/record/transaction-marker.ts'
 import { listedMachines, type Machine, World } from '../../discovery/world.ts'
 import { override } from '../../sim/mutations/mutation.ts'
+import { adjust } from '../../sim/undo.ts'
 import { MemoryStore } from '../memory-store.ts'
 import { jobsId, ordersId, sampleId, writeSample } from './sample-backup.ts'
 
@@ -263,4 +264,16 @@ t.test('the settings come as a pair, and suspend expiry by age', async t => {
   const config = brokerConfig(flagsFor(sampleId))
   t.match(logConfig(config, { 'retention.ms': '5', 'retention.bytes': '7' }), { retentionMs: -1, retentionBytes: 7 })
   t.equal(groupConfig(config).offsetsRetentionMs, Infinity)
+})
+
+t.test('after an upgrade, a founder that is late refuses to restore, but the others restart', async t => {
+  const { world, three } = await setUp()
+  const [first, second, late] = three
+  late.disk.fault = (_, path) => path.endsWith('.log') ? 'EIO' : undefined
+  for (const machine of three) begin(machine)
+  await world.run(10_000, () => isMember(first) && isMember(second) && late.process === undefined)
+  late.disk.fault = () => undefined
+  t.teardown(adjust<{ max: number }>(featureRange, { max: featureRange.max + 1 }))
+  t.same([await start(first), await start(second)], ['started', 'started'])
+  t.match(await start(late), 'began its restore with another version')
 })
