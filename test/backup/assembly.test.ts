@@ -3,6 +3,7 @@ import t from 'tap'
 import { assemble, mixedHistories } from '../../src/backup/assembly/assembler.ts'
 import { CheckedReader } from '../../src/backup/assembly/checked-reader.ts'
 import { heldByBackup, keyOf, metadataName } from '../../src/backup/assembly/holdings.ts'
+import { LogAssembly } from '../../src/backup/assembly/log-assembly.ts'
 import { BackupError, ObjectArchived } from '../../src/backup/backup-error.ts'
 import { listBackups, writeManifest } from '../../src/backup/catalog.ts'
 import type { Chunk, Manifest } from '../../src/backup/manifest.ts'
@@ -309,5 +310,36 @@ for (const count of [0, 5]) {
     t.same(logs.map(({ winner }) => winner!.chosen.source.name), [common.id, undone.id])
     t.match(scene.warnings, [`backup ${undone.id} are not used`])
     t.same((await mixedHistories(sources, logs)).map(({ topic }) => topic), [metadataName.topic])
+  })
+}
+
+for (
+  const [name, kind, kept, term, holes] of [
+    ['a backup that shares an earlier message of the term fills the hole', 'backup', 15, 1, [[15, 20]]],
+    ['a backup that shares no message of the term fills nothing', 'backup', 15, 2, [[10, 20]]],
+    ['a survivor with the listed term fills the hole', 'survivor', 15, 2, [[15, 20]]],
+    ['a survivor fills nothing with entries that a later leader has replaced', 'survivor', 12, 2, [[12, 20]]],
+    ['a survivor with another history fills nothing', 'survivor', 0, 1, [[10, 20]]]
+  ] as const
+) {
+  t.test(name, async t => {
+    const scene = new Scene()
+    scene.log.append(10).term = term
+    const [other] = heldByBackup(await scene.add(5)).values().drop(1)
+    scene.log.batches.length = kept
+    if (kept === 0) scene.log.append(15, 'other')
+    const lostTerms = [{ term, start: term === 1 ? 0 : 10, end: scene.log.batches.length }]
+    scene.log.term = 3
+    const upload = await scene.add(10, { full: true })
+    scene.lose(upload, 1)
+    const source = { kind: 'survivor', name: 'one', createdMs: 0 } as const
+    const log = await LogAssembly.open(new CheckedReader(scene.store), {
+      source,
+      copy: upload.partitions[0]!,
+      losses: [],
+      lostTerms
+    })
+    await log.fillFrom({ ...other!, source: { ...source, kind } })
+    t.same(log.holes.map(({ start, end }) => [start, end]), holes)
   })
 }

@@ -1,10 +1,12 @@
 /** Proves how far another copy of a log has the history of the chosen one. See docs/internals/assembly.md. */
+import type { Offset } from '../../base/ids.ts'
 import { isGap } from '../../record/gap-batch.ts'
 import { crcOf, isControl, leaderEpochOf, maxTimestampOf, nextOffsetOf } from '../../record/record-batch.ts'
 import { batchesOf } from '../batches.ts'
 import type { Chunk, PartitionCopy } from '../manifest.ts'
 import type { CheckedReader } from './checked-reader.ts'
-import { type HeldLog, overlap, piecesOf } from './holdings.ts'
+import { type HeldLog, overlap, piecesOf, recordedEnd } from './holdings.ts'
+import { contradicts } from './mixed-histories.ts'
 
 /** Copies arrive in the order of their age, so a proof leads through one of the last few. */
 const relativesMax = 4
@@ -33,8 +35,30 @@ export class History {
     for (const { log, end } of mayDownload ? this.#proven : []) {
       if (common < end) common = Math.min(end, await this.#sharedEnd(log, other, common))
     }
+    if (mayDownload) common = await this.#termEnd(other, start, common)
     if (common === start) return 0
     if (this.#proven.push({ log: other, end: common }) > 1 + relativesMax) this.#proven.splice(1, 1)
+    return common
+  }
+
+  /**
+   * Returns how far `other` has the terms that the chosen survivor lists for its holes, but at least `common`. As in
+   * Raft, equal terms mean equal batches, unless a rollback has given the term a second leader.
+   */
+  async #termEnd (other: HeldLog, holeStart: number, common: number): Promise<number> {
+    const [reader, chosen] = [this.#reader, this.#proven[0]!.log]
+    const lostTerms = other.losses === undefined ? [] : chosen.lostTerms ?? []
+    const head = { ...chosen, copy: { ...chosen.copy, end: holeStart as Offset } }
+    for (const { term, start, end } of lostTerms.toReversed()) {
+      const pieces = piecesOf(other, { start: Math.max(start, common), end })
+      if (pieces.length === 0) continue
+      const hasOneLeader = (areSurvivors(chosen, other) && !await contradicts(reader, other, head)) ||
+        await this.#sharedEnd(chosen, other, start, false) > start
+      for (const piece of hasOneLeader ? pieces.reverse() : []) {
+        const last = (await reader.batchesIn(piece)).findLast(batch => leaderEpochOf(batch, 0) === term)
+        if (last !== undefined) return Math.min(end, nextOffsetOf(last, 0))
+      }
+    }
     return common
   }
 
@@ -55,9 +79,8 @@ export class History {
   }
 
   /** Returns the end of the last batch that both copies have, but at least `start`. */
-  async #sharedEnd (one: HeldLog, other: HeldLog, start: number): Promise<number> {
+  async #sharedEnd (one: HeldLog, other: HeldLog, start: number, arePeers = areSurvivors(one, other)): Promise<number> {
     const [a, b] = [one.copy, other.copy]
-    const arePeers = areSurvivors(one, other)
     for (const ofA of a.chunks.filter(({ end }) => end > start).reverse()) {
       for (const ofB of b.chunks.filter(chunk => chunk.end > start && overlap(chunk, ofA)).reverse()) {
         const end = await this.#reader.once(
@@ -93,15 +116,3 @@ const isTimeless = (batch: Uint8Array): boolean => isControl(batch, 0) && maxTim
 
 /** A rollback never separates two survivors. */
 const areSurvivors = (a: HeldLog, b: HeldLog): boolean => a.source.kind === 'survivor' && b.source.kind === 'survivor'
-
-/** Returns how far two copies agree because one extended the other, or both a third. */
-export function recordedEnd (a: HeldLog, b: HeldLog): number {
-  const ends = ancestorsOf(a).flatMap(one =>
-    ancestorsOf(b).map(other => one.backup === other.backup ? Math.min(one.end, other.end) : 0)
-  )
-  return Math.max(0, ...ends)
-}
-
-function ancestorsOf ({ source, copy: { end, extended } }: HeldLog) {
-  return [source.kind === 'backup' ? { backup: source.name, end } : [], extended ?? []].flat()
-}

@@ -19,6 +19,12 @@ export interface HeldLog {
   readonly copy: PartitionCopy
   /** Undefined for a repair or salvage that has kept no list, so that any of its gaps may be a hole. */
   readonly losses: readonly LogLoss[] | undefined
+  readonly lostTerms?: readonly TermRange[] | undefined
+}
+
+/** All offsets of one term in a survivor's log, of which some are lost. */
+export interface TermRange extends Range {
+  readonly term: number
 }
 
 /** The logs of one source, by {@link keyOf}. */
@@ -84,4 +90,16 @@ export function without ({ start, end }: Range, parts: readonly Range[]): Array<
     start = Math.max(start, part.end)
   }
   return rest.filter(({ start, end }) => start < end)
+}
+
+/** Returns how far two copies agree because one extended the other, or both a third. */
+export function recordedEnd (a: HeldLog, b: HeldLog): number {
+  const ends = ancestorsOf(a).flatMap(one =>
+    ancestorsOf(b).map(other => one.backup === other.backup ? Math.min(one.end, other.end) : 0)
+  )
+  return Math.max(0, ...ends)
+}
+
+function ancestorsOf ({ source, copy: { end, extended } }: HeldLog) {
+  return [source.kind === 'backup' ? { backup: source.name, end } : [], extended ?? []].flat()
 }

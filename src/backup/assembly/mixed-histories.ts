@@ -4,8 +4,7 @@ import { unlessUnusable } from '../backup-error.ts'
 import type { Range } from '../batches.ts'
 import type { CheckedReader } from './checked-reader.ts'
 import { isThinned } from './compacted-pieces.ts'
-import { recordedEnd } from './history.ts'
-import { type HeldLog, type Holdings, nameOf, piecesOf, rangeOf } from './holdings.ts'
+import { type HeldLog, type Holdings, nameOf, piecesOf, rangeOf, recordedEnd } from './holdings.ts'
 
 /** Names a log of the witnesses that cannot have the backup's history. */
 export async function findContradiction (
@@ -23,7 +22,7 @@ export async function findContradiction (
 }
 
 /** Histories never join again, so it is enough to compare the last messages that both copies reach. */
-async function contradicts (reader: CheckedReader, saved: HeldLog, witness: HeldLog): Promise<boolean> {
+export async function contradicts (reader: CheckedReader, saved: HeldLog, witness: HeldLog): Promise<boolean> {
   const [{ source, copy, losses }, { end, lastTerm }] = [witness, saved.copy]
   const cannotLag = source.kind === 'backup' && source.name > saved.source.name && losses?.length === 0
   if (cannotLag && (copy.end < end || copy.lastTerm < lastTerm)) return true

@@ -56,12 +56,13 @@ export class IntactBatches {
    * Adds the next segment, and passes each of its intact batches to `visit`. Offsets that were already found are
    * skipped, because an interrupted compaction leaves its inputs beside its output.
    */
-  async scan (directory: string, base: Offset, visit: (batch: Uint8Array) => void): Promise<void> {
+  async scan (directory: string, base: Offset, visit: (batch: Uint8Array) => void, end = Infinity): Promise<void> {
     const path = segmentPath(directory, base, 'log')
     let nextPosition = 0
     const nextOffset = (): Offset => Math.max(base, this.end) as Offset
     try {
       await walkValidBatches(this.#disk, path, 0, nextOffset(), (batch, position) => {
+        if (baseOffsetOf(batch, 0) >= end) return nextOffset()
         // No checksum covers a batch's offset and term, so they must fit those of the batch before it.
         const fits = position > nextPosition || baseOffsetOf(batch, 0) === nextOffset()
         if (baseOffsetOf(batch, 0) === nextOffset()) this.capLastTerm(leaderEpochOf(batch, 0) as Term)

@@ -8,7 +8,8 @@ import {
   type LogLoss,
   lostOffsets,
   metadataCopy,
-  type Source
+  type Source,
+  type TermRange
 } from '../../backup/assembly/holdings.ts'
 import { ifDamaged } from '../../backup/backup-error.ts'
 import type { Manifest, PartitionCopy } from '../../backup/manifest.ts'
@@ -22,6 +23,7 @@ export interface SalvagedLog<Copy = PartitionCopy> {
   readonly copy: Copy
   /** The offsets that damage has destroyed. */
   readonly lost: readonly OffsetRange[]
+  readonly lostTerms?: readonly TermRange[] | undefined
   /** Says why more may be missing at the log's end. */
   readonly doubt?: string | undefined
 }
@@ -84,7 +86,9 @@ export function heldBySurvivor ({ broker, createdMs, metadata, partitions, spare
   const source: Source = { kind: 'survivor', name: broker, createdMs }
   const logs = [{ ...metadata, copy: metadataCopy(metadata.copy) }, ...partitions]
   return [logs, spares].map(some =>
-    new Map(some.map(log => [keyOf(log.copy), { source, copy: log.copy, losses: damageOf(log) }]))
+    new Map(
+      some.map(log => [keyOf(log.copy), { source, copy: log.copy, losses: damageOf(log), lostTerms: log.lostTerms }])
+    )
   )
 }
 

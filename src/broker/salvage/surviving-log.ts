@@ -1,5 +1,6 @@
 /** Reads one log in the folder of a stopped broker, and takes all of its entries as committed. */
 import { PartitionState } from '../../actors/partition/partition-state.ts'
+import { overlap, type TermRange } from '../../backup/assembly/holdings.ts'
 import type { LogBounds } from '../../backup/manifest.ts'
 import type { Offset, Term } from '../../base/ids.ts'
 import { readChecked } from '../../disk/checked-file.ts'
@@ -20,6 +21,7 @@ import type { LogEntries, StateMachine } from '../../replica/log-entries.ts'
 import { visibleStartIn } from '../../replica/replica-state.ts'
 import { IntactBatches, type OffsetRange } from './intact-batches.ts'
 import { replicaState } from './stored-states.ts'
+import { findTear } from './torn-write.ts'
 
 export interface SurvivingFiles {
   readonly disk: Disk
@@ -31,6 +33,7 @@ export interface SurvivingFiles {
   readonly epochs: LeaderEpochs
   readonly snapshot: { readonly bytes: Uint8Array, readonly offset: Offset } | undefined
   readonly hasLostJournal: boolean
+  readonly tornAt: Offset | undefined
 }
 
 export interface SurvivingLog {
@@ -47,6 +50,7 @@ export interface SurvivingPartition extends SurvivingLog {
   /** The replica may have removed tombstones below this offset. */
   readonly purgeEnd: number
   readonly epochs: LeaderEpochs
+  readonly lostTerms: readonly TermRange[]
 }
 
 /**
@@ -56,22 +60,27 @@ export interface SurvivingPartition extends SurvivingLog {
 export async function openSurvivingFiles (
   disk: Disk,
   directory: string,
-  journals: JournalReplay
+  journals: JournalReplay,
+  boot: number
 ): Promise<SurvivingFiles> {
   await new SegmentSyncs(disk, directory).replaceSuspects(await disk.list(directory))
   const hasLostJournal = await journals.replay(directory) !== undefined
   await finishRestart(disk, directory, 0, visibleStartIn)
   const epochs = await readChecked(disk, epochsPath(directory), epochsFormatVersion)
   const names = await disk.list(directory)
+  const bases = names.flatMap(name => offsetOfName(name, 'log') ?? [])
+  const checkpoint = await readCheckpoint(disk, directory, boot)
   return {
     disk,
     directory,
-    bases: names.flatMap(name => offsetOfName(name, 'log') ?? []),
+    bases,
     indexed: names.flatMap(name => offsetOfName(name, 'timeindex') ?? offsetOfName(name, 'index') ?? []),
-    checkpoint: (await readCheckpoint(disk, directory, 0))?.state,
+    checkpoint: checkpoint?.state,
     epochs: epochs === undefined ? new LeaderEpochs() : LeaderEpochs.decode(epochs),
     snapshot: await (await StateSnapshots.open(disk, directory, Infinity as Offset)).newest(),
-    hasLostJournal
+    hasLostJournal,
+    // The zeros that a damaged journal leaves stand for acknowledged batches.
+    tornAt: hasLostJournal ? undefined : await findTear(disk, directory, bases.at(-1), checkpoint)
   }
 }
 
@@ -118,6 +127,7 @@ export async function readPartition (files: SurvivingFiles): Promise<SurvivingPa
     lost,
     owner,
     epochs: files.epochs,
+    lostTerms: listedTerms(files, batches).filter(term => lost.some(range => overlap(range, term))),
     cleanEnd,
     purgeEnd
   }
@@ -170,16 +180,23 @@ function firstOffsetOf ({ bases, indexed, checkpoint, snapshot }: SurvivingFiles
 }
 
 async function scan (
-  { disk, directory, bases, checkpoint, epochs }: SurvivingFiles,
+  { disk, directory, bases, checkpoint, epochs, tornAt }: SurvivingFiles,
   firstOffset: Offset,
   visit: (batch: Uint8Array) => void
 ): Promise<IntactBatches> {
   const batches = new IntactBatches(disk, firstOffset, epochs)
-  for (const base of bases) await batches.scan(directory, base, visit)
+  for (const base of bases) await batches.scan(directory, base, visit, tornAt)
   // The list of terms is saved with the checkpoint, so it may lack those of later batches.
   const listed = batches.end <= (checkpoint?.written.offset ?? 0) ? epochs.termAt(batches.end - 1 as Offset) : undefined
   if (listed !== undefined) batches.capLastTerm(listed)
   return batches
+}
+
+/** A list that lacks the last batch's term is valid only up to the checkpoint. */
+function listedTerms ({ epochs, checkpoint }: SurvivingFiles, batches: IntactBatches): TermRange[] {
+  const isComplete = epochs.termAt(batches.end - 1 as Offset) === batches.termAt(batches.end - 1)
+  const end = Math.min(batches.end, isComplete ? Infinity : checkpoint?.written.offset ?? 0)
+  return epochs.entries.map((entry, index, all) => ({ ...entry, end: Math.min(end, all[index + 1]?.start ?? end) }))
 }
 
 /** If the list of terms is lost, the term before the first batch is taken to be that batch's. */

@@ -14,6 +14,7 @@ import { FolderLockedError } from '../../disk/folder-lock.ts'
 import { heldBy, jobsTopic } from '../../domain/internal-topics.ts'
 import { JournalIndexes } from '../../log/journal/journal-indexes.ts'
 import { JournalReplay } from '../../log/journal/journal-replay.ts'
+import { bootHash } from '../../log/recovery/checkpoint.ts'
 import { AmnesiaNotes } from '../../replica/amnesia-notes.ts'
 import { coordinatedEntries } from '../partitions/coordinator-shards.ts'
 import type { SalvagedLog } from './inventory.ts'
@@ -125,10 +126,11 @@ export class Survivor {
     const notes = new AmnesiaNotes(this.#disk, current, () => {})
     const found: Array<Found<Log>> = []
     for (const directory of await notes.keepsDamaged() ? [current, notes.damagedDirectory] : [current]) {
-      const files = await openSurvivingFiles(this.#disk, directory, this.#journals)
+      const files = await openSurvivingFiles(this.#disk, directory, this.#journals, bootHash(this.directory.bootId))
       const log = await read(files)
       let doubt = await notes.read() === undefined ? undefined : 'the broker was still catching up'
       if (files.checkpoint === undefined && log.bounds.end > 0) doubt = 'its checkpoint is lost'
+      if (files.tornAt !== undefined) doubt = 'its last write is torn'
       if (files.hasLostJournal) doubt = 'its journal is damaged'
       if (files.bases.length === 0) doubt = 'its segments are missing'
       found.push({ ...log, copy: log.bounds, doubt })

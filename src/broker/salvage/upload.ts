@@ -65,7 +65,7 @@ export async function uploadSurvivor (
     found: FoundPartition,
     { draft, copier }: typeof intact
   ): Promise<SalvagedLog> => {
-    const { topic, bounds, state, lost, doubt } = found
+    const { topic, bounds, state, lost, lostTerms, doubt } = found
     const noted = notedBase(draft, { ...place, topic }, found)
     dropOutdated(draft, { ...place, topic }, found)
     await dropDamaged(draft, { ...place, topic })
@@ -74,7 +74,7 @@ export async function uploadSurvivor (
     const filled = copy.chunks.filter(chunk => backedUp.has(chunk))
       .map(({ start, end }) => ({ start: Math.max(start, bounds.firstOffset), end }))
     const extended = copy.extended ?? noted
-    return { copy: { ...copy, extended }, lost: lost.flatMap(range => without(range, filled)), doubt }
+    return { copy: { ...copy, extended }, lost: lost.flatMap(range => without(range, filled)), lostTerms, doubt }
   }
   const spares: SalvagedLog[] = []
   const partitions = await intact.copier.map(await survivor.listPartitions(), async place => {

@@ -53,7 +53,7 @@ class History {
     this.#clients = new Clients(this.#cluster)
   }
 
-  play ({ rollsBack, fullRound, secondEnds, stopsCleanly }: Plan): Scene {
+  play ({ rollsBack, fullRound, unnotedRound, secondEnds, stopsCleanly }: Plan): Scene {
     const [clients, first] = [this.#clients, this.#cluster.brokers[0]!]
     if (rollsBack === true) this.#playUndoneRound()
     for (let round = 1; round <= 4; round++) {
@@ -62,7 +62,7 @@ class History {
       if (round === 3) clients.createTopic('recent', [[1], [3]])
       clients.settle(restMs)
       if (round === secondEnds) this.#loseSecond()
-      if (round < 4) this.#backups.push(this.#backUp(round === fullRound))
+      if (round < 4) this.#backups.push(this.#backUp(round === fullRound, round === unnotedRound))
     }
     clients.settle(restMs)
     if (stopsCleanly === true) this.#stop([first])
@@ -107,12 +107,12 @@ class History {
     this.#clients.settle(restMs)
   }
 
-  #backUp (full: boolean): Source {
+  #backUp (full: boolean, losesNote = false): Source {
     const cluster = this.#cluster
     let path = ''
     const run = new BackupRun({
       world: cluster.world,
-      plan: { afterMs: 0, full },
+      plan: { afterMs: 0, full, losesNote },
       process: new Incarnation(0, this.#backups.length),
       client: cluster.caller('orders', 'backup').client,
       store: this.#store,

@@ -4,6 +4,8 @@ import type { Batch } from './batches.ts'
 export interface Plan {
   /** The round whose backup is made with `--full`. */
   readonly fullRound?: number
+  /** The round of whose backup the cluster gets no note. */
+  readonly unnotedRound?: number
   /** Whether a backup copies the small chunks of earlier ones again, as one. */
   readonly mergesChunks?: boolean
   /** Whether the store also has an older backup with higher terms, whose last writes a rollback has undone. */
@@ -20,7 +22,7 @@ export const plans = {
   chain: { secondEnds: 4, usesJournals: true },
   full: { fullRound: 2, secondEnds: 3, stopsCleanly: true },
   merged: { mergesChunks: true, secondEnds: 4, stopsCleanly: true },
-  rollback: { rollsBack: true, fullRound: 1, secondEnds: 3 }
+  rollback: { rollsBack: true, fullRound: 1, unnotedRound: 3, secondEnds: 3 }
 } satisfies Record<string, Plan>
 
 /** Times are those of the simulation. */

@@ -4,6 +4,8 @@ import { basename } from 'node:path'
 import t, { type Test } from 'tap'
 import { metadataGroupKey } from '../../../src/actors/controller/options.ts'
 import { exitCode } from '../../../src/cli/failure.ts'
+import { RealDisk } from '../../../src/disk/disk.ts'
+import { Checkpoint, type LogPoint, readCheckpoint } from '../../../src/log/recovery/checkpoint.ts'
 import { runHere } from '../../cli/in-process.ts'
 import { until } from '../../until.ts'
 import { Site } from './kit.ts'
@@ -218,4 +220,31 @@ t.test('a topic stays deleted if the broker has died before it removed the files
   await until(() => !existsSync(site.path('running', orders)))
   for (const folder of ['meta', `topics/${metadataGroupKey}`]) site.copy(`running/${folder}`, `late/${folder}`)
   t.notMatch((await site.salvage('late')).stdout, /orders|salvaged-/)
+})
+
+t.test('a backup without a note fills a hole that covers its end', async t => {
+  const site = await openSite(t, { hasBackup: true })
+  rmSync(site.path('late/topics', metadataGroupKey), { recursive: true })
+  site.copy(`early/topics/${metadataGroupKey}`, `late/topics/${metadataGroupKey}`)
+  for (const index of [18, 19, 20]) damage(site, values[index]!)
+  t.same((await site.salvage('late')).stdout.match(/(?<=orders partition 0: )offsets \d+ to \d+/g), [
+    'offsets 20 to 20'
+  ])
+})
+
+t.test('a write that a power cut has torn ends the log, but other damage does not', async t => {
+  const [disk, start] = [new RealDisk(), { offset: 0, segmentBase: 0, segmentSize: 0 } as LogPoint]
+  for (const [byte, loss] of [[0, 'its last write is torn'], [1, 'offsets 36 to 36']] as const) {
+    const site = await openSite(t)
+    const { state, sequence } = (await readCheckpoint(disk, site.path('late', orders), 0))!
+    const checkpoint = new Checkpoint(disk, site.path('late', orders), 0, sequence)
+    await checkpoint.write({ ...state, durable: start, written: start }, false).finally(() => checkpoint.close())
+    // The newest segment has only one batch.
+    const [newest, path] = globSync(site.path('late', orders, '*.log')).sort().reverse() as [string, string]
+    rmSync(newest)
+    const bytes = readFileSync(path)
+    const at = bytes.indexOf(values[36]!)
+    writeFileSync(path, bytes.fill(byte, at - 60, at))
+    t.match((await site.salvage('late')).stdout.match(/^LOST.*/gm), [loss])
+  }
 })

@@ -20,6 +20,8 @@ export interface RunPlan {
   /** The mean delay of each request to a broker, during which the cluster moves on. */
   readonly lagMs?: number
   readonly full?: boolean
+  /** The cluster never learns of the backup. */
+  readonly losesNote?: boolean
   /** Without it, the run does not prune. */
   readonly keep?: number | undefined
   /** The process is killed when it has sent this many requests to brokers and to the store. */
@@ -108,7 +110,7 @@ export class BackupRun implements ClusterPort {
   }
 
   async #createAndPrune (): Promise<'finished'> {
-    const { world, plan: { full, keep }, count, onManifest } = this.#options
+    const { world, plan: { full, keep, losesNote }, count, onManifest } = this.#options
     const store = new FaultyStore({
       ...this.#options,
       before: async (method, name) => {
@@ -128,7 +130,7 @@ export class BackupRun implements ClusterPort {
       full
     })
     // Like the SDK, this turns to another broker if one is down.
-    for (const broker of await this.brokers()) {
+    for (const broker of losesNote === true ? [] : await this.brokers()) {
       if (await this.request(broker, noteBackup, note).catch(() => undefined) !== undefined) break
     }
     if (keep !== undefined) await new Pruning(store, manifest, { random: this.random }).run(keep)
