@@ -72,6 +72,12 @@ await t.test('messages are shown, found and sent exactly', { ...needsChromium, t
   )
   t.equal(await confluent('read'), lines.join(''))
 
+  await tab.control(/^Produce/).click()
+  await tab.action.getByLabel('Format').selectOption('null')
+  await tab.fill({ Key: 'gone', 'Subject of the key': 'protobuf-key' })
+  await tab.submit('Produce')
+  t.equal((await cli('consume', 'protobuf-back', '--decode', '--with-keys', '--from', '3')).stdout, '"gone"\n')
+
   proxy.goSilent()
   t.teardown(() => proxy.recover())
   await connect(t, broker).producer().send({ topic: 'avro', value: framed(99, [8], 'lamp') })

@@ -50,10 +50,10 @@ export function Produce ({ topic }: { topic: string }): VNode {
             initial={`${topic}-value`}
             required
             hint='Its latest version is used.' />
-          <Input name='keySubject' label='Subject of the key' placeholder='None' />
+          <KeySubject />
           <Input name='messageType' label='Protobuf message' placeholder='The first' />
         </Row>}
-        {form !== 'null' && <TextArea name='value' label='Value' />}
+        {form === 'null' ? <KeySubject /> : <TextArea name='value' label='Value' />}
         <HeadersField />
         <Row>
           <Input name='partition' label='Partition' type='number' min={0} placeholder='By key' />
@@ -78,14 +78,14 @@ export function Produce ({ topic }: { topic: string }): VNode {
   </Action>
 }
 
-function contentIn ({ key, value = '', form, subject, keySubject, messageType }: Values) {
+const KeySubject = (): VNode => <Input name='keySubject' label='Subject of the key' placeholder='None' />
+
+function contentIn ({ key: text, value = '', form, subject, keySubject, messageType }: Values) {
+  const key = text === undefined || keySubject === undefined ? text : { subject: keySubject, text }
   if (form === 'null') return { key, value: null }
   if (form !== 'subject') return { key, value: form === 'base64' ? { base64: value.replace(/\s/g, '') } : value }
   // The JSON is sent as text, because parsing it here would round large numbers.
-  return {
-    key: key === undefined || keySubject === undefined ? key : { subject: keySubject, text: key },
-    value: { subject: subject ?? '', messageType, text: value }
-  }
+  return { key, value: { subject: subject ?? '', messageType, text: value } }
 }
 
 export function HeadersField ({ initial }: { initial?: string | undefined }): VNode {
