@@ -1,6 +1,7 @@
 /**
  * Runs the guide's programs against Apicurio Registry, which serves Confluent's API. For the outage, a proxy in front of
  * it resets all connections. An argument gives the least length of the outage in seconds.
+ * The console and the CLI are tested with the same registry, because it is dear to start.
  */
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
@@ -12,7 +13,9 @@ import { adopt } from '../../../bench/process-stats.ts'
 import { openBroker } from '../../broker/kit.ts'
 import { connect, numbers } from '../../client/consumer-kit.ts'
 import { OutageProxy } from '../../client/outage-kit.ts'
+import { needsChromium } from '../../console/browser/kit.ts'
 import { confluentPath, startApicurio } from '../../schemas/apicurio.ts'
+import { exchangeWithConfluent } from '../../schemas/confluent.ts'
 import { until } from '../../until.ts'
 import { blocksOf, fileNameOf } from '../pages.ts'
 import { followGuide } from './follow.ts'
@@ -85,3 +88,10 @@ await t.test(
 )
 
 await followGuide(t, page, { replace: { [shownUrl]: url } })
+await followGuide(t, 'docs/guides/avro-protobuf.md', { broker: false, repeat: /^curl/, replace: { [shownUrl]: url } })
+
+await t.test(
+  "the console and the CLI show, find and send confluent-kafka's messages exactly",
+  { ...needsChromium, timeout: 600_000 },
+  async t => await exchangeWithConfluent(t, proxy)
+)

@@ -2,28 +2,25 @@
 import { execFile } from 'node:child_process'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
-import t from 'tap'
+import type { Test } from 'tap'
 import { openBroker } from '../broker/kit.ts'
 import { runHere } from '../cli/in-process.ts'
 import { connect } from '../client/consumer-kit.ts'
-import { OutageProxy } from '../client/outage-kit.ts'
+import type { OutageProxy } from '../client/outage-kit.ts'
 import { pythonEnvironment } from '../clients/python/environments.ts'
 import { apiOf } from '../console/api/kit.ts'
-import { needsChromium, openBrowser, Tab } from '../console/browser/kit.ts'
-import { followGuide } from '../docs/guides/follow.ts'
+import { openBrowser, Tab } from '../console/browser/kit.ts'
 import { until } from '../until.ts'
-import { confluentPath, startApicurio } from './apicurio.ts'
+import { confluentPath } from './apicurio.ts'
 import { framed } from './registry-kit.ts'
 
-t.setTimeout(1_200_000)
-
-const proxy = await OutageProxy.open(t, await startApicurio(t))
-const url = `http://${proxy.address}${confluentPath}`
 const [id, price] = ['9223372036854775807', '12345678901234567890.10']
 const order = `{"id":${id},"price":"${price}","at":"2026-12-31T18:00:00.123456Z","customer":{"name":"Zoë"}}`
 const orders = Object.entries({ avro: order, json: order, protobuf: order.replace(id, `"${id}"`) })
 
-await t.test('messages are shown, found and sent exactly', { ...needsChromium, timeout: 600_000 }, async t => {
+/** @param proxy  leads to Apicurio */
+export async function exchangeWithConfluent (t: Test, proxy: OutageProxy): Promise<void> {
+  const url = `http://${proxy.address}${confluentPath}`
   const broker = await openBroker(t, { threads: 1, httpConsole: 'on', monitorIntervalMs: 5000, schemaRegistryUrl: url })
   const python = await pythonEnvironment('ecosystem-python')
   const confluent = async (action: string): Promise<string> => {
@@ -86,10 +83,4 @@ await t.test('messages are shown, found and sent exactly', { ...needsChromium, t
   t.match(await cells.allTextContents(), ['lamp', 'Bob', 'Bob', 'Zoë', order])
   await tab.visit('/ui/topics/avro?json=id=1')
   await page.getByText('Some messages could not be decoded for the search').waitFor()
-})
-
-await followGuide(t, 'docs/guides/avro-protobuf.md', {
-  broker: false,
-  repeat: /^curl/,
-  replace: { 'http://127.0.0.1:8081': url }
-})
+}
