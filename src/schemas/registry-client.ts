@@ -5,10 +5,13 @@ import http from 'node:http'
 import https from 'node:https'
 import { isErrorNamed } from '../base/host/realms.ts'
 import { decodeText } from '../base/text/text-encoding.ts'
+import { sleep } from '../client/timers.ts'
 import type { RegistryAccess } from '../config/registry-settings.ts'
 
 const responseBytesMax = 4 * 2 ** 20
 const connectionsMax = 8
+/** While a registry is deployed, single requests fail. One such failure would leave many messages undecoded. */
+const retryPausesMs = [20, 200]
 
 /** The text is meant for users. It quotes neither the login nor the registry's response. */
 export class RegistryError extends Error {
@@ -20,6 +23,10 @@ export class RegistryError extends Error {
     this.problem = problem
   }
 }
+
+/** A failure that the next request may not meet. */
+class TransientError extends RegistryError {}
+export const isTransient = (error: unknown): boolean => error instanceof TransientError
 
 export const tooSlow = 'has not responded in time'
 
@@ -41,6 +48,18 @@ export class RegistryClient {
    * @throws RegistryError
    */
   async get (path: string, what: string, signal: AbortSignal): Promise<unknown> {
+    for (const pauseMs of retryPausesMs) {
+      try {
+        return await this.#getOnce(path, what, signal)
+      } catch (error) {
+        if (!isTransient(error) || signal.aborted) throw error
+        await sleep(pauseMs, signal)
+      }
+    }
+    return await this.#getOnce(path, what, signal)
+  }
+
+  async #getOnce (path: string, what: string, signal: AbortSignal): Promise<unknown> {
     let request: http.ClientRequest | undefined
     try {
       request = http.get(this.#url, {
@@ -58,7 +77,7 @@ export class RegistryClient {
       if (error instanceof RegistryError) throw error
       if (isErrorNamed(error, 'SyntaxError')) throw notConfluent()
       const { code, name } = error as NodeJS.ErrnoException
-      throw new RegistryError(signal.aborted ? tooSlow : `cannot be reached (${code ?? name})`)
+      throw new TransientError(signal.aborted ? tooSlow : `cannot be reached (${code ?? name})`)
     }
   }
 
@@ -110,5 +129,6 @@ function checkStatus (status: number, what: string, body: string): void {
   if (status === 401 || status === 403) {
     throw new RegistryError(`denies access to ${what} (status ${status}); check the login`, 'denied')
   }
+  if (status >= 500 || status === 429) throw new TransientError(`responds with status ${status}`)
   throw new RegistryError(`responds with status ${status}${status < 400 ? '; redirects are not followed' : ''}`)
 }

@@ -4,7 +4,7 @@ import { systemClock } from '../base/clock.ts'
 import { timeoutSignal } from '../base/host/real-timers.ts'
 import type { RegistryAccess } from '../config/registry-settings.ts'
 import { checkSchemaLength, CodecError } from './codec.ts'
-import { notConfluent, RegistryClient, RegistryError } from './registry-client.ts'
+import { isTransient, notConfluent, RegistryClient, RegistryError } from './registry-client.ts'
 import { asRegistered, compile, type Schema, writeIndexes } from './schema.ts'
 import { prefixOf, type SchemaId } from './wire.ts'
 
@@ -17,15 +17,30 @@ export const registryLimits = {
   entriesMax: 1000,
   /** The characters of all cached schemas. */
   lengthMax: 4 * 2 ** 20,
-  failureMs: 5000
+  failureMs: 5000,
+  /** A registry that has lost its data gives the same ids to other schemas, so those in use are read again. */
+  refreshMs: 60_000
 }
+/** This leaves connections for the lookups that somebody waits for. */
+const refreshesMax = 4
 
 const registered = v.object({
   schema: v.string(),
+  subject: v.nullish(v.string()),
   schemaType: v.nullish(v.pipe(v.string(), v.toLowerCase(), v.picklist(['avro', 'protobuf', 'json'])), 'AVRO'),
   references: v.nullish(v.array(v.object({ name: v.string(), subject: v.string(), version: v.number() })), [])
 })
 const withId = v.object({ id: v.pipe(v.number(), v.minValue(0), v.maxValue(2 ** 31 - 1)) })
+const owners = v.array(v.object({ subject: v.string() }))
+
+export interface Wanted {
+  readonly id: SchemaId
+  /** Each context of a registry counts its own ids, and the registry finds the context by the subject. */
+  readonly subject: string
+  readonly isDoubtful?: boolean
+}
+
+const keyOf = ({ id, subject, isDoubtful = false }: Wanted): string => `${id} ${isDoubtful} ${subject}`
 
 export interface Lookup {
   readonly startedMs: number
@@ -47,9 +62,9 @@ export class Registry {
   readonly #client: RegistryClient
   readonly #limits: typeof registryLimits
   readonly #closed = new AbortController()
-  readonly #schemas = new Map<SchemaId, { readonly schema: Schema, readonly length: number }>()
-  readonly #failures = new Map<SchemaId, { readonly error: Error, readonly untilMs: number }>()
-  readonly #lookups = new Map<SchemaId, Lookup>()
+  readonly #schemas = new Map<string, { readonly schema: Schema, readonly length: number, askedMs: number }>()
+  readonly #failures = new Map<string, { readonly error: Error, readonly untilMs: number }>()
+  readonly #lookups = new Map<string, Lookup>()
   #length = 0
 
   constructor (access: RegistryAccess, limits = registryLimits) {
@@ -58,19 +73,27 @@ export class Registry {
   }
 
   /** Returns a cached schema, or the reason why a recent lookup has failed. */
-  known (id: SchemaId): Schema | Error | undefined {
-    const failure = this.#failures.get(id)
-    return this.#schemas.get(id)?.schema ??
-      (failure !== undefined && systemClock.monotonicMs() < failure.untilMs ? failure.error : undefined)
+  known (wanted: Wanted): Schema | Error | undefined {
+    const [key, nowMs] = [keyOf(wanted), systemClock.monotonicMs()]
+    const cached = this.#schemas.get(key)
+    if (cached === undefined) {
+      const failure = this.#failures.get(key)
+      return failure !== undefined && nowMs < failure.untilMs ? failure.error : undefined
+    }
+    if (nowMs >= cached.askedMs + this.#limits.refreshMs && this.#lookups.size < refreshesMax) {
+      cached.askedMs = nowMs
+      this.lookUp(wanted)
+    }
+    return cached.schema
   }
 
-  /** Starts or joins the lookup of a schema that is not known. It goes on even if no caller waits any longer. */
-  lookUp (id: SchemaId): Lookup {
-    const startedMs = systemClock.monotonicMs()
-    if (!this.#lookups.has(id) && this.#lookups.size < this.#limits.lookupsMax) {
-      this.#lookups.set(id, { startedMs, result: this.#cache(id).finally(() => this.#lookups.delete(id)) })
+  /** Starts or joins the lookup of a schema. It goes on even if no caller waits any longer. */
+  lookUp (wanted: Wanted): Lookup {
+    const [key, startedMs] = [keyOf(wanted), systemClock.monotonicMs()]
+    if (!this.#lookups.has(key) && this.#lookups.size < this.#limits.lookupsMax) {
+      this.#lookups.set(key, { startedMs, result: this.#cache(key, wanted).finally(() => this.#lookups.delete(key)) })
     }
-    return this.#lookups.get(id) ?? { startedMs, result: Promise.resolve(new RegistryError('is busy')) }
+    return this.#lookups.get(key) ?? { startedMs, result: Promise.resolve(new RegistryError('is busy')) }
   }
 
   /**
@@ -81,7 +104,7 @@ export class Registry {
     const signal = this.#deadline()
     // Apicurio omits the format from a subject's version, so the schema is read by its id.
     const { id } = parsed(withId, await this.#version(subject, version, signal))
-    const codec = (await this.#load(id, signal)).schema.message(messageType)
+    const codec = (await this.#load({ id, subject }, signal)).schema.message(messageType)
     const prefix = [prefixOf(id), ...codec.indexes === undefined ? [] : [writeIndexes(codec.indexes)]]
     return json => Buffer.concat([...prefix, codec.encode(json)])
   }
@@ -95,58 +118,97 @@ export class Registry {
     return AbortSignal.any([this.#closed.signal, timeoutSignal(this.#limits.lookupMs)])
   }
 
-  async #cache (id: SchemaId): Promise<Schema | Error> {
+  async #cache (key: string, wanted: Wanted): Promise<Schema | Error> {
     const { entriesMax, lengthMax, failureMs } = this.#limits
-    this.#failures.delete(id)
+    this.#failures.delete(key)
     try {
-      const loaded = await this.#load(id, this.#deadline())
-      this.#length += loaded.length
+      const loaded = await this.#load(wanted, this.#deadline())
+      this.#length += loaded.length - (this.#schemas.get(key)?.length ?? 0)
+      this.#schemas.delete(key)
       for (const [oldest, { length }] of this.#schemas) {
         if (this.#schemas.size < entriesMax && this.#length <= lengthMax) break
         this.#schemas.delete(oldest)
         this.#length -= length
       }
-      this.#schemas.set(id, loaded)
+      this.#schemas.set(key, { ...loaded, askedMs: systemClock.monotonicMs() })
       return loaded.schema
     } catch (cause) {
       const error = cause instanceof RegistryError
         ? cause
-        : new CodecError(`schema ${id} cannot be used: ${(cause as Error).message}`)
+        : new CodecError(`schema ${wanted.id} cannot be used: ${(cause as Error).message}`)
       if (this.#failures.size >= entriesMax) this.#failures.delete(this.#failures.keys().next().value!)
-      this.#failures.set(id, { error, untilMs: systemClock.monotonicMs() + failureMs })
+      this.#failures.set(key, { error, untilMs: systemClock.monotonicMs() + failureMs })
       return error
     }
   }
 
-  async #load (id: SchemaId, signal: AbortSignal): Promise<{ schema: Schema, length: number }> {
-    const path = `schemas/${typeof id === 'number' ? 'ids' : 'guids'}/${id}`
-    const root = parsed(registered, await this.#client.get(path, `schema ${id}`, signal))
+  async #load (wanted: Wanted, signal: AbortSignal): Promise<{ schema: Schema, length: number }> {
+    const root = parsed(registered, await this.#byId(wanted, signal))
+    if (wanted.isDoubtful && wanted.subject.endsWith('-key')) await this.#checkKey(wanted, signal)
     const references = new Map<string, string>()
     const source = { text: root.schema, references }
     const { referencesMax } = this.#limits
     // References are read level by level, so that the nearest one wins if two name different versions of a type.
-    for (let level = root.schemaType === 'json' ? [] : root.references; level.length > 0;) {
-      const wanted = level.filter(({ name }) => !references.has(name) && references.set(name, ''))
+    for (let level = root.schemaType === 'json' ? [] : referencesOf(root, wanted.subject); level.length > 0;) {
+      const missing = level.filter(({ name }) => !references.has(name) && references.set(name, ''))
       if (references.size > referencesMax) throw new CodecError(`it has more than ${referencesMax} references`)
-      level = (await Promise.all(wanted.map(async ({ name, subject, version }) => {
+      level = (await Promise.all(missing.map(async ({ name, subject, version }) => {
         const found = parsed(registered, await this.#version(subject, version, signal, '?deleted=true'))
         // Checking first keeps the responses that are still to come from adding up.
         checkSchemaLength(source)
         references.set(name, found.schema)
-        return found.references.slice(0, referencesMax + 1)
+        return referencesOf(found, subject).slice(0, referencesMax + 1)
       }))).flat()
     }
     const length = references.values().reduce((sum, text) => sum + text.length, root.schema.length)
     return { schema: asRegistered(await compile(root.schemaType, source)), length }
   }
 
+  async #byId ({ id, subject }: Wanted, signal: AbortSignal): Promise<unknown> {
+    const get = async (path: string) => await this.#client.get(`schemas/${path}`, `schema ${id}`, signal)
+    if (typeof id === 'string') return await get(`guids/${id}`)
+    try {
+      return await get(`ids/${id}?subject=${escaped(subject)}`)
+    } catch (error) {
+      if (isTransient(error) || contextOf(subject) !== '') throw error
+      // A topic need not have a subject of its own name.
+      return await get(`ids/${id}`)
+    }
+  }
+
+  /**
+   * The 64-bit key 25,198,593 is also a valid Avro number with schema 1. It stays bytes if only other topics use that
+   * schema. Mirrors and dead-letter topics have the original's name within theirs.
+   */
+  async #checkKey ({ id, subject: own }: Wanted, signal: AbortSignal): Promise<void> {
+    const response = await this.#client.get(`schemas/ids/${id}/versions?subject=${escaped(own)}`, 'versions', signal)
+      .catch((error: unknown) => isTransient(error) ? Promise.reject(error) : [])
+    const isForeign = ({ subject }: { subject: string }): boolean =>
+      subject.endsWith('-value') ||
+      (subject.endsWith('-key') && !own.includes(subject.slice(contextOf(subject).length, -'-key'.length)))
+    if (v.is(owners, response) && response.length > 0 && response.every(isForeign)) {
+      throw new RegistryError(`has no schema ${id} in subject ${own}`, 'notFound')
+    }
+  }
+
   async #version (subject: string, version: number | undefined, signal: AbortSignal, query = ''): Promise<unknown> {
     const what = `${version === undefined ? '' : `version ${version} of `}subject ${JSON.stringify(subject)}`
     // A server or proxy could resolve dots to another path, even between escaped slashes.
     if (/^$|(^|[/\\])\.\.?([/\\;]|$)/.test(subject)) throw new CodecError(`the name of ${what} is not allowed`)
-    const path = `subjects/${encodeURIComponent(subject.toWellFormed())}/versions/${version ?? 'latest'}${query}`
+    const path = `subjects/${escaped(subject)}/versions/${version ?? 'latest'}${query}`
     return await this.#client.get(path, what, signal)
   }
+}
+
+const escaped = (subject: string): string => encodeURIComponent(subject.toWellFormed())
+
+/** Returns the start of a subject such as `:.team:orders-value`, which is empty in the default context. */
+const contextOf = (subject: string): string => /^:\.[^:]*:/.exec(subject)?.[0] ?? ''
+
+/** A reference that names no context is in that of its schema. */
+function referencesOf ({ references, subject }: v.InferOutput<typeof registered>, requested: string) {
+  const context = contextOf(subject ?? '') || contextOf(requested)
+  return references.map(one => contextOf(one.subject) === '' ? { ...one, subject: context + one.subject } : one)
 }
 
 function parsed<Output> (shape: v.GenericSchema<unknown, Output>, response: unknown): Output {

@@ -17,7 +17,9 @@ export interface Schema {
 export interface Decoding {
   readonly json?: string
   readonly error?: string
-  readonly schema: { readonly id?: SchemaId, readonly format?: Format, readonly name?: string | undefined }
+  /** Replaces `error` if the bytes may have no schema at all. Only a search for a key reports it. */
+  readonly doubt?: string
+  readonly schema?: { readonly id?: SchemaId, readonly format?: Format, readonly name?: string | undefined }
 }
 
 /** @throws CodecError */

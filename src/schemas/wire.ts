@@ -8,6 +8,7 @@
  * ```
  */
 import { bufferOf } from '../base/buffers.ts'
+import { JsonText } from '../base/text/json-text.ts'
 import type { RecordHeader } from '../record/records.ts'
 
 export type Part = 'key' | 'value'
@@ -100,5 +101,14 @@ export class Varints {
   }
 }
 
-/** Returns what a user types to find a decoded key: a string without its quotes, and anything else as JSON. */
-export const typedKey = (json: string): string => json.startsWith('"') ? JSON.parse(json) : json
+/** Returns a test for the JSON of a decoded key. Users may type a string without its quotes, and JSON with spaces. */
+export function keyTest (typed: string): (json: string) => boolean {
+  let compact: string | undefined
+  try {
+    JSON.parse(typed)
+    compact = new JsonText(typed).text
+  } catch {
+    // It can only be a string.
+  }
+  return json => json === compact || (json.startsWith('"') && JSON.parse(json) === typed)
+}

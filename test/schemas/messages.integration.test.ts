@@ -80,6 +80,18 @@ await t.test('without a registry, a search says what it could not read', async t
   t.equal((await api('GET /topics/avro/messages/export?json=price=20')).status, 503)
   const messages = [{ value: { subject: 'orders', text: lamp } }]
   t.equal((await api('POST /topics/avro/messages/batch', { messages })).json.code, 'NO_SCHEMA_REGISTRY')
+
+  const producer = connect(t, bare).producer()
+  await producer.send({ topic: 'short', key: framed(4, [0x80, 0x80, 1]), value: lamp })
+  t.has((await api('GET /topics/short/messages?key=8192')).json.incomplete, undecoded, 'a key of eight bytes')
+  t.same((await api('GET /topics/short/messages?contains=book')).json.incomplete, [], 'which may be a number')
+  const { stderr } = await runHere(t, ['consume', 'short', '--decode', '--key', '8192', '--broker', bare.address])
+  t.match(stderr, '--key may miss messages')
+
+  const waiting = api('GET /topics/avro/messages?contains=book&wait=60s')
+  await api('GET /topics/avro/messages?contains=book&wait=100ms')
+  await producer.send({ topic: 'avro', value: framed(1, [8], 'book', [2]) })
+  t.has((await waiting).json, { items: [{ offset: 1 }], incomplete: undecoded }, 'a wait still lasts until a match')
 })
 
 await t.test('while the registry hangs, messages show as bytes with the reason', async t => {
@@ -87,12 +99,13 @@ await t.test('while the registry hangs, messages show as bytes with the reason',
   await client.producer().sendBatch(
     [...Array(50).fill(value), lamps.avro.value].map(value => ({ topic: 'late', value }))
   )
+  await decodedAt('/topics/late/messages?from=50')
   const { items } = await ok('GET /topics/late/messages')
   t.has(items.slice(49), [
     { value: { text: String(value), decodeError: reason } },
     { value: { decoded: { text: lamp } } }
   ])
-  t.has(await ok('GET /topics/late/messages?json=price=21&wait=60s'), { incomplete: undecoded })
+  t.has(await ok('GET /topics/late/messages?json=price=21&wait=10ms'), { incomplete: undecoded })
   t.match((await api('GET /topics/late/messages/export?contains=lamp&decode=false')).text, '"offset":50')
   let events = ''
   for await (const chunk of await open(broker.address, '/api/v1/topics/late/messages/tail?from=0&json=price=20')) {
@@ -184,6 +197,13 @@ await t.test('the CLI finds a decoded key in any partition, and copies the origi
   })
   t.match(await cli('produce', 'copy', lamp, '--subject', 'none', ...atRegistry), { code: 4 })
   t.match(await cli('produce', 'copy', lamp, '--subject', 'orders'), { code: 2, stderr: '--schema-registry-url' })
+})
+
+await t.test('a key is found by the JSON with which it was sent', async t => {
+  const key = '{"item": "a lamp", "price": 20}'
+  await cli('produce', 'spaced', 'found', '--key', key, '--key-subject', 'orders', ...atRegistry)
+  t.equal((await cli('consume', 'spaced', '--key', key, ...atRegistry)).stdout, 'found\n')
+  await until(async () => (await ok(`GET /topics/spaced/messages?key=${encodeURIComponent(key)}`)).items.length === 1)
 })
 
 await t.test('the CLI reads and writes with schema files', async t => {

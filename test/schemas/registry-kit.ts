@@ -6,14 +6,14 @@ import type { AddressInfo } from 'node:net'
 import type { Test } from 'tap'
 import { prefixOf } from '../../src/schemas/wire.ts'
 
-/** By path, a JSON response or a handler. */
+/** By path, with or without the query, a JSON response or a handler. */
 export type Routes = Record<string, object | http.RequestListener>
 
 export async function serveRegistry (t: Test, routes: Routes, tls?: https.ServerOptions) {
   const requests: http.IncomingMessage[] = []
   const respond: http.RequestListener = (request, response) => {
     requests.push(request)
-    const route = routes[request.url!.slice(1).split('?')[0]!]
+    const route = routes[decodeURIComponent(request.url!.slice(1))] ?? routes[request.url!.slice(1).split('?')[0]!]
     if (typeof route === 'function') route(request, response)
     else response.writeHead(route === undefined ? 404 : 200).end(JSON.stringify(route ?? { error_code: 40403 }))
   }

@@ -77,7 +77,7 @@ export async function showDeadLetters (session: Session, flags: DlqFlags, ids: r
   for await (const letter of new DeadLetterBox(clientOn(session.cluster), names).letters()) {
     if (isChosen(letter) && letters.push(letter) === ids.length) break
   }
-  if (usesSchemas(flags)) await printDecoded(session, flags, letters)
+  if (usesSchemas(flags)) await printDecoded(session, names.topic, flags, letters)
   else if (flags.json === true) printJson(letters.map(letterAsJson))
   else for (const line of letters.flatMap(letterAsText)) printLine(line)
   const missing = ids.filter(id => !letters.some(letter => letter.id === id))
@@ -86,8 +86,13 @@ export async function showDeadLetters (session: Session, flags: DlqFlags, ids: r
   }
 }
 
-async function printDecoded (session: Session, flags: DlqFlags, letters: readonly DeadLetter[]): Promise<void> {
-  const decoder = await (await import('../messages/message-decoder.ts')).MessageDecoder.open(session, flags)
+async function printDecoded (
+  session: Session,
+  topic: string,
+  flags: DlqFlags,
+  letters: readonly DeadLetter[]
+): Promise<void> {
+  const decoder = await (await import('../messages/message-decoder.ts')).MessageDecoder.open(session, topic, flags)
   const objects: object[] = []
   for (const letter of letters) {
     const headers = Object.entries(letter.headers).map(([key, value]) => ({ key, value }))

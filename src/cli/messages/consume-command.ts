@@ -26,7 +26,7 @@ export async function consume (session: Session, flags: ConsumeFlags): Promise<v
   const groups = flags.group === undefined ? undefined : await import('./consume-group.ts')
   groups?.checkGroupFlags(flags)
   const decoder = usesSchemas(flags)
-    ? await (await import('./message-decoder.ts')).MessageDecoder.open(session, flags)
+    ? await (await import('./message-decoder.ts')).MessageDecoder.open(session, config.topic, flags)
     : undefined
   const range = await findRange(session, flags, stop.signal, decoder)
   const { topic: name, positions: whole, grows, isolation, isWanted } = range

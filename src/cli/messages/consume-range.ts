@@ -53,10 +53,11 @@ export async function findRange (
   const place = from === undefined ? undefined : parsePlace('--from', from)
   const untilMs = until === undefined ? undefined : Math.max(0, parseMoment('--until', until))
   const key = flags.key === undefined ? undefined : Buffer.from(flags.key)
+  const hasDecodedKey = key && decoder?.keyFilter(flags.key!)
   const isWanted = key === undefined
     ? () => true
     : (message: ReceivedMessage) =>
-      message.key !== null && (key.equals(message.key) || (decoder?.hasKey(message, flags.key!) ?? false))
+      message.key !== null && (key.equals(message.key) || (hasDecodedKey?.(message) ?? false))
 
   // With --key, only the key's partition is read, unless the user chooses the partition. A decoded key does not tell
   // its partition, which depends on the id of its schema too.

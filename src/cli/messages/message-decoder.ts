@@ -3,7 +3,7 @@ import { JsonText } from '../../base/text/json-text.ts'
 import { CodecError } from '../../schemas/codec.ts'
 import { Decoder } from '../../schemas/decoder.ts'
 import { decodeFrame, type Decoding } from '../../schemas/schema.ts'
-import { type Content, frameOf, type Part, typedKey } from '../../schemas/wire.ts'
+import { type Content, frameOf, keyTest, type Part } from '../../schemas/wire.ts'
 import type { Session } from '../client-session.ts'
 import { CliError, exitCode } from '../failure.ts'
 import { printNote } from '../terminal/output.ts'
@@ -25,11 +25,11 @@ export class MessageDecoder {
   readonly #file: SchemaFile | undefined
   readonly #noted = new Set<string>()
 
-  static async open (session: Session, flags: SchemaFlags): Promise<MessageDecoder> {
+  static async open (session: Session, topic: string, flags: SchemaFlags): Promise<MessageDecoder> {
     if (flags.messageType !== undefined && flags.schema === undefined) {
       throw new CliError('--message-type needs --schema', exitCode.usage)
     }
-    const decoder = new Decoder(openRegistry(session, flags) ?? registryAdvice, session.config.timeoutMs / 2)
+    const decoder = new Decoder(openRegistry(session, flags) ?? registryAdvice, topic, session.config.timeoutMs / 2)
     return new MessageDecoder(decoder, await readSchemaFile(flags))
   }
 
@@ -47,21 +47,29 @@ export class MessageDecoder {
     }
   }
 
-  async hasKey (content: Content, wanted: string): Promise<boolean> {
-    const { json } = await this.#part(content, 'key') ?? {}
-    return json !== undefined && (json === wanted || typedKey(json) === wanted)
+  keyFilter (typed: string): (content: Content) => Promise<boolean> {
+    const isWanted = keyTest(typed)
+    return async content => {
+      const frame = frameOf(content, 'key')
+      const { json, error, doubt } = frame === undefined ? {} : await this.#decoder.decode(frame, 'key')
+      this.#note('--key may miss messages', error ?? doubt)
+      return json !== undefined && isWanted(json)
+    }
   }
 
   async #part (content: Content, part: Part): Promise<Decoding | undefined> {
     const frame = frameOf(content, part)
     const decoding = part === 'value' && this.#file !== undefined
       ? decodeByFile(this.#file, content)
-      : frame && await this.#decoder.decode(frame)
-    if (decoding?.error !== undefined && this.#noted.size < notesMax && !this.#noted.has(decoding.error)) {
-      this.#noted.add(decoding.error)
-      printNote(`note: some messages are left as bytes, because ${decoding.error}`)
-    }
+      : frame && await this.#decoder.decode(frame, part)
+    this.#note('some messages are left as bytes', decoding?.error)
     return decoding
+  }
+
+  #note (effect: string, reason: string | undefined): void {
+    if (reason === undefined || this.#noted.size >= notesMax || this.#noted.has(effect + reason)) return
+    this.#noted.add(effect + reason)
+    printNote(`note: ${effect}, because ${reason}`)
   }
 }
 

@@ -16,6 +16,7 @@ const decodedBytesMax = 16 * 2 ** 20
 export class Contents {
   readonly decodes: boolean
   readonly #context: RouteContext
+  readonly #topic: string
   readonly #showing: Showing
   readonly #waitMs: number
   #decoder: Decoder | undefined
@@ -23,9 +24,15 @@ export class Contents {
   #sliceEndMs = 0
 
   /** @param waitMs  how long the request waits for the registry before it shows only bytes */
-  constructor (context: RouteContext, showing: Partial<Showing> & { readonly decode?: boolean }, waitMs = 2000) {
+  constructor (
+    context: RouteContext,
+    topic: string,
+    showing: Partial<Showing> & { readonly decode?: boolean },
+    waitMs = 2000
+  ) {
     this.decodes = showing.decode !== false
     this.#context = context
+    this.#topic = topic
     this.#showing = { as: 'text', ...showing }
     this.#waitMs = waitMs
   }
@@ -35,8 +42,8 @@ export class Contents {
     const frame = this.decodes ? frameOf(content, part) : undefined
     if (frame === undefined) return undefined
     await this.maybeYield()
-    this.#decoder ??= (await import('./registry.ts')).openDecoder(this.#context, this.#waitMs)
-    return await this.#decoder.decode(frame)
+    this.#decoder ??= (await import('./registry.ts')).openDecoder(this.#context, this.#topic, this.#waitMs)
+    return await this.#decoder.decode(frame, part)
   }
 
   async maybeYield (): Promise<void> {

@@ -17,8 +17,8 @@ const encodedBytesMax = 16 * 2 ** 20
 let shared: Registry | undefined
 const registryOf = ({ registry }: RouteContext): Registry | undefined => registry && (shared ??= new Registry(registry))
 
-export const openDecoder = (context: RouteContext, waitMs: number): Decoder =>
-  new Decoder(registryOf(context) ?? advice, waitMs)
+export const openDecoder = (context: RouteContext, topic: string, waitMs: number): Decoder =>
+  new Decoder(registryOf(context) ?? advice, topic, waitMs)
 
 /** Returns a function that encodes the keys and values of one request. Both throw a Refusal. */
 export function openEncoder (context: RouteContext) {

@@ -45,7 +45,7 @@ export const deadLetterRoutes = [
     const [after = ''] = query.cursor === undefined ? [] : keyIn(query.cursor)
     // Dead letters from different partitions arrive unsorted, so read them all to find the first ones after the cursor.
     const page: Array<{ key: string, bytes: number, letter: schemas.DeadLetter }> = []
-    const contents = new Contents(context, query)
+    const contents = new Contents(context, params.topic, query)
     let [beyond, pageBytes] = ['z', 0]
     for await (const letter of new DeadLetterBox(context.parts, await find(context, params)).letters(context.signal)) {
       const key = letter.id.split('-').map(part => padded(Number(part))).reverse().join()

@@ -52,7 +52,7 @@ export const delayedRoutes = [
     if (message.state === 'unknown') {
       throw notFound(`there is no delayed message ${shown(params.id)}: ${history.at(-1)}`)
     }
-    return { ...show(message), ...content && await new Contents(context, query).show(content), history }
+    return { ...show(message), ...content && await new Contents(context, params.topic, query).show(content), history }
   }),
 
   route(schemas.cancelDelayed, async (context, { params, query }) => {

@@ -61,7 +61,7 @@ export const messageRoutes = [
   route(
     schemas.getMessage,
     async (context, { params, query }) =>
-      await showMessage(await find(context, params, query), new Contents(context, query))
+      await showMessage(await find(context, params, query), new Contents(context, params.topic, query))
   ),
 
   route(schemas.downloadMessage, async (context, { params, query }) => {

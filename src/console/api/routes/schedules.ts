@@ -63,7 +63,7 @@ export const scheduleRoutes = [
   route(schemas.getTopicSchedule, async (context, { params, query }) => {
     const found = await context.client.delayedProducer().getSchedule({ ...params, partition: query.partition })
     if (found === undefined) throw notInTopic(params)
-    return { ...show(found), ...await new Contents(context, query).show(found) }
+    return { ...show(found), ...await new Contents(context, params.topic, query).show(found) }
   }),
 
   route(schemas.deleteTopicSchedule, async ({ client }, { params, query }) => {

@@ -3,7 +3,7 @@ import { bufferOf } from '../../../base/buffers.ts'
 import { digitsOf } from '../../../base/text/exact-json.ts'
 import { shown } from '../../../client/errors/error.ts'
 import type { ReceivedMessage } from '../../../client/reader/fetched-messages.ts'
-import { type Part, typedKey } from '../../../schemas/wire.ts'
+import { keyTest, type Part } from '../../../schemas/wire.ts'
 import { jsonIn } from '../bytes.ts'
 import { invalid } from '../problem.ts'
 
@@ -51,7 +51,7 @@ const withKey = (wanted: Buffer): Filter => ({
 
 const withTypedKey = (text: string): Filter => ({
   ...withKey(Buffer.from(text)),
-  decoded: { key: json => json === text || typedKey(json) === text }
+  decoded: { key: keyTest(text) }
 })
 
 /** Splits `NAME:VALUE`. The value is undefined if there is no colon. */

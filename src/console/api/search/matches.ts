@@ -88,9 +88,9 @@ async function matchesDecoded (message: ReceivedMessage, partition: number, matc
     for (const part of ['value', 'key'] as const) {
       const matches = filter.decoded?.[part]
       if (isMatch || matches === undefined) continue
-      const { json, error } = (decodings[part] ??= await matching.contents.decode(message, part)) ?? {}
+      const { json, error, doubt } = (decodings[part] ??= await matching.contents.decode(message, part)) ?? {}
       isMatch = json !== undefined && matches(json)
-      failure ??= error
+      failure ??= error ?? (filter.decoded?.value === undefined ? doubt : undefined)
     }
     if (isMatch) continue
     if (failure === undefined) return false

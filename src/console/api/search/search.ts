@@ -11,6 +11,7 @@ import type { RouteContext } from '../../route-context.ts'
 import { type Showing, sizeOf } from '../bytes.ts'
 import { Contents } from '../contents.ts'
 import { invalid } from '../problem.ts'
+import type { Gap } from '../schemas/common.ts'
 import type { SearchResult } from '../schemas/messages.ts'
 import { logEnd, logStart, offsetsAt } from '../survey/partitions.ts'
 import { explainDenial } from '../survey/rights.ts'
@@ -53,7 +54,7 @@ export class Search {
     context: RouteContext,
     name: string,
     query: SearchQuery,
-    contents = new Contents(context, query)
+    contents = new Contents(context, name, query)
   ): Promise<Search> {
     const topic = await topicOf(context, name).catch((error: unknown) => {
       throw lookupFailure(error, name, 'Read', undefined)
@@ -216,18 +217,21 @@ export async function searchOrWait (
 ): Promise<{ page: SearchResult, positions: Positions }> {
   const waiting = AbortSignal.any([context.signal, timeoutSignal(waitMs)])
   const canWait = waitMs > 0 && query.order !== 'newest' && query.until === undefined
-  const contents = new Contents(context, query)
+  const contents = new Contents(context, name, query)
+  /** The first gap of each kind among the messages that were passed during the wait. */
+  const passed = new Map<string, Gap>()
   for (let { cursor } = query;;) {
     const search = await Search.open(context, name, { ...query, cursor }, contents)
     const found = await search.page(limit)
-    const page = { ...found, items: await Array.fromAsync(found.items, one => showMessage(one, contents)) }
+    const items = await Array.fromAsync(found.items, one => showMessage(one, contents))
+    const page = { ...found, items, incomplete: [...passed.values(), ...found.incomplete] }
     const { positions } = search
-    const hasNews = page.items.length > 0 || page.incomplete.length > 0
-    if (!canWait || hasNews || !page.done || waiting.aborted) return { page, positions }
+    if (!canWait || items.length > 0 || !page.done || waiting.aborted) return { page, positions }
     const batches = arrivals(context.cluster, name, positions, waiting, query)
     const { done } = await batches.next()
     await batches.return(undefined)
     if (done === true) return { page, positions }
+    for (const gap of found.incomplete) if (!passed.has(gap.code)) passed.set(gap.code, gap)
     cursor = positions
   }
 }

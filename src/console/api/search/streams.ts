@@ -79,7 +79,7 @@ async function* tailEvents (
 ): AsyncGenerator<string, void> {
   const { cluster, signal } = context
   const { rate = Infinity, isolation } = query
-  const [filters, contents] = [filtersOf(query), new Contents(context, query)]
+  const [filters, contents] = [filtersOf(query), new Contents(context, topic.name, query)]
   const positions = new Map(first)
   const id = (): string => `id: ${formatCursor(topic, positions)}\n`
   const options = { isolation, growthMs: query.partition === undefined ? growthMs : undefined }
@@ -136,7 +136,7 @@ type ExportQuery = SearchQuery & Showing & { readonly format: 'ndjson' | 'csv', 
 
 export async function download (context: RouteContext, topic: string, query: ExportQuery): Promise<Response> {
   const { format, limit = Infinity } = query
-  const contents = new Contents(context, query, exportWaitMs)
+  const contents = new Contents(context, topic, query, exportWaitMs)
   const search = await Search.open(context, topic, query, contents)
   const hasRegistry = context.registry !== undefined && contents.decodes
   // Without a registry, a search for text or a key is one among bytes, and so is complete.

@@ -21,12 +21,12 @@ export async function holdupsOf (
     )
   )
   const { keys, omitted, parked, waits } = joinHoldups((await Promise.all(lists)).flat())
-  const contents = new Contents(survey.context, excerpt)
   const blockedKeys = await Promise.all(
     keys.slice(0, keysMax).map(async blocked => {
       const topic = topics.find(({ name }) => name === blocked.topic)!
       const { leader } = topic.partitions[blocked.partition]!
       const key = await survey.attempt('the keys of messages', () => readKey(cluster, topic, blocked), leader)
+      const contents = new Contents(survey.context, topic.name, excerpt)
       return { ...blocked, key: key && (await contents.show({ key, value: null, headers: [] })).key }
     })
   )
