@@ -91,5 +91,5 @@ t.test('a spare that cannot be read now does not count as lost', async t => {
     if (what.startsWith('get spares/')) throw new BackupError('failed', what)
     return await operation()
   })
-  await t.rejects(readManifest(store), { problem: 'failed' })
+  await t.rejects(readManifest(store), { problem: 'failed', message: 'get spares/' })
 })
