@@ -206,6 +206,14 @@ await t.test('a key is found by the JSON with which it was sent', async t => {
   await until(async () => (await ok(`GET /topics/spaced/messages?key=${encodeURIComponent(key)}`)).items.length === 1)
 })
 
+await t.test('a file of JSON may end with blank lines', async t => {
+  const dir = t.testdir({ end: `${lamp}\r\n\r\n \r\n`, middle: `${lamp}\n\n${lamp}\n` })
+  const send = async (name: string) =>
+    await cli('produce', 'blanks', '--file', join(dir, name), '--subject', 'orders', ...atRegistry)
+  t.match(await send('end'), { code: 0, stdout: 'produced 1 message' })
+  t.match(await send('middle'), { code: 2, stderr: /message 2 .*1 message is stored/ })
+})
+
 await t.test('the CLI reads and writes with schema files', async t => {
   const dir = t.testdir({
     'order.avsc': `/* A licence. */\r\n${avroOrder}`,

@@ -189,6 +189,7 @@ class Sender {
   readonly #writer: Writer
   readonly #envelope: Envelope
   readonly #parse: ParseLine | undefined
+  #blank: Uint8Array | undefined
   nowMs = systemClock.wallMs()
   messages = 0
   bytes = 0
@@ -200,9 +201,13 @@ class Sender {
   }
 
   offer (line: Uint8Array | null): boolean {
-    return this.#parse !== undefined && line !== null
-      ? this.#offer(...this.#parse(line, this.messages + 1, this.#envelope))
-      : this.#offer(line, this.#envelope)
+    if (this.#parse === undefined || line === null) return this.#offer(line, this.#envelope)
+    // JSON may end with blank lines. One between messages is refused, so that messages and lines have the same numbers.
+    if (this.messages > 0 && line.every(isSpace)) {
+      this.#blank = new Uint8Array()
+      return true
+    }
+    return this.#offer(...this.#parse(this.#blank ?? line, this.messages + 1, this.#envelope))
   }
 
   #offer (value: Uint8Array | null, envelope: Envelope): boolean {
@@ -245,5 +250,7 @@ async function sendLines (
   const last = splitter.last()
   if (last !== undefined && sender.messages < linesMax && !sender.offer(last)) await sender.waitAndOffer(last)
 }
+
+const isSpace = (byte: number): boolean => byte === 0x20 || byte === 0x09 || byte === 0x0d
 
 const toMib = (bytes: number): number => Math.round(bytes / 2 ** 20 * 10) / 10
