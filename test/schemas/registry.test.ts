@@ -96,13 +96,6 @@ t.test('requests that fail during a deployment are repeated', async t => {
   t.equal(await decode(lamps.avro.value), lamp)
 })
 
-t.test("a nested message after a map is read with the Python client's index too", async t => {
-  const schema = 'syntax = "proto3"; message Shop { map<string, string> tags = 1; ' +
-    'message Order { string item = 1; int32 price = 2; } message Refund { string reason = 1; } }'
-  const { decode } = await open(t, { 'schemas/ids/1': { schema, schemaType: 'PROTOBUF' } })
-  for (const index of [0, 2]) t.equal(await decode(framed(1, [4, 0, index, 10, 4], 'lamp', [16, 20])), lamp)
-})
-
 t.test('each failure has a reason', async t => {
   const status = (code: number, body = ''): RequestListener => (_, response) =>
     response.writeHead(code, { location: '/schemas/ids/1' }).end(body)

@@ -66,7 +66,8 @@ export async function damageMessages (format: Format, count: number) {
     const { schema, bytes } = chance.pick(examples)
     const value = Buffer.concat([prefixOf(1), damaged(bytes, chance)])
     const before = process.threadCpuUsage()
-    const { json, error, schema: { name } } = decodeFrame(schema, frameOf({ key: null, value, headers: [] }, 'value')!)
+    const frame = frameOf({ key: null, value, headers: [] }, 'value')!
+    const { json, error, schema: { name } = {} } = decodeFrame(schema, frame)
     const { user, system } = process.threadCpuUsage(before)
     report.totalMs += (user + system) / 1000
     report.slowestMs = Math.max(report.slowestMs, (user + system) / 1000)

@@ -61,7 +61,7 @@ t.test("nested messages are found by Java's indexes and by protoc's", async t =>
   const text = `syntax = "proto3"; enum E { Z = 0; } message First {}
     message Outer { map<string, E> m = 1; message A { int32 a = 1; } message B { string b = 1; } }`
   const schema = await compile('protobuf', { text })
-  const nameOf = (bytes: string): unknown => decodeFrame(schema, { id: 1, rest: hex(bytes) }).schema.name
+  const nameOf = (bytes: string): unknown => decodeFrame(schema, { id: 1, rest: hex(bytes) }).schema?.name
   t.same(schema.message('B').indexes, [1, 1])
   t.same(['00', '040200 0801', '040202 0a00'].map(nameOf), ['First', 'Outer.A', 'Outer.B'])
   t.same(['040202 0801', '040204 0a00'].map(nameOf), ['Outer.A', 'Outer.B'])
