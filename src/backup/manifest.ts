@@ -50,6 +50,8 @@ export interface Pass {
   readonly wallMs: number
   /** The topic's `delete.retention.ms`, if it was compacted. */
   readonly tombstoneMs?: number | undefined
+  /** The broker that is read. A copy records it only until its first pass is complete. */
+  readonly leaderId?: number | undefined
 }
 
 /** One partition. A coordinator's partition is only a snapshot: it has no chunks, and `firstOffset` equals `end`. */

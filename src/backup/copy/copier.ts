@@ -121,7 +121,8 @@ export class Copier {
     // A pass that was interrupted or too slow keeps the earlier time, so that it cannot hide a missed deletion.
     const extended = this.#draft.get(name)
     if (pass !== undefined && !this.#isOverdue(extended, status)) {
-      this.#draft.set({ ...extended, pass: { ...pass, wallMs: Math.max(pass.wallMs, copy.pass!.wallMs) } })
+      const wallMs = Math.max(pass.wallMs, copy.pass!.wallMs)
+      this.#draft.set({ ...extended, pass: { wallMs, tombstoneMs: pass.tombstoneMs } })
     }
     return true
   }

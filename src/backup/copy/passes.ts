@@ -6,10 +6,12 @@ import type { Pass } from '../manifest.ts'
 
 /**
  * Whether Kafka may have removed a tombstone that the copy lacks. The setting may have changed between the two passes,
- * and a clock that was set back leaves the age unknown.
+ * and a clock that was set back leaves the age unknown. Each replica is compacted by itself, so another one may long
+ * have removed the tombstones that an unfinished first pass still needs.
  */
 export function isOverdue (last: Pass | undefined, present: Pass, wallMs: number): boolean {
   const tombstoneMs = Math.min(last?.tombstoneMs ?? Infinity, present.tombstoneMs ?? Infinity)
   const ageMs = wallMs - (last?.wallMs ?? 0)
-  return tombstoneMs < Infinity && (ageMs < 0 || ageMs >= tombstoneMs / 2)
+  const hasMoved = last?.leaderId !== undefined && last.leaderId !== present.leaderId
+  return tombstoneMs < Infinity && (hasMoved || ageMs < 0 || ageMs >= tombstoneMs / 2)
 }

@@ -23,8 +23,7 @@ export interface LogFacts {
 }
 
 /** The log of one leader at one time. */
-interface View {
-  readonly leaderEpoch: number
+interface View extends Led {
   readonly wallMs: number
   readonly logStart: Offset
   /** The last stable offset. */
@@ -92,7 +91,8 @@ export class KafkaLog implements LogSource {
       const isRewritten = end > view.end || termIn(view, end - 1) !== termIn(this.#reported, end - 1)
       // Another replica may still have a batch around the start, which the last one had compacted away.
       const isHeadUnknown = offset > 0 && offset === this.#reported.logStart && view.headOffset === undefined
-      if (offset < nothing.firstOffset || isRewritten || isHeadUnknown) return nothing
+      const mayLackTombstones = this.#facts.tombstoneMs !== undefined && view.leaderId !== this.#reported.leaderId
+      if (offset < nothing.firstOffset || isRewritten || isHeadUnknown || mayLackTombstones) return nothing
       const { bytes, aborted } = await this.#fetch(Math.max(offset, view.logStart), end, bytesMax)
       const { batches, end: next } = translate(bytes, aborted, { start: offset, end }, view.eras)
       if (batches.buffer !== bytes.buffer) this.#leaders.buffers.recycle(bytes)
@@ -109,7 +109,7 @@ export class KafkaLog implements LogSource {
       bytes,
       cleanEnd: tombstoneMs === undefined ? 0 : end,
       purgeEnd: 0,
-      pass: { wallMs, tombstoneMs },
+      pass: { wallMs, tombstoneMs, leaderId: view.leaderId },
       startsInHole: headOffset > logStart
     }
   }
@@ -135,7 +135,7 @@ export class KafkaLog implements LogSource {
     const known = this.#view?.leaderEpoch === led.leaderEpoch ? this.#view : undefined
     const headOffset = known?.logStart === logStart ? known.headOffset : undefined
     const eras = known?.eras ?? await this.#readEras(logStart)
-    return { leaderEpoch: led.leaderEpoch, wallMs, logStart, end, eras, headOffset }
+    return { ...led, wallMs, logStart, end, eras, headOffset }
   }
 
   /** Terms come from Kafka's table of epochs, because a hole has no batch that could name its epoch. */

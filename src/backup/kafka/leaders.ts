@@ -7,7 +7,7 @@ import { byTopic } from '../../client/cluster/by-topic.ts'
 import { type Isolation, isolationLevels } from '../../client/cluster/isolation.ts'
 import { SharedLookups } from '../../client/cluster/shared-lookups.ts'
 import { BrokerError } from '../../client/errors/broker-error.ts'
-import { ErrorCode } from '../../domain/error-code.ts'
+import { ErrorCode, errorName } from '../../domain/error-code.ts'
 import type { ResponseToRead } from '../../protocol/api.ts'
 import { fetch } from '../../protocol/apis/fetch.ts'
 import { listOffsets } from '../../protocol/apis/list-offsets.ts'
@@ -152,8 +152,10 @@ function rowsOf<Row extends { readonly index: number }> (
 
 function checked<Row extends { readonly errorCode: number }> (name: PartitionName, row: Row | undefined): Row {
   const errorCode = row?.errorCode ?? ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
-  // Retention has overtaken the read, and the next attempt takes new bounds.
-  if (errorCode === ErrorCode.OFFSET_OUT_OF_RANGE) throw new BrokerError(errorCode, null, true)
+  // Retention has overtaken the read, or tiered storage has failed or is busy. The next attempt takes new bounds.
+  if (errorCode === ErrorCode.OFFSET_OUT_OF_RANGE || errorCode === ErrorCode.UNKNOWN_SERVER_ERROR) {
+    throw new BrokerError(errorCode, errorName(errorCode), true)
+  }
   checkRight(errorCode, `read ${describePartition(name)}`, 'Read on every topic that is not excluded')
   return row!
 }

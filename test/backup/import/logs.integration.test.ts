@@ -89,13 +89,14 @@ t.test('old formats, damage and an old Kafka are refused', async t => {
   await refuses(/Kafka 3.1 or later/)
 })
 
-t.test('an empty fetch is repeated, and only a later batch proves a hole', async t => {
+t.test('an empty or failed fetch is repeated, and only a later batch proves a hole', async t => {
   const { kafka, run, refuses, stored } = await openSite(t)
   const log = kafka.create('orders').write('a').write('b')
   const { topicId } = kafka.topics.get('orders')!
   const throttled = { throttleTimeMs: 1, topics: [] }
   const tiered = { topics: [{ topicId, partitions: [{ index: 0, errorCode: 0, highWatermark: 2 }] }] }
-  const responses = [throttled, tiered, throttled, tiered]
+  const failed = { topics: [{ topicId, partitions: [{ index: 0, errorCode: -1, highWatermark: -1 }] }] }
+  const responses = [failed, throttled, tiered, throttled, tiered]
   kafka.intercept = api => api === 'fetch' ? responses.shift() : undefined
   await run()
   t.equal(await stored('orders'), '0:a 1:b')

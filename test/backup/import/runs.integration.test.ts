@@ -82,6 +82,28 @@ t.test('neither an interrupted nor a slow pass makes a copy younger', async t =>
   t.equal(await stored('table'), '0:gap 2:c 3:d')
 })
 
+for (const isInterrupted of [false, true]) {
+  t.test(`a first pass reads a compacted log from one replica${isInterrupted ? ', even in two runs' : ''}`, async t => {
+    const { kafka, run, refuses, stored } = await openSite(t)
+    const log = kafka.create('table', compacted).write('a').write(large('b')).write(large('c'))
+      .write('', { records: [{ key: 'a' }] }).write('d')
+    const move = (): void => {
+      log.compact(0, 3).elect().leaderId = 1
+      kafka.intercept = () => {}
+    }
+    if (isInterrupted) {
+      kafka.beforeFetch(1, () => (kafka.intercept = api => api === 'fetch' ? failedFetch : undefined))
+      await refuses(/UNKNOWN_SERVER_ERROR/)
+      move()
+    } else kafka.beforeFetch(2, move)
+    t.notMatch((await run('--final')).stderr, /deleted keys/)
+    t.equal(await stored('table'), '0:gap 1:b 2:c 3:gap 4:d')
+    log.write('d2').compact(4).elect().leaderId = 0
+    await run('--final')
+    t.equal(await stored('table'), '0:gap 1:b 2:c 3:gap 4:d 5:d2', 'any replica can extend a complete copy')
+  })
+}
+
 t.test('merging small chunks loses no tombstone, and a final import merges nothing', async t => {
   const { kafka, run, stored, copyOf } = await openSite(t)
   override(t, copyTuning, { smallChunksMax: 2 })

@@ -22,6 +22,8 @@ export class ScriptedLog {
   start = 0
   end = 0
   hasLeader = true
+  /** Brokers 0 and 1 share the socket. */
+  leaderId = 0
   epochs = [{ epoch: 0, start: 0 }]
   readonly aborted: Array<Record<'producerId' | 'firstOffset' | 'lastOffset', number>> = []
   /** The first offset of each producer's open transaction. */
@@ -172,7 +174,7 @@ export class ScriptedKafka {
     metadata: ({ topics, allowAutoTopicCreation }: RequestOf<typeof apis.metadata>) => {
       assert.equal(allowAutoTopicCreation, false)
       const visible = [...this.topics].filter(([, topic]) => topic.isHidden !== true).map(([name]) => ({ name }))
-      const brokers = [{ nodeId: 0, host: '127.0.0.1', port: this.port }]
+      const brokers = [0, 1].map(nodeId => ({ nodeId, host: '127.0.0.1', port: this.port }))
       return {
         clusterId: this.clusterId,
         brokers,
@@ -231,10 +233,10 @@ export class ScriptedKafka {
     const topic = this.topics.get(name)
     if (topic === undefined) return { name, errorCode: ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, partitions: [] }
     if (topic.isHidden === true) return { name, errorCode: ErrorCode.TOPIC_AUTHORIZATION_FAILED, partitions: [] }
-    const partitions = topic.logs.map(({ hasLeader, epoch }, index) => ({
+    const partitions = topic.logs.map(({ hasLeader, leaderId, epoch }, index) => ({
       index,
       errorCode: hasLeader ? 0 : ErrorCode.LEADER_NOT_AVAILABLE,
-      leaderId: hasLeader ? 0 : -1,
+      leaderId: hasLeader ? leaderId : -1,
       leaderEpoch: epoch,
       replicaNodes: [0],
       isrNodes: [0]
