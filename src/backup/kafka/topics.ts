@@ -1,6 +1,5 @@
 /** Lists the topics of a Kafka cluster. */
 import type { TopicId } from '../../base/ids.ts'
-import { describeLogDirs } from '../../protocol/apis/describe-log-dirs.ts'
 import { zeroUuid } from '../../protocol/schema.ts'
 import { BackupError } from '../backup-error.ts'
 import { checkCode, type KafkaPort } from './kafka-port.ts'
@@ -45,18 +44,4 @@ export async function listTopics (port: KafkaPort): Promise<KafkaTopics> {
     })
     return { clusterId: clusterId ?? '', brokers, topics: topics.sort((a, b) => a.name < b.name ? -1 : 1) }
   })
-}
-
-/** Returns the size of each partition's largest replica, by topic. Any of these estimates may be missing. */
-export async function readSizes (port: KafkaPort, { brokers }: KafkaTopics): Promise<Map<string, number[]>> {
-  const sizes = new Map<string, number[]>()
-  await Promise.allSettled(brokers.map(async ({ nodeId }) => {
-    const { results } = await port.request(nodeId, describeLogDirs, { topics: null })
-    for (const { name, partitions } of results.flatMap(({ topics }) => topics)) {
-      const own = sizes.get(name) ?? []
-      for (const { index, partitionSize } of partitions) own[index] = Math.max(own[index] ?? 0, partitionSize)
-      sizes.set(name, own)
-    }
-  }))
-  return sizes
 }

@@ -7,7 +7,7 @@ import { checkFinal, type Survey } from '../../backup/kafka/state/final-check.ts
 import { type MovedState, movedState } from '../../backup/kafka/state/moved-state.ts'
 import type { Settings } from '../../backup/kafka/state/settings.ts'
 import { type KafkaState, readState } from '../../backup/kafka/state/state.ts'
-import { type KafkaTopic, readSizes } from '../../backup/kafka/topics.ts'
+import type { KafkaTopic } from '../../backup/kafka/topics.ts'
 import type { PartitionName } from '../../backup/manifest.ts'
 import {
   type ClusterFacts,
@@ -66,7 +66,8 @@ export class KafkaSource implements ClusterSource {
     if (!this.kafka.isFinal) return await copy((await this.#prepareCut()).cut)
     const result = await copy(this.#first!.cut)
     this.#options.onStep?.('checking for changes')
-    checkFinal(await this.#survey(), this.#first)
+    const warning = checkFinal(await this.#survey(), this.#first)
+    if (warning !== undefined) this.#options.onWarning(warning)
     return result
   }
 
@@ -106,13 +107,11 @@ export class KafkaSource implements ClusterSource {
 
   /** Reads the committed offsets before the ends, so that none lies beyond its log. */
   async #survey (): Promise<Survey> {
-    const { port } = this.#leaders
-    const state = await readState(port, this.#options.excluded)
-    const sizes = await readSizes(port, state)
+    const state = await readState(this.#leaders.port, this.#options.excluded)
     const ends = await Promise.all(
       state.topics.flatMap(one =>
         this.#partitionsOf(one).map(async ({ topic, partition, log }) => {
-          const facts = { bytes: sizes.get(topic)?.[partition] ?? 0, tombstoneMs: tombstoneMsOf(one.settings) }
+          const facts = { bytes: state.sizes.get(topic)?.[partition] ?? 0, tombstoneMs: tombstoneMsOf(one.settings) }
           const found = await unlessDeleted(log.survey(facts))
           return found === undefined ? [] : { topic, partition, ...found }
         })

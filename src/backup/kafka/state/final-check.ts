@@ -3,6 +3,7 @@ import { isDeepStrictEqual } from 'node:util'
 import { aclText } from '../../../domain/acl.ts'
 import { entityText } from '../../../security/quota.ts'
 import { BackupError } from '../../backup-error.ts'
+import { movedTopicSettings } from './moved-settings.ts'
 import { someNames } from './requests.ts'
 import type { KafkaState } from './state.ts'
 
@@ -24,22 +25,28 @@ export const nameOf = ({ topic, partition }: { topic: string, partition: number 
 
 /**
  * Call it with each survey of a run, the last of which must follow the copying.
+ * @returns a warning about the clients that may go on, because they seem to use only excluded topics
  * @throws BackupError  `rejected`, with all causes
  */
-export function checkFinal (now: Survey, first: Survey = now): void {
+export function checkFinal (now: Survey, first: Survey = now): string | undefined {
+  const { hasExclusions, groups, transactions = [] } = now.state
+  const [active, open] = [groups.filter(({ hasMembers }) => hasMembers), transactions.filter(({ isOpen }) => isOpen)]
   const changed = (entriesOf: (survey: Survey) => Array<readonly [string, unknown]>): string[] => {
     const [before, after] = [new Map(entriesOf(first)), new Map(entriesOf(now))]
     return [...new Set(before.keys()).union(after)].filter(key => !isDeepStrictEqual(before.get(key), after.get(key)))
   }
   const causes = Object.entries({
-    'groups have members, which may stay until their sessions expire': now.state.groups
-      .filter(({ hasMembers }) => hasMembers).map(({ id }) => id),
-    'transactions are open': (now.state.transactions ?? []).filter(({ isOpen }) => isOpen).map(({ id }) => id),
+    'groups have members, which may stay until their sessions expire': active
+      .filter(({ offsets }) => !hasExclusions || offsets.length > 0).map(({ id }) => id),
+    'transactions are open': hasExclusions ? [] : open.map(({ id }) => id),
     // The high watermark is read after the end, so a plain write between the two looks like an open transaction.
     'partitions are being written to, or have open transactions': now.ends.filter(one => one.end < one.highWatermark)
       .map(nameOf),
     'topics were created, deleted or changed during the run': changed(({ state }) =>
-      state.topics.map(({ name, topicId, partitions, settings }) => [name, [topicId, partitions.length, settings]])
+      // A reassignment or an upgrade changes settings that do not move anyway.
+      state.topics.map(({ name, topicId, partitions, settings }) => {
+        return [name, [topicId, partitions.length, movedTopicSettings(name, settings, () => {})]]
+      })
     ),
     'messages were written during the run': changed(({ ends }) =>
       ends.filter(({ highWatermark }) => highWatermark > 0).map(one => [nameOf(one), one.highWatermark])
@@ -53,9 +60,11 @@ export function checkFinal (now: Survey, first: Survey = now): void {
       ...state.groupSettings.entries().filter(([, all]) => Object.values(all).some(({ source }) => source === 'own'))
     ])
   }).flatMap(([cause, names]) => names.length === 0 ? [] : `${cause} (${someNames(names)})`)
-  if (causes.length === 0) return
-  throw new BackupError(
-    'rejected',
-    `--final needs an idle Kafka, but ${causes.join('; ')}; stop all clients and try again`
-  )
+  if (causes.length > 0) {
+    const remedy = 'stop all clients, or exclude the topics of those that stay, and try again'
+    throw new BackupError('rejected', `--final needs an idle Kafka, but ${causes.join('; ')}; ${remedy}`)
+  }
+  const others = [...active, ...open].map(({ id }) => id)
+  if (others.length === 0) return undefined
+  return `groups or transactions are still active; check that they use only excluded topics: ${someNames(others)}`
 }

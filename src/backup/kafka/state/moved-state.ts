@@ -70,6 +70,9 @@ function movedTopic ({ name, topicId, settings, partitions }: KafkaState['topics
   }
   const counts = partitions.map(({ replicaNodes }) => replicaNodes.length)
   if (counts.includes(2)) note('topics with two replicas get three, because a majority must survive a failure', name)
+  if (counts.some(count => count > 3 || count !== counts[0])) {
+    note('if Kafka is reassigning these topics, import again afterwards, or they keep their extra replicas', name)
+  }
   const config = movedTopicSettings(name, settings, note)
   return { name, topicId, config, replicaCounts: counts.map(count => count === 2 ? 3 : count) }
 }

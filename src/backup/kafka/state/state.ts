@@ -7,12 +7,15 @@ import { type KafkaTopic, type KafkaTopics, listTopics } from '../topics.ts'
 import { type KafkaGroup, readGroups } from './groups.ts'
 import { type KafkaSecurity, readSecurity } from './security.ts'
 import { readBrokerSettings, readGroupSettings, readTopicSettings, type Settings } from './settings.ts'
-import { checkTopicsVisible, type KafkaTransaction, readTransactions } from './visibility.ts'
+import { checkTopicsVisible, type KafkaTransaction, readTransactions, type Sizes } from './visibility.ts'
 
 export interface KafkaState extends KafkaTopics, KafkaSecurity {
   /** Without the internal and the excluded topics. */
   readonly topics: ReadonlyArray<KafkaTopic & { readonly settings: Settings }>
   readonly excludedTopics: readonly KafkaTopic[]
+  /** An excluded topic may be hidden from this login, so this can be true without any `excludedTopics`. */
+  readonly hasExclusions: boolean
+  readonly sizes: Sizes
   /** One entry for each live broker. */
   readonly brokerSettings: readonly Settings[]
   /** They have offsets only in `topics`. */
@@ -32,7 +35,7 @@ export async function readState (port: KafkaPort, excluded: readonly string[] = 
   // This comes first, because it proves Describe on the cluster, without which later lists would be filtered.
   const security = await readSecurity(port)
   const listed = await listTopics(port)
-  await checkTopicsVisible(port, listed, security.acls ?? [], excluded)
+  const sizes = await checkTopicsVisible(port, listed, security.acls ?? [], excluded)
   const ofUsers = listed.topics.filter(({ isInternal }) => !isInternal)
   const settings = await readTopicSettings(port, ofUsers.filter(({ name }) => !excluded.includes(name)))
   const topics = ofUsers.filter(({ name }) => settings.has(name))
@@ -45,6 +48,8 @@ export async function readState (port: KafkaPort, excluded: readonly string[] = 
     ...security,
     topics,
     excludedTopics: ofUsers.filter(({ name }) => excluded.includes(name)),
+    hasExclusions: excluded.length > 0,
+    sizes,
     transactions,
     groups,
     groupSettings: await readGroupSettings(port, groups),

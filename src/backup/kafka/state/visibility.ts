@@ -19,19 +19,26 @@ export interface KafkaTransaction {
   readonly isOpen: boolean
 }
 
-/** @throws BackupError  `denied` if a topic that is not excluded is hidden, or may be */
+/** The bytes of each partition's largest replica, by topic. Any of these estimates may be missing. */
+export type Sizes = ReadonlyMap<string, readonly number[]>
+
+/**
+ * Returns the sizes that it has found on the brokers' disks.
+ * @throws BackupError  `denied` if a topic that is not excluded is hidden, or may be
+ */
 export async function checkTopicsVisible (
   port: KafkaPort,
   { topics }: KafkaTopics,
   acls: readonly Acl[],
   excluded: readonly string[]
-): Promise<void> {
+): Promise<Sizes> {
   const known = new Set([...topics.map(({ name }) => name), ...excluded])
   const replicaNodes = topics.flatMap(({ partitions }) => partitions.flatMap(partition => partition.replicaNodes))
-  await port.retrying('look for hidden topics', async () => {
-    const { names, isAll } = await storedTopics(port, replicaNodes)
-    await check(names, '')
+  return await port.retrying('look for hidden topics', async () => {
+    const { sizes, isAll } = await storedTopics(port, replicaNodes)
+    await check([...sizes.keys()], '')
     if (!isAll) await check(probesFor(ResourceType.Topic, acls), ', if it exists on a disk that Kafka does not list')
+    return sizes
   })
 
   async function check (names: readonly string[], condition: string): Promise<void> {
@@ -45,7 +52,7 @@ export async function checkTopicsVisible (
 }
 
 /** Returns the topics on the brokers' disks, which Kafka does not filter, and whether every disk was listed. */
-async function storedTopics (port: KafkaPort, replicaNodes: number[]): Promise<{ names: string[], isAll: boolean }> {
+async function storedTopics (port: KafkaPort, replicaNodes: number[]): Promise<{ sizes: Sizes, isAll: boolean }> {
   const live = (await port.metadata([])).brokers.map(({ nodeId }) => nodeId)
   const registered = await port.versionOf(undefined, describeCluster) === 2
     ? (await port.request(undefined, describeCluster, { includeFencedBrokers: true })).brokers
@@ -55,8 +62,14 @@ async function storedTopics (port: KafkaPort, replicaNodes: number[]): Promise<{
       ? []
       : (await port.request(node, describeLogDirs, { topics: null })).results
   ))
+  const sizes = new Map<string, number[]>()
+  for (const { name, partitions } of disks.flat().flatMap(({ topics }) => topics)) {
+    const own = sizes.get(name) ?? []
+    for (const { index, partitionSize } of partitions) own[index] = Math.max(own[index] ?? 0, partitionSize)
+    sizes.set(name, own)
+  }
   return {
-    names: disks.flat().flatMap(({ topics }) => topics.map(({ name }) => name)),
+    sizes,
     isAll: [...replicaNodes, ...registered.map(({ brokerId }) => brokerId)].every(node => live.includes(node)) &&
       disks.every(own => own.length > 0 && own.every(({ errorCode }) => errorCode === ErrorCode.NONE))
   }

@@ -12,13 +12,22 @@ const survey = (fields: Partial<KafkaState>, end = 5, highWatermark = end): Surv
 
 t.test('changes that lose nothing are accepted', async t => {
   const later = survey({
-    topics: [topic('orders', {}, [3])],
+    topics: [topic('orders', settings('own', { 'leader.replication.throttled.replicas': '0:1' }), [3])],
     excludedTopics: [topic('logs')],
     groups: [billing, group('empty', [])],
     acls: acls.toReversed(),
     transactions: [{ id: 'pay', isOpen: false }]
   })
-  t.doesNotThrow(() => checkFinal(later, survey({})))
+  t.equal(checkFinal(later, survey({})), undefined)
+})
+
+t.test('the clients of excluded topics may go on', async t => {
+  const groups = [{ ...group('canary', []), hasMembers: true }]
+  const shared = { hasExclusions: true, groups, transactions: [{ id: 'pay', isOpen: true }] }
+  t.match(checkFinal(survey(shared)), /only excluded topics: canary, pay$/)
+  t.throws(() => checkFinal(survey(shared, 4, 5)), /open transactions \(orders-0\)/)
+  groups.push({ ...billing, hasMembers: true })
+  t.throws(() => checkFinal(survey(shared)), /have members.*\(billing\)/)
 })
 
 t.test('each cause is named', async t => {

@@ -50,6 +50,8 @@ export const stateWith = (fields: Partial<KafkaState>): KafkaState => ({
   brokerSettings: [],
   topics: [topic('orders')],
   excludedTopics: [],
+  hasExclusions: false,
+  sizes: new Map(),
   groups: [],
   groupSettings: new Map(),
   transactions: [],

@@ -220,3 +220,8 @@ t.test('a state that RingMQ cannot hold is refused', async t => {
   const [large, metadata] = [group('large', Array(5000).fill(1)), 'x'.repeat(4000)]
   refuses({ groups: [{ ...large, offsets: large.offsets.map(one => ({ ...one, metadata })) }] }, /bytes of groups/)
 })
+
+t.test('replicas that a reassignment may have added get a warning', async t => {
+  const topics = [topic('all', {}, [6, 6]), topic('calm', {}, [3, 3]), topic('one', {}, [1, 3])]
+  t.match(movedState(stateWith({ topics })).warnings, [/reassigning.*: all, one$/])
+})
