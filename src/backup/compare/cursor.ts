@@ -102,7 +102,8 @@ export class Cursor {
     const own = this.#parts
     const others = other.#parts
     if (this.#isSameUpTo(own.end, other, others.end)) {
-      return this.timestamp === other.timestamp ? undefined : 'timestamps'
+      // A time beyond 2^53, as in nanoseconds, is read as NaN.
+      return Object.is(this.timestamp, other.timestamp) ? undefined : 'timestamps'
     }
     if (!this.#isSameUpTo(this.#keyEnd, other, other.#keyEnd)) return 'keys'
     return this.#isSameUpTo(own.headersAt, other, others.headersAt) ? 'headers' : 'values'

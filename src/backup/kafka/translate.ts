@@ -6,6 +6,7 @@ import { ControlType } from '../../record/control-types.ts'
 import { gapBatch } from '../../record/gap-batch.ts'
 import {
   baseOffsetOf,
+  baseTimestampOf,
   batchBytesOf,
   BatchFault,
   batchHeaderBytes,
@@ -27,6 +28,7 @@ import { markerBatch } from '../../record/transaction-marker.ts'
 import { BackupError } from '../backup-error.ts'
 import type { Range } from '../batches.ts'
 import type { Fetched } from './leaders.ts'
+import { rebaseTimes } from './rebase-times.ts'
 
 /** The offsets below `end` that no earlier era has. A log's last era ends at Infinity. */
 export interface Era {
@@ -37,6 +39,8 @@ export interface Era {
 const gapOffsetsMax = 2 ** 30
 const [magicAt, flagsAt, producerStart, producerEnd] = [16, 22, 43, 57]
 const deleteHorizonFlag = 0x40
+/** Up to this base timestamp, the varints of the records' times are safe integers. */
+const horizonMsMax = 2 ** 51
 const commit = { producerId: 0, epoch: 0, number: 0, isCommit: true, coordinatorTerm: 0 }
 
 export const eraOf = (eras: readonly Era[], offset: number): Era => eras.find(({ end }) => offset < end)!
@@ -115,9 +119,11 @@ export function translate (
       insert(marker)
     } else if (isTransactional(bytes, at) && aborting.has(producerIdOf(bytes, at))) insertGaps(base, next)
     else {
+      const hasHorizon = (bytes[at + flagsAt]! & deleteHorizonFlag) !== 0
       stamp(bytes, at, base, termAt(base))
-      clearProducer(bytes, at)
-      continue
+      if (hasHorizon || hasProducer(bytes, at)) clearProducer(bytes, at)
+      if (!hasHorizon || Math.abs(baseTimestampOf(bytes, at)) < horizonMsMax) continue
+      insert(rebaseTimes(bytes.subarray(at, at + batchBytesOf(bytes, at))))
     }
     keptAt = at + batchBytesOf(bytes, at)
   }
@@ -126,7 +132,6 @@ export function translate (
 }
 
 function clearProducer (bytes: Uint8Array, at: number): void {
-  if (!hasProducer(bytes, at) && (bytes[at + flagsAt]! & deleteHorizonFlag) === 0) return
   for (let index = at + producerStart; index < at + producerEnd; index++) bytes[index] = 0xff
   bytes[at + flagsAt]! &= ~deleteHorizonFlag
   clearTransactional(bytes.subarray(at, at + batchBytesOf(bytes, at)))

@@ -192,3 +192,8 @@ t.test('a tail without messages is no difference, and hides none', async t => {
   ])
   t.same(await quickly(numbered(6), [], 6), ['end: the end offset is 6 in Kafka, but 0 in RingMQ'])
 })
+
+t.test('times in nanoseconds raise no false alarm', async t => {
+  const logOf = (codec: Codec) => new ListedLog(numbered(3), { codec, timestamp: 2 ** 60 })
+  t.same(await compare(logOf(Codec.none), logOf(Codec.gzip)), [])
+})

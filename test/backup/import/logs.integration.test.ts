@@ -2,11 +2,13 @@
 import t from 'tap'
 import { readManifest } from '../../../src/backup/catalog.ts'
 import { kafkaWaits } from '../../../src/backup/kafka/kafka-port.ts'
+import { crc32c } from '../../../src/base/encoding/crc32c.ts'
 import { Cluster } from '../../../src/client/cluster/cluster.ts'
 import { clusterAt } from '../../../src/client/cluster/cluster-options.ts'
+import { Codec, compress } from '../../../src/record/compression.ts'
 import { writeHeader } from '../../../src/record/frame-records.ts'
 import { batchHeaderBytes, leaderEpochOf, stamp } from '../../../src/record/record-batch.ts'
-import { buildBatch } from '../../../src/record/records.ts'
+import { buildBatch, encodeRecords, frameBatch } from '../../../src/record/records.ts'
 import { runHere } from '../../cli/in-process.ts'
 import { timestamp } from './scripted-kafka.ts'
 import { large, openSite, override } from './site.ts'
@@ -48,6 +50,26 @@ t.test('a restored import has the offsets of Kafka', async t => {
     const { stdout } = await runHere(t, ['consume', '--topic', topic, '--count', '9', '--json', '--broker', address])
     t.same(Array.from(stdout.matchAll(/"offset": ?(\d+)/g), found => Number(found[1])), offsets, topic)
   }
+})
+
+t.test('messages keep their times if Kafka keeps tombstones forever', async t => {
+  const { kafka, run, batches } = await openSite(t)
+  // Tombstones of `a` and `b`, whose times lie 2^63 - 1 and 2^63 - 2 before the horizon, which has overflowed.
+  const payload = Buffer.from('2000fdffffffffffffffff0100026101002000fbffffffffffffffff010202620100', 'hex')
+  const records = [{ key: 'a', timestampDelta: -1 }, { key: 'b' }]
+  const [log, codecs] = [kafka.create('table'), Object.values(Codec)]
+  for (const codec of codecs) {
+    const batch = Buffer.from(frameBatch({ records, timestamp, attributes: 0x40 | codec }, compress(codec, payload)))
+    batch.writeBigUInt64BE(BigInt(timestamp) + 2n ** 63n - 2n, 27)
+    batch.writeUInt32BE(crc32c(batch.subarray(21)), 17)
+    log.append(batch)
+  }
+  await run()
+  const expected = codecs.map((attributes, index) => {
+    const input = { records, timestamp, attributes, baseOffset: 2 * index, term: 1 }
+    return Buffer.from(frameBatch(input, compress(attributes, encodeRecords(records))))
+  })
+  t.same(await batches('table'), expected)
 })
 
 t.test('batches may exceed a fetch, and an aborted transaction may span several', async t => {
