@@ -110,7 +110,8 @@ export class ScriptedKafka {
     offsetForLeaderEpoch: 4,
     describeLogDirs: 2,
     describeConfigs: 4,
-    describeAcls: 2
+    describeAcls: 2,
+    listGroups: 4
   }
   /** The names of the requests so far. */
   readonly requests: string[] = []
@@ -181,6 +182,7 @@ export class ScriptedKafka {
         topics: (topics ?? visible).map(({ name }) => this.#describe(name!))
       }
     },
+    listGroups: () => ({ errorCode: 0, groups: [] }),
     describeAcls: () => ({ errorCode: ErrorCode.SECURITY_DISABLED, resources: [] }),
     describeConfigs: ({ resources }: RequestOf<typeof apis.describeConfigs>) => ({
       results: resources.map(resource => ({
