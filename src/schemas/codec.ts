@@ -9,6 +9,9 @@ export class CodecError extends Error {
   override readonly name = 'CodecError'
 }
 
+/** JSON does not fit a schema's first message. The text lists the others, and the caller adds how to choose one. */
+export class FirstMessageError extends CodecError {}
+
 export interface SchemaSource {
   /** Avro's JSON, the text of a .proto file, or a Protobuf file descriptor in base64. */
   readonly text: string
@@ -34,6 +37,10 @@ export interface ProtobufCodec extends Codec {
 }
 
 export interface ProtobufSchema {
+  /** The full names of the file's messages. */
+  readonly names: readonly string[]
+  /** An estimate of the memory that its types take, including the imported ones. */
+  readonly heapBytes: number
   /**
    * Selects a message by its indexes, or by its full or short name. The default is the file's first message.
    * Serializers disagree on some indexes of nested messages, and then the message's `bytes` decide.

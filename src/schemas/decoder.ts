@@ -41,7 +41,8 @@ export class Decoder {
     if (isDoubtful && isMiss(found)) return { doubt: found.message }
     // A JSON object or array is recognized without its schema.
     const plain = payload[0] === 0x7b || payload[0] === 0x5b ? decodeFrame(jsonSchema, frame) : undefined
-    return plain?.json === undefined ? { error: found.message, schema: { id } } : plain
+    const outage = found instanceof RegistryError && found.problem !== 'notFound' ? found.problem : undefined
+    return plain?.json === undefined ? { error: found.message, outage, schema: { id } } : plain
   }
 
   async #lookUp (registry: Registry, wanted: Wanted): Promise<Schema | Error> {

@@ -124,7 +124,8 @@ async function bodyOf (response: AsyncIterable<Buffer>): Promise<string> {
 function checkStatus (status: number, what: string, body: string): void {
   if (status === 200) return
   if (status === 404) {
-    throw body.includes('"error_code"') ? new RegistryError(`has no ${what}`, 'notFound') : notConfluent()
+    // For an unknown path, a registry gives the code 404 or 0.
+    throw /"error_code"\s*:\s*404\d\d/.test(body) ? new RegistryError(`has no ${what}`, 'notFound') : notConfluent()
   }
   if (status === 401 || status === 403) {
     throw new RegistryError(`denies access to ${what} (status ${status}); check the login`, 'denied')

@@ -6,7 +6,7 @@ import type { RegistryAccess } from '../config/registry-settings.ts'
 import { checkSchemaLength, CodecError } from './codec.ts'
 import { isTransient, notConfluent, RegistryClient, RegistryError } from './registry-client.ts'
 import { asRegistered, compile, type Schema, writeIndexes } from './schema.ts'
-import { prefixOf, type SchemaId } from './wire.ts'
+import { prefixOf, type Part, type SchemaId } from './wire.ts'
 
 export const registryLimits = {
   /** The time for a schema with all its references. */
@@ -15,8 +15,8 @@ export const registryLimits = {
   referencesMax: 200,
   /** This bounds the cached schemas, and separately the failures, so that those cannot displace schemas. */
   entriesMax: 1000,
-  /** The characters of all cached schemas. */
-  lengthMax: 4 * 2 ** 20,
+  /** The memory of all cached schemas. The console's smallest heap has 96 MiB. */
+  heapBytesMax: 16 * 2 ** 20,
   failureMs: 5000,
   /** A registry that has lost its data gives the same ids to other schemas, so those in use are read again. */
   refreshMs: 60_000
@@ -62,10 +62,10 @@ export class Registry {
   readonly #client: RegistryClient
   readonly #limits: typeof registryLimits
   readonly #closed = new AbortController()
-  readonly #schemas = new Map<string, { readonly schema: Schema, readonly length: number, askedMs: number }>()
+  readonly #schemas = new Map<string, { readonly schema: Schema, askedMs: number }>()
   readonly #failures = new Map<string, { readonly error: Error, readonly untilMs: number }>()
   readonly #lookups = new Map<string, Lookup>()
-  #length = 0
+  #heapBytes = 0
 
   constructor (access: RegistryAccess, limits = registryLimits) {
     this.#client = new RegistryClient(access)
@@ -104,9 +104,21 @@ export class Registry {
     const signal = this.#deadline()
     // Apicurio omits the format from a subject's version, so the schema is read by its id.
     const { id } = parsed(withId, await this.#version(subject, version, signal))
-    const codec = (await this.#load({ id, subject }, signal)).schema.message(messageType)
+    const codec = (await this.#load({ id, subject }, signal)).message(messageType)
     const prefix = [prefixOf(id), ...codec.indexes === undefined ? [] : [writeIndexes(codec.indexes)]]
     return json => Buffer.concat([...prefix, codec.encode(json)])
+  }
+
+  /** Returns `TOPIC-key` or `TOPIC-value` if the login can read such a subject. @throws RegistryError */
+  async subjectOf (topic: string, part: Part, waitMs?: number): Promise<string | undefined> {
+    const subject = `${topic}-${part}`
+    try {
+      parsed(withId, await this.#version(subject, undefined, this.#deadline(waitMs)))
+      return subject
+    } catch (error) {
+      if (error instanceof RegistryError && error.problem === 'unreachable') throw error
+      return undefined
+    }
   }
 
   /** Ends the open requests, which would keep the process alive. */
@@ -114,24 +126,24 @@ export class Registry {
     this.#closed.abort()
   }
 
-  #deadline (): AbortSignal {
-    return AbortSignal.any([this.#closed.signal, timeoutSignal(this.#limits.lookupMs)])
+  #deadline (waitMs = this.#limits.lookupMs): AbortSignal {
+    return AbortSignal.any([this.#closed.signal, timeoutSignal(waitMs)])
   }
 
   async #cache (key: string, wanted: Wanted): Promise<Schema | Error> {
-    const { entriesMax, lengthMax, failureMs } = this.#limits
+    const { entriesMax, heapBytesMax, failureMs } = this.#limits
     this.#failures.delete(key)
     try {
-      const loaded = await this.#load(wanted, this.#deadline())
-      this.#length += loaded.length - (this.#schemas.get(key)?.length ?? 0)
+      const schema = await this.#load(wanted, this.#deadline())
+      this.#heapBytes += schema.heapBytes - (this.#schemas.get(key)?.schema.heapBytes ?? 0)
       this.#schemas.delete(key)
-      for (const [oldest, { length }] of this.#schemas) {
-        if (this.#schemas.size < entriesMax && this.#length <= lengthMax) break
+      for (const [oldest, entry] of this.#schemas) {
+        if (this.#schemas.size < entriesMax && this.#heapBytes <= heapBytesMax) break
         this.#schemas.delete(oldest)
-        this.#length -= length
+        this.#heapBytes -= entry.schema.heapBytes
       }
-      this.#schemas.set(key, { ...loaded, askedMs: systemClock.monotonicMs() })
-      return loaded.schema
+      this.#schemas.set(key, { schema, askedMs: systemClock.monotonicMs() })
+      return schema
     } catch (cause) {
       const error = cause instanceof RegistryError
         ? cause
@@ -142,7 +154,7 @@ export class Registry {
     }
   }
 
-  async #load (wanted: Wanted, signal: AbortSignal): Promise<{ schema: Schema, length: number }> {
+  async #load (wanted: Wanted, signal: AbortSignal): Promise<Schema> {
     const root = parsed(registered, await this.#byId(wanted, signal))
     if (wanted.isDoubtful && wanted.subject.endsWith('-key')) await this.#checkKey(wanted, signal)
     const references = new Map<string, string>()
@@ -160,8 +172,9 @@ export class Registry {
         return referencesOf(found, subject).slice(0, referencesMax + 1)
       }))).flat()
     }
-    const length = references.values().reduce((sum, text) => sum + text.length, root.schema.length)
-    return { schema: asRegistered(await compile(root.schemaType, source)), length }
+    const schema = await compile(root.schemaType, source)
+    if (schema.heapBytes > this.#limits.heapBytesMax) throw new CodecError('it would take too much memory')
+    return asRegistered(schema)
   }
 
   async #byId ({ id, subject }: Wanted, signal: AbortSignal): Promise<unknown> {

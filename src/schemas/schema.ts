@@ -2,13 +2,22 @@
 import { isUtf8 } from 'node:buffer'
 import { bufferOf } from '../base/buffers.ts'
 import { JsonText } from '../base/text/json-text.ts'
-import { type Codec, CodecError, codecLimits, type SchemaSource } from './codec.ts'
+import {
+  type Codec,
+  CodecError,
+  codecLimits,
+  FirstMessageError,
+  type ProtobufSchema,
+  type SchemaSource
+} from './codec.ts'
 import { type Frame, type SchemaId, Varints } from './wire.ts'
 
 export type Format = 'avro' | 'protobuf' | 'json'
 
 export interface Schema {
   readonly format: Format
+  /** An estimate of its memory, which can be a hundred times the length of its text. */
+  readonly heapBytes: number
   /** Only a Protobuf schema has several types of messages to choose from. @throws CodecError */
   message(which?: readonly number[] | string, bytes?: Uint8Array): Codec & { readonly indexes?: readonly number[] }
 }
@@ -19,23 +28,46 @@ export interface Decoding {
   readonly error?: string
   /** Replaces `error` if the bytes may have no schema at all. Only a search for a key reports it. */
   readonly doubt?: string
+  /** Set with `error` if the registry could not be asked, so that a later attempt may succeed. */
+  readonly outage?: 'denied' | 'unreachable' | undefined
   readonly schema?: { readonly id?: SchemaId, readonly format?: Format, readonly name?: string | undefined }
 }
 
 /** @throws CodecError */
 export async function compile (format: Format, source: SchemaSource): Promise<Schema> {
   if (format === 'json') return jsonSchema
+  const text = [source.text, ...source.references?.values() ?? []].join('')
   if (format === 'avro') {
     const codec = (await import('./avro/avro-codec.ts')).avroCodec(source)
-    return { format, message: () => codec }
+    const jsonValues = text.replace(/[^,[{]+/g, '').length
+    return { format, heapBytes: 2 * text.length + 150 * jsonValues, message: () => codec }
   }
   const file = (await import('./protobuf/protobuf-schema.ts')).protobufSchema(source)
-  return { format, message: (which, bytes) => file.message(which, bytes) }
+  return {
+    format,
+    heapBytes: 2 * text.length + file.heapBytes,
+    message: (which, bytes) => which === undefined ? firstMessage(file) : file.message(which, bytes)
+  }
+}
+
+function firstMessage (file: ProtobufSchema): Codec {
+  const [codec, others] = [file.message(), file.names.slice(1)]
+  const encode = (json: string): Uint8Array => {
+    try {
+      return codec.encode(json)
+    } catch (error) {
+      if (!(error instanceof CodecError) || others.length === 0) throw error
+      const list = others.slice(0, 10).join(', ') + (others.length > 10 ? ', …' : '')
+      throw new FirstMessageError(`${error.message} (besides ${codec.name}, the schema has ${list})`)
+    }
+  }
+  return { ...codec, encode }
 }
 
 /** Messages of JSON Schema are plain JSON. They are not validated, because validators turn a schema into code. */
 export const jsonSchema: Schema = {
   format: 'json',
+  heapBytes: 0,
   message: () => ({
     name: '',
     decode: bytes => oneLine(isUtf8(bytes) ? bufferOf(bytes).toString() : ''),
@@ -59,7 +91,7 @@ export function asRegistered (schema: Schema): Schema {
   if (codec?.name !== 'bytes') return schema
   const withoutLength = (bytes: Uint8Array): Uint8Array => bytes.subarray(bytes.findIndex(byte => byte < 0x80) + 1)
   return {
-    format: 'avro',
+    ...schema,
     message: () => ({
       name: codec.name,
       decode: bytes => codec.decode(Buffer.concat([Uint8Array.from(varint(2 * bytes.length)), bytes])),

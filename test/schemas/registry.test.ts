@@ -32,11 +32,23 @@ t.test('schemas and misses are asked for once, within the bounds of the cache', 
   t.equal(registry.known(wanted(1)), undefined)
 
   const routes = { ...shop }
-  const small = await open(t, routes, { lengthMax: 10, failureMs: 0 })
+  const small = await open(t, routes, { heapBytesMax: 1600, failureMs: 0 })
   await small.decode(lamps.avro.value)
   t.match(await small.decode(framed(9, [2])), 'has no schema')
-  routes['schemas/ids/9'] = { schema: '"int"' }
+  routes['schemas/ids/9'] = { schema: '"int"'.padEnd(200) }
   t.same([await small.decode(framed(9, [2])), small.registry.known(wanted(1))], ['1', undefined])
+})
+
+t.test('the cache counts the memory of a schema, however short its text is', async t => {
+  const dense = (length: number) => ({
+    schemaType: 'PROTOBUF',
+    schema: Array.from({ length }, (_, index) => `message M${index} {}`).join('')
+  })
+  const routes = { 'schemas/ids/1': dense(50), 'schemas/ids/2': dense(50), 'schemas/ids/3': dense(100) }
+  const { decode, registry } = await open(t, routes, { heapBytesMax: 100_000 })
+  for (const id of [1, 2]) t.equal(await decode(framed(id, [0])), '{}')
+  t.equal(registry.known(wanted(1)), undefined)
+  t.match(await decode(framed(3, [0])), 'too much memory')
 })
 
 t.test('keys that are 64-bit numbers cause no error, and few requests', async t => {
@@ -108,6 +120,7 @@ t.test('each failure has a reason', async t => {
     [status(401), 'check the login'],
     [status(500), 'status 500'],
     [status(404, '<html>'), 'check the path'],
+    [status(404, '{"error_code":404}'), 'check the path'],
     [status(200, '<html>'), 'check the path'],
     [{ schema: 7 }, 'check the path'],
     [status(200, ' '.repeat(5 * 2 ** 20)), 'more than 4 MiB'],

@@ -1,5 +1,5 @@
 /** A Protobuf schema, and the choice of one of its messages. */
-import type { DescFile } from '@bufbuild/protobuf'
+import type { DescFile, Registry } from '@bufbuild/protobuf'
 import type { DescriptorProto } from '@bufbuild/protobuf/wkt'
 import { checkSchemaLength, CodecError, type ProtobufCodec, type ProtobufSchema, type SchemaSource } from '../codec.ts'
 import { decoding, encoding, shortened } from '../values/walk.ts'
@@ -37,6 +37,8 @@ export function protobufSchema (source: SchemaSource): ProtobufSchema {
   const byIndexes = new Map(codecs.map(codec => [codec.indexes.join(), codec]))
   const byProtocIndexes = new Map(codecs.map(codec => [codec.protocIndexes.join(), codec]))
   return {
+    names: codecs.map(({ name }) => name),
+    heapBytes: heapBytesOf(registry),
     message (which = [], bytes) {
       if (codecs.length === 0) throw new CodecError('the Protobuf schema defines no message')
       if (typeof which === 'string') return named(codecs, which.replace(/^\./, ''))
@@ -48,6 +50,17 @@ export function protobufSchema (source: SchemaSource): ProtobufSchema {
       return !fits(codec, bytes) && fits(other, bytes) ? other : codec
     }
   }
+}
+
+function heapBytesOf (registry: Registry): number {
+  let bytes = 0
+  for (const member of registry) {
+    bytes += 1300 + (member.kind === 'enum' ? 150 * member.values.length : 0)
+    if (member.kind === 'message') {
+      for (const { fieldKind } of member.fields) bytes += fieldKind === 'map' ? 1100 : 250
+    }
+  }
+  return bytes
 }
 
 /** Confluent lets a file that only re-exports another one stand for it. */
