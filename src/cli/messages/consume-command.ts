@@ -59,7 +59,12 @@ export async function consume (session: Session, flags: ConsumeFlags): Promise<v
       for (const message of messagesIn(fetched, onDamage)) {
         const wanted = isWanted(message)
         if (wanted === false || (wanted !== true && !await wanted)) continue
-        printer.print(fetched.partition, message, decoder && await decoder.decode(message))
+        const decoded = decoder && await (group ? decoder.decodeForGroup(message) : decoder.decode(message))
+        if (decoder !== undefined && decoded === undefined) {
+          stop.abort()
+          break
+        }
+        printer.print(fetched.partition, message, decoded)
         nextOffset = message.offset + 1
         if (printer.isFull) await printer.flush()
         if (printer.remaining === 0) stop.abort()
@@ -76,6 +81,7 @@ export async function consume (session: Session, flags: ConsumeFlags): Promise<v
     allowSignals()
   }
   logger?.info({ topic: name, messages: printer.count }, 'messages consumed')
+  if (decoder?.failure !== undefined) throw decoder.failure
   if (heldCount > 0) {
     printNote(
       `note: an open transaction holds up further messages in ${plural(heldCount, 'partition')}; see ${

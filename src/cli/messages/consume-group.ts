@@ -57,19 +57,23 @@ export async function followAsMember (
   })
   const allowSignals = onStopSignal(() => stop.abort())
   await consumer.run(async (messages, { commit }) => {
-    const printed = messages.slice(0, printer.remaining)
-    for (const message of printed) {
+    const lastPrinted = new Map<number, typeof messages[number]>()
+    for (const message of messages.slice(0, printer.remaining)) {
       const headers = Object.entries(message.headers).flatMap(([key, last]) =>
         (message.repeatedHeaders?.[key] ?? [last]).map(value => ({ key, value }))
       )
       const received = { ...message, headers }
-      printer.print(message.partition, received, decoder && await decoder.decode(received))
+      const decoded = decoder && await decoder.decodeForGroup(received)
+      if (decoder?.failure !== undefined) break
+      printer.print(message.partition, received, decoded)
+      lastPrinted.set(message.partition, message)
       if (printer.isFull) await printer.flush()
     }
     await printer.flush()
     if (!isStdoutClosed()) {
-      for (const last of new Map(printed.map(message => [message.partition, message])).values()) await commit(last)
+      for (const last of lastPrinted.values()) await commit(last)
     }
-    if (printer.remaining === 0) stop.abort()
+    if (printer.remaining === 0 || decoder?.failure !== undefined) stop.abort()
   }, { signal: stop.signal }).finally(allowSignals)
+  if (decoder?.failure !== undefined) throw decoder.failure
 }

@@ -24,6 +24,8 @@ export class MessageDecoder {
   readonly #decoder: Decoder
   readonly #file: SchemaFile | undefined
   readonly #noted = new Set<string>()
+  /** Why the command must fail once it has printed, and committed, what it could read. */
+  failure: CliError | undefined
 
   static async open (session: Session, topic: string, flags: SchemaFlags): Promise<MessageDecoder> {
     if (flags.messageType !== undefined && flags.schema === undefined) {
@@ -39,7 +41,20 @@ export class MessageDecoder {
   }
 
   async decode (content: Content): Promise<DecodedMessage> {
+    return this.#shown(content, await this.#part(content, 'key'), await this.#part(content, 'value'))
+  }
+
+  /** Sets `failure` instead during an outage of the registry, because a group would not see the message again. */
+  async decodeForGroup (content: Content): Promise<DecodedMessage | undefined> {
     const [key, value] = [await this.#part(content, 'key'), await this.#part(content, 'value')]
+    const { outage, error } = (value?.outage ? value : key) ?? {}
+    if (outage === undefined) return this.#shown(content, key, value)
+    this.failure = new CliError(`${error}; the group will resume at the first undecoded message`, exitCode[outage])
+    return undefined
+  }
+
+  #shown (content: Content, key: Decoding | undefined, value: Decoding | undefined): DecodedMessage {
+    for (const part of [key, value]) this.#note('some messages are left as bytes', part?.error)
     return {
       key: key?.json === undefined ? content.key : Buffer.from(key.json),
       value: value?.json === undefined ? content.value : Buffer.from(value.json),
@@ -51,19 +66,23 @@ export class MessageDecoder {
     const isWanted = keyTest(typed)
     return async content => {
       const frame = frameOf(content, 'key')
-      const { json, error, doubt } = frame === undefined ? {} : await this.#decoder.decode(frame, 'key')
+      const { json, error, doubt, outage } = frame === undefined ? {} : await this.#decoder.decode(frame, 'key')
       this.#note('--key may miss messages', error ?? doubt)
+      if (error !== undefined) {
+        this.failure ??= new CliError(
+          'the search is incomplete: some keys were not decoded',
+          exitCode[outage ?? 'failed']
+        )
+      }
       return json !== undefined && isWanted(json)
     }
   }
 
   async #part (content: Content, part: Part): Promise<Decoding | undefined> {
     const frame = frameOf(content, part)
-    const decoding = part === 'value' && this.#file !== undefined
+    return part === 'value' && this.#file !== undefined
       ? decodeByFile(this.#file, content)
       : frame && await this.#decoder.decode(frame, part)
-    this.#note('some messages are left as bytes', decoding?.error)
-    return decoding
   }
 
   #note (effect: string, reason: string | undefined): void {

@@ -2,11 +2,14 @@
 import { isUtf8 } from 'node:buffer'
 import { CodecError } from '../../schemas/codec.ts'
 import { type Encode, encodeKey, type SubjectChoice } from '../../schemas/registry.ts'
+import type { Part } from '../../schemas/wire.ts'
 import type { Session } from '../client-session.ts'
 import { CliError, exitCode } from '../failure.ts'
+import { printNote } from '../terminal/output.ts'
 import type { Envelope, ParseLine, ProduceFlags } from './produce-input.ts'
 import { failureOf, openRegistry, readSchemaFile, registryAdvice } from './schema-sources.ts'
 
+const adviceWaitMs = 2000
 const utf8 = new TextDecoder()
 
 /** Returns the envelope with its key encoded, and the function that encodes each value. @throws CliError */
@@ -17,7 +20,7 @@ export async function openEncoder (
 ): Promise<[Envelope, ParseLine | undefined]> {
   const problem = flagProblem(flags)
   if (problem !== undefined) throw new CliError(problem, exitCode.usage)
-  const { subject, subjectVersion, keySubject, messageType } = flags
+  const { subject, subjectVersion, messageType } = flags
   const [registry, file] = [openRegistry(session, flags), await readSchemaFile(flags)]
   const encoderOf = async (choice: SubjectChoice): Promise<Encode> => {
     if (registry === undefined) throw new CliError(`a subject needs a registry; ${registryAdvice}`, exitCode.usage)
@@ -26,8 +29,12 @@ export async function openEncoder (
     })
   }
   let { key } = plain
+  let { keySubject } = flags
   try {
-    if (keySubject !== undefined) key = encodeKey(await encoderOf({ subject: keySubject }), flags.key!)
+    if (subject !== undefined && flags.key !== undefined) {
+      keySubject ??= await registry?.subjectOf(session.config.topic, 'key')
+    }
+    if (keySubject) key = encodeKey(await encoderOf({ subject: keySubject }), flags.key!)
   } catch (error) {
     throw failureOf(error, `--key does not fit ${keySubject}`)
   }
@@ -43,6 +50,18 @@ export async function openEncoder (
     }
   })
   return [{ ...plain, key }, parse]
+}
+
+/** Warns of plain bytes for a topic that has a subject. Sending them needs no registry, so its failures are ignored. */
+export async function notePlainParts (session: Session, flags: ProduceFlags, hasPlainKey: boolean): Promise<void> {
+  const note = async (part: Part, flag: string): Promise<void> => {
+    const subject = await openRegistry(session, flags)?.subjectOf(session.config.topic, part, adviceWaitMs)
+    if (subject) printNote(`note: consumers may fail on a ${part} without its schema; use ${flag} ${subject}`)
+  }
+  await Promise.allSettled([
+    hasPlainKey && flags.keySubject === undefined && note('key', '--key-subject'),
+    (flags.subject ?? flags.tombstone ?? flags.fromJson) === undefined && note('value', '--subject')
+  ])
 }
 
 function flagProblem (

@@ -5,6 +5,7 @@ import { systemClock } from '../../base/clock.ts'
 import { formatBytes } from '../../base/text/units.ts'
 import { MessageTooLargeError } from '../../client/errors/message-too-large.ts'
 import { TopicWriter } from '../../client/producer/topic-writer.ts'
+import { settingVariable } from '../../config/config.ts'
 import { placeOf, requireTopic, type Session } from '../client-session.ts'
 import { CliError, describeFailure, exitCode } from '../failure.ts'
 import { type InputFile, noteEncoding, openFile, readBytes } from '../terminal/input.ts'
@@ -12,7 +13,7 @@ import { LineSplitter } from '../terminal/lines.ts'
 import { printNote, printResult } from '../terminal/output.ts'
 import { showProgress } from '../terminal/progress.ts'
 import { parseAcks, parseCompression } from './produce-arguments.ts'
-import { type Envelope, envelopeOf, parseJsonLine, type ParseLine, type ProduceFlags } from './produce-input.ts'
+import { type Envelope, envelopeOf, jsonLineParser, type ParseLine, type ProduceFlags } from './produce-input.ts'
 import type { ProducerSink, SinkOptions } from './producer-sink.ts'
 import { usesSchemas } from './schema-flags.ts'
 import { parseSpan } from '../terminal/times.ts'
@@ -39,9 +40,14 @@ export async function produce (session: Session, flags: ProduceFlags): Promise<v
   if (flags.idempotencyKey !== undefined && !hasText) {
     throw new CliError('--idempotency-key names one message, so it needs a text instead of lines', exitCode.usage)
   }
+  const plain = envelopeOf(flags)
   const [envelope, parse] = usesSchemas(flags)
-    ? await (await import('./message-encoder.ts')).openEncoder(session, flags, envelopeOf(flags))
-    : [envelopeOf(flags), flags.fromJson === true ? parseJsonLine : undefined]
+    ? await (await import('./message-encoder.ts')).openEncoder(session, flags, plain)
+    : [plain, flags.fromJson === true ? jsonLineParser() : undefined]
+  if (flags.schemaRegistryUrl ?? session.registry ?? process.env[settingVariable('schemaRegistryUrl')]) {
+    const { notePlainParts } = await import('./message-encoder.ts')
+    await notePlainParts(session, flags, plain.key !== null && envelope.key === plain.key)
+  }
   const startedMs = systemClock.monotonicMs()
   const writer = await openWriter(cluster, {
     topic,
@@ -200,6 +206,10 @@ class Sender {
     this.#parse = parse
   }
 
+  get parsesLines (): boolean {
+    return this.#parse !== undefined
+  }
+
   offer (line: Uint8Array | null): boolean {
     if (this.#parse === undefined || line === null) return this.#offer(line, this.#envelope)
     // JSON may end with blank lines. One between messages is refused, so that messages and lines have the same numbers.
@@ -239,7 +249,7 @@ async function sendLines (
   let bytesRead = 0
   for await (const chunk of input) {
     sender.nowMs = systemClock.wallMs()
-    if (bytesRead === 0) noteEncoding(chunk)
+    if (bytesRead === 0) noteEncoding(chunk, sender.parsesLines)
     for (const line of splitter.lines(chunk)) {
       if (sender.messages >= linesMax) return
       if (!sender.offer(line)) await sender.waitAndOffer(line)

@@ -4,6 +4,7 @@ import type { RecordHeader } from '../../record/records.ts'
 import type { ClientFlags } from '../client-session.ts'
 import { CliError, exitCode } from '../failure.ts'
 import { parseHeader } from '../terminal/headers.ts'
+import { printNote } from '../terminal/output.ts'
 import { parseMoment, reject } from '../terminal/times.ts'
 import type { SchemaFlags } from './schema-flags.ts'
 
@@ -26,7 +27,7 @@ export interface Envelope {
 }
 
 /** Turns a line of the input into a value and its envelope. @throws CliError */
-export type ParseLine = typeof parseJsonLine
+export type ParseLine = (line: Uint8Array, number: number, flags: Envelope) => [Uint8Array | null, Envelope]
 
 /** The fields that `consume --json` prints. The last three say where a message was read, and are ignored. */
 const jsonFields = ['key', 'keyBase64', 'value', 'valueBase64', 'headers', 'timestamp', 'topic', 'partition', 'offset']
@@ -56,13 +57,32 @@ function parseTimestamp (text: string): number {
   return ms >= 0 ? ms : reject('--timestamp', text, allowed)
 }
 
+export function jsonLineParser (): ParseLine {
+  let isNoted = false
+  const onDecoded = (): void => {
+    if (isNoted) return
+    isNoted = true
+    printNote(
+      'note: --from-json sends the original bytes, and ignores keyDecoded and valueDecoded; ' +
+        'send an edited value with --subject'
+    )
+  }
+  return (line, number, flags) => parseJsonLine(line, number, flags, onDecoded)
+}
+
 /**
  * Parses a line in the format of `consume --json`. Flags override the key and timestamp, and add headers.
  * @throws CliError
  */
-export function parseJsonLine (line: Uint8Array, number: number, flags: Envelope): [Uint8Array | null, Envelope] {
+function parseJsonLine (
+  line: Uint8Array,
+  number: number,
+  flags: Envelope,
+  onDecoded: () => void
+): ReturnType<ParseLine> {
   try {
     const json = JSON.parse(new TextDecoder('utf-8', { fatal: true }).decode(line))
+    if (json?.valueDecoded !== undefined || json?.keyDecoded !== undefined) onDecoded()
     // A missing value is an error rather than null, because null would write a tombstone and delete the key.
     if (json?.value === undefined && json?.valueBase64 === undefined) throw new Error('it has no value')
     const unknown = Object.keys(json).find(name => !jsonFields.includes(name) && !decodedField.test(name))

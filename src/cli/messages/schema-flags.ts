@@ -22,7 +22,10 @@ export function addSchemaFlags (command: Command, direction: 'decode' | 'encode'
   else {
     command.option('--subject <name>', 'encode each value, given as JSON, with this subject of the registry')
       .option('--subject-version <n>', 'the version of --subject (default: the latest)')
-      .option('--key-subject <name>', 'encode --key with this subject')
+      .option(
+        '--key-subject <name>',
+        'encode --key with this subject, or "" for none (default with --subject: TOPIC-key, if it exists)'
+      )
   }
   command
     .option(

@@ -9,7 +9,7 @@ import {
   registrySettings
 } from '../../config/registry-settings.ts'
 import { checkValues, ConfigError, type Given } from '../../config/setting.ts'
-import { type Codec, CodecError } from '../../schemas/codec.ts'
+import { type Codec, CodecError, FirstMessageError } from '../../schemas/codec.ts'
 import { RegistryError } from '../../schemas/registry-client.ts'
 import { Registry } from '../../schemas/registry.ts'
 import { compile, type Schema } from '../../schemas/schema.ts'
@@ -68,11 +68,15 @@ export async function readSchemaFile ({ schema: paths, messageType }: SchemaFlag
     const schema = await compile(isAvro ? 'avro' : 'protobuf', { text, references })
     return { schema, codec: schema.message(messageType) }
   } catch (error) {
+    if (error instanceof CodecError && error.message.includes('is not defined')) {
+      error.message += '; repeat --schema for each file that it refers to'
+    }
     throw failureOf(error, `${paths[0]} cannot be used`)
   }
 }
 
 export function failureOf (error: unknown, what: string): unknown {
   if (error instanceof RegistryError) return new CliError(error.message, exitCode[error.problem])
-  return error instanceof CodecError ? new CliError(`${what}: ${error.message}`, exitCode.usage) : error
+  const advice = error instanceof FirstMessageError ? '; --message-type chooses the message of a value' : ''
+  return error instanceof CodecError ? new CliError(`${what}: ${error.message}${advice}`, exitCode.usage) : error
 }

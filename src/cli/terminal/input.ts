@@ -8,10 +8,11 @@ export const readBytes = 2 ** 20
 
 /**
  * Warns about input that is not plain UTF-8 with \n line endings. Lines are sent byte for byte, so consumers would see
- * the extra bytes.
+ * the extra bytes, unless the lines are parsed as JSON.
  */
-export function noteEncoding (beginning: Buffer): void {
+export function noteEncoding (beginning: Buffer, isParsed = false): void {
   const encoding = markedEncoding(beginning)
+  if (isParsed && (encoding ?? 'utf-8') === 'utf-8') return
   if (encoding === 'utf-8') {
     console.error('note: the input begins with a byte-order mark, which is stored as part of the first line')
   } else if (encoding === undefined && isWindowsText(beginning)) {
