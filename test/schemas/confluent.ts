@@ -75,6 +75,11 @@ export async function exchangeWithConfluent (t: Test, proxy: OutageProxy): Promi
   await tab.submit('Produce')
   t.equal((await cli('consume', 'protobuf-back', '--decode', '--with-keys', '--from', '3')).stdout, '"gone"\n')
 
+  await tab.visit('/ui/topics/json')
+  await tab.control(/^Produce/).click()
+  t.equal(await tab.action.getByLabel('Subject of the key').inputValue(), 'json-key')
+  t.equal(await tab.action.getByLabel('Format').inputValue(), 'subject')
+
   proxy.goSilent()
   t.teardown(() => proxy.recover())
   await connect(t, broker).producer().send({ topic: 'avro', value: framed(99, [8], 'lamp') })

@@ -23,6 +23,8 @@ t.setTimeout(300_000)
 const wide = { type: 'array', items: { type: 'enum', name: 'Wide', symbols: ['w'.repeat(125)] } }
 const registry = await serveRegistry(t, {
   ...shop,
+  'subjects/typed-key/versions/latest': { id: 4 },
+  'subjects/typed-value/versions/latest': { id: 1 },
   'schemas/ids/5': { schema: JSON.stringify(wide) },
   'schemas/ids/9' () {}
 })
@@ -77,7 +79,8 @@ await t.test('without a registry, a search says what it could not read', async t
   t.equal((await api('GET /topics/json/messages?json=price=20')).json.items.length, 1)
   t.same((await api('GET /topics/avro/messages?json=price=20&key=other')).json.incomplete, [], 'it could not match')
   t.equal((await api('GET /topics/avro/messages/export?contains=book')).status, 200)
-  t.equal((await api('GET /topics/avro/messages/export?json=price=20')).status, 503)
+  t.equal((await api('GET /topics/avro/messages/export?json=price=20')).status, 200)
+  t.same((await api('GET /topics/avro/subjects')).json, { key: null, value: null })
   const messages = [{ value: { subject: 'orders', text: lamp } }]
   t.equal((await api('POST /topics/avro/messages/batch', { messages })).json.code, 'NO_SCHEMA_REGISTRY')
 
@@ -134,6 +137,7 @@ await t.test('the API sends by subject, and nothing of a batch that does not fit
   const good = `{"key":{"subject":"ids","json":${largest}},"value":{"subject":"orders","json":${lamp}}}`
   t.match((await send(good, good.replace('20}', 'true}'))).json, { status: 400, detail: /message 2 .*price/ })
   t.match((await send(good.replace('orders', 'odrers'))).json, { status: 404, detail: 'no subject "odrers"' })
+  t.match((await send(good.replace('"orders"', '"orders","version":1'))).json.detail, /has Shop.Order.*messageType/)
   await send(good, good.replace('"orders"', '"orders","version":1,"messageType":"Shop.Order"'))
   await until(async () => (await ok(`GET /topics/sent/messages?key=${largest}`)).items.length === 2)
   t.equal((await cli('consume', 'sent')).stdout, `${lamps.avro.value}\n${lamps.protobuf.value}\n`)
@@ -150,7 +154,7 @@ await t.test('a caller without Write cannot make the console ask the registry', 
   const { status } = await eve('POST /topics/sent/messages/batch', {
     messages: [{ value: { subject: 'orders', json: {} } }]
   })
-  t.same([status, requests.length], [403, 0])
+  t.same([status, (await eve('GET /topics/sent/subjects')).status, requests.length], [403, 403, 0])
 })
 
 await t.test('delayed messages, schedules, reads of groups and dead letters are decoded', async t => {
@@ -188,7 +192,9 @@ await t.test('the CLI finds a decoded key in any partition, and copies the origi
   t.equal(await consume('--group', 'cli', '--follow', '--count', '1'), `${lamp}\n`)
   const line = await consume('--key', largest, '--json')
   t.match(line, `"keyDecoded":${largest},`)
-  const dir = t.testdir({ line, lines: `${lamp}\n{"item":"book"}\n` })
+  const dir = t.testdir({ line, twice: line + line, lines: `${lamp}\n{"item":"book"}\n` })
+  const { stderr } = await cli('produce', 'twice', '--from-json', '--file', join(dir, 'twice'))
+  t.match(stderr, /^note: .* ignores keyDecoded and valueDecoded.*\n$/)
   await cli('produce', 'copy', '--from-json', '--file', join(dir, 'line'))
   t.equal((await cli('consume', 'copy')).stdout, `${lamps.avro.value}\n`)
   t.match(await cli('produce', 'copy', '--file', join(dir, 'lines'), '--subject', 'orders', ...atRegistry), {
@@ -206,11 +212,39 @@ await t.test('a key is found by the JSON with which it was sent', async t => {
   await until(async () => (await ok(`GET /topics/spaced/messages?key=${encodeURIComponent(key)}`)).items.length === 1)
 })
 
+await t.test('while the registry is down, a search for a key fails, and a group skips nothing', async t => {
+  const down = await serveRegistry(t, { 'schemas/ids/1': (_, response) => response.writeHead(503).end() })
+  const { value } = lamps.avro
+  await client.producer().sendBatch(
+    [{ value: 'first' }, { key: value, value }, { value: framed(77) }].map(one => ({ topic: 'outage', ...one }))
+  )
+  const consume = async ({ url }: { url: string }, ...args: string[]) =>
+    await cli('consume', 'outage', '--decode', '--schema-registry-url', url, ...args)
+  t.match(await consume(down, '--key', lamp), { code: 5, stderr: /status 503.*search is incomplete/s })
+  for (const [group, ...flags] of [['once'], ['member', '--follow']]) {
+    t.has(await consume(down, '--group', group!, ...flags), { code: 5, stdout: 'first\n' })
+    t.has(await consume(registry, '--group', group!), { code: 0, stdout: `${lamp}\n${framed(77)}\n` })
+  }
+})
+
+await t.test("senders learn of the topic's own subjects", async t => {
+  t.same(await ok('GET /topics/typed/subjects'), { key: 'typed-key', value: 'typed-value' })
+  t.same(await ok('GET /topics/sent/subjects'), { key: null, value: null })
+  const send = async (...args: string[]) => await cli('produce', 'typed', lamp, '--key', '7', ...args)
+  for (const flags of [[], ['--key-subject', '']]) {
+    t.has(await send('--subject', 'orders', ...atRegistry, ...flags), { code: 0, stderr: '' })
+  }
+  const dir = t.testdir({ 'a.properties': `bootstrap.servers=${broker.address}\nschema.registry.url=${registry.url}` })
+  const { stderr } = await send('--profile', join(dir, 'a.properties'))
+  for (const advice of ['--key-subject typed-key', '--subject typed-value']) t.match(stderr, advice)
+  t.same((await cli('consume', 'typed', '--with-keys')).stdout.match(/^[^\t]+/gm), [`${framed(4, [14])}`, '7', '7'])
+})
+
 await t.test('a file of JSON may end with blank lines', async t => {
-  const dir = t.testdir({ end: `${lamp}\r\n\r\n \r\n`, middle: `${lamp}\n\n${lamp}\n` })
+  const dir = t.testdir({ end: `\uFEFF${lamp}\r\n\r\n \r\n`, middle: `${lamp}\n\n${lamp}\n` })
   const send = async (name: string) =>
     await cli('produce', 'blanks', '--file', join(dir, name), '--subject', 'orders', ...atRegistry)
-  t.match(await send('end'), { code: 0, stdout: 'produced 1 message' })
+  t.match(await send('end'), { code: 0, stdout: 'produced 1 message', stderr: /^$/ })
   t.match(await send('middle'), { code: 2, stderr: /message 2 .*1 message is stored/ })
 })
 
@@ -227,7 +261,8 @@ await t.test('the CLI reads and writes with schema files', async t => {
   const cart = [...schema('cart.proto'), ...schema('shop/order.proto'), '--message-type', 'Cart']
   await cli('produce', 'carts', `{"order":${lamp}}`, ...cart)
   t.equal((await cli('consume', 'carts', ...cart)).stdout, `{"order":${lamp}}\n`)
-  t.match(await cli('consume', 'carts', ...schema('cart.proto')), { code: 2, stderr: 'cart.proto cannot be used' })
+  t.match(await cli('consume', 'carts', ...schema('cart.proto')), { code: 2, stderr: /cart.proto .*repeat --schema/ })
+  t.match((await cli('produce', 'carts', lamp, ...cart.slice(0, -2))).stderr, 'the schema has Cart); --message-type')
 })
 
 await t.test("a profile's login goes only to its own registry", async t => {

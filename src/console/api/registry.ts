@@ -1,16 +1,17 @@
 /** The console's use of the schema registry. This file is loaded for the first message that has a schema. */
 import { writeJson } from '../../base/text/json-text.ts'
-import { CodecError } from '../../schemas/codec.ts'
+import { CodecError, FirstMessageError } from '../../schemas/codec.ts'
 import { Decoder } from '../../schemas/decoder.ts'
 import { RegistryError } from '../../schemas/registry-client.ts'
 import { type Encode, encodeKey, Registry } from '../../schemas/registry.ts'
 import type { Part } from '../../schemas/wire.ts'
 import type { RouteContext } from '../route-context.ts'
 import { conflict, invalid, notFound, Refusal } from './problem.ts'
-import type { BySubject } from './schemas/messages.ts'
+import type { BySubject, Subjects } from './schemas/messages.ts'
 
 const advice = 'start the brokers with schema_registry.url'
 const subjectsMax = 16
+const subjectWaitMs = 2000
 /** A schema's defaults can make the messages much larger than the request. */
 const encodedBytesMax = 16 * 2 ** 20
 
@@ -19,6 +20,14 @@ const registryOf = ({ registry }: RouteContext): Registry | undefined => registr
 
 export const openDecoder = (context: RouteContext, topic: string, waitMs: number): Decoder =>
   new Decoder(registryOf(context) ?? advice, topic, waitMs)
+
+export async function subjectsOf (context: RouteContext, topic: string): Promise<Subjects> {
+  const find = async (part: Part) => await registryOf(context)?.subjectOf(topic, part, subjectWaitMs) ?? null
+  const [key, value] = await Promise.all([find('key'), find('value')]).catch(({ message }: RegistryError) => {
+    throw new Refusal(503, 'SCHEMA_REGISTRY_UNAVAILABLE', message)
+  })
+  return { key, value }
+}
 
 /** Returns a function that encodes the keys and values of one request. Both throw a Refusal. */
 export function openEncoder (context: RouteContext) {
@@ -38,7 +47,8 @@ export function openEncoder (context: RouteContext) {
       throw new Refusal(413, 'MESSAGE_TOO_LARGE', `the encoded messages exceed ${encodedBytesMax / 2 ** 20} MiB`)
     } catch (error) {
       if (error instanceof CodecError) {
-        throw invalid(`the ${part} of message ${index + 1} does not fit ${given.subject}: ${error.message}`)
+        const hint = error instanceof FirstMessageError ? '; choose the Protobuf message (messageType)' : ''
+        throw invalid(`the ${part} of message ${index + 1} does not fit ${given.subject}: ${error.message}${hint}`)
       }
       if (!(error instanceof RegistryError)) throw error
       throw error.problem === 'notFound'

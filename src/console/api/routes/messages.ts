@@ -48,6 +48,12 @@ export const messageRoutes = [
     throw new ProblemError({ ...worst, detail, results })
   }),
 
+  route(schemas.getSubjects, async (context, { params: { topic } }) => {
+    await explainDenial(context, 'Write', 'topic', topic)
+    if (context.registry === undefined) return { key: null, value: null }
+    return await (await import('../registry.ts')).subjectsOf(context, topic)
+  }),
+
   route(schemas.searchMessages, async (context, { params, query }) => {
     return (await searchOrWait(context, params.topic, query, query)).page
   }),

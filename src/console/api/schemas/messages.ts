@@ -110,6 +110,19 @@ export const produceBatch = endpoint({
   response: v.object({ results: v.array(sent) })
 })
 
+const subjects = v.object({ key: v.nullable(v.string()), value: v.nullable(v.string()) })
+export type Subjects = Shape<typeof subjects>
+
+export const getSubjects = endpoint({
+  method: 'GET',
+  path: '/topics/:topic/subjects',
+  summary: 'Find the subjects with which to encode messages',
+  description: 'They are `TOPIC-key` and `TOPIC-value`. Each is null unless the schema registry has it.',
+  right: 'Write on the topic',
+  params: ofTopic,
+  response: subjects
+})
+
 const conditions = (description: string) => v.optional(doc(v.pipe(v.array(text()), v.maxLength(16)), description), [])
 
 export const filtering = {

@@ -139,11 +139,10 @@ export async function download (context: RouteContext, topic: string, query: Exp
   const contents = new Contents(context, topic, query, exportWaitMs)
   const search = await Search.open(context, topic, query, contents)
   const hasRegistry = context.registry !== undefined && contents.decodes
-  // Without a registry, a search for text or a key is one among bytes, and so is complete.
-  const needsDecoding = hasRegistry || (query.json ?? []).length > 0
   const nextPage = async (left: number): Promise<Page> => {
     const page = await search.page(Math.min(left, 1000))
-    const gap = page.incomplete.find(({ code }) => code !== undecoded || needsDecoding)
+    // Without a registry, an export searches the bytes, which may only look as if they had a schema.
+    const gap = page.incomplete.find(({ code }) => code !== undecoded || hasRegistry)
     if (gap === undefined) return page
     const advice = gap.code === undecoded ? '; decode=false searches only the bytes' : ''
     throw new Refusal(503, gap.code, `the export would be incomplete: ${gap.detail}${advice}`)

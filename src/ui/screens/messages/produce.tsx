@@ -3,11 +3,16 @@ import type { VNode } from 'preact'
 import type { Bytes } from '../../../console/api/schemas/common.ts'
 import type { Message, Sent } from '../../../console/api/schemas/messages.ts'
 import { Action, onTopic } from '../../components/action.tsx'
+import { Notice } from '../../components/basics.tsx'
 import { Checkbox, Input, numberOf, Row, Select, TextArea, type Values } from '../../components/fields.tsx'
 import { api } from '../../state/api.ts'
+import { usePolled } from '../../state/polling.ts'
 import { pairsOf } from '../../text/pairs.ts'
 
 export function Produce ({ topic }: { topic: string }): VNode {
+  const lookup = api('GET /topics/:topic/subjects', { topic })
+  const { data: subjects, problem } = usePolled(lookup, { isBackground: true, isConstant: true })
+  const initialForm = subjects?.value ? 'subject' : 'text'
   return <Action
     title={`Produce a message to ${topic}`}
     submit='Produce'
@@ -31,9 +36,16 @@ export function Produce ({ topic }: { topic: string }): VNode {
     done={outcome}>
     {({ form }) =>
       <>
+        {problem?.status === 503 && <Notice tone='warning' title='This topic may need a schema.'>
+          Its subjects are unknown, because {problem.message}.
+        </Notice>}
         <Row>
           <Input name='key' label='Key' placeholder='None' />
+          {(subjects?.key || form === 'subject' || form === 'null') &&
+            <Input name='keySubject' label='Subject of the key' placeholder='None' initial={subjects?.key ?? ''} />}
           <Select
+            key={initialForm}
+            initial={initialForm}
             name='form'
             label='Format'
             options={[
@@ -50,10 +62,9 @@ export function Produce ({ topic }: { topic: string }): VNode {
             initial={`${topic}-value`}
             required
             hint='Its latest version is used.' />
-          <KeySubject />
           <Input name='messageType' label='Protobuf message' placeholder='The first' />
         </Row>}
-        {form === 'null' ? <KeySubject /> : <TextArea name='value' label='Value' />}
+        {form !== 'null' && <TextArea name='value' label='Value' />}
         <HeadersField />
         <Row>
           <Input name='partition' label='Partition' type='number' min={0} placeholder='By key' />
@@ -77,8 +88,6 @@ export function Produce ({ topic }: { topic: string }): VNode {
       </>}
   </Action>
 }
-
-const KeySubject = (): VNode => <Input name='keySubject' label='Subject of the key' placeholder='None' />
 
 function contentIn ({ key: text, value = '', form, subject, keySubject, messageType }: Values) {
   const key = text === undefined || keySubject === undefined ? text : { subject: keySubject, text }
