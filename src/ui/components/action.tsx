@@ -138,11 +138,17 @@ export function Opener ({ dialog, ...button }: Omit<ButtonProps, 'onClick'> & { 
   return <Button {...button} onClick={() => openDialog(dialog)} />
 }
 
-function MissingRight ({ right }: { right: Right }): VNode | null {
+/** `isGranted` is false until the broker has responded. */
+export function useRight (right: Right) {
   const me = useMe()
   const call = me.isRestricted ? api('GET /acls/explain', { query: right }) : undefined
   const { data } = usePolled(call, { isBackground: true })
-  if (data === undefined || data.isAllowed || !data.isEnforced) return null
+  return { data, isGranted: !me.isRestricted || (data !== undefined && (data.isAllowed || !data.isEnforced)) }
+}
+
+function MissingRight ({ right }: { right: Right }): VNode | null {
+  const { data, isGranted } = useRight(right)
+  if (data === undefined || isGranted) return null
   const resource = right.resourceType === 'Cluster' ? 'the cluster' : `${right.resourceType} “${right.resourceName}”`
   return <Notice tone='warning' title='You lack a right.'>
     This needs {right.operation} on {resource}. An administrator can grant it to {data.principal} under Access.

@@ -25,7 +25,7 @@ interface PollOptions {
   readonly isBackground?: boolean
   /** Whether the response is a paginated list, whose pages are all fetched and joined. */
   readonly isWholeList?: boolean
-  /** The response never changes, so the poll ends with its first success, or with a denial. */
+  /** The response never changes, so the poll ends with its first success. */
   readonly isConstant?: boolean
 }
 
@@ -61,7 +61,7 @@ class Poll<Data> {
     if (signal.aborted) return
     clearTimeout(this.#timer)
     this.#publish(next)
-    if (!this.options.isConstant || (next.problem !== undefined && next.problem.status !== 403)) this.#schedule()
+    if (!this.options.isConstant || next.problem !== undefined) this.#schedule()
   }
 
   stop (): void {

@@ -2,7 +2,7 @@
 import type { VNode } from 'preact'
 import type { Bytes } from '../../../console/api/schemas/common.ts'
 import type { Message, Sent } from '../../../console/api/schemas/messages.ts'
-import { Action, onTopic } from '../../components/action.tsx'
+import { Action, onTopic, useRight } from '../../components/action.tsx'
 import { Notice } from '../../components/basics.tsx'
 import { Checkbox, Input, numberOf, Row, Select, TextArea, type Values } from '../../components/fields.tsx'
 import { api } from '../../state/api.ts'
@@ -10,13 +10,15 @@ import { usePolled } from '../../state/polling.ts'
 import { pairsOf } from '../../text/pairs.ts'
 
 export function Produce ({ topic }: { topic: string }): VNode {
-  const lookup = api('GET /topics/:topic/subjects', { topic })
+  const right = onTopic('Write', topic)
+  // Merely opening the form must not put a denial into the audit log.
+  const lookup = useRight(right).isGranted ? api('GET /topics/:topic/subjects', { topic }) : undefined
   const { data: subjects, problem } = usePolled(lookup, { isBackground: true, isConstant: true })
   const initialForm = subjects?.value ? 'subject' : 'text'
   return <Action
     title={`Produce a message to ${topic}`}
     submit='Produce'
-    needs={onTopic('Write', topic)}
+    needs={right}
     call={({ headers, partition, delay, messageGroup, ownId, hold, priority, ...content }) =>
       api('POST /topics/:topic/messages/batch', {
         topic,
