@@ -331,6 +331,8 @@ export async function startBroker (options: BrokerOptions = {}, hooks: BrokerHoo
       else hooks.onFolderLost()
     })
     removal.promise.then(async reason => await running.close().finally(() => hooks.onRemoved?.(reason))).catch(() => {})
+    // A stop has ended the wait for the partitions, so the broker is not ready.
+    if (hooks.signal?.aborted === true) return running
     const { host, nodeId, clusterId } = broker
     log.logger.info({
       clients: formatAddress({ host, port: broker.port }),

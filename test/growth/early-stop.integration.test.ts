@@ -1,3 +1,5 @@
+import { readFileSync } from 'node:fs'
+import { join } from 'node:path'
 import t from 'tap'
 import { startBroker } from '../../src/broker/broker.ts'
 import { RingMQ } from '../../src/client/ringmq.ts'
@@ -13,6 +15,8 @@ t.test('a broker can stop cleanly as soon as it serves, without waiting for its 
   }
   const stopping = new AbortController()
   const hooks = { signal: stopping.signal, onServing: () => stopping.abort(), onUncleanStop: () => t.fail('unclean') }
-  await (await startBroker(options, hooks)).close()
+  const loggingFile = join(options.dataDir, 'ringmq.log')
+  await (await startBroker({ ...options, loggingLevel: 'info', loggingFile }, hooks)).close()
+  t.same(readFileSync(loggingFile, 'utf8').match(/RingMQ is \w+/g), ['RingMQ is stopping'], 'it was never ready')
   t.ok(stopping.signal.aborted)
 })

@@ -147,7 +147,10 @@ export async function runBroker (flags: BrokerFlags): Promise<void> {
   setTimeout(collectStartGarbage, garbageAfterMs).unref()
   await stopped
   if (!isClean) {
-    throw new CliError('not all logs could be closed; check the disk, and start the broker again before any reboot')
+    throw new CliError(
+      'not all logs could be closed, so start the broker again before any reboot; unless it has logged an error ' +
+        'of the disk, it was still checking them after an interrupted run, or closing them took too long'
+    )
   }
 }
 
