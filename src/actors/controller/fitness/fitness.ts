@@ -171,7 +171,7 @@ export class Fitness {
     const wasInformed = this.#isInformed
     this.#isInformed = own.length > 0 && own.every(({ cause, quietMs }) => cause === 'space' || quietMs >= acuteMs)
     if (this.#isInformed !== wasInformed) changed()
-    const nameOf = (member: MemberId): string | undefined => state.brokers.get(state.nodeOf(member)!)?.name
+    const nameOf = (member: MemberId): string => state.nameOf(member) ?? `member ${member}`
     for (const member of new Set([...before.keys(), ...causes.keys()])) {
       const cause = causes.get(member)
       if (cause === before.get(member)) continue

@@ -257,6 +257,11 @@ export class MetadataState {
     return this.#nodeByName.get(name)
   }
 
+  /** Also knows the name of a founder that has not registered yet. */
+  nameOf (member: MemberId): string | undefined {
+    return this.#nodeByName.entries().find(([, nodeId]) => nodeId === this.nodeOf(member))?.[0]
+  }
+
   nodeOf (member: MemberId): NodeId | undefined {
     return this.members.get(member)?.nodeId
   }

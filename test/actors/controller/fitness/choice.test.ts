@@ -2,7 +2,8 @@ import t from 'tap'
 import { Judge } from '../../../../src/actors/controller/fitness/judge.ts'
 import { LinkHistory } from '../../../../src/actors/controller/fitness/link-history.ts'
 import type { Blamed, Observation } from '../../../../src/actors/controller/fitness/messages.ts'
-import type { MemberId } from '../../../../src/base/ids.ts'
+import { MetadataState } from '../../../../src/actors/controller/metadata/state.ts'
+import type { MemberId, NodeId } from '../../../../src/base/ids.ts'
 
 const ids = (...numbers: number[]) => numbers as MemberId[]
 const well: Observation = {
@@ -89,4 +90,18 @@ t.test('a link is shaky for a minute after more than one false alarm', async t =
   t.notOk(links.isShaky(peer, 1000))
   links.paused(peer, 5000)
   t.same([links.isShaky(peer, 6000), links.isShaky(peer, 61_000)], [true, false])
+})
+
+t.test('the ends of a link have names before they have registered', async t => {
+  const state = new MetadataState(
+    ids(1, 2).map(member => ({
+      member,
+      nodeId: member + 5 as NodeId,
+      nodeName: `mq${member}`,
+      host: '',
+      port: 0,
+      directoryId: '' as never
+    }))
+  )
+  t.strictSame(ids(1, 2, 3).map(member => state.nameOf(member)), ['mq1', 'mq2', undefined])
 })
