@@ -152,6 +152,8 @@ async function* warningsAbout (cluster: DescribedCluster, options: BackupOptions
     yield `${store.url} holds no backup of this cluster, although backup ${note.id} was written ` +
       `${ofStore ? 'there' : 'to this or another store'}; unless the store is new, check that its disk is mounted`
   }
+  // An import reports unknown names itself, because it can tell them from hidden topics.
+  if (source.kafka !== undefined) return
   for (const name of excluded) {
     if (!cluster.partitions.some(({ topic }) => topic === name)) {
       yield `there is no topic ${name} to exclude`

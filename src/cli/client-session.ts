@@ -53,7 +53,7 @@ export function readConfigFile (path: string): ConfigFile {
 }
 
 export interface Session {
-  readonly config: ClientConfig & Pick<FailurePlace, 'targetFlags' | 'profile' | 'defaultBrokers'>
+  readonly config: ClientConfig & Pick<FailurePlace, 'targetFlags' | 'profile' | 'caKey' | 'defaultBrokers'>
   /** The settings that were set explicitly, by a flag, an environment variable or the configuration file. */
   readonly given: LoadedClientConfig['given']
   readonly cluster: Cluster
@@ -116,6 +116,7 @@ export async function withSession (
     brokerAddrs: target.brokers,
     targetFlags: target.flags,
     profile: target.profile?.label,
+    caKey: target.profile?.caKey,
     defaultBrokers: target.skipped?.brokers
   }
   const credentials = await credentialsOf(target.profile)
@@ -147,10 +148,11 @@ function namedBrokers ({ broker }: ClientFlags, { config, given }: LoadedClientC
 }
 
 export const placeOf = (
-  { brokerAddrs, topic, timeoutMs, targetFlags, profile, defaultBrokers }: Session['config']
+  { brokerAddrs, topic, timeoutMs, targetFlags, profile, caKey, defaultBrokers }: Session['config']
 ): FailurePlace => ({
   targetFlags,
   profile,
+  caKey,
   defaultBrokers,
   brokers: brokerAddrs.map(address => formatAddress(parseBroker(address))),
   topic,

@@ -51,6 +51,7 @@ export class CliError extends Error {
 export interface FailurePlace extends TargetFlags {
   /** Names the command's profile, if it has one. */
   readonly profile?: string | undefined
+  readonly caKey?: string | undefined
   /** The brokers of the profile `default`, if that profile was not used because the command names other brokers. */
   readonly defaultBrokers?: readonly string[] | undefined
   readonly brokers: readonly string[]
@@ -106,10 +107,13 @@ function describeError (error: unknown, place: FailurePlace | undefined): string
   if (place !== undefined && error instanceof ConnectionError) return describeConnection(error, place)
   if (place !== undefined && error instanceof AccessError) {
     const text = error.code === 'TLS_REQUIRED' ? `${error.address}: the broker requires TLS` : error.message
-    return `${text}; ${profileAdvice(place)}`
+    return `${withCaKey(text, place.caKey)}; ${profileAdvice(place)}`
   }
   return error instanceof Error ? error.message : String(error)
 }
+
+/** Replaces the SDK's option for the trusted CA with a profile's key. */
+export const withCaKey = (text: string, key = 'tls.ca_file'): string => text.replace('set tls.ca ', `set ${key} `)
 
 /** Returns a hint for TLS and login errors. They name SDK options, which CLI users must set through a profile. */
 function profileAdvice ({ profile, defaultBrokers }: FailurePlace): string {

@@ -7,6 +7,7 @@ import type { Cluster } from '../../client/cluster/cluster.ts'
 import type { Connection } from '../../client/cluster/connection.ts'
 import { requestExtension } from '../../client/cluster/extension-apis.ts'
 import { isRetriable } from '../../client/deadlines.ts'
+import { BrokerError } from '../../client/errors/broker-error.ts'
 import { sleep } from '../../client/timers.ts'
 import { BackupError } from '../backup-error.ts'
 import { ResponseBuffers } from '../copy/response-buffers.ts'
@@ -32,6 +33,9 @@ export function clusterPort (cluster: Cluster): ClusterPort {
     return connection
   }
   const fail = (subject: string) => (error: Error): never => {
+    if (error instanceof BrokerError && error.code === 'UNSUPPORTED_VERSION') {
+      throw new BackupError('rejected', `${error.message}; if it is Apache Kafka, add --from-kafka`, { cause: error })
+    }
     // If no broker has ever responded, the address is probably wrong, and retries would only delay the message.
     if (!isRetriable(error) || cluster.brokerCount === 0) throw error
     throw new BackupError('unreachable', `${subject} is unreachable (${error.message})`, { cause: error })

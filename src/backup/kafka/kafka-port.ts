@@ -4,6 +4,7 @@
  */
 import { assert } from '../../base/assert.ts'
 import { systemClock } from '../../base/clock.ts'
+import { realTimers } from '../../base/host/real-timers.ts'
 import type { Cluster } from '../../client/cluster/cluster.ts'
 import type { Connection, SocketReads } from '../../client/cluster/connection.ts'
 import type { Metadata } from '../../client/cluster/leader-epochs.ts'
@@ -20,6 +21,10 @@ export const kafkaWaits = {
   /** How long a missing broker, leader or coordinator is awaited by default. */
   outageMs: 60_000,
   retryMs: 250,
+  /** A wait is reported once it has lasted this long. */
+  noticeMs: 5000,
+  /** The least time between two reports, because a thousand partitions may wait for one broker. */
+  noticeGapMs: 30_000,
   /** A connection ends when its broker has been silent for this long. */
   silenceMs: 30_000
 }
@@ -35,6 +40,7 @@ export interface KafkaPortOptions {
   readonly signal?: AbortSignal | undefined
   /** How long {@link KafkaPort.retrying} goes on after the first failure. */
   readonly waitMs?: number | undefined
+  readonly onWait?: ((text: string) => void) | undefined
 }
 
 export interface RequestOptions {
@@ -60,16 +66,19 @@ export class KafkaPort {
   readonly cluster: Cluster
   readonly waitMs: number
   readonly #signal: AbortSignal | undefined
+  readonly #onWait: KafkaPortOptions['onWait']
   readonly #connections = new Map<string, Promise<Connection>>()
   readonly #offers = new WeakMap<Connection, Promise<Offer>>()
   #pause: Promise<unknown> | undefined
   #hasResponded = false
+  #noticedAtMs = -Infinity
 
   /** The port's connections stay open until the cluster is closed, so use one port for all runs. */
-  constructor (cluster: Cluster, { signal, waitMs = kafkaWaits.outageMs }: KafkaPortOptions = {}) {
+  constructor (cluster: Cluster, { signal, onWait, waitMs = kafkaWaits.outageMs }: KafkaPortOptions = {}) {
     this.cluster = cluster
     this.waitMs = waitMs
     this.#signal = signal
+    this.#onWait = onWait
     signal?.addEventListener('abort', () => {
       for (const connection of this.#connections.values()) connection.then(open => open.close(), () => {})
     })
@@ -80,9 +89,10 @@ export class KafkaPort {
     if (!this.#hasResponded) {
       const offer = await this.cluster.lookups.ask(async connection => await this.#offerOf(connection))
       requireVersion(offer, metadata, [metadataVersion, metadataVersion])
-      this.#hasResponded = true
     }
     const response = await this.cluster.lookups.metadata(names, false)
+    // The offer does not count, because Kafka sends it even to a client that lacks the required login.
+    this.#hasResponded = true
     // Until its controller has reached it, a restarted broker describes an empty cluster.
     if (response.brokers.length === 0) throw new BrokerError(ErrorCode.LEADER_NOT_AVAILABLE, 'no broker is ready')
     return response
@@ -104,8 +114,16 @@ export class KafkaPort {
     { versions, lane }: RequestOptions = {}
   ): Promise<ResponseToRead<A>> {
     assert(readOnly.test(api.name), 'an import only reads')
-    const connection = await this.#connect(node, lane)
-    return await connection.request(api, requireVersion(await this.#offerOf(connection), api, versions), request)
+    const late = realTimers.setTimeout(
+      () => this.#notice(`waiting for a response from ${node === undefined ? 'any broker' : `broker ${node}`}`),
+      kafkaWaits.noticeMs
+    )
+    try {
+      const connection = await this.#connect(node, lane)
+      return await connection.request(api, requireVersion(await this.#offerOf(connection), api, versions), request)
+    } finally {
+      realTimers.clearTimeout(late)
+    }
   }
 
   /**
@@ -115,21 +133,29 @@ export class KafkaPort {
    * @throws BackupError  `unreachable` once `waitMs` have passed
    */
   async retrying<Result> (action: string, attempt: () => Promise<Result>): Promise<Result> {
-    for (let deadlineMs: number | undefined;;) {
+    for (let failedAtMs: number | undefined;;) {
       this.#signal?.throwIfAborted()
       try {
         return await attempt()
       } catch (error) {
         // If no broker has ever responded, the address is probably wrong, and retries would only delay the message.
         if (!isRetriable(error) || !this.#hasResponded) throw error
-        deadlineMs ??= systemClock.monotonicMs() + this.waitMs
-        if (systemClock.monotonicMs() >= deadlineMs) {
-          const text = `cannot ${action}, even after ${this.waitMs / 1000} s: ${(error as Error).message}`
-          throw new BackupError('unreachable', text, { cause: error })
+        failedAtMs ??= systemClock.monotonicMs()
+        const waitedMs = systemClock.monotonicMs() - failedAtMs
+        const [limit, { message }] = [`${this.waitMs / 1000} s`, error as Error]
+        if (waitedMs >= this.waitMs) {
+          throw new BackupError('unreachable', `cannot ${action}, even after ${limit}: ${message}`, { cause: error })
         }
+        if (waitedMs >= kafkaWaits.noticeMs) this.#notice(`waiting up to ${limit} (--timeout) to ${action}: ${message}`)
       }
       await (this.#pause ??= this.#awaitBrokers().finally(() => (this.#pause = undefined)))
     }
+  }
+
+  #notice (text: string): void {
+    if (systemClock.monotonicMs() - this.#noticedAtMs < kafkaWaits.noticeGapMs) return
+    this.#noticedAtMs = systemClock.monotonicMs()
+    this.#onWait?.(text)
   }
 
   /** A broker may return at another address, so the list is renewed before each retry. */
@@ -148,7 +174,7 @@ export class KafkaPort {
         this.#connections.delete(key)
         // The SDK's own text would advise on RingMQ's majorities.
         throw error instanceof BrokerError
-          ? new BrokerError(ErrorCode.LEADER_NOT_AVAILABLE, `broker ${node} is down`)
+          ? new BrokerError(ErrorCode.LEADER_NOT_AVAILABLE, `broker ${node} is down; start it`)
           : error
       })
     const connection = this.#connections.get(key)?.then(known => known.isOpen ? known : open()) ?? open()

@@ -18,7 +18,7 @@ import { copyTuning } from '../copy/tuning.ts'
 import type { PartitionName } from '../manifest.ts'
 import { TopicDeleted } from '../source.ts'
 import { checkCode, type KafkaPort, type RequestOptions } from './kafka-port.ts'
-import { checkRight } from './state/requests.ts'
+import { checkRight, lacksLeader } from './state/requests.ts'
 
 const itemsAtOnce = 1000
 /** What one partition may contribute to a shared fetch. */
@@ -66,7 +66,14 @@ export class Leaders {
     )
     const isAbsent = found?.errorCode === ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
     if (isAbsent || checked(name, found).topicId !== name.topicId) throw new TopicDeleted()
-    const { leaderId, leaderEpoch } = checked(name, found!.partitions.find(({ index }) => index === name.partition))
+    const row = found!.partitions.find(({ index }) => index === name.partition)
+    if (row?.errorCode === ErrorCode.LEADER_NOT_AVAILABLE) {
+      throw new BrokerError(
+        row.errorCode,
+        `it ${lacksLeader(row)}, or leave the topic out with --exclude ${name.topic}`
+      )
+    }
+    const { leaderId, leaderEpoch } = checked(name, row)
     return { ...name, leaderId, leaderEpoch }
   }
 

@@ -18,6 +18,7 @@ import {
 } from '../../backup/source.ts'
 import { systemClock } from '../../base/clock.ts'
 import { groupOf } from '../../base/ids.ts'
+import { suggestion } from '../../base/text/nearest.ts'
 import { featureRange } from '../../base/versions.ts'
 import { apiVersions, ownSoftware } from '../../protocol/apis/api-versions.ts'
 import { replicaState } from '../salvage/stored-states.ts'
@@ -108,6 +109,7 @@ export class KafkaSource implements ClusterSource {
   /** Reads the committed offsets before the ends, so that none lies beyond its log. */
   async #survey (): Promise<Survey> {
     const state = await readState(this.#leaders.port, this.#options.excluded)
+    if (this.#first === undefined) this.#warnOfUnknownNames(state)
     const ends = await Promise.all(
       state.topics.flatMap(one =>
         this.#partitionsOf(one).map(async ({ topic, partition, log }) => {
@@ -118,6 +120,14 @@ export class KafkaSource implements ClusterSource {
       )
     )
     return { state, ends: ends.flat() }
+  }
+
+  #warnOfUnknownNames ({ topics, excludedNames }: KafkaState): void {
+    const { excluded, onWarning } = this.#options
+    for (const name of excluded.filter(name => !excludedNames.includes(name))) {
+      const hint = suggestion(name, topics.map(topic => topic.name))
+      onWarning(`--exclude ${name} leaves nothing out, because there is no such topic to import${hint}`)
+    }
   }
 
   #partitionsOf ({ name: topic, topicId, partitions }: KafkaTopic): Array<PartitionName & { log: KafkaLog }> {

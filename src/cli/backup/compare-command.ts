@@ -2,18 +2,19 @@
 import { compareClusters, type Comparison } from '../../backup/compare/compare.ts'
 import type { Findings } from '../../backup/compare/findings.ts'
 import type { Side } from '../../backup/compare/side.ts'
-import { KafkaPort } from '../../backup/kafka/kafka-port.ts'
+import { KafkaPort, type KafkaPortOptions } from '../../backup/kafka/kafka-port.ts'
 import { parseBroker } from '../../base/address.ts'
 import { Cluster } from '../../client/cluster/cluster.ts'
 import { AccessError } from '../../client/errors/access-error.ts'
 import { ConnectionError } from '../../client/errors/connection-error.ts'
 import { clientConfig, placeOf, type Session } from '../client-session.ts'
-import { CliError, describeFailure, exitCode, type FailurePlace } from '../failure.ts'
+import { CliError, describeFailure, exitCode, type FailurePlace, withCaKey } from '../failure.ts'
 import { credentialsOf, securityOptions } from '../profiles/profile.ts'
 import { chooseTarget } from '../profiles/target.ts'
 import { printJson, printLine } from '../terminal/output.ts'
-import { showProgress } from '../terminal/progress.ts'
+import { showProgress, warnOverProgress } from '../terminal/progress.ts'
 import { plural } from '../terminal/table.ts'
+import { excludedTopics } from './excluded-topics.ts'
 
 export interface CompareFlags {
   readonly kafka?: string[]
@@ -25,15 +26,15 @@ export interface CompareFlags {
 
 export async function compareWithKafka ({ cluster, config, given }: Session, flags: CompareFlags): Promise<void> {
   const { exclude = [], full = false, json } = flags
-  const excluded = exclude.flatMap(names => names.match(/[^,\s]+/g) ?? [])
-  const kafka = await openKafka(flags, config.timeoutMs)
+  const excluded = excludedTopics(exclude, { fromKafka: true })
+  const { kafka, caKey } = await openKafka(flags, config.timeoutMs)
   const bar = await showProgress('comparing {bar} {percentage}%  {eta_formatted} left', 1)
   // A failure in one cluster must also end the retries in the other.
   const ending = new AbortController()
   const options = { signal: ending.signal, waitMs: given.has('timeoutMs') ? config.timeoutMs : undefined }
   const sides = [
-    sideOf('Kafka', new KafkaPort(kafka, options)),
-    sideOf('RingMQ', new KafkaPort(cluster, options), placeOf(config))
+    sideOf('Kafka', kafka, { ...options, caKey }),
+    sideOf('RingMQ', cluster, { ...options, place: placeOf(config) })
   ] as const
   const comparison = await compareClusters(sides, { excluded, full, onProgress: share => bar?.update(share) })
     .finally(() => {
@@ -48,7 +49,7 @@ export async function compareWithKafka ({ cluster, config, given }: Session, fla
 }
 
 /** Only the flags name Kafka and its login, because the environment and the default profile are RingMQ's. */
-async function openKafka ({ kafka, kafkaProfile = '' }: CompareFlags, timeoutMs: number): Promise<Cluster> {
+async function openKafka ({ kafka, kafkaProfile = '' }: CompareFlags, timeoutMs: number) {
   if (kafka === undefined && kafkaProfile === '') {
     throw new CliError('name Kafka with --kafka HOST:PORT or --kafka-profile', exitCode.usage)
   }
@@ -57,22 +58,25 @@ async function openKafka ({ kafka, kafkaProfile = '' }: CompareFlags, timeoutMs:
       { profile: kafkaProfile },
       { list: clientConfig({ broker: kafka }).brokerAddrs, from: kafka === undefined ? 'default' : 'flag' }
     )
-    return new Cluster({
-      brokers: brokers.map(parseBroker),
-      timeoutMs,
-      ...securityOptions(await credentialsOf(profile))
-    })
+    const security = securityOptions(await credentialsOf(profile))
+    return { kafka: new Cluster({ brokers: brokers.map(parseBroker), timeoutMs, ...security }), caKey: profile?.caKey }
   } catch (error) {
     const { text, code } = describeFailure(error)
     throw new CliError(text.replaceAll('--broker', '--kafka').replaceAll('--profile', '--kafka-profile'), code)
   }
 }
 
-function sideOf (name: Side['name'], port: KafkaPort, place?: FailurePlace): Side {
+function sideOf (
+  name: Side['name'],
+  cluster: Cluster,
+  { place, caKey, ...options }: KafkaPortOptions & { readonly place?: FailurePlace, readonly caKey?: string }
+): Side {
+  const port = new KafkaPort(cluster, { ...options, onWait: text => warnOverProgress(`${name}: ${text}`) })
   const fail = (error: unknown): never => {
     const { text, code } = describeFailure(error, place)
     const needsAdvice = name === 'Kafka' && (error instanceof ConnectionError || error instanceof AccessError)
-    throw new CliError(`${name}: ${text}${needsAdvice ? '; check --kafka and --kafka-profile' : ''}`, code)
+    const advice = needsAdvice ? '; check --kafka and --kafka-profile' : ''
+    throw new CliError(`${name}: ${withCaKey(text, caKey)}${advice}`, code)
   }
   return { name, port, fail }
 }

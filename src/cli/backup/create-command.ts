@@ -8,21 +8,20 @@ import { openStore } from '../../backup/stores/open-store.ts'
 import type { Store } from '../../backup/stores/store.ts'
 import { formatBytes, parseSize } from '../../base/text/units.ts'
 import { ClusterAdmin } from '../../client/admin/cluster-admin.ts'
-import { internalTopic } from '../../domain/internal-topics.ts'
 import { placeOf, type Session } from '../client-session.ts'
 import { CliError, describeFailure, exitCode } from '../failure.ts'
 import { printJson, printLine, printNote } from '../terminal/output.ts'
-import { showProgress } from '../terminal/progress.ts'
+import { showProgress, warnOverProgress as warn } from '../terminal/progress.ts'
 import { StopSignal } from '../terminal/stop-signal.ts'
 import { plural } from '../terminal/table.ts'
 import { parseSpan, reject, spanAsText } from '../terminal/times.ts'
+import { excludedTopics } from './excluded-topics.ts'
 
 /** A longer interval would overflow the timers of Node.js. */
 const everyMsMax = 24 * 86_400_000
 /** A failed backup is repeated after this time if the interval is longer, so a short outage does not cost a day. */
 const retryMs = 5 * 60_000
 const bytesPerSecondMin = 1000
-const eraseLine = '\r\x1b[K'
 
 export interface CreateFlags {
   readonly store: string
@@ -82,15 +81,11 @@ function parseFlags (flags: CreateFlags) {
   if (keep !== undefined && !/^[1-9]\d*$/.test(keep)) reject('--keep', keep, 'a number of backups, at least 1')
   const bytesPerSecond = rate === undefined ? Infinity : parseSize(rate.replace(/\/s$/, '')) ?? 0
   if (bytesPerSecond < bytesPerSecondMin) reject('--rate', rate!, 'a size such as 50MB, at least 1KB')
-  const excluded = [...new Set(exclude.flatMap(names => names.match(/[^,\s]+/g) ?? []))]
-  for (const name of excluded) {
-    if (!fromKafka && internalTopic(name) !== undefined) reject('--exclude', name, 'any topic that is not internal')
-  }
   return {
     everyMs,
     keep: keep === undefined ? undefined : Number(keep),
     bytesPerSecond,
-    excluded,
+    excluded: excludedTopics(exclude, { fromKafka }),
     full,
     json,
     fromKafka,
@@ -156,7 +151,7 @@ async function kafkaOrigin ({ cluster, given }: Session, signal: AbortSignal, se
     import('../../broker/import/kafka-source.ts')
   ])
   const waitMs = given.has('timeoutMs') ? cluster.timeoutMs : undefined
-  const leaders = new Leaders(new KafkaPort(cluster, { signal, waitMs }))
+  const leaders = new Leaders(new KafkaPort(cluster, { signal, waitMs, onWait: warn }))
   return {
     port: { ...clusterPort(cluster), recycle: bytes => leaders.buffers.recycle(bytes) },
     sourceOf: (onWarning, onStep) => new KafkaSource(leaders, { ...settings, onWarning, onStep })
@@ -168,19 +163,15 @@ async function copy ({ sourceOf, store, port, signal, excluded, full, bytesPerSe
   let [copiedBytes, estimatedBytes] = [0, 0]
   // A managed Kafka may not tell its sizes.
   const percentage = (): number => estimatedBytes === 0 ? 0 : Math.min(99, 100 * copiedBytes / estimatedBytes)
-  const onWarning = (text: string): void => {
-    if (bar !== undefined) process.stderr.write(eraseLine)
-    warn(text)
-  }
   return await createBackup({
-    source: sourceOf(onWarning, step => bar?.update(percentage(), { step })),
+    source: sourceOf(warn, step => bar?.update(percentage(), { step })),
     store,
     port,
     signal,
     excluded,
     full,
     bytesPerSecond,
-    onWarning,
+    onWarning: warn,
     onEstimate: bar && (bytes => {
       estimatedBytes = bytes
     }),
@@ -229,5 +220,3 @@ function printPruned ({ json }: Run, { removed, spared, lockedCount, freedBytes,
   if (freedBytes > 0) print(`removed ${formatBytes(freedBytes)} of unused data`)
   if (archived !== undefined) warn(`unused data stays while an archived backup may need it: ${archived}`)
 }
-
-const warn = (text: string): void => printNote(`ringmq: ${text}`)

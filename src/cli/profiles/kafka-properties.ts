@@ -7,20 +7,29 @@ import { expandHome } from '../../config/home-path.ts'
 import { brokers, checkValues, ConfigError, setting } from '../../config/setting.ts'
 import { saslMechanisms } from '../../sasl/mechanisms.ts'
 import { readText } from '../secret-files.ts'
+import { printNote } from '../terminal/output.ts'
 import { parseJaasOptions, parseProperties } from './java-properties.ts'
 import type { Profile } from './profile.ts'
 import type { Source } from './tls-credentials.ts'
 
 const protocols = ['PLAINTEXT', 'SSL', 'SASL_PLAINTEXT', 'SASL_SSL']
 
+/** Tells Kafka's properties from a YAML profile, whatever the file is called. */
+export const holdsProperties = (text: string): boolean =>
+  /^[ \t]*(bootstrap\.servers|security\.protocol|[\w.]+ *=)/m.test(text) && !text.includes('broker_addrs')
+
 /** @throws ConfigError  its message never quotes a secret */
-export function readKafkaProperties (path: string): Profile {
-  const file = new PropertiesFile(path)
+export function readKafkaProperties (
+  path: string,
+  text = readText(path, "Kafka's properties", { mayBeLatin1: true })
+): Profile {
+  const file = new PropertiesFile(path, text)
   const protocol = file.protocol()
   return {
     label: path,
     brokers: file.brokers(),
     isBound: false,
+    caKey: 'ssl.truststore.location',
     registry: file.registry(),
     tls: protocol.endsWith('SSL') ? file.tls() : undefined,
     sasl: protocol.startsWith('SASL') ? file.sasl(protocol) : undefined
@@ -31,13 +40,18 @@ class PropertiesFile {
   readonly #path: string
   readonly #values: ReadonlyMap<string, string>
 
-  constructor (path: string) {
+  constructor (path: string, text: string) {
     this.#path = path
-    this.#values = parseProperties(readText(path, "Kafka's properties", { mayBeLatin1: true }))
+    this.#values = parseProperties(text)
   }
 
   protocol (): string {
     const protocol = this.#get('security.protocol')?.toUpperCase()
+    const hasLogin = this.#values.has('sasl.jaas.config') || this.#values.has('sasl.username')
+    // This is only a warning, because the file works if the broker needs no login.
+    if (hasLogin && (protocol === 'SSL' || protocol === 'PLAINTEXT')) {
+      printNote(`ringmq: ${this.#path}: the sasl keys are ignored; to log in, set security.protocol=SASL_${protocol}`)
+    }
     if (protocol !== undefined) {
       return protocols.includes(protocol)
         ? protocol

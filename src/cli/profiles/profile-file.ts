@@ -23,6 +23,7 @@ import {
 import { hasFileModes } from '../../disk/systems.ts'
 import { type SaslMechanism, saslMechanisms } from '../../sasl/mechanisms.ts'
 import { readText, replaceFiles } from '../secret-files.ts'
+import { holdsProperties } from './kafka-properties.ts'
 import type { Profile } from './profile.ts'
 import type { Source } from './tls-credentials.ts'
 
@@ -56,9 +57,10 @@ export const profilesPath = (): string =>
   join(process.env.XDG_CONFIG_HOME || join(homedir(), '.config'), 'ringmq', 'profiles.yaml')
 
 /** Reads a file that has one profile. @throws ConfigError */
-export function readProfileFile (path: string): ProfileValues {
+export function readProfileFile (path: string, text = readText(path, 'the profile')): ProfileValues {
+  if (holdsProperties(text)) throw new ConfigError([`${path}: it holds Kafka's properties; pass it as --profile`])
   const problems: string[] = []
-  const given = readKeys({ name: path, text: readText(path, 'the profile') }, settings, problems)
+  const given = readKeys({ name: path, text }, settings, problems)
   return checkedProfile(given, path, dirname(path), problems)
 }
 
@@ -168,6 +170,7 @@ export function profileOf (label: string, values: ProfileValues): Profile {
     label,
     brokers,
     isBound: true,
+    caKey: settings.caFile.key,
     registry: registryAccessOf(values),
     tls: usesTls(values) ? { ...files, servername: serverName || undefined, checksHost: true } : undefined,
     sasl: mechanism &&

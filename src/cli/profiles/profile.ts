@@ -14,6 +14,8 @@ export interface Profile {
   readonly brokers: readonly string[]
   /** Whether the credentials may be sent only to `brokers`. It is false for Kafka's client.properties. */
   readonly isBound: boolean
+  /** The key that names the trusted CA in this kind of file. */
+  readonly caKey: string
   readonly registry?: RegistryAccess | undefined
   readonly tls?: TlsSources | undefined
   readonly sasl?: {

@@ -8,7 +8,8 @@ import { suggestion } from '../../base/text/nearest.ts'
 import { isProperties } from '../arguments.ts'
 import { brokerFlag, commandLine, shellWord } from '../command-line.ts'
 import { CliError, exitCode } from '../failure.ts'
-import { readKafkaProperties } from './kafka-properties.ts'
+import { readText } from '../secret-files.ts'
+import { holdsProperties, readKafkaProperties } from './kafka-properties.ts'
 import {
   isProfileName,
   profileOf,
@@ -80,8 +81,12 @@ function defaultTarget ({ list, from }: NamedBrokers): Target {
 
 /** @param word  the name of a saved profile, or the path of a YAML or properties file */
 export function findProfile (word: string): Profile {
-  if (isProperties(word)) return readKafkaProperties(expandHome(word))
-  return profileOf(`profile ${word}`, findProfileValues(word))
+  const [label, path] = [`profile ${word}`, expandHome(word)]
+  if (isProperties(word)) return readKafkaProperties(path)
+  if (isProfileName(word)) return profileOf(label, findProfileValues(word))
+  // The file may be a pipe, which can be read only once.
+  const text = readText(path, 'the profile', { mayBeLatin1: true })
+  return holdsProperties(text) ? readKafkaProperties(path, text) : profileOf(label, readProfileFile(path, text))
 }
 
 /** @param word  the name of a saved profile, or the path of a YAML file */

@@ -1,4 +1,8 @@
 /** A progress bar on stderr. */
+import { printNote } from './output.ts'
+
+const eraseLine = '\r\x1b[K'
+
 export interface Progress {
   update(value: number, fields?: Readonly<Record<string, string>>): void
   stop(): void
@@ -21,4 +25,10 @@ export async function showProgress (
   const bar = new SingleBar({ format, stream: process.stderr, linewrap: true, gracefulExit: false })
   bar.start(total, 0, fields)
   return bar
+}
+
+/** Prints a warning in place of the progress bar, if there is one. */
+export function warnOverProgress (text: string): void {
+  if (process.stderr.isTTY) process.stderr.write(eraseLine)
+  printNote(`ringmq: ${text}`)
 }

@@ -18,6 +18,9 @@ export interface Password {
   readonly text: string | undefined
 }
 
+const passwordRemedy = ({ name, text }: Password): string =>
+  text === undefined ? `put its password into ${name}` : `correct the wrong password in ${name}`
+
 /** Decodes a PEM file. It tolerates invalid UTF-8, which tools write into the comments around the blocks. */
 export const textOf = (bytes: Uint8Array): string =>
   new TextDecoder(markedEncoding(bytes)).decode(bytes).replaceAll(/\r\n?/g, '\n')
@@ -61,7 +64,7 @@ export function keyIn ({ name, bytes }: KeyFile, password: Password): KeyObject 
   const key = body!.includes(':') ? block : pemOf(label!, Buffer.from(body!, 'base64'))
   return attempt(
     block.includes('ENCRYPTED')
-      ? `${name} cannot be decrypted; put its password into ${password.name}, or if the cipher is a legacy one such ` +
+      ? `${name} cannot be decrypted; ${passwordRemedy(password)}, or if the cipher is a legacy one such ` +
         'as DES, convert it with "openssl pkey -provider legacy -provider default -aes256"'
       : `${name} has a damaged key`,
     () => createPrivateKey({ key, passphrase })
@@ -76,7 +79,10 @@ export function storeIn (
   const { parsePKCS12 = parsePkcs12 } = crypto as { parsePKCS12?: typeof parsePkcs12 }
   const conversion = 'convert it to PEM with "openssl pkcs12 -legacy -in FILE -out all.pem"'
   if (!isBinary(bytes)) {
-    throw new Error(`${name} is not PKCS #12; convert a JKS store with "keytool -importkeystore -deststoretype pkcs12"`)
+    throw new Error(
+      `${name} is not PKCS #12; convert a JKS store with ` +
+        '"keytool -importkeystore -srckeystore FILE -destkeystore new.p12 -deststoretype pkcs12", and use the new file'
+    )
   }
   try {
     const { privateKey, certificate, additionalCertificates } = parsePKCS12(bytes, { passphrase: password.text })
@@ -86,7 +92,7 @@ export function storeIn (
     const cause = `${code} ${message}`
     if (/unsupported/i.test(cause)) throw new Error(`${name} uses a legacy cipher such as RC2; ${conversion}`)
     if (/mac.verify|decrypt/i.test(cause)) {
-      throw new Error(`${name} cannot be decrypted; put its password into ${password.name}`)
+      throw new Error(`${name} cannot be decrypted; ${passwordRemedy(password)}`)
     }
     throw new Error(`${name} is cut off or damaged; if other tools can read it, ${conversion}`)
   }

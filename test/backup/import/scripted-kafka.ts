@@ -157,12 +157,14 @@ export class ScriptedKafka {
 
   #serve (reader: Reader): Uint8Array | undefined {
     const { api, apiVersion, correlationId, codec } = readRequestHeader(reader)
-    const [{ name }, request, writer] = [api!, readRequest(reader, codec!), new Writer()]
+    // Kafka closes the connection at RingMQ's own requests.
+    if (api === undefined || api.key >= 1000) return undefined
+    const [{ name }, request, writer] = [api, readRequest(reader, codec!), new Writer()]
     assert.ok(apiVersion <= (this.versions[name] ?? -1), `${name} ${apiVersion} was not offered`)
     this.requests.push(name)
     const response = this.intercept(name, request) ?? this.#handlers[name]!(request)
     if (response === 'end') return undefined
-    writeResponse(writer, api!, apiVersion, correlationId, response as any)
+    writeResponse(writer, api, apiVersion, correlationId, response as any)
     return Buffer.concat(writer.finish())
   }
 

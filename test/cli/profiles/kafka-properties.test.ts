@@ -4,6 +4,7 @@ import t from 'tap'
 import { parseJaasOptions, parseProperties } from '../../../src/cli/profiles/java-properties.ts'
 import { readKafkaProperties } from '../../../src/cli/profiles/kafka-properties.ts'
 import { credentialsOf, type Profile } from '../../../src/cli/profiles/profile.ts'
+import { findProfile, findProfileValues } from '../../../src/cli/profiles/target.ts'
 import { securityFolder } from '../../security/kit.ts'
 
 const folder = t.testdir()
@@ -103,4 +104,15 @@ t.test('PEM may be in the file without line breaks, or in one store with its key
   t.match(tls, { ca: security.ca, cert, key })
   const cut = security.ca.split('\n').toSpliced(2, 1).join(' ')
   await t.rejects(credentialsOf(read(`${start}ssl.truststore.certificates=${cut}`)), /CA certificate .* has a damaged/)
+})
+
+t.test('properties are recognized under any file name', async t => {
+  const path = join(folder, 'client.config')
+  for (const text of ['# Kafka\nbootstrap.servers=a:1', 'bootstrap.servers: a:1']) {
+    writeFileSync(path, text)
+    t.has(findProfile(path), { brokers: ['a:1'], isBound: false })
+    t.throws(() => findProfileValues(path), /holds Kafka's properties/)
+  }
+  writeFileSync(path, 'broker_addrs: [a]\nsecurity.protocol: SSL')
+  t.throws(() => findProfile(path), /unknown key/)
 })

@@ -36,8 +36,8 @@ t.test("Kafka's properties take stores in PKCS #12, and say how to convert other
         `ssl.truststore.location=${join(issuer.dir, 'store.p12')}\nssl.truststore.password=trust`
     )
   t.has(await read('store.p12', 'right'), { ...client.tls, ca: issuer.cert })
-  await t.rejects(read('store.p12', 'wrong'), /put its password into ssl.keystore.password/)
+  await t.rejects(read('store.p12', 'wrong'), /wrong password in ssl.keystore.password/)
   await t.rejects(read('chain.pem', ''), /set ssl.keystore.type=PEM/)
   write('store.jks', Buffer.from('feedfeed00000002', 'hex'))
-  await t.rejects(read('store.jks', 'right'), /keytool -importkeystore/)
+  await t.rejects(read('store.jks', 'right'), /keytool -importkeystore -srckeystore FILE -destkeystore /)
 })

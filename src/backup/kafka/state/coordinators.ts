@@ -7,7 +7,7 @@ import { BrokerError } from '../../../client/errors/broker-error.ts'
 import { ErrorCode, isRetriable } from '../../../domain/error-code.ts'
 import { groupPartition } from '../../../domain/group-partition.ts'
 import { checkCode, type KafkaPort } from '../kafka-port.ts'
-import { checkRight } from './requests.ts'
+import { checkRight, lacksLeader } from './requests.ts'
 
 /** The name of something that does not exist. The error in a response about it shows rights or readiness. */
 export const probeName = 'ringmq-import-probe'
@@ -47,8 +47,10 @@ export async function leadersOf (
   const { errorCode, partitions } = (await port.metadata([topic])).topics[0]!
   if (errorCode === ErrorCode.UNKNOWN_TOPIC_OR_PARTITION) return []
   checkRight(errorCode, `see the topic ${topic}`, 'Describe on every topic')
-  return partitions.map(({ index, leaderId, leaderEpoch }) => {
-    if (leaderId < 0) throw new BrokerError(ErrorCode.COORDINATOR_NOT_AVAILABLE, `${topic}-${index} has no leader`)
+  return partitions.map(({ index, leaderId, leaderEpoch, ...replicas }) => {
+    if (leaderId < 0) {
+      throw new BrokerError(ErrorCode.COORDINATOR_NOT_AVAILABLE, `${topic}-${index} ${lacksLeader(replicas)}`)
+    }
     return { index, leaderId, leaderEpoch }
   }).sort((a, b) => a.index - b.index)
 }

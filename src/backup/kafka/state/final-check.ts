@@ -29,7 +29,8 @@ export const nameOf = ({ topic, partition }: { topic: string, partition: number 
  * @throws BackupError  `rejected`, with all causes
  */
 export function checkFinal (now: Survey, first: Survey = now): string | undefined {
-  const { hasExclusions, groups, transactions = [] } = now.state
+  const { excludedNames, groups, transactions = [] } = now.state
+  const hasExclusions = excludedNames.length > 0
   const [active, open] = [groups.filter(({ hasMembers }) => hasMembers), transactions.filter(({ isOpen }) => isOpen)]
   const changed = (entriesOf: (survey: Survey) => Array<readonly [string, unknown]>): string[] => {
     const [before, after] = [new Map(entriesOf(first)), new Map(entriesOf(now))]
@@ -37,7 +38,7 @@ export function checkFinal (now: Survey, first: Survey = now): string | undefine
   }
   const causes = Object.entries({
     'groups have members, which may stay until their sessions expire': active
-      .filter(({ offsets }) => !hasExclusions || offsets.length > 0).map(({ id }) => id),
+      .filter(({ offsets, isAssigned }) => !hasExclusions || isAssigned || offsets.length > 0).map(({ id }) => id),
     'transactions are open': hasExclusions ? [] : open.map(({ id }) => id),
     // The high watermark is read after the end, so a plain write between the two looks like an open transaction.
     'partitions are being written to, or have open transactions': now.ends.filter(one => one.end < one.highWatermark)

@@ -6,6 +6,7 @@ import { offsetFetch } from '../../../protocol/apis/offset-fetch.ts'
 import { BackupError } from '../../backup-error.ts'
 import { checkCode, type KafkaPort } from '../kafka-port.ts'
 import type { KafkaTopic } from '../topics.ts'
+import { assignmentsOf } from './assignments.ts'
 import { leadersOf, listFromAll } from './coordinators.ts'
 import { checkRight, inParts, someNames } from './requests.ts'
 
@@ -23,6 +24,8 @@ export interface KafkaGroup {
   readonly type: string
   readonly protocolType: string
   readonly hasMembers: boolean
+  /** Whether a member is assigned an imported topic. It is looked up only if some topic is excluded. */
+  readonly isAssigned: boolean
   /** In the order of topics and partitions. */
   readonly offsets: readonly GroupOffset[]
 }
@@ -39,7 +42,11 @@ interface Fetched {
 }
 
 /** Returns the groups in the order of their ids, with their offsets in these topics. */
-export async function readGroups (port: KafkaPort, topics: readonly KafkaTopic[]): Promise<KafkaGroup[]> {
+export async function readGroups (
+  port: KafkaPort,
+  topics: readonly KafkaTopic[],
+  hasExclusions: boolean
+): Promise<KafkaGroup[]> {
   const counts = new Map(topics.map(({ name, partitions }) => [name, partitions.length]))
   const all = await port.retrying(
     'list the groups',
@@ -61,12 +68,17 @@ export async function readGroups (port: KafkaPort, topics: readonly KafkaTopic[]
       checkRight(code, action, 'Describe on every group')
     }
     const offsets = new Map(fetched.map(group => [group.groupId, offsetsOf(group, counts)]))
-    return groups.map(({ groupId, groupType, groupState, protocolType }) => ({
+    const found = groups.map(({ groupId, groupType, groupState, protocolType }) => ({
       id: groupId,
       type: groupType.toLowerCase() || 'classic',
       protocolType,
       hasMembers: !/^(empty|dead)$/i.test(groupState),
       offsets: offsets.get(groupId)!
+    }))
+    const assigned = await assignmentsOf(port, node, found.filter(({ hasMembers }) => hasExclusions && hasMembers))
+    return found.map(group => ({
+      ...group,
+      isAssigned: assigned.get(group.id)?.some(name => counts.has(name)) === true
     }))
   }
 

@@ -24,6 +24,13 @@ export function someNames (names: readonly string[]): string {
   return printable(names.slice(0, namesShownMax).join(', ')) + more
 }
 
+/** Only a replica that was in sync can lead. Kafka 4 may list none, and then any of them may be the one. */
+export function lacksLeader (
+  { isrNodes, replicaNodes }: Record<'isrNodes' | 'replicaNodes', readonly number[]>
+): string {
+  return `has no leader; start broker ${(isrNodes.length > 0 ? isrNodes : replicaNodes).join(' and ')}`
+}
+
 export const isDenial = (errorCode: number): boolean => errorName(errorCode).endsWith('AUTHORIZATION_FAILED')
 
 export const denial = (action: string, right: string): BackupError =>

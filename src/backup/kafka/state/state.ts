@@ -13,8 +13,8 @@ export interface KafkaState extends KafkaTopics, KafkaSecurity {
   /** Without the internal and the excluded topics. */
   readonly topics: ReadonlyArray<KafkaTopic & { readonly settings: Settings }>
   readonly excludedTopics: readonly KafkaTopic[]
-  /** An excluded topic may be hidden from this login, so this can be true without any `excludedTopics`. */
-  readonly hasExclusions: boolean
+  /** The names of `excludedTopics`, and of the excluded topics that are hidden from this login. */
+  readonly excludedNames: readonly string[]
   readonly sizes: Sizes
   /** One entry for each live broker. */
   readonly brokerSettings: readonly Settings[]
@@ -35,20 +35,22 @@ export async function readState (port: KafkaPort, excluded: readonly string[] = 
   // This comes first, because it proves Describe on the cluster, without which later lists would be filtered.
   const security = await readSecurity(port)
   const listed = await listTopics(port)
-  const sizes = await checkTopicsVisible(port, listed, security.acls ?? [], excluded)
+  const { sizes, hidden } = await checkTopicsVisible(port, listed, security.acls ?? [], excluded)
   const ofUsers = listed.topics.filter(({ isInternal }) => !isInternal)
   const settings = await readTopicSettings(port, ofUsers.filter(({ name }) => !excluded.includes(name)))
   const topics = ofUsers.filter(({ name }) => settings.has(name))
     .map(topic => ({ ...topic, settings: settings.get(topic.name)! }))
+  const excludedTopics = ofUsers.filter(({ name }) => excluded.includes(name))
+  const excludedNames = [...excludedTopics.map(({ name }) => name), ...hidden]
   // A transaction that ends after this listing may still commit offsets, so the groups are read later.
   const transactions = await readTransactions(port, security.acls ?? [])
-  const groups = await readGroups(port, topics)
+  const groups = await readGroups(port, topics, excludedNames.length > 0)
   return {
     ...listed,
     ...security,
     topics,
-    excludedTopics: ofUsers.filter(({ name }) => excluded.includes(name)),
-    hasExclusions: excluded.length > 0,
+    excludedTopics,
+    excludedNames,
     sizes,
     transactions,
     groups,

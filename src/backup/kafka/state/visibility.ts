@@ -23,7 +23,7 @@ export interface KafkaTransaction {
 export type Sizes = ReadonlyMap<string, readonly number[]>
 
 /**
- * Returns the sizes that it has found on the brokers' disks.
+ * Returns the sizes that it has found on the brokers' disks, and the excluded topics that are hidden.
  * @throws BackupError  `denied` if a topic that is not excluded is hidden, or may be
  */
 export async function checkTopicsVisible (
@@ -31,20 +31,24 @@ export async function checkTopicsVisible (
   { topics }: KafkaTopics,
   acls: readonly Acl[],
   excluded: readonly string[]
-): Promise<Sizes> {
-  const known = new Set([...topics.map(({ name }) => name), ...excluded])
+): Promise<{ sizes: Sizes, hidden: string[] }> {
+  const known = new Set(topics.map(({ name }) => name))
   const replicaNodes = topics.flatMap(({ partitions }) => partitions.flatMap(partition => partition.replicaNodes))
   return await port.retrying('look for hidden topics', async () => {
     const { sizes, isAll } = await storedTopics(port, replicaNodes)
     await check([...sizes.keys()], '')
     if (!isAll) await check(probesFor(ResourceType.Topic, acls), ', if it exists on a disk that Kafka does not list')
-    return sizes
+    return { sizes, hidden: await deniedAmong(excluded.filter(name => !isAll || sizes.has(name))) }
   })
 
-  async function check (names: readonly string[], condition: string): Promise<void> {
+  async function deniedAmong (names: readonly string[]): Promise<string[]> {
     const unlisted = [...new Set(names).difference(known)].filter(name => topicNameProblem(name) === undefined)
     const described = await inParts(unlisted, async part => (await port.metadata(part)).topics)
-    const hidden = described.filter(({ errorCode }) => isDenial(errorCode)).map(({ name }) => name!)
+    return described.filter(({ errorCode }) => isDenial(errorCode)).map(({ name }) => name!)
+  }
+
+  async function check (names: readonly string[], condition: string): Promise<void> {
+    const hidden = await deniedAmong(names.filter(name => !excluded.includes(name)))
     if (hidden.length === 0) return
     const right = 'Describe, DescribeConfigs and Read on every topic that is not excluded'
     throw denial(`see the topic ${patternsOf(hidden)}${condition}`, right)

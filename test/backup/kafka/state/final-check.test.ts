@@ -23,7 +23,7 @@ t.test('changes that lose nothing are accepted', async t => {
 
 t.test('the clients of excluded topics may go on', async t => {
   const groups = [{ ...group('canary', []), hasMembers: true }]
-  const shared = { hasExclusions: true, groups, transactions: [{ id: 'pay', isOpen: true }] }
+  const shared = { excludedNames: ['logs'], groups, transactions: [{ id: 'pay', isOpen: true }] }
   t.match(checkFinal(survey(shared)), /only excluded topics: canary, pay$/)
   t.throws(() => checkFinal(survey(shared, 4, 5)), /open transactions \(orders-0\)/)
   groups.push({ ...billing, hasMembers: true })

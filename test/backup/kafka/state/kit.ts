@@ -27,6 +27,7 @@ export const group = (id: string, offsets: number[], type = 'classic'): KafkaGro
   type,
   protocolType: type === 'classic' ? 'consumer' : type,
   hasMembers: false,
+  isAssigned: false,
   offsets: offsets.map((offset, partition) => ({ topic: 'orders', partition, offset, metadata: 'note' }))
 })
 
@@ -50,7 +51,7 @@ export const stateWith = (fields: Partial<KafkaState>): KafkaState => ({
   brokerSettings: [],
   topics: [topic('orders')],
   excludedTopics: [],
-  hasExclusions: false,
+  excludedNames: [],
   sizes: new Map(),
   groups: [],
   groupSettings: new Map(),
