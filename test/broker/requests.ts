@@ -12,6 +12,7 @@ import {
   batchBytesOf,
   batchHeaderBytes,
   isControl,
+  nextOffsetOf,
   recordCountOf
 } from '../../src/record/record-batch.ts'
 import { buildBatch, type BatchInput, readRecords } from '../../src/record/records.ts'
@@ -204,7 +205,7 @@ export async function messagesOf (client: RawClient, topic: string, partition = 
       const batch = records.subarray(at, at + batchBytesOf(records, at))
       const found = recordsIn(batch)
       if (!isControl(batch, 0)) messages.push(...found.map(({ offset, value }): [number, string] => [offset, value]))
-      offset = Math.max(offset, baseOffsetOf(batch, 0) + 1, ...found.map(record => record.offset + 1))
+      offset = Math.max(offset, nextOffsetOf(batch, 0))
     }
     if (offset >= highWatermark) return messages
   }

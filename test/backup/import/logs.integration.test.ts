@@ -9,7 +9,10 @@ import { Codec, compress } from '../../../src/record/compression.ts'
 import { writeHeader } from '../../../src/record/frame-records.ts'
 import { batchHeaderBytes, leaderEpochOf, stamp } from '../../../src/record/record-batch.ts'
 import { buildBatch, encodeRecords, frameBatch } from '../../../src/record/records.ts'
+import { openClient } from '../../broker/kit.ts'
+import { append, messagesOf, offsetAt, whenLed } from '../../broker/requests.ts'
 import { runHere } from '../../cli/in-process.ts'
+import { until } from '../../until.ts'
 import { timestamp } from './scripted-kafka.ts'
 import { large, openSite, override } from './site.ts'
 
@@ -49,6 +52,34 @@ t.test('a restored import has the offsets of Kafka', async t => {
     t.same((await cluster.topicWithOffsets(topic, () => [0], 'read-committed')).offsets.get(0), { start, end }, topic)
     const { stdout } = await runHere(t, ['consume', '--topic', topic, '--count', '9', '--json', '--broker', address])
     t.same(Array.from(stdout.matchAll(/"offset": ?(\d+)/g), found => Number(found[1])), offsets, topic)
+  }
+})
+
+t.test('RingMQ compacts and expires imported logs with their gaps and markers', async t => {
+  const { kafka, run, restore } = await openSite(t)
+  // A compacted topic with short segments is checked every second instead of twice a minute.
+  const eager = {
+    'cleanup.policy': 'compact',
+    'segment.ms': '1000',
+    'min.cleanable.dirty.ratio': '0',
+    'delete.retention.ms': '0'
+  }
+  const expiring = { ...eager, 'cleanup.policy': 'compact,delete', 'retention.ms': '1000' }
+  for (const log of [kafka.create('table', eager), kafka.create('old', expiring)]) {
+    log.write('a1 b1 c1').skip(5e9).elect().transact(1, 'a2').transact(2, 'b2').finish(1, 'commit').finish(2, 'abort')
+      .write('', { records: [{ key: 'c' }] }).transact(1, 'd1').finish(1, 'commit')
+  }
+  const [{ id }, end] = [await run('--final'), 5e9 + 10]
+  await (await restore(id)).close()
+  const client = await openClient(t, await restore(id, true))
+  for (const topic of kafka.topics.keys()) await whenLed(client, topic)
+  await until(async () => (await messagesOf(client, 'table')).length === 3)
+  t.same(await messagesOf(client, 'table'), [[1, 'b1'], [5e9 + 3, 'a2'], [5e9 + 8, 'd1']])
+  await until(async () => (await offsetAt(client, 'old', -2)).offset >= end)
+  t.same(await messagesOf(client, 'old'), [])
+  for (const topic of kafka.topics.keys()) {
+    const batch = buildBatch({ records: [{ key: 'e', value: 'e1' }], timestamp: Date.now() })
+    t.ok((await append(client, topic, 0, batch)).baseOffset >= end, 'no offset is used again')
   }
 })
 

@@ -63,15 +63,15 @@ export async function openSite (t: Test) {
   const stored = async (topic: string, partition = 0): Promise<string> =>
     (await batches(topic, partition)).map(batch => `${baseOffsetOf(batch, 0)}:${contentOf(batch)}`).join(' ')
 
-  async function restore (restoreBackup: string) {
+  /** @param isFinished  starts the restored broker again, as its operator does to let messages expire */
+  async function restore (restoreBackup: string, isFinished = false) {
     const dataDir = join(folder, restoreBackup)
     const broker = await startBroker({
       port: 0,
       threads: 1,
       loggingLevel: 'error',
       dataDir,
-      restoreFrom: url,
-      restoreBackup
+      ...isFinished ? {} : { restoreFrom: url, restoreBackup }
     })
     t.teardown(async () => await broker.close())
     return broker
