@@ -100,13 +100,15 @@ export class Registry {
    * This bypasses the cache, so that nothing is written with a schema that the registry no longer has under its id.
    * @throws RegistryError or CodecError
    */
-  async encoder ({ subject, version, messageType }: SubjectChoice): Promise<Encode> {
+  async encoder ({ subject, version, messageType }: SubjectChoice): Promise<Encode & Pick<Schema, 'heapBytes'>> {
     const signal = this.#deadline()
     // Apicurio omits the format from a subject's version, so the schema is read by its id.
     const { id } = parsed(withId, await this.#version(subject, version, signal))
-    const codec = (await this.#load({ id, subject }, signal)).message(messageType)
+    const schema = await this.#load({ id, subject }, signal)
+    const codec = schema.message(messageType)
     const prefix = [prefixOf(id), ...codec.indexes === undefined ? [] : [writeIndexes(codec.indexes)]]
-    return json => Buffer.concat([...prefix, codec.encode(json)])
+    const encode: Encode = json => Buffer.concat([...prefix, codec.encode(json)])
+    return Object.assign(encode, { heapBytes: schema.heapBytes })
   }
 
   /** Returns `TOPIC-key` or `TOPIC-value` if the login can read such a subject. @throws RegistryError */

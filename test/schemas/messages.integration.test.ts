@@ -26,6 +26,11 @@ const registry = await serveRegistry(t, {
   'subjects/typed-key/versions/latest': { id: 4 },
   'subjects/typed-value/versions/latest': { id: 1 },
   'schemas/ids/5': { schema: JSON.stringify(wide) },
+  'subjects/dense/versions/latest': { id: 77 },
+  'schemas/ids/77': {
+    schemaType: 'PROTOBUF',
+    schema: Array.from({ length: 7000 }, (_, index) => `message M${index} {}`).join('')
+  },
   'schemas/ids/9' () {}
 })
 const broker = await openBroker(t, { threads: 1, httpConsole: 'on', schemaRegistryUrl: registry.url })
@@ -120,6 +125,12 @@ await t.test('while the registry hangs, messages show as bytes with the reason',
     stdout: `${value}\n`.repeat(50),
     stderr: `note: some messages are left as bytes, because ${reason}\n`
   })
+})
+
+await t.test('a batch bounds the memory of its schemas', async t => {
+  const messages = ['M1', 'M2'].map(messageType => ({ value: { subject: 'dense', messageType, text: '{}' } }))
+  const { status, text } = await api('POST /topics/avro/messages/batch', { messages })
+  t.match([status, text], [400, 'the schemas of this batch take too much memory'])
 })
 
 await t.test('a page bounds its decoded messages, and an export has all', async t => {

@@ -3,7 +3,7 @@ import { writeJson } from '../../base/text/json-text.ts'
 import { CodecError, FirstMessageError } from '../../schemas/codec.ts'
 import { Decoder } from '../../schemas/decoder.ts'
 import { RegistryError } from '../../schemas/registry-client.ts'
-import { type Encode, encodeKey, Registry } from '../../schemas/registry.ts'
+import { type Encode, encodeKey, Registry, registryLimits } from '../../schemas/registry.ts'
 import type { Part } from '../../schemas/wire.ts'
 import type { RouteContext } from '../route-context.ts'
 import { conflict, invalid, notFound, Refusal } from './problem.ts'
@@ -34,11 +34,17 @@ export function openEncoder (context: RouteContext) {
   const registry = registryOf(context)
   if (registry === undefined) throw conflict('NO_SCHEMA_REGISTRY', `a subject needs a schema registry; ${advice}`)
   const encoders = new Map<string, Encode>()
+  let heapBytes = 0
   let encodedBytes = 0
   return async (given: BySubject, part: Part, index: number): Promise<Uint8Array> => {
     const name = JSON.stringify([given.subject, given.version, given.messageType])
     try {
-      if (!encoders.has(name)) encoders.set(name, await registry.encoder(given))
+      if (!encoders.has(name)) {
+        const encoder = await registry.encoder(given)
+        heapBytes += encoder.heapBytes
+        if (heapBytes > registryLimits.heapBytesMax) throw invalid('the schemas of this batch take too much memory')
+        encoders.set(name, encoder)
+      }
       if (encoders.size > subjectsMax) throw invalid(`a batch may use at most ${subjectsMax} schemas`)
       const [encode, json] = [encoders.get(name)!, 'text' in given ? given.text : writeJson(given.json)]
       const bytes = part === 'key' ? encodeKey(encode, json) : encode(json)
