@@ -12,7 +12,7 @@ import { groupBytesMax } from '../../log/writing/appender.ts'
 import { nextOffsetOf } from '../../record/record-batch.ts'
 
 /** What was never written reads as zeros. It can be less than a sector, which a write may share with the one before. */
-const unwritten = new Uint8Array(32)
+const unwritten = Buffer.alloc(32)
 
 /**
  * Returns the offset at which the log is torn, if intact batches follow it.
