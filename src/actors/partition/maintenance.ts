@@ -175,8 +175,6 @@ export class Maintenance {
       this.#endSeen = log.logEndOffset
       this.#written = true
     }
-    // Once a full disk has room again, segments must wait for their snapshot again.
-    if (this.#options.state.savedEnd > log.snapshotOffset) this.#noteSaved()
     if (this.#isScheduled) return
     const isWaiting = log.needsMaintenance || this.#deletions.isWaiting || this.#canSaveSnapshot() ||
       this.#isDeletedUnsaved()
@@ -249,14 +247,24 @@ export class Maintenance {
   }
 
   /**
-   * Allows the log to remove the segments that the saved snapshot covers. If the disk is too full to save a snapshot,
-   * later segments may be removed too, unless they hold the Raft configuration or the log has ever held jobs.
+   * How far segments may be deleted. A full disk cannot wait for a snapshot, unless the segments hold the Raft
+   * configuration or the log has ever held jobs.
+   */
+  #deletableEnd (): Offset {
+    const { log, state } = this.#replica
+    const isFull = log.rejection === 'full' || log.startAtFailedSnapshot !== undefined
+    return isFull && this.#options.state.highestJob === 0 ? state.neededFrom(log.snapshotOffset) : log.snapshotOffset
+  }
+
+  /**
+   * Allows the log to remove the files that the saved snapshot covers. Other deleted files go only after their snapshot
+   * has not fitted, or while a full disk keeps it from being committed.
    */
   #noteSaved (): void {
     const { log } = this.#replica
-    const { state } = this.#options
-    const cannotWait = (log.rejection === 'full' || log.snapshotLacksSpace) && state.highestJob === 0
-    state.savedEnd = cannotWait ? this.#replica.state.neededFrom(log.snapshotOffset) : log.snapshotOffset
+    const isStuck = log.rejection === 'full' && this.#snapshot !== undefined && !this.#canSaveSnapshot()
+    const abandonedEnd = isStuck ? log.logStartOffset : log.startAtFailedSnapshot ?? 0
+    this.#options.state.savedEnd = Math.max(log.snapshotOffset, Math.min(abandonedEnd, this.#deletableEnd()))
   }
 
   /**
@@ -264,8 +272,8 @@ export class Maintenance {
    * built from those files: producers, transactions and the deduplication table.
    */
   #isDeletedUnsaved (): boolean {
-    const { savedEnd } = this.#options.state
     const { log } = this.#replica
+    const savedEnd = Math.min(this.#options.state.savedEnd, log.snapshotOffset)
     return log.logStartOffset > savedEnd && log.readableSegments[0]!.base > savedEnd
   }
 
@@ -333,7 +341,7 @@ export class Maintenance {
     this.#pending.releaseFiles(out, this.#compaction.isActive)
     const neededFrom = this.#replica.state.neededFrom(log.snapshotOffset)
     this.#noteSaved()
-    log.applyRetention(wallMs, out, this.mayExpire() ? this.#options.state.savedEnd : 0, this.#pending.hiddenBytes)
+    log.applyRetention(wallMs, out, this.mayExpire() ? this.#deletableEnd() : 0, this.#pending.hiddenBytes)
     const [first, second = first] = log.readableSegments
     const isCovered = neededFrom === Infinity && second!.base <= log.snapshotOffset
     if (!isCovered && this.#snapshot === undefined) this.#takeSnapshot()

@@ -6,7 +6,7 @@
 import { join } from 'node:path'
 import type { Offset } from '../../base/ids.ts'
 import { readChecked, writeChecked } from '../../disk/checked-file.ts'
-import type { Disk } from '../../disk/disk.ts'
+import { type Disk, isDiskFull } from '../../disk/disk.ts'
 import { offsetName, offsetOfName } from '../segments/segment.ts'
 
 const formatVersion = 1
@@ -64,9 +64,17 @@ export class StateSnapshots {
     return undefined
   }
 
-  /** Durably writes the state of the log below `offset`, then removes all but the newest two snapshots. */
-  async save (offset: Offset, bytes: Uint8Array): Promise<void> {
-    await writeChecked(this.#disk, this.#path(offset), formatVersion, bytes)
+  /**
+   * Durably writes the state of the log below `offset`, then removes all but the newest two snapshots.
+   * @param obsoleteBelow  on a full disk, the snapshots below this offset are removed to make room
+   */
+  async save (offset: Offset, bytes: Uint8Array, obsoleteBelow = 0 as Offset): Promise<void> {
+    const write = (): Promise<void> => writeChecked(this.#disk, this.#path(offset), formatVersion, bytes)
+    await write().catch(async (error: unknown) => {
+      if (!isDiskFull(error) || (this.#offsets[0] ?? Infinity) >= obsoleteBelow) throw error
+      await this.removeBelow(obsoleteBelow)
+      await write()
+    })
     this.#offsets = [...this.#offsets.filter(other => other !== offset), offset].sort((a, b) => a - b)
     while (this.#offsets.length > keptMax) await this.#disk.remove(this.#path(this.#offsets.shift()!))
   }

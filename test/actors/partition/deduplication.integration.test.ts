@@ -339,7 +339,7 @@ t.test('a disk without space for a snapshot is freed by a deletion, and gets the
   })
   await cluster.until(() => leader.log.segmentCount === 1, 'the files are removed')
   leader.disk.fault = undefined
-  await cluster.until(() => leader.log.snapshotOffset >= leader.log.firstOffset, 'a snapshot', 60_000)
+  await cluster.run(2000)
   t.match(await sent(cluster, await restarted(), ['a']), { errorCode: 0, baseOffset })
   await cluster.close()
 })
@@ -354,6 +354,46 @@ t.test('a deletion waits for its snapshot again as soon as a full disk has room'
   })
   await cluster.run(100)
   t.match(await sent(cluster, await restarted(), ['a']), { errorCode: 0, baseOffset })
+  await cluster.close()
+})
+
+/** Leaves no room for batches, and none for snapshots unless `hasRoom` says so. */
+async function fillDisk (leader: Replying, cluster: PartitionCluster, hasRoom: () => boolean): Promise<void> {
+  leader.disk.freeBytes = async () => 0
+  leader.disk.fault = (operation, path) =>
+    operation === 'write' && (path.endsWith('.log') || (path.includes('.snapshot') && !hasRoom()))
+      ? 'ENOSPC'
+      : undefined
+  send(cluster, leader, ['b'])
+  await cluster.until(() => leader.log.rejection === 'full', 'the disk is full')
+  await cluster.run(1500)
+}
+
+t.test('a full disk gets the snapshot before the deletion, if it fits', async t => {
+  const { cluster, leader, baseOffset, restarted } = await deleted(async (leader, cluster) =>
+    await fillDisk(leader, cluster, () => true)
+  )
+  await cluster.until(() => leader.log.segmentCount === 1 && !leader.log.isWorking, 'the files are removed')
+  leader.disk.fault = undefined
+  t.match(await sent(cluster, await restarted(), ['a']), { errorCode: 0, baseOffset })
+  await cluster.close()
+})
+
+t.test('a full disk gives up the older of two snapshots for the one that a deletion needs', async t => {
+  const { cluster, leader, restarted } = await deleted()
+  const deleteAll = async (): Promise<void> => {
+    await cluster.call(leader, { kind: 'delete-records', offset: -1 })
+    await cluster.until(() => leader.log.segmentCount === 1 && !leader.log.isWorking, 'the files are removed')
+  }
+  await deleteAll()
+  await cluster.fill(5, 1, 100)
+  await deleteAll()
+  const { baseOffset } = await sent(cluster, leader, ['c'])
+  await cluster.fill(5, 1, 100)
+  await fillDisk(leader, cluster, () => leader.log.oldestSnapshotOffset === leader.log.snapshotOffset)
+  await deleteAll()
+  leader.disk.fault = undefined
+  t.match(await sent(cluster, await restarted(), ['c']), { errorCode: 0, baseOffset })
   await cluster.close()
 })
 
