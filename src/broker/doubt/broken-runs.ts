@@ -21,6 +21,7 @@ import {
 import { isMarker, type Marker, markerOf } from '../../record/transaction-marker.ts'
 import type { DamagedLog } from './damaged-log.ts'
 import { Inquiry } from './inquiry.ts'
+import { type Ending, LostParts } from './lost-parts.ts'
 
 /** What a coordinator's snapshot says about a producer, and the log that it comes from. */
 export interface Coordinated {
@@ -47,6 +48,8 @@ interface Run {
 
 export class BrokenRuns {
   readonly log: DamagedLog
+  /** Undefined if the partition has lost no offsets. */
+  readonly lostParts: LostParts | undefined
   hasPendingMessages = false
   hasMarkers = false
   readonly #runs: Run[] = []
@@ -60,6 +63,7 @@ export class BrokenRuns {
 
   private constructor (log: DamagedLog) {
     this.log = log
+    this.lostParts = log.hasLost(log.copy.firstOffset, Infinity) ? new LostParts(log) : undefined
   }
 
   static async find (log: DamagedLog): Promise<BrokenRuns> {
@@ -90,6 +94,7 @@ export class BrokenRuns {
     const followsLoss = run?.hole !== hole && this.log.hasLost(ended?.offset ?? 0, start)
     if (isMarker(batch, 0)) {
       const marker = markerOf(batch)
+      if (isFromCoordinator(marker)) this.lostParts?.addOwn(endingOf(batch))
       const last = run?.hole === hole ? run : { start, mayLackStart: hole > 0 && followsLoss }
       if (marker.isCommit && last.mayLackStart) this.#split.push({ producerId, start: last.start })
       producers.end(producerId, { ...marker, offset: start }, maxTimestampOf(batch, 0), end)
@@ -150,19 +155,23 @@ export class BrokenRuns {
     return participants.without([[this.log.copy.topicId, [this.log.copy.partition]]]).length === 0
   }
 
-  /** Reads the log again, and passes each marker to the inquiries about its producer. */
-  async testify (inquiries: ReadonlyMap<number, readonly Inquiry[]>): Promise<void> {
-    if (!this.hasMarkers || inquiries.size === 0) return
-    const writerEpochs = new Map<number, number>()
+  /** Reads the log again, and passes each marker to the inquiries about its producer and to the damaged partitions. */
+  async testify (inquiries: ReadonlyMap<number, readonly Inquiry[]>, lostParts: readonly LostParts[]): Promise<void> {
+    const others = lostParts.filter(parts => parts !== this.lostParts)
+    if (!this.hasMarkers || inquiries.size + others.length === 0) return
+    const open = new Map<number, { readonly epoch: number, readonly start: number }>()
     await this.log.read(batch => {
+      if (this.log.isHole(batch)) open.clear()
+      if (!belongsToTransaction(batch)) return
       const producerId = producerIdOf(batch, 0)
-      if (this.log.isHole(batch)) writerEpochs.clear()
-      if (!inquiries.has(producerId) || !belongsToTransaction(batch)) return
+      const { epoch, start = baseOffsetOf(batch, 0) } = open.get(producerId) ?? {}
       if (isMarker(batch, 0)) {
-        const [marker, writerEpoch] = [markerOf(batch), writerEpochs.get(producerId)]
-        if (isFromCoordinator(marker)) inquiries.get(producerId)!.forEach(one => one.addMarker(marker, writerEpoch))
-        writerEpochs.delete(producerId)
-      } else writerEpochs.set(producerId, producerEpochOf(batch, 0))
+        const ending = endingOf(batch, start)
+        open.delete(producerId)
+        if (!isFromCoordinator(ending)) return
+        for (const inquiry of inquiries.get(producerId) ?? []) inquiry.addMarker(ending, epoch)
+        for (const parts of others) parts.addOther(this.log, ending)
+      } else open.set(producerId, { epoch: producerEpochOf(batch, 0), start })
     })
   }
 
@@ -229,6 +238,13 @@ export class BrokenRuns {
     }
   }
 }
+
+const endingOf = (batch: Uint8Array, start = baseOffsetOf(batch, 0)): Ending => ({
+  ...markerOf(batch),
+  start,
+  end: nextOffsetOf(batch, 0),
+  timeMs: maxTimestampOf(batch, 0)
+})
 
 const holdsEntries = (batch: Uint8Array): boolean => isEntry(hiddenTypeOf(batch, 0))
 

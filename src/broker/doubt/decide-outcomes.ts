@@ -57,8 +57,9 @@ export async function decideOutcomes (
   const stagedInquiries = staged.flatMap(({ open }) => open.map(({ inquiry }) => inquiry))
   const unsettled = askCoordinators(stagedInquiries, partitions, coordinated)
   await consultCuts(store, backups, partitions)
+  const lostParts = partitions.flatMap(runs => runs.lostParts ?? [])
   // The order decides which outcomes a full inquiry keeps, so the logs are read in turn.
-  for (const runs of partitions) await runs.testify(unsettled)
+  for (const runs of partitions) await runs.testify(unsettled, lostParts)
 
   const outcomes: Record<string, Outcomes> = {}
   const losses = (manifest.losses ?? []).filter(({ kind }) => !derivedKinds.includes(kind))
@@ -80,11 +81,7 @@ export async function decideOutcomes (
     if (runs.hasPendingMessages) await noteWaiting(runs.log, outcomes, false)
   }
   if (coordinated.size > 0 || partitions.some(({ hasMarkers }) => hasMarkers)) {
-    // A hole can swallow a transaction's batches together with their marker, and leave no trace in its partition.
-    const text = 'any parts of transactions at the damaged offsets, although their other parts stay committed'
-    for (const { log } of partitions) {
-      if (log.hasLost(log.copy.firstOffset, Infinity)) losses.push(log.loss({ kind: 'parts', text }))
-    }
+    for (const parts of lostParts) losses.push(...parts.list(nameOf))
   }
   for (const log of holding(jobsTopic.holds)) await noteWaiting(log, { committed: [] }, true)
   for (const { log, open } of staged) {

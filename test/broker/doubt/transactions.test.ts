@@ -58,6 +58,19 @@ t.test('a committed transaction that borders on a hole is named, but no other', 
   }
 })
 
+t.test('a committed transaction that lies wholly in a hole is named by its other parts', async t => {
+  const history = new History()
+  const anna = history.producer().send('before', 0, 1).end(true).send('lost', 0, 1).end(true).mark()
+  anna.send('aborted', 0, 1).end(false).mark()
+  history.producer().send('only', 0, 2).end(true).mark()
+  anna.send('after', 0, 1).end(true).send('elsewhere', 1).end(true).mark()
+  const { parts } = await history.recover({ source: 'cut', lost: [[2, 3, 4, 5, 6, 7]] })
+  t.same(parts.flatMap(({ text }) => /"(.*)" has committed in (.*)/.exec(text)?.slice(1) ?? []), [
+    ...['teller-1', 'ledger partition 1 (offsets 2 to 3)'],
+    ...['teller-2', 'ledger partition 2 (offsets 0 to 1)']
+  ])
+})
+
 t.test('a hole that is too small for its markers', async t => {
   const history = new History()
   const producers = [1, 2].map(() => history.producer().send('aborted', 1).end(false).send('before', 0))
