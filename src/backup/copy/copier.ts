@@ -18,6 +18,8 @@ import { copyTuning } from './tuning.ts'
 
 /** How often a copy is attempted while retention, compaction or a new leader keeps changing its log. */
 const attemptsMax = 3
+/** Each comparison takes a request, so beyond this many it is cheaper to copy the log again. */
+const comparedBatchesMax = 64
 /** After a wait for the store or the brokers, reads may exceed their rate to make up for at most this much time. */
 const catchUpMs = 100
 
@@ -187,14 +189,17 @@ export class Copier {
     if (last === undefined || crcOf(last, 0) !== copy.lastCrc) return false
     if (!isControl(last, 0)) return true
     // Two histories can have the same control batch at the same offset, such as a new leader's first entry.
+    // They can also differ only in control batches, which hold the jobs and the delayed messages.
+    let count = 0
     for (const chunk of copy.chunks.toReversed()) {
       const stored = await getObject(this.#draft.store, chunk).catch(unlessUnusable)
       if (stored === undefined) return false
-      const message = [...batchesOf(stored)].findLast(batch => !isControl(batch, 0))
-      if (message === undefined) continue
-      const offset = baseOffsetOf(message, 0) as Offset
-      const { batches } = await this.#read(log, offset, offset + 1 as Offset, 1)
-      return batches.length > 0 && crcOf(batches, 0) === crcOf(message, 0)
+      for (const batch of [...batchesOf(stored)].filter(batch => !isGap(batch, 0)).reverse()) {
+        const offset = baseOffsetOf(batch, 0) as Offset
+        const { batches } = await this.#read(log, offset, offset + 1 as Offset, 1)
+        if (++count > comparedBatchesMax || batches.length === 0 || crcOf(batches, 0) !== crcOf(batch, 0)) return false
+        if (!isControl(batch, 0)) return true
+      }
     }
     return true
   }

@@ -203,3 +203,18 @@ t.test("a removed backup's objects stay for a day, and no object is replaced", a
   await t.rejects(checkPresent(world.store, manifest), /is missing, and 3 more/)
   t.equal(world.names('removed/').length, 2)
 })
+
+for (const messages of [0, 3]) {
+  t.test(`a rollback that changes only control batches is noticed after ${messages} messages`, async t => {
+    const world = new World()
+    for (const start of [1, 2]) {
+      Object.assign(world, { incarnation: start, metadata: new MetadataState([]) }).log.batches = []
+      world.log.append(messages)
+      for (const batch of [start, 3].map(cleanTo => compactionBatch({ cleanTo, purgeTo: 0 }).slice())) {
+        stamp(batch, 0, world.log.end, 1)
+        world.log.batches.push(batch)
+      }
+      t.ok(world.log.content.equals(await world.restored((await world.backUp()).manifest)))
+    }
+  })
+}
