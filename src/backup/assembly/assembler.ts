@@ -92,14 +92,24 @@ export async function assemble (sources: Sources, wanted: readonly WantedLog[]):
   return logs
 }
 
-/** Lists the logs from a backup with another history. They are kept, because either side may be the undone one. */
-export async function mixedHistories (sources: Sources, logs: readonly AssembledLog[]): Promise<Loss[]> {
+/**
+ * Lists the logs from a backup with another history. They are kept, because either side may be the undone one.
+ * @param forgotten  the backups of which the cluster should have had a note
+ */
+export async function mixedHistories (
+  sources: Sources,
+  logs: readonly AssembledLog[],
+  forgotten: readonly ListedBackup[] = []
+): Promise<Loss[]> {
   const bySource = Map.groupBy(logs, ({ winner }) => winner?.chosen.source.name)
   const losses: Loss[] = []
   for (const backup of sources.backups.filter(({ id }) => bySource.has(id))) {
     const witness = await findContradiction(sources.reader, sources.choices, await holdingsOf(sources, backup))
-    if (witness === undefined) continue
-    const text = `it may hold writes that a rollback has undone, because backup ${backup.id} contradicts ${witness}`
+    if (witness === undefined && !forgotten.includes(backup)) continue
+    const reason = witness === undefined
+      ? `the cluster had no note of backup ${backup.id}`
+      : `backup ${backup.id} contradicts ${witness}`
+    const text = `it may hold writes that a rollback has undone, because ${reason}`
     for (const { topic, partition } of bySource.get(backup.id)!) losses.push({ kind: 'newest', topic, partition, text })
   }
   return losses

@@ -2,6 +2,7 @@
  * Finds every intact batch in the segments of a log. A broker refuses a damaged log, because another replica can
  * replace it. A salvage may be reading the last copy, so it skips the damage and puts a gap in its place.
  */
+import type { TermRange } from '../../backup/assembly/holdings.ts'
 import type { Offset, Term } from '../../base/ids.ts'
 import { readAt } from '../../disk/checked-file.ts'
 import { type Disk, errorCode } from '../../disk/disk.ts'
@@ -50,6 +51,12 @@ export class IntactBatches {
   /** The lost offsets between intact batches. */
   get holes (): OffsetRange[] {
     return this.#extents.filter(({ path }) => path === undefined).map(({ start, end }) => ({ start, end }))
+  }
+
+  /** The offsets that each term can have. A hole counts towards the term of the batch after it. */
+  get terms (): TermRange[] {
+    const byTerm = Map.groupBy(this.#extents, ({ term }) => term)
+    return Array.from(byTerm, ([term, extents]) => ({ term, start: extents[0]!.start, end: extents.at(-1)!.end }))
   }
 
   /**

@@ -3,11 +3,13 @@ import { PartitionState } from '../../actors/partition/partition-state.ts'
 import { assemble, type AssembledLog, mixedHistories, type Sources } from '../../backup/assembly/assembler.ts'
 import { holesIn, type LogLoss, lostOffsets, metadataName, nameOf, without } from '../../backup/assembly/holdings.ts'
 import { BackupError } from '../../backup/backup-error.ts'
+import type { ListedBackup } from '../../backup/catalog.ts'
 import type { Loss } from '../../backup/losses.ts'
 import type { Chunk, Manifest, PartitionCopy } from '../../backup/manifest.ts'
 import { chunkName, stateName } from '../../backup/names.ts'
 import { getObject, putObject } from '../../backup/objects.ts'
 import type { RandomSource } from '../../base/prng.ts'
+import { type Noted, notesOf } from '../../domain/backup-note.ts'
 import { groupsTopic, heldBy, transactionsTopic } from '../../domain/internal-topics.ts'
 import { metadataEntries, replicaState } from './stored-states.ts'
 import { fitTopics } from './unnamed-partitions.ts'
@@ -65,7 +67,9 @@ export async function recover (
       `no messages, but what it knew of producers, duplicates and ordered routing before offset ${copy.firstOffset}`
     losses.push({ kind: 'state', topic, partition, text })
   }
-  losses.push(...await mixedHistories(sources, [metadata, ...logs]))
+  // Kafka keeps no notes of its imports.
+  const forgotten = backup?.isFinal === undefined ? forgottenBackups(sources, metadata, state) : []
+  losses.push(...await mixedHistories(sources, [metadata, ...logs], forgotten))
   const { end, lastTerm } = (metadata.winner ?? metadata.rivals[0]!).chosen.copy
   const snapshot = repaired !== undefined && metadata.winner === metadata.rivals[0]
     ? metadata.winner!.state!
@@ -74,6 +78,14 @@ export async function recover (
     content: { featureLevel: state.featureLevel, metadata: { ...snapshot, end, lastTerm }, partitions, losses },
     logs: [metadata, ...logs]
   }
+}
+
+/** A rollback makes a cluster forget its newest backups, which shows even if no messages are left to compare. */
+function forgottenBackups ({ backups }: Sources, { winner }: AssembledLog, state: Noted): ListedBackup[] {
+  if (winner === undefined) return []
+  const { kind, name } = winner.chosen.source
+  const noted = backups.find(backup => notesOf(state).some(({ id }) => id === backup.id))
+  return backups.filter(({ id }) => id > (noted?.id ?? '') && (kind === 'survivor' || id < name))
 }
 
 function emptyState ({ firstOffset }: PartitionCopy): Uint8Array {

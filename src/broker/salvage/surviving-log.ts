@@ -1,6 +1,7 @@
 /** Reads one log in the folder of a stopped broker, and takes all of its entries as committed. */
 import { PartitionState } from '../../actors/partition/partition-state.ts'
-import { overlap, type TermRange } from '../../backup/assembly/holdings.ts'
+import type { TermRange } from '../../backup/assembly/holdings.ts'
+import type { Range } from '../../backup/batches.ts'
 import type { LogBounds } from '../../backup/manifest.ts'
 import type { Offset, Term } from '../../base/ids.ts'
 import { readChecked } from '../../disk/checked-file.ts'
@@ -33,7 +34,7 @@ export interface SurvivingFiles {
   readonly epochs: LeaderEpochs
   readonly snapshot: { readonly bytes: Uint8Array, readonly offset: Offset } | undefined
   readonly hasLostJournal: boolean
-  readonly tornAt: Offset | undefined
+  readonly torn: Range | undefined
 }
 
 export interface SurvivingLog {
@@ -49,8 +50,7 @@ export interface SurvivingPartition extends SurvivingLog {
   readonly cleanEnd: Offset
   /** The replica may have removed tombstones below this offset. */
   readonly purgeEnd: number
-  readonly epochs: LeaderEpochs
-  readonly lostTerms: readonly TermRange[]
+  readonly terms: readonly TermRange[]
 }
 
 /**
@@ -70,6 +70,7 @@ export async function openSurvivingFiles (
   const names = await disk.list(directory)
   const bases = names.flatMap(name => offsetOfName(name, 'log') ?? [])
   const checkpoint = await readCheckpoint(disk, directory, boot)
+  const snapshot = await (await StateSnapshots.open(disk, directory, Infinity as Offset)).newest()
   return {
     disk,
     directory,
@@ -77,10 +78,10 @@ export async function openSurvivingFiles (
     indexed: names.flatMap(name => offsetOfName(name, 'timeindex') ?? offsetOfName(name, 'index') ?? []),
     checkpoint: checkpoint?.state,
     epochs: epochs === undefined ? new LeaderEpochs() : LeaderEpochs.decode(epochs),
-    snapshot: await (await StateSnapshots.open(disk, directory, Infinity as Offset)).newest(),
+    snapshot,
     hasLostJournal,
     // The zeros that a damaged journal leaves stand for acknowledged batches.
-    tornAt: hasLostJournal ? undefined : await findTear(disk, directory, bases.at(-1), checkpoint)
+    torn: hasLostJournal ? undefined : await findTear(disk, directory, bases.at(-1), checkpoint, snapshot?.offset)
   }
 }
 
@@ -126,8 +127,7 @@ export async function readPartition (files: SurvivingFiles): Promise<SurvivingPa
     batches,
     lost,
     owner,
-    epochs: files.epochs,
-    lostTerms: listedTerms(files, batches).filter(term => lost.some(range => overlap(range, term))),
+    terms: termsOf(files, batches),
     cleanEnd,
     purgeEnd
   }
@@ -180,23 +180,27 @@ function firstOffsetOf ({ bases, indexed, checkpoint, snapshot }: SurvivingFiles
 }
 
 async function scan (
-  { disk, directory, bases, checkpoint, epochs, tornAt }: SurvivingFiles,
+  { disk, directory, bases, checkpoint, epochs, torn }: SurvivingFiles,
   firstOffset: Offset,
   visit: (batch: Uint8Array) => void
 ): Promise<IntactBatches> {
   const batches = new IntactBatches(disk, firstOffset, epochs)
-  for (const base of bases) await batches.scan(directory, base, visit, tornAt)
+  for (const base of bases) await batches.scan(directory, base, visit, torn?.start)
   // The list of terms is saved with the checkpoint, so it may lack those of later batches.
   const listed = batches.end <= (checkpoint?.written.offset ?? 0) ? epochs.termAt(batches.end - 1 as Offset) : undefined
   if (listed !== undefined) batches.capLastTerm(listed)
   return batches
 }
 
-/** A list that lacks the last batch's term is valid only up to the checkpoint. */
-function listedTerms ({ epochs, checkpoint }: SurvivingFiles, batches: IntactBatches): TermRange[] {
+/** A list that lacks the last batch's term is valid only up to the checkpoint, so the batches supply the rest. */
+function termsOf ({ epochs, checkpoint }: SurvivingFiles, batches: IntactBatches): TermRange[] {
   const isComplete = epochs.termAt(batches.end - 1 as Offset) === batches.termAt(batches.end - 1)
   const end = Math.min(batches.end, isComplete ? Infinity : checkpoint?.written.offset ?? 0)
-  return epochs.entries.map((entry, index, all) => ({ ...entry, end: Math.min(end, all[index + 1]?.start ?? end) }))
+  const listed = epochs.entries.map((entry, index, all) => ({
+    ...entry,
+    end: Math.min(end, all[index + 1]?.start ?? end)
+  }))
+  return isComplete ? listed : [...listed, ...batches.terms].sort((a, b) => a.term - b.term)
 }
 
 /** If the list of terms is lost, the term before the first batch is taken to be that batch's. */
@@ -212,7 +216,7 @@ function lostBefore ({ checkpoint }: SurvivingFiles, end: Offset): OffsetRange[]
 }
 
 /** Returns the offsets from `start` on that the log is known to have held. */
-function lostAfter ({ checkpoint, bases }: SurvivingFiles, batches: IntactBatches, start: Offset): OffsetRange[] {
-  const end = Math.max(batches.end, checkpoint?.written.offset ?? 0, bases.at(-1) ?? 0) as Offset
+function lostAfter ({ checkpoint, bases, torn }: SurvivingFiles, batches: IntactBatches, start: Offset): OffsetRange[] {
+  const end = Math.max(batches.end, checkpoint?.written.offset ?? 0, bases.at(-1) ?? 0, torn?.end ?? 0) as Offset
   return end > start ? [{ start, end }] : []
 }

@@ -130,7 +130,7 @@ export class Survivor {
       const log = await read(files)
       let doubt = await notes.read() === undefined ? undefined : 'the broker was still catching up'
       if (files.checkpoint === undefined && log.bounds.end > 0) doubt = 'its checkpoint is lost'
-      if (files.tornAt !== undefined) doubt = 'its last write is torn'
+      if (files.torn !== undefined) doubt = 'its last write is torn'
       if (files.hasLostJournal) doubt = 'its journal is damaged'
       if (files.bases.length === 0) doubt = 'its segments are missing'
       found.push({ ...log, copy: log.bounds, doubt })

@@ -2,6 +2,7 @@
  * Recognizes a write of which a power cut has left only later parts. It was never acknowledged, and its batches may
  * depend on the missing ones, so a salvage ends the log there, as the broker's next start would.
  */
+import type { Range } from '../../backup/batches.ts'
 import type { Offset } from '../../base/ids.ts'
 import { readAt } from '../../disk/checked-file.ts'
 import { type Disk, errorCode } from '../../disk/disk.ts'
@@ -11,19 +12,22 @@ import { segmentPath } from '../../log/segments/segment.ts'
 import { groupBytesMax } from '../../log/writing/appender.ts'
 import { nextOffsetOf } from '../../record/record-batch.ts'
 
-/** What was never written reads as zeros. It can be less than a sector, which a write may share with the one before. */
-const unwritten = Buffer.alloc(32)
+const sectorBytes = 512
+/** A batch begins with its offset, whose first bytes are zeros even if it is intact. */
+const offsetBytes = 8
 
 /**
- * Returns the offset at which the log is torn, if intact batches follow it.
+ * Returns the offsets from the tear to the end of the intact batches after it, if there are any.
  * @param base  that of the newest segment
+ * @param snapshotOffset  a snapshot covers only durable batches, so zeros below it are damage
  */
 export async function findTear (
   disk: Disk,
   directory: string,
   base: Offset | undefined,
-  checkpoint: FoundCheckpoint | undefined
-): Promise<Offset | undefined> {
+  checkpoint: FoundCheckpoint | undefined,
+  snapshotOffset = 0
+): Promise<Range | undefined> {
   if (base === undefined || checkpoint?.state.ordered !== true || checkpoint.sameBoot) return undefined
   const [{ trusted }, path] = [checkpoint, segmentPath(directory, base, 'log')]
   if (trusted.segmentBase > base) return undefined
@@ -31,7 +35,7 @@ export async function findTear (
   let first: { readonly offset: Offset, readonly position: number, readonly bytes: number } | undefined
   try {
     await walkValidBatches(disk, path, end, offset, (batch, position) => {
-      if (position > end) first ??= { offset, position: end, bytes: position - end }
+      if (position > end && offset >= snapshotOffset) first ??= { offset, position: end, bytes: position - end }
       end = position + batch.length
       offset = nextOffsetOf(batch, 0) as Offset
       return offset
@@ -39,9 +43,15 @@ export async function findTear (
     if (first === undefined || end - first.position > groupBytesMax) return undefined
     const [skipped, file] = [Buffer.alloc(first.bytes), await disk.open(path, 'read')]
     await readAt(file, skipped, first.position).finally(() => file.close())
-    return skipped.includes(unwritten) ? first.offset : undefined
+    return lacksSector(skipped, first.position) ? { start: first.offset, end: offset } : undefined
   } catch (error) {
     if (errorCode(error) !== 'EIO') throw error
     return undefined
   }
+}
+
+/** A sector that was never written reads as zeros, apart from what it shares with the previous write. */
+function lacksSector (bytes: Buffer, position: number): boolean {
+  const head = bytes.subarray(0, Math.max(offsetBytes, sectorBytes - position % sectorBytes))
+  return head.every(byte => byte === 0) || bytes.includes(Buffer.alloc(sectorBytes - offsetBytes))
 }

@@ -1,6 +1,6 @@
 /** The first step of a salvage: uploads the logs of one survivor, as far as the cluster's last backup lacks them. */
 import { CheckedReader } from '../../backup/assembly/checked-reader.ts'
-import { without } from '../../backup/assembly/holdings.ts'
+import { overlap, type TermRange, without } from '../../backup/assembly/holdings.ts'
 import { unlessUnusable } from '../../backup/backup-error.ts'
 import { Copier, type CopierOptions } from '../../backup/copy/copier.ts'
 import { Draft, emptyCopy } from '../../backup/copy/draft.ts'
@@ -8,7 +8,7 @@ import type { PartitionCopy, PartitionName, StoredObject } from '../../backup/ma
 import type { LogSource, LogStatus } from '../../backup/source.ts'
 import type { Store } from '../../backup/stores/store.ts'
 import { systemClock } from '../../base/clock.ts'
-import type { NodeId, Offset, Term } from '../../base/ids.ts'
+import type { NodeId, Term } from '../../base/ids.ts'
 import { cryptoRandom, uuidHex } from '../../base/prng.ts'
 import { realDelay } from '../../base/host/real-timers.ts'
 import { notesOf } from '../../domain/backup-note.ts'
@@ -65,8 +65,10 @@ export async function uploadSurvivor (
     found: FoundPartition,
     { draft, copier }: typeof intact
   ): Promise<SalvagedLog> => {
-    const { topic, bounds, state, lost, lostTerms, doubt } = found
-    const noted = notedBase(draft, { ...place, topic }, found)
+    const { topic, bounds, state, lost, doubt } = found
+    const terms = 'terms' in found ? found.terms : []
+    const lostTerms = terms.filter(term => lost.some(range => overlap(range, term)))
+    const noted = notedBase(draft, { ...place, topic }, terms)
     dropOutdated(draft, { ...place, topic }, found)
     await dropDamaged(draft, { ...place, topic })
     const backedUp = new Set(draft.get({ ...place, topic }).chunks)
@@ -102,16 +104,16 @@ export async function uploadSurvivor (
 }
 
 /**
- * Returns the backup that the log continues according to the cluster's note and the list of terms. This proof holds
+ * Returns the backup that the log continues according to the cluster's note and the log's terms. This proof holds
  * even if damage to either copy keeps the copier from comparing or sharing their batches.
  */
-function notedBase (draft: Draft, name: PartitionName, found: FoundPartition): PartitionCopy['extended'] {
+function notedBase (draft: Draft, name: PartitionName, terms: readonly TermRange[]): PartitionCopy['extended'] {
   const { chunks, lastTerm, extended } = draft.get(name)
   const last = chunks.at(-1)
-  if (last === undefined || !draft.isNoted(last) || last.end > found.bounds.end || !('epochs' in found)) {
-    return undefined
-  }
-  return found.epochs.termAt(last.end - 1 as Offset) === lastTerm ? extended : undefined
+  if (last === undefined || !draft.isNoted(last)) return undefined
+  return terms.some(({ term, start, end }) => term === lastTerm && start < last.end && last.end <= end)
+    ? extended
+    : undefined
 }
 
 function sourceOf (found: FoundPartition): LogSource {

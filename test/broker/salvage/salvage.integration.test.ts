@@ -222,29 +222,48 @@ t.test('a topic stays deleted if the broker has died before it removed the files
   t.notMatch((await site.salvage('late')).stdout, /orders|salvaged-/)
 })
 
-t.test('a backup without a note fills a hole that covers its end', async t => {
-  const site = await openSite(t, { hasBackup: true })
-  rmSync(site.path('late/topics', metadataGroupKey), { recursive: true })
-  site.copy(`early/topics/${metadataGroupKey}`, `late/topics/${metadataGroupKey}`)
-  for (const index of [18, 19, 20]) damage(site, values[index]!)
-  t.same((await site.salvage('late')).stdout.match(/(?<=orders partition 0: )offsets \d+ to \d+/g), [
-    'offsets 20 to 20'
-  ])
+t.test('a backup without a note fills a hole that covers its end, even without the list of terms', async t => {
+  for (const losesTerms of [false, true]) {
+    const site = await openSite(t, { hasBackup: true })
+    rmSync(site.path('late/topics', metadataGroupKey), { recursive: true })
+    site.copy(`early/topics/${metadataGroupKey}`, `late/topics/${metadataGroupKey}`)
+    if (losesTerms) rmSync(site.path('late', orders, 'leader-epochs'))
+    for (const index of [18, 19, 20]) damage(site, values[index]!)
+    t.same((await site.salvage('late')).stdout.match(/(?<=orders partition 0: )offsets \d+ to \d+/g), [
+      'offsets 20 to 20'
+    ])
+  }
+})
+
+t.test('a log from a backup that the cluster does not remember is listed as possibly undone', async t => {
+  for (const folder of ['late', 'early']) {
+    const site = await openSite(t, { hasBackup: true })
+    {
+      await using running = await site.start(folder)
+      await running.run('topic create after-restart')
+    }
+    rmSync(site.path(folder, orders), { recursive: true })
+    t.equal(/orders partition 0: .* rollback .* no note/.test((await site.salvage(folder)).stdout), folder === 'early')
+  }
 })
 
 t.test('a write that a power cut has torn ends the log, but other damage does not', async t => {
   const [disk, start] = [new RealDisk(), { offset: 0, segmentBase: 0, segmentSize: 0 } as LogPoint]
-  for (const [byte, loss] of [[0, 'its last write is torn'], [1, 'offsets 36 to 36']] as const) {
+  for (
+    const [zeros, hasSnapshot, losses] of [
+      [512, false, /^offsets 26 to 38 .*\n.*its last write is torn$/],
+      [512, true, /^offsets 26 to 32 .*$/],
+      [60, false, /^offsets 26 to 26 .*$/]
+    ] as const
+  ) {
     const site = await openSite(t)
     const { state, sequence } = (await readCheckpoint(disk, site.path('late', orders), 0))!
     const checkpoint = new Checkpoint(disk, site.path('late', orders), 0, sequence)
     await checkpoint.write({ ...state, durable: start, written: start }, false).finally(() => checkpoint.close())
     // The newest segment has only one batch.
     const [newest, path] = globSync(site.path('late', orders, '*.log')).sort().reverse() as [string, string]
-    rmSync(newest)
-    const bytes = readFileSync(path)
-    const at = bytes.indexOf(values[36]!)
-    writeFileSync(path, bytes.fill(byte, at - 60, at))
-    t.match((await site.salvage('late')).stdout.match(/^LOST.*/gm), [loss])
+    for (const file of [newest, ...hasSnapshot ? [] : globSync(site.path('late', orders, '*.snapshot'))]) rmSync(file)
+    writeFileSync(path, readFileSync(path).fill(0, 0, zeros))
+    t.match((await site.salvage('late')).stdout.match(/(?<=^LOST.*0: ).*/gm)!.join('\n'), losses)
   }
 })
