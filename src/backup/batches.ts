@@ -5,7 +5,9 @@ import {
   baseOffsetOf,
   batchBytesOf,
   BatchFault,
+  isControl,
   leaderEpochOf,
+  maxTimestampOf,
   nextOffsetOf,
   validateStoredBatch
 } from '../record/record-batch.ts'
@@ -85,3 +87,6 @@ export function* batchesOf (bytes: Uint8Array): Generator<Uint8Array> {
     yield bytes.subarray(at, at + batchBytesOf(bytes, at))
   }
 }
+
+/** Such a batch can be the same before and after a rollback. */
+export const isTimeless = (batch: Uint8Array): boolean => isControl(batch, 0) && maxTimestampOf(batch, 0) <= 0

@@ -1,8 +1,8 @@
 /** Proves how far another copy of a log has the history of the chosen one. See docs/internals/assembly.md. */
 import type { Offset } from '../../base/ids.ts'
 import { isGap } from '../../record/gap-batch.ts'
-import { crcOf, isControl, leaderEpochOf, maxTimestampOf, nextOffsetOf } from '../../record/record-batch.ts'
-import { batchesOf } from '../batches.ts'
+import { crcOf, leaderEpochOf, nextOffsetOf } from '../../record/record-batch.ts'
+import { batchesOf, isTimeless } from '../batches.ts'
 import type { Chunk, PartitionCopy } from '../manifest.ts'
 import type { CheckedReader } from './checked-reader.ts'
 import { type HeldLog, overlap, piecesOf, recordedEnd } from './holdings.ts'
@@ -110,9 +110,6 @@ export class History {
     return found
   }
 }
-
-/** Such a batch can be the same before and after a rollback. */
-const isTimeless = (batch: Uint8Array): boolean => isControl(batch, 0) && maxTimestampOf(batch, 0) <= 0
 
 /** A rollback never separates two survivors. */
 const areSurvivors = (a: HeldLog, b: HeldLog): boolean => a.source.kind === 'survivor' && b.source.kind === 'survivor'

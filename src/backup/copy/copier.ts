@@ -4,9 +4,9 @@
  */
 import type { Offset, Term } from '../../base/ids.ts'
 import { isGap } from '../../record/gap-batch.ts'
-import { baseOffsetOf, crcOf, isControl, nextOffsetOf } from '../../record/record-batch.ts'
+import { baseOffsetOf, crcOf, nextOffsetOf } from '../../record/record-batch.ts'
 import { BackupError, unlessUnusable } from '../backup-error.ts'
-import { batchesOf, intactStart, trimBatches } from '../batches.ts'
+import { batchesOf, intactStart, isTimeless, trimBatches } from '../batches.ts'
 import type { Chunk, PartitionCopy, PartitionName, StoredObject } from '../manifest.ts'
 import { chunkName, stateName } from '../names.ts'
 import { getObject, putObject, sha256Of, sizeOf } from '../objects.ts'
@@ -187,9 +187,8 @@ export class Copier {
   /** @param last  the log's batch at the copy's last offset */
   async #sharesLastMessage (copy: LogCopy, log: LogSource, last: Uint8Array | undefined): Promise<boolean> {
     if (last === undefined || crcOf(last, 0) !== copy.lastCrc) return false
-    if (!isControl(last, 0)) return true
+    if (!isTimeless(last)) return true
     // Two histories can have the same control batch at the same offset, such as a new leader's first entry.
-    // They can also differ only in control batches, which hold the jobs and the delayed messages.
     let count = 0
     for (const chunk of copy.chunks.toReversed()) {
       const stored = await getObject(this.#draft.store, chunk).catch(unlessUnusable)
@@ -198,7 +197,7 @@ export class Copier {
         const offset = baseOffsetOf(batch, 0) as Offset
         const { batches } = await this.#read(log, offset, offset + 1 as Offset, 1)
         if (++count > comparedBatchesMax || batches.length === 0 || crcOf(batches, 0) !== crcOf(batch, 0)) return false
-        if (!isControl(batch, 0)) return true
+        if (!isTimeless(batch)) return true
       }
     }
     return true
