@@ -27,6 +27,9 @@ export const metadataLog = { topic: '(metadata)', partition: 0 }
 /** Stands for every log, if a whole manifest or inventory is lost. */
 export const allLogs = { topic: '(all)', partition: 0 }
 
+/** A key for the log of a loss, which has the topic's name but not its id. */
+export const logOf = ({ topic, partition }: Pick<Loss, 'topic' | 'partition'>): string => `${topic}/${partition}`
+
 /** Returns a line for each loss. Partitions of a topic that fared alike share one. */
 export function describeLosses (losses: readonly Loss[] = []): string[] {
   return Array.from(Map.groupBy(losses, ({ topic, text }) => `${topic} ${text}`).values(), alike => {

@@ -44,6 +44,11 @@ export interface LogBounds extends LogEnd {
   readonly visibleEnd: Offset
 }
 
+/** Returns the bounds of a log that has only a snapshot. */
+export function snapshotBounds (end: Offset, lastTerm: Term): LogBounds {
+  return { firstOffset: end, previousTerm: lastTerm, logStart: end, visibleStart: end, visibleEnd: end, end, lastTerm }
+}
+
 /** The start of a pass over one of Kafka's logs. */
 export interface Pass {
   /** By the client's clock. */

@@ -1,9 +1,9 @@
 /** The copies of logs that backups and survivors hold, in one form. */
-import { groupOf, type Offset, type TopicId } from '../../base/ids.ts'
+import { groupOf, type TopicId } from '../../base/ids.ts'
 import { baseOffsetOf, nextOffsetOf } from '../../record/record-batch.ts'
 import type { Range } from '../batches.ts'
-import { type Loss, metadataLog } from '../losses.ts'
-import type { Chunk, Manifest, PartitionCopy, PartitionName } from '../manifest.ts'
+import { logOf, type Loss, metadataLog } from '../losses.ts'
+import { type Chunk, type Manifest, type PartitionCopy, type PartitionName, snapshotBounds } from '../manifest.ts'
 
 export interface Source {
   readonly kind: 'survivor' | 'backup'
@@ -36,17 +36,16 @@ export const metadataName: PartitionName = { ...metadataLog, topicId: 'metadata'
 
 /** Describes the metadata like a coordinator's partition, which is also only a snapshot. */
 export function metadataCopy ({ end, lastTerm, ...state }: Manifest['metadata']): PartitionCopy {
-  const bounds = { firstOffset: end, logStart: end, visibleStart: end, visibleEnd: end, end }
-  return { ...metadataName, ...bounds, previousTerm: lastTerm, lastTerm, state, chunks: [], cleanEnd: 0 }
+  return { ...metadataName, ...snapshotBounds(end, lastTerm), state, chunks: [], cleanEnd: 0 }
 }
 
 export function heldByBackup ({ id, createdMs, origin, metadata, partitions, losses }: Manifest): Holdings {
   const source: Source = { kind: 'backup', name: id, createdMs }
-  const listed = Map.groupBy(losses ?? [], ({ topic, partition }) => `${topic}/${partition}`)
+  const listed = Map.groupBy(losses ?? [], logOf)
   const none = origin === 'cluster' || origin === 'kafka' || losses !== undefined ? [] : undefined
   return new Map([metadataCopy(metadata), ...partitions].map(copy => [
     keyOf(copy),
-    { source, copy, losses: listed.get(`${copy.topic}/${copy.partition}`) ?? none }
+    { source, copy, losses: listed.get(logOf(copy)) ?? none }
   ]))
 }
 
@@ -83,10 +82,10 @@ export const rangeOf = (batch: Uint8Array): Range => ({ start: baseOffsetOf(batc
 export const overlap = (a: Range, b: Range): boolean => Math.max(a.start, b.start) < Math.min(a.end, b.end)
 
 /** @param parts  in ascending order */
-export function without ({ start, end }: Range, parts: readonly Range[]): Array<{ start: Offset, end: Offset }> {
+export function without ({ start, end }: Range, parts: readonly Range[]): Range[] {
   const rest = []
   for (const part of [...parts, { start: end, end }]) {
-    rest.push({ start: start as Offset, end: Math.min(part.start, end) as Offset })
+    rest.push({ start, end: Math.min(part.start, end) })
     start = Math.max(start, part.end)
   }
   return rest.filter(({ start, end }) => start < end)

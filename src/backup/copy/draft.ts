@@ -2,7 +2,8 @@
  * A draft records what a run has copied or taken over so far. The next run resumes from it, and pruning leaves its
  * objects alone. docs/internals/backup.md explains why that needs no lock.
  */
-import { groupOf, type Term } from '../../base/ids.ts'
+import type { Term } from '../../base/ids.ts'
+import { keyOf } from '../assembly/holdings.ts'
 import { BackupError, unlessUnusable } from '../backup-error.ts'
 import { listBackups } from '../catalog.ts'
 import type { PartitionCopy, PartitionName, Pass, StoredObject } from '../manifest.ts'
@@ -61,8 +62,6 @@ export function emptyCopy ({ topic, topicId, partition, state }: PartitionName &
   return { topic, topicId, partition, state, chunks: [], cleanEnd: 0, lastTerm: 0 as Term }
 }
 
-const keyOf = ({ topicId, partition }: PartitionName): string => groupOf(topicId, partition)
-
 export class Draft {
   readonly store: Store
   readonly clusterId: string
@@ -98,7 +97,7 @@ export class Draft {
   }
 
   get ({ topic, topicId, partition }: PartitionName): LogCopy {
-    return this.#copies.get(groupOf(topicId, partition)) ?? emptyCopy({ topic, topicId, partition })
+    return this.#copies.get(keyOf({ topicId, partition })) ?? emptyCopy({ topic, topicId, partition })
   }
 
   /** Whether an object belongs to a backup that the cluster remembers. */

@@ -6,7 +6,7 @@ import type { MetadataState } from '../../actors/controller/metadata/state.ts'
 import { GroupTable } from '../../actors/groups/group-table.ts'
 import type { ListedBackup } from '../../backup/catalog.ts'
 import { forEach } from '../../backup/copy/concurrency.ts'
-import { derivedKinds, type Loss, metadataLog } from '../../backup/losses.ts'
+import { derivedKinds, logOf, type Loss, metadataLog } from '../../backup/losses.ts'
 import { isCut, isOriginal, type Manifest, type Outcomes } from '../../backup/manifest.ts'
 import { getObject } from '../../backup/objects.ts'
 import type { Store } from '../../backup/stores/store.ts'
@@ -101,13 +101,13 @@ const hasWholeMetadata = ({ losses }: Manifest): boolean =>
 function logsOf (store: Store, manifest: Manifest, { topics }: MetadataState): DamagedLog[] {
   const members = new Set(topics.values().flatMap(({ partitions }) => partitions.flatMap(({ replicas }) => replicas)))
   const endsTogether = isCut(manifest) || (members.size === 1 && hasWholeMetadata(manifest))
-  const losses = Map.groupBy(manifest.losses ?? [], ({ topic, partition }) => `${topic} ${partition}`)
+  const losses = Map.groupBy(manifest.losses ?? [], logOf)
   return manifest.partitions.filter(({ topicId }) => topics.has(topicId)).map(copy => {
     const isCompacted = copy.cleanEnd > 0 || /compact/.test(topics.get(copy.topicId)!.config['cleanup.policy'] ?? '')
     return new DamagedLog({
       store,
       copy,
-      losses: losses.get(`${copy.topic} ${copy.partition}`) ?? [],
+      losses: losses.get(logOf(copy)) ?? [],
       distrustsGaps: manifest.losses === undefined && !isCompacted,
       endsTogether
     })

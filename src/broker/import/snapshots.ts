@@ -6,6 +6,7 @@ import { GroupTable } from '../../actors/groups/group-table.ts'
 import { BackupError } from '../../backup/backup-error.ts'
 import type { KafkaGroup } from '../../backup/kafka/state/groups.ts'
 import type { MovedState, MovedTopic } from '../../backup/kafka/state/moved-state.ts'
+import { snapshotBounds } from '../../backup/manifest.ts'
 import type { CutPartition, Cut, LogSource } from '../../backup/source.ts'
 import type { MemberId, Offset, Term, TopicId } from '../../base/ids.ts'
 import { featureRange } from '../../base/versions.ts'
@@ -17,15 +18,7 @@ import { metadataEntries, replicaState } from '../salvage/stored-states.ts'
 
 // A state machine's log starts at 1, so that a replica that is added later needs the snapshot.
 const [end, lastTerm] = [1 as Offset, 1 as Term]
-const bounds = {
-  firstOffset: end,
-  previousTerm: lastTerm,
-  logStart: end,
-  visibleStart: end,
-  visibleEnd: end,
-  end,
-  lastTerm
-}
+const bounds = snapshotBounds(end, lastTerm)
 const status = { firstOffset: end, end, bytes: 0, cleanEnd: 0, purgeEnd: 0 }
 const emptyLog: LogSource = {
   status: async () => status,

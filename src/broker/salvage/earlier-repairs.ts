@@ -1,7 +1,7 @@
 /** Relates a repair to the earlier ones of the same backup. See "Repairing again" in docs/internals/assembly.md. */
 import { holesIn, without } from '../../backup/assembly/holdings.ts'
 import type { ListedBackup } from '../../backup/catalog.ts'
-import { allLogs, derivedKinds, type Loss } from '../../backup/losses.ts'
+import { allLogs, derivedKinds, logOf, type Loss } from '../../backup/losses.ts'
 import type { Manifest } from '../../backup/manifest.ts'
 import { timeInId } from '../../backup/names.ts'
 
@@ -35,7 +35,6 @@ function losesAll ({ losses: own = [] }: Manifest, { losses: others = [] }: Mani
   const lostManifests = (losses: readonly Loss[]): number =>
     losses.filter(({ topic }) => topic === allLogs.topic).length
   if (lostManifests(own) !== lostManifests(others)) return lostManifests(own) > lostManifests(others)
-  const logOf = ({ topic, partition }: Loss): string => `${topic}/${partition}`
   const byLog = Map.groupBy(own, logOf)
   return others.every(loss => {
     const listed = byLog.get(logOf(loss)) ?? []

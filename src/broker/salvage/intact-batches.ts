@@ -3,6 +3,7 @@
  * replace it. A salvage may be reading the last copy, so it skips the damage and puts a gap in its place.
  */
 import type { TermRange } from '../../backup/assembly/holdings.ts'
+import type { Range } from '../../backup/batches.ts'
 import type { Offset, Term } from '../../base/ids.ts'
 import { readAt } from '../../disk/checked-file.ts'
 import { type Disk, errorCode } from '../../disk/disk.ts'
@@ -15,14 +16,8 @@ import { baseOffsetOf, batchBytesOf, leaderEpochOf, nextOffsetOf, stamp } from '
 /** The size of one read. */
 const extentBytes = 1 << 20
 
-/** The offsets `[start, end)`. */
-export interface OffsetRange {
-  readonly start: Offset
-  readonly end: Offset
-}
-
 /** Consecutive batches of one term in one file. Without a path, the extent stands for lost offsets. */
-interface Extent extends OffsetRange {
+interface Extent extends Range {
   end: Offset
   bytes: number
   term: Term
@@ -49,7 +44,7 @@ export class IntactBatches {
   }
 
   /** The lost offsets between intact batches. */
-  get holes (): OffsetRange[] {
+  get holes (): Range[] {
     return this.#extents.filter(({ path }) => path === undefined).map(({ start, end }) => ({ start, end }))
   }
 

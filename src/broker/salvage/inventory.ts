@@ -12,17 +12,17 @@ import {
   type TermRange
 } from '../../backup/assembly/holdings.ts'
 import { ifDamaged } from '../../backup/backup-error.ts'
+import type { Range } from '../../backup/batches.ts'
 import type { Manifest, PartitionCopy } from '../../backup/manifest.ts'
 import { getDocument, putDocument } from '../../backup/objects.ts'
 import type { Store } from '../../backup/stores/store.ts'
 import { isDocument, listVersions, versionName } from '../../backup/versions.ts'
-import type { OffsetRange } from './intact-batches.ts'
 
 export interface SalvagedLog<Copy = PartitionCopy> {
   /** A partition's `topic` is empty if the survivor's metadata does not name it. */
   readonly copy: Copy
   /** The offsets that damage has destroyed. */
-  readonly lost: readonly OffsetRange[]
+  readonly lost: readonly Range[]
   readonly lostTerms?: readonly TermRange[] | undefined
   /** Says why more may be missing at the log's end. */
   readonly doubt?: string | undefined

@@ -14,7 +14,7 @@ import {
   readManifest,
   repairedId
 } from '../../backup/catalog.ts'
-import { allLogs, type Loss } from '../../backup/losses.ts'
+import { allLogs, logOf } from '../../backup/losses.ts'
 import { isCut, isOriginal, type Manifest } from '../../backup/manifest.ts'
 import { objectsOf } from '../../backup/objects.ts'
 import { cryptoRandom, type RandomSource } from '../../base/prng.ts'
@@ -100,10 +100,8 @@ async function attempt ({ reader, clusterId, backups, warn, random }: Context, i
     return { manifest: repaired, source: listed, isUnchanged: true, hidesLosses }
   }
 
-  const assembled = new Set(logs.map(({ topic, partition }) => `${topic}/${partition}`))
-  const losses: Loss[] = (repaired.losses ?? []).filter(({ topic, partition }) =>
-    !assembled.has(`${topic}/${partition}`)
-  )
+  const assembled = new Set(logs.map(logOf))
+  const losses = (repaired.losses ?? []).filter(loss => !assembled.has(logOf(loss)))
   if (repaired.id !== id) {
     const text = `everything written after the backup ${repaired.id}, because the manifest of ${id} is damaged`
     losses.push({ kind: 'newest', ...allLogs, text })

@@ -1,6 +1,5 @@
 /** Finds a topic in the backups of a store, for a replay. */
 import { targetOf } from '../../actors/controller/metadata/state.ts'
-import { TransactionTable } from '../../actors/transactions/transaction-table.ts'
 import { BackupError, ifDamaged } from '../../backup/backup-error.ts'
 import { listBackups, type ListedBackup, readManifest } from '../../backup/catalog.ts'
 import type { Manifest, PartitionCopy } from '../../backup/manifest.ts'
@@ -9,8 +8,8 @@ import { outcomesOf } from '../../backup/outcomes.ts'
 import type { StoredTopic } from '../../backup/replay/replay.ts'
 import type { Store } from '../../backup/stores/store.ts'
 import { isInternal, transactionsTopic } from '../../domain/internal-topics.ts'
-import { LogEntries } from '../../replica/log-entries.ts'
-import { metadataEntries, replicaState } from './stored-states.ts'
+import { readCoordinator } from '../doubt/coordinators.ts'
+import { metadataEntries } from './stored-states.ts'
 
 /** How many of a cluster's older backups are searched for an earlier topic of the same name. */
 const earlierBackupsMax = 100
@@ -94,11 +93,9 @@ export async function storedTopic (store: Store, manifest: Manifest, name: strin
 
 async function committingProducers (store: Store, manifest: Manifest): Promise<number[]> {
   const producers: number[] = []
-  for (const { state } of copiesOf(manifest, transactionsTopic.name)) {
-    const table = new TransactionTable()
-    replicaState(new LogEntries(table), await getObject(store, state))
-    for (const { phase, isCommit, writer } of table.rows.values()) {
-      if (phase === 'ending' && isCommit && writer !== null) producers.push(writer.producerId)
+  for (const copy of copiesOf(manifest, transactionsTopic.name)) {
+    for (const [producerId, { phase, isCommit }] of await readCoordinator(store, copy)) {
+      if (phase === 'ending' && isCommit) producers.push(producerId)
     }
   }
   return producers

@@ -2,7 +2,7 @@
 import { PartitionState } from '../../actors/partition/partition-state.ts'
 import type { TermRange } from '../../backup/assembly/holdings.ts'
 import type { Range } from '../../backup/batches.ts'
-import type { LogBounds } from '../../backup/manifest.ts'
+import { type LogBounds, snapshotBounds } from '../../backup/manifest.ts'
 import type { Offset, Term } from '../../base/ids.ts'
 import { readChecked } from '../../disk/checked-file.ts'
 import type { Disk } from '../../disk/disk.ts'
@@ -20,7 +20,7 @@ import { isGap } from '../../record/gap-batch.ts'
 import { baseOffsetOf, isHidden, nextOffsetOf } from '../../record/record-batch.ts'
 import type { LogEntries, StateMachine } from '../../replica/log-entries.ts'
 import { visibleStartIn } from '../../replica/replica-state.ts'
-import { IntactBatches, type OffsetRange } from './intact-batches.ts'
+import { IntactBatches } from './intact-batches.ts'
 import { replicaState } from './stored-states.ts'
 import { findTear } from './torn-write.ts'
 
@@ -42,7 +42,7 @@ export interface SurvivingLog {
   /** The state with which a replica starts its log at the first offset. */
   readonly state: Uint8Array
   readonly batches: IntactBatches
-  readonly lost: readonly OffsetRange[]
+  readonly lost: readonly Range[]
 }
 
 export interface SurvivingPartition extends SurvivingLog {
@@ -150,21 +150,8 @@ export async function readStateMachine (
     entries.apply(batch)
     entries.commit(end)
   })
-  const lastTerm = termBefore(files, batches, end)
-  return {
-    bounds: {
-      firstOffset: end,
-      previousTerm: lastTerm,
-      logStart: end,
-      visibleStart: end,
-      visibleEnd: end,
-      end,
-      lastTerm
-    },
-    state: state.snapshot(end),
-    batches,
-    lost: lostAfter(files, batches, end)
-  }
+  const bounds = snapshotBounds(end, termBefore(files, batches, end))
+  return { bounds, state: state.snapshot(end), batches, lost: lostAfter(files, batches, end) }
 }
 
 /**
@@ -210,13 +197,13 @@ function termBefore ({ epochs }: SurvivingFiles, batches: IntactBatches, offset:
 }
 
 /** Returns the offsets below `end` whose segments are missing, although they were never deleted. */
-function lostBefore ({ checkpoint }: SurvivingFiles, end: Offset): OffsetRange[] {
+function lostBefore ({ checkpoint }: SurvivingFiles, end: Offset): Range[] {
   const start = checkpoint?.logStartOffset ?? end
   return start < end ? [{ start, end }] : []
 }
 
 /** Returns the offsets from `start` on that the log is known to have held. */
-function lostAfter ({ checkpoint, bases, torn }: SurvivingFiles, batches: IntactBatches, start: Offset): OffsetRange[] {
-  const end = Math.max(batches.end, checkpoint?.written.offset ?? 0, bases.at(-1) ?? 0, torn?.end ?? 0) as Offset
+function lostAfter ({ checkpoint, bases, torn }: SurvivingFiles, batches: IntactBatches, start: Offset): Range[] {
+  const end = Math.max(batches.end, checkpoint?.written.offset ?? 0, bases.at(-1) ?? 0, torn?.end ?? 0)
   return end > start ? [{ start, end }] : []
 }
