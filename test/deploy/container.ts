@@ -11,6 +11,7 @@ import { projectRoot } from '../../bench/harness.ts'
 import { runProgram, Server } from '../../bench/process-stats.ts'
 import { startCommand } from '../../bench/start-command.ts'
 import { formatAddress } from '../../src/base/address.ts'
+import { run } from './tools.ts'
 
 export interface Hosts {
   readonly places: ReadonlyArray<{ readonly host: string }>
@@ -137,4 +138,9 @@ export class Container {
       await once(proxy.listen(Number(port), '127.0.0.1').unref(), 'listening')
     }
   }
+}
+
+/** Runs commands from the manual in a shell that knows `ringmq`. */
+export async function runPasted (commands: string): Promise<void> {
+  await run('bash', '-ec', `cli=("$@"); ringmq() { "\${cli[@]}" "$@"; }\n${commands}`, 'bash', ...ringmq)
 }

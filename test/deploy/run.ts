@@ -3,7 +3,7 @@
  * processes in network namespaces of this run, and uses the brokers from inside and outside.
  */
 import assert from 'node:assert/strict'
-import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { globSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { parseAllDocuments } from 'yaml'
@@ -11,8 +11,9 @@ import { projectRoot } from '../../bench/harness.ts'
 import { runProgram, Server } from '../../bench/process-stats.ts'
 import { RingMQ, type RingMQOptions } from '../../src/client/index.ts'
 import { enterNamespaces, isInside, NamespaceNetwork } from '../cluster/namespaces.ts'
+import { sectionsOf } from '../docs/pages.ts'
 import { SecurityFolder } from '../security/kit.ts'
-import { Container, ringmq } from './container.ts'
+import { Container, ringmq, runPasted } from './container.ts'
 import { containerOf } from './pod.ts'
 import { chart, deployRoot, run } from './tools.ts'
 
@@ -103,16 +104,17 @@ function secretOf (name: string, folder: string): object {
   return { kind: 'Secret', metadata: { name }, data: Object.fromEntries(files) }
 }
 
-/** Runs the unit's command, which needs the `dist` that `npm ci` builds. */
+/** Runs the unit's command, which needs the `dist` that `npm ci` builds, and the manual's restore. */
 async function systemd (): Promise<void> {
   await run(ringmq[0]!, ...ringmq.slice(1), 'security', 'init', join(root, 'init'), 'localhost')
   const security = new SecurityFolder(join(root, 'init'))
-  const read = (name: string): string =>
-    readFileSync(join(deployRoot, 'systemd', name), 'utf8')
+  const relocate = (text: string): string =>
+    text
       .replaceAll('/opt/ringmq', projectRoot)
       .replace('/etc/ringmq/security', security.paths.brokerDir)
       .replace(/\/(etc|var\/\w+)\/ringmq/g, (_, folder: string) => join(root, folder === 'etc' ? '' : folder))
       .replace('broker-1.example.net', 'localhost')
+  const read = (name: string): string => relocate(readFileSync(join(deployRoot, 'systemd', name), 'utf8'))
   const units = ['ringmq.service', 'ringmq-backup.service', 'ringmq-backup.timer']
   for (const name of [...units, 'broker.yaml']) writeFileSync(join(root, name), read(name))
   // It reports an unknown key or value only as a warning.
@@ -120,13 +122,32 @@ async function systemd (): Promise<void> {
   assert.doesNotMatch(stderr, /ringmq(-backup)?\.(service|timer)/)
   await run('systemd-analyze', 'security', '--offline=true', '--threshold=30', join(root, 'ringmq.service'))
   const [command, ...args] = /^ExecStart=(.*)/m.exec(read('ringmq.service'))![1]!.split(' ')
-  const broker = await Server.start(
-    { name: 'ringmq', command: command!, args, logFile: join(root, 'output') },
-    async () => (await fetch('http://127.0.0.1:9092/ready')).ok
-  )
+  const start = async () =>
+    await Server.start(
+      { name: 'ringmq', command: command!, args, logFile: join(root, 'output') },
+      async () => (await fetch('http://127.0.0.1:9092/ready')).ok
+    )
+  const broker = await start()
   assert.match(await security.getText({ address: 'localhost:9092' }, '/ui'), /<html/)
   assert.equal((await security.getJson({ address: 'localhost:9092' }, '/api/v1/brokers') as any).items.length, 1)
+  const client = new RingMQ({ brokers: 'localhost:9092', ...security.login() })
+  const store = relocate('/var/backups/ringmq')
+  mkdirSync(store, { recursive: true })
+  await client.admin().createTopic({ name: 'saved' })
+  await runPasted(`ringmq backup create --store '${store}' --profile '${root}/init/profile.yaml'`)
+  await client.admin().createTopic({ name: 'later' })
+  await client.close()
   await broker.stop()
+
+  const [id] = /\d{8}-\d{6}-\w+/.exec(globSync('backups/*/*', { cwd: store })[0]!)!
+  const { blocks } = sectionsOf('docs/operations/deploy.md').find(({ heading }) => heading === 'Restore a backup')!
+  await assert.rejects(runPasted(`ID=unknown\n${relocate(blocks[0]!.code)}`))
+  await runPasted(`ID=${id}\n${relocate(blocks[0]!.code)}`)
+  assert.equal(globSync(relocate('/var/lib/ringmq-*/meta/identity')).length, 1, 'the old data is kept')
+  const restored = await start()
+  const topics = await security.getText({ address: 'localhost:9092' }, '/api/v1/topics')
+  assert.deepEqual(topics.match(/"(saved|later)"/g), ['"saved"'])
+  await restored.stop()
 }
 
 /** Writes through one listener, also during `meanwhile`, and reads every message once through the other. */

@@ -10,7 +10,7 @@ const read = (path: string): string => readFileSync(join(root, path), 'utf8')
 /** These pages need a bucket, Kubernetes or systemd, so `followGuide` cannot run them. */
 const testedElsewhere: Readonly<Record<string, string>> = {
   'docs/operations/backup-s3.md': 'test/backup/s3.integration.test.ts',
-  'docs/operations/deploy.md': 'test/deploy/machine/systemd.sh',
+  'docs/operations/deploy.md': 'test/deploy/run.ts',
   'docs/operations/kubernetes.md': 'test/deploy/kubernetes/release.ts'
 }
 
@@ -26,7 +26,7 @@ const checklists = [
 
 const destroys =
   /(?<![\w-])(?:rm|truncate|kubectl delete|etcdctl del|ringmq \w+ (?:delete|drop|purge))\b(?![^;&]*--dry-run)/
-const saves = /\b(?:cp -a|tar -c\w+|ringmq backup (?:create|verify)) /
+const saves = /\b(?:cp -a|tar -c\w+|ringmq backup (?:create|verify)|kubectl wait job\/\w+ --for=condition=complete) /
 
 /** The commands that would destroy something even if nothing had been saved. */
 const unsafeIn = (script: string): string[] =>

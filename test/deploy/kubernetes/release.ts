@@ -4,7 +4,7 @@ import { mkdtempSync, writeFileSync } from 'node:fs'
 import { resolve } from 'node:path'
 import { sectionsOf } from '../../docs/pages.ts'
 import { until } from '../../until.ts'
-import { Container, type ContainerSpec, type Hosts } from '../container.ts'
+import { Container, type ContainerSpec, type Hosts, runPasted } from '../container.ts'
 import { containerOf } from '../pod.ts'
 import { chart, run } from '../tools.ts'
 import { kubectl, list } from './control-plane.ts'
@@ -45,32 +45,39 @@ export class Release {
     this.brokers = await Container.startAll(await specsOf(this.pods), newFolder(), this.#hosts)
   }
 
-  /** Runs the job of the CronJob, and returns its output. */
-  async backUp (): Promise<string> {
-    await kubectl('create job now --from=cronjob/mq-ringmq-backup')
-    const pods = async () => await list('pods --selector=job-name=now')
+  /** Runs the backup job `name` once it exists, and returns the backup's id. */
+  async runBackup (name: string): Promise<string> {
+    const pods = async () => await list(`pods --selector=job-name=${name}`)
     await until(async () => (await pods()).length === 1)
-    const [spec] = await specsOf(await pods())
+    const [pod] = await pods()
+    const [spec] = await specsOf([pod])
     assert.deepEqual(spec!.hostNames, [], 'no Service sends clients to the pod of a backup')
     const output = await new Container(spec!, newFolder(), this.#hosts, this.#hosts.places.length - 1).complete()
-    await kubectl('delete job now --cascade=foreground')
-    return output
+    await kubectl(`patch pod ${pod.metadata.name} --subresource=status --patch={"status":{"phase":"Succeeded"}}`)
+    await kubectl(`wait job/${name} --for=condition=complete`)
+    return /\d{8}-\d{6}-\w+/.exec(output)![0]
   }
 
   /** Follows the manual's steps for a restore, and calls `check` when the brokers are ready after each. */
   async restore (id: string, check: () => Promise<void>): Promise<void> {
-    const { blocks } = sectionsOf('docs/operations/kubernetes.md').find(({ heading }) =>
-      heading === 'Restore a backup'
-    )!
-    const claims = async () => new Set((await list('pvc')).map(({ metadata }) => metadata.uid))
+    const [install, upgrade, cleanUp] = commandsOf('Restore a backup') as [string, string, string]
+    const claims = async () =>
+      new Set((await list('pvc --selector=app.kubernetes.io/instance=mq')).map(({ metadata }) => metadata.uid))
     const oldClaims = await claims()
-    for (const { code } of blocks) {
+    await assert.rejects(runPasted(`ID=\n${install}`))
+    assert.equal((await list('statefulsets')).length, 1, 'without an id, nothing is removed')
+    for (const commands of [install, upgrade]) {
       await this.#stop()
-      await run('sh', '-ec', `ID=${id}\n${code.replaceAll('deploy/helm/ringmq', `'${chart}'`)}`)
+      await runPasted(`ID=${id}\n${commands}`)
       await this.start()
       await check()
     }
-    assert(oldClaims.isSubsetOf(await claims()), 'the old volumes are kept')
+    const allClaims = await claims()
+    assert(oldClaims.isSubsetOf(allClaims), 'the old volumes are kept')
+    const [newId] = await Promise.all([this.runBackup('restored'), runPasted(cleanUp)])
+    assert.notEqual(newId, id)
+    assert.deepEqual(await claims(), allClaims.difference(oldClaims))
+    await kubectl('delete jobs --all --cascade=foreground')
   }
 
   /** Removes the release and the volumes of its brokers. */
@@ -84,6 +91,11 @@ export class Release {
     await Promise.all(this.brokers.map(async broker => await broker.stop()))
   }
 }
+
+export const commandsOf = (section: string): string[] =>
+  sectionsOf('docs/operations/kubernetes.md').find(({ heading }) => heading === section)!.blocks.map(({ code }) =>
+    code.replaceAll('deploy/helm/ringmq', `'${chart}'`)
+  )
 
 const newFolder = (): string => resolve(mkdtempSync('pods-'))
 

@@ -7,7 +7,6 @@
  * kubernetes-client etcd`. A failed run leaves its logs in the folder that it prints first.
  */
 import assert from 'node:assert/strict'
-import { randomUUID } from 'node:crypto'
 import { once } from 'node:events'
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { connect, createServer } from 'node:net'
@@ -19,10 +18,10 @@ import { startSeaweed } from '../../backup/seaweed.ts'
 import { enterNamespaces, isInside, NamespaceNetwork } from '../../cluster/namespaces.ts'
 import { SecurityFolder } from '../../security/kit.ts'
 import { until } from '../../until.ts'
-import { type Hosts, ringmq } from '../container.ts'
+import { type Hosts, ringmq, runPasted } from '../container.ts'
 import { run } from '../tools.ts'
 import { kubectl, list, startControlPlane } from './control-plane.ts'
-import { Release } from './release.ts'
+import { commandsOf, Release } from './release.ts'
 
 const parts: Record<string, () => Promise<void>> = { values, probes, bucket, claim }
 const chosen = process.argv.length > 2 ? process.argv.slice(2) : Object.keys(parts)
@@ -126,19 +125,12 @@ async function bucket (): Promise<void> {
   await once(proxy.listen(9000, '10.77.0.2'), 'listening')
   const variables = Object.entries({ ...seaweed.env, AWS_ENDPOINT_URL: 'http://10.77.0.2:9000' })
   writeFileSync('bucket.env', variables.map(pair => pair.join('=')).join('\n'))
-  await kubectl('create secret generic bucket --from-env-file=bucket.env')
 
-  const text = `backup: { schedule: "0 * * * *", store: "${seaweed.url}", storeSecret: bucket, extraArgs: [--json] }`
-  const security = await followNotes(await release.apply(text))
+  const security = await followNotes(await release.apply(''))
   await release.start()
-  writeFileSync('backup.password', randomUUID())
-  await asAdmin('user add backup --password-file backup.password')
-  await asAdmin('acl grant --user backup --role backup')
-  await kubectl(
-    'create secret generic mq-ringmq-backup --from-file=password=backup.password --from-file=security/ca.pem'
-  )
   await produce(security.login())
-  const { id } = JSON.parse(await release.backUp())
+  await runPasted(commandsOf('Make backups').join('').replace('s3://backups/ringmq', seaweed.url))
+  const id = await release.runBackup('now')
 
   startups.length = 0
   await release.restore(id, async () => {
@@ -146,7 +138,6 @@ async function bucket (): Promise<void> {
     assert(await isLive(release, 0))
     await checkMessages(security.login())
   })
-  assert.notEqual(JSON.parse(await release.backUp()).id, id)
   await release.destroy()
   await seaweed.close()
 }
@@ -164,8 +155,8 @@ async function claim (): Promise<void> {
   await release.apply(text, 'replicas=1')
   await release.start()
   await produce()
-  const { id } = JSON.parse(await release.backUp())
-  await release.restore(id, checkMessages)
+  await kubectl('create job now --from=cronjob/mq-ringmq-backup')
+  await release.restore(await release.runBackup('now'), checkMessages)
   await release.destroy()
 }
 
@@ -186,7 +177,7 @@ async function ipv6Hosts (): Promise<Hosts> {
 /** Runs the commands that Helm has printed for creating the brokers' Secret. */
 async function followNotes (notes: string): Promise<SecurityFolder> {
   const commands = notes.match(/^ +(ringmq security init|kubectl .* create secret) .*/gm)!
-  await run('sh', '-ec', commands.join('\n').replace('ringmq', '"$@"'), 'sh', ...ringmq)
+  await runPasted(commands.join('\n'))
   return new SecurityFolder('security')
 }
 
