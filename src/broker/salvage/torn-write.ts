@@ -15,6 +15,7 @@ import { nextOffsetOf } from '../../record/record-batch.ts'
 const sectorBytes = 512
 /** A batch begins with its offset, whose first bytes are zeros even if it is intact. */
 const offsetBytes = 8
+const tailBytes = 32
 
 /**
  * Returns the offsets from the tear to the end of the intact batches after it, if there are any.
@@ -50,8 +51,12 @@ export async function findTear (
   }
 }
 
-/** A sector that was never written reads as zeros, apart from what it shares with the previous write. */
+/**
+ * A sector that was never written reads as zeros, apart from what it shares with the previous write. Zeros directly
+ * before the next batch count too, so that this need not assume that the buffers of one write arrive together.
+ */
 function lacksSector (bytes: Buffer, position: number): boolean {
   const head = bytes.subarray(0, Math.max(offsetBytes, sectorBytes - position % sectorBytes))
-  return head.every(byte => byte === 0) || bytes.includes(Buffer.alloc(sectorBytes - offsetBytes))
+  return [head, bytes.subarray(-tailBytes)].some(part => part.every(byte => byte === 0)) ||
+    bytes.includes(Buffer.alloc(sectorBytes - offsetBytes))
 }
