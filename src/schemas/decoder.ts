@@ -5,7 +5,7 @@ import { beforeDeadline } from '../client/deadlines.ts'
 import { RegistryError, tooSlow } from './registry-client.ts'
 import type { Registry, Wanted } from './registry.ts'
 import { decodeFrame, type Decoding, jsonSchema, type Schema } from './schema.ts'
-import type { Frame, Part } from './wire.ts'
+import { beginsAsJson, type Frame, type Part } from './wire.ts'
 
 /** After this many doubtful ids have failed in a period, the bytes are evidently something else, such as numbers. */
 const falseIdsMax = 5
@@ -30,7 +30,11 @@ export class Decoder {
   }
 
   async decode (frame: Frame, part: Part): Promise<Decoding> {
-    const { id, rest, payload = rest, isDoubtful = false } = frame
+    const { id, rest, payload = rest, isDoubtful = false, foreign } = frame
+    if (foreign !== undefined) {
+      const reason = `the bytes seem to be in ${foreign}'s own format, which is not supported`
+      return isDoubtful ? { doubt: reason } : { error: reason }
+    }
     const registry = this.#registry
     const wanted = { id, subject: `${this.#topic}-${part}`, isDoubtful }
     const found = isError(registry) ? registry : registry.known(wanted) ?? await this.#lookUp(registry, wanted)
@@ -40,7 +44,7 @@ export class Decoder {
     }
     if (isDoubtful && isMiss(found)) return { doubt: found.message }
     // A JSON object or array is recognized without its schema.
-    const plain = payload[0] === 0x7b || payload[0] === 0x5b ? decodeFrame(jsonSchema, frame) : undefined
+    const plain = beginsAsJson(payload) ? decodeFrame(jsonSchema, frame) : undefined
     const outage = found instanceof RegistryError && found.problem !== 'notFound' ? found.problem : undefined
     return plain?.json === undefined ? { error: found.message, outage, schema: { id } } : plain
   }

@@ -1,4 +1,5 @@
 /** Looks up schemas and their references in a registry, and caches them. It never registers one. */
+import { getHeapStatistics } from 'node:v8'
 import * as v from 'valibot'
 import { systemClock } from '../base/clock.ts'
 import { timeoutSignal } from '../base/host/real-timers.ts'
@@ -13,16 +14,19 @@ export const registryLimits = {
   lookupMs: 15_000,
   lookupsMax: 64,
   referencesMax: 200,
-  /** This bounds the cached schemas, and separately the failures, so that those cannot displace schemas. */
-  entriesMax: 1000,
-  /** The memory of all cached schemas. The console's smallest heap has 96 MiB. */
+  /** The memory of one schema. The console's smallest heap has 96 MiB. */
   heapBytesMax: 16 * 2 ** 20,
+  /** The memory of all cached schemas. A search among more than fit may have to ask the registry for each message. */
+  cacheBytesMax: Math.min(getHeapStatistics().heap_size_limit / 7, 128 * 2 ** 20),
+  failuresMax: 1000,
   failureMs: 5000,
   /** A registry that has lost its data gives the same ids to other schemas, so those in use are read again. */
   refreshMs: 60_000
 }
 /** This leaves connections for the lookups that somebody waits for. */
 const refreshesMax = 4
+/** The memory that even the smallest schema takes in the cache. */
+const entryBytes = 1500
 
 const registered = v.object({
   schema: v.string(),
@@ -133,14 +137,14 @@ export class Registry {
   }
 
   async #cache (key: string, wanted: Wanted): Promise<Schema | Error> {
-    const { entriesMax, heapBytesMax, failureMs } = this.#limits
+    const { cacheBytesMax, failuresMax, failureMs } = this.#limits
     this.#failures.delete(key)
     try {
       const schema = await this.#load(wanted, this.#deadline())
       this.#heapBytes += schema.heapBytes - (this.#schemas.get(key)?.schema.heapBytes ?? 0)
       this.#schemas.delete(key)
       for (const [oldest, entry] of this.#schemas) {
-        if (this.#schemas.size < entriesMax && this.#heapBytes <= heapBytesMax) break
+        if (this.#heapBytes + (this.#schemas.size + 1) * entryBytes <= cacheBytesMax) break
         this.#schemas.delete(oldest)
         this.#heapBytes -= entry.schema.heapBytes
       }
@@ -150,7 +154,7 @@ export class Registry {
       const error = cause instanceof RegistryError
         ? cause
         : new CodecError(`schema ${wanted.id} cannot be used: ${(cause as Error).message}`)
-      if (this.#failures.size >= entriesMax) this.#failures.delete(this.#failures.keys().next().value!)
+      if (this.#failures.size >= failuresMax) this.#failures.delete(this.#failures.keys().next().value!)
       this.#failures.set(key, { error, untilMs: systemClock.monotonicMs() + failureMs })
       return error
     }

@@ -10,7 +10,7 @@ import {
   type ProtobufSchema,
   type SchemaSource
 } from './codec.ts'
-import { type Frame, type SchemaId, Varints } from './wire.ts'
+import { afterVarint, type Frame, type SchemaId, varintAt } from './wire.ts'
 
 export type Format = 'avro' | 'protobuf' | 'json'
 
@@ -102,9 +102,8 @@ export function asRegistered (schema: Schema): Schema {
 
 export function decodeFrame ({ format, message }: Schema, { id, rest, payload }: Frame): Decoding {
   try {
-    const varints = new Varints(rest)
-    const indexes = format === 'protobuf' ? readIndexes(varints) : undefined
-    const bytes = payload ?? rest.subarray(varints.at)
+    const { indexes, end } = format === 'protobuf' ? readIndexes(rest) : { end: 0 }
+    const bytes = payload ?? rest.subarray(end)
     const codec = message(indexes, bytes)
     const json = codec.decode(bytes)
     return { json, schema: { id, format, name: codec.name || undefined } }
@@ -115,11 +114,14 @@ export function decodeFrame ({ format, message }: Schema, { id, rest, payload }:
 }
 
 /** Reads a count, and that many indexes. The count 0 is short for the file's first message. */
-function readIndexes (varints: Varints): number[] {
-  const count = varints.next()
-  if (count === 0) return [0]
-  const indexes = Array.from({ length: count <= codecLimits.depthMax ? count : 0 }, () => varints.next())
-  if (indexes.length > 0 && indexes.every(index => index >= 0)) return indexes
+function readIndexes (bytes: Uint8Array): { indexes: number[], end: number } {
+  const count = varintAt(bytes, 0)
+  const indexes = count === 0 ? [0] : []
+  let end = afterVarint(bytes, 0)
+  for (; indexes.length < count && count <= codecLimits.depthMax; end = afterVarint(bytes, end)) {
+    indexes.push(varintAt(bytes, end))
+  }
+  if (end <= bytes.length && indexes.length > 0 && indexes.every(index => index >= 0)) return { indexes, end }
   throw new CodecError('the message indexes are damaged')
 }
 

@@ -3,6 +3,7 @@ import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { existsSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { deflateSync } from 'node:zlib'
 import t from 'tap'
 import { adopt } from '../../bench/process-stats.ts'
 import { useCurrentBuild } from '../../scripts/build/current.mjs'
@@ -15,14 +16,16 @@ import { open } from '../console/http-kit.ts'
 import { freePort } from '../ports.ts'
 import { openSecuredBroker, securityFolder } from '../security/kit.ts'
 import { until } from '../until.ts'
-import { avroOrder, framed, guid, lamp, lamps, serveRegistry, shop } from './registry-kit.ts'
+import { avroOrder, framed, guid, lamp, lamps, type Routes, serveRegistry, shop } from './registry-kit.ts'
 
 t.setTimeout(300_000)
 
 /** 8,192 items of one byte each become a MiB of JSON. */
 const wide = { type: 'array', items: { type: 'enum', name: 'Wide', symbols: ['w'.repeat(125)] } }
-const registry = await serveRegistry(t, {
+const manyIds = Array.from({ length: 1100 }, (_, index) => 1000 + index)
+const routes: Routes = {
   ...shop,
+  ...Object.fromEntries(manyIds.map(id => [`schemas/ids/${id}`, { schema: '"int"' }])),
   'subjects/typed-key/versions/latest': { id: 4 },
   'subjects/typed-value/versions/latest': { id: 1 },
   'schemas/ids/5': { schema: JSON.stringify(wide) },
@@ -32,7 +35,8 @@ const registry = await serveRegistry(t, {
     schema: Array.from({ length: 7000 }, (_, index) => `message M${index} {}`).join('')
   },
   'schemas/ids/9' () {}
-})
+}
+const registry = await serveRegistry(t, routes)
 const broker = await openBroker(t, { threads: 1, httpConsole: 'on', schemaRegistryUrl: registry.url })
 const [client, api] = [connect(t, broker), apiOf(broker.address)]
 const ok = okOf(api)
@@ -83,8 +87,19 @@ await t.test('without a registry, a search says what it could not read', async t
   }
   t.equal((await api('GET /topics/json/messages?json=price=20')).json.items.length, 1)
   t.same((await api('GET /topics/avro/messages?json=price=20&key=other')).json.incomplete, [], 'it could not match')
-  t.equal((await api('GET /topics/avro/messages/export?contains=book')).status, 200)
-  t.equal((await api('GET /topics/avro/messages/export?json=price=20')).status, 200)
+  const late = [...Array(1001).fill(lamp), lamps.avro.value]
+  await connect(t, bare).producer().sendBatch(late.map(value => ({ topic: 'late', value })))
+  for (const [topic, query, ...expected] of [
+    ['avro', 'contains=book', 200, 'UNDECODED_MESSAGE'],
+    ['avro', 'json=price=20', 200, 'UNDECODED_MESSAGE'],
+    ['avro', 'json=price=20&undecoded=fail', 503, undefined],
+    ['json', 'json=price=20', 200, undefined],
+    ['late', 'json=price=20', 200, 'UNKNOWN'],
+    ['late', '', 200, undefined]
+  ]) {
+    const { status, headers } = await api(`GET /topics/${topic}/messages/export?${query}`)
+    t.same([status, headers['ringmq-incomplete']], expected, `an export of ${topic} with ${query}`)
+  }
   t.same((await api('GET /topics/avro/subjects')).json, { key: null, value: null })
   const messages = [{ value: { subject: 'orders', text: lamp } }]
   t.equal((await api('POST /topics/avro/messages/batch', { messages })).json.code, 'NO_SCHEMA_REGISTRY')
@@ -100,6 +115,37 @@ await t.test('without a registry, a search says what it could not read', async t
   await api('GET /topics/avro/messages?contains=book&wait=100ms')
   await producer.send({ topic: 'avro', value: framed(1, [8], 'book', [2]) })
   t.has((await waiting).json, { items: [{ offset: 1 }], incomplete: undecoded }, 'a wait still lasts until a match')
+})
+
+await t.test('a search says that it cannot read the formats of AWS Glue and Apicurio', async t => {
+  const [avro, id] = [[...lamps.avro.value.subarray(5)], [0, 0, 0, 0, 0, 0, 0, 1]]
+  const headers = { trace: null, 'apicurio.value.globalId': Buffer.from(id) }
+  for (const [topic, message] of Object.entries({
+    Glue: { value: Buffer.from([3, 0, ...Buffer.alloc(16, 7), ...avro]) },
+    'Glue-zlib': { value: Buffer.from([3, 5, ...Buffer.alloc(16, 7), ...deflateSync(lamp)]) },
+    Apicurio: { value: Buffer.from([0, ...id, ...avro]) },
+    'Apicurio-header': { value: Buffer.from(avro), headers },
+    'Apicurio-null-first': { value: Buffer.from([0, 2, ...avro]), headers }
+  })) {
+    await client.producer().sendBatch([{ topic, value: 'plain', headers: { a: 'b' } }, { topic, ...message }])
+    const detail = `${topic.split('-')[0]}'s own format`
+    t.match((await ok(`GET /topics/${topic}/messages?json=price=20`)).incomplete, [{ ...undecoded[0], detail }], topic)
+    t.match(await cli('consume', topic, '--decode'), { code: 0, stderr: detail })
+  }
+  t.equal((await api('GET /topics/Glue/messages/export?json=price=20')).status, 503)
+  t.equal((await api('GET /topics/Glue/messages/export?json=price=20&undecoded=skip')).status, 200)
+  await client.producer().send({ topic: 'readable', key: Buffer.from([...id, ...id]), value: lamp, headers })
+  t.same((await ok('GET /topics/readable/messages?contains=book')).incomplete, [], 'two numbers, and plain JSON')
+})
+
+await t.test('a second search among 1,100 schemas needs no registry', async t => {
+  await client.producer().sendBatch(manyIds.map(id => ({ topic: 'many', value: framed(id, [2]) })))
+  await until(async () => {
+    const { done, incomplete } = await ok('GET /topics/many/messages?json=price=20')
+    return done && incomplete.length === 0
+  })
+  for (const id of manyIds) delete routes[`schemas/ids/${id}`]
+  t.same((await ok('GET /topics/many/messages?json=price=20')).incomplete, [])
 })
 
 await t.test('while the registry hangs, messages show as bytes with the reason', async t => {
@@ -192,6 +238,25 @@ await t.test('delayed messages, schedules, reads of groups and dead letters are 
   t.match((await cli('dlq', 'show', '0-0', '--topic', 'header', '--decode', ...atRegistry)).stdout, `value: ${lamp}`)
 })
 
+await t.test('dead letters are chosen by their decoded keys, and unreadable keys are reported', async t => {
+  const [topic, path] = ['failed', '/dead-letters/failed/failing']
+  await client.admin().createTopic({ name: topic })
+  const letters = client.deadLetters({ topic, group: 'failing', retry: { maxRetries: 0 } })
+  for (const [offset, key] of [framed(4, [14]), framed(4, [16]), framed(404, [14])].entries()) {
+    await letters.handleFailedMessage({ topic, partition: 0, offset, key, value: lamp }, new Error(`error ${offset}`))
+  }
+  await until(async () => (await ok(`GET ${path}/letters?key=7`)).items.length === 1)
+  t.has(await ok(`GET ${path}/letters?key=7`), { items: [{ offset: 0 }], incomplete: undecoded })
+  t.same((await ok(`GET ${path}/letters?key=7&error=0`)).incomplete, [])
+  t.has(await ok(`POST ${path}/drop`, { key: '7' }), { count: 1, incomplete: undecoded })
+
+  const dlq = async (...args: string[]) => await cli('dlq', ...args, '--topic', topic, '--key', '8')
+  for (const action of ['list', 'drop']) t.match(await dlq(action), { code: 0, stderr: /^note: .*add --decode\n$/ })
+  t.match(await dlq('list', '--error', '1', '--decode', ...atRegistry), { code: 0, stdout: /0-1\W+8\W/ })
+  t.match(await dlq('redrive', '--decode', ...atRegistry), { code: 1, stdout: 'tries 1 dead', stderr: 'incomplete' })
+  t.same((await Array.fromAsync(letters.list())).map(({ offset }) => offset), [2])
+})
+
 await t.test('the CLI finds a decoded key in any partition, and copies the original bytes', async t => {
   await client.admin().createTopic({ name: 'keyed', partitions: 5 })
   for (const key of [largest, '9223372036854775806']) {
@@ -219,6 +284,7 @@ await t.test('the CLI finds a decoded key in any partition, and copies the origi
 await t.test('a key is found by the JSON with which it was sent', async t => {
   const key = '{"item": "a lamp", "price": 20}'
   await cli('produce', 'spaced', 'found', '--key', key, '--key-subject', 'orders', ...atRegistry)
+  t.match(await cli('consume', 'spaced', '--key', key), { code: 0, stdout: /^$/, stderr: 'add --decode' })
   t.equal((await cli('consume', 'spaced', '--key', key, ...atRegistry)).stdout, 'found\n')
   await until(async () => (await ok(`GET /topics/spaced/messages?key=${encodeURIComponent(key)}`)).items.length === 1)
 })

@@ -24,7 +24,7 @@ async function open (t: Test, routes: Routes, { waitMs = 60_000, ...limits }: Re
 }
 
 t.test('schemas and misses are asked for once, within the bounds of the cache', async t => {
-  const { decode, requests, registry } = await open(t, shop, { entriesMax: 2 })
+  const { decode, requests, registry } = await open(t, shop, { failuresMax: 2, cacheBytesMax: 7000 })
   t.same(await Promise.all([decode(lamps.avro.value), decode(lamps.avro.value)]), [lamp, lamp])
   for (const id of [7, 8, 9, 9]) t.equal(await decode(framed(id)), `the schema registry has no schema ${id}`)
   t.same([await decode(lamps.avro.value), requests.length, registry.known(wanted(7))], [lamp, 7, undefined])
@@ -32,7 +32,7 @@ t.test('schemas and misses are asked for once, within the bounds of the cache', 
   t.equal(registry.known(wanted(1)), undefined)
 
   const routes = { ...shop }
-  const small = await open(t, routes, { heapBytesMax: 1600, failureMs: 0 })
+  const small = await open(t, routes, { cacheBytesMax: 4000, failureMs: 0 })
   await small.decode(lamps.avro.value)
   t.match(await small.decode(framed(9, [2])), 'has no schema')
   routes['schemas/ids/9'] = { schema: '"int"'.padEnd(200) }
@@ -45,7 +45,7 @@ t.test('the cache counts the memory of a schema, however short its text is', asy
     schema: Array.from({ length }, (_, index) => `message M${index} {}`).join('')
   })
   const routes = { 'schemas/ids/1': dense(50), 'schemas/ids/2': dense(50), 'schemas/ids/3': dense(100) }
-  const { decode, registry } = await open(t, routes, { heapBytesMax: 100_000 })
+  const { decode, registry } = await open(t, routes, { heapBytesMax: 100_000, cacheBytesMax: 100_000 })
   for (const id of [1, 2]) t.equal(await decode(framed(id, [0])), '{}')
   t.equal(registry.known(wanted(1)), undefined)
   t.match(await decode(framed(3, [0])), 'too much memory')

@@ -2,15 +2,18 @@
 import { systemClock } from '../../base/clock.ts'
 import { writeJson } from '../../base/text/json-text.ts'
 import { clientOn } from '../../client/open-client.ts'
-import { DeadLetterBox, type Settlement } from '../../client/retries/dead-letter-box.ts'
+import { type AsyncChoice, type Choice, DeadLetterBox, type Settlement } from '../../client/retries/dead-letter-box.ts'
 import { choiceOf, type DeadLetterFilter } from '../../client/retries/dead-letters.ts'
 import type { DeadLetter } from '../../client/retries/failed-message.ts'
 import { findDeadLetters } from '../../client/retries/find-dead-letters.ts'
 import type { RetryNames } from '../../client/retries/retry-names.ts'
+import { contentOf } from '../../schemas/wire.ts'
 import type { ClientFlags, Session } from '../client-session.ts'
 import { countsAsText, letterAsJson, letterAsText, type LetterCount, lettersAsText } from './dlq-view.ts'
 import { CliError, exitCode } from '../failure.ts'
-import { type SchemaFlags, usesSchemas } from '../messages/schema-flags.ts'
+import { keyFilter, openDecoder } from '../messages/decoding.ts'
+import type { MessageDecoder } from '../messages/message-decoder.ts'
+import type { SchemaFlags } from '../messages/schema-flags.ts'
 import { printJson, printLine, printNote } from '../terminal/output.ts'
 import { plural } from '../terminal/table.ts'
 import { commandLine, shellWord } from '../command-line.ts'
@@ -44,30 +47,34 @@ export async function listDeadLetters (session: Session, flags: DlqFlags): Promi
   else printLine(`no group has a topic for dead letters${selectionText(flags)}${rightsText(session) || ' yet'}`)
 }
 
-async function listLetters (
-  { cluster, config }: Session,
-  names: RetryNames,
-  { json, key, error }: DlqFlags
-): Promise<void> {
+async function listLetters (session: Session, names: RetryNames, flags: DlqFlags): Promise<void> {
+  const [{ cluster, config }, { json, key, error }] = [session, flags]
+  const decoder = await openDecoder(session, names.topic, flags)
   const count = config.count < 0 ? defaultCount : config.count
-  const isChosen = choiceOf({ key, error })
+  const isChosen = withKey(choiceOf({ error }), key, decoder)
   const letters: DeadLetter[] = []
   let isMore = false
   for await (const letter of new DeadLetterBox(clientOn(cluster), names).letters()) {
-    if (!isChosen(letter)) continue
+    if (!await isChosen(letter)) continue
     isMore = letters.length === count
     if (isMore) break
     letters.push(letter)
   }
-  if (json === true) printJson(letters.map(letterAsJson))
+  if (json === true) await printAsJson(letters, decoder)
   else if (letters.length === 0 && !isMore) {
     printLine(
       `no dead letters of ${names.topic} for group ${names.group}${
         key === undefined && error === undefined ? '' : ' match the filter'
       }`
     )
-  } else console.log(lettersAsText(letters, systemClock.wallMs()))
+  } else console.log(lettersAsText(await decoded(letters, decoder), systemClock.wallMs()))
   if (isMore) printNote('there are more; see them with --count N')
+  if (decoder?.failure !== undefined) throw decoder.failure
+}
+
+function withKey (passes: Choice, key: string | undefined, decoder: MessageDecoder | undefined): AsyncChoice {
+  const hasKey = keyFilter(key, decoder)
+  return async letter => passes(letter) && (key === undefined || await hasKey(contentOf(letter)))
 }
 
 export async function showDeadLetters (session: Session, flags: DlqFlags, ids: readonly string[]): Promise<void> {
@@ -77,32 +84,30 @@ export async function showDeadLetters (session: Session, flags: DlqFlags, ids: r
   for await (const letter of new DeadLetterBox(clientOn(session.cluster), names).letters()) {
     if (isChosen(letter) && letters.push(letter) === ids.length) break
   }
-  if (usesSchemas(flags)) await printDecoded(session, names.topic, flags, letters)
-  else if (flags.json === true) printJson(letters.map(letterAsJson))
-  else for (const line of letters.flatMap(letterAsText)) printLine(line)
+  const decoder = await openDecoder(session, names.topic, flags)
+  if (flags.json === true) await printAsJson(letters, decoder)
+  else for (const line of (await decoded(letters, decoder)).flatMap(letterAsText)) printLine(line)
   const missing = ids.filter(id => !letters.some(letter => letter.id === id))
   if (missing.length > 0) {
     throw new CliError(`${names.deadLetters} has no dead letter ${missing.join(', ')}`, exitCode.notFound)
   }
 }
 
-async function printDecoded (
-  session: Session,
-  topic: string,
-  flags: DlqFlags,
-  letters: readonly DeadLetter[]
-): Promise<void> {
-  const decoder = await (await import('../messages/message-decoder.ts')).MessageDecoder.open(session, topic, flags)
-  const objects: object[] = []
-  for (const letter of letters) {
-    const headers = Object.entries(letter.headers).map(([key, value]) => ({ key, value }))
-    const { key, value, fields } = await decoder.decode({ ...letter, headers })
-    if (flags.json === true) objects.push({ ...letterAsJson(letter), ...fields })
-    else {
-      letterAsText({ ...letter, key: key && Buffer.from(key), value: value && Buffer.from(value) }).forEach(printLine)
-    }
-  }
-  if (flags.json === true) console.log(writeJson(objects))
+async function printAsJson (letters: DeadLetter[], decoder: MessageDecoder | undefined): Promise<void> {
+  if (decoder === undefined) return printJson(letters.map(letterAsJson))
+  const objects = await Array.fromAsync(letters, async letter => ({
+    ...letterAsJson(letter),
+    ...(await decoder.decode(contentOf(letter))).fields
+  }))
+  console.log(writeJson(objects))
+}
+
+async function decoded (letters: DeadLetter[], decoder: MessageDecoder | undefined): Promise<DeadLetter[]> {
+  if (decoder === undefined) return letters
+  return await Array.fromAsync(letters, async letter => {
+    const { key, value } = await decoder.decode(contentOf(letter))
+    return { ...letter, key: key && Buffer.from(key), value: value && Buffer.from(value) }
+  })
 }
 
 export async function settleDeadLetters (
@@ -120,14 +125,17 @@ export async function settleDeadLetters (
       exitCode.usage
     )
   }
-  const isChosen = choiceOf(filter)
+  const passes = choiceOf({ ...filter, key: undefined })
   const names = one(session, flags, await find(session, flags))
+  const decoder = await openDecoder(session, names.topic, flags)
+  const isChosen = withKey(passes, key, decoder)
   const count = await new DeadLetterBox(clientOn(session.cluster), names).settle(settlement, isChosen)
   if (flags.json === true) {
     printJson({ topic: names.topic, group: names.group, [settlement === 'redrive' ? 'redriven' : 'dropped']: count })
   } else if (settlement === 'drop') {
     printLine(`dropped ${plural(count, 'dead letter')} of ${names.topic} for group ${names.group}`)
   } else printLine(`group ${names.group} tries ${plural(count, 'dead letter')} of ${names.topic} again`)
+  if (decoder?.failure !== undefined) throw decoder.failure
 }
 
 async function find ({ cluster }: Session, { topic, group }: DlqFlags): Promise<RetryNames[]> {

@@ -14,9 +14,12 @@ export function addDlqCommands (program: Command): void {
   const ofGroup = (command: Command): Command =>
     command.option('--group <name>', 'the consumer group; optional if only one group has dead letters for the topic')
   const filtered = (command: Command): Command =>
-    ofGroup(command)
-      .option('--key <text>', 'only messages with this key')
-      .option('--error <text>', 'only messages whose error contains this text')
+    addSchemaFlags(
+      ofGroup(command)
+        .option('--key <text>', 'only messages with this key')
+        .option('--error <text>', 'only messages whose error contains this text'),
+      'keys'
+    )
 
   filtered(add('list [topic]', 'count the dead letters of each group, or list those of one topic', [
     'list',

@@ -5,8 +5,8 @@ import { ClosedError } from '../../client/errors/connection-error.ts'
 import { RingMQError } from '../../client/errors/error.ts'
 import type { Session } from '../client-session.ts'
 import { type ConsumeFlags, findRange } from './consume-range.ts'
+import { openDecoder } from './decoding.ts'
 import { MessagePrinter } from './message-printer.ts'
-import { usesSchemas } from './schema-flags.ts'
 import { printNote } from '../terminal/output.ts'
 import { isStdoutClosed } from '../terminal/stdout.ts'
 import { onStopSignal } from '../terminal/stop-signal.ts'
@@ -25,9 +25,7 @@ export async function consume (session: Session, flags: ConsumeFlags): Promise<v
   const stop = new AbortController()
   const groups = flags.group === undefined ? undefined : await import('./consume-group.ts')
   groups?.checkGroupFlags(flags)
-  const decoder = usesSchemas(flags)
-    ? await (await import('./message-decoder.ts')).MessageDecoder.open(session, config.topic, flags)
-    : undefined
+  const decoder = await openDecoder(session, config.topic, flags)
   const range = await findRange(session, flags, stop.signal, decoder)
   const { topic: name, positions: whole, grows, isolation, isWanted } = range
   const printer = new MessagePrinter(config, flags)

@@ -5,6 +5,7 @@
 import { GroupAdmin } from '../../client/admin/group-admin.ts'
 import type { ReadPosition } from '../../client/reader/topic-reader.ts'
 import { RingMQ } from '../../client/ringmq.ts'
+import { contentOf } from '../../schemas/wire.ts'
 import { requireTopic, type Session } from '../client-session.ts'
 import { CliError, exitCode } from '../failure.ts'
 import { isStdoutClosed } from '../terminal/stdout.ts'
@@ -59,10 +60,7 @@ export async function followAsMember (
   await consumer.run(async (messages, { commit }) => {
     const lastPrinted = new Map<number, typeof messages[number]>()
     for (const message of messages.slice(0, printer.remaining)) {
-      const headers = Object.entries(message.headers).flatMap(([key, last]) =>
-        (message.repeatedHeaders?.[key] ?? [last]).map(value => ({ key, value }))
-      )
-      const received = { ...message, headers }
+      const received = { ...message, ...contentOf(message) }
       const decoded = decoder && await decoder.decodeForGroup(received)
       if (decoder?.failure !== undefined) break
       printer.print(message.partition, received, decoded)

@@ -8,6 +8,7 @@ import { isReached } from '../../client/reader/find-offsets.ts'
 import type { ReadPosition, ReceivedMessage } from '../../client/reader/topic-reader.ts'
 import { type ClientFlags, requireTopic, type Session } from '../client-session.ts'
 import { CliError, exitCode } from '../failure.ts'
+import { keyFilter } from './decoding.ts'
 import type { MessageDecoder } from './message-decoder.ts'
 import type { SchemaFlags } from './schema-flags.ts'
 import { newestStarts } from './newest-messages.ts'
@@ -53,11 +54,7 @@ export async function findRange (
   const place = from === undefined ? undefined : parsePlace('--from', from)
   const untilMs = until === undefined ? undefined : Math.max(0, parseMoment('--until', until))
   const key = flags.key === undefined ? undefined : Buffer.from(flags.key)
-  const hasDecodedKey = key && decoder?.keyFilter(flags.key!)
-  const isWanted = key === undefined
-    ? () => true
-    : (message: ReceivedMessage) =>
-      message.key !== null && (key.equals(message.key) || (hasDecodedKey?.(message) ?? false))
+  const isWanted = keyFilter(flags.key, decoder)
 
   // With --key, only the key's partition is read, unless the user chooses the partition. A decoded key does not tell
   // its partition, which depends on the id of its schema too.

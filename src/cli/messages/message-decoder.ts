@@ -3,7 +3,7 @@ import { JsonText } from '../../base/text/json-text.ts'
 import { CodecError } from '../../schemas/codec.ts'
 import { Decoder } from '../../schemas/decoder.ts'
 import { decodeFrame, type Decoding } from '../../schemas/schema.ts'
-import { type Content, frameOf, keyTest, type Part } from '../../schemas/wire.ts'
+import { type Content, type Frame, frameOf, keyTest, type Part } from '../../schemas/wire.ts'
 import type { Session } from '../client-session.ts'
 import { CliError, exitCode } from '../failure.ts'
 import { printNote } from '../terminal/output.ts'
@@ -62,11 +62,10 @@ export class MessageDecoder {
     }
   }
 
-  keyFilter (typed: string): (content: Content) => Promise<boolean> {
+  keyFilter (typed: string): (frame: Frame) => Promise<boolean> {
     const isWanted = keyTest(typed)
-    return async content => {
-      const frame = frameOf(content, 'key')
-      const { json, error, doubt, outage } = frame === undefined ? {} : await this.#decoder.decode(frame, 'key')
+    return async frame => {
+      const { json, error, doubt, outage } = await this.#decoder.decode(frame, 'key')
       this.#note('--key may miss messages', error ?? doubt)
       if (error !== undefined) {
         this.failure ??= new CliError(
@@ -102,7 +101,7 @@ function decodeByFile ({ schema, codec }: SchemaFile, content: Content): Decodin
     return { json: codec.decode(content.value), schema: about }
   } catch (error) {
     if (!(error instanceof CodecError)) throw error
-    if (frame !== undefined) return decodeFrame(schema, frame)
+    if (frame !== undefined && frame.foreign === undefined) return decodeFrame(schema, frame)
     return { error: `the bytes do not fit ${codec.name}: ${error.message}`, schema: about }
   }
 }

@@ -16,9 +16,10 @@ export const usesSchemas = (flags: SchemaFlags): boolean =>
   (flags.decode ?? flags.subject ?? flags.subjectVersion ?? flags.keySubject ?? flags.schema ?? flags.messageType ??
     flags.schemaRegistryUrl) !== undefined
 
-export function addSchemaFlags (command: Command, direction: 'decode' | 'encode'): void {
+export function addSchemaFlags (command: Command, use: 'decode' | 'encode' | 'keys'): Command {
   command.optionsGroup('Avro, Protobuf and JSON Schema:')
-  if (direction === 'decode') command.option('--decode', 'print keys and values that name a schema as JSON')
+  if (use === 'keys') command.option('--decode', 'decode the keys that name a schema, also for --key')
+  else if (use === 'decode') command.option('--decode', 'print keys and values that name a schema as JSON')
   else {
     command.option('--subject <name>', 'encode each value, given as JSON, with this subject of the registry')
       .option('--subject-version <n>', 'the version of --subject (default: the latest)')
@@ -27,14 +28,15 @@ export function addSchemaFlags (command: Command, direction: 'decode' | 'encode'
         'encode --key with this subject, or "" for none (default with --subject: TOPIC-key, if it exists)'
       )
   }
-  command
-    .option(
-      '--schema-registry-url <url>',
-      "the registry (default: the profile's schema_registry.url, else RINGMQ_SCHEMA_REGISTRY_URL)"
-    )
+  command.option(
+    '--schema-registry-url <url>',
+    "the registry (default: the profile's schema_registry.url, else RINGMQ_SCHEMA_REGISTRY_URL)"
+  )
+  if (use === 'keys') return command.optionsGroup('Options:')
+  return command
     .option(
       '--schema <file>',
-      `${direction} values with an .avsc or .proto file instead of a registry; repeat it for referenced files`,
+      `${use} values with an .avsc or .proto file instead of a registry; repeat it for referenced files`,
       collect
     )
     .option('--message-type <name>', "the Protobuf message (default: the schema's first)")

@@ -30,6 +30,7 @@ import { isNote, noteHeader, SettledLetters, SettledNote } from './settled-lette
 
 export type Settlement = 'redrive' | 'drop'
 export type Choice = (letter: DeadLetter) => boolean
+export type AsyncChoice = (letter: DeadLetter) => Promise<boolean>
 
 /** The maximum number of dead letters that one transaction redrives or drops. */
 const lettersMax = 500
@@ -61,7 +62,7 @@ export class DeadLetterBox {
   }
 
   /** Redrives (resends to the group) or drops the chosen dead letters, and returns how many. */
-  async settle (settlement: Settlement, isChosen: Choice, signal: AbortSignal = never): Promise<number> {
+  async settle (settlement: Settlement, isChosen: Choice | AsyncChoice, signal: AbortSignal = never): Promise<number> {
     const { router, runTransactions } = this.#client
     if (await unlessAborted(signal, async () => await this.#ranges()) === undefined) return 0
     await this.#request(async () => await checkDeadLetters(router.cluster, this.#names))
@@ -81,7 +82,7 @@ export class DeadLetterBox {
     let batch = new SettlementBatch(settlement, this.#names)
     let count = 0
     for await (const letter of this.#unsettled(ranges, settled, signal)) {
-      if (!isChosen(letterOf(letter, this.#names))) {
+      if (!await isChosen(letterOf(letter, this.#names))) {
         if (!firstLeft.has(letter.partition)) firstLeft.set(letter.partition, letter.offset)
         batch.leave(letter)
         continue

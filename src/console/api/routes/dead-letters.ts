@@ -2,17 +2,20 @@
 import { isDenial } from '../../../client/errors/broker-error.ts'
 import { timeoutSignal } from '../../../base/host/real-timers.ts'
 import { shown } from '../../../client/errors/error.ts'
-import { type Choice, DeadLetterBox } from '../../../client/retries/dead-letter-box.ts'
+import { type AsyncChoice, DeadLetterBox } from '../../../client/retries/dead-letter-box.ts'
 import { choiceOf } from '../../../client/retries/dead-letters.ts'
 import type { DeadLetter } from '../../../client/retries/failed-message.ts'
 import { findDeadLetters } from '../../../client/retries/find-dead-letters.ts'
 import { type RetryNames, retryNames, retryOf } from '../../../client/retries/retry-names.ts'
+import { contentOf, keyTest } from '../../../schemas/wire.ts'
 import type { RouteContext } from '../../route-context.ts'
 import { Contents } from '../contents.ts'
 import { chunksOf, cursorOf, keyIn, padded, pageOf } from '../paging.ts'
 import { invalid, notFound, problemOf } from '../problem.ts'
 import { route } from '../route.ts'
+import type { Gap } from '../schemas/common.ts'
 import * as schemas from '../schemas/dead-letters.ts'
+import { undecodedGap } from '../search/matches.ts'
 import { explainDenial } from '../survey/rights.ts'
 import { largest, Survey } from '../survey/survey.ts'
 
@@ -41,15 +44,15 @@ export const deadLetterRoutes = [
   }),
 
   route(schemas.listLetters, async (context, { params, query }) => {
-    const isChosen = choice(query)
+    const contents = new Contents(context, params.topic, query)
+    const { isChosen, incomplete } = choice(query, contents)
     const [after = ''] = query.cursor === undefined ? [] : keyIn(query.cursor)
     // Dead letters from different partitions arrive unsorted, so read them all to find the first ones after the cursor.
     const page: Array<{ key: string, bytes: number, letter: schemas.DeadLetter }> = []
-    const contents = new Contents(context, params.topic, query)
     let [beyond, pageBytes] = ['z', 0]
     for await (const letter of new DeadLetterBox(context.parts, await find(context, params)).letters(context.signal)) {
       const key = letter.id.split('-').map(part => padded(Number(part))).reverse().join()
-      if (key <= after || key >= beyond || !isChosen(letter)) continue
+      if (key <= after || key >= beyond || !await isChosen(letter)) continue
       const item = await show(letter, contents)
       contents.release()
       const bytes = [item.value, item.value?.decoded, item.key?.decoded]
@@ -63,19 +66,19 @@ export const deadLetterRoutes = [
       }
     }
     const cursor = beyond === 'z' ? null : cursorOf(page.at(-1)!.key)
-    return { items: page.map(({ letter }) => letter), cursor, incomplete: [] }
+    return { items: page.map(({ letter }) => letter), cursor, incomplete }
   }),
 
   route(schemas.settleLetters, async (context, { params, body: { all = false, dryRun, ...filter } }) => {
     if (all === Object.values(filter).some(value => value !== undefined)) {
       throw invalid('choose the letters with either {"all": true} or a filter: ids, key, error or pattern')
     }
-    const isChosen = choice(filter)
+    const { isChosen, incomplete } = choice(filter, new Contents(context, params.topic, {}))
     const box = new DeadLetterBox(context.parts, await find(context, params))
-    if (!dryRun) return { executed: true, count: await box.settle(params.action, isChosen, context.signal) }
+    if (!dryRun) return { executed: true, count: await box.settle(params.action, isChosen, context.signal), incomplete }
     let count = 0
-    for await (const letter of box.letters(context.signal)) if (isChosen(letter)) count++
-    return { executed: false, count }
+    for await (const letter of box.letters(context.signal)) if (await isChosen(letter)) count++
+    return { executed: false, count, incomplete }
   })
 ]
 
@@ -97,11 +100,21 @@ const patternOf = (error: string | null): string =>
     .replace(/\b[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}\b|\b(?=[a-f]*\d)[0-9a-f]{8,}\b/gi, '#')
     .replace(/(?<!(?:HTTP|status|code):? \d*)\d+/gi, '#').toWellFormed()
 
+/** `incomplete` gets an entry once `isChosen` has met a key that it could not decode. */
 function choice (
-  { ids, key, error, pattern }: Parameters<typeof choiceOf>[0] & { pattern?: string | undefined }
-): Choice {
-  const isChosen = choiceOf({ ids, key, error })
-  return letter => isChosen(letter) && (pattern === undefined || patternOf(letter.error) === pattern)
+  { ids, key, error, pattern }: Parameters<typeof choiceOf>[0] & { key?: string, pattern?: string },
+  contents: Contents
+): { isChosen: AsyncChoice, incomplete: Gap[] } {
+  const [passes, hasKey, isDecodedKey] = [choiceOf({ ids, error }), choiceOf({ key }), keyTest(key ?? '')]
+  const incomplete: Gap[] = []
+  const isChosen: AsyncChoice = async letter => {
+    if (!passes(letter) || (pattern !== undefined && patternOf(letter.error) !== pattern)) return false
+    if (hasKey(letter)) return true
+    const { json, doubt, error: reason = doubt } = await contents.decode(contentOf(letter), 'key') ?? {}
+    if (reason !== undefined) incomplete[0] ??= undecodedGap(`the key of letter ${letter.id}`, reason)
+    return json !== undefined && isDecodedKey(json)
+  }
+  return { isChosen, incomplete }
 }
 
 /** Counts a group's dead letters by kind of error. Returns an empty list if the caller may not read them. */
@@ -141,15 +154,13 @@ async function count (survey: Survey, names: RetryNames, timeout: AbortSignal): 
 }
 
 async function show (letter: DeadLetter, contents: Contents): Promise<schemas.DeadLetter> {
-  const { id, partition, offset, timestamp, key, value, attempts, error, firstFailure, lastFailure } = letter
-  const headers = Object.entries({ ...letter.headers, ...letter.repeatedHeaders })
-    .flatMap(([key, values]) => [values].flat().map(value => ({ key, value })))
+  const { id, partition, offset, timestamp, attempts, error, firstFailure, lastFailure } = letter
   return {
     id,
     partition,
     offset,
     timestamp,
-    ...await contents.show({ key, value, headers }),
+    ...await contents.show(contentOf(letter)),
     attempts,
     error,
     firstFailureMs: firstFailure?.getTime() ?? null,

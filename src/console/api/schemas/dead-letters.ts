@@ -41,7 +41,7 @@ export type DeadLetter = Shape<typeof deadLetter>
 
 export const choosing = {
   ids: v.optional(v.array(v.pipe(v.string(), v.regex(/^[0-9]{1,9}-[0-9]{1,15}$/, 'expected an id such as 0-17')))),
-  key: v.optional(text()),
+  key: v.optional(doc(text(), 'The whole key, as it is stored or decoded.')),
   error: v.optional(doc(text(1), 'Text that the error contains.')),
   pattern: v.optional(doc(text(), 'The `pattern` of a group of errors.'))
 }
@@ -82,5 +82,5 @@ export const settleLetters = endpoint({
   right: 'those of the role `redrive`',
   params: { ...ofBox, action: v.picklist(['redrive', 'drop']) },
   body: v.strictObject({ ...choosing, all: v.optional(v.literal(true)), dryRun }),
-  response: v.object({ executed: v.boolean(), count: v.number() })
+  response: v.object({ executed: v.boolean(), count: v.number(), incomplete })
 })

@@ -202,10 +202,22 @@ export const exportMessages = endpoint({
   path: '/topics/:topic/messages/export',
   summary: 'Download messages as NDJSON or CSV',
   description: 'A CSV cell that a spreadsheet would take for a formula gets an apostrophe in front. A download that ' +
-    'cannot be completed is cut off, so that it never looks complete.',
+    'cannot be completed is cut off, so that it never looks complete. With `undecoded=skip`, the header ' +
+    '`RingMQ-Incomplete` is `UNDECODED_MESSAGE` if messages are left out, or `UNKNOWN` if the download begins before ' +
+    'the search has ended.',
   right: 'Read on the topic',
   params: ofTopic,
-  query: { ...ranging, format: v.optional(v.picklist(['ndjson', 'csv']), 'ndjson'), limit: v.optional(whole(1)) },
+  query: {
+    ...ranging,
+    format: v.optional(v.picklist(['ndjson', 'csv']), 'ndjson'),
+    limit: v.optional(whole(1)),
+    undecoded: v.optional(
+      doc(
+        v.picklist(['fail', 'skip']),
+        'What to do if a filter cannot decode a message. The default is `fail` with a schema registry, else `skip`.'
+      )
+    )
+  },
   response: ['application/x-ndjson', 'text/csv']
 })
 

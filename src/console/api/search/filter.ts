@@ -37,7 +37,7 @@ function containing (text: string): Filter {
   const has = (bytes: Uint8Array | null): boolean => bytes !== null && bufferOf(bytes).includes(needle)
   const isIn = (json: string): boolean => json.includes(text)
   return {
-    mayMatch: has,
+    mayMatch: records => records.includes(needle),
     decoded: { key: isIn, value: isIn },
     matches: ({ key, value, headers }) =>
       has(value) || has(key) || headers.some(({ key, value }) => key.includes(text) || has(value))
@@ -143,9 +143,9 @@ function withJson (condition: string): Filter {
   return {
     mayMatch,
     decoded: { value: json => valuesAt(jsonIn(json, { mayBeDeep: true })?.json, path).some(compareDecoded) },
-    // A value with a schema's prefix is never JSON, and a failed parse is slow.
+    // A schema's prefix begins with a byte that JSON cannot have, and a failed parse is slow.
     matches: ({ value }) =>
-      value !== null && value[0] !== 0 && mayMatch(bufferOf(value)) &&
+      value !== null && value[0]! >= 0x09 && mayMatch(bufferOf(value)) &&
       valuesAt(jsonIn(bufferOf(value).toString())?.json, path).some(found => compare(found, wanted.at(-1)!))
   }
 }

@@ -39,18 +39,27 @@ export interface Matching {
 
 export const undecoded = 'UNDECODED_MESSAGE'
 
+export const undecodedGap = (example: string, reason: string): Gap => ({
+  code: undecoded,
+  detail: `some messages could not be decoded for the search, such as ${example}: ${reason}`
+})
+
+/** Whether the result of a search can depend on decoded keys or values. */
+export const decodesFor = (filters: readonly Filter[], contents: Contents): boolean =>
+  contents.decodes && filters.some(({ decoded }) => decoded !== undefined)
+
 export async function* searchBatches (fetched: FetchedBatches, matching: Matching): AsyncGenerator<SearchedBatch> {
-  const { bytes } = fetched
+  const { partition, offset, end, bytes } = fetched
   for (const at of batchesIn(bytes)) {
-    const one = { ...fetched, bytes: bytes.subarray(at, at + batchBytesOf(bytes, at)) }
+    const one = { partition, offset, end, bytes: bytes.subarray(at, at + batchBytesOf(bytes, at)) }
     const batch: SearchedBatch = {
       matches: matchesIn(one, matching, bytes => (batch.bytes = bytes)),
       bytes: one.bytes.length,
-      nextOffset: Math.min(fetched.end, nextOffsetOf(bytes, at)),
+      nextOffset: Math.min(end, nextOffsetOf(bytes, at)),
       timestamp: maxTimestampOf(bytes, at)
     }
     yield batch
-    if (batch.nextOffset >= fetched.end) return
+    if (batch.nextOffset >= end) return
     await matching.contents.maybeYield()
   }
 }
@@ -61,13 +70,13 @@ async function* matchesIn (
   onSize: (bytes: number) => void
 ): AsyncGenerator<ReceivedMessage> {
   const { filters, contents, onSkip } = matching
-  let decodes = contents.decodes && filters.some(({ decoded }) => decoded !== undefined)
+  let decodes = decodesFor(filters, contents)
   const messages = messagesIn(batch, ({ first, last, reason }) => {
     const detail = `offsets ${first} to ${last} of partition ${batch.partition} cannot be decoded: ${reason}`
     onSkip({ code: 'CORRUPT_MESSAGE', detail, offsets: last - first + 1 })
   }, records => {
     onSize(records.length)
-    decodes &&= mayHaveFrames(bufferOf(records))
+    decodes &&= mayHaveFrames(records)
     return filters.every(filter => (decodes && filter.decoded !== undefined) || filter.mayMatch(bufferOf(records)))
   })
   for (const message of messages) {
@@ -97,9 +106,7 @@ async function matchesDecoded (message: ReceivedMessage, partition: number, matc
     reason = failure
   }
   if (reason === undefined) return true
-  const detail = `some messages could not be decoded for the search, such as offset ${message.offset} of partition ` +
-    `${partition}: ${reason}`
-  matching.onSkip({ code: undecoded, detail, offsets: 1 })
+  matching.onSkip({ ...undecodedGap(`offset ${message.offset} of partition ${partition}`, reason), offsets: 1 })
   return false
 }
 

@@ -14,7 +14,7 @@ import { requirePartitions } from '../survey/survey.ts'
 import { arrivals } from './arrivals.ts'
 import { formatCursor } from './cursor.ts'
 import { filtersOf } from './filter.ts'
-import { type Matching, searchBatches, showMessage, undecoded } from './matches.ts'
+import { decodesFor, type Matching, searchBatches, showMessage, undecoded } from './matches.ts'
 import { pace } from './pace.ts'
 import { type Page, Search, type SearchQuery } from './search.ts'
 
@@ -132,19 +132,24 @@ async function* tailEvents (
   }
 }
 
-type ExportQuery = SearchQuery & Showing & { readonly format: 'ndjson' | 'csv', readonly limit?: number | undefined }
+type ExportQuery = SearchQuery & Showing & {
+  readonly format: 'ndjson' | 'csv'
+  readonly limit?: number | undefined
+  readonly undecoded?: 'fail' | 'skip' | undefined
+}
 
 export async function download (context: RouteContext, topic: string, query: ExportQuery): Promise<Response> {
   const { format, limit = Infinity } = query
   const contents = new Contents(context, topic, query, exportWaitMs)
   const search = await Search.open(context, topic, query, contents)
   const hasRegistry = context.registry !== undefined && contents.decodes
+  // Exports of earlier versions, which had no registry, succeeded without the messages that they could not decode.
+  const skips = query.undecoded === undefined ? !hasRegistry : query.undecoded === 'skip'
   const nextPage = async (left: number): Promise<Page> => {
     const page = await search.page(Math.min(left, 1000))
-    // Without a registry, an export searches the bytes, which may only look as if they had a schema.
-    const gap = page.incomplete.find(({ code }) => code !== undecoded || hasRegistry)
+    const gap = page.incomplete.find(({ code }) => code !== undecoded || !skips)
     if (gap === undefined) return page
-    const advice = gap.code === undecoded ? '; decode=false searches only the bytes' : ''
+    const advice = gap.code === undecoded ? '; undecoded=skip leaves them out' : ''
     throw new Refusal(503, gap.code, `the export would be incomplete: ${gap.detail}${advice}`)
   }
   // Read the first page before responding, so that its failure can still be reported as an HTTP error status.
@@ -168,7 +173,12 @@ export async function download (context: RouteContext, topic: string, query: Exp
     }
   }
   const type = format === 'csv' ? 'text/csv; charset=utf-8' : 'application/x-ndjson'
-  return attachment(streamOf(lines()), type, `${topic}.${format}`)
+  const response = attachment(streamOf(lines()), type, `${topic}.${format}`)
+  const maySkipLater = skips && !firstPage.done && firstPage.items.length < limit &&
+    decodesFor(filtersOf(query), contents)
+  const gap = firstPage.incomplete[0]?.code ?? (maySkipLater ? 'UNKNOWN' : undefined)
+  if (gap !== undefined) response.headers.set('ringmq-incomplete', gap)
+  return response
 }
 
 /** The CSV header row. It starts with a byte order mark, without which Excel does not read the file as UTF-8. */

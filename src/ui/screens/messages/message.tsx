@@ -53,9 +53,11 @@ export function Export (
 ): VNode {
   const [format, setFormat] = useState<'ndjson' | 'csv'>('ndjson')
   const [limit, setLimit] = useState<'1000' | '100000' | 'all'>('1000')
+  const [undecoded, setUndecoded] = useState<'fail' | 'skip'>('fail')
+  const decodes = (query.contains ?? query.key ?? query.json) !== undefined
   const call = api('GET /topics/:topic/messages/export', {
     topic,
-    query: { ...query, format, limit: limit === 'all' ? undefined : Number(limit) }
+    query: { ...query, format, limit: limit === 'all' ? undefined : Number(limit), ...decodes && { undecoded } }
   })
   return <Dialog title='Export messages'>
     <div class='body'>
@@ -68,6 +70,14 @@ export function Export (
           onChange={setLimit}
           options={{ 1000: 'First 1,000', 100000: 'First 100,000', all: 'All' }} />
       </div>
+      {decodes && <div class='actions'>
+        <span>If the search cannot decode a message:</span>
+        <Segments
+          label='Undecoded messages'
+          value={undecoded}
+          onChange={setUndecoded}
+          options={{ fail: 'Fail the download', skip: 'Leave it out' }} />
+      </div>}
       <Command call={call} />
     </div>
     <footer>
