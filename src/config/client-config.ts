@@ -49,7 +49,7 @@ export const clientSettings = {
     integer(-1, maxInt32),
     'Partition; -1: any when producing, all when consuming'
   ),
-  message: setting('command.message', '', text('text'), 'Text of the message'),
+  message: setting('command.message', '', text('text', 0, Infinity), 'Text of the message'),
   offset: setting('command.offset', -1, startOffset, 'First offset to consume'),
   count: setting(
     'command.count',

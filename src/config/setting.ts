@@ -67,10 +67,10 @@ const wholeNumber = (min: number, max: number): v.GenericSchema<unknown, number>
   v.pipe(v.number() as v.GenericSchema<unknown, number>, v.integer(), v.minValue(min), v.maxValue(max))
 
 const numberAsText = (value: unknown): unknown => typeof value === 'number' ? String(value) : value
-export const text = (allowed: string, lengthMin = 0): Kind<string> => ({
+export const text = (allowed: string, lengthMin = 0, lengthMax = 4096): Kind<string> => ({
   schema: prepared(
     numberAsText,
-    v.pipe(v.string() as v.GenericSchema<unknown, string>, v.minLength(lengthMin), v.maxLength(4096))
+    v.pipe(v.string() as v.GenericSchema<unknown, string>, v.minLength(lengthMin), v.maxLength(lengthMax))
   ),
   allowed,
   isText: true

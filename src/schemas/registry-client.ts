@@ -104,10 +104,15 @@ export const notConfluent = (): RegistryError =>
   new RegistryError("does not respond like Confluent's API; check the path in its address")
 
 async function readSetting (name: string, path: string): Promise<string> {
-  const bytes = await readFile(path).catch(({ code }: NodeJS.ErrnoException) => {
+  try {
+    const text = decodeText(await readFile(path)).trim()
+    // With an empty CA, Node.js would trust the public ones.
+    if (text === '') throw new Error('it is empty')
+    return text
+  } catch (error) {
+    const { message, code = message } = error as NodeJS.ErrnoException
     throw new RegistryError(`was not asked, because schema_registry.${name}_file cannot be read (${code})`, 'denied')
-  })
-  return decodeText(bytes).trim()
+  }
 }
 
 async function bodyOf (response: AsyncIterable<Buffer>): Promise<string> {

@@ -325,6 +325,15 @@ await t.test('a file of JSON may end with blank lines', async t => {
   t.match(await send('middle'), { code: 2, stderr: /message 2 .*1 message is stored/ })
 })
 
+await t.test('indented JSON is sent as an argument of any length, and explained in a file', async t => {
+  const json = JSON.stringify({ item: 'x'.repeat(5000), price: 20 }, null, 2)
+  const dir = t.testdir({ json, schema: '{"type": "object"}' })
+  const send = async (...args: string[]) => await cli('produce', 'long', ...args, '--subject', 'orders', ...atRegistry)
+  t.match(await send(json), { code: 0, stdout: 'produced 1 message' })
+  t.match(await send('--file', join(dir, 'json')), { code: 2, stderr: 'must be on one line' })
+  t.match(await cli('consume', 'long', '--schema', join(dir, 'schema')), { code: 2, stderr: 'JSON Schema' })
+})
+
 await t.test('the CLI reads and writes with schema files', async t => {
   const dir = t.testdir({
     'order.avsc': `/* A licence. */\r\n${avroOrder}`,

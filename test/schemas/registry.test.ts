@@ -169,13 +169,15 @@ t.test('a registry with TLS gets the login', async t => {
   const tls = { ...await folder.serverCertificate(), ca: folder.ca, requestCert: true }
   const { url, requests } = await serveRegistry(t, shop, tls)
   const { cert, key } = await folder.clientCertificate('console')
-  const dir = t.testdir({ cert, key, secret: 'se:cret\r\n' })
+  const dir = t.testdir({ cert, key, secret: 'se:cret\r\n', empty: '\n', latin: Buffer.from('sé', 'latin1') })
   const access = { url, caFile: folder.paths.ca, certFile: join(dir, 'cert'), keyFile: join(dir, 'key') }
   const lookUp = async (more: object) => await new Registry({ ...access, ...more }).lookUp(wanted(1)).result
   t.match(await lookUp({ user: 'anna', passwordFile: join(dir, 'secret') }), { format: 'avro' })
   await lookUp({ tokenFile: join(dir, 'secret') })
   t.match(await lookUp({ caFile: '' }), { message: /cannot be reached \(.*(CERT|SIGNATURE)/ })
   t.match(await lookUp({ tokenFile: join(dir, 'none') }), { message: 'token_file cannot be read' })
+  t.match(await lookUp({ caFile: join(dir, 'empty') }), { message: /ca_file .*empty/ })
+  t.match(await lookUp({ tokenFile: join(dir, 'latin') }), { message: /token_file .*save it as UTF-8/ })
   t.same(requests.map(({ headers }) => headers.authorization), [`Basic ${btoa('anna:se:cret')}`, 'Bearer se:cret'])
 
   t.throws(() => brokerConfig({ schemaRegistryUrl: url.replace('//', '//anna:secret@') }), /\[hidden\]@/)

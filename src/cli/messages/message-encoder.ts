@@ -44,7 +44,9 @@ export async function openEncoder (
   const parse: ParseLine | undefined = encode && ((line, number, envelope) => {
     try {
       if (!isUtf8(line)) throw new CodecError('it is not UTF-8')
-      return [encode(utf8.decode(line)), envelope]
+      const json = utf8.decode(line)
+      if (/^\s*[[{]\s*$/.test(json)) throw new CodecError('the JSON of each message must be on one line; use jq -c')
+      return [encode(json), envelope]
     } catch (error) {
       throw failureOf(error, `message ${number} does not fit ${subject ?? file!.codec.name}`)
     }

@@ -69,7 +69,9 @@ export async function readSchemaFile ({ schema: paths, messageType }: SchemaFlag
     return { schema, codec: schema.message(messageType) }
   } catch (error) {
     if (error instanceof CodecError && error.message.includes('is not defined')) {
-      error.message += '; repeat --schema for each file that it refers to'
+      error.message += error.message.includes('the type "object"')
+        ? '; messages with a JSON Schema need no --schema'
+        : '; repeat --schema for each file that it refers to'
     }
     throw failureOf(error, `${paths[0]} cannot be used`)
   }
