@@ -27,6 +27,10 @@ export class LogWriter {
   #visibleEnd: Offset
   /** The batches that the newest segment counts, but that are not in its file yet. */
   readonly #unwritten: Uint8Array[] = []
+  /** Whether the newest segment has messages without a timestamp, which age with their file. */
+  #hasUntimed = false
+  /** The segments since the last message that were closed because they span too many offsets. */
+  readonly #beforeHole: Segment[] = []
   end: Offset
 
   /** @param directory  an empty folder */
@@ -51,8 +55,12 @@ export class LogWriter {
     for (const batch of batches) {
       const end = nextOffsetOf(batch, 0) as Offset
       const { size, base } = this.#segment
+      if (size > 0 && end - base > segmentSpanMax && !this.#hasUntimed) this.#beforeHole.push(this.#segment)
       if (size > 0 && (size + batch.length > segmentBytesMax || end - base > segmentSpanMax)) await this.#roll()
-      this.#segment.add(this.end, batch.length, isControl(batch, 0) ? -1 : maxTimestampOf(batch, 0), indexIntervalBytes)
+      const timestamp = isControl(batch, 0) ? -1 : maxTimestampOf(batch, 0)
+      if (timestamp < 0) this.#hasUntimed ||= !isControl(batch, 0)
+      else if (this.#beforeHole.length > 0) await this.#backdate(timestamp)
+      this.#segment.add(this.end, batch.length, timestamp, indexIntervalBytes)
       this.#epochs.assign(leaderEpochOf(batch, 0) as Term, this.end)
       if (!isHidden(batch, 0) && end > this.#visibleEnd) this.#visibleEnd = end
       this.end = end
@@ -104,6 +112,18 @@ export class LogWriter {
     await this.#write()
     await saveIndexes(this.#disk, this.#directory, this.#segment)
     this.#segment = new Segment(this.end, 0)
+    this.#hasUntimed = false
+  }
+
+  /**
+   * A segment without messages ages with its file, and compaction cannot merge those of a wide hole. They get the time
+   * of the next message, or they would keep all later segments for a whole retention after the restore.
+   */
+  async #backdate (nextMs: number): Promise<void> {
+    for (const { base, maxTimestamp } of this.#beforeHole.splice(0)) {
+      const [path, newestMs] = [segmentPath(this.#directory, base, 'log'), Math.max(nextMs, maxTimestamp!)]
+      if (newestMs < (await this.#disk.stat(path))!.modifiedMs) await this.#disk.setModified(path, newestMs)
+    }
   }
 
   /** Creates the segment's file if it is missing, and durably writes the queued batches. */
