@@ -4,6 +4,7 @@ import { forEach, Semaphore } from '../copy/concurrency.ts'
 import { copyTuning } from '../copy/tuning.ts'
 import { Leaders } from '../kafka/leaders.ts'
 import { movedState } from '../kafka/state/moved-state.ts'
+import { tombstoneMsOf } from '../kafka/state/settings.ts'
 import { type KafkaState, readState } from '../kafka/state/state.ts'
 import { Findings, type Report } from './findings.ts'
 import { PartitionComparison } from './partition.ts'
@@ -71,9 +72,14 @@ export async function compareClusters (
 
 function commonLogs (sides: Both<Side>, [kafka, ringmq]: Both<KafkaState>): Logs {
   const leaders = sides.map(({ port }) => new Leaders(port))
-  const open = (at: 0 | 1, { name, topicId, partitions }: KafkaState['topics'][number], partition: number) => {
+  const open = (
+    at: 0 | 1,
+    { name, topicId, partitions, settings }: KafkaState['topics'][number],
+    partition: number
+  ) => {
     const { leaderId, leaderEpoch } = partitions[partition]!
-    return new ComparedLog(sides[at], leaders[at]!, { topic: name, topicId, partition, leaderId, leaderEpoch })
+    const led = { topic: name, topicId, partition, leaderId, leaderEpoch }
+    return new ComparedLog(sides[at], leaders[at]!, led, tombstoneMsOf(settings))
   }
   const logs = new Map<string, Array<Both<ComparedLog>>>()
   for (const [name, a, b] of paired(kafka.topics, ringmq.topics, topic => topic.name)) {

@@ -6,11 +6,10 @@ import { copyTuning } from '../copy/tuning.ts'
 import { KafkaLog } from '../kafka/kafka-log.ts'
 import type { KafkaPort } from '../kafka/kafka-port.ts'
 import { describePartition, type Leaders, type Led } from '../kafka/leaders.ts'
+import { TopicDeleted } from '../source.ts'
 
 /** How often in a row a read may find that the log has changed. */
 const attemptsMax = 10
-/** Only the copier needs these. */
-const noFacts = { bytes: 0, tombstoneMs: undefined }
 
 export interface Side {
   readonly name: 'Kafka' | 'RingMQ'
@@ -35,9 +34,11 @@ export class ComparedLog {
   readonly #leaders: Leaders
   readonly #led: Led
   readonly #log: KafkaLog
+  readonly #tombstoneMs: number | undefined
   #hasStatus = false
 
-  constructor (side: Side, leaders: Leaders, led: Led) {
+  constructor (side: Side, leaders: Leaders, led: Led, tombstoneMs: number | undefined) {
+    this.#tombstoneMs = tombstoneMs
     this.side = side
     this.name = describePartition(led)
     this.#leaders = leaders
@@ -46,7 +47,8 @@ export class ComparedLog {
   }
 
   async survey (): Promise<void> {
-    const { logStart, end, highWatermark } = await this.#log.survey(noFacts).catch(this.side.fail)
+    const facts = { bytes: 0, tombstoneMs: this.#tombstoneMs }
+    const { logStart, end, highWatermark } = await this.#log.survey(facts).catch(error => this.#fail(error))
     this.start = logStart
     this.end = end
     this.highWatermark = highWatermark
@@ -71,17 +73,22 @@ export class ComparedLog {
       }
       throw new BackupError('failed', `${this.name} was truncated during the comparison`)
     } catch (error) {
-      return this.side.fail(error)
+      return this.#fail(error)
     }
   }
 
   /** Returns the size of the leader's log. */
   async bytes (): Promise<number> {
-    const { port, fail } = this.side
+    const { port } = this.side
     const { results } = await port.retrying(`read the size of ${this.name}`, async () => {
       const { leaderId, topic, partition } = await this.#leaders.locate(this.#led)
       return await port.request(leaderId, describeLogDirs, { topics: [{ name: topic, partitions: [partition] }] })
-    }).catch(fail)
+    }).catch(error => this.#fail(error))
     return results.flatMap(({ topics }) => topics)[0]?.partitions[0]?.partitionSize ?? 0
+  }
+
+  #fail (error: unknown): never {
+    const text = `${this.#led.topic} was deleted during the comparison`
+    return this.side.fail(error instanceof TopicDeleted ? new BackupError('failed', text) : error)
   }
 }

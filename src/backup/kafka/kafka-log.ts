@@ -6,7 +6,8 @@ import { systemClock } from '../../base/clock.ts'
 import type { Offset, Term } from '../../base/ids.ts'
 import { BrokerError } from '../../client/errors/broker-error.ts'
 import { ErrorCode } from '../../domain/error-code.ts'
-import { baseOffsetOf } from '../../record/record-batch.ts'
+import { writeHeader } from '../../record/frame-records.ts'
+import { baseOffsetOf, batchHeaderBytes, stamp } from '../../record/record-batch.ts'
 import type { LogBounds } from '../manifest.ts'
 import type { LogRead, LogSource, LogStatus } from '../source.ts'
 import { describePartition, type Fetched, type Leaders, type Led } from './leaders.ts'
@@ -72,9 +73,9 @@ export class KafkaLog implements LogSource {
   async status (): Promise<LogStatus> {
     return await this.#attempt(systemClock.wallMs() - (this.#view?.wallMs ?? 0) > viewAgeMsMax, async view => {
       if (view.headOffset === undefined && view.logStart > 0 && view.logStart < view.end) {
-        const { bytes } = await this.#fetch(view.logStart, view.end, 1)
-        view.headOffset = baseOffsetOf(bytes, 0)
-        this.#leaders.buffers.recycle(bytes)
+        const head = await this.#fetch(view.logStart, view.end, 1)
+        view.headOffset = head === undefined ? view.end : baseOffsetOf(head.bytes, 0)
+        if (head !== undefined) this.#leaders.buffers.recycle(head.bytes)
       }
       return this.#statusOf(this.#reported = view)
     })
@@ -93,7 +94,8 @@ export class KafkaLog implements LogSource {
       const isHeadUnknown = offset > 0 && offset === this.#reported.logStart && view.headOffset === undefined
       const mayLackTombstones = this.#facts.tombstoneMs !== undefined && view.leaderId !== this.#reported.leaderId
       if (offset < nothing.firstOffset || isRewritten || isHeadUnknown || mayLackTombstones) return nothing
-      const { bytes, aborted } = await this.#fetch(Math.max(offset, view.logStart), end, bytesMax)
+      const { bytes, aborted } = await this.#fetch(Math.max(offset, view.logStart), end, bytesMax) ??
+        { bytes: emptyBatchAt(end - 1), aborted: null }
       const { batches, end: next } = translate(bytes, aborted, { start: offset, end }, view.eras)
       if (batches.buffer !== bytes.buffer) this.#leaders.buffers.recycle(bytes)
       this.#hasMore = next < end
@@ -150,27 +152,40 @@ export class KafkaLog implements LogSource {
     return eras
   }
 
-  /** Returns at least one batch. An empty response never proves a hole; only a later batch does. */
+  /** Returns at least one batch, or undefined if compaction has removed all of them from `offset` on. */
   async #fetch (offset: number, end: number, bytesMax: number) {
     const [leaders, position] = [this.#leaders, { ...this.#led, offset }]
     const unlessEmpty = (fetched: Fetched) => {
       const bytes = wholeBatches(fetched, offset, this.#name)
       return bytes.length === 0 ? undefined : { bytes, aborted: fetched.abortedTransactions }
     }
-    const found = (this.#hasMore ? undefined : unlessEmpty(await leaders.fetchShared(position))) ??
-      unlessEmpty(await leaders.fetchAlone(position, bytesMax, 'read-committed'))
+    const shared = this.#hasMore ? undefined : unlessEmpty(await leaders.fetchShared(position))
+    if (shared !== undefined) return shared
+    const fetched = await leaders.fetchAlone(position, bytesMax, 'read-committed')
+    const found = unlessEmpty(fetched)
     if (found !== undefined) return found
-    // The batch after a hole may belong to an open transaction.
-    const later = unlessEmpty(await leaders.fetchAlone(position, 1, 'read-uncommitted'))
-    if (later !== undefined && baseOffsetOf(later.bytes, 0) >= end) return later
-    const remedy = this.#facts.tombstoneMs === undefined
-      ? ''
-      : '; if compaction has removed them, write one more message'
+    if (fetched.highWatermark > end) {
+      // The batch after a hole may belong to an open transaction.
+      const later = unlessEmpty(await leaders.fetchAlone(position, 1, 'read-uncommitted'))
+      if (later !== undefined && baseOffsetOf(later.bytes, 0) >= end) return later
+    }
+    // Apache Kafka keeps no compacted log in tiered storage. Other services do, so the time index must agree.
+    const isLocal = this.#facts.tombstoneMs !== undefined && fetched.preferredReadReplica < 0
+    if (isLocal && fetched.lastStableOffset >= end && await leaders.newestOf(position) < offset) return undefined
     throw new BrokerError(
       ErrorCode.OFFSET_NOT_AVAILABLE,
-      `Kafka returns none of the offsets ${offset} to ${end - 1}${remedy}`
+      `Kafka returns none of the offsets ${offset} to ${
+        end - 1
+      }; if compaction has removed them, write one more message`
     )
   }
+}
+
+/** Newer versions of Kafka leave such a batch when compaction removes the end of a log. */
+function emptyBatchAt (offset: number): Uint8Array {
+  const batch = writeHeader(new Uint8Array(batchHeaderBytes), { lastOffsetDelta: 0, count: 0, timestampMs: -1 })
+  stamp(batch, 0, offset, 0)
+  return batch
 }
 
 const firstOffsetOf = ({ logStart, headOffset = logStart }: View): Offset => Math.min(logStart, headOffset) as Offset

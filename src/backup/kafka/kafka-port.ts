@@ -25,8 +25,8 @@ export const kafkaWaits = {
   noticeMs: 5000,
   /** The least time between two reports, because a thousand partitions may wait for one broker. */
   noticeGapMs: 30_000,
-  /** A connection ends when its broker has been silent for this long. */
-  silenceMs: 30_000
+  /** A connection ends when its broker has been silent for this long. Kafka tries a share coordinator for 37 s. */
+  silenceMs: 45_000
 }
 
 /** Metadata is missing here, because it can create topics. {@link KafkaPort.metadata} never does. */
@@ -96,6 +96,11 @@ export class KafkaPort {
     // Until its controller has reached it, a restarted broker describes an empty cluster.
     if (response.brokers.length === 0) throw new BrokerError(ErrorCode.LEADER_NOT_AVAILABLE, 'no broker is ready')
     return response
+  }
+
+  /** Asks once for the ids of the live brokers, and sorts them. */
+  async liveNodes (): Promise<number[]> {
+    return (await this.metadata([])).brokers.map(({ nodeId }) => nodeId).sort((a, b) => a - b)
   }
 
   /** Returns the newest version that both sides support, or undefined if there is none. */

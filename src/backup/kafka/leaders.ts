@@ -26,6 +26,7 @@ const sharedBytesMax = 64 * 1024
 /** Kafka responds at once if it has the batches on its disk, but needs time for those in tiered storage. */
 const remoteWaitMs = 10_000
 const committed = isolationLevels['read-committed']
+const timestamps = { start: -2, end: -1, highWatermark: -1, newest: -3 }
 
 /** A partition with its leader. Every request names the epoch, so no other leader's log can respond to it. */
 export interface Led extends PartitionName {
@@ -79,15 +80,15 @@ export class Leaders {
 
   /** The `end` is the last stable offset. */
   async offsetOf (led: Led, bound: 'start' | 'end' | 'highWatermark'): Promise<number> {
-    const [row] = await this.#offsets.ask(`${led.leaderId} ${bound}`, [led], async all => {
-      const topics = byTopic(all, one => ({ ...fenced(one), timestamp: bound === 'start' ? -2 : -1 }))
-      const isolationLevel = isolationLevels[bound === 'end' ? 'read-committed' : 'read-uncommitted']
-      const request = { isolationLevel, timeoutMs: remoteWaitMs, topics }
-      // From version 5 on, a new leader reports no end until it has caught up with its predecessor's.
-      return rowsOf((await this.port.request(led.leaderId, listOffsets, request, { versions: [5, 11] })).topics)
-    })
-    if (checked(led, row).offset < 0) throw new BrokerError(ErrorCode.OFFSET_NOT_AVAILABLE)
-    return row!.offset
+    const { offset } = await this.#listOffset(led, bound)
+    if (offset < 0) throw new BrokerError(ErrorCode.OFFSET_NOT_AVAILABLE)
+    return offset
+  }
+
+  /** Returns the offset of the message with the highest timestamp, or -1 if there is none. */
+  async newestOf (led: Led): Promise<number> {
+    const { offset, timestamp } = await this.#listOffset(led, 'newest')
+    return timestamp < 0 ? -1 : offset
   }
 
   /** Returns the newest epoch of the log that is at most `epoch`, and where the next one begins. */
@@ -117,6 +118,18 @@ export class Leaders {
     const limits = { maxWaitMs: Math.min(remoteWaitMs, this.port.waitMs), isolationLevel: isolationLevels[isolation] }
     const [row] = await this.#fetch([position], bytesMax, limits, lane)
     return checked(position, row?.[1])
+  }
+
+  async #listOffset (led: Led, bound: keyof typeof timestamps): Promise<RowOf<typeof listOffsets>> {
+    const [row] = await this.#offsets.ask(`${led.leaderId} ${bound}`, [led], async all => {
+      const topics = byTopic(all, one => ({ ...fenced(one), timestamp: timestamps[bound] }))
+      const isolationLevel = isolationLevels[bound === 'end' ? 'read-committed' : 'read-uncommitted']
+      const request = { isolationLevel, timeoutMs: remoteWaitMs, topics }
+      // From version 5 on, a new leader reports no end until it has caught up with its predecessor's.
+      const versions = [bound === 'newest' ? 7 : 5, 11] as const
+      return rowsOf((await this.port.request(led.leaderId, listOffsets, request, { versions })).topics)
+    })
+    return checked(led, row)
   }
 
   async #fetch (

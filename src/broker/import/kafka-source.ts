@@ -5,7 +5,7 @@ import { KafkaLog } from '../../backup/kafka/kafka-log.ts'
 import type { Leaders } from '../../backup/kafka/leaders.ts'
 import { checkFinal, type Survey } from '../../backup/kafka/state/final-check.ts'
 import { type MovedState, movedState } from '../../backup/kafka/state/moved-state.ts'
-import type { Settings } from '../../backup/kafka/state/settings.ts'
+import { tombstoneMsOf } from '../../backup/kafka/state/settings.ts'
 import { type KafkaState, readState } from '../../backup/kafka/state/state.ts'
 import type { KafkaTopic } from '../../backup/kafka/topics.ts'
 import type { PartitionName } from '../../backup/manifest.ts'
@@ -108,7 +108,7 @@ export class KafkaSource implements ClusterSource {
 
   /** Reads the committed offsets before the ends, so that none lies beyond its log. */
   async #survey (): Promise<Survey> {
-    const state = await readState(this.#leaders.port, this.#options.excluded)
+    const state = await readState(this.#leaders.port, this.#options.excluded, this.kafka.isFinal)
     if (this.#first === undefined) this.#warnOfUnknownNames(state)
     const ends = await Promise.all(
       state.topics.flatMap(one =>
@@ -142,9 +142,4 @@ export class KafkaSource implements ClusterSource {
 /** The cluster's id becomes the name of a folder, and Kafka accepts any text for it. */
 function factsOf ({ clusterId }: KafkaState, { securityMode }: MovedState): ClusterFacts {
   return { clusterId: clusterId.replace(/[^\w-]/g, '_') || 'kafka', featureLevel: featureRange.max, securityMode }
-}
-
-function tombstoneMsOf (settings: Settings): number | undefined {
-  const isCompacted = settings['cleanup.policy']?.value?.includes('compact') === true
-  return isCompacted ? Number(settings['delete.retention.ms']?.value ?? 0) : undefined
 }

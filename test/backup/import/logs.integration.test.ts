@@ -64,17 +64,18 @@ t.test('RingMQ compacts and expires imported logs with their gaps and markers', 
     'min.cleanable.dirty.ratio': '0',
     'delete.retention.ms': '0'
   }
-  const expiring = { ...eager, 'cleanup.policy': 'compact,delete', 'retention.ms': '1000' }
+  const expiring = { ...eager, 'cleanup.policy': 'compact,delete', 'retention.ms': '3600000' }
   for (const log of [kafka.create('table', eager), kafka.create('old', expiring)]) {
     log.write('a1 b1 c1').skip(5e9).elect().transact(1, 'a2').transact(2, 'b2').finish(1, 'commit').finish(2, 'abort')
-      .write('', { records: [{ key: 'c' }] }).transact(1, 'd1').finish(1, 'commit')
+      .write('', { records: [{ key: 'c' }] }).transact(1, 'd1').finish(1, 'commit').skip(2)
   }
-  const [{ id }, end] = [await run('--final'), 5e9 + 10]
+  const [{ id }, end] = [await run('--final'), 5e9 + 12]
   await (await restore(id)).close()
   const client = await openClient(t, await restore(id, true))
   for (const topic of kafka.topics.keys()) await whenLed(client, topic)
   await until(async () => (await messagesOf(client, 'table')).length === 3)
   t.same(await messagesOf(client, 'table'), [[1, 'b1'], [5e9 + 3, 'a2'], [5e9 + 8, 'd1']])
+  t.equal((await offsetAt(client, 'table', -1)).offset, end)
   await until(async () => (await offsetAt(client, 'old', -2)).offset >= end)
   t.same(await messagesOf(client, 'old'), [])
   for (const topic of kafka.topics.keys()) {
@@ -142,7 +143,7 @@ t.test('old formats, damage and an old Kafka are refused', async t => {
   await refuses(/Kafka 3.1 or later/)
 })
 
-t.test('an empty or failed fetch is repeated, and only a later batch proves a hole', async t => {
+t.test('an empty or failed fetch is repeated, and proves no hole', async t => {
   const { kafka, run, refuses, stored } = await openSite(t)
   const log = kafka.create('orders').write('a').write('b')
   const { topicId } = kafka.topics.get('orders')!
@@ -161,6 +162,44 @@ t.test('an empty or failed fetch is repeated, and only a later batch proves a ho
   t.equal(await stored('orders'), '0:a 1:b 2:gap')
   kafka.intercept = api => api === 'fetch' ? throttled : undefined
   await refuses(/consumer_byte_rate/)
+})
+
+t.test('a compacted log may end in a hole', async t => {
+  const { kafka, run, refuses, stored, restore } = await openSite(t)
+  override(t, kafkaWaits, { outageMs: 20 })
+  const create = (name: string) =>
+    kafka.create(name, { 'cleanup.policy': 'compact', 'delete.retention.ms': '86400000' })
+  const log = create('table').write('a')
+  const partitions = [{ index: 0, errorCode: 0, highWatermark: 1, lastStableOffset: 1 }]
+  const stalled = { topics: [{ topicId: kafka.topics.get('table')!.topicId, partitions }] }
+  kafka.intercept = api => api === 'fetch' ? stalled : undefined
+  await refuses(/none of the offsets 0 to 0/)
+  kafka.intercept = () => {}
+  log.skip(3)
+  create('bare').skip(5).start = 2
+  const inside = create('inside').write('a b c')
+  await run()
+  log.write('b').skip(1)
+  inside.compact(0).start = 2
+  const { address } = await restore((await run('--final')).id)
+  t.same([await stored('table'), await stored('bare')], ['0:a 1:gap 3:marker 4:b 5:marker', '2:gap 4:marker'])
+  const compare = [
+    'backup',
+    'compare',
+    '--broker',
+    address,
+    '--kafka',
+    `127.0.0.1:${kafka.port}`,
+    '--exclude',
+    'inside'
+  ]
+  const { code, stdout } = await runHere(t, compare)
+  t.same([code, /end offset/.test(stdout)], [0, false])
+  kafka.intercept = api => {
+    if (api === 'fetch') kafka.topics.delete('table')
+  }
+  kafkaWaits.outageMs = 60_000
+  t.match((await runHere(t, compare)).stderr, /table was deleted during the comparison/)
 })
 
 for (const flags of [[], ['--final']]) {

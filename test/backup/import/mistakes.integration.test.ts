@@ -5,7 +5,6 @@ import { createServer } from 'node:tls'
 import { once } from 'node:events'
 import t from 'tap'
 import { kafkaWaits } from '../../../src/backup/kafka/kafka-port.ts'
-import { assignmentBytes } from '../../../src/client/consumer/assignment.ts'
 import { openBroker, temporaryFolder } from '../../broker/kit.ts'
 import { runHere } from '../../cli/in-process.ts'
 import { Issued } from '../../security/openssl.ts'
@@ -66,28 +65,3 @@ t.test('an exclusion that matches nothing is reported first, and a pattern is re
   delete kafka.versions.describeLogDirs
   t.notMatch((await run('--exclude', 'bi.clicks')).stderr, /exclude/)
 })
-
-for (const groupType of ['classic', 'consumer', 'share']) {
-  t.test(`a ${groupType} group without offsets passes --final only if its topic is excluded`, async t => {
-    const { kafka, run, refuses } = await openSite(t)
-    for (const name of ['orders', 'clicks']) kafka.create(name)
-    const [{ topicId }, partitions] = [kafka.topics.get('clicks')!, [0]]
-    const assignment = { topicPartitions: [{ topicId, topicName: 'clicks', partitions }] }
-    const client = { memberId: 'a', memberEpoch: 1, clientId: '', clientHost: '', subscribedTopicNames: [] }
-    const bytes = {
-      memberMetadata: new Uint8Array(),
-      memberAssignment: assignmentBytes([{ topic: 'clicks', partitions }])
-    }
-    const members = [{ ...client, ...bytes, assignment, targetAssignment: assignment }]
-    const group = { groupId: 'bi', groupType, groupState: 'Stable', protocolType: 'consumer', protocolData: '' }
-    const describing = { describeGroups: 5, consumerGroupDescribe: 0, shareGroupDescribe: 1 }
-    const versions = { ...describing, listGroups: 5, offsetFetch: 8, describeShareGroupOffsets: 0 }
-    Object.assign(kafka.versions, versions)
-    kafka.intercept = api =>
-      api in versions ? { errorCode: 0, groups: [{ ...group, errorCode: 0, members, topics: [] }] } : undefined
-    await refuses(/groups have members.*\(bi/, '--final', '--exclude', 'orders')
-    t.match((await run('--final', '--exclude', 'clicks')).stderr, /only excluded topics: bi/)
-    members.pop()
-    await refuses(/groups have members.*\(bi/, '--final', '--exclude', 'clcks')
-  })
-}

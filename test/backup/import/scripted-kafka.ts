@@ -111,7 +111,8 @@ export class ScriptedKafka {
     describeLogDirs: 2,
     describeConfigs: 4,
     describeAcls: 2,
-    listGroups: 4
+    listGroups: 4,
+    offsetFetch: 8
   }
   /** The names of the requests so far. */
   readonly requests: string[] = []
@@ -185,6 +186,9 @@ export class ScriptedKafka {
       }
     },
     listGroups: () => ({ errorCode: 0, groups: [] }),
+    offsetFetch: ({ groups }: RequestOf<typeof apis.offsetFetch>) => ({
+      groups: groups.map(({ groupId }) => ({ groupId, errorCode: ErrorCode.NOT_COORDINATOR, topics: [] }))
+    }),
     describeAcls: () => ({ errorCode: ErrorCode.SECURITY_DISABLED, resources: [] }),
     describeConfigs: ({ resources }: RequestOf<typeof apis.describeConfigs>) => ({
       results: resources.map(resource => ({
@@ -206,9 +210,11 @@ export class ScriptedKafka {
       return { results: [{ errorCode: 0, logDir: '/data', topics }] }
     },
     listOffsets: ({ topics, isolationLevel }: RequestOf<typeof apis.listOffsets>) =>
-      this.#each(topics, (log, row) => ({
-        offset: row.timestamp === -2 ? log.start : isolationLevel === 1 ? log.stableEnd : log.end
-      })),
+      this.#each(topics, (log, row) => {
+        const last = log.batches.at(-1)
+        if (row.timestamp === -3) return last ? { timestamp, offset: baseOffsetOf(last, 0) } : { offset: log.start }
+        return { offset: row.timestamp === -2 ? log.start : isolationLevel === 1 ? log.stableEnd : log.end }
+      }),
     offsetForLeaderEpoch: ({ topics }: RequestOf<typeof apis.offsetForLeaderEpoch>) =>
       this.#each(topics, ({ epochs }, { leaderEpoch }) => ({
         leaderEpoch: epochs.findLast(({ epoch }) => epoch <= leaderEpoch)?.epoch ?? leaderEpoch,
@@ -221,11 +227,12 @@ export class ScriptedKafka {
         const hidden = (batch: Uint8Array): boolean =>
           isolationLevel === 1 && log.stableEnd < log.end && baseOffsetOf(batch, 0) >= log.stableEnd
         const batches = log.batches.filter(batch => nextOffsetOf(batch, 0) > fetchOffset && !hidden(batch))
+        const ends = { highWatermark: log.end, lastStableOffset: log.stableEnd }
         // Only the first batch of a response may exceed the limit, and the last batch of a partition is cut short.
-        if (batches.length === 0 || (!isFirst && batches[0]!.length > partitionMaxBytes)) return {}
+        if (batches.length === 0 || (!isFirst && batches[0]!.length > partitionMaxBytes)) return ends
         isFirst = false
         return {
-          highWatermark: log.end,
+          ...ends,
           records: Buffer.concat(batches).subarray(0, Math.max(partitionMaxBytes, batches[0]!.length)),
           abortedTransactions: isolationLevel === 1 ? log.aborted.filter(one => one.lastOffset >= fetchOffset) : null
         }
@@ -245,7 +252,7 @@ export class ScriptedKafka {
       replicaNodes: [0],
       isrNodes: [0]
     }))
-    return { name, errorCode: 0, topicId: topic.topicId, partitions }
+    return { name, errorCode: 0, topicId: topic.topicId, partitions, isInternal: name === '__share_group_state' }
   }
 
   #each<Row extends { readonly index: number, readonly currentLeaderEpoch: number }> (

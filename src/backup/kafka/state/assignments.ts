@@ -1,19 +1,24 @@
 /** Finds the topics that the members of groups read, which the offsets show only after a commit. */
 import { assignedTopics } from '../../../client/consumer/assignment.ts'
+import { BrokerError } from '../../../client/errors/broker-error.ts'
+import { ErrorCode } from '../../../domain/error-code.ts'
 import { consumerGroupDescribe } from '../../../protocol/apis/consumer-group-describe.ts'
 import { describeGroups } from '../../../protocol/apis/describe-groups.ts'
 import { shareGroupDescribe } from '../../../protocol/apis/share-group-describe.ts'
 import type { KafkaPort } from '../kafka-port.ts'
-import { inParts } from './requests.ts'
+import { checkCoordinator } from './coordinators.ts'
+import { inParts, someNames } from './requests.ts'
 
 /**
  * Returns topic names by group id. A group that Kafka does not describe has none, as when it reads a hidden topic. A
  * final import then warns about that group.
+ * @param withOffsets  the groups whose offsets show what they read, so that their rebalances are not awaited
  */
 export async function assignmentsOf (
   port: KafkaPort,
   node: number,
-  groups: ReadonlyArray<Record<'id' | 'type' | 'protocolType', string>>
+  groups: ReadonlyArray<Record<'id' | 'type' | 'protocolType', string>>,
+  withOffsets: ReadonlySet<string>
 ): Promise<Map<string, string[]>> {
   const assigned = new Map<string, string[]>()
   const classic = groups.filter(one => one.type === 'classic' && one.protocolType === 'consumer').map(({ id }) => id)
@@ -21,14 +26,22 @@ export async function assignmentsOf (
     classic,
     async groups => (await port.request(node, describeGroups, { groups })).groups
   )
-  for (const { groupId, members } of described) {
+  for (const { groupId, errorCode, groupState, members } of described) {
+    checkCoordinator(errorCode)
+    // Kafka describes no assignments during a rebalance.
+    if (groupState.endsWith('Rebalance') && !withOffsets.has(groupId)) {
+      const text = `the group ${someNames([groupId])} is rebalancing, so its topics are unknown`
+      throw new BrokerError(ErrorCode.REBALANCE_IN_PROGRESS, text, true)
+    }
     assigned.set(groupId, members.flatMap(one => assignedTopics(one.memberAssignment) ?? []).map(({ topic }) => topic))
   }
   for (const [type, api] of [['consumer', consumerGroupDescribe], ['share', shareGroupDescribe]] as const) {
     const ids = groups.filter(one => one.type === type).map(({ id }) => id)
     const described = await inParts(ids, async groupIds => [...(await port.request(node, api, { groupIds })).groups])
-    for (const { groupId, members } of described) {
-      assigned.set(groupId, members.flatMap(one => one.assignment.topicPartitions).map(({ topicName }) => topicName))
+    for (const { groupId, errorCode, members } of described) {
+      checkCoordinator(errorCode)
+      const names = members.flatMap(one => one.assignment.topicPartitions).map(({ topicName }) => topicName)
+      assigned.set(groupId, names.concat(members.flatMap(one => one.subscribedTopicNames)))
     }
   }
   return assigned

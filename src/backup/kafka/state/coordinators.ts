@@ -3,54 +3,78 @@
  * says nothing about a partition that has no leader, has just moved, or has failed to load.
  */
 import { isDeepStrictEqual } from 'node:util'
+import type { TopicId } from '../../../base/ids.ts'
 import { BrokerError } from '../../../client/errors/broker-error.ts'
 import { ErrorCode, isRetriable } from '../../../domain/error-code.ts'
 import { groupPartition } from '../../../domain/group-partition.ts'
 import { checkCode, type KafkaPort } from '../kafka-port.ts'
+import type { Led } from '../leaders.ts'
 import { checkRight, lacksLeader } from './requests.ts'
 
 /** The name of something that does not exist. The error in a response about it shows rights or readiness. */
 export const probeName = 'ringmq-import-probe'
+/** The probes for this many partitions also cover any divisor, such as Kafka's default of 50. */
+const hiddenPartitions = 600
 
 export interface Coordinators<Item> {
   /** The internal topic whose leaders are the coordinators. */
   readonly topic: string
-  describe(node: number, ids: string[]): Promise<ReadonlyArray<{ readonly errorCode: number }>>
+  describe(node: number, ids: string[]): Promise<ReadonlyArray<{ readonly id: string, readonly errorCode: number }>>
   list(node: number): Promise<Item[]>
 }
 
 /** Call it within {@link KafkaPort.retrying}. It avoids FindCoordinator, which would create the internal topic. */
 export async function listFromAll<Item> (port: KafkaPort, coordinators: Coordinators<Item>): Promise<Item[]> {
   const before = await leadersOf(port, coordinators.topic)
-  const probes = new Map<number, string>()
-  for (let count = 0; probes.size < before.length; count++) {
-    probes.set(groupPartition(`${probeName}-${count}`, before.length), `${probeName}-${count}`)
-  }
+  const probes = probesFor(before.length)
   const leaders = Map.groupBy(before, ({ leaderId }) => leaderId)
   for (const [node, led] of leaders) {
-    for (const { errorCode } of await coordinators.describe(node, led.map(({ index }) => probes.get(index)!))) {
-      if (isRetriable(errorCode)) checkCode(errorCode, 'reach a coordinator')
+    for (const { errorCode } of await coordinators.describe(node, led.map(one => probes.get(one.partition)!))) {
+      checkCoordinator(errorCode)
     }
   }
-  // A managed service may have coordinators without admitting to their topic.
-  const nodes = leaders.size > 0 ? [...leaders.keys()] : (await port.metadata([])).brokers.map(({ nodeId }) => nodeId)
+  const nodes = leaders.size > 0 ? [...leaders.keys()] : await port.liveNodes()
   const lists = await Promise.all(nodes.map(node => coordinators.list(node)))
+  if (leaders.size === 0) await checkHidden(coordinators, nodes)
   if (isDeepStrictEqual(before, await leadersOf(port, coordinators.topic))) return lists.flat()
   throw new BrokerError(ErrorCode.NOT_COORDINATOR, `the leaders of ${coordinators.topic} keep changing`)
 }
 
+/** Throws if the coordinator is not ready. Any other error concerns only the id that it was asked about. */
+export function checkCoordinator (errorCode: number): void {
+  if (isRetriable(errorCode)) checkCode(errorCode, 'reach a coordinator')
+}
+
+/**
+ * A managed service may have coordinators without admitting to their topic. If some broker answers for one id, then
+ * some broker must answer for each. If none does, the coordinators have never been needed.
+ */
+async function checkHidden (coordinators: Coordinators<unknown>, nodes: readonly number[]): Promise<void> {
+  const ids = [...probesFor(hiddenPartitions).values()]
+  const rows = (await Promise.all(nodes.map(node => coordinators.describe(node, ids)))).flat()
+  const answered = new Set(rows.filter(({ errorCode }) => !isRetriable(errorCode)).map(({ id }) => id))
+  if (answered.size === 0 || answered.size === ids.length) return
+  throw new BrokerError(ErrorCode.COORDINATOR_NOT_AVAILABLE, `a part of ${coordinators.topic} has no coordinator`)
+}
+
+/** Returns an unused id for each partition. */
+function probesFor (partitions: number): Map<number, string> {
+  const probes = new Map<number, string>()
+  for (let count = 0; probes.size < partitions; count++) {
+    probes.set(groupPartition(`${probeName}-${count}`, partitions), `${probeName}-${count}`)
+  }
+  return probes
+}
+
 /** Returns nothing if the topic has never been needed. Throws a retriable error if a partition has no leader. */
-export async function leadersOf (
-  port: KafkaPort,
-  topic: string
-): Promise<Array<Record<'index' | 'leaderId' | 'leaderEpoch', number>>> {
-  const { errorCode, partitions } = (await port.metadata([topic])).topics[0]!
+export async function leadersOf (port: KafkaPort, topic: string): Promise<Led[]> {
+  const { errorCode, topicId, partitions } = (await port.metadata([topic])).topics[0]!
   if (errorCode === ErrorCode.UNKNOWN_TOPIC_OR_PARTITION) return []
   checkRight(errorCode, `see the topic ${topic}`, 'Describe on every topic')
   return partitions.map(({ index, leaderId, leaderEpoch, ...replicas }) => {
     if (leaderId < 0) {
       throw new BrokerError(ErrorCode.COORDINATOR_NOT_AVAILABLE, `${topic}-${index} ${lacksLeader(replicas)}`)
     }
-    return { index, leaderId, leaderEpoch }
-  }).sort((a, b) => a.index - b.index)
+    return { topic, topicId: topicId as TopicId, partition: index, leaderId, leaderEpoch }
+  }).sort((a, b) => a.partition - b.partition)
 }

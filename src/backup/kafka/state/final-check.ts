@@ -1,5 +1,6 @@
 /** Kafka offers no consistent cut, so a final import must find it idle and unchanged from its start to its end. */
 import { isDeepStrictEqual } from 'node:util'
+import { printable } from '../../../base/text/printable.ts'
 import { aclText } from '../../../domain/acl.ts'
 import { entityText } from '../../../security/quota.ts'
 import { BackupError } from '../../backup-error.ts'
@@ -40,6 +41,7 @@ export function checkFinal (now: Survey, first: Survey = now): string | undefine
     'groups have members, which may stay until their sessions expire': active
       .filter(({ offsets, isAssigned }) => !hasExclusions || isAssigned || offsets.length > 0).map(({ id }) => id),
     'transactions are open': hasExclusions ? [] : open.map(({ id }) => id),
+    'open transactions hold offsets of groups': groups.filter(one => one.isCommitting).map(({ id }) => id),
     // The high watermark is read after the end, so a plain write between the two looks like an open transaction.
     'partitions are being written to, or have open transactions': now.ends.filter(one => one.end < one.highWatermark)
       .map(nameOf),
@@ -65,7 +67,7 @@ export function checkFinal (now: Survey, first: Survey = now): string | undefine
     const remedy = 'stop all clients, or exclude the topics of those that stay, and try again'
     throw new BackupError('rejected', `--final needs an idle Kafka, but ${causes.join('; ')}; ${remedy}`)
   }
-  const others = [...active, ...open].map(({ id }) => id)
+  const others = [...active, ...open].map(({ id }) => printable(id))
   if (others.length === 0) return undefined
-  return `groups or transactions are still active; check that they use only excluded topics: ${someNames(others)}`
+  return `groups or transactions are still active; check that they use only excluded topics: ${others.join(', ')}`
 }

@@ -1,4 +1,5 @@
 /** Reads the groups of all types with their offsets. */
+import { ErrorCode } from '../../../domain/error-code.ts'
 import { groupsTopic } from '../../../domain/internal-topics.ts'
 import { describeShareGroupOffsets } from '../../../protocol/apis/describe-share-group-offsets.ts'
 import { listGroups } from '../../../protocol/apis/list-groups.ts'
@@ -9,6 +10,7 @@ import type { KafkaTopic } from '../topics.ts'
 import { assignmentsOf } from './assignments.ts'
 import { leadersOf, listFromAll } from './coordinators.ts'
 import { checkRight, inParts, someNames } from './requests.ts'
+import { checkUnstarted, shareTopic } from './share-log.ts'
 
 export interface GroupOffset {
   readonly topic: string
@@ -24,11 +26,16 @@ export interface KafkaGroup {
   readonly type: string
   readonly protocolType: string
   readonly hasMembers: boolean
-  /** Whether a member is assigned an imported topic. It is looked up only if some topic is excluded. */
+  /** Whether a member reads an imported topic. It is false unless {@link GroupLookups} asks for it. */
   readonly isAssigned: boolean
+  /** Whether an open transaction holds an offset in an imported topic. It too is looked up only on demand. */
+  readonly isCommitting: boolean
   /** In the order of topics and partitions. */
   readonly offsets: readonly GroupOffset[]
 }
+
+/** What a final import must know about the groups if other clients may still be running. */
+export type GroupLookups = Readonly<Record<'assignments' | 'commits', boolean>>
 
 type Row =
   { readonly index: number, readonly errorCode: number } &
@@ -45,20 +52,29 @@ interface Fetched {
 export async function readGroups (
   port: KafkaPort,
   topics: readonly KafkaTopic[],
-  hasExclusions: boolean
+  lookups: GroupLookups
 ): Promise<KafkaGroup[]> {
   const counts = new Map(topics.map(({ name, partitions }) => [name, partitions.length]))
-  const all = await port.retrying(
-    'list the groups',
-    async () => await listFromAll(port, { topic: groupsTopic.name, describe: committedOffsets, list })
-  )
-  return all.sort((a, b) => a.id < b.id ? -1 : 1)
+  const topicIds = new Map(topics.map(({ name, topicId }) => [name, topicId]))
+  const describe = async (node: number, ids: string[]) =>
+    (await committedOffsets(node, ids)).map(({ groupId: id, errorCode }) => ({ id, errorCode }))
+  return await port.retrying('list the groups', async () => {
+    const all = await listFromAll(port, { topic: groupsTopic.name, describe, list })
+    const unstarted = all.filter(({ type }) => type === 'share').flatMap(({ id, offsets }) =>
+      offsets.filter(({ offset }) => offset < 0).map(one => ({ ...one, id, topicId: topicIds.get(one.topic)! }))
+    )
+    await checkUnstarted(port, unstarted)
+    return all.sort((a, b) => a.id < b.id ? -1 : 1)
+  })
 
   async function list (node: number): Promise<KafkaGroup[]> {
     const { errorCode, groups } = await port.request(node, listGroups, {}, { versions: [4, 5] })
     checkRight(errorCode, 'list the groups', 'Describe on the cluster')
     const ids = (isShare: boolean): string[] =>
       groups.filter(({ groupType }) => /^share$/i.test(groupType) === isShare).map(({ groupId }) => groupId)
+    // This precedes the offsets, which then show a transaction that commits in between.
+    const committing = new Set<string>()
+    for (const id of lookups.commits ? ids(false) : []) if (await isCommitting(node, id)) committing.add(id)
     const fetched = [
       ...await inParts(ids(false), part => committedOffsets(node, part)),
       ...await inParts(ids(true), part => startOffsets(node, part))
@@ -75,9 +91,12 @@ export async function readGroups (
       hasMembers: !/^(empty|dead)$/i.test(groupState),
       offsets: offsets.get(groupId)!
     }))
-    const assigned = await assignmentsOf(port, node, found.filter(({ hasMembers }) => hasExclusions && hasMembers))
+    const active = found.filter(({ hasMembers }) => lookups.assignments && hasMembers)
+    const withOffsets = new Set(fetched.filter(group => group.topics.length > 0).map(({ groupId }) => groupId))
+    const assigned = await assignmentsOf(port, node, active, withOffsets)
     return found.map(group => ({
       ...group,
+      isCommitting: committing.has(group.id),
       isAssigned: assigned.get(group.id)?.some(name => counts.has(name)) === true
     }))
   }
@@ -87,6 +106,15 @@ export async function readGroups (
     return (await port.request(node, offsetFetch, { groups }, { versions: [8, 9] })).groups
   }
 
+  /** Names every partition, because Kafka would otherwise leave out those whose first commit is pending. */
+  async function isCommitting (node: number, groupId: string): Promise<boolean> {
+    const named = topics.map(({ name, partitions }) => ({ name, partitionIndexes: partitions.map(one => one.index) }))
+    const request = { groups: [{ groupId, topics: named }], requireStable: true }
+    const group = (await port.request(node, offsetFetch, request, { versions: [8, 9] })).groups[0]!
+    checkRight(group.errorCode, `read the offsets of the group ${someNames([groupId])}`, 'Describe on every group')
+    return group.topics.some(one => one.partitions.some(row => row.errorCode === ErrorCode.UNSTABLE_OFFSET_COMMIT))
+  }
+
   async function startOffsets (node: number, ids: string[]): Promise<readonly Fetched[]> {
     if (await port.versionOf(node, describeShareGroupOffsets) === undefined) {
       const text = `only Kafka 4.1 or later reports the offsets of share groups; upgrade it, or delete ${
@@ -94,8 +122,8 @@ export async function readGroups (
       }`
       throw new BackupError('rejected', text)
     }
-    // Kafka reports -1 and no error if it cannot reach a share coordinator.
-    await leadersOf(port, '__share_group_state')
+    // This names a missing coordinator at once, whereas Kafka would try it for half a minute.
+    await leadersOf(port, shareTopic)
     const groups = ids.map(groupId => ({ groupId, topics: null }))
     return (await port.request(node, describeShareGroupOffsets, { groups })).groups
   }

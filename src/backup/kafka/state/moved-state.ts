@@ -55,7 +55,7 @@ export function movedState (state: KafkaState, ends: readonly PartitionEnd[] = [
     note('a restore ignores racks when it places replicas; run "ringmq cluster rebalance" afterwards')
   }
   if (state.transactions === undefined) {
-    note('this Kafka does not list transactions, so --final notices only the open ones that have written messages')
+    note('this Kafka does not list transactions, so --final notices only the open ones that hold messages or offsets')
   } else if (state.transactions.length > 0) {
     const ids = someNames(state.transactions.map(({ id }) => id).sort())
     note('transactional ids do not move, so their producers must restart, and cannot resume a transaction', ids)

@@ -1,8 +1,9 @@
 /** What the readers of Kafka's state share: the size of their requests, and the wording of their refusals. */
 import { printable } from '../../../base/text/printable.ts'
-import { errorName } from '../../../domain/error-code.ts'
+import { ErrorCode, errorName } from '../../../domain/error-code.ts'
+import type { AnyApi, RequestToWrite, ResponseToRead } from '../../../protocol/api.ts'
 import { BackupError } from '../../backup-error.ts'
-import { checkCode } from '../kafka-port.ts'
+import { checkCode, type KafkaPort } from '../kafka-port.ts'
 
 const namesPerRequest = 200
 const namesShownMax = 10
@@ -17,6 +18,21 @@ export async function inParts<Item, Result> (
     results.push(...await ask(items.slice(at, at + namesPerRequest)))
   }
   return results
+}
+
+/** Returns undefined only if no live broker serves the request, because they differ during an upgrade. */
+export async function askIfServed<A extends AnyApi> (
+  port: KafkaPort,
+  api: A,
+  request: RequestToWrite<A>,
+  versionMin = 0
+): Promise<ResponseToRead<A> | undefined> {
+  for (const node of await port.liveNodes()) {
+    if ((await port.versionOf(node, api) ?? -1) < versionMin) continue
+    const response = await port.request(node, api, request)
+    if ((response as { errorCode: number }).errorCode !== ErrorCode.UNSUPPORTED_VERSION) return response
+  }
+  return undefined
 }
 
 export function someNames (names: readonly string[]): string {

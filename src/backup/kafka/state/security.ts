@@ -7,7 +7,7 @@ import { describeClientQuotas } from '../../../protocol/apis/describe-client-quo
 import { describeUserScramCredentials } from '../../../protocol/apis/describe-user-scram-credentials.ts'
 import type { Quota } from '../../../security/quota.ts'
 import type { KafkaPort } from '../kafka-port.ts'
-import { checkRight } from './requests.ts'
+import { askIfServed, checkRight } from './requests.ts'
 
 /** A list is undefined if the cluster does not serve its request, as some managed services do not. */
 export interface KafkaSecurity {
@@ -50,10 +50,9 @@ export async function readSecurity (port: KafkaPort): Promise<KafkaSecurity> {
   ): Promise<ResponseToRead<A> | undefined> {
     const action = `list the ${what}`
     return await port.retrying(action, async () => {
-      if (await port.versionOf(undefined, api) === undefined) return undefined
-      const response = await port.request(undefined, api, request)
+      const response = await askIfServed(port, api, request)
+      if (response === undefined) return undefined
       const { errorCode } = response as { errorCode: number }
-      if (errorCode === ErrorCode.UNSUPPORTED_VERSION) return undefined
       if (errorCode !== ErrorCode.SECURITY_DISABLED) checkRight(errorCode, action, `${operation} on the cluster`)
       return response
     })

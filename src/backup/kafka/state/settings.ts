@@ -5,7 +5,7 @@ import { listConfigResources } from '../../../protocol/apis/list-config-resource
 import type { KafkaPort } from '../kafka-port.ts'
 import type { KafkaTopic } from '../topics.ts'
 import type { KafkaGroup } from './groups.ts'
-import { checkRight, inParts, someNames } from './requests.ts'
+import { askIfServed, checkRight, inParts, someNames } from './requests.ts'
 
 export interface Setting {
   /** Kafka withholds the values of secrets and of its plugins' settings. */
@@ -17,6 +17,12 @@ export type Settings = Readonly<Record<string, Setting>>
 
 const resourceTypes = { topic: 2, broker: 4, group: 32 }
 const sources: Readonly<Record<number, Setting['source']>> = { 1: 'own', 5: 'default', 8: 'own' }
+
+/** Returns a topic's `delete.retention.ms`, if it is compacted. */
+export function tombstoneMsOf (settings: Settings): number | undefined {
+  const isCompacted = settings['cleanup.policy']?.value?.includes('compact') === true
+  return isCompacted ? Number(settings['delete.retention.ms']?.value ?? 0) : undefined
+}
 
 /** Returns the settings by topic name, without the topics that have been deleted meanwhile. */
 export async function readTopicSettings (
@@ -38,7 +44,7 @@ export async function readTopicSettings (
 
 export async function readBrokerSettings (port: KafkaPort): Promise<Settings[]> {
   return await port.retrying('read the settings of the brokers', async () => {
-    const nodes = (await port.metadata([])).brokers.map(({ nodeId }) => nodeId).sort((a, b) => a - b)
+    const nodes = await port.liveNodes()
     const lists = await Promise.all(nodes.map(node => describe(port, node, 'broker', [String(node)])))
     return lists.flat().map(([, settings]) => settings)
   })
@@ -52,8 +58,8 @@ export async function readGroupSettings (
   const action = 'read the settings of the groups'
   return await port.retrying(action, async () => {
     const ids = new Set(groups.filter(({ type }) => type !== 'classic').map(({ id }) => id))
-    if ((await port.versionOf(undefined, listConfigResources) ?? 0) > 0) {
-      const listed = await port.request(undefined, listConfigResources, { resourceTypes: [resourceTypes.group] })
+    const listed = await askIfServed(port, listConfigResources, { resourceTypes: [resourceTypes.group] }, 1)
+    if (listed !== undefined) {
       checkRight(listed.errorCode, action, 'DescribeConfigs on the cluster')
       for (const { resourceName } of listed.configResources) ids.add(resourceName)
     }

@@ -31,7 +31,11 @@ export interface KafkaState extends KafkaTopics, KafkaSecurity {
  * Call it before reading the ends of the logs, so that no committed offset is newer than they are.
  * @throws BackupError  `denied` with the missing right, or `unreachable` if a coordinator stays away
  */
-export async function readState (port: KafkaPort, excluded: readonly string[] = []): Promise<KafkaState> {
+export async function readState (
+  port: KafkaPort,
+  excluded: readonly string[] = [],
+  isFinal = false
+): Promise<KafkaState> {
   // This comes first, because it proves Describe on the cluster, without which later lists would be filtered.
   const security = await readSecurity(port)
   const listed = await listTopics(port)
@@ -44,7 +48,11 @@ export async function readState (port: KafkaPort, excluded: readonly string[] = 
   const excludedNames = [...excludedTopics.map(({ name }) => name), ...hidden]
   // A transaction that ends after this listing may still commit offsets, so the groups are read later.
   const transactions = await readTransactions(port, security.acls ?? [])
-  const groups = await readGroups(port, topics, excludedNames.length > 0)
+  const groups = await readGroups(port, topics, {
+    assignments: isFinal && excludedNames.length > 0,
+    commits: isFinal &&
+      (transactions === undefined || (excludedNames.length > 0 && transactions.some(one => one.isOpen)))
+  })
   return {
     ...listed,
     ...security,

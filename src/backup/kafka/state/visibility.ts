@@ -12,7 +12,7 @@ import { listTransactions } from '../../../protocol/apis/list-transactions.ts'
 import { checkCode, type KafkaPort } from '../kafka-port.ts'
 import type { KafkaTopics } from '../topics.ts'
 import { leadersOf, listFromAll, probeName } from './coordinators.ts'
-import { denial, inParts, isDenial, someNames } from './requests.ts'
+import { askIfServed, denial, inParts, isDenial, someNames } from './requests.ts'
 
 export interface KafkaTransaction {
   readonly id: string
@@ -57,7 +57,7 @@ export async function checkTopicsVisible (
 
 /** Returns the topics on the brokers' disks, which Kafka does not filter, and whether every disk was listed. */
 async function storedTopics (port: KafkaPort, replicaNodes: number[]): Promise<{ sizes: Sizes, isAll: boolean }> {
-  const live = (await port.metadata([])).brokers.map(({ nodeId }) => nodeId)
+  const live = await port.liveNodes()
   const registered = await port.versionOf(undefined, describeCluster) === 2
     ? (await port.request(undefined, describeCluster, { includeFencedBrokers: true })).brokers
     : []
@@ -88,11 +88,14 @@ export async function readTransactions (
   const topic = '__transaction_state'
   const describe = async (node: number | undefined, transactionalIds: string[]) =>
     (await port.request(node, describeTransactions, { transactionalIds })).transactions
+      .map(({ transactionalId: id, errorCode }) => ({ id, errorCode }))
   return await port.retrying(action, async () => {
-    if (await port.versionOf(undefined, listTransactions) === undefined) return undefined
+    if (await askIfServed(port, listTransactions, { statesFilter: ['Ongoing'], producerIdsFilter: [] }) === undefined) {
+      return undefined
+    }
     const probes = (await leadersOf(port, topic)).length > 0 ? probesFor(ResourceType.TransactionalId, acls) : []
     const probed = await inParts(probes, part => describe(undefined, part))
-    const hidden = probed.filter(({ errorCode }) => isDenial(errorCode)).map(({ transactionalId }) => transactionalId)
+    const hidden = probed.filter(({ errorCode }) => isDenial(errorCode)).map(({ id }) => id)
     if (hidden.length === 0) return await listFromAll(port, { topic, describe, list })
     throw denial(`see the transactions with the id ${patternsOf(hidden)}`, 'Describe on every transactional id')
   })

@@ -28,6 +28,7 @@ export const group = (id: string, offsets: number[], type = 'classic'): KafkaGro
   protocolType: type === 'classic' ? 'consumer' : type,
   hasMembers: false,
   isAssigned: false,
+  isCommitting: false,
   offsets: offsets.map((offset, partition) => ({ topic: 'orders', partition, offset, metadata: 'note' }))
 })
 

@@ -5,6 +5,7 @@ import { readState } from '../../../../src/backup/kafka/state/state.ts'
 import { clusterAt } from '../../../../src/client/cluster/cluster-options.ts'
 import { Cluster } from '../../../../src/client/cluster/cluster.ts'
 import { ErrorCode } from '../../../../src/domain/error-code.ts'
+import { groupPartition } from '../../../../src/domain/group-partition.ts'
 import { RingMQ } from '../../../../src/index.ts'
 import { apis } from '../../../../src/protocol/apis.ts'
 import { openBroker, openClient } from '../../../broker/kit.ts'
@@ -87,6 +88,12 @@ t.test('groups are found even if a service pretends to have no internal topics',
     if (second === undefined && first?.isInternal === true) first.errorCode = ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
   }
   t.equal((await readState(portWith({ metadata, listTransactions: null }))).groups.length, groupCount)
+  const offsetFetch = ({ groups }: any): void => {
+    for (const one of groups) if (isAway(one)) one.errorCode = ErrorCode.NOT_COORDINATOR
+  }
+  const isAway = ({ groupId }: any): boolean => groupPartition(groupId, 50) === 7
+  const listGroups = (response: any) => (response.groups = response.groups.filter((one: any) => !isAway(one)))
+  await t.rejects(readState(portWith({ metadata, offsetFetch, listGroups })), { message: /has no coordinator/ })
 })
 
 t.test('if a disk is not listed, the login must be allowed to see any topic', async t => {
