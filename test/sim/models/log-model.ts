@@ -234,6 +234,12 @@ class LogModel {
     // Only maintenance notices that the sync of a closed segment has failed.
     if (this.#config.flush === 'os') log.maintain(0, host)
     await host.rest()
+    if (log.rejection === 'sync-failed') {
+      // After several failures in a row, the log pauses for up to ten seconds.
+      log.maintain(this.#nowMs, host)
+      log.maintain(this.#nowMs += 10_000, host)
+      await host.rest()
+    }
     if (log.rejection === 'broken') return await this.#restart(this.#draws.pick(['close', 'close', 'kill', 'crash']))
     if (log.logEndOffset < kept) throw new Error(`the log is cut to ${log.logEndOffset}, and ${kept} was durable`)
     this.#cutTo(host.log.logEndOffset)
