@@ -22,7 +22,7 @@ export interface CompareOptions {
 }
 
 export interface Comparison extends Report {
-  /** What Kafka has. */
+  /** What Kafka has. Partitions count only if both clusters have them. */
   readonly compared: Readonly<Record<'topics' | 'partitions' | 'groups' | 'acls' | 'quotas', number>>
 }
 
@@ -62,7 +62,7 @@ export async function compareClusters (
   compareStates(latest, logs, report)
   const compared = {
     topics: topics.length,
-    partitions: topics.reduce((sum, { replicaCounts }) => sum + replicaCounts.length, 0),
+    partitions: partitions.length,
     groups: groups.length,
     acls: acls.length,
     quotas: quotas.length

@@ -46,8 +46,9 @@ export class Findings {
 
   get listed (): Finding[] {
     const { compare } = new Intl.Collator('en', { numeric: true })
+    const topicFirst = ({ subject }: Finding): string => subject.split(' of ').reverse().join(' ')
     return [...this.#kinds.values()].flatMap(({ listed }) => listed)
-      .sort((a, b) => compare(a.kind, b.kind) || compare(a.subject, b.subject) || compare(a.text, b.text))
+      .sort((a, b) => compare(a.kind, b.kind) || compare(topicFirst(a), topicFirst(b)) || compare(a.text, b.text))
   }
 }
 

@@ -25,7 +25,8 @@ export function compareStates ([kafka, ringmq]: Both<KafkaState>, logs: Logs, re
 
   const originals = new Map(kafka.topics.map(topic => [topic.name, topic]))
   for (const [name, wanted, found] of paired(moved.topics, ringmq.topics, topic => topic.name)) {
-    if (wanted === undefined || found === undefined) differences.add('topic', `topic ${name}`, onlyIn(wanted))
+    const hint = found === undefined ? '; if the import left it out, repeat --exclude here' : ''
+    if (wanted === undefined || found === undefined) differences.add('topic', `topic ${name}`, onlyIn(wanted) + hint)
     else compareTopic({ ...originals.get(name)!, ...wanted }, found, ringmq.brokers.length, report)
   }
 
@@ -36,10 +37,8 @@ export function compareStates ([kafka, ringmq]: Both<KafkaState>, logs: Logs, re
     .filter(({ offsets }) => offsets.length > 0)
   for (const [subject, wanted, found] of paired(moved.groups, groups, groupText)) {
     const kind = (wanted ?? found)!.type === 'share' ? 'share-group' : 'group'
-    const texts = wanted === undefined || found === undefined
-      ? [onlyIn(wanted)]
-      : offsetDifferences(wanted, found, logs)
-    for (const text of texts) differences.add(kind, subject, text)
+    if (wanted === undefined || found === undefined) differences.add(kind, subject, onlyIn(wanted))
+    else for (const [list, text] of offsetFindings(wanted, found, logs)) report[list].add(kind, subject, text)
   }
   compareGroupSettings(moved, ringmq, differences)
 
@@ -91,7 +90,7 @@ function compareTopic (wanted: Topic & MovedTopic, found: Topic, brokerCount: nu
   }
 }
 
-function* offsetDifferences (wanted: KafkaGroup, found: KafkaGroup, logs: Logs): Generator<string> {
+function* offsetFindings (wanted: KafkaGroup, found: KafkaGroup, logs: Logs): Generator<[keyof Report, string]> {
   const quoted = ({ metadata }: GroupOffset): string => JSON.stringify(shortened(metadata, metadataCharactersMax))
   for (const [name, a, b] of paired(wanted.offsets, found.offsets, describePartition)) {
     const { topic, partition } = (a ?? b)!
@@ -100,11 +99,14 @@ function* offsetDifferences (wanted: KafkaGroup, found: KafkaGroup, logs: Logs):
     if (both === undefined) continue
     // Retention takes a share group's start along.
     const floor = wanted.type === 'share' ? Math.max(both[0].start, both[1].start) : 0
-    if (a === undefined || b === undefined || Math.max(floor, a.offset) !== Math.max(floor, b.offset)) {
-      yield `the offset for ${name} is ${inBoth(a?.offset, b?.offset)}`
-    } else if (a.metadata !== b.metadata) yield `the metadata for ${name} is ${inBoth(quoted(a), quoted(b))}`
-    else if (a.offset <= both[0].end && b.offset > both[1].end) {
-      yield `the offset ${b.offset} for ${name} lies beyond the end only in RingMQ`
+    if (a !== undefined && a.offset > both[0].highWatermark && b?.offset === both[0].end) {
+      yield ['expected', `the offset ${a.offset} for ${name} lies beyond the end, and has become ${b.offset}`]
+    } else if (a === undefined || b === undefined || Math.max(floor, a.offset) !== Math.max(floor, b.offset)) {
+      yield ['differences', `the offset for ${name} is ${inBoth(a?.offset, b?.offset)}`]
+    } else if (a.metadata !== b.metadata) {
+      yield ['differences', `the metadata for ${name} is ${inBoth(quoted(a), quoted(b))}`]
+    } else if (a.offset <= both[0].end && b.offset > both[1].end) {
+      yield ['differences', `the offset ${b.offset} for ${name} lies beyond the end only in RingMQ`]
     }
   }
 }

@@ -31,7 +31,11 @@ export function addBackupCommands (program: Command): void {
     .option('--every <duration>', 'keep running, and start a backup at this interval, such as 1h')
     .option('--keep <count>', "after a successful backup, keep only this many of the cluster's backups (default: all)")
     .option('--rate <size>', 'read at most this many bytes a second, such as 50MB')
-    .option('--exclude <topic>', "leave out a topic's messages; repeat it or use commas for more", collect)
+    .option(
+      '--exclude <topic>',
+      "leave out a topic's messages, or with --from-kafka the whole topic; repeat it or use commas for more",
+      collect
+    )
     .option('--full', 'copy everything again, and share nothing with earlier backups')
     .option('--from-kafka', 'import Apache Kafka with the same offsets; --broker and the login then name Kafka')
     .option('--final', 'with --from-kafka: fail unless all clients have stopped and nothing changes during the run')

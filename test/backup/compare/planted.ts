@@ -194,5 +194,5 @@ const planted = [
   'only Kafka has the message at offset 0, which has not expired',
   'topic: topic again: its ids differ, so it was created again or was not imported',
   'topic: topic extra: only RingMQ has it',
-  'topic: topic gone: only Kafka has it'
+  'topic: topic gone: only Kafka has it; if the import left it out, repeat --exclude here'
 ]

@@ -3,6 +3,7 @@ import t, { type Test } from 'tap'
 import { kafkaWaits } from '../../../src/backup/kafka/kafka-port.ts'
 import { assignmentBytes } from '../../../src/client/consumer/assignment.ts'
 import { ErrorCode } from '../../../src/domain/error-code.ts'
+import { runHere } from '../../cli/in-process.ts'
 import { openSite, override } from './site.ts'
 
 /** Kafka has the topics `orders` and `clicks`, and the group `bi`, whose fields serve all responses about it. */
@@ -48,7 +49,7 @@ for (const groupType of ['classic', 'consumer', 'share']) {
     Object.assign(group, { groupState: 'Stable', members: [member] })
     const flags = ['--final', '--exclude', 'clicks']
     await refuses(/groups have members.*\(bi/, '--final', '--exclude', 'orders')
-    t.match((await run(...flags)).stderr, /only excluded topics: bi/)
+    t.match((await run(...flags)).stderr, /only excluded topics: group bi/)
     group.members = []
     await refuses(/groups have members.*\(bi/, '--final', '--exclude', 'clcks')
     respond(api => /describeGroups|GroupDescribe/.test(api) && { errorCode: ErrorCode.NOT_COORDINATOR })
@@ -59,13 +60,33 @@ for (const groupType of ['classic', 'consumer', 'share']) {
   })
 }
 
+t.test('an offset beyond the end continues at the end, which the comparison expects', async t => {
+  const { kafka, run, restore, group } = await siteWith(t, 'classic')
+  const row = { index: 0, errorCode: 0, committedOffset: 3, metadata: 'note' }
+  kafka.topics.get('orders')!.logs[0]!.write('a b')
+  group.topics = [{ name: 'orders', partitions: [row] }]
+  const { address } = await restore((await run()).id)
+  const compare = () =>
+    runHere(t, ['backup', 'compare', '--broker', address, '--kafka', `127.0.0.1:${kafka.port}`, '--timeout', '1m'])
+  t.match(await compare(), { code: 0, stdout: /group bi: the offset 3 .* has become 2/ })
+  row.committedOffset = 1
+  t.match(await compare(), { code: 1, stdout: /is 1 in Kafka, but 2 in RingMQ/ })
+})
+
+t.test('two brokers that list a group must agree about its offsets', async t => {
+  const { refuses, respond } = await siteWith(t, 'classic')
+  let offset = 0
+  respond(() => ({ topics: [{ name: 'orders', partitions: [{ index: 0, errorCode: 0, committedOffset: offset++ }] }] }))
+  await refuses(/even after.*two coordinators disagree about bi/)
+})
+
 t.test('a rebalance is awaited unless offsets show what the group reads', async t => {
   const { run, refuses, group } = await siteWith(t, 'classic')
   group.groupState = 'PreparingRebalance'
   await run('--exclude', 'clicks')
   await refuses(/even after.*bi is rebalancing/, '--final', '--exclude', 'clicks')
   group.topics = [{ name: 'clicks', partitions: [{ index: 0, errorCode: 0, committedOffset: 0 }] }]
-  t.match((await run('--final', '--exclude', 'clicks')).stderr, /only excluded topics: bi/)
+  t.match((await run('--final', '--exclude', 'clicks')).stderr, /only excluded topics: group bi/)
 })
 
 t.test('an offset in an open transaction fails --final, whether or not Kafka lists transactions', async t => {
@@ -78,7 +99,7 @@ t.test('an offset in an open transaction fails --final, whether or not Kafka lis
   await refuses(/open transactions hold offsets of groups \(bi/, '--final')
   Object.assign(kafka.versions, { listTransactions: 0, describeTransactions: 0 })
   await refuses(/open transactions hold offsets of groups \(bi/, '--final', '--exclude', 'clicks')
-  t.match((await run('--final', '--exclude', 'orders')).stderr, /only excluded topics: pay/)
+  t.match((await run('--final', '--exclude', 'orders')).stderr, /only excluded topics: transaction pay/)
 })
 
 t.test('a share group may lack a start offset only if the log of its coordinator has none', async t => {

@@ -193,12 +193,12 @@ t.test('a compacted log may end in a hole', async t => {
     '--exclude',
     'inside'
   ]
+  kafkaWaits.outageMs = 60_000
   const { code, stdout } = await runHere(t, compare)
   t.same([code, /end offset/.test(stdout)], [0, false])
   kafka.intercept = api => {
     if (api === 'fetch') kafka.topics.delete('table')
   }
-  kafkaWaits.outageMs = 60_000
   t.match((await runHere(t, compare)).stderr, /table was deleted during the comparison/)
 })
 

@@ -9,7 +9,7 @@ import { ErrorCode, isRetriable } from '../../../domain/error-code.ts'
 import { groupPartition } from '../../../domain/group-partition.ts'
 import { checkCode, type KafkaPort } from '../kafka-port.ts'
 import type { Led } from '../leaders.ts'
-import { checkRight, lacksLeader } from './requests.ts'
+import { checkRight, lacksLeader, someNames } from './requests.ts'
 
 /** The name of something that does not exist. The error in a response about it shows rights or readiness. */
 export const probeName = 'ringmq-import-probe'
@@ -24,7 +24,10 @@ export interface Coordinators<Item> {
 }
 
 /** Call it within {@link KafkaPort.retrying}. It avoids FindCoordinator, which would create the internal topic. */
-export async function listFromAll<Item> (port: KafkaPort, coordinators: Coordinators<Item>): Promise<Item[]> {
+export async function listFromAll<Item extends { readonly id: string }> (
+  port: KafkaPort,
+  coordinators: Coordinators<Item>
+): Promise<Item[]> {
   const before = await leadersOf(port, coordinators.topic)
   const probes = probesFor(before.length)
   const leaders = Map.groupBy(before, ({ leaderId }) => leaderId)
@@ -36,8 +39,16 @@ export async function listFromAll<Item> (port: KafkaPort, coordinators: Coordina
   const nodes = leaders.size > 0 ? [...leaders.keys()] : await port.liveNodes()
   const lists = await Promise.all(nodes.map(node => coordinators.list(node)))
   if (leaders.size === 0) await checkHidden(coordinators, nodes)
-  if (isDeepStrictEqual(before, await leadersOf(port, coordinators.topic))) return lists.flat()
+  if (isDeepStrictEqual(before, await leadersOf(port, coordinators.topic))) return withoutRepeats(lists.flat())
   throw new BrokerError(ErrorCode.NOT_COORDINATOR, `the leaders of ${coordinators.topic} keep changing`)
+}
+
+/** A former coordinator lists its entries until it learns of the move, and they may be out of date. */
+function withoutRepeats<Item extends { readonly id: string }> (items: readonly Item[]): Item[] {
+  const byId = new Map(items.map(item => [item.id, item]))
+  const disputed = items.find(item => !isDeepStrictEqual(item, byId.get(item.id)))
+  if (disputed === undefined) return [...byId.values()]
+  throw new BrokerError(ErrorCode.NOT_COORDINATOR, `two coordinators disagree about ${someNames([disputed.id])}`)
 }
 
 /** Throws if the coordinator is not ready. Any other error concerns only the id that it was asked about. */

@@ -67,7 +67,7 @@ export function checkFinal (now: Survey, first: Survey = now): string | undefine
     const remedy = 'stop all clients, or exclude the topics of those that stay, and try again'
     throw new BackupError('rejected', `--final needs an idle Kafka, but ${causes.join('; ')}; ${remedy}`)
   }
-  const others = [...active, ...open].map(({ id }) => printable(id))
+  const others = [...active.map(({ id }) => `group ${id}`), ...open.map(({ id }) => `transaction ${id}`)].map(printable)
   if (others.length === 0) return undefined
-  return `groups or transactions are still active; check that they use only excluded topics: ${others.join(', ')}`
+  return `some clients are still active; check that they use only excluded topics: ${others.join(', ')}`
 }

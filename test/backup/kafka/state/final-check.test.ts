@@ -24,10 +24,14 @@ t.test('changes that lose nothing are accepted', async t => {
 t.test('the clients of excluded topics may go on', async t => {
   const groups = [{ ...group('canary', []), hasMembers: true }]
   const shared = { excludedNames: ['logs'], groups, transactions: [{ id: 'pay', isOpen: true }] }
-  t.match(checkFinal(survey(shared)), /only excluded topics: canary, pay$/)
+  t.match(checkFinal(survey(shared)), /only excluded topics: group canary, transaction pay$/)
   t.throws(() => checkFinal(survey(shared, 4, 5)), /open transactions \(orders-0\)/)
   const crowd = Array.from({ length: 20 }, (_, index) => ({ ...groups[0]!, id: `g${index}` }))
-  t.match(checkFinal(survey({ ...shared, groups: crowd })), /g19, pay$/, 'the operator can check every name')
+  t.match(
+    checkFinal(survey({ ...shared, groups: crowd })),
+    /g19, transaction pay$/,
+    'the operator can check every name'
+  )
   groups.push({ ...billing, hasMembers: true })
   t.throws(() => checkFinal(survey(shared)), /have members.*\(billing\)/)
 })
