@@ -35,6 +35,10 @@ export class ResultStands implements Invariant {
 
   stepped (group: GroupView, { entry, entries, rows }: TimedStep): void {
     for (const one of entries) {
+      // A debounced job that arrives after a newer one is stored as cancelled.
+      if (one.row === undefined && one.after?.state === RowState.done) {
+        this.#ended.set(one.id, { atMs: this.#promises.nowMs(), rows, row: one.after, token: 0 })
+      }
       if (one.row === undefined) continue
       const dateMs = (): number => Math.max(dateOf(entry), this.#promises.putBackFromMs(group.leaders.get(entry.term)!))
       const problem = one.type === ControlType.relocated ? problemOfRelocation(one) : this.#problemOf(one, rows, dateMs)
