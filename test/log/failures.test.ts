@@ -323,3 +323,19 @@ t.test('producer states that were cut do not come back with the power, when the 
   const again = await StateSnapshots.open(disk.crash(), directory, 5 as Offset)
   t.same(again.offsets, [])
 })
+
+for (const [failing, ending] of [['remove', '1.snapshot'], ['sync-folder', '']] as const) {
+  t.test(`a failed ${failing} leaves no snapshot that the log does not know`, async t => {
+    const disk = new FaultyDisk({ random: { next: () => 0, uint32: () => 0 } })
+    const open = () => StateSnapshots.open(disk, directory, 9 as Offset)
+    const snapshots = await open()
+    const save = (offset: number) => snapshots.save(offset as Offset, Uint8Array.of(offset))
+    for (const offset of [1, 2]) await save(offset)
+    disk.fault = (operation, path) => operation === failing && path.endsWith(ending) ? 'EIO' : undefined
+    await t.rejects(save(3), /EIO/)
+    disk.fault = undefined
+    t.same((await open()).offsets, snapshots.offsets)
+    for (const offset of [4, 5]) await save(offset)
+    t.same((await open()).offsets, [4, 5])
+  })
+}

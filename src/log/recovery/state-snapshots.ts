@@ -74,13 +74,21 @@ export class StateSnapshots {
       if (!isDiskFull(error) || (this.#offsets[0] ?? Infinity) >= obsoleteBelow) throw error
       await this.removeBelow(obsoleteBelow)
       await write()
+    }).catch(async (error: unknown) => {
+      // The file already has its name if only the sync of the folder has failed.
+      if (!this.#offsets.includes(offset)) await this.#disk.remove(this.#path(offset)).catch(() => {})
+      throw error
     })
     this.#offsets = [...this.#offsets.filter(other => other !== offset), offset].sort((a, b) => a - b)
-    while (this.#offsets.length > keptMax) await this.#disk.remove(this.#path(this.#offsets.shift()!))
+    if (this.#offsets.length > keptMax) await this.removeBelow(this.#offsets.at(-keptMax)!)
   }
 
+  /** A file stays listed until it is gone, because compaction must keep the markers that a replay from it needs. */
   async removeBelow (start: Offset): Promise<void> {
-    while ((this.#offsets[0] ?? Infinity) < start) await this.#disk.remove(this.#path(this.#offsets.shift()!))
+    for (const offset of this.#offsets.filter(offset => offset < start)) {
+      await this.#disk.remove(this.#path(offset))
+      this.#offsets = this.#offsets.filter(other => other !== offset)
+    }
   }
 
   /**
