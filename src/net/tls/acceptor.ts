@@ -193,9 +193,9 @@ class Arrival implements Handshake {
     if (this.#first === undefined) {
       this.#first = buffer[0]!
       if (this.#first === handshakeRecord) return true
-      // Node stops reading from the socket when this callback returns false. Pass the socket on only after that, or the
-      // protocol that takes it over would have its reads stopped.
-      realTimers.nextTick(() => this.#passPlaintext())
+      // After this callback and its ticks, Node stops reading and applies this reader's next buffer. Pass the socket on
+      // only after that, or the protocol's first read would land in that buffer.
+      realTimers.setImmediate(() => this.#passPlaintext())
       return false
     }
     this.#hello = Buffer.concat([this.#hello ?? Uint8Array.of(handshakeRecord), buffer.subarray(0, count)])
