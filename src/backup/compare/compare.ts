@@ -3,7 +3,9 @@ import { BackupError } from '../backup-error.ts'
 import { forEach, Semaphore } from '../copy/concurrency.ts'
 import { copyTuning } from '../copy/tuning.ts'
 import { Leaders } from '../kafka/leaders.ts'
+import type { PartitionEnd } from '../kafka/state/final-check.ts'
 import { movedState } from '../kafka/state/moved-state.ts'
+import { checkReplicated } from '../kafka/state/replication.ts'
 import { tombstoneMsOf } from '../kafka/state/settings.ts'
 import { type KafkaState, readState } from '../kafka/state/state.ts'
 import { Findings, type Report } from './findings.ts'
@@ -39,6 +41,7 @@ export async function compareClusters (
   const logs = commonLogs(sides, states)
   const allLogs = [...logs.values()].flat(2)
   await forEach(allLogs, surveysMax, log => log.survey())
+  checkReplicated({ state: states[0], ends: kafkaEnds(logs) })
 
   const report = { differences: new Findings(), expected: new Findings() }
   let done = 0
@@ -59,6 +62,7 @@ export async function compareClusters (
     const text = `the end in ${side.name} moved from ${highWatermark} to ${log.highWatermark} during the comparison`
     report.differences.add('end', name, text)
   })
+  checkReplicated({ state: latest[0], ends: kafkaEnds(logs) })
   compareStates(latest, logs, report)
   const compared = {
     topics: topics.length,
@@ -69,6 +73,11 @@ export async function compareClusters (
   }
   return { ...report, compared }
 }
+
+const kafkaEnds = (logs: Logs): PartitionEnd[] =>
+  [...logs].flatMap(([topic, partitions]) =>
+    partitions.map(([{ end, highWatermark, logEnd }], partition) => ({ topic, partition, end, highWatermark, logEnd }))
+  )
 
 function commonLogs (sides: Both<Side>, [kafka, ringmq]: Both<KafkaState>): Logs {
   const leaders = sides.map(({ port }) => new Leaders(port))

@@ -31,6 +31,7 @@ export class ComparedLog {
   /** The last stable offset at the last survey. */
   end = 0
   highWatermark = 0
+  logEnd = 0
   readonly #leaders: Leaders
   readonly #led: Led
   readonly #log: KafkaLog
@@ -48,10 +49,11 @@ export class ComparedLog {
 
   async survey (): Promise<void> {
     const facts = { bytes: 0, tombstoneMs: this.#tombstoneMs }
-    const { logStart, end, highWatermark } = await this.#log.survey(facts).catch(error => this.#fail(error))
+    const { logStart, end, highWatermark, logEnd } = await this.#log.survey(facts).catch(error => this.#fail(error))
     this.start = logStart
     this.end = end
     this.highWatermark = highWatermark
+    this.logEnd = logEnd
   }
 
   /**

@@ -61,11 +61,13 @@ export class KafkaLog implements LogSource {
   }
 
   /** Takes new bounds. Logs that do so together share their requests. */
-  async survey (facts: LogFacts): Promise<Record<'logStart' | 'end' | 'highWatermark', number>> {
+  async survey (facts: LogFacts): Promise<Record<'logStart' | 'end' | 'logEnd' | 'highWatermark', number>> {
     this.#facts = facts
     return await this.#attempt(true, async ({ logStart, end }) => ({
       logStart,
       end,
+      // In this order, a write between the two requests does not look like one that is held back.
+      logEnd: await this.#leaders.offsetOf(this.#led, 'logEnd'),
       highWatermark: await this.#leaders.offsetOf(this.#led, 'highWatermark')
     }))
   }

@@ -26,7 +26,9 @@ const sharedBytesMax = 64 * 1024
 /** Kafka responds at once if it has the batches on its disk, but needs time for those in tiered storage. */
 const remoteWaitMs = 10_000
 const committed = isolationLevels['read-committed']
-const timestamps = { start: -2, end: -1, highWatermark: -1, newest: -3 }
+const timestamps = { start: -2, end: -1, highWatermark: -1, logEnd: -1, newest: -3 }
+/** Kafka reports the end of its log only to a request that does not come from a consumer. */
+const replicaIds = { consumer: -1, debugging: -2 }
 
 /** A partition with its leader. Every request names the epoch, so no other leader's log can respond to it. */
 export interface Led extends PartitionName {
@@ -78,8 +80,8 @@ export class Leaders {
     return { ...name, leaderId, leaderEpoch }
   }
 
-  /** The `end` is the last stable offset. */
-  async offsetOf (led: Led, bound: 'start' | 'end' | 'highWatermark'): Promise<number> {
+  /** The `end` is the last stable offset. The `logEnd` includes the messages that are not replicated yet. */
+  async offsetOf (led: Led, bound: Exclude<keyof typeof timestamps, 'newest'>): Promise<number> {
     const { offset } = await this.#listOffset(led, bound)
     if (offset < 0) throw new BrokerError(ErrorCode.OFFSET_NOT_AVAILABLE)
     return offset
@@ -124,7 +126,8 @@ export class Leaders {
     const [row] = await this.#offsets.ask(`${led.leaderId} ${bound}`, [led], async all => {
       const topics = byTopic(all, one => ({ ...fenced(one), timestamp: timestamps[bound] }))
       const isolationLevel = isolationLevels[bound === 'end' ? 'read-committed' : 'read-uncommitted']
-      const request = { isolationLevel, timeoutMs: remoteWaitMs, topics }
+      const replicaId = replicaIds[bound === 'logEnd' ? 'debugging' : 'consumer']
+      const request = { replicaId, isolationLevel, timeoutMs: remoteWaitMs, topics }
       // From version 5 on, a new leader reports no end until it has caught up with its predecessor's.
       const versions = [bound === 'newest' ? 7 : 5, 11] as const
       return rowsOf((await this.port.request(led.leaderId, listOffsets, request, { versions })).topics)

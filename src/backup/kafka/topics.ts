@@ -10,6 +10,7 @@ export interface KafkaPartition {
   readonly leaderId: number
   readonly leaderEpoch: number
   readonly replicaNodes: readonly number[]
+  readonly isrNodes: readonly number[]
 }
 
 export interface KafkaTopic {

@@ -5,6 +5,7 @@ import { KafkaLog } from '../../backup/kafka/kafka-log.ts'
 import type { Leaders } from '../../backup/kafka/leaders.ts'
 import { checkFinal, type Survey } from '../../backup/kafka/state/final-check.ts'
 import { type MovedState, movedState } from '../../backup/kafka/state/moved-state.ts'
+import { checkReplicated, replicationProblem } from '../../backup/kafka/state/replication.ts'
 import { tombstoneMsOf } from '../../backup/kafka/state/settings.ts'
 import { type KafkaState, readState } from '../../backup/kafka/state/state.ts'
 import type { KafkaTopic } from '../../backup/kafka/topics.ts'
@@ -67,7 +68,9 @@ export class KafkaSource implements ClusterSource {
     if (!this.kafka.isFinal) return await copy((await this.#prepareCut()).cut)
     const result = await copy(this.#first!.cut)
     this.#options.onStep?.('checking for changes')
-    const warning = checkFinal(await this.#survey(), this.#first)
+    const last = await this.#survey()
+    const warning = checkFinal(last, this.#first)
+    checkReplicated(last)
     if (warning !== undefined) this.#options.onWarning(warning)
     return result
   }
@@ -89,7 +92,14 @@ export class KafkaSource implements ClusterSource {
     const { state, ends } = await this.#survey()
     const [moved, createdMs] = [movedState(state, ends), systemClock.wallMs()]
     for (const text of moved.warnings) if (this.#first?.moved.warnings.includes(text) !== true) onWarning(text)
-    if (this.kafka.isFinal) checkFinal({ state, ends })
+    if (this.kafka.isFinal) {
+      checkFinal({ state, ends })
+      checkReplicated({ state, ends })
+    } else if (this.#first === undefined) {
+      // A rehearsal runs beside producers, whose newest messages are always beyond the high watermark.
+      const problem = replicationProblem({ state, ends: [] })
+      if (problem !== undefined) onWarning(`--final would fail now. ${problem}`)
+    }
     const { metadata, partitions: coordinators } = snapshotsOf(moved, createdMs)
     const snapshot = replicaState(new PartitionState(), undefined).snapshot()
     const logs = state.topics.flatMap(topic => this.#partitionsOf(topic)).map(partition => ({

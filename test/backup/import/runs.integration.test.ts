@@ -34,6 +34,35 @@ t.test('the next run copies only what is new, such as a transaction that was ope
   t.same((await copyOf('orders')).chunks[0], chunks[0])
 })
 
+t.test('a final import and a comparison refuse while Kafka may hold back acknowledged messages', async t => {
+  const { kafka, run, refuses, restore } = await openSite(t)
+  const replicated = { replicaNodes: [0, 1], isrNodes: [0, 1] }
+  const log = Object.assign(kafka.create('clicks', { 'min.insync.replicas': '2' }).write('a'), replicated)
+  kafka.create('single', { 'min.insync.replicas': '2' }).write('a')
+  const { address } = await restore((await run('--final')).id)
+  const compare = async (): Promise<unknown> =>
+    await runHere(t, ['backup', 'compare', '--kafka', `127.0.0.1:${kafka.port}`, '--broker', address])
+  t.match(await compare(), { code: 0 })
+
+  log.isrNodes = [0]
+  const belowMinimum = /start broker 1 .*below min.insync.replicas \(clicks-0\)/
+  await refuses(belowMinimum, '--final')
+  t.match(await compare(), { code: 7, stderr: belowMinimum })
+  t.match((await run()).stderr, belowMinimum, 'a rehearsal warns')
+  await run('--final', '--exclude', 'clicks')
+
+  // A follower that has just crashed or frozen still counts as in sync.
+  Object.assign(log, replicated, { unreplicated: 50 })
+  const beyond = /check that broker 1 is running.*beyond their high watermark \(clicks-0\)/
+  await refuses(beyond, '--final')
+  t.match(await compare(), { code: 7, stderr: beyond })
+  t.notMatch((await run()).stderr, /hold back/, 'producers may run during a rehearsal')
+
+  log.write('b').unreplicated = 0
+  kafka.beforeFetch(1, () => (log.unreplicated = 1))
+  await refuses(beyond, '--final')
+})
+
 t.test('a recreated topic or a rewritten log is copied afresh', async t => {
   const { kafka, run, stored } = await openSite(t)
   kafka.create('recreated').write('a').write('b')

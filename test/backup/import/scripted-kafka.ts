@@ -21,6 +21,10 @@ export class ScriptedLog {
   batches: Uint8Array[] = []
   start = 0
   end = 0
+  /** The number of acknowledged messages beyond `end`, which is the high watermark. */
+  unreplicated = 0
+  replicaNodes = [0]
+  isrNodes = [0]
   hasLeader = true
   /** Brokers 0 and 1 share the socket. */
   leaderId = 0
@@ -209,10 +213,11 @@ export class ScriptedKafka {
       }))
       return { results: [{ errorCode: 0, logDir: '/data', topics }] }
     },
-    listOffsets: ({ topics, isolationLevel }: RequestOf<typeof apis.listOffsets>) =>
+    listOffsets: ({ topics, isolationLevel, replicaId }: RequestOf<typeof apis.listOffsets>) =>
       this.#each(topics, (log, row) => {
         const last = log.batches.at(-1)
         if (row.timestamp === -3) return last ? { timestamp, offset: baseOffsetOf(last, 0) } : { offset: log.start }
+        if (row.timestamp === -1 && replicaId !== -1) return { offset: log.end + log.unreplicated }
         return { offset: row.timestamp === -2 ? log.start : isolationLevel === 1 ? log.stableEnd : log.end }
       }),
     offsetForLeaderEpoch: ({ topics }: RequestOf<typeof apis.offsetForLeaderEpoch>) =>
@@ -244,13 +249,13 @@ export class ScriptedKafka {
     const topic = this.topics.get(name)
     if (topic === undefined) return { name, errorCode: ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, partitions: [] }
     if (topic.isHidden === true) return { name, errorCode: ErrorCode.TOPIC_AUTHORIZATION_FAILED, partitions: [] }
-    const partitions = topic.logs.map(({ hasLeader, leaderId, epoch }, index) => ({
+    const partitions = topic.logs.map(({ hasLeader, leaderId, epoch, replicaNodes, isrNodes }, index) => ({
       index,
       errorCode: hasLeader ? 0 : ErrorCode.LEADER_NOT_AVAILABLE,
       leaderId: hasLeader ? leaderId : -1,
       leaderEpoch: epoch,
-      replicaNodes: [0],
-      isrNodes: [0]
+      replicaNodes,
+      isrNodes
     }))
     return { name, errorCode: 0, topicId: topic.topicId, partitions, isInternal: name === '__share_group_state' }
   }

@@ -14,6 +14,8 @@ export interface PartitionEnd {
   /** The last stable offset. */
   readonly end: number
   readonly highWatermark: number
+  /** The end of the leader's log, which no client can read beyond the high watermark. */
+  readonly logEnd: number
 }
 
 /** Kafka's state, and the ends of its topics as they were read afterwards. */

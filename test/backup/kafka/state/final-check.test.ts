@@ -7,7 +7,7 @@ import { allow, group, settings, stateWith, topic } from './kit.ts'
 const [billing, acls] = [group('billing', [3]), [allow('User:ann'), allow('User:bob')]]
 const survey = (fields: Partial<KafkaState>, end = 5, highWatermark = end): Survey => ({
   state: stateWith({ groups: [billing], acls, ...fields }),
-  ends: [{ topic: 'orders', partition: 0, end, highWatermark }]
+  ends: [{ topic: 'orders', partition: 0, end, highWatermark, logEnd: highWatermark }]
 })
 
 t.test('changes that lose nothing are accepted', async t => {

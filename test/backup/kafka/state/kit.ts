@@ -17,7 +17,8 @@ export const topic = (name: string, own: Settings = {}, replicaCounts = [1]): Ka
     index,
     leaderId: 0,
     leaderEpoch: 0,
-    replicaNodes: [...Array(count).keys()]
+    replicaNodes: [...Array(count).keys()],
+    isrNodes: [...Array(count).keys()]
   }))
 })
 

@@ -108,7 +108,11 @@ t.test('offsets keep their metadata, have no epoch, and date from the import', a
 
 t.test('an offset beyond the end is listed', async t => {
   const state = stateWith({ groups: [group('done', [5]), group('ahead', [6])] })
-  warns(t, movedState(state, [{ topic: 'orders', partition: 0, end: 5, highWatermark: 5 }]), /beyond the end.*: ahead$/)
+  warns(
+    t,
+    movedState(state, [{ topic: 'orders', partition: 0, end: 5, highWatermark: 5, logEnd: 5 }]),
+    /beyond the end.*: ahead$/
+  )
 })
 
 t.test('groups keep their own settings, and what their type has inherited', async t => {
