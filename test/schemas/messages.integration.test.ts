@@ -317,12 +317,12 @@ await t.test("senders learn of the topic's own subjects", async t => {
   t.same((await cli('consume', 'typed', '--with-keys')).stdout.match(/^[^\t]+/gm), [`${framed(4, [14])}`, '7', '7'])
 })
 
-await t.test('a file of JSON may end with blank lines', async t => {
-  const dir = t.testdir({ end: `\uFEFF${lamp}\r\n\r\n \r\n`, middle: `${lamp}\n\n${lamp}\n` })
+await t.test('a file of JSON may have blank lines', async t => {
+  const dir = t.testdir({ end: `\uFEFF${lamp}\r\n\r\n \r\n`, middle: `${lamp}\n \n${lamp}\n\n7\n` })
   const send = async (name: string) =>
     await cli('produce', 'blanks', '--file', join(dir, name), '--subject', 'orders', ...atRegistry)
   t.match(await send('end'), { code: 0, stdout: 'produced 1 message', stderr: /^$/ })
-  t.match(await send('middle'), { code: 2, stderr: /message 2 .*1 message is stored/ })
+  t.match(await send('middle'), { code: 2, stderr: /message 3 on line 5 .*2 messages are stored/ })
 })
 
 await t.test('indented JSON is sent as an argument of any length, and explained in a file', async t => {

@@ -6,7 +6,13 @@ import type { Part } from '../../schemas/wire.ts'
 import type { Session } from '../client-session.ts'
 import { CliError, exitCode } from '../failure.ts'
 import { printNote } from '../terminal/output.ts'
-import type { Envelope, ParseLine, ProduceFlags } from './produce-input.ts'
+import {
+  continuesOnNextLine,
+  type Envelope,
+  oneLineAdvice,
+  type ParseLine,
+  type ProduceFlags
+} from './produce-input.ts'
 import { failureOf, openRegistry, readSchemaFile, registryAdvice } from './schema-sources.ts'
 
 const adviceWaitMs = 2000
@@ -41,14 +47,15 @@ export async function openEncoder (
   const encode = subject === undefined
     ? file?.codec.encode.bind(file.codec)
     : await encoderOf({ subject, version: Number(subjectVersion) || undefined, messageType })
-  const parse: ParseLine | undefined = encode && ((line, number, envelope) => {
+  const parse: ParseLine | undefined = encode && ((line, at, envelope) => {
     try {
       if (!isUtf8(line)) throw new CodecError('it is not UTF-8')
       const json = utf8.decode(line)
-      if (/^\s*[[{]\s*$/.test(json)) throw new CodecError('the JSON of each message must be on one line; use jq -c')
+      if (continuesOnNextLine(json)) throw new CodecError(oneLineAdvice)
       return [encode(json), envelope]
     } catch (error) {
-      throw failureOf(error, `message ${number} does not fit ${subject ?? file!.codec.name}`)
+      const place = at.line === at.message ? '' : ` on line ${at.line}`
+      throw failureOf(error, `message ${at.message}${place} does not fit ${subject ?? file!.codec.name}`)
     }
   })
   return [{ ...plain, key }, parse]

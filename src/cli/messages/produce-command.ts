@@ -71,10 +71,11 @@ export async function produce (session: Session, flags: ProduceFlags): Promise<v
     // Send what the writer has already accepted, so that the error can say at which input line to resume.
     await writer.flush().catch(() => {})
     await writer.settle()
+    const unit = hasText ? undefined : sender.blankLines === 0 ? 'line' : 'non-blank line'
     const { text, code } = stop.code !== undefined
       ? { text: 'stopped', code: stop.code }
-      : describe(error, writer, config, !hasText)
-    throw new CliError(`${text}; ${describeStored(writer, sender.messages, !hasText)}`, code)
+      : describe(error, writer, config, unit)
+    throw new CliError(`${text}; ${describeStored(writer, sender.messages, unit)}`, code)
   } finally {
     stop.release()
   }
@@ -123,12 +124,12 @@ function describe (
   error: unknown,
   writer: Writer,
   config: Session['config'],
-  isLines: boolean
+  unit: string | undefined
 ): { readonly text: string, readonly code: number } {
   if (!(error instanceof MessageTooLargeError && writer instanceof TopicWriter)) {
     return describeFailure(error, placeOf(config))
   }
-  const what = isLines ? `line ${error.ordinal}` : 'the message'
+  const what = unit === undefined ? 'the message' : `${unit} ${error.ordinal}`
   return {
     text: `${what} is too long: it has ${error.bytes} bytes, ` +
       `and topic ${config.topic} accepts batches of at most ${writer.bytesMax} bytes (max.message.bytes)`,
@@ -140,16 +141,16 @@ function describe (
 function describeStored (
   writer: Writer,
   offered: number,
-  isLines: boolean
+  unit: string | undefined
 ): string {
   const { acks, acknowledged, unknownOutcomes } = writer
   const done = acks === 0 ? 'sent' : 'stored'
   if (acknowledged + unknownOutcomes === 0) return `no message is ${done}`
   // With several partitions, or a writer that continues after a failure, the stored lines may have gaps.
   const isInOrder = writer instanceof TopicWriter && writer.partitionsUsed === 1
-  const areFirst = isLines && acknowledged > 0 && (isInOrder || acknowledged === offered)
+  const areFirst = unit !== undefined && acknowledged > 0 && (isInOrder || acknowledged === offered)
   return `${acknowledged} ${acknowledged === 1 ? 'message is' : 'messages are'} ${done}${
-    areFirst ? ` (lines 1 to ${acknowledged})` : ''
+    areFirst ? ` (${unit}s 1 to ${acknowledged})` : ''
   }` +
     (unknownOutcomes === 0 ? '' : `, and perhaps up to ${unknownOutcomes} more, which the broker did not acknowledge`)
 }
@@ -195,10 +196,10 @@ class Sender {
   readonly #writer: Writer
   readonly #envelope: Envelope
   readonly #parse: ParseLine | undefined
-  #blank: Uint8Array | undefined
   nowMs = systemClock.wallMs()
   messages = 0
   bytes = 0
+  blankLines = 0
 
   constructor (writer: Writer, envelope: Envelope, parse: ParseLine | undefined) {
     this.#writer = writer
@@ -210,14 +211,17 @@ class Sender {
     return this.#parse !== undefined
   }
 
+  /** Passes over a blank line between JSON. In plain input it is a message. */
+  offerLine (line: Buffer): boolean {
+    if (!this.parsesLines || !isBlank(line)) return this.offer(line)
+    this.blankLines++
+    return true
+  }
+
   offer (line: Uint8Array | null): boolean {
     if (this.#parse === undefined || line === null) return this.#offer(line, this.#envelope)
-    // JSON may end with blank lines. One between messages is refused, so that messages and lines have the same numbers.
-    if (this.messages > 0 && line.every(isSpace)) {
-      this.#blank = new Uint8Array()
-      return true
-    }
-    return this.#offer(...this.#parse(this.#blank ?? line, this.messages + 1, this.#envelope))
+    const message = this.messages + 1
+    return this.#offer(...this.#parse(line, { line: message + this.blankLines, message }, this.#envelope))
   }
 
   #offer (value: Uint8Array | null, envelope: Envelope): boolean {
@@ -252,15 +256,18 @@ async function sendLines (
     if (bytesRead === 0) noteEncoding(chunk, sender.parsesLines)
     for (const line of splitter.lines(chunk)) {
       if (sender.messages >= linesMax) return
-      if (!sender.offer(line)) await sender.waitAndOffer(line)
+      if (!sender.offerLine(line)) await sender.waitAndOffer(line)
     }
     bytesRead += chunk.length
     afterChunk(bytesRead)
   }
   const last = splitter.last()
-  if (last !== undefined && sender.messages < linesMax && !sender.offer(last)) await sender.waitAndOffer(last)
+  if (last !== undefined && sender.messages < linesMax && !sender.offerLine(last)) await sender.waitAndOffer(last)
 }
 
-const isSpace = (byte: number): boolean => byte === 0x20 || byte === 0x09 || byte === 0x0d
+/** The pattern's white space includes the byte-order mark. The first test spares most lines their decoding. */
+const isBlank = (line: Buffer): boolean => !line.some(isVisibleAscii) && /^\s*$/.test(line.toString())
+
+const isVisibleAscii = (byte: number): boolean => byte > 0x20 && byte < 0x7f
 
 const toMib = (bytes: number): number => Math.round(bytes / 2 ** 20 * 10) / 10

@@ -26,8 +26,14 @@ export interface Envelope {
   readonly block: HeaderBlock
 }
 
+/** Says which line of the input is being parsed. Both count from 1, and differ after a blank line. */
+export interface Position {
+  readonly line: number
+  readonly message: number
+}
+
 /** Turns a line of the input into a value and its envelope. @throws CliError */
-export type ParseLine = (line: Uint8Array, number: number, flags: Envelope) => [Uint8Array | null, Envelope]
+export type ParseLine = (line: Uint8Array, at: Position, flags: Envelope) => [Uint8Array | null, Envelope]
 
 /** The fields that `consume --json` prints. The last three say where a message was read, and are ignored. */
 const jsonFields = ['key', 'keyBase64', 'value', 'valueBase64', 'headers', 'timestamp', 'topic', 'partition', 'offset']
@@ -57,6 +63,12 @@ function parseTimestamp (text: string): number {
   return ms >= 0 ? ms : reject('--timestamp', text, allowed)
 }
 
+export const oneLineAdvice =
+  "the JSON of each message must be on one line; use jq -c, or jq -c '.[]' for a list of them"
+
+/** Whether the line is a part of indented JSON. No whole JSON text ends with one of these characters. */
+export const continuesOnNextLine = (line: string): boolean => /[[{,]/.test(line.trimEnd().slice(-1))
+
 export function jsonLineParser (): ParseLine {
   let isNoted = false
   const onDecoded = (): void => {
@@ -67,7 +79,7 @@ export function jsonLineParser (): ParseLine {
         'send an edited value with --subject'
     )
   }
-  return (line, number, flags) => parseJsonLine(line, number, flags, onDecoded)
+  return (line, at, flags) => parseJsonLine(line, at.line, flags, onDecoded)
 }
 
 /**
@@ -81,7 +93,10 @@ function parseJsonLine (
   onDecoded: () => void
 ): ReturnType<ParseLine> {
   try {
-    const json = JSON.parse(new TextDecoder('utf-8', { fatal: true }).decode(line))
+    const text = new TextDecoder('utf-8', { fatal: true }).decode(line)
+    if (continuesOnNextLine(text)) throw new Error(oneLineAdvice)
+    const json = JSON.parse(text)
+    if (Array.isArray(json)) throw new Error(oneLineAdvice)
     if (json?.valueDecoded !== undefined || json?.keyDecoded !== undefined) onDecoded()
     // A missing value is an error rather than null, because null would write a tombstone and delete the key.
     if (json?.value === undefined && json?.valueBase64 === undefined) throw new Error('it has no value')

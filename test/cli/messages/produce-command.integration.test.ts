@@ -32,6 +32,22 @@ t.test('the lines of consume --json come back as they were, and a wrong line is 
   t.strictSame(await stored('copy'), messages)
 })
 
+t.test('blank lines between JSON are skipped, and indented JSON gets advice', async t => {
+  const [a, b] = [{ value: 'a' }, { value: 'b' }]
+  const dir = t.testdir({
+    blanks: ['\uFEFF', JSON.stringify(a), '  \t', '', JSON.stringify(b), '{}'].join('\r\n'),
+    indented: JSON.stringify(a, null, 2),
+    indentedList: JSON.stringify([a, b], null, 2),
+    list: JSON.stringify([a, b])
+  })
+  const send = async (name: string) => await run('produce --topic blanks --from-json --file', join(dir, name))
+  t.match(await send('blanks'), { stderr: /line 6 .* no value; 2 messages are stored \(non-blank lines 1 to 2\)/ })
+  for (const name of ['indented', 'indentedList', 'list']) {
+    t.match(await send(name), { code: exitCode.usage, stderr: /line 1 .*jq -c/ })
+  }
+  t.match((await stored('blanks')).map(({ value }: any) => value).join(), /^a,b$/)
+})
+
 t.test('delayed and ordered messages', async t => {
   t.match(await run('produce --topic later --message x --delay 1h --header a=b'), { code: 0 })
   t.same(await stored('later'), [])
