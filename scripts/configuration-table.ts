@@ -20,11 +20,12 @@ const settingsTable = (): string =>
 
 function tableOf (names: readonly SettingName[]): string {
   const rows = names.map(name => {
-    const { key, fallback, allowed, meaning, unused }: Setting = settings[name]
+    const { key, fallback, allowed, meaning, unused, shownDefault }: Setting = settings[name]
     const note = unused === undefined ? '' : ` *Accepted, but ${withoutEffect(unused)}.*`
-    return `| \`${key}\` | ${fallback === '' ? '(empty)' : `\`${fallback}\``} | ${meaning}.${note} | ${allowed} | \`${
-      settingFlag(name)
-    }\` \`${settingVariable(name)}\` |`
+    const shown = shownDefault ?? (fallback === '' ? '(empty)' : `\`${fallback}\``)
+    return `| \`${key}\` | ${shown} | ${meaning}.${note} | ${allowed} | \`${settingFlag(name)}\` \`${
+      settingVariable(name)
+    }\` |`
   })
   return ['| key | default | meaning | allowed | flag, variable |', '|---|---|---|---|---|', ...rows].join('\n')
 }

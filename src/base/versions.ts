@@ -18,7 +18,7 @@ export const protocolRange = { min: 1, max: 1 } as const
 export const levelFeature = 'ringmq.version'
 
 /** The feature levels that this program supports, both inclusive. */
-export const featureRange = { min: 1, max: 15 } as const
+export const featureRange = { min: 1, max: 16 } as const
 
 /**
  * From this feature level on, topics can have `ringmq.dedup`. Earlier versions cannot read what the replicas of such
@@ -145,6 +145,9 @@ export const storeNotesLevel = 15
 /** From this level on, a broker's registration says how long it keeps the offsets of idle groups. */
 export const offsetsRetentionLevel = 15
 
+/** A cluster whose founders all support this level has one replica by default until it gets a third broker. */
+export const twoBrokersLevel = 16
+
 /** The feature level of a cluster whose metadata log records none. */
 export const firstFeatureLevel = 1
 
@@ -172,5 +175,6 @@ export const featureLevels: Readonly<Record<number, string>> = {
   15: 'brokers that are unfit to lead; fewer heartbeats; rebalancing; three replicas by default in new clusters; ' +
     'schedules whose runs wait; pinned partitions for the keys of delayed messages; ' +
     'parked keys and skips in share groups; a note of the last backup in each store; ' +
-    'the longest `offsets.retention_minutes` of any broker applies'
+    'the longest `offsets.retention_minutes` of any broker applies',
+  16: 'one replica by default in new clusters of two brokers'
 }

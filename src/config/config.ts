@@ -353,8 +353,9 @@ export const settings = {
     'default_replication_factor',
     1,
     integer(1, 7),
-    'Default number of replicas of a new topic. If it is not set, a cluster uses 3, or as many as it has brokers; ' +
-      'one that was upgraded from an earlier version keeps 1'
+    'Default number of replicas of a new topic. A cluster that has shrunk to two brokers uses 2, and an upgraded ' +
+      'cluster keeps its default',
+    { shownDefault: '3, or 1 with fewer brokers' }
   ),
   controllerVoters: setting(
     'controller_voters',

@@ -33,6 +33,8 @@ export interface Setting<T = unknown> extends Kind<T> {
   readonly key: string
   /** The default value, in the form that a user would type. */
   readonly fallback: string | number | boolean
+  /** What the help and the manual call the default, if a cluster replaces `fallback` with its own choice. */
+  readonly shownDefault?: string
   readonly meaning: string
   /** An alternative key that files may use. */
   readonly alias?: string
@@ -301,7 +303,7 @@ export const setting = <T>(
   fallback: Setting['fallback'],
   kind: Kind<T>,
   meaning: string,
-  more: Pick<Setting, 'alias' | 'short' | 'unused' | 'isSecret'> = {}
+  more: Pick<Setting, 'alias' | 'short' | 'unused' | 'isSecret' | 'shownDefault'> = {}
 ): Setting<T> => ({ key, fallback, ...kind, meaning, ...more })
 
 /** The validated values by setting name. */

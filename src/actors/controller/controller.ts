@@ -23,6 +23,7 @@ import { Active } from './active/active.ts'
 import { rejection, type ActiveRequest, type Respond } from './replies.ts'
 import type { BetweenMessage, BrokerBeat, Forward, LeadersAnnounced } from './peer-messages.ts'
 import { Rejoin, type JoinAttempted } from './rejoin.ts'
+import { ReplicasNotice } from './replicas-notice.ts'
 import { controllerTick, type LeaderRequest, type ControllerMessage } from './controller-message.ts'
 import { awaitLeaders, Creations } from './creations.ts'
 import { CurrentMetadata } from './current-metadata.ts'
@@ -69,6 +70,7 @@ export class Controller implements Actor<ControllerMessage> {
   readonly #claims: OwnClaims
   readonly #lag: MetadataLag
   readonly #spareIds: SpareProducerIds
+  readonly #replicasNotice: ReplicasNotice
   readonly #groupHandover: GroupHandover
   readonly #forwards: Forwards
   readonly #creations = new Creations()
@@ -145,6 +147,7 @@ export class Controller implements Actor<ControllerMessage> {
     })
     this.#claims = new OwnClaims({ options, leaders, gossip: this.#gossip, learn: report => this.#learn(report) })
     this.#spareIds = new SpareProducerIds(state, (request, respond) => this.#request(request, respond))
+    this.#replicasNotice = new ReplicasNotice(options)
     this.#groupHandover = new GroupHandover({ self, groups: options.groups, state, leaders, replicas })
     this.#forwards = new Forwards(options.random.uint32())
     this.#shutdownHandover = new ShutdownHandover({
@@ -666,6 +669,7 @@ export class Controller implements Actor<ControllerMessage> {
     this.#gossip.refresh(this.#out)
     if (this.#lag.check(this.#fitness.isLost(this.#leader))) this.#publisher.cluster(this.#out)
     this.#spareIds.tick(this.#out, this.#now)
+    if (this.#publisher.begun) this.#replicasNotice.check(this.#state)
     this.#groupHandover.check(this.#out, this.#now)
     this.#forwards.expire(this.#now, this.#out, cause === 'disk')
     this.#peers.expire(this.#out, this.#now)

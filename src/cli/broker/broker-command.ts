@@ -49,9 +49,12 @@ function withKafkaHint (error: string): string {
 }
 
 function optionOf (name: SettingName): Option {
-  const { fallback, meaning, unused }: Setting = settings[name]
+  const { fallback, meaning, unused, shownDefault }: Setting = settings[name]
   const note = unused === undefined ? '' : `; ${withoutEffect(unused)}`
-  const about = `${meaning} (default: ${fallback === '' ? 'none' : fallback}${note})`.replaceAll('`', '')
+  const about = `${meaning} (default: ${shownDefault ?? (fallback === '' ? 'none' : fallback)}${note})`.replaceAll(
+    '`',
+    ''
+  )
   return new Option(`${settingFlag(name)} ${typeof fallback === 'boolean' ? '[value]' : '<value>'}`, about)
 }
 

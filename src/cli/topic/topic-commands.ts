@@ -75,6 +75,9 @@ async function create ({ config, given, cluster }: Session, flags: TopicFlags, s
     printNote(`note: the broker's default is ${partitions} partitions, but without --partitions this command creates 1`)
   }
   if (isReduced) printNote('note: default_replication_factor is higher, but the cluster has too few brokers for it')
+  if (replicas === 1 && !given.has('replicas') && cluster.brokerCount === 2) {
+    printNote('note: 1 replica is lost with its disk, and 2 stop with either broker; a third broker allows 3')
+  }
   if (replicas === 2) {
     console.error(
       'note: with 2 replicas a majority needs both, so losing either stops the topic; 3 tolerate one failure'

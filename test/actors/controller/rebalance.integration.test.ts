@@ -6,9 +6,10 @@ import { decideRebalance } from '../../../src/actors/controller/active/rebalance
 import { movesMax } from '../../../src/actors/controller/active/mover.ts'
 import type { MetadataRecord } from '../../../src/actors/controller/metadata/record.ts'
 import { MetadataState } from '../../../src/actors/controller/metadata/state.ts'
+import { ReplicasNotice } from '../../../src/actors/controller/replicas-notice.ts'
 import type { Manifest } from '../../../src/backup/manifest.ts'
 import { decode, encode } from '../../../src/base/encoding/msgpack.ts'
-import { rebalanceLevel } from '../../../src/base/versions.ts'
+import { rebalanceLevel, twoBrokersLevel } from '../../../src/base/versions.ts'
 import { restoredMetadata } from '../../../src/broker/restore/restored-metadata.ts'
 import { ErrorCode } from '../../../src/domain/error-code.ts'
 import { type AnyMessage, Cluster } from './cluster-kit.ts'
@@ -209,4 +210,30 @@ t.test('the default replicas follow from who founded the cluster, and from its b
     [created(1, [[1]])],
     [registered(1, current), registered(2, earlier)]
   ]) t.equal(defaults(1, ...past, ...three, raised).at(-1), 1)
+})
+
+t.test('two brokers use one replica, unless they have been three or an earlier version founded them', async t => {
+  const newest = { features: { min: 1, max: twoBrokersLevel } }
+  const outcome = (founderCount: number, ...records: MetadataRecord[]): [number, string[]] => {
+    const [warnings, applied] = [[] as string[], new MetadataState(founders(founderCount))]
+    for (const record of records) applied.apply(record)
+    const state = new MetadataState([])
+    state.load(decode(encode(applied.clone().tables())) as never)
+    const notice = new ReplicasNotice({ defaultReplicas: undefined, warn: (_, text) => warnings.push(text) })
+    for (let tick = 0; tick < 3; tick++) notice.check(state)
+    return [state.defaultReplicas, warnings.map(text => /has (one|two) replica/.exec(text)![1]!)]
+  }
+  const [first, second, third] = [registered(1, newest), registered(2, newest), registered(3, newest)]
+  const raised = { kind: 'feature-finalized', level: twoBrokersLevel } as const
+  const drained = { kind: 'broker-draining', nodeId: node(3), draining: true } as const
+  const removed = { kind: 'broker-struck-off', nodeId: node(3) } as const
+  t.same(outcome(2, first, second, raised), [1, ['one']])
+  t.same(outcome(1, raised, first), [1, []])
+  t.same(outcome(1, raised, first, second), [1, ['one']], 'a single broker that grows')
+  t.same(outcome(3, first, second), [3, []], 'the third founder is late')
+  t.same(outcome(2, first, second, raised, third), [3, []])
+  t.same(outcome(2, first, second, raised, third, drained), [2, ['two']])
+  t.same(outcome(3, first, second, third, raised, drained, removed, first), [2, ['two']])
+  t.same(outcome(2, registered(1, current), registered(2, current), first, second, raised), [2, ['two']])
+  t.same(outcome(2, first, registered(2, current), second, raised), [2, ['two']])
 })

@@ -12,7 +12,7 @@ import type { Silence } from '../../../domain/alert.ts'
 import type { BackupNote, StoreNote } from '../../../domain/backup-note.ts'
 import type { MemberId, NodeId, PartitionIndex, TopicId } from '../../../base/ids.ts'
 import { type SlotRelease, type SlotTable, withSlots } from '../../../domain/message-slots.ts'
-import { admissionLevel, firstFeatureLevel, rebalanceLevel } from '../../../base/versions.ts'
+import { admissionLevel, firstFeatureLevel, rebalanceLevel, twoBrokersLevel } from '../../../base/versions.ts'
 import type { SecurityRecord } from '../../../security/records.ts'
 import { type PackedSecurity, SecurityTables } from '../../../security/tables.ts'
 import type { BrokerRegistration } from '../messages.ts'
@@ -100,8 +100,9 @@ export interface MetadataTables {
   readonly storeNotes?: readonly StoreNote[] | undefined
   /** Omitted unless a rebalance is running. */
   readonly movePlan?: PackedMovePlan | undefined
-  /** These two are omitted if false, as in the snapshots of earlier versions. */
+  /** These three are omitted if false, as in the snapshots of earlier versions. */
   readonly replicatesByDefault?: true
+  readonly avoidsTwoReplicas?: true
   readonly wereVotersLimited?: true
 }
 
@@ -152,6 +153,11 @@ export class MetadataState {
   loads = new Loads()
   /** Whether no broker below {@link rebalanceLevel} has ever been in this cluster. Otherwise its defaults stay. */
   replicatesByDefault = false
+  /**
+   * Whether the cluster has never had a broker below {@link twoBrokersLevel}, nor three brokers at once. One that has
+   * had three keeps two replicas, so that a drain does not leave new topics without a copy.
+   */
+  avoidsTwoReplicas = false
   #wereVotersLimited = false
   readonly #idByName = new Map<string, TopicId>()
   readonly #nodeByName = new Map<string, NodeId>()
@@ -181,6 +187,7 @@ export class MetadataState {
       ...this.storeNotes && { storeNotes: this.storeNotes },
       ...this.movePlan.size > 0 && { movePlan: this.movePlan.pack() },
       ...this.replicatesByDefault && { replicatesByDefault: true },
+      ...this.avoidsTwoReplicas && { avoidsTwoReplicas: true },
       ...this.#wereVotersLimited && { wereVotersLimited: true },
       ...this.security.version === 0 ? {} : { security: this.security.pack() }
     }
@@ -219,6 +226,7 @@ export class MetadataState {
     this.storeNotes = tables.storeNotes
     this.movePlan = new MovePlan(tables.movePlan)
     this.replicatesByDefault = tables.replicatesByDefault ?? false
+    this.avoidsTwoReplicas = tables.avoidsTwoReplicas ?? false
     this.#wereVotersLimited = tables.wereVotersLimited ?? false
     this.security = security === undefined ? new SecurityTables() : SecurityTables.unpack(security)
   }
@@ -233,6 +241,7 @@ export class MetadataState {
     copy.loads = this.loads.clone()
     copy.movePlan = new MovePlan(this.movePlan.pack())
     copy.replicatesByDefault = this.replicatesByDefault
+    copy.avoidsTwoReplicas = this.avoidsTwoReplicas
     copy.#wereVotersLimited = this.#wereVotersLimited
     for (const [id, partitions] of this.#moving) copy.#moving.set(id, new Set(partitions))
     copy.partitionCount = this.partitionCount
@@ -298,6 +307,8 @@ export class MetadataState {
   get defaultReplicas (): number {
     if (!this.replicatesByDefault) return 1
     const brokers = [...this.brokers.values().filter(({ draining }) => !draining), ...this.awaitedFounders()]
+    // A majority of two replicas is both, so they stop twice as often as one.
+    if (brokers.length < safeReplicas && this.avoidsTwoReplicas) return 1
     return Math.min(safeReplicas, brokers.length || 1)
   }
 
@@ -547,6 +558,7 @@ export class MetadataState {
     this.members.set(member, { nodeId, directoryId, registered: true })
     if (before !== undefined && before.name !== name) this.#nodeByName.delete(before.name)
     this.#nodeByName.set(name, nodeId)
+    if (this.brokers.size + this.awaitedFounders().length >= safeReplicas) this.avoidsTwoReplicas = false
     return { brokers: true }
   }
 
@@ -562,6 +574,7 @@ export class MetadataState {
   #noteVersion (level: number): void {
     const isFirst = this.featureLevel === firstFeatureLevel && this.brokers.size + this.topics.size === 0
     this.replicatesByDefault = level >= rebalanceLevel && (isFirst || this.replicatesByDefault)
+    this.avoidsTwoReplicas = level >= twoBrokersLevel && (isFirst || this.avoidsTwoReplicas)
   }
 
   #raiseLevel (level: number): Change {
