@@ -4,6 +4,8 @@ export interface Program {
   readonly about: string
   /** The arguments for Node.js, separated by spaces. */
   readonly command: string
+  /** The flags of each run that a release needs. By default, a trial runs once without flags. */
+  readonly release?: readonly string[]
 }
 
 /** Programs of the same list that run one after the other. */
@@ -24,7 +26,8 @@ const trial: Choices = {
   },
   'clients-ci': {
     about: 'runs the short round of clients and stream processors that CI runs',
-    command: 'scripts/test.ts --tier clients'
+    command: 'scripts/test.ts --tier clients',
+    release: []
   },
   'clients-secured': {
     about: "tests clients, Kafka's tools, Streams and Connect with TLS, logins and ACLs",
@@ -32,7 +35,8 @@ const trial: Choices = {
   },
   'clients-record': {
     about: 'records the requests of each client for `npm run docs compatibility`',
-    command: 'test/clients/compatibility/record.ts'
+    command: 'test/clients/compatibility/record.ts',
+    release: []
   },
   codecs: {
     about: 'compares the Avro and Protobuf codecs with avsc and protoc, and feeds them damaged messages',
@@ -58,7 +62,11 @@ const trial: Choices = {
     about: 'runs stream processors and connectors through kills and changes of leader',
     command: 'test/ecosystem/run.ts'
   },
-  streams: { about: 'does the same with Kafka Streams alone', command: 'test/ecosystem/run.ts --trial streams' },
+  streams: {
+    about: 'does the same with Kafka Streams alone',
+    command: 'test/ecosystem/run.ts --trial streams',
+    release: []
+  },
   registry: {
     about: "runs the guide's consumer while its schema registry is unreachable for a minute",
     command: 'test/docs/guides/schema-registry.clients.test.ts 60'
@@ -87,7 +95,8 @@ const trial: Choices = {
   crash: { about: 'kills, floods and fills a broker under load', command: 'test/crash/run.ts' },
   cluster: {
     about: 'breaks a cluster of real processes while clients work on it',
-    command: 'test/cluster/run.ts'
+    command: 'test/cluster/run.ts',
+    release: ['--minutes 30']
   },
   'half-failures': {
     about: 'stalls, freezes or cuts off one broker for good, and measures when four clients resume',
@@ -115,11 +124,13 @@ const trial: Choices = {
   },
   backup: {
     about: 'backs up a cluster under load and faults, and restores and checks every backup',
-    command: 'test/backup/trial/run.ts'
+    command: 'test/backup/trial/run.ts',
+    release: ['', '--backups 10 --s3']
   },
   'import-speed': {
     about: 'measures an import from Apache Kafka and its restore, beside a backup of the restored broker',
-    command: 'test/backup/import/speed.ts'
+    command: 'test/backup/import/speed.ts',
+    release: []
   },
   'backup-chain': {
     about: 'compares the uploads of 30 backups of a compacted topic with those of an earlier release',
@@ -165,7 +176,8 @@ const trial: Choices = {
 
   soak: {
     about: 'runs the simulator on seed after seed, and continues where it last stopped',
-    command: `${largeYoungHeap} test/sim/soak.ts`
+    command: `${largeYoungHeap} test/sim/soak.ts`,
+    release: ['', '--compaction', '--journal', '--workflows', '--offsets', '--backups', '--groups', '--endless']
   },
   mutations: {
     about: 'checks that the simulator finds each planted bug',

@@ -9,6 +9,7 @@ import { cases } from '../../test/cluster/cases.ts'
 import { compactionCases } from '../../test/cluster/compaction/cases.ts'
 import { delayedCases } from '../../test/cluster/delayed/cases.ts'
 import { markdownTable, type Tables, withTables } from '../marked-tables.ts'
+import { type Program, programs } from '../programs.ts'
 import { actorMessageTables, exitCodeTable, metadataRecordTable } from './declarations.ts'
 import { figuresOf } from './header-comments.ts'
 import { metricTable } from './metrics.ts'
@@ -39,11 +40,23 @@ function caseTable (): string {
   return markdownTable(['case', 'fault'], all.map(([name, { about }]) => [`\`${name}\``, about]))
 }
 
+const releaseRuns = (name: string): string[] =>
+  ((programs.trial![name] as Program).release ?? ['']).map(flags => `npm run trial ${name}${flags && ` -- ${flags}`}`)
+
+function releaseTable (): string {
+  const rows = Object.entries(programs.trial!).flatMap(([name, { about }]) =>
+    releaseRuns(name).map((run, index) => [`\`${run}\``, index === 0 ? about : 'the same, with these flags'])
+  )
+  return markdownTable(['command', 'what it does'], rows)
+}
+
 const decisionList = (): string =>
   globSync('docs/internals/decisions/0*.md').sort()
     .map(path => readFileSync(path, 'utf8').replace(/^# (\d+\.) (.*)[^]*/, `$1 [$2](${basename(path)})`)).join('\n')
 
 export const tablesByPage: Readonly<Record<string, Tables>> = {
+  'CONTRIBUTING.md': { soaks: () => ['```sh', ...releaseRuns('soak'), '```'].join('\n') },
+  'RELEASING.md': { trials: releaseTable },
   'docs/guides/security.md': { roles: roleTable },
   'docs/operations/upgrade.md': { levels: () => markdownTable(['level', 'adds'], Object.entries(featureLevels)) },
   'docs/reference/commands.md': { commands: commandTable, 'exit codes': exitCodeTable },
