@@ -15,6 +15,19 @@ const folder = await securityFolder(t)
 const { issuer, settings, faults } = await startProvider(t, folder, 'https://console.test/mq')
 const logger = { info: () => {}, error: () => {} }
 
+async function signIn (provider: IdentityProvider, user: string, nameClaim?: string): Promise<object> {
+  const challenge = newChallenge()
+  let url = new URL(await provider.authorizationUrl(challenge))
+  const cookies: string[] = []
+  for (const form of ['', `?user=${user}`, '']) {
+    const sending = { ca: folder.ca, headers: { cookie: cookies.join('; ') } }
+    const { headers } = await send(url.host, url.pathname + url.search + form, sending)
+    cookies.push(...(headers['set-cookie'] ?? []).map(line => line.split(';')[0]!))
+    url = new URL(headers.location!, url)
+  }
+  return await provider.redeem(url.searchParams, challenge, nameClaim)
+}
+
 t.test('each wrong setting is named', async t => {
   for (
     const [change, problem] of [
@@ -32,23 +45,25 @@ t.test('each wrong setting is named', async t => {
 
 for (const proof of ['none', 'client_secret_basic'] as const) {
   t.test(`a user signs in where the provider takes only the client authentication ${proof}`, async t => {
-    const { issuer, settings } = await startProvider(t, folder, 'https://console.test', proof)
+    const { settings } = await startProvider(t, folder, 'https://console.test', proof)
     if (proof === 'none') settings.oauthClientSecretFile = ''
     const files = new SecurityFiles()
     t.equal(await new SignInWatch(settings, files, logger).check(), undefined)
     const provider = await IdentityProvider.discover(settings, files.current.providerAccess!)
-    const challenge = newChallenge()
-    let url = new URL(await provider.authorizationUrl(challenge))
-    const cookies: string[] = []
-    for (const form of ['', '?user=anna', '']) {
-      const sending = { ca: folder.ca, headers: { cookie: cookies.join('; ') } }
-      const { headers } = await send(new URL(issuer).host, url.pathname + url.search + form, sending)
-      cookies.push(...(headers['set-cookie'] ?? []).map(line => line.split(';')[0]!))
-      url = new URL(headers.location!, issuer)
-    }
-    t.has(await provider.redeem(url.searchParams, challenge), { sub: 'anna' })
+    t.has(await signIn(provider, 'anna'), { sub: 'anna' })
   })
 }
+
+t.test('UserInfo says whether an address is verified, unless the ID token has both', async t => {
+  const provider = await IdentityProvider.discover(settings, { ca: folder.ca, secret: clientSecret, usesBasic: false })
+  const email = 'anna@example.com'
+  t.teardown(() => delete faults.claims)
+  for (const claims of [{}, { email }, { email_verified: true }]) {
+    faults.claims = claims
+    t.has(await signIn(provider, 'anna', 'email'), { email, email_verified: true })
+    t.has(await signIn(provider, 'other', 'email'), { email, email_verified: false })
+  }
+})
 
 t.test('the last good secret outlasts a bad file and an outage', async t => {
   const files = new SecurityFiles()

@@ -18,6 +18,12 @@ const skewS = 30
 const candidatesMax = 16
 const subjectPattern = /^\P{Cc}{1,1024}$/u
 
+/**
+ * Returns the claims that say whether the provider has verified a claim. OpenID Connect has them for `email` and
+ * `phone_number`, and Microsoft Entra ID has its own for the domain of an address.
+ */
+const verifiedMarksOf = (claim: string): string[] => [`${claim}_verified`, ...claim === 'email' ? ['xms_edov'] : []]
+
 export interface TokenOptions {
   readonly issuer: string
   readonly audience: string
@@ -70,7 +76,11 @@ export class Tokens {
     const principal = principalOf(nameClaim === undefined ? `oauth:${name}` : name)
     const expiresAtMs = claims.exp! * 1000
     if (expiresAtMs <= this.#options.clock.wallMs()) return { principal, failure: 'the token has expired' }
-    return { principal, expiresAtMs, failure: nameClaim === undefined ? undefined : userNameProblem(name) }
+    if (nameClaim === undefined) return { principal, expiresAtMs, failure: undefined }
+    // Some providers send these marks as strings. A missing one says nothing, because many providers have none.
+    const mark = verifiedMarksOf(nameClaim).find(mark => !/^(true|1)$/i.test(String(claims[mark] ?? true)))
+    const unverified = mark && `the provider has not verified the claim ${nameClaim}: ${mark} is not true`
+    return { principal, expiresAtMs, failure: unverified ?? userNameProblem(name) }
   }
 
   /**

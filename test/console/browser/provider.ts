@@ -40,9 +40,17 @@ export async function startProvider (
     cookies: { keys: ['test'] },
     features: { devInteractions: { enabled: false } },
     pkce: { required: () => true },
-    claims: { profile: ['preferred_username'] },
+    claims: { profile: ['preferred_username', 'email', 'email_verified'] },
     ttl: { IdToken: 300, AccessToken: 300, Interaction: 600, Session: 600, Grant: 600 },
-    findAccount: (_context, sub) => ({ accountId: sub, claims: () => ({ sub, preferred_username: `${sub}.smith` }) }),
+    findAccount: (_context, sub) => ({
+      accountId: sub,
+      claims: () => ({
+        sub,
+        preferred_username: `${sub}.smith`,
+        email: 'anna@example.com',
+        email_verified: sub === 'anna'
+      })
+    }),
     renderError: (context, error) => {
       context.body = error
     }

@@ -41,7 +41,11 @@ class Kit {
 
   constructor ({ isEnforced = true, isCurrent = true } = {}) {
     const slots = new SharedSlots(createSharedSlots(2), 0)
-    const listeners = [plainListener, { ...plainListener, name: 'named', tokenName: 'name' }]
+    const listeners = [
+      plainListener,
+      { ...plainListener, name: 'named', tokenName: 'name' },
+      { ...plainListener, name: 'mail', tokenName: 'email' }
+    ]
     this.users.isCurrent = isCurrent
     this.logins = new Logins(
       { isEnforced, listeners, issuer: issuer.issuer, audience: issuer.audience },
@@ -290,4 +294,28 @@ t.test('a certificate gives its subject, or its common name if that is a valid l
   t.equal(identify({ subject: '', commonName: undefined }), 'User:ANONYMOUS')
   t.equal(identify(named('alice'), { certificate: false }), 'User:ANONYMOUS')
   t.same(['10.0.0.1:5', '[::ffff:10.0.0.1]:5', '[::1]:5'].map(hostOf), ['10.0.0.1', '10.0.0.1', '::1'])
+})
+
+t.test('a name that the provider marks as unverified is refused in every kind of login', async t => {
+  const [kit, mail, email] = [new Kit(), { ...origin, listener: 'mail' }, 'anna@example.com']
+  const outcomes = async (marks: object): Promise<string[]> => {
+    const token = await issuer.token('a', { email, ...marks })
+    return [
+      await kit.token(token, 'mail'),
+      outcomeOf(await kit.logins.bySignIn(mail, { claims: { email, exp: kit.nowMs, ...marks } })),
+      outcomeOf(await kit.logins.converse(mail, 'OAUTHBEARER')(bytesOf(`n,,\x01auth=Bearer ${token}\x01\x01`)))
+    ]
+  }
+  for (const marks of [{}, { email_verified: true }, { email_verified: 'true' }]) {
+    t.same(await outcomes(marks), Array(3).fill(`User:${email}`))
+  }
+  for (
+    const marks of [...[false, 'false', 'False', 0].map(value => ({ email_verified: value })), { xms_edov: false }]
+  ) {
+    kit.failures.length = 0
+    // OAUTHBEARER reports a rejection in a challenge.
+    t.same(await outcomes(marks), ['rejected', 'rejected', 'challenge'])
+    t.match(kit.failures, Array(3).fill(/has not verified the claim email/))
+  }
+  t.equal(await kit.token(issuer.token('a', { email, email_verified: false })), 'User:oauth:a')
 })

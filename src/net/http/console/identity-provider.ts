@@ -9,6 +9,7 @@ import { ProviderDown, providerFetch } from './provider-fetch.ts'
 
 const requestSecondsMax = 8
 const reasonLengthMax = 300
+const verifiableClaims = ['email', 'phone_number']
 
 export type ProviderSettings = Pick<BrokerConfig, 'oauthIssuer' | 'oauthClientId' | 'oauthScopes' | 'httpPublicUrl'>
 
@@ -70,7 +71,8 @@ export class IdentityProvider {
 
   /**
    * Exchanges the code in the callback's query for the user's verified claims.
-   * @param nameClaim  the claim that names the user; some providers give it only at their UserInfo endpoint
+   * @param nameClaim  the claim that names the user. Some providers give it only at their UserInfo endpoint, or say
+   *   only there whether they have verified it.
    */
   async redeem (
     query: URLSearchParams,
@@ -83,8 +85,15 @@ export class IdentityProvider {
       pkceCodeVerifier: verifier
     })
     const claims = tokens.claims()!
-    if (nameClaim in claims || this.#client.serverMetadata().userinfo_endpoint === undefined) return claims
-    return { ...await oidc.fetchUserInfo(this.#client, tokens.access_token, claims.sub), ...claims }
+    const mark = `${nameClaim}_verified`
+    const isComplete = nameClaim in claims && (mark in claims || !verifiableClaims.includes(nameClaim))
+    if (isComplete || this.#client.serverMetadata().userinfo_endpoint === undefined) return claims
+    const info = await oidc.fetchUserInfo(this.#client, tokens.access_token, claims.sub).catch((error: unknown) => {
+      // The endpoint refuses access tokens that were issued for another API. The provider has then marked nothing.
+      if (nameClaim in claims && !failureOf(error).isTemporary) return undefined
+      throw error
+    })
+    return { ...info, ...claims, [mark]: info?.[mark] ?? claims[mark] }
   }
 
   /** Tests our credentials by redeeming a fake code. The error blames either them or the code (RFC 6749, 5.2). */
