@@ -1,9 +1,20 @@
-import { existsSync, readFileSync, symlinkSync } from 'node:fs'
+import {
+  chmodSync,
+  existsSync,
+  readdirSync,
+  readFileSync,
+  renameSync,
+  statSync,
+  symlinkSync,
+  utimesSync
+} from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
 import { systemClock } from '../../src/base/clock.ts'
 import { brokerConfig } from '../../src/config/config.ts'
-import { loggerOptions } from '../../src/base/logging/logger.ts'
+import { sweepLogFiles } from '../../src/base/logging/log-file.ts'
+import { LogWriter } from '../../src/base/logging/log-writer.ts'
+import { loggerOptions, type LogOutput, silentLogger } from '../../src/base/logging/logger.ts'
 import { createMetrics, MetricRow, metrics } from '../../src/base/metrics/metrics.ts'
 import type { ReactorInit } from '../../src/broker/actor-specs.ts'
 import { openAudit } from '../../src/broker/security/open-audit.ts'
@@ -11,6 +22,7 @@ import type { ThreadIndex } from '../../src/base/ids.ts'
 import { findingsMax, sumFindings } from '../../src/security/audit-findings.ts'
 import { AuditLog, detailedMax, distinctMax } from '../../src/security/audit-log.ts'
 import { SecurityFiles } from '../../src/security/security-files.ts'
+import { until } from '../until.ts'
 
 const alice = { principal: 'User:alice', host: '10.0.0.1', listener: 'default' }
 const denial = { api: 'fetch', operation: 'Read', resource: 'Topic:orders', isEnforced: true }
@@ -32,12 +44,12 @@ function inMemory () {
 }
 
 function onDisk (logDir: string) {
-  const config = brokerConfig({ logDir })
+  const config = { ...brokerConfig({ logDir }), securityMode: 'on' as const }
   const init = { config, logger: loggerOptions(config), metrics: createMetrics(2) } as ReactorInit
   const securityFiles = new SecurityFiles()
   const opened = openAudit(
     { init, thread: 0 as ThreadIndex },
-    { clock: systemClock, every: () => () => {}, securityFiles }
+    { clock: systemClock, every: () => () => {}, securityFiles, log: { logger: silentLogger } as LogOutput }
   )
   return { ...opened, securityFiles, lost: () => new MetricRow(init.metrics, 1).at(metrics.auditLost) }
 }
@@ -165,4 +177,32 @@ t.test("the administrator's new password is a change", async t => {
   await close()
   t.match(audit.recent!('change'), { length: 1, 0: '"resource":"User:admin"' })
   t.notMatch(audit.recent!('change')[0], 'verifier')
+})
+
+const modesIn = (dir: string): string =>
+  readdirSync(dir).sort().map(name => (statSync(join(dir, name)).mode & 0o777).toString(8)).join()
+
+t.test('the file and a new folder are private, also after a rotation and compression', async t => {
+  const dir = t.testdir()
+  const path = join(dir, 'logs', 'audit.log')
+  await onDisk(join(dir, 'logs')).close()
+  t.same([modesIn(dir), modesIn(join(dir, 'logs'))], ['700', '600'])
+  const [writer, rotated] = [new LogWriter(path, { mode: 0o600 }), join(dir, 'logs/audit-2026-01-01T00-00-00.000Z.log')]
+  renameSync(path, rotated)
+  utimesSync(rotated, 1e9, 1e9)
+  await writer.reopen()
+  await writer.close()
+  await sweepLogFiles({ path, maxBytes: 1, maxBackups: 1, maxAgeMs: 0, compress: true })
+  t.same([existsSync(`${rotated}.gz`), modesIn(join(dir, 'logs'))], [true, '600,600'])
+})
+
+t.test('existing files become private, or readable by the group of a set-group-ID folder', async t => {
+  const dir = t.testdir({ 'audit-2026-01-01T00-00-00.000Z.log.gz': '', 'audit.log': '', 'other.log': '' })
+  for (const name of readdirSync(dir)) chmodSync(join(dir, name), 0o644)
+  for (const [folderMode, modes] of [[0o755, '600,600,644'], [0o2750, '640,640,644']] as const) {
+    chmodSync(dir, folderMode)
+    await onDisk(dir).close()
+    await until(() => modesIn(dir) === modes)
+    t.equal(statSync(dir).mode & 0o7777, folderMode, 'an existing folder may have other uses')
+  }
 })

@@ -3,8 +3,8 @@
  * thread then notices that the path refers to another file, and reopens it. Lines written in between go to the rotated
  * file, so none is lost. A rotated file is compressed only after all threads have had time to reopen.
  */
-import { closeSync, createReadStream, createWriteStream, existsSync, mkdirSync, openSync } from 'node:fs'
-import { readdir, rename, stat, unlink } from 'node:fs/promises'
+import { closeSync, createReadStream, createWriteStream, existsSync, mkdirSync, openSync, statSync } from 'node:fs'
+import { chmod, readdir, rename, stat, unlink } from 'node:fs/promises'
 import { basename, dirname, join } from 'node:path'
 import { pipeline } from 'node:stream/promises'
 import { systemClock } from '../clock.ts'
@@ -18,29 +18,41 @@ export interface LogFileOptions {
   /** The age at which a rotated file is deleted; 0 means never. */
   readonly maxAgeMs: number
   readonly compress: boolean
+  /** The mode of the folder, if it must be created. */
+  readonly folderMode?: number | undefined
 }
 
 const checkMs = 1000
 const settledMs = 10 * checkMs
 
 /**
- * Creates the folder and the file.
+ * Creates the folder and the file. Returns the mode for this file and its successors. A private one is for its owner
+ * alone, unless the folder has the set-group-ID bit, with which operators share a folder with a log collector.
  * @throws if either cannot be created, so that the user sees the error at startup
  */
-export function prepareLogFile (path: string): void {
+export function prepareLogFile ({ path, folderMode }: LogFileOptions, isPrivate = false): number {
   try {
-    makeFolder(dirname(path))
-    closeSync(openSync(path, 'a'))
+    makeFolder(dirname(path), folderMode)
+    const mode = !isPrivate ? 0o666 : (statSync(dirname(path)).mode & 0o2000) === 0 ? 0o600 : 0o640
+    closeSync(openSync(path, 'a', mode))
+    return mode
   } catch (error) {
     throw new Error(`cannot write the log ${path}: ${(error as Error).message}`)
   }
 }
 
+/** Gives a mode to the file and its rotated predecessors. A link is left alone, because it may lead to a device. */
+export async function setLogFileModes (path: string, mode: number): Promise<void> {
+  const files = (await readdir(dirname(path), { withFileTypes: true }))
+    .filter(entry => entry.isFile() && (entry.name === basename(path) || isRotated(entry.name, path)))
+  await Promise.all(files.map(async ({ name }) => await chmod(join(dirname(path), name), mode)))
+}
+
 /** Creates a folder and its parents one by one, because Node's `recursive` option loops for ever below /proc. */
-function makeFolder (path: string): void {
+function makeFolder (path: string, mode?: number): void {
   if (existsSync(path)) return
   if (dirname(path) !== path) makeFolder(dirname(path))
-  mkdirSync(path)
+  mkdirSync(path, mode)
 }
 
 /**
@@ -95,21 +107,22 @@ async function rotate (path: string): Promise<void> {
 export async function sweepLogFiles (options: LogFileOptions): Promise<void> {
   const { createGzip } = await import('node:zlib') // Imported lazily: most brokers never compress a log file.
   const folder = dirname(options.path)
-  const prefix = `${stem(options.path)}-`
-  const names = (await readdir(folder)).filter(name =>
-    name.startsWith(prefix) && /\d{4}-\d{2}-\d{2}T[\d-]+\.\d+Z\.log(\.gz)?$/.test(name)
-  ).sort().reverse()
+  const names = (await readdir(folder)).filter(name => isRotated(name, options.path)).sort().reverse()
   const nowMs = systemClock.wallMs()
   for (const [index, name] of names.entries()) {
     const path = join(folder, name)
-    const ageMs = nowMs - (await stat(path)).mtimeMs
+    const { mtimeMs, mode } = await stat(path)
+    const ageMs = nowMs - mtimeMs
     if (index >= options.maxBackups || (options.maxAgeMs > 0 && ageMs > options.maxAgeMs)) {
       await unlink(path)
     } else if (options.compress && name.endsWith('.log') && ageMs >= checkMs) {
-      await pipeline(createReadStream(path), createGzip(), createWriteStream(`${path}.gz`))
+      await pipeline(createReadStream(path), createGzip(), createWriteStream(`${path}.gz`, { mode }))
       await unlink(path)
     }
   }
 }
 
 const stem = (path: string): string => basename(path).replace(/\.log$/, '')
+
+const isRotated = (name: string, path: string): boolean =>
+  name.startsWith(`${stem(path)}-`) && /\d{4}-\d{2}-\d{2}T[\d-]+\.\d+Z\.log(\.gz)?$/.test(name)

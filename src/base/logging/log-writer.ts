@@ -26,10 +26,13 @@ export interface LogWriterOptions {
   readonly charsMax?: number
   /** Called with the number of lines that were dropped. */
   readonly onDropped?: (count: number) => void
+  /** The mode with which the file is created, also after a rotation. */
+  readonly mode?: number | undefined
 }
 
 export class LogWriter {
   readonly #path: string | undefined
+  readonly #mode: number | undefined
   readonly #charsMax: number
   readonly #onDropped: LogWriterOptions['onDropped']
   #file: number
@@ -41,11 +44,12 @@ export class LogWriter {
    * @param path  the log file, or undefined for stderr
    * @throws if the file cannot be opened
    */
-  constructor (path: string | undefined, { charsMax = 2 ** 20, onDropped }: LogWriterOptions = {}) {
+  constructor (path: string | undefined, { charsMax = 2 ** 20, onDropped, mode }: LogWriterOptions = {}) {
     this.#path = path
+    this.#mode = mode
     this.#charsMax = charsMax
     this.#onDropped = onDropped
-    this.#file = path === undefined ? stderr : openSync(path, 'a')
+    this.#file = path === undefined ? stderr : openSync(path, 'a', mode)
     open.add(this)
   }
 
@@ -69,7 +73,7 @@ export class LogWriter {
   /** Opens the path again and closes the old file. This is needed after the log file has been rotated. */
   async reopen (): Promise<void> {
     const before = this.#file
-    this.#file = openSync(this.#path!, 'a')
+    this.#file = openSync(this.#path!, 'a', this.#mode)
     await this.#writing
     closeSync(before)
   }

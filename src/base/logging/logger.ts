@@ -53,6 +53,7 @@ interface LoggingSettings {
   readonly loggingMaxBackups: number
   readonly loggingMaxAgeMs: number
   readonly loggingCompress: boolean
+  readonly securityMode: string
 }
 
 export function loggerOptions (config: LoggingSettings): LoggerOptions {
@@ -71,7 +72,8 @@ export function loggerOptions (config: LoggingSettings): LoggerOptions {
         maxBytes: config.loggingMaxBytes,
         maxBackups: config.loggingMaxBackups,
         maxAgeMs: config.loggingMaxAgeMs,
-        compress: config.loggingCompress
+        compress: config.loggingCompress,
+        folderMode: config.securityMode === 'off' ? undefined : 0o700
       }
   }
 }
@@ -85,7 +87,7 @@ export function loggerOptions (config: LoggingSettings): LoggerOptions {
  */
 export function openLog (options: LoggerOptions, fields: Fields = {}, keeper = true): LogOutput {
   const { file } = options
-  if (file !== undefined) prepareLogFile(file.path)
+  if (file !== undefined) prepareLogFile(file)
   const writer = new LogWriter(file?.path)
   const stopWatching = file === undefined ? undefined : watchLogFile(file, keeper, () => writer.reopen())
   const logger = pino(

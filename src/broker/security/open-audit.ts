@@ -1,9 +1,9 @@
 /**
  * Connects a thread's audit log to `audit.log` in the log folder, or to stderr if there is no such folder. The file is
- * rotated like the broker's log. This module is loaded only if security is not off.
+ * rotated like the broker's log, but is private. This module is loaded only if security is not off.
  */
 import { join } from 'node:path'
-import { prepareLogFile, watchLogFile } from '../../base/logging/log-file.ts'
+import { prepareLogFile, setLogFileModes, watchLogFile } from '../../base/logging/log-file.ts'
 import { LogWriter } from '../../base/logging/log-writer.ts'
 import { MetricRow, metrics } from '../../base/metrics/metrics.ts'
 import type { ThreadContext } from '../../runtime/program.ts'
@@ -33,14 +33,22 @@ export interface OpenedAudit {
 /** @throws if the file cannot be created, which is a configuration error */
 export function openAudit (
   { init, thread }: Pick<ThreadContext<ReactorInit>, 'init' | 'thread'>,
-  { clock, every, securityFiles }: Pick<ReactorPorts, 'clock' | 'every' | 'securityFiles'>
+  { clock, every, securityFiles, log }: Pick<ReactorPorts, 'clock' | 'every' | 'securityFiles' | 'log'>
 ): OpenedAudit {
   const { logDir, nodeId } = init.config
   const file = logDir === '' ? undefined : { ...init.logger.file!, path: join(logDir, 'audit.log') }
-  if (file !== undefined) prepareLogFile(file.path)
+  const mode = file && prepareLogFile(file, true)
+  if (file !== undefined && thread === 0) {
+    setLogFileModes(file.path, mode!).catch(({ message: reason }: Error) =>
+      log.logger.warn(
+        { reason },
+        "other users of this machine may read the audit log; make the broker's user its owner"
+      )
+    )
+  }
   const onDropped = (count: number): void => audit.lose(count)
-  const changes = new LogWriter(file?.path, { charsMax: changeCharsMax, onDropped })
-  const others = new LogWriter(file?.path, { onDropped })
+  const changes = new LogWriter(file?.path, { charsMax: changeCharsMax, onDropped, mode })
+  const others = new LogWriter(file?.path, { onDropped, mode })
   const row = new MetricRow(init.metrics, 1 + thread)
   const audit: AuditLog = new AuditLog({
     source: { node: nodeId, thread },
