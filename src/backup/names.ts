@@ -58,3 +58,15 @@ export function stateName (clusterId: string, log: PartitionName | 'metadata', r
 function folderOf (clusterId: string, log: PartitionName | 'metadata'): string {
   return `${dataFolder(clusterId)}${log === 'metadata' ? log : `${log.topicId}-${log.partition}`}/`
 }
+
+/** The names of the layout above. Each may also have the ending of a temporary file. */
+const ownNames = [
+  /^(backups|spares|drafts|removed)\/[^/]+\/\d{8}-[\w-]+(\.\d+)?\.json(\.gz)?$/,
+  /^data\/[^/]+\/(metadata|[\w-]+-\d+)\/(state|\d+-\d+)-[\da-f]{16}$/
+]
+
+/** Whether RingMQ may have written an object of this name. It removes no others, however old they are. */
+export function isOwnName (name: string): boolean {
+  const object = withoutMark(name.replace(/(\.[\da-f]+\.tmp)+$/, ''))
+  return ownNames.some(pattern => pattern.test(object))
+}

@@ -6,6 +6,7 @@ import { BackupError } from './backup-error.ts'
 import type { Manifest, StoredObject } from './manifest.ts'
 import { dataFolder } from './names.ts'
 import type { Store } from './stores/store.ts'
+import { unsafeNameIn } from './unsafe-names.ts'
 
 /** The version of the store's layout and of its JSON documents. */
 const format = 1
@@ -103,6 +104,8 @@ export async function getDocument<Content> (store: Store, name: string): Promise
     )
   }
   if (sha256Of([JSON.stringify(document.content ?? null)]) !== document.sha256) throw damaged(store, name)
+  const problem = unsafeNameIn(document.content)
+  if (problem !== undefined) throw damaged(store, name, problem)
   return document.content
 }
 

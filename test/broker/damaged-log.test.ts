@@ -250,3 +250,15 @@ t.test('an only replica does not start over while its damaged log holds the last
   await made(t, disk, logs, spec, true, acceptsLoss => accepted.push(acceptsLoss()))
   t.same(accepted, [false, true])
 })
+
+t.test('an id from another broker cannot name a folder outside that of the topics', async t => {
+  const logs = logsOn(new FaultyDisk())
+  for (const id of ['../../outside', '..\\outside']) {
+    const state = new ReplicaState(votersOnly([]), new PartitionState())
+    for (
+      const work of [() => logs.open(id, 0, {} as never, state), () => logs.remove(id, [0]), () => logs.giveUp(id, 0)]
+    ) {
+      await t.rejects(work() as Promise<unknown>, /lies in the folder of topics/)
+    }
+  }
+})

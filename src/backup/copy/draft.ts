@@ -7,7 +7,7 @@ import { keyOf } from '../assembly/holdings.ts'
 import { BackupError, unlessUnusable } from '../backup-error.ts'
 import { listBackups } from '../catalog.ts'
 import type { PartitionCopy, PartitionName, Pass, StoredObject } from '../manifest.ts'
-import { dataFolder, draftsFolder, newBackupId, withoutMark } from '../names.ts'
+import { dataFolder, draftsFolder, isOwnName, newBackupId, withoutMark } from '../names.ts'
 import { getDocument, putDocument } from '../objects.ts'
 import type { ClusterPort } from '../source.ts'
 import type { Store } from '../stores/store.ts'
@@ -144,7 +144,7 @@ export class Draft {
   /** Returns false at the first failure. A backup must also work where nothing may be removed. */
   async #tryRemove (names: readonly string[]): Promise<boolean> {
     try {
-      for (const name of names) await this.store.remove(name)
+      for (const name of names.filter(isOwnName)) await this.store.remove(name)
       return true
     } catch {
       return false

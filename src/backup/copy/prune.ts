@@ -6,6 +6,7 @@ import { isOriginal, type Manifest } from '../manifest.ts'
 import {
   dataFolder,
   draftsFolder,
+  isOwnName,
   manifestName,
   manifestsFolder,
   removedFolder,
@@ -183,22 +184,23 @@ export class Pruning {
     const manifests = await Array.fromAsync(this.#store.list(this.#manifestsFolder))
     // Ages are measured by the store's clock alone, which may differ from this machine's.
     const nowMs = manifests.find(({ name }) => name === lastWritten)?.modifiedMs ?? -Infinity
-    const isOld = ({ modifiedMs }: ListedObject): boolean => nowMs - modifiedMs > copyTuning.abandonedMs
+    const mayGo = ({ name, modifiedMs }: ListedObject): boolean =>
+      nowMs - modifiedMs > copyTuning.abandonedMs && isOwnName(name)
     await this.#findNeeded()
     // A list is written before its manifest is removed, so reading the lists last misses no backup.
     for (const list of await this.#listIfAllowed(removedFolder(this.#backup.clusterId))) {
       // A locked bucket may keep a list for much longer than the old objects that it names.
-      if (isOld(list)) await this.#store.remove(list.name).catch(() => {})
-      else if (isDocument(list) && this.#options.isStoreFull !== true) {
+      if (mayGo(list)) await this.#store.remove(list.name).catch(() => {})
+      else if (isOwnName(list.name) && isDocument(list) && this.#options.isStoreFull !== true) {
         for (const name of (await getDocument<RemovedList>(this.#store, list.name))?.names ?? []) this.#needed.add(name)
       }
     }
-    const unused = manifests.filter(object => object.name.endsWith('.tmp') && isOld(object))
+    const unused = manifests.filter(object => object.name.endsWith('.tmp') && mayGo(object))
     for (const { name } of manifests) this.#needed.add(spareOf(name))
     const spares = await this.#listIfAllowed(`${sparesFolder}${this.#backup.clusterId}/`)
     for (const objects of [spares, this.#store.list(dataFolder(this.#backup.clusterId))]) {
       for await (const object of objects) {
-        if (isOld(object) && !this.#needed.has(withoutMark(object.name))) unused.push(object)
+        if (mayGo(object) && !this.#needed.has(withoutMark(object.name))) unused.push(object)
       }
     }
     return unused

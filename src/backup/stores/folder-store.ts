@@ -1,5 +1,8 @@
-/** A store in a folder. Only its owner can read it, because a backup holds all messages and password verifiers. */
-import { constants, type FileHandle, mkdir, open, readdir, rename, rm, rmdir, stat } from 'node:fs/promises'
+/**
+ * A store in a folder. Only its owner can read it, because a backup holds all messages and password verifiers. The
+ * folder itself may be a symbolic link, but no link in it is followed.
+ */
+import { constants, type FileHandle, lstat, mkdir, open, readdir, rename, rm, rmdir, stat } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { realDelay } from '../../base/host/real-timers.ts'
 import { cryptoRandom } from '../../base/prng.ts'
@@ -8,7 +11,7 @@ import { errorCode, isDiskFull, isMissing, privateModes } from '../../disk/disk.
 import { hasFileModes, ifFoldersSync } from '../../disk/systems.ts'
 import { BackupError, StoreFull } from '../backup-error.ts'
 import { DirectWrites } from './direct-writes.ts'
-import { isForeign, type ListedObject, type Store } from './store.ts'
+import { checkName, isForeign, type ListedObject, type Store } from './store.ts'
 
 /** Another run's {@link FolderStore.remove} can remove a folder just after it was made. It is then made again. */
 const createAttemptsMax = 3
@@ -37,16 +40,17 @@ export class FolderStore implements Store {
   }
 
   async put (name: string, parts: readonly Uint8Array[]): Promise<void> {
-    const path = this.#pathOf(name)
+    const path = await this.#pathOf(name)
     await this.#explained(writeAtomically(path, parts, this.#direct))
     // The parents are synced too, because a put that is still in flight may have made them.
     await this.#explained(syncFolders(dirname(path), this.url))
   }
 
   async get (name: string): Promise<Uint8Array | undefined> {
-    const path = this.#pathOf(name)
+    const path = await this.#pathOf(name)
     for (let isRetry = false;; isRetry = true) {
       try {
+        await this.#checkKind(path)
         return await this.#explained(orAbsent(readAtOnce(path)))
       } catch (error) {
         const { cause } = error as BackupError
@@ -60,16 +64,20 @@ export class FolderStore implements Store {
     }
   }
 
-  /** Also lists the temporary files of killed runs, so that pruning removes them like any other unused object. */
+  /**
+   * Also lists the temporary files of killed runs, so that pruning removes them like any other unused object. A link is
+   * listed as an object, so that one in place of a manifest counts as damage and not as a removed backup.
+   */
   async *list (folder: string): AsyncIterable<ListedObject> {
+    const path = await this.#pathOf(folder)
     const seen = new Set<string>()
     for (let pass = 0, hasChanged = true; hasChanged && pass < listPassesMax; pass++) {
       hasChanged = false
-      for (const entry of await this.#explained(orAbsent(readdir(this.#pathOf(folder)))) ?? []) {
+      for (const entry of await this.#explained(orAbsent(readdir(path))) ?? []) {
         const name = folder + entry
         if (isForeign(name) || seen.has(entry)) continue
         seen.add(entry)
-        const found = await this.#explained(orAbsent(stat(this.#pathOf(name))))
+        const found = await this.#explained(orAbsent(lstat(join(path, entry))))
         if (found === undefined) hasChanged = true
         else if (found.isDirectory()) yield* this.list(`${name}/`)
         else yield { name, bytes: found.size, modifiedMs: found.mtimeMs }
@@ -78,7 +86,7 @@ export class FolderStore implements Store {
   }
 
   async remove (name: string): Promise<void> {
-    const path = this.#pathOf(name)
+    const path = await this.#pathOf(name)
     const folder = dirname(path)
     await this.#explained(whenFree([path], () => rm(path, { force: true })))
     await this.#explained(orAbsent(syncFolders(folder, folder)))
@@ -88,9 +96,20 @@ export class FolderStore implements Store {
 
   close (): void {}
 
-  #pathOf (name: string): string {
-    if (name.split(/[/\\]/).includes('..')) throw new BackupError('damaged', `"${name}" lies outside ${this.url}`)
+  /** Checks the folders that lead to a name. Its last part needs no check, because a write or removal replaces it. */
+  async #pathOf (name: string): Promise<string> {
+    checkName(this, name)
+    let folder = this.url
+    for (const part of name.split('/').slice(0, -1)) await this.#checkKind(folder = join(folder, part))
     return join(this.url, name)
+  }
+
+  /** A link may lead anywhere, and reading a pipe or a device may never end. */
+  async #checkKind (path: string): Promise<void> {
+    const found = await this.#explained(orAbsent(lstat(path)))
+    if (found === undefined || found.isFile() || found.isDirectory()) return
+    const kind = found.isSymbolicLink() ? 'a symbolic link' : 'a special file'
+    throw new BackupError('damaged', `${path} is ${kind}, but a store may hold only plain files and folders`)
   }
 
   async #explained<Result> (work: Promise<Result>): Promise<Result> {

@@ -10,7 +10,7 @@ import { cryptoRandom } from '../../base/prng.ts'
 import { realDelay, realTimers } from '../../base/host/real-timers.ts'
 import { BackupError } from '../backup-error.ts'
 import { explainS3Error, type S3Error, statusOf } from './s3-errors.ts'
-import { isForeign, type ListedObject, type Store } from './store.ts'
+import { checkName, isForeign, type ListedObject, type Store } from './store.ts'
 
 export interface S3Place {
   readonly bucket: string
@@ -104,6 +104,7 @@ export class S3Store implements Store {
   }
 
   async put (name: string, parts: readonly Uint8Array[]): Promise<void> {
+    checkName(this, name)
     await this.#write(name, parts, this.#takesConditions).catch(async (error: BackupError) => {
       // An attempt whose response was lost may have stored the object, so that the server has refused the next one.
       const stored = await this.#read(name, error.problem === 'unreachable' ? 1 : undefined).catch(() => undefined)
@@ -112,10 +113,12 @@ export class S3Store implements Store {
   }
 
   async get (name: string): Promise<Uint8Array | undefined> {
+    checkName(this, name)
     return await this.#read(name)
   }
 
   async *list (folder: string): AsyncIterable<ListedObject> {
+    checkName(this, folder)
     const { bucket, prefix } = this.#place
     let token: string | undefined
     do {
@@ -137,6 +140,7 @@ export class S3Store implements Store {
   }
 
   async remove (name: string): Promise<void> {
+    checkName(this, name)
     await this.#request(
       `remove ${this.url}/${name}`,
       options => orAbsent(this.#client.deleteObject(this.#keyOf(name), options))

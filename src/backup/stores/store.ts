@@ -1,4 +1,6 @@
 /** The place where backups are kept: a folder or an S3 bucket. Names of objects are relative paths with slashes. */
+import { staysInside } from '../../base/plain-name.ts'
+import { BackupError } from '../backup-error.ts'
 
 export interface ListedObject {
   readonly name: string
@@ -12,9 +14,15 @@ export interface ListedObject {
 /**
  * Recognizes what other programs add to a store: hidden files and folders, such as the `._NAME` of macOS or a file
  * server's `.snapshot`, the files of Windows' Explorer, and the empty objects that stand for folders in a bucket.
- * Pruning must not read or remove them.
+ * Pruning must not read or remove them, nor anything whose name a store would refuse.
  */
-export const isForeign = (name: string): boolean => /\/(\.|$|(desktop\.ini|thumbs\.db)$)/i.test(name)
+export const isForeign = (name: string): boolean =>
+  /\/(\.|$|(desktop\.ini|thumbs\.db)$)/i.test(name) || !staysInside(name)
+
+/** @throws BackupError  `damaged` if the name leads outside the store, as one from an altered document may */
+export function checkName ({ url }: Store, name: string): void {
+  if (!staysInside(name)) throw new BackupError('damaged', `${JSON.stringify(name)} lies outside ${url}`)
+}
 
 /**
  * A store retries failures that may pass, within bounds, and then throws a `BackupError`. A write or removal that has

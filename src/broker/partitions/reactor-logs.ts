@@ -5,6 +5,8 @@
 import { join } from 'node:path'
 import type { SpareFiles } from '../../disk/spare-files.ts'
 import { metadataTopicId } from '../../actors/controller/options.ts'
+import { assert } from '../../base/assert.ts'
+import { isPlainId } from '../../base/plain-name.ts'
 import type { Clock } from '../../base/clock.ts'
 import type { Offset } from '../../base/ids.ts'
 import type { Logger } from '../../base/logging/logger.ts'
@@ -73,7 +75,7 @@ export class ReactorLogs {
   ): ReturnType<typeof Log.open> {
     const { disk, clock, bootId, journals, scans, cleaner, logger, metrics: row } = this.#options
     const opened = await Log.open({
-      directory: this.directory(topicId, partition),
+      directory: this.#checkedDirectory(topicId, partition),
       disk,
       pool: this.#pool,
       spares: this.#options.spares,
@@ -133,7 +135,7 @@ export class ReactorLogs {
 
   async exists (topicId: string, partition: number): Promise<boolean> {
     // A log that is being reset has no segment for a moment, but its restart file shows that it exists.
-    return (await this.#options.disk.list(this.directory(topicId, partition))).some(name =>
+    return (await this.#options.disk.list(this.#checkedDirectory(topicId, partition))).some(name =>
       name.endsWith('.log') || name === restartName
     )
   }
@@ -175,7 +177,7 @@ export class ReactorLogs {
     const { disk, logger } = this.#options
     return new AmnesiaNotes(
       disk,
-      this.directory(topicId, partition),
+      this.#checkedDirectory(topicId, partition),
       error =>
         logger.warn({ topicId, partition, error }, 'cannot write the note about entries that a log may have lost')
     )
@@ -185,7 +187,7 @@ export class ReactorLogs {
   async newestSnapshot (topicId: string, partition: number): Promise<Uint8Array | undefined> {
     const snapshots = await StateSnapshots.open(
       this.#options.disk,
-      this.directory(topicId, partition),
+      this.#checkedDirectory(topicId, partition),
       Infinity as Offset
     )
     return (await snapshots.newest())?.bytes
@@ -202,9 +204,9 @@ export class ReactorLogs {
     // Only one damaged log is kept. If there is one already, delete the current log instead: it was copied from other
     // replicas after the first damage, so they still have its data.
     if (await notes.keepsDamaged()) {
-      return await removeLogFolder(disk, this.directory(topicId, partition))
+      return await removeLogFolder(disk, this.#checkedDirectory(topicId, partition))
     }
-    await disk.rename(this.directory(topicId, partition), notes.damagedDirectory)
+    await disk.rename(this.#checkedDirectory(topicId, partition), notes.damagedDirectory)
     await disk.syncFolder(this.topicsDirectory)
   }
 
@@ -212,9 +214,15 @@ export class ReactorLogs {
   async remove (topicId: string, partitions: readonly number[]): Promise<void> {
     const { disk } = this.#options
     for (const partition of partitions) {
-      await removeLogFolder(disk, this.directory(topicId, partition))
+      await removeLogFolder(disk, this.#checkedDirectory(topicId, partition))
       await this.notes(topicId, partition).remove()
     }
     await disk.syncFolder(this.topicsDirectory)
+  }
+
+  /** The id comes from the metadata, and so from another broker. Fetches need no check, as they read opened logs. */
+  #checkedDirectory (topicId: string, partition: number): string {
+    assert(isPlainId(`${topicId}-${partition}`), "a log's folder lies in the folder of topics")
+    return this.directory(topicId, partition)
   }
 }

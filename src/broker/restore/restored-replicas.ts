@@ -1,6 +1,6 @@
 /** Writes one founder's share of a backup: the metadata log, and the replicas that the new metadata assigns to it. */
 import { join } from 'node:path'
-import { Metadata } from '../../actors/controller/metadata/metadata.ts'
+import type { Metadata } from '../../actors/controller/metadata/metadata.ts'
 import type { Members } from '../../actors/controller/metadata/record.ts'
 import { targetOf, type TopicState } from '../../actors/controller/metadata/state.ts'
 import { metadataTopicId } from '../../actors/controller/options.ts'
@@ -34,6 +34,7 @@ import { LogEntries, type StateMachine } from '../../replica/log-entries.ts'
 import { type DerivedState, ReplicaState } from '../../replica/replica-state.ts'
 import { withOutcomes } from '../doubt/decide-outcomes.ts'
 import { logConfig, partitionConfig } from '../partitions/partition-config.ts'
+import { metadataEntries } from '../salvage/stored-states.ts'
 import { type LogStart, LogWriter } from './log-writer.ts'
 import { rewriteGroups } from './restored-groups.ts'
 import { addJobQueue, restoredMetadata, skippedIds } from './restored-metadata.ts'
@@ -104,8 +105,7 @@ export class RestoredReplicas {
   /** Reads the backup's metadata and places the replicas. Writes nothing. */
   static async plan (options: RestoredReplicasOptions): Promise<RestoredReplicas> {
     const { store, manifest, membership: { metadataInitialVoters: founders }, logger } = options
-    const metadata = new Metadata([])
-    await load(store, manifest.metadata, new LogEntries(metadata))
+    const metadata = metadataEntries(await getObject(store, manifest.metadata)).machine
     addJobQueue(metadata.state, founders, manifest)
     const saved = metadata.state.tables()
     const reduced = saved.topics.filter(topic =>

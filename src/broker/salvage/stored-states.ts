@@ -1,16 +1,26 @@
 /** Loads the snapshots of partitions, coordinators and the metadata outside a running broker. */
 import { Metadata } from '../../actors/controller/metadata/metadata.ts'
 import type { MetadataRecord } from '../../actors/controller/metadata/record.ts'
+import { BackupError } from '../../backup/backup-error.ts'
 import { decode } from '../../base/encoding/msgpack.ts'
+import { isPlainId } from '../../base/plain-name.ts'
 import { type InternalTopic, internalTopics } from '../../domain/internal-topics.ts'
 import { LogEntries } from '../../replica/log-entries.ts'
 import { type DerivedState, ReplicaState } from '../../replica/replica-state.ts'
 
 export type MetadataEntries = LogEntries<MetadataRecord, Metadata>
 
+/** @throws BackupError  `damaged` if a topic's id is not safe as the name of a folder */
 export function metadataEntries (snapshot?: Uint8Array): MetadataEntries {
   const entries: MetadataEntries = new LogEntries(new Metadata([]))
   if (snapshot !== undefined) entries.restore(snapshot)
+  for (const id of entries.machine.state.topics.keys()) {
+    if (isPlainId(id)) continue
+    throw new BackupError(
+      'damaged',
+      `the metadata is damaged: its topic id ${JSON.stringify(id)} cannot be part of a path`
+    )
+  }
   return entries
 }
 

@@ -4,7 +4,7 @@ import { BackupError, ifDamaged } from '../../backup/backup-error.ts'
 import { findRecoverable, isOnlySpare, listBackups, readManifest } from '../../backup/catalog.ts'
 import { describeLosses } from '../../backup/losses.ts'
 import type { Manifest } from '../../backup/manifest.ts'
-import { bytesOf } from '../../backup/objects.ts'
+import { bytesOf, getObject } from '../../backup/objects.ts'
 import { openStore } from '../../backup/stores/open-store.ts'
 import type { Store } from '../../backup/stores/store.ts'
 import { countDamaged, listSizes, verifyBackup } from '../../backup/verify.ts'
@@ -124,7 +124,8 @@ export async function verify (wanted: string | undefined, flags: StoreFlags): Pr
         )
       }
     }
-    const { problems, markFailure } = await withProgress(bytes, onChecked => verifyBackup(store, manifest, onChecked))
+    const { problems: found, markFailure } = await withProgress(bytes, tell => verifyBackup(store, manifest, tell))
+    const problems = found.length > 0 ? found : await metadataProblems(store, manifest)
     const intact = problems.length === 0
     if (flags.json !== true) describeLosses(losses).forEach(printLine)
     if (flags.json === true) printJson({ id, clusterId, bytes, intact, problems, losses })
@@ -139,6 +140,12 @@ export async function verify (wanted: string | undefined, flags: StoreFlags): Pr
   } finally {
     store.close()
   }
+}
+
+/** Loads the metadata as a restore does, because an altered snapshot can have the right checksum. */
+async function metadataProblems (store: Store, { metadata }: Manifest): Promise<string[]> {
+  const { metadataEntries } = await import('../../broker/salvage/stored-states.ts')
+  return await getObject(store, metadata).then(metadataEntries).then(() => [], ifDamaged(({ message }) => [message]))
 }
 
 export async function repair (wanted: string | undefined, flags: StoreFlags): Promise<void> {

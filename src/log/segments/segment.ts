@@ -2,6 +2,7 @@
  * One segment of a log: a file of batches, named after its first offset, plus metadata in memory. Only the newest
  * segment keeps its sparse indexes in memory. For closed segments, readers load the indexes from disk.
  */
+import { assert } from '../../base/assert.ts'
 import { sep } from 'node:path'
 import type { Offset } from '../../base/ids.ts'
 import type { DiskFile } from '../../disk/disk.ts'
@@ -13,6 +14,7 @@ export type SegmentFileKind = 'log' | 'index' | 'timeindex' | 'aborted'
 
 /** Pads an offset to 20 digits, so that file names sort numerically. */
 export function offsetName (offset: number): string {
+  assert(typeof offset === 'number', 'an offset from a snapshot is a number, and so cannot lead to another folder')
   return String(offset).padStart(20, '0')
 }
 
