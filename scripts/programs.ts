@@ -158,7 +158,7 @@ const trial: Choices = {
     command: 'test/deploy/machine/run.ts'
   },
   security: {
-    about: "replaces a cluster's CA, fuzzes and floods its ports, and looks for leaked secrets",
+    about: "replaces a cluster's CA, fuzzes and floods its ports, sends the largest requests, and seeks leaks",
     command: 'test/security/trials/run.ts'
   },
   threads: {

@@ -67,7 +67,7 @@ import { BulkWatch } from './reactor/bulk-watch.ts'
 import { CleanerQueue } from './partitions/cleaner-queue.ts'
 import { SharedSlots } from '../runtime/threads/shared-slots.ts'
 import { Scans } from './partitions/scans.ts'
-import { burstFactor, creditRequests, keptOpenMax, requestMemoryBytes } from './reactor/thread-budgets.ts'
+import { burstFactor, creditRequests, keptOpenMax, requestMemoryBytes, weightLimits } from './reactor/thread-budgets.ts'
 import { noAudit } from '../security/audit.ts'
 
 /** The bytes that one thread's connections may have in flight to one partition. Distant replicas need this many. */
@@ -415,6 +415,11 @@ class Reactor {
       idleMs: config.connectionIdleTimeoutMs,
       moves: moveOptions(this.#context, this.#load),
       requestMemoryBytes: memoryBytes,
+      // Where memory is short, the garbage that large requests leave on each thread must not add up.
+      weights: {
+        ...weightLimits(init),
+        ...init.ownsProcess === true && burstFactor(init) === 1 && { onLarge: limitGarbage }
+      },
       wallMs: () => this.#ports.clock.wallMs(),
       incarnation: init.incarnation,
       ...requestSettings(this.#context, this.#logger),

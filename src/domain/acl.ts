@@ -76,7 +76,9 @@ export function nameIn (table: Readonly<Record<string, number>>, code: number): 
 }
 
 /** Returns a text such as `Topic:orders`. */
-export const resourceText = (type: number, name: string): string => `${nameIn(ResourceType, type)}:${name}`
+export const resourceText = (type: number, name: string): string =>
+  // No ACL has a longer name. A request may, and the audit log would copy it for each of the request's topics.
+  `${nameIn(ResourceType, type)}:${name.slice(0, 1024)}`
 
 /** Returns a text such as `Allow User:alice from * to Read Topic:orders- (prefixed)`. */
 export function aclText (acl: Acl): string {

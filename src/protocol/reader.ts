@@ -14,6 +14,18 @@ import { ProtocolError } from './protocol-error.ts'
 const elementsMax = 500_000
 
 /**
+ * A request's weight stands for what decoding, authorizing and answering it costs, which its bytes do not tell: records
+ * cost little, and each name or partition costs much. Each array, element, UUID, string and byte string weighs this
+ * much, and a string also weighs its bytes.
+ */
+const itemWeight = 64
+/**
+ * V8 hashes a string of over 16,383 characters by its length alone, so a map of such names takes quadratic time. A
+ * string that is longer than this weighs eight times its bytes, which keeps such strings few.
+ */
+const hashedBytesMax = 16_000
+
+/**
  * The non-compact encoding stores a string's length in an int16. Compact strings have the same limit, so that any
  * string read in one encoding can be written in the other.
  */
@@ -33,6 +45,9 @@ export class Reader {
   position: number
   /** The exclusive end of the frame in `bytes`. */
   end: number
+  /** The weight of what has been read since {@link reset}; see {@link itemWeight}. */
+  weight = 0
+  #weightMax = Infinity
   #elementsLeft: number
 
   /** @param elementsLeft  the maximum number of array elements in the frame */
@@ -44,10 +59,12 @@ export class Reader {
   }
 
   /** Points the reader at other bytes, so that one reader serves every frame of a thread. */
-  reset (bytes: Uint8Array, start: number, end: number): this {
+  reset (bytes: Uint8Array, start: number, end: number, weightMax = Infinity): this {
     this.bytes = bytes
     this.position = start
     this.end = end
+    this.weight = 0
+    this.#weightMax = weightMax
     this.#elementsLeft = elementsMax
     return this
   }
@@ -152,6 +169,7 @@ export class Reader {
 
   /** Reads 16 bytes as 32 lower-case hex digits. */
   uuid (): string {
+    this.#weigh(itemWeight)
     const i = this.#take(16)
     const b = this.bytes
     const w0 = b[i]! << 24 | b[i + 1]! << 16 | b[i + 2]! << 8 | b[i + 3]!
@@ -266,18 +284,34 @@ export class Reader {
     }
     this.#elementsLeft -= count
     if (this.#elementsLeft < 0) throw new ProtocolError(`more than ${elementsMax} array elements in one frame`)
+    this.#weigh(itemWeight * (1 + count))
     return count
   }
 
   #view (length: number): Uint8Array {
+    this.#weigh(itemWeight)
     const start = this.#take(length)
     return this.bytes.subarray(start, start + length)
   }
 
   #text (length: number): string {
     if (length > stringBytesMax) throw new ProtocolError(`a string of ${length} bytes`)
-    return readText(this.bytes, this.#take(length), length)
+    const text = readText(this.bytes, this.#take(length), length)
+    this.#weigh(length <= itemWeight ? itemWeight + length : weightOfLong(text, length))
+    return text
   }
+
+  #weigh (weight: number): void {
+    this.weight += weight
+    if (this.weight > this.#weightMax) {
+      throw new ProtocolError(`its lists and names weigh more than ${this.#weightMax} bytes; split the request`)
+    }
+  }
+}
+
+function weightOfLong (text: string, bytes: number): number {
+  // One character beyond Latin-1 doubles the memory of a whole string.
+  return itemWeight + bytes * (bytes > hashedBytesMax ? 8 : /[\u0100-\uffff]/.test(text) ? 2 : 1)
 }
 
 function lengthOf (length: number, what: string): number {

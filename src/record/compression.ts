@@ -59,6 +59,30 @@ export function compress (codec: Codec, bytes: Uint8Array): Uint8Array {
   }
 }
 
+/** Decompression of ordinary data costs at most this many bytes of work for each byte of input. */
+const usualGrowthMax = 32
+/** The work for each zstd frame and each snappy block after the first, which need a call of the library each. */
+const partWork = { zstd: 32 * 1024, snappy: 4 * 1024 }
+let work = 0
+let workMax = Infinity
+let excess = 0
+
+/** Returns how much work this thread's decompression has taken beyond that for ordinary data, in bytes of output. */
+export const excessWork = (): number => excess
+
+/** Whether decompressing the bytes takes more work than ordinary data does. Finding that out does not. */
+export function takesExcessWork (codec: number, bytes: Uint8Array): boolean {
+  workMax = usualGrowthMax * bytes.length
+  try {
+    decompress(codec, bytes, workMax)
+    return false
+  } catch (error) {
+    return error instanceof UnpackedSizeError
+  } finally {
+    workMax = Infinity
+  }
+}
+
 /**
  * Returns the decompressed bytes, or the input itself for `none`.
  *
@@ -72,6 +96,7 @@ export function decompress (codec: number, bytes: Uint8Array, bytesMax: number):
   // zlib requires a limit of at least 1.
   const maxOutputLength = Math.max(1, bytesMax)
   let content: Uint8Array | undefined
+  work = 0
   try {
     switch (codec) {
       case Codec.none:
@@ -94,6 +119,9 @@ export function decompress (codec: number, bytes: Uint8Array, bytesMax: number):
     const { code = '', message } = error as NodeJS.ErrnoException
     if (code === 'ERR_BUFFER_TOO_LARGE') throw new UnpackedSizeError(`codec ${codec}: ${message}`)
     throw isFormatError(code, message) ? new CompressionError(`codec ${codec}: ${message}`) : error
+  } finally {
+    // An attempt that failed may have come as far as the limit.
+    excess += Math.max(0, work + (content?.length ?? bytesMax) - usualGrowthMax * bytes.length)
   }
   if (content === undefined) throw new CompressionError(`codec ${codec} is unknown`)
   expectAtMost(bytesMax, content.length)
@@ -120,6 +148,7 @@ function unzstd (bytes: Uint8Array, bytesMax: number): Uint8Array {
     if (parts.length === zstdFramesMax) {
       throw new CompressionError(`the data has more than ${zstdFramesMax} zstd frames`)
     }
+    if (parts.length > 0) expectAtMost(workMax, work += partWork.zstd)
     if (isCutOff(bytes, at)) throw new CompressionError('a zstd frame is cut off')
     const options = { maxOutputLength: Math.max(1, left), info: true }
     const { buffer, engine } = zlib().zstdDecompressSync(bytes.subarray(at), options) as unknown as {
@@ -168,6 +197,7 @@ function unsnap (bytes: Uint8Array, bytesMax: number): Uint8Array {
   for (let at = xerialHeaderBytes; at < bytes.length;) {
     const end = at + 4 + wordAt(view, at, false)
     if (end > bytes.length) throw new CompressionError('a snappy block is longer than its stream')
+    if (parts.length > 0) expectAtMost(workMax, work += partWork.snappy)
     const part = unsnapBlock(bytes.subarray(at + 4, end), left)
     parts.push(part)
     left -= part.length

@@ -86,20 +86,22 @@ export class AuditLog implements Audit {
       event: 'login',
       outcome: isAccepted ? 'accepted' : 'rejected',
       ...clientFields(client),
-      mechanism: shown(mechanism),
-      reason: failure && shown(failure)
+      mechanism: cut(mechanism),
+      reason: failure && cut(failure)
     })
   }
 
   denial (client: AuditedClient, { api, operation, resource, acl, isEnforced }: Denial): void {
-    const denied = { ...clientFields(client), api, operation, resource: shown(resource) }
-    if (!isEnforced) this.#findings.note({ kind: 'would-deny', ...denied }, this.#options.wallMs())
+    const denied = { ...clientFields(client), api, operation, resource: cut(resource) }
+    if (!isEnforced) {
+      this.#findings.note({ kind: 'would-deny', ...denied, resource: shown(resource) }, this.#options.wallMs())
+    }
     const outcome = isEnforced ? 'denied' : 'would-deny'
     this.#merge(this.#repeats.denials, client.principal, {
       event: 'access',
       outcome,
       ...denied,
-      acl: acl && shown(acl)
+      acl: acl && cut(acl)
     })
   }
 
@@ -109,9 +111,9 @@ export class AuditLog implements Audit {
       outcome: failure === undefined ? 'done' : 'failed',
       ...clientFields(client),
       api,
-      resource: shown(resource),
-      detail: detail && shown(detail, detailCharsMax),
-      reason: failure && shown(failure)
+      resource: cut(resource),
+      detail: detail && cut(detail, detailCharsMax),
+      reason: failure && cut(failure)
     }
     const { failedChanges, routineChanges } = this.#repeats
     if (isRoutine) {
@@ -179,7 +181,11 @@ export class AuditLog implements Audit {
 
   #line (fields: Readonly<Record<string, string | number | undefined>>, list = String(fields.event)): string {
     const { wallMs, source } = this.#options
-    const line = JSON.stringify({ time: new Date(wallMs()).toISOString(), ...source, ...fields })
+    const line = JSON.stringify(
+      { time: new Date(wallMs()).toISOString(), ...source, ...fields },
+      (name, value) =>
+        typeof value === 'string' ? shown(value, name === 'detail' ? detailCharsMax : textCharsMax) : value
+    )
     const recent = this.#recent.get(list) ?? []
     this.#recent.set(list, recent)
     if (recent.push(line) > recentMax) recent.shift()
@@ -191,8 +197,11 @@ function clientFields ({ principal, host, listener }: AuditedClient): AuditedCli
   return { principal: shown(principal), host, listener }
 }
 
+/** Keeps as much of a text as {@link shown} needs. Escaping is slow, so only the events that get a line pay for it. */
+const cut = (text: string, charsMax = textCharsMax): string => text.slice(0, charsMax + 1)
+
 /** Makes a client's text short, and safe to show on a terminal. */
 function shown (text: string, charsMax = textCharsMax): string {
-  const escaped = printable(text.slice(0, charsMax + 1))
+  const escaped = printable(cut(text, charsMax))
   return escaped.length > charsMax ? `${escaped.slice(0, charsMax).toWellFormed()}…` : escaped
 }

@@ -127,7 +127,7 @@ t.test('topics that cannot be made', async t => {
       name: 'x',
       numPartitions: -1,
       replicationFactor: -1,
-      assignments: Array.from({ length: 200_000 }, (_, partitionIndex) => ({ partitionIndex, brokerIds: [1] }))
+      assignments: Array.from({ length: 120_000 }, (_, partitionIndex) => ({ partitionIndex, brokerIds: [1] }))
     }),
     ErrorCode.INVALID_PARTITIONS
   )

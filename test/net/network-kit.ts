@@ -4,6 +4,7 @@ import { plainListener } from '../listeners.ts'
 import { partitionCodecs } from '../../src/actors/partition/codec.ts'
 import type { ListenerConfig } from '../../src/config/listeners.ts'
 import type { ReactorSecurity } from '../../src/broker/security/reactor-security.ts'
+import { weightLimits } from '../../src/broker/reactor/thread-budgets.ts'
 import type { Message } from '../../src/base/effect.ts'
 import { ErrorCode } from '../../src/domain/error-code.ts'
 import {
@@ -188,6 +189,7 @@ export class NetworkKit {
         surplusMax: 2,
         idleMs: 600_000,
         requestMemoryBytes: 32 << 20,
+        weights: weightLimits({ threads: 1 }),
         autoCreateTopics: false,
         brokerSettings: new Map(),
         partitionDirectory: () => '/x',

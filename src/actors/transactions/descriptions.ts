@@ -40,7 +40,7 @@ export function describe (transactionalId: string, rows: Rows, lacksMarkers: Lac
 
 /** @param wallMs  the current wall-clock time */
 export function list (
-  { states, producerIds, openForMs }: ListTransactions,
+  { states, openForMs }: ListTransactions,
   rows: Rows,
   lacksMarkers: LacksMarkers,
   wallMs: number
@@ -52,9 +52,7 @@ export function list (
       producerId: (row.identity ?? row.previous)?.producerId ?? -1,
       state: stateOf(row, lacksMarkers)
     }))
-    .filter(({ state, producerId }) =>
-      (states.length === 0 || states.includes(state)) && (producerIds.length === 0 || producerIds.includes(producerId))
-    )
+    .filter(({ state }) => states.length === 0 || states.includes(state))
     .filter(({ row: { id, phase, startedAt } }) =>
       openForMs < 0 || ((phase === 'open' || lacksMarkers(id)) && wallMs - startedAt > openForMs)
     )

@@ -126,7 +126,6 @@ export interface DescribedTransaction extends Identity {
 export interface ListTransactions extends Request {
   readonly kind: 'list-transactions'
   readonly states: readonly string[]
-  readonly producerIds: readonly number[]
   /** Matches only transactions that have been open for longer than this; -1 matches all. */
   readonly openForMs: number
 }

@@ -2,6 +2,7 @@
  * Divides the broker's memory and request limits among its threads. A single thread may get the whole load, so each
  * share has a minimum. These are upper bounds: a thread allocates only what it uses.
  */
+import type { WeightLimits } from '../../net/kafka/large-requests.ts'
 import { type SystemLimits, systemLimits } from '../../runtime/actors/system-options.ts'
 
 const mib = 2 ** 20
@@ -40,6 +41,15 @@ export const peerAssemblyBytes = (resources: Resources): number => partOf(256 * 
  */
 export const burstFactor = ({ threads, memoryBytes = Infinity }: Resources): number =>
   Math.max(1, Math.min(8, Math.floor(memoryBytes / (threads + 1) / (256 * mib))))
+
+/**
+ * Returns what requests may weigh. The largest limit leaves room for all topics or groups of the largest cluster, and
+ * the smallest for a put of 10,000 jobs. Beside a user's largest requests there is room for its ordinary ones.
+ */
+export function weightLimits (resources: Resources): WeightLimits {
+  const requestMax = Math.min(24 * mib, Math.max(8 * mib, Math.floor((resources.memoryBytes ?? Infinity) / 64)))
+  return { requestMax, userMax: requestMax * (burstFactor(resources) + 0.25) }
+}
 
 /** Returns how many bytes of frame buffers a thread's busy links keep for reuse, in each direction. */
 export const peerIdleBytes = (resources: Resources): number => 4 * mib * burstFactor(resources)

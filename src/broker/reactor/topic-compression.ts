@@ -59,7 +59,10 @@ export function batchCompressor (
     ) return batch
     const payload = batch.subarray(batchHeaderBytes)
     try {
+      // The work depends on the decompressed size. A batch that fails to decompress counts as the largest.
+      bytes += unpackedBytesMax
       const records = decompress(codecOf(batch, 0), payload, unpackedBytesMax)
+      bytes -= unpackedBytesMax - Math.max(0, records.length - payload.length)
       if (!scan.read(records, 0, recordCountOf(batch, 0), baseTimestampOf(batch, 0))) return batch
       const packed = compress(codec, records)
       return packed.length < payload.length ? withRecords(batch, packed, codec) : batch

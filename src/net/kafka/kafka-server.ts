@@ -30,6 +30,7 @@ import { RateLimitedLogger } from '../rate-limited-logger.ts'
 import { ClientConnections, type ConnectionOptions, type ConnectionParts } from './client-connections.ts'
 import { detach, DetachedShareSessions, type ShareSessionDetached } from './detached-share-sessions.ts'
 import type { FetchReader } from './fetch-reader.ts'
+import { LargeRequests, type WeightLimits } from './large-requests.ts'
 import { MetadataPrompts, promptable, promptsAtRequest } from './metadata-prompts.ts'
 import { isWork } from './moves/affinity.ts'
 import type { RequestContext, RequestOptions } from './request-context.ts'
@@ -39,7 +40,9 @@ import { routedApis, routes, type Guard, type Handler, type Routes } from './rou
 import { Exchange, type Session, type SessionHost } from './session.ts'
 import { handleWithQuotas } from './throttling.ts'
 
-export type KafkaServerOptions = RequestOptions & ConnectionOptions
+export interface KafkaServerOptions extends RequestOptions, ConnectionOptions {
+  readonly weights: WeightLimits
+}
 
 export interface HttpPort {
   /** Takes over a connection as HTTP. Before each console request, `admit` is called with the client's identity. */
@@ -71,6 +74,7 @@ export class KafkaServer implements ProtocolServer, SessionHost, RequestContext 
   readonly #frame = new Reader()
   readonly #prompts = new MetadataPrompts()
   readonly #detached = new DetachedShareSessions()
+  readonly #large: LargeRequests
   #fetchSessionNext = 1
   #closing = false
 
@@ -90,6 +94,7 @@ export class KafkaServer implements ProtocolServer, SessionHost, RequestContext 
     gateway.security?.onChange(({ acls }) => {
       if (acls) guard!.reviewSessions(this.connections.sessions, this)
     })
+    this.#large = new LargeRequests(gateway, options.weights)
     this.#http = parts.http
     this.#warnings = new RateLimitedLogger(parts.logger)
   }
@@ -137,6 +142,7 @@ export class KafkaServer implements ProtocolServer, SessionHost, RequestContext 
   sweep (elapsedMs: number): void {
     this.connections.sweep(this.gateway.now, elapsedMs)
     this.#detached.sweep(this.gateway.now)
+    this.#large.sweep()
     this.#prompts.sweep(this.connections.sessions, elapsedMs, this)
   }
 
@@ -194,7 +200,7 @@ export class KafkaServer implements ProtocolServer, SessionHost, RequestContext 
   }
 
   #handleRequest (session: Session, bytes: Uint8Array, start: number, end: number): boolean {
-    const frame = this.#frame.reset(bytes, start, end)
+    const frame = this.#frame.reset(bytes, start, end, this.options.weights.requestMax)
     const header = readRequestHeader(frame)
     const { api, codec, apiVersion, correlationId } = header
     if (api === apis.apiVersions) return this.#respondWithVersions(session, header, frame)
@@ -206,7 +212,10 @@ export class KafkaServer implements ProtocolServer, SessionHost, RequestContext 
     if (codec === undefined) throw new ProtocolError(`version ${apiVersion} of ${api.name} is not known`)
     session.clientId = header.clientId
     session.handshakeMs ??= this.gateway.now - session.openedAt
+    if (!session.admitsAnother(api)) return false
     const request = readRequest(frame, codec)
+    const { weight } = frame
+    if (!this.#large.admits(session, weight)) return false
     if (session.promptable !== undefined && promptsAtRequest(session, api, request)) return false
     session.login?.limitWait(request)
     // This precedes the handler, whose guard checks the rights for the session's topics.
@@ -222,6 +231,7 @@ export class KafkaServer implements ProtocolServer, SessionHost, RequestContext 
       this.metrics.add(metrics.readsPaused)
       return false
     }
+    this.#large.add(exchange, weight)
     session.begin(exchange)
     const wanted = affinity?.choose(this.gateway.now)
     if (wanted !== undefined) this.connections.moves!.consider(session, wanted)

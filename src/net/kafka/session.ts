@@ -1,6 +1,7 @@
 /** The state of one connected Kafka client: its connection, its requests in order, and its fetch session. */
 import type { ListenerConfig } from '../../config/listeners.ts'
 import type { AnyApi } from '../../protocol/api.ts'
+import { apis } from '../../protocol/apis.ts'
 import { writeResponse } from '../../protocol/frame.ts'
 import type { Writer } from '../../protocol/writer.ts'
 import { Mailbox } from '../../runtime/mailbox.ts'
@@ -24,6 +25,13 @@ const exchangesMax = 128
  * the client reads it.
  */
 const fetchesMax = 2
+/** The most requests of one API that a client may have in flight, if the API returns stored data of any size. */
+const lookupsMax = 4
+const lookups: ReadonlySet<AnyApi> = new Set([
+  ...Object.values(apis).filter(({ name }) => /describe|list(?!Offsets)/i.test(name)),
+  ...(['offsetFetch', 'syncGroup', 'halfState', 'delayedQuery', 'scheduleControl'] as const).map(name => apis[name]),
+  ...(['jobFind', 'jobChildren', 'jobTubes', 'jobWait'] as const).map(name => apis[name])
+])
 
 /**
  * A client library that misparses responses with nested tagged fields, so it must get no leader hints. It sends
@@ -173,6 +181,7 @@ export class Session implements ConnectionOwner, Flushable, Waiter {
     this.login?.closed()
     // Free the resources of finished requests and cancel the others. Responses that complete later are dropped.
     for (let exchange; (exchange = this.#exchanges.shift()) !== undefined;) {
+      exchange.charge?.release()
       if (exchange.done) exchange.work?.release()
       else if (!exchange.outlivesClient) exchange.work?.abandoned()
     }
@@ -193,6 +202,17 @@ export class Session implements ConnectionOwner, Flushable, Waiter {
   admits (): boolean {
     if (this.isThrottled) return false
     if (this.#exchanges.count < exchangesMax && !this.#largeResponse && this.#onProgress === undefined) return true
+    this.#stalled = true
+    return false
+  }
+
+  /**
+   * Whether a further request of this API may begin. If not, the connection is resumed when one can. A few bytes can
+   * ask for megabytes, which count towards the limit for unsent bytes only once they are encoded.
+   */
+  admitsAnother (api: AnyApi): boolean {
+    if (this.#exchanges.count < lookupsMax || !lookups.has(api)) return true
+    if (this.exchanges().filter(exchange => exchange.api === api).length < lookupsMax) return true
     this.#stalled = true
     return false
   }
@@ -281,6 +301,7 @@ export class Session implements ConnectionOwner, Flushable, Waiter {
     const { connection, throttle } = this
     const startedMs = throttle?.beginWork()
     for (let exchange; (exchange = this.#exchanges.peek()) !== undefined && exchange.done; this.#exchanges.shift()) {
+      if (exchange.charge !== undefined) connection.lend(exchange.charge)
       if (exchange.silent || connection.closed) {
         exchange.work?.release()
       } else {
@@ -368,6 +389,8 @@ export class Exchange {
   silent = false
   /** Set by a handler that must be told when the response has been sent or the client has disconnected. */
   work: Work | undefined
+  /** Set for a large request, which counts against its user's limit until the response has been sent. */
+  charge: Lender | undefined
   /** Whether the request, or an entry of it, was denied. */
   isDenied = false
   /** The number of denied items, such as topics and their partitions. If it gets too high, the connection closes. */

@@ -162,14 +162,13 @@ t.test('what operators are told', t => {
     { ...t2, transactionalId: 't2', errorCode: NONE, state: 'PrepareAbort', topics: parts('a', 0) },
     { transactionalId: 'new', errorCode: TRANSACTIONAL_ID_NOT_FOUND, producerId: -1, topics: [] }
   ])
-  const listed = (filter: { states?: string[], producerIds?: number[], openForMs?: number }): string[] =>
+  const listed = (filter: { states?: string[], openForMs?: number }): string[] =>
     kit.respond(
       'transactions-listed',
-      kit.send({ kind: 'list-transactions', states: [], producerIds: [], openForMs: -1, ...filter })
+      kit.send({ kind: 'list-transactions', states: [], openForMs: -1, ...filter })
     ).transactions.map(({ transactionalId }) => transactionalId)
   t.same(listed({}), ['t1', 't2'])
   t.same(listed({ states: ['PrepareAbort', 'Empty'] }), ['t2'])
-  t.same(listed({ producerIds: [t1.producerId] }), ['t1'])
   t.same(listed({ openForMs: 4000 }), ['t1'])
   kit.reply(kit.requests[0]!)
   t.same(listed({ openForMs: 0 }), ['t1'])

@@ -68,12 +68,18 @@ export class Scene {
   }
 
   /** Returns the connection of the user with this grant, on which the grant is in effect. */
-  async clientWith ({ title }: Grant, isNew = false): Promise<RawClient> {
-    const known = this.#clients.get(title)
+  async clientWith (grant: Grant, isNew = false): Promise<RawClient> {
+    const known = this.#clients.get(grant.title)
     if (known !== undefined && !isNew) return known
     known?.close()
+    const client = await this.connectWith(grant)
+    this.#clients.set(grant.title, client)
+    return client
+  }
+
+  /** Like {@link clientWith}, but returns a further connection, which the caller closes. */
+  async connectWith ({ title }: Grant): Promise<RawClient> {
     const client = await found(async () => await this.#connect(this.#users.get(title)!).catch(() => undefined))
-    this.#clients.set(title, client)
     await until(async () => {
       const request = { topics: [{ name: `${this.prefix}-ready` }], allowAutoTopicCreation: false }
       const { topics } = await client.call(apis.metadata, 12, request)

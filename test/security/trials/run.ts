@@ -1,8 +1,10 @@
 /**
  * The long trials of security, on broker processes that they start on loopback. They need Linux.
  *
- * `npm run trial security -- [--trial upgrade|fuzz|flood|secrets|certificates] [--inputs 2000000] [--seed S]
- * [--connections 1000] [--seconds 60] [--short]`
+ * `npm run trial security -- [--trial upgrade|fuzz|flood|secrets|certificates|large-requests] [--inputs 2000000]
+ * [--seed S] [--connections 1000] [--seconds 60] [--only PATTERN] [--root CHECKOUT] [--short]`
+ *
+ * The last two apply to `large-requests`: they select requests by their titles, and the checkout whose broker runs.
  */
 import { parseArgs } from 'node:util'
 import t, { type Test } from 'tap'
@@ -10,11 +12,13 @@ import { firstSeed } from '../../seeds.ts'
 
 const { values } = parseArgs({
   options: {
-    trial: { type: 'string', default: 'upgrade,fuzz,flood,secrets,certificates' },
+    trial: { type: 'string', default: 'upgrade,fuzz,flood,secrets,certificates,large-requests' },
     inputs: { type: 'string', default: '2000000' },
     seed: { type: 'string', default: String(firstSeed) },
     connections: { type: 'string', default: '1000' },
     seconds: { type: 'string', default: '60' },
+    only: { type: 'string' },
+    root: { type: 'string' },
     short: { type: 'boolean', default: false }
   }
 })
@@ -26,6 +30,8 @@ function count (name: 'inputs' | 'seed' | 'connections' | 'seconds'): number {
 
 const options = {
   isShort: values.short,
+  only: values.only,
+  root: values.root,
   inputs: count('inputs'),
   seed: count('seed'),
   connections: count('connections'),
@@ -36,6 +42,7 @@ const trials: Readonly<Record<string, (t: Test) => Promise<void>>> = {
   certificates: async t => await (await import('./certificates.ts')).certificates(t, options),
   fuzz: async t => await (await import('./fuzz.ts')).fuzz(t, options),
   flood: async t => await (await import('./flood.ts')).flood(t, options),
+  'large-requests': async t => await (await import('./large-requests.ts')).largeRequests(t, options),
   secrets: async t => await (await import('./secrets.ts')).secrets(t, options)
 }
 const names = values.trial.split(',')

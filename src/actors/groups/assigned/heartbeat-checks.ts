@@ -51,6 +51,7 @@ export function updatedMember (present: RosterMember | undefined, request: Membe
   // A static member may restart with another subscription, and librdkafka reads whatever it is assigned.
   const keepsAll = !isNew || (pattern === present?.pattern && isDeepStrictEqual(topics, present.topics))
   const assigned = present?.assigned ?? []
+  const kept = keepsAll ? undefined : new Set(topics)
   return {
     memberId,
     instanceId: present?.instanceId ?? request.instanceId,
@@ -64,7 +65,7 @@ export function updatedMember (present: RosterMember | undefined, request: Membe
     assignor: request.assignor ?? old?.assignor ?? null,
     epoch: isNew ? MemberEpoch.Join : present.epoch,
     previousEpoch: present?.previousEpoch ?? MemberEpoch.Join,
-    assigned: keepsAll ? assigned : assigned.filter(({ name }) => topics.includes(name)),
+    assigned: kept === undefined ? assigned : assigned.filter(({ name }) => kept.has(name)),
     revoking: present?.revoking ?? []
   }
 }

@@ -40,6 +40,7 @@ import type { Append, Appended, PartitionConfig } from '../messages.ts'
 import type { PartitionState } from '../partition-state.ts'
 import { ReturningProducers } from './returning-producers.ts'
 import type { Maintenance } from '../maintenance.ts'
+import { mayUnpack } from './unpack-budget.ts'
 import { WaitingAppends } from './waiting-appends.ts'
 
 export interface AppendsOptions extends Omit<JoinsOptions, 'append' | 'reject'> {
@@ -262,6 +263,7 @@ export class Appends {
     const id = producerIdOf(records, 0)
     if (inTransaction && (transaction === undefined || id < 0)) return ErrorCode.INVALID_RECORD
     if (!inTransaction && this.#state.transactions?.openEpoch(id) !== undefined) return ErrorCode.INVALID_TXN_STATE
+    if (codecOf(records, 0) !== Codec.none && !mayUnpack(records, now)) return ErrorCode.NOT_ENOUGH_REPLICAS
     return this.#options.check.check(records, limits, now)
   }
 

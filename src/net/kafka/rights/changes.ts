@@ -57,8 +57,11 @@ export function audited<Name extends ApiName> (
         const errors = new Map<string | null | undefined, number>()
         const rows = rowsOf?.(response, context, changes) ?? []
         for (const row of rows) errors.set(row.name, errors.get(row.name) || errorOf(row))
+        // A topic without partitions changes nothing, and a request could fill the log with such topics.
+        const changed = new Set(rows.filter(({ partitions }) => partitions?.length !== 0).map(({ name }) => name))
         for (const { name, ...change } of changes) {
           const errorCode = (response as Pick<Outcome, 'errorCode'>).errorCode || errors.get(name)
+          if (errorCode === ErrorCode.NONE && !changed.has(name)) continue
           const failure = errorCode ? errorName(errorCode) : undefined
           context.gateway.audit.change(exchange.session.caller, { api: exchange.api.name, ...change, failure })
         }

@@ -2,6 +2,7 @@
 import { Operation } from '../../../domain/acl.ts'
 import type { RequestContext } from '../request-context.ts'
 import { distinctGroups } from '../requests/groups/groups.ts'
+import { checkSubscription } from '../requests/groups/members.ts'
 import type { Exchange } from '../session.ts'
 import { allowedOperations } from './authorized-operations.ts'
 import { audited, changeOf, nameOrId, routine, topicRows } from './changes.ts'
@@ -139,8 +140,11 @@ const auditedRemoval = audited<'leaveGroup'>(({ groupId, members }) =>
 /** The coordinator checks the topics that a pattern matches, and all topics again whenever the ACLs change. */
 const joinsGroup = both(
   readsGroup,
-  (exchange, { subscribedTopicNames }: Omit<Request<'shareGroupHeartbeat'>, 'isStopping'>, context) =>
-    subscribedTopicNames?.values().map(name => describesTopic(exchange, { name }, context)).find(Boolean)
+  (exchange, request: Omit<Request<'shareGroupHeartbeat'>, 'isStopping'>, context) =>
+    // The handler rejects a subscription that is too large, whatever its topics are.
+    checkSubscription(request) !== undefined
+      ? undefined
+      : request.subscribedTopicNames?.values().map(name => describesTopic(exchange, { name }, context)).find(Boolean)
 )
 
 type Assignment = { readonly topicPartitions: ReadonlyArray<{ readonly topicName: string }> }

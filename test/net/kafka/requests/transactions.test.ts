@@ -274,6 +274,13 @@ t.test('tools see the transactions of a broker', async t => {
   })
   t.match(listed, { errorCode: NONE, unknownStates: ['Sleeping'] })
   t.match(requested.at(-1), { kind: 'list-transactions', states: ['Ongoing'], openForMs: 10 })
+  const idsOf = async (...producerIdsFilter: number[]): Promise<unknown> =>
+    new Set(
+      (await client.call(listTransactions, 0, { statesFilter: [], producerIdsFilter })).transactions.map(one =>
+        one.producerId
+      )
+    )
+  t.same([await idsOf(6, 7), await idsOf(8)], [new Set([7]), new Set()])
   t.match(await client.call(listTransactions, 0, { statesFilter: ['Sleeping'], producerIdsFilter: [] }), {
     unknownStates: ['Sleeping'],
     transactions: []

@@ -440,6 +440,14 @@ export function handleDescribeGroups (
   return true
 }
 
+/** The states and types of groups, in lower case. */
+const filterWords = /^(empty|(prepar|complet)ingrebalance|stable|dead|assigning|reconciling|classic|consumer|share)$/i
+
+/** Shortens a filter without changing what it matches, because every coordinator compares it with every group. */
+const shortFilter = (filter: readonly string[]): string[] => [
+  ...new Set(filter.map(word => filterWords.test(word) ? word.toLowerCase() : 'unknown'))
+]
+
 /** Lists only the groups of this broker. Clients send the request to every broker. */
 export function handleListGroups (
   exchange: Exchange,
@@ -447,7 +455,7 @@ export function handleListGroups (
   context: RequestContext
 ): boolean {
   type Response = ResponseOf<typeof listGroups>
-  const { statesFilter: states, typesFilter: types } = request
+  const [states, types] = [shortFilter(request.statesFilter), shortFilter(request.typesFilter)]
   // If each thread has its own port, admin tools see the threads as brokers and query them all. Return an empty list on
   // those ports, so that no group is shown twice.
   const targets = exchange.session.thread !== undefined ? [] : context.gateway.coordinators.here()

@@ -27,12 +27,20 @@ type Description = ResponseOf<typeof consumerGroupDescribe>['groups'][number]
 type MemberRow = NonNullable<Description['members']>[number]
 
 const consumerProtocol = 1
+/** No cluster has more topics. */
+const subscribedMax = 50_000
+
+export function checkSubscription ({ subscribedTopicNames: names }: Heartbeat): Rejection | undefined {
+  return names !== null && names.length > subscribedMax
+    ? { errorCode: ErrorCode.INVALID_REQUEST, errorMessage: 'the subscription is too large' }
+    : undefined
+}
 
 export function handleMemberHeartbeat (exchange: Exchange, request: Heartbeat, context: RequestContext): boolean {
   type Response = ResponseOf<typeof consumerGroupHeartbeat>
   // Only version 0 lets the coordinator choose the member id.
   const lacksId = request.memberId === '' && exchange.version > 0
-  const problem = checkLevel(context) ??
+  const problem = checkLevel(context) ?? checkSubscription(request) ??
     (lacksId ? { errorCode: ErrorCode.INVALID_REQUEST, errorMessage: 'the member id is empty' } : undefined)
   if (problem !== undefined) {
     exchange.respond(problem satisfies Response)

@@ -24,7 +24,7 @@ export function handleListTransactions (
   request: RequestOf<typeof listTransactions>,
   context: RequestContext
 ): boolean {
-  const { statesFilter, producerIdsFilter: producerIds, durationFilterMs: openForMs } = request
+  const { statesFilter, producerIdsFilter, durationFilterMs: openForMs } = request
   const source = request.transactionalIdPattern ?? ''
   const pattern = source === '' ? undefined : Pattern.compile(source)
   if (source !== '' && pattern === undefined) {
@@ -32,7 +32,7 @@ export function handleListTransactions (
     return true
   }
   const unknownStates = statesFilter.filter(state => !states.includes(state))
-  const known = statesFilter.filter(state => states.includes(state))
+  const known = states.filter(state => statesFilter.includes(state))
   // A filter with only unknown states matches nothing.
   const isEmpty = known.length === 0 && unknownStates.length > 0
   // If each thread has its own port, admin tools see the threads as brokers and query them all. Return an empty list on
@@ -40,12 +40,16 @@ export function handleListTransactions (
   const targets = isEmpty || exchange.session.thread !== undefined ? [] : context.gateway.transactions.here()
   const requests = targets.map(target => ({
     target,
-    body: { kind: 'list-transactions', states: known, producerIds, openForMs } as const
+    body: { kind: 'list-transactions', states: known, openForMs } as const
   }))
   collectReplies(exchange, context, requests, deadlineMs, replies => {
     const listed = replies.filter(reply => reply.kind !== 'undeliverable') as TransactionsListed[]
     const errorCode = listed.length < replies.length ? ErrorCode.COORDINATOR_NOT_AVAILABLE : ErrorCode.NONE
-    const response = { errorCode, unknownStates, transactions: listed.flatMap(({ transactions }) => transactions) }
+    // This filter can be long, so it is not sent to each coordinator.
+    const wanted = new Set(producerIdsFilter)
+    const transactions = listed.flatMap(({ transactions }) => transactions)
+      .filter(({ producerId }) => wanted.size === 0 || wanted.has(producerId))
+    const response = { errorCode, unknownStates, transactions }
     if (pattern === undefined) exchange.respond(response satisfies Response)
     else respondWithMatches(exchange, context, pattern, response)
   })

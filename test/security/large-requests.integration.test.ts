@@ -1,0 +1,77 @@
+/** Requests whose work would grow faster than their bytes. trials/large-requests.ts measures every API. */
+import { readFileSync } from 'node:fs'
+import { join } from 'node:path'
+import t from 'tap'
+import { Operation, PatternType, ResourceType } from '../../src/domain/acl.ts'
+import { ErrorCode } from '../../src/domain/error-code.ts'
+import { apis } from '../../src/protocol/apis.ts'
+import { Codec, compress } from '../../src/record/compression.ts'
+import { encodeRecords, frameBatch } from '../../src/record/records.ts'
+import { temporaryFolder } from '../broker/kit.ts'
+import { createTopic } from '../broker/requests.ts'
+import { until } from '../until.ts'
+import { openSecuredBroker, securityFolder } from './kit.ts'
+import { allowing, connectAs, createAcls, createUsers } from './raw-users.ts'
+import { costlyBatches } from './trials/large-requests/batches.ts'
+
+t.setTimeout(600_000)
+
+const folder = await securityFolder(t)
+const logDir = await temporaryFolder(t)
+const { address } = await openSecuredBroker(t, folder, { threads: 1, logDir })
+const admin = await connectAs('admin', address, folder)
+await createUsers(admin, ['shop'])
+await createAcls(
+  admin,
+  [ResourceType.Topic, ResourceType.Group]
+    .map(type => ({ ...allowing('shop', Operation.All, 'shop-', type), patternType: PatternType.Prefixed }))
+)
+await createTopic(admin, 'shop-orders', 1, { 'cleanup.policy': 'compact' })
+const shop = await connectAs('shop', address, folder)
+t.teardown(() => [admin, shop].forEach(client => client.close()))
+await until(async () => (await shop.call(apis.findCoordinator, 3, { key: 'shop-g', keyType: 0 })).errorCode === 0)
+
+t.test('a subscription that is too large is rejected before its topics are authorized', async t => {
+  const join = async (count: number) =>
+    await shop.call(apis.shareGroupHeartbeat, 1, {
+      groupId: 'shop-g',
+      memberId: 'm',
+      memberEpoch: 0,
+      subscribedTopicNames: new Array(count).fill('foreign')
+    })
+  t.match(await join(10), { errorCode: ErrorCode.TOPIC_AUTHORIZATION_FAILED })
+  t.match(await join(50_001), { errorCode: ErrorCode.INVALID_REQUEST, errorMessage: 'the subscription is too large' })
+})
+
+t.test('topics without partitions do not fill the audit log', async t => {
+  const topics = [
+    { name: 'shop-none', partitions: [] },
+    { name: 'shop-orders', partitions: [{ index: 0, startOffset: 0 }] }
+  ]
+  await until(async () =>
+    (await shop.call(apis.alterShareGroupOffsets, 0, { groupId: 'shop-g', topics })).errorCode === 0
+  )
+  const done = (): string[] =>
+    readFileSync(join(logDir, 'audit.log'), 'utf8').split('\n').filter(line =>
+      /"done".*"alterShareGroupOffsets"/.test(line)
+    )
+  await until(() => done().length > 0)
+  t.same(done().map(line => JSON.parse(line).detail), ['set offsets in shop-orders: 0 to 0'])
+})
+
+const records = Array.from({ length: 100 }, (_, i) => ({ key: `key ${i}`, value: `value ${i * i}` }))
+const ordinary = frameBatch({ records, attributes: Codec.zstd }, compress(Codec.zstd, encodeRecords(records)))
+
+for (const kind of ['zeros in zstd', 'empty snappy blocks']) {
+  t.test(`of many batches with ${kind}, a turn takes only a few, and ordinary ones still pass`, async t => {
+    const costly = costlyBatches[kind]!()
+    const produce = async (...batches: Uint8Array[]): Promise<number[]> => {
+      const topics = [{ name: 'shop-orders', partitions: batches.map(records => ({ index: 0, records })) }]
+      const response = await shop.call(apis.produce, 9, { acks: 1, timeoutMs: 60_000, topics })
+      return response.topics[0]!.partitions.map(({ errorCode }) => errorCode)
+    }
+    const codes = await produce(...new Array<Uint8Array>(10).fill(costly), ordinary)
+    t.same([codes[0], codes[9], codes[10]], [ErrorCode.NONE, ErrorCode.NOT_ENOUGH_REPLICAS, ErrorCode.NONE])
+    t.same(await produce(costly), [ErrorCode.NONE], 'a retry succeeds')
+  })
+}
