@@ -138,6 +138,7 @@ const homes: Readonly<Record<string, readonly string[]>> = {
     'src/base/host/bundled.ts',
     'src/disk/descriptors.ts',
     'src/runtime/threads/thread-times.ts',
+    'src/net/handle-check.ts',
     'src/linux/batch-policy.ts',
     'src/linux/bulk-sockets.ts',
     'src/linux/idle-cores.ts',
@@ -228,6 +229,12 @@ const words: ReadonlyArray<[pattern: RegExp, homes: readonly string[]]> = [
   [/\bAbortSignal\.timeout\b/, ['src/ui/']],
   // Node.js 22 lacks these, but its types do not show that.
   [/\b(Async)?DisposableStack\b|\bSuppressedError\b/, []],
+  // A private interface of Node.js needs a check and a fallback: see src/base/private-interfaces.ts.
+  [/(\.|\{ )_(?!handleAdd\b)[a-z]|\bgetOwnPropertySymbols\b|\bprocess\.binding\b/, [
+    'src/net/socket-internals.ts',
+    'src/linux/chain-limits.ts',
+    'src/ui/'
+  ]],
   [/\bAtomics\.\w/, ['src/runtime/', 'src/disk/busy-paths.ts']]
 ]
 

@@ -1,4 +1,5 @@
 /** The broker's actors: their names for the supervisor, their ids for messages, and the specs they are created from. */
+import type { PrivateInterface } from '../base/private-interfaces.ts'
 import type { ShownSetting } from '../config/shown-settings.ts'
 import type { AdvertisedListener } from '../actors/controller/messages.ts'
 import type { PartitionSpec } from '../actors/controller/partition-spec.ts'
@@ -89,6 +90,8 @@ export interface ReactorInit {
   readonly linkWindows: SharedArrayBuffer
   /** The memory that the broker may use, if it is known. */
   readonly memoryBytes?: number
+  /** The private interfaces of Node.js that no thread may use, each with the reason. */
+  readonly avoidedInterfaces?: ReadonlyMap<PrivateInterface, string>
   /** Whether the main thread has found that io_uring may be used. */
   readonly batchesSends?: boolean
   /** Whether connections move between threads. */

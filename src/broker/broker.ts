@@ -37,10 +37,12 @@ import type { DataDirectory } from '../disk/data-directory.ts'
 import { Descriptors } from '../disk/descriptors.ts'
 import { advertisedAddresses, HeldPorts, type ReservedListener, reserveListeners } from './main/listener-ports.ts'
 import { ConsoleProcess } from '../net/http/console/console-process.ts'
-import { newLocalSocket } from '../net/http/console/local-socket.ts'
+import { newLocalSocket } from '../net/local-socket.ts'
 import { batchedSendsProblem } from './reactor/batched-sends.ts'
 import { createLoadBoard } from '../runtime/threads/load-board.ts'
-import { movesProblem } from './main/moves-problem.ts'
+import { avoidedInterfaces } from '../base/private-interfaces.ts'
+import { chooseInterfaces, logInterfaces } from './main/check-interfaces.ts'
+import { directIoProblem } from './main/direct-io-problem.ts'
 import { placeActors } from './main/place-actors.ts'
 import type { ReactorInit, ReactorSpec } from './actor-specs.ts'
 import {
@@ -199,7 +201,8 @@ export async function startBroker (options: BrokerOptions = {}, hooks: BrokerHoo
     await watchSignIn(config, files, watchParts)
     return files
   })
-  const place: ReturnType<typeof findPlace> = securityFiles.then(async files =>
+  const interfaces = chooseInterfaces(config)
+  const place: ReturnType<typeof findPlace> = Promise.all([securityFiles, interfaces]).then(async ([files]) =>
     await findPlace(config, {
       calls: peerCalls(config, files, mainMetrics, log.logger),
       sizing,
@@ -260,6 +263,7 @@ export async function startBroker (options: BrokerOptions = {}, hooks: BrokerHoo
       )
     const [{ directory, listeners, membership }, { broker, directoryId, raftAddress }] = await Promise
       .all([place, init])
+    logInterfaces(await interfaces, log.logger)
     shareSecurityFiles(await securityFiles, await init, runtime)
     let discovery: Discovery
     try {
@@ -461,8 +465,9 @@ function reactorInit (
     linkWindows: createLinkWindows(threads),
     readBuckets: createBuckets(),
     memoryBytes,
+    avoidedInterfaces,
     batchesSends: batchedSendsProblem(config) === undefined,
-    movesConnections: threads > 1 && movesProblem(config) === undefined,
+    movesConnections: threads > 1 && directIoProblem(config) === undefined,
     threads,
     logger,
     poolSize: poolSize(),

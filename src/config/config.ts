@@ -2,6 +2,7 @@
  * The list of all broker settings, each with its key in a file, flag, environment variable, default, allowed values and
  * description. Precedence: flag, environment, file, default.
  */
+import { privateInterfaceNames } from '../base/private-interfaces.ts'
 import { raftPortProblems } from './raft-port.ts'
 import { type ConfigFile, readConfigFile } from './config-file.ts'
 import { coordinatorProblems, coordinatorSettings } from './coordinator-settings.ts'
@@ -107,6 +108,12 @@ export const settings = {
     'auto',
     oneOf('auto', 'portable'),
     '`auto` uses the faster I/O paths that the system offers; `portable`, the default of `startBroker`, uses none'
+  ),
+  privateInterfacesOff: setting(
+    'private_interfaces_off',
+    '',
+    listOf(oneOf('all', ...privateInterfaceNames)),
+    'Undocumented or experimental interfaces of Node.js that the broker does not use; their fallbacks are slower'
   ),
   maxConnections: setting(
     'max_connections',

@@ -46,8 +46,12 @@ export class Descriptors {
     return new Descriptors(Number(/^Max open files +(\d+)/m.exec(limits)?.[1] ?? Infinity), threads)
   }
 
-  /** Returns an error message if this file descriptor is in the reserve: the last `kept` numbers below the limit. */
+  /**
+   * Returns an error message if this file descriptor is in the reserve: the last `kept` numbers below the limit.
+   * @param descriptor  -1 for one that was just opened, and whose number is unknown
+   */
   shortageAt (descriptor: number, kept = this.kept): string | undefined {
+    if (descriptor === -1) return this.shortageFor(0, kept)
     return descriptor < this.max - kept
       ? undefined
       : `nearly all of the ${this.max} files and connections that the broker may open are in use; ` +

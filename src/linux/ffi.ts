@@ -4,6 +4,7 @@
  */
 import { isBuiltin } from 'node:module'
 import type * as Ffi from 'node:ffi'
+import { avoidedInterfaces } from '../base/private-interfaces.ts'
 
 /** Returns why this process cannot make Linux system calls; undefined if it can. It loads nothing. */
 export function ffiProblem (): string | undefined {
@@ -12,7 +13,7 @@ export function ffiProblem (): string | undefined {
   if (process.arch !== 'x64' && process.arch !== 'arm64') return 'the processor is neither x64 nor arm64'
   if (!isBuiltin('node:ffi')) return 'node:ffi is missing or turned off'
   if (process.permission?.has('ffi') === false) return '--permission is set without --allow-ffi'
-  return undefined
+  return avoidedInterfaces.get('ffi')
 }
 
 /** Loads the module, which costs about 1 MiB, without the warning that it is experimental. */
@@ -24,4 +25,20 @@ export function loadFfi (): typeof Ffi {
   } finally {
     process.emitWarning = emitWarning
   }
+}
+
+/** Throws unless calls pass numbers, buffers and pointers as this folder expects. */
+export function checkFfi (): void {
+  const ffi = loadFfi()
+  const { memset, labs } = ffi.dlopen(null, {
+    memset: { return: 'pointer', arguments: ['buffer', 'i32', 'u64'] },
+    labs: { return: 'i64', arguments: ['i64'] }
+  }).functions
+  if (labs(-(2n ** 40n)) !== 2n ** 40n) throw new Error('a call returns a wrong number')
+  const words = new Int32Array(new ArrayBuffer(8))
+  const address = memset(words, 0xff, 4n)
+  // The address is compared before it is used, because a wrong one would end the process.
+  if (address !== ffi.getRawPointer(words) || words.join() !== '-1,0') throw new Error('a call gets a wrong buffer')
+  new Int32Array(ffi.toArrayBuffer(address, 8, false))[0] = 7
+  if (words[0] !== 7 || ffi.getInt32(address) !== 7) throw new Error('a pointer does not lead to its memory')
 }

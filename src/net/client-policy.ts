@@ -1,4 +1,5 @@
 /** The connection policy that all client protocols share: which connections to reject, and which closes to log. */
+import { descriptorIn } from './client-socket.ts'
 import type { RateLimitedLogger } from './rate-limited-logger.ts'
 import type { Connection } from './connection.ts'
 
@@ -21,7 +22,7 @@ export function rejectionOf (
   scope = 'on this broker'
 ): string | undefined {
   if (count >= connectionsMax) return `max_connections is reached: ${connectionsMax} ${scope}`
-  const { fd } = handle as { readonly fd?: number }
+  const fd = descriptorIn(handle)
   return fd === undefined ? undefined : descriptorShortage?.(fd)
 }
 

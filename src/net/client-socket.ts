@@ -1,6 +1,5 @@
 /** The client socket and the event loop functions that a connection needs. The simulator provides its own. */
 import net from 'node:net'
-import { realTimers } from '../base/host/real-timers.ts'
 import type { Caller } from '../security/caller.ts'
 import type { WriteBatch } from './write-batch.ts'
 
@@ -73,6 +72,10 @@ export class PreparedHandle {
   }
 }
 
+/** Returns a handle's file descriptor: -1 if that is unknown, and undefined if the handle has none of its own. */
+export const descriptorIn = (handle: unknown): number | undefined =>
+  handle instanceof net.Socket ? -1 : (handle as { readonly fd?: number }).fd
+
 const plaintext: Channel = { isTls: false }
 
 /** Returns the security properties, such as TLS and the client certificate, of a socket that a listener accepted. */
@@ -100,37 +103,4 @@ export interface ClientSockets {
   afterTurn(callback: () => void): void
   /** Calls back after `delayMs`, unless the returned function is called. The timer does not keep the process alive. */
   later(delayMs: number, callback: () => void): () => void
-}
-
-/** The idle time after which the operating system sends keep-alive probes. */
-const keepAliveMs = 60_000
-
-/** Opens a handle as {@link ClientSockets.open} describes. */
-export function openSocket (handle: unknown, read: ReadInto, ended?: () => void): NodeSocket {
-  const socket = handle instanceof PreparedHandle ? handle.open(read, ended) : tcpSocket(handle, read, ended)
-  const inner = innerOf(socket)
-  inner.setNoDelay(true)
-  if (ended !== undefined) inner.setKeepAlive(true, keepAliveMs)
-  return socket
-}
-
-/** Wraps a raw handle in a socket. */
-export function tcpSocket (handle: unknown, read: ReadInto, ended?: () => void): net.Socket {
-  // Passing `handle` with `onread` makes an accepted socket read into our own buffer. Node documents `onread` only for
-  // outgoing connections, so test/net/connection.integration.test.ts checks that this still works.
-  const socket = new net.Socket(
-    { handle, onread: read, allowHalfOpen: ended !== undefined } as unknown as net.SocketConstructorOpts
-  )
-  return ended === undefined ? socket : socket.on('end', ended)
-}
-
-export const nodeSockets: ClientSockets = {
-  open: openSocket,
-  afterTurn: callback => {
-    realTimers.setImmediate(callback)
-  },
-  later: (delayMs, callback) => {
-    const timer = realTimers.setTimeout(callback, delayMs).unref()
-    return () => realTimers.clearTimeout(timer)
-  }
 }

@@ -7,18 +7,12 @@ import type net from 'node:net'
 import { isLoopback } from '../base/address.ts'
 import { assert } from '../base/assert.ts'
 import { isUint8Array } from '../base/host/realms.ts'
-import {
-  type Channel,
-  channelOf,
-  type ClientSocket,
-  type ClientSockets,
-  isTcpSocket,
-  nodeSockets
-} from './client-socket.ts'
+import { type Channel, channelOf, type ClientSocket, type ClientSockets, isTcpSocket } from './client-socket.ts'
+import { nodeSockets } from './node-sockets.ts'
 import { type FileRange, FileSocket } from './file-socket.ts'
 import { type CutterOwner, type FrameResult, FrameCutter } from './frame-cutter.ts'
 import type { FrameMemory } from './frame-pool.ts'
-import { descriptorOf } from './raw-handle.ts'
+import { descriptorOf } from './socket-internals.ts'
 import type { WriteJoiner } from './write-joiner.ts'
 
 /**

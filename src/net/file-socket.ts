@@ -8,7 +8,7 @@
 import type net from 'node:net'
 import { isError, isUint8Array } from '../base/host/realms.ts'
 import type { NodeSocket } from './client-socket.ts'
-import { descriptorOf } from './raw-handle.ts'
+import { descriptorOf } from './socket-internals.ts'
 
 const sendBytesMax = 1024 * 1024
 

@@ -1,7 +1,7 @@
 /** One thread's listening socket. All threads share the port, and the kernel spreads connections across threads. */
 import net from 'node:net'
 import { formatAddress } from '../base/address.ts'
-import { takeHandle } from './raw-handle.ts'
+import { acceptedHandle } from './node-sockets.ts'
 
 /** A socket that is bound but does not listen. Only newer versions of Node have it. */
 const { BoundSocket } = net as {
@@ -13,7 +13,7 @@ export interface ListenOptions {
   readonly port: number
   /** False if the platform cannot share a port, in which case only one thread listens. */
   readonly reusePort: boolean
-  /** Called with the raw handle of each accepted socket, before anything is read from it. */
+  /** Called with the handle of each accepted socket, before anything is read from it. */
   readonly accept: (handle: unknown, remote: string) => void
   /** Called when an accept fails, for example for lack of file descriptors. The listener keeps running. */
   readonly onError: (error: Error) => void
@@ -38,7 +38,7 @@ export class Listener {
         socket.destroy()
         return
       }
-      options.accept(takeHandle(socket), formatAddress({ host, port }))
+      options.accept(acceptedHandle(socket), formatAddress({ host, port }))
     })
     await new Promise<void>((resolve, reject) => {
       server.once('error', reject)

@@ -5,13 +5,14 @@
 import net from 'node:net'
 import { parseAddress } from '../base/address.ts'
 import { realTimers } from '../base/host/real-timers.ts'
+import { FirstReader } from './first-reader.ts'
 import type { ListenOptions } from './listener.ts'
 import { bodyBytesOf, clientOf, prefixBytes } from './proxy-header.ts'
 
 export interface ProxiedOptions {
   /** IP addresses, or networks such as `10.0.0.0/8`. */
   readonly proxies: readonly string[]
-  /** Called with the socket's raw handle. The PROXY header has been read, but none of the client's own bytes. */
+  /** Called with the socket's handle. The PROXY header has been read, but none of the client's own bytes. */
   readonly accept: ListenOptions['accept']
   /** Called for a connection that is closed because its header is wrong or missing. */
   readonly onRejected: (remote: string, reason: string) => void
@@ -61,27 +62,23 @@ export class ProxiedConnections {
     const passOn = (): void => {
       if (socket.destroyed || !this.#waiting.delete(drop)) return
       realTimers.clearTimeout(timer)
-      // The handle moves to the next owner, so this socket must not close it.
-      Object.assign(socket, { _handle: null })
-      accept(handle, clientOf(prefix, part) ?? remote)
+      accept(reader.release(), clientOf(prefix, part) ?? remote)
     }
     const callback = (count: number): boolean => {
       filled += count
       if (filled < part.length) return true
       const bodyBytes = part === prefix ? bodyBytesOf(prefix) : 0
       if (bodyBytes === undefined) drop('it does not begin with a PROXY v2 header')
-      // Pass the socket on only after this callback has returned. Node stops reading at that point, which would
-      // otherwise cancel the reads that the next owner has started.
-      else if (bodyBytes === 0) realTimers.setImmediate(passOn)
-      else [part, filled] = [Buffer.alloc(bodyBytes), 0]
+      else if (bodyBytes > 0) [part, filled] = [Buffer.alloc(bodyBytes), 0]
       return part.length > filled
     }
-    // Each read asks for no more than the rest of the header, so that the client's own bytes stay in the kernel.
-    const onread = { buffer: () => filled < part.length ? part.subarray(filled) : prefix, callback }
-    const socket = new net.Socket({ handle, onread } as net.SocketConstructorOpts)
+    // Each read asks for no more than the rest of the header, so that the client's own bytes stay unread.
+    const buffer = (): Uint8Array => filled < part.length ? part.subarray(filled) : prefix
+    const reader = new FirstReader(handle, { buffer, callback }, passOn)
+    const { socket } = reader
     const timer = realTimers.setTimeout(drop, headerMs, `no PROXY v2 header arrived within ${headerMs} ms`).unref()
     // A health check that only connects and leaves is not worth a log line.
-    socket.on('error', () => drop()).on('close', () => drop()).resume()
+    socket.on('error', () => drop()).on('close', () => drop())
     this.#waiting.add(drop)
     const [oldest] = this.#waiting
     if (this.#waiting.size > waitingMax) oldest!('too many connections wait for their PROXY v2 header')

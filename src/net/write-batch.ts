@@ -4,7 +4,7 @@
  * Node, which then waits for room or reports the error.
  */
 import type net from 'node:net'
-import { descriptorOf } from './raw-handle.ts'
+import { descriptorOf } from './socket-internals.ts'
 
 /** Longer writes go to their socket directly, because the copy would cost more than the batch saves. */
 export const batchedBytesMax = 8 * 1024

@@ -6,6 +6,7 @@ import { join } from 'node:path'
 import tls from 'node:tls'
 import t, { type Test } from 'tap'
 import { ManualClock } from '../../src/base/clock.ts'
+import { avoidedInterfaces } from '../../src/base/private-interfaces.ts'
 import { brokerConfig } from '../../src/config/config.ts'
 import { listenersOf } from '../../src/config/listeners.ts'
 import { loginOutcomes, metrics } from '../../src/base/metrics/metrics.ts'
@@ -15,7 +16,7 @@ import { dayMs } from '../../src/cli/security/authority.ts'
 import { securityOf, type TlsOptions } from '../../src/client/security/security-options.ts'
 import { RingMQ } from '../../src/index.ts'
 import { ffiProblem } from '../../src/linux/ffi.ts'
-import { openSocket } from '../../src/net/client-socket.ts'
+import { openSocket } from '../../src/net/node-sockets.ts'
 import { Listener } from '../../src/net/listener.ts'
 import { blocksIn } from '../../src/net/tls/key-files.ts'
 import { tlsParts } from '../net/tls/parts.ts'
@@ -123,6 +124,15 @@ t.test('an intermediate alone admits its own clients, except the revoked ones, w
   t.ok(await connect({ ca: sister.cert }), 'the SDK trusts an intermediate alone too')
   t.notOk(await connect({ ca: ours.cert }))
   t.equal(await change(), '')
+})
+
+t.test("an intermediate alone admits only its own clients without Node's TLS contexts too", async t => {
+  avoidedInterfaces.set('tls-contexts', 'the test avoids it')
+  t.teardown(() => avoidedInterfaces.clear())
+  const { admits, lines } = await setUp(t, { 'crl.pem': ours.list([ben]) })
+  const others = [ben, cousin, anna.issue('admin', 'client'), ours.issue('host', 'server')]
+  t.same(await admits(anna, ...others), [true, false, false, false, false])
+  t.match(lines, [/long certificate chain can stall this thread, because the test avoids it/])
 })
 
 t.test('a CA without a list, or with an expired one, locks nobody out and is reported', async t => {

@@ -12,7 +12,7 @@ const security = new RegExp([
   '^node:(tls|https)$',
   '/node_modules/(jose|@peculiar)/',
   '/src/(sasl|net/tls|net/login|net/kafka/login|net/kafka/rights)/',
-  '/src/net/(tls-socket|kafka/lazy-routes|peers/link-security|beanstalk/(admission|command-rights))\\.ts',
+  '/src/net/(kafka/lazy-routes|peers/link-security|beanstalk/(admission|command-rights))\\.ts',
   '/src/net/gateway/(rights|security-cache|quotas|throttle)\\.ts',
   '/src/security/(authorizer|audit-log|audit-findings|quota-buckets)\\.ts',
   '/src/broker/security/(reactor-security|open-(tls|logins|audit)|security-files-watch|token-keys-watch)\\.ts'

@@ -6,7 +6,7 @@ import { silentLogger } from '../../src/base/logging/logger.ts'
 import { seededRandom } from '../../src/base/prng.ts'
 import type { ReactorInit } from '../../src/broker/actor-specs.ts'
 import { openJobs } from '../../src/broker/reactor/open-jobs.ts'
-import { nodeSockets } from '../../src/net/client-socket.ts'
+import { nodeSockets } from '../../src/net/node-sockets.ts'
 import { NetworkKit } from '../net/network-kit.ts'
 
 t.test('one of 64 threads has the full limits', async t => {

@@ -10,7 +10,7 @@ import { ConsoleGate } from '../../src/net/http/console/console-gate.ts'
 import { consoleLimits, ConsoleProcess } from '../../src/net/http/console/console-process.ts'
 import { DialPort } from '../../src/net/http/console/dial-port.ts'
 import { bodyBytesMax } from '../../src/net/http/console/forwarder.ts'
-import { listenLocally, newLocalSocket } from '../../src/net/http/console/local-socket.ts'
+import { listenLocally, newLocalSocket } from '../../src/net/local-socket.ts'
 import { callerOf } from '../../src/security/caller.ts'
 import {
   delegationHeader,

@@ -3,6 +3,7 @@ import t from 'tap'
 import fs from 'node:fs'
 import { join } from 'node:path'
 import type { Offset, Term } from '../../src/base/ids.ts'
+import { Descriptors } from '../../src/disk/descriptors.ts'
 import { RealDisk } from '../../src/disk/disk.ts'
 import { HardStateStore } from '../../src/disk/hard-state-store.ts'
 import { FaultyDisk } from './faulty-disk.ts'
@@ -20,6 +21,12 @@ t.test('a file of the real disk that is closed twice takes no other one along', 
   await before.close()
   t.equal((await after.stat()).id, fs.statSync(join(root, 'b')).ino)
   await Promise.all([after.close(), after.close()])
+})
+
+t.test('a descriptor whose number is unknown counts as the lowest free one', t => {
+  t.match(new Descriptors(4).shortageAt(-1), /raise the limit/)
+  t.equal(new Descriptors(1_000_000).shortageAt(-1), undefined)
+  t.end()
 })
 
 t.test('the disk of the simulator notices a file that is closed twice', async t => {

@@ -5,9 +5,9 @@ import tls from 'node:tls'
 import t, { type Test } from 'tap'
 import { PreparedHandle, type ReadInto } from '../../src/net/client-socket.ts'
 import { Listener } from '../../src/net/listener.ts'
-import { TlsSocket } from '../../src/net/tls-socket.ts'
+import { StreamSocket } from '../../src/net/stream-socket.ts'
 
-const socketKinds = ['tcp', 'tls', 'tls with data events'] as const
+const socketKinds = ['tcp', 'tcp with data events', 'tls', 'tls with data events'] as const
 export type SocketKind = typeof socketKinds[number]
 
 export function testEachSocket (name: string, body: (t: Test, kind: SocketKind) => Promise<void>): void {
@@ -36,23 +36,30 @@ export async function connectedPair (
     accept(handle, remote)
     accepted.resolve()
   }
+  const isPlain = kind.startsWith('tcp')
   const server = kind === 'tcp'
     ? await Listener.listen({ host: '127.0.0.1', port: 0, reusePort: false, onError: () => {}, accept: take })
-    : await listenWithTls(kind !== 'tls', take)
+    : await listen(isPlain ? plainServer(take) : tlsServer(kind !== 'tls', take))
   const wire = net.connect({ port: server.port, host: '127.0.0.1', noDelay: true })
-  const client = kind === 'tcp'
+  const client = isPlain
     ? wire
     : tls.connect({ socket: wire, secureContext, pskCallback: () => ({ psk, identity: 'test' }) })
-  await Promise.all([once(client, kind === 'tcp' ? 'connect' : 'secureConnect'), accepted.promise])
+  await Promise.all([once(client, isPlain ? 'connect' : 'secureConnect'), accepted.promise])
   server.close()
   return { client, wire, close: () => client.destroy() }
 }
 
-async function listenWithTls (copies: boolean, accept: (handle: unknown, remote: string) => void) {
-  const server = tls.createServer({ ciphers, ca: [], pskCallback: () => psk }, socket => {
-    const open = (read: ReadInto, ended?: () => void): TlsSocket => new TlsSocket(socket, read, ended, copies)
+const plainServer = (accept: (handle: unknown, remote: string) => void): net.Server =>
+  net.createServer({ pauseOnConnect: true }, socket => accept(socket, `127.0.0.1:${socket.remotePort}`))
+
+function tlsServer (copies: boolean, accept: (handle: unknown, remote: string) => void): net.Server {
+  return tls.createServer({ ciphers, ca: [], pskCallback: () => psk }, socket => {
+    const open = (read: ReadInto, ended?: () => void): StreamSocket => new StreamSocket(socket, read, ended, copies)
     accept(new PreparedHandle(undefined, { isTls: true }, open), `127.0.0.1:${socket.remotePort}`)
   })
+}
+
+async function listen (server: net.Server) {
   await once(server.listen(0, '127.0.0.1'), 'listening')
   return { port: (server.address() as net.AddressInfo).port, close: () => server.close() }
 }

@@ -4,10 +4,11 @@ import type { Logger } from '../../base/logging/logger.ts'
 import { type MetricRow, metrics } from '../../base/metrics/metrics.ts'
 import { SendRing, sendRingProblem } from '../../linux/send-ring.ts'
 import { WriteBatch } from '../../net/write-batch.ts'
+import { directIoProblem } from '../main/direct-io-problem.ts'
 
 /** Returns the reason why responses cannot be sent together through io_uring, or undefined if they can. */
-export function batchedSendsProblem ({ io }: Pick<BrokerConfig, 'io'>): string | undefined {
-  return io === 'portable' ? 'io is portable' : sendRingProblem()
+export function batchedSendsProblem (config: Pick<BrokerConfig, 'io'>): string | undefined {
+  return directIoProblem(config) ?? sendRingProblem()
 }
 
 export function openWriteBatch (row: MetricRow, logger: Logger): WriteBatch {

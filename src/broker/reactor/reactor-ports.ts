@@ -18,11 +18,13 @@ import { Descriptors } from '../../disk/descriptors.ts'
 import { diskQuotas, RealDisk, type Disk } from '../../disk/disk.ts'
 import { MemoryDisk } from '../../disk/memory-disk.ts'
 import { reportingDisk } from '../../disk/reporting-disk.ts'
+import { avoidedInterfaces } from '../../base/private-interfaces.ts'
 import { openBatchPolicy } from '../../linux/batch-policy.ts'
 import { IdleCores } from '../../linux/idle-cores.ts'
 import { trimMemory } from '../../linux/trim-memory.ts'
 import type { CachedFiles } from '../../log/reading/segment-ranges.ts'
-import { type ClientSockets, nodeSockets } from '../../net/client-socket.ts'
+import type { ClientSockets } from '../../net/client-socket.ts'
+import { nodeSockets } from '../../net/node-sockets.ts'
 import { httpLimits, HttpServer, type HttpPages, type OpenConsole } from '../../net/http/http-server.ts'
 import { Listener, type ListenOptions } from '../../net/listener.ts'
 import type { HttpPort } from '../../net/kafka/kafka-server.ts'
@@ -101,6 +103,7 @@ export function nodePorts (
   clock: Clock = systemClock
 ): ReactorPorts {
   const { config } = init
+  for (const [name, reason] of init.avoidedInterfaces ?? []) avoidedInterfaces.set(name, reason)
   const descriptors = Descriptors.ofProcess(threads)
   const log = openLog(init.logger, { node: config.nodeId, thread }, false)
   const row = new MetricRow(init.metrics, 1 + thread)

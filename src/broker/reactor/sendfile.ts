@@ -3,12 +3,12 @@ import type { BrokerConfig } from '../../config/config.ts'
 import type { Logger } from '../../base/logging/logger.ts'
 import { type MetricRow, metrics } from '../../base/metrics/metrics.ts'
 import { BulkSockets } from '../../linux/bulk-sockets.ts'
-import { ffiProblem } from '../../linux/ffi.ts'
 import { PageCache } from '../../linux/page-cache.ts'
+import { directIoProblem } from '../main/direct-io-problem.ts'
 
 /** Returns why the broker copies all fetches; undefined if it uses `sendfile`. */
-export function sendfileProblem ({ io, dataDir }: BrokerConfig): string | undefined {
-  return io === 'portable' ? 'io is portable' : dataDir === 'memory' ? 'the data is in memory' : ffiProblem()
+export function sendfileProblem (config: BrokerConfig): string | undefined {
+  return config.io === 'auto' && config.dataDir === 'memory' ? 'the data is in memory' : directIoProblem(config)
 }
 
 export function openBulkSockets (config: BrokerConfig): BulkSockets | undefined {

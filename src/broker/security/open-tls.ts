@@ -20,14 +20,7 @@ export interface ClientTls {
 
 export function openClientTls (parts: AcceptorParts & Omit<ClientPortParts, 'limitChains'>): ClientTls {
   const acceptor = new Acceptor(parts)
-  const ports = new ClientPorts({
-    ...parts,
-    limitChains: context => {
-      const problem = limitChains(context)
-      if (problem === undefined) return
-      parts.logger.warn({}, `a stranger's long certificate chain can stall this thread, because ${problem}`)
-    }
-  })
+  const ports = new ClientPorts({ ...parts, limitChains })
   return {
     before: (listener, accept) => {
       if (listener.tls === 'off') return accept

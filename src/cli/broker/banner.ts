@@ -8,7 +8,7 @@ import { type ListenerConfig, listenersOf } from '../../config/listeners.ts'
 import { version } from '../../base/package-version.ts'
 import { batchedSendsProblem } from '../../broker/reactor/batched-sends.ts'
 import type { Broker } from '../../broker/broker.ts'
-import { movesProblem } from '../../broker/main/moves-problem.ts'
+import { directIoProblem } from '../../broker/main/direct-io-problem.ts'
 import { sendfileProblem } from '../../broker/reactor/sendfile.ts'
 import { programName, shellWord } from '../command-line.ts'
 
@@ -62,7 +62,7 @@ function consoleText (broker: Broker, listeners: readonly ListenerConfig[], publ
 }
 
 function movesText (config: BrokerConfig): string {
-  const problem = movesProblem(config)
+  const problem = directIoProblem(config)
   return problem === undefined ? 'move to the thread of their partitions' : `stay on their thread, because ${problem}`
 }
 

@@ -1,8 +1,9 @@
 /** `config check` validates a file, and `config show` prints the effective settings of a broker or a client. */
 import { clientSettings, loadClient } from '../../config/client-config.ts'
-import { settingFlag, settings } from '../../config/config.ts'
+import { type BrokerConfig, settingFlag, settings } from '../../config/config.ts'
 import { isClientFile } from '../../config/config-file.ts'
 import { asWritten, type Setting, shownValue } from '../../config/setting.ts'
+import { checkInterfaces } from '../../broker/main/check-interfaces.ts'
 import { sizeBroker, thisMachine } from '../../broker/main/sizing.ts'
 import { type BrokerFlags, givenFlags, loadBrokerConfig } from './broker-command.ts'
 import { readConfigFile } from '../client-session.ts'
@@ -23,18 +24,24 @@ export function checkConfig (path: string, flags: BrokerFlags): void {
   printLine(`${path} is a valid configuration of a ${load(path, flags).owner}`)
 }
 
-export function showConfig (flags: BrokerFlags): void {
-  const { settings, config, given } = load(flags.config as string | undefined, flags)
+export async function showConfig (flags: BrokerFlags): Promise<void> {
+  const { owner, settings, config, given } = load(flags.config as string | undefined, flags)
+  const interfaces = owner === 'broker' ? await checkInterfaces(config as BrokerConfig) : undefined
   const shown = Object.entries(settings).map(([name, { key, unit }]) => ({
     key,
     value: shownValue(settings[name]!, config[name]),
     unit,
-    from: given.get(name) ?? 'default'
+    from: given.get(name) ?? 'default',
+    ...name === 'privateInterfacesOff' && { interfaces }
   }))
   if (flags.json === true) return printJson(shown)
   const table = new Table(['setting', 'value', 'from'])
   for (const { key, value, unit, from } of shown) table.push([key, asWritten(value, unit), from])
   console.log(table.toString())
+  if (interfaces === undefined) return
+  const uses = new Table([`private interface of Node.js ${process.versions.node}`, 'state', 'reason'])
+  for (const { name, state, reason = '' } of interfaces) uses.push([name, state, reason])
+  console.log(uses.toString())
 }
 
 function load (path: string | undefined, flags: BrokerFlags): Loaded {

@@ -21,5 +21,5 @@ export function addConfigCommands (program: Command): void {
       examples('config show', 'config show --config broker.yaml --log-flush os') +
         "\nWith a client's file it shows the settings of a client."
     )
-    .action(async (flags: BrokerFlags) => (await import('./config-commands.ts')).showConfig(flags))
+    .action(async (flags: BrokerFlags) => await (await import('./config-commands.ts')).showConfig(flags))
 }

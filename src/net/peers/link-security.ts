@@ -10,7 +10,7 @@ import type { Audit } from '../../security/audit.ts'
 import { hostOf } from '../../security/caller.ts'
 import type { SecurityFiles } from '../../security/security-files.ts'
 import { PreparedHandle } from '../client-socket.ts'
-import { TlsSocket } from '../tls-socket.ts'
+import { StreamSocket } from '../stream-socket.ts'
 import { type Accept, Acceptor, type AcceptorParts, type TlsPort } from '../tls/acceptor.ts'
 import { secureOptions } from '../tls/server-options.ts'
 
@@ -72,7 +72,7 @@ export class LinkSecurity implements TlsPort {
       // A server that lacks the pre-shared key could still complete the handshake with a certificate. Reject it:
       // `isSessionReused` is true only if the handshake used the key.
       if (!socket.isSessionReused()) socket.destroy(new Error('the peer shows a certificate instead'))
-      else secured(new PreparedHandle(undefined, { isTls: true }, read => new TlsSocket(socket, read)))
+      else secured(new PreparedHandle(undefined, { isTls: true }, read => new StreamSocket(socket, read)))
     })
     this.#track(socket, key)
     return socket

@@ -3,14 +3,8 @@ import net from 'node:net'
 import { formatAddress, type HostPort } from '../../base/address.ts'
 import { realTimers } from '../../base/host/real-timers.ts'
 import type { Caller } from '../../security/caller.ts'
-import {
-  channelOf,
-  innerOf,
-  type NodeSocket,
-  openSocket,
-  type PreparedHandle,
-  type ReadInto
-} from '../client-socket.ts'
+import { channelOf, innerOf, type NodeSocket, type PreparedHandle, type ReadInto } from '../client-socket.ts'
+import { openSocket } from '../node-sockets.ts'
 import { type CutterOwner, type FrameResult, FrameCutter } from '../frame-cutter.ts'
 import { FramePool } from '../frame-pool.ts'
 import { Listener } from '../listener.ts'

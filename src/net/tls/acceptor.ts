@@ -12,13 +12,16 @@ import type net from 'node:net'
 import type tls from 'node:tls'
 import type { Logger } from '../../base/logging/logger.ts'
 import { type MetricRow, metrics } from '../../base/metrics/metrics.ts'
-import { realTimers } from '../../base/host/real-timers.ts'
+import { avoidedInterfaces } from '../../base/private-interfaces.ts'
 import type { Scheduler } from '../../runtime/actors/scheduler.ts'
 import { hostOf } from '../../security/caller.ts'
-import { type Channel, PreparedHandle, type ReadInto, tcpSocket } from '../client-socket.ts'
+import { type Channel, descriptorIn, PreparedHandle, type ReadInto } from '../client-socket.ts'
+import { tcpSocket } from '../node-sockets.ts'
 import { ByAddress } from '../by-address.ts'
+import { FirstReader } from '../first-reader.ts'
 import { RateLimitedLogger } from '../rate-limited-logger.ts'
-import { TlsSocket } from '../tls-socket.ts'
+import { parentOf } from '../socket-internals.ts'
+import { StreamSocket } from '../stream-socket.ts'
 import { type Handshake, HandshakeQueue } from './handshake-queue.ts'
 
 export const acceptorLimits = { connectionsMax: 1024, openMsMax: 10_000 }
@@ -80,10 +83,10 @@ export class Acceptor {
     return this.#arrivals.size
   }
 
-  /** Takes over a new connection. `handle` is its raw TCP handle, and must not have been read from yet. */
+  /** Takes over a new connection. `handle` comes from a listener, and must not have been read from yet. */
   accept (handle: unknown, remote: string, port: TlsPort, accept: Accept): void {
     const { connectionsMax, openMsMax } = this.#limits
-    const { fd } = handle as { readonly fd?: number }
+    const fd = descriptorIn(handle)
     const shortage = fd === undefined ? undefined : this.#parts.descriptorShortage?.(fd)
     const group = shortage === undefined ? this.#ordinary : this.#reserved
     if (group.count >= (shortage === undefined ? connectionsMax : reservedConnectionsMax)) {
@@ -132,6 +135,30 @@ export class Acceptor {
     return true
   }
 
+  /** Returns the port's TLS server, whose events then reach the connections. */
+  serverOf (port: TlsPort): tls.Server {
+    const server = port.server()
+    if (watchedServers.has(server)) return server
+    watchedServers.add(server)
+    return server.on('secureConnection', socket => {
+      const arrival = this.#arrivalOf(socket)
+      if (arrival === undefined) socket.destroy()
+      else arrival.secured(socket)
+    }).on('tlsClientError', (error, socket) => {
+      const [arrival, reason] = [this.#arrivalOf(socket), failureOf(error, port)]
+      if (arrival !== undefined) arrival.close(reason)
+      else if (reason !== undefined) this.rejected('unknown', reason)
+    })
+  }
+
+  /** Finds the connection of a TLS socket. The fallback compares addresses, which a closed socket no longer has. */
+  #arrivalOf (socket: tls.TLSSocket): Arrival | undefined {
+    if (!avoidedInterfaces.has('tls-sockets')) return arrivals.get(parentOf(socket))
+    if (socket.remotePort === undefined) return undefined
+    // An older connection with the same addresses is dead.
+    return [...this.#arrivals.keys()].findLast(other => addressFields.every(at => other.socket[at] === socket[at]))
+  }
+
   secured (): void {
     this.#parts.metrics.add(metrics.tlsHandshakes)
   }
@@ -154,26 +181,21 @@ interface Accepted {
 const arrivals = new WeakMap<net.Socket, Arrival>()
 const watchedServers = new WeakSet<tls.Server>()
 
-/** Finds the connection for the TLS socket of a server event, by way of the TCP socket underneath it. */
-const arrivalOf = (socket: tls.TLSSocket): Arrival | undefined =>
-  arrivals.get((socket as unknown as { _parent: net.Socket })._parent)
+const addressFields = ['remotePort', 'remoteAddress', 'localPort', 'localAddress'] as const
 
-function watched (server: tls.Server): tls.Server {
-  if (watchedServers.has(server)) return server
-  watchedServers.add(server)
-  return server
-    .on('secureConnection', socket => arrivalOf(socket)?.secured(socket))
-    .on('tlsClientError', (error, socket) => arrivalOf(socket)?.failed(error))
-}
+/** Returns what the log says about a failed handshake, or undefined if the peer has merely left. */
+const failureOf = (error: NodeJS.ErrnoException, port: TlsPort): string | undefined =>
+  error.code === 'ECONNRESET' || error.code === 'EPIPE' ? undefined : `the TLS handshake failed: ${port.explain(error)}`
 
 /** Tracks a newly accepted connection until it is passed to the protocol's handler or closed. */
 class Arrival implements Handshake {
   readonly host: string
+  readonly socket: net.Socket
   cancelTimer!: () => void
   endWait: (() => void) | undefined
   readonly #acceptor: Acceptor
   readonly #accepted: Accepted
-  readonly #socket: net.Socket
+  readonly #reader: FirstReader
   #first: number | undefined
   #hello: Buffer | undefined
 
@@ -181,22 +203,21 @@ class Arrival implements Handshake {
     this.host = hostOf(accepted.remote)
     this.#acceptor = acceptor
     this.#accepted = accepted
-    this.#socket = tcpSocket(accepted.handle, {
+    this.#reader = new FirstReader(accepted.handle, {
       buffer: () => this.#first === undefined ? firstByte : helloBytes,
       callback: (count, buffer) => this.#handleRead(count, buffer)
+    }, () => {
+      if (this.#first !== handshakeRecord) this.#passPlaintext()
     })
+    this.socket = this.#reader.socket
     // A peer that leaves before it has finished, such as a load balancer's probe, is not worth a log line.
-    this.#socket.on('error', () => {}).on('close', () => acceptor.leave(this))
+    this.socket.on('error', () => {}).on('close', () => acceptor.leave(this))
   }
 
   #handleRead (count: number, buffer: Uint8Array): boolean {
     if (this.#first === undefined) {
       this.#first = buffer[0]!
-      if (this.#first === handshakeRecord) return true
-      // After this callback and its ticks, Node stops reading and applies this reader's next buffer. Pass the socket on
-      // only after that, or the protocol's first read would land in that buffer.
-      realTimers.setImmediate(() => this.#passPlaintext())
-      return false
+      return this.#first === handshakeRecord
     }
     this.#hello = Buffer.concat([this.#hello ?? Uint8Array.of(handshakeRecord), buffer.subarray(0, count)])
     this.endWait ??= this.#acceptor.enqueue(this)
@@ -206,17 +227,15 @@ class Arrival implements Handshake {
 
   /** Passes the connection on unencrypted, or closes it if the port forbids that. `rejection` is the reason to log. */
   #passPlaintext (rejection?: string): void {
-    const { handle, fd, remote, port, accept } = this.#accepted
+    const { fd, remote, port, accept } = this.#accepted
     const first = this.#first
     const channel = port.plaintext(first)
     if (typeof channel === 'string') {
-      if (first === 0) this.#socket.write(tlsAlert)
+      if (first === 0) this.socket.write(tlsAlert)
       return this.close(rejection ?? channel)
     }
-    if (this.#socket.destroyed || !this.#acceptor.leave(this)) return
-    this.#socket.pause()
-    // The handle moves to another socket; this one must not close it.
-    Object.assign(this.#socket, { _handle: null })
+    if (this.socket.destroyed || !this.#acceptor.leave(this)) return
+    const handle = this.#reader.release()
     accept(
       new PreparedHandle(fd, channel, (read, ended) => tcpSocket(handle, startingWith(first, read), ended)),
       remote
@@ -225,32 +244,31 @@ class Arrival implements Handshake {
 
   /** Stops waiting for TLS, on a timeout or to make room. A client that has sent nothing is treated as plaintext. */
   giveUp (reason: string): void {
-    if (this.#first === handshakeRecord || this.#socket.destroyed) this.close(reason)
+    if (this.#first === handshakeRecord || this.socket.destroyed) this.close(reason)
     else this.#passPlaintext(reason)
   }
 
   close (reason?: string): void {
     if (!this.#acceptor.leave(this)) return
-    this.#socket.destroy()
+    this.socket.destroy()
     if (reason !== undefined) this.#acceptor.rejected(this.#accepted.remote, reason)
   }
 
   begin (): void {
-    if (this.#socket.destroyed) return
+    if (this.socket.destroyed) return
     this.endWait!()
     this.#acceptor.progressed(this)
-    arrivals.set(this.#socket, this)
-    this.#socket.unshift(this.#hello)
+    arrivals.set(this.socket, this)
+    this.#acceptor.serverOf(this.#accepted.port).emit('connection', this.#reader.rewind(this.#hello!))
     this.#hello = undefined
-    watched(this.#accepted.port.server()).emit('connection', this.#socket)
   }
 
   pause (): void {
-    this.#socket.pause()
+    this.socket.pause()
   }
 
   resume (): void {
-    this.#socket.resume()
+    this.socket.resume()
   }
 
   secured (socket: tls.TLSSocket): void {
@@ -263,12 +281,7 @@ class Arrival implements Handshake {
     }
     if (!this.#acceptor.leave(this)) return
     this.#acceptor.secured()
-    accept(new PreparedHandle(fd, channel, (read, ended) => new TlsSocket(socket, read, ended)), remote)
-  }
-
-  failed (error: NodeJS.ErrnoException): void {
-    const hasLeft = error.code === 'ECONNRESET' || error.code === 'EPIPE'
-    this.close(hasLeft ? undefined : `the TLS handshake failed: ${this.#accepted.port.explain(error)}`)
+    accept(new PreparedHandle(fd, channel, (read, ended) => new StreamSocket(socket, read, ended)), remote)
   }
 }
 

@@ -3,14 +3,16 @@ import type { X509Certificate } from 'node:crypto'
 import tls from 'node:tls'
 import type { ListenerConfig } from '../../config/listeners.ts'
 import { loginOutcomes, metrics } from '../../base/metrics/metrics.ts'
+import { avoidedInterfaces } from '../../base/private-interfaces.ts'
 import type { Audit, AuditedClient } from '../../security/audit.ts'
 import { principalOf } from '../../security/caller.ts'
 import type { SecurityFiles } from '../../security/security-files.ts'
 import type { Channel } from '../client-socket.ts'
+import { allowPartialChains } from '../socket-internals.ts'
 import type { AcceptorParts, TlsPort } from './acceptor.ts'
 import { CertifiedSockets } from './certified-sockets.ts'
 import { chainLengthMax, ClientTrust } from './client-trust.ts'
-import { serverOptions } from './server-options.ts'
+import { asTrustAnchor, serverOptions } from './server-options.ts'
 import { namesOf, subjectOf } from './subject.ts'
 import { UnlistedIssuers } from './unlisted-issuers.ts'
 
@@ -34,8 +36,8 @@ type Origin = Omit<AuditedClient, 'principal'>
 export interface ClientPortParts extends Pick<AcceptorParts, 'scheduler' | 'metrics' | 'logger'> {
   readonly files: SecurityFiles
   readonly audit: Pick<Audit, 'login'>
-  /** Lowers OpenSSL's limits on the client certificate chains that it verifies with this context. */
-  readonly limitChains: (context: tls.SecureContext) => void
+  /** Lowers OpenSSL's limits on the client certificate chains that it verifies, or returns why it cannot. */
+  readonly limitChains: (context: tls.SecureContext) => string | undefined
 }
 
 export class ClientPorts {
@@ -82,14 +84,15 @@ export class ClientPorts {
     if (server !== undefined) return server
     const files = this.#parts.files.current.tls!
     const pair = files.listeners?.find(({ name }) => name === listener) ?? files
+    const avoided = avoidedInterfaces.get('tls-contexts')
+    const ca = requestCert && avoided !== undefined ? files.ca.map(asTrustAnchor) : files.ca
     // A client without a certificate may still log in with a password, so `#verify` decides instead of Node.
-    server = tls.createServer({ ...serverOptions(pair, files.ca), requestCert, rejectUnauthorized: false })
+    server = tls.createServer({ ...serverOptions(pair, ca), requestCert, rejectUnauthorized: false })
     if (requestCert) {
-      // Trust an intermediate certificate in `ca` even without its root. This needs Node's internals, because
-      // `tls.createServer` ignores the option `allowPartialTrustChain`.
-      const { _sharedCreds: shared } = server as unknown as { _sharedCreds: tls.SecureContext }
-      shared.context.setAllowPartialTrustChain()
-      this.#parts.limitChains(shared)
+      const problem = avoided ?? this.#parts.limitChains(allowPartialChains(server))
+      if (problem !== undefined) {
+        this.#parts.logger.warn({}, `a stranger's long certificate chain can stall this thread, because ${problem}`)
+      }
       server.on('keylog', readCertificateFirst)
     }
     this.#servers.set(listener, server)

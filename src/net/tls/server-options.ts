@@ -1,5 +1,5 @@
 /** The protocol versions, ciphers and options with which the broker serves TLS. */
-import { constants } from 'node:crypto'
+import { constants, X509Certificate } from 'node:crypto'
 import type tls from 'node:tls'
 import type { KeyPair } from '../../security/security-files.ts'
 
@@ -27,4 +27,19 @@ export function serverOptions ({ cert, key }: KeyPair, ca: readonly string[]): t
     honorCipherOrder: true,
     secureOptions
   }
+}
+
+const clientAuthentication = '1.3.6.1.5.5.7.3.2'
+/** OpenSSL's trust settings in DER, with that one purpose, as `openssl x509 -addtrust clientAuth` appends them. */
+const trustedForClients = Buffer.from('300c300a06082b06010505070302', 'hex')
+
+/**
+ * Marks a CA as trusted, so that OpenSSL accepts its clients even without its root. The mark overrides the purposes
+ * that the CA names, so one that excludes clients gets none.
+ */
+export function asTrustAnchor (pem: string): string {
+  const { raw, keyUsage: purposes } = new X509Certificate(pem)
+  if (purposes?.includes(clientAuthentication) === false) return pem
+  const lines = Buffer.concat([raw, trustedForClients]).toString('base64').match(/.{1,64}/g)!
+  return ['-----BEGIN TRUSTED CERTIFICATE-----', ...lines, '-----END TRUSTED CERTIFICATE-----'].join('\n')
 }

@@ -10,7 +10,8 @@ import { seededRandom } from '../../../src/base/prng.ts'
 import { parseTrust } from '../../../src/broker/security/tls-trust.ts'
 import { Authority, dayMs } from '../../../src/cli/security/authority.ts'
 import { limitChains } from '../../../src/linux/chain-limits.ts'
-import { type Channel, openSocket } from '../../../src/net/client-socket.ts'
+import type { Channel } from '../../../src/net/client-socket.ts'
+import { openSocket } from '../../../src/net/node-sockets.ts'
 import { Listener } from '../../../src/net/listener.ts'
 import { Acceptor, acceptorLimits, type AcceptorParts } from '../../../src/net/tls/acceptor.ts'
 import { ClientPorts } from '../../../src/net/tls/client-ports.ts'
@@ -139,7 +140,10 @@ t.test('a client certificate is optional, and only a valid one gets through', as
       t.equal(await echo(secure({ ...identity, maxVersion })), undefined)
     }
   }
-  t.match(lines, [/CERT_HAS_EXPIRED/, /CERT_REVOKED/, /allow client authentication/, /certificate is invalid/])
+  t.match(
+    lines.filter(line => line.startsWith('connection closed')),
+    [/CERT_HAS_EXPIRED/, /CERT_REVOKED/, /allow client authentication/, /certificate is invalid/]
+  )
   t.same([await echo(secure()), await echo(secure(alice))], ['ping', 'ping'])
   t.strictSame(channels, [
     { isTls: true },

@@ -11,7 +11,7 @@ import type { Logger } from '../../../base/logging/logger.ts'
 import { realTimers } from '../../../base/host/real-timers.ts'
 import { processFlags } from '../../../base/node-flags.ts'
 import type { ConsoleNews, ConsoleStart, LocalSocket } from '../../../security/delegation.ts'
-import { listenLocally } from './local-socket.ts'
+import { listenLocally } from '../../local-socket.ts'
 
 export const consoleLimits = {
   /** The time without a connection after which the process ends. */

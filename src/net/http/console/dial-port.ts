@@ -5,9 +5,10 @@ import { realTimers } from '../../../base/host/real-timers.ts'
 import { isSameKey } from '../../../sasl/scram-keys.ts'
 import type { Caller } from '../../../security/caller.ts'
 import { dialFrame, type DialRequest, type DialResponse, type LocalSocket } from '../../../security/delegation.ts'
-import { type PreparedHandle, tcpSocket } from '../../client-socket.ts'
+import type { NodeSocket, PreparedHandle } from '../../client-socket.ts'
+import { acceptedHandle, tcpSocket } from '../../node-sockets.ts'
+import { listenLocally, newLocalSocket } from '../../local-socket.ts'
 import { SocketHandover } from '../../socket-handover.ts'
-import { listenLocally, newLocalSocket } from './local-socket.ts'
 
 const requestBytesMax = 16 * 1024
 const requestMsMax = 10_000
@@ -24,7 +25,7 @@ export interface DialTargets {
 export class DialPort {
   readonly socket: LocalSocket = newLocalSocket()
   readonly #targets: DialTargets
-  readonly #opening = new Set<net.Socket>()
+  readonly #opening = new Set<NodeSocket>()
   #server: net.Server | undefined
 
   constructor (targets: DialTargets) {
@@ -57,19 +58,17 @@ export class DialPort {
         return !socket.destroyed
       }
     })
-    const holder = accepted as unknown as { _handle: unknown }
-    const socket = tcpSocket(holder._handle, handover)
-    // The handle has moved to the new socket; the accepted one must not close it.
-    holder._handle = null
+    const socket = tcpSocket(acceptedHandle(accepted), handover)
     const late = realTimers.setTimeout(() => socket.destroy(), requestMsMax).unref()
     const leave = (): void => {
       realTimers.clearTimeout(late)
       this.#opening.delete(socket)
     }
-    this.#opening.add(socket.on('error', () => {}).on('close', leave).resume())
+    this.#opening.add(socket.on('error', () => {}).on('close', leave))
+    socket.resume()
   }
 
-  #respond (socket: net.Socket, handover: SocketHandover, text: string): void {
+  #respond (socket: NodeSocket, handover: SocketHandover, text: string): void {
     const request = this.#read(text)
     if (request === undefined) {
       socket.destroy()
@@ -77,8 +76,12 @@ export class DialPort {
     }
     const response = this.#targets.route(request.to, request.caller)
     socket.write(dialFrame(response))
-    if (response.kind !== 'connected') socket.pause().destroySoon()
-    else this.#targets.accept(handover.handleOf(socket, { isTls: false, delegated: request.caller }))
+    if (response.kind === 'connected') {
+      this.#targets.accept(handover.handleOf(socket, { isTls: false, delegated: request.caller }))
+    } else {
+      socket.pause()
+      socket.destroySoon()
+    }
   }
 
   /** Parses a request. Returns undefined if it is malformed or lacks the secret key of this socket. */

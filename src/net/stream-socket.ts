@@ -1,16 +1,19 @@
 /**
- * Makes an established TLS connection, to a client or another broker, behave like the broker's plain TCP sockets.
+ * Makes one of Node's streams behave like the broker's own TCP sockets. The stream is an established TLS connection, or
+ * a TCP connection whose handle the broker may not take.
  *
- * - It reads into the caller's buffers. Node ignores `onread` for a wrapped socket, so this class sets that option
- *   itself. If Node's internals have changed, it copies from `data` events instead.
+ * - It reads into the caller's buffers: directly with the private interface `tls-sockets`, otherwise by copying.
  * - A pause takes effect at once. OpenSSL goes on to decrypt the records that it has already read, so they are buffered
  *   here and delivered after the resume.
  * - It can report a write as done before Node does, because OpenSSL has consumed the bytes when `write` returns.
+ *   Node does not promise that, so without `tls-sockets` it is given a copy.
  */
 import { EventEmitter } from 'node:events'
 import type net from 'node:net'
 import { realTimers } from '../base/host/real-timers.ts'
+import { avoidedInterfaces } from '../base/private-interfaces.ts'
 import type { NodeSocket, ReadInto } from './client-socket.ts'
+import { readInto } from './socket-internals.ts'
 
 /** The most bytes passed to OpenSSL at once. Its output buffer never shrinks, so larger writes would waste memory. */
 const sliceBytes = 64 * 1024
@@ -23,12 +26,13 @@ const spill = new Uint8Array(recordBytesMax)
 
 type Written = (error?: Error | null) => void
 
-export class TlsSocket extends EventEmitter implements NodeSocket {
+export class StreamSocket extends EventEmitter implements NodeSocket {
   readonly inner: net.Socket
   /** The number of bytes not yet passed to OpenSSL, which may itself hold up to `sliceBytes` more unsent bytes. */
   writableLength = 0
   readonly #read: ReadInto
   readonly #ended: (() => void) | undefined
+  readonly #copies: boolean
 
   /** Copies of decrypted bytes that wait for a resume. They come from at most one read of the TCP socket. */
   readonly #held: Uint8Array[] = []
@@ -47,24 +51,26 @@ export class TlsSocket extends EventEmitter implements NodeSocket {
   #closing: 'end' | 'destroySoon' | undefined
 
   /**
-   * @param inner   a TLS socket that has just completed its handshake, and has delivered no data yet
+   * @param inner   a socket that has delivered no data yet, such as one that has just completed its TLS handshake
    * @param ended   as for `ClientSockets.open`
-   * @param copies  forces the fallback to `data` events, for tests
+   * @param copies  whether to use only the documented interface of streams
    */
-  constructor (inner: net.Socket, read: ReadInto, ended?: () => void, copies = false) {
+  constructor (inner: net.Socket, read: ReadInto, ended?: () => void, copies = avoidedInterfaces.has('tls-sockets')) {
     super()
     this.inner = inner
     this.#read = read
     this.#ended = ended
+    this.#copies = copies
     // Keep the connection open when the peer closes its side, because its requests may still be buffered here.
     inner.allowHalfOpen = true
-    const direct: ReadInto = {
-      buffer: () => this.#canDeliver() ? read.buffer() : spill,
-      callback: (count, buffer) => this.#handleRecord(count, buffer)
-    }
-    if (copies || !readInto(inner, direct)) {
+    if (copies) {
       inner.on('data', (chunk: Buffer) => {
         if (!this.#handleBytes(chunk)) inner.pause()
+      })
+    } else {
+      readInto(inner, {
+        buffer: () => this.#canDeliver() ? read.buffer() : spill,
+        callback: (count, buffer) => this.#handleRecord(count, buffer)
       })
     }
     inner.on('end', () => {
@@ -245,7 +251,7 @@ export class TlsSocket extends EventEmitter implements NodeSocket {
 
   #send (slice: Uint8Array): void {
     this.#isSending = true
-    this.inner.write(slice, this.#handleSent)
+    this.inner.write(this.#copies ? Buffer.from(slice) : slice, this.#handleSent)
   }
 
   readonly #handleSent = (error?: Error | null): void => {
@@ -263,23 +269,4 @@ export class TlsSocket extends EventEmitter implements NodeSocket {
     }
     this.emit('close')
   }
-}
-
-/** The private fields in which a socket keeps its `onread` option; empty if this version of Node has none. */
-let onreadFields: Partial<Record<string, symbol>> | undefined
-
-/**
- * Makes an existing socket read into the given buffers, like Node's `onread` option. This relies on undocumented
- * internals; test/net/tls-socket.test.ts fails if it stops working.
- * @returns false if the socket is unchanged, because Node's internals are not as expected
- */
-function readInto (socket: net.Socket, { buffer, callback }: ReadInto): boolean {
-  onreadFields ??= Object.fromEntries(Object.getOwnPropertySymbols(socket).map(field => [field.description, field]))
-  const { kBuffer, kBufferCb, kBufferGen } = onreadFields!
-  const { _handle: handle } = socket as { _handle?: { useUserBuffer?: (buffer: Uint8Array) => void } }
-  if (!kBuffer || !kBufferCb || !kBufferGen || handle?.useUserBuffer === undefined) return false
-  const first = buffer()
-  Object.assign(socket, { [kBuffer]: first, [kBufferCb]: callback, [kBufferGen]: buffer })
-  handle.useUserBuffer(first)
-  return true
 }

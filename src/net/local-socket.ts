@@ -1,7 +1,7 @@
-/** The sockets between a broker and its console. */
+/** Sockets within one machine, such as those between a broker and its console. */
 import net from 'node:net'
-import { cryptoRandom, uuidHex } from '../../../base/prng.ts'
-import type { LocalSocket } from '../../../security/delegation.ts'
+import { cryptoRandom, uuidHex } from '../base/prng.ts'
+import type { LocalSocket } from '../security/delegation.ts'
 
 /**
  * Picks an address and a key. Linux has abstract Unix sockets, which need no file. Other systems use a loopback port:

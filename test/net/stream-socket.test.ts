@@ -1,10 +1,11 @@
-/** What connections expect of a socket, for TCP and for both ways of reading TLS. */
+/** What connections expect of a socket, for both ways of reading TCP and TLS. */
 import { randomBytes } from 'node:crypto'
 import { once } from 'node:events'
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import t, { type Test } from 'tap'
 import { seededRandom } from '../../src/base/prng.ts'
-import { innerOf, type NodeSocket, openSocket } from '../../src/net/client-socket.ts'
+import { innerOf, type NodeSocket } from '../../src/net/client-socket.ts'
+import { openSocket } from '../../src/net/node-sockets.ts'
 import { until } from '../until.ts'
 import { connectedPair, type SocketKind, testEachSocket } from './socket-kinds.ts'
 

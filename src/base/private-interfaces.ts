@@ -1,0 +1,20 @@
+/**
+ * The interfaces of Node.js that the broker uses for speed, although they are undocumented or experimental. Any release
+ * may change them, so a start checks them (`broker/main/check-interfaces.ts`), and each has a fallback.
+ */
+export const privateInterfaces = {
+  'socket-handles': 'plaintext reads and writes are copied, without io_uring, sendfile and moves between threads',
+  'tls-sockets': 'TLS reads and writes are copied',
+  'tls-contexts': "the chains of clients' certificates are not bounded",
+  ffi: "there is no io_uring, sendfile or move between threads, and the chains of clients' certificates are not bounded"
+} as const
+
+export type PrivateInterface = keyof typeof privateInterfaces
+
+export const privateInterfaceNames = Object.keys(privateInterfaces) as readonly PrivateInterface[]
+
+/**
+ * The interfaces that this thread must not use, each with the reason. A start fills it in before it opens a port. The
+ * brokers that one program embeds share their main thread, so an interface that one of them avoids is avoided by all.
+ */
+export const avoidedInterfaces = new Map<PrivateInterface, string>()
