@@ -200,6 +200,12 @@ await t.test('the API sends by subject, and nothing of a batch that does not fit
   t.equal((await cli('consume', 'sent')).stdout, `${lamps.avro.value}\n${lamps.protobuf.value}\n`)
 })
 
+await t.test("a schedule's key is encoded with its subject", async t => {
+  await ok('PUT /topics/sent/schedules/keyed', `{"every":"3650d","key":{"subject":"ids","json":${largest}}}`)
+  const [schedule, { items }] = [await ok('GET /topics/sent/schedules/keyed'), await ok('GET /topics/sent/messages')]
+  t.same(schedule.key, items[0].key)
+})
+
 await t.test('a caller without Write cannot make the console ask the registry', async t => {
   const folder = await securityFolder(t)
   const { url, requests } = await serveRegistry(t, shop)

@@ -8,12 +8,12 @@ import type { ClientFlags, Session } from '../client-session.ts'
 import { type Move, nameOf, placementLines, planAsText, statusAsJson, statusAsText } from './cluster-view.ts'
 import { CliError, exitCode } from '../failure.ts'
 import { printLine, printResult } from '../terminal/output.ts'
-import { Rebalancer } from '../../client/admin/rebalancer.ts'
+import { type Coverage, Rebalancer } from '../../client/admin/rebalancer.ts'
 import { plural } from '../terminal/table.ts'
 import { commandLine } from '../command-line.ts'
 import { apiVersions } from '../../protocol/apis/api-versions.ts'
 import { formatAddress } from '../../base/address.ts'
-import { waitUntilNone } from './wait.ts'
+import { reportCoverage, waitUntilNone } from './wait.ts'
 
 export { rebalance } from './rebalance-command.ts'
 
@@ -75,18 +75,22 @@ export async function addBroker (session: Session, flags: ClusterFlags, name: st
   if (broker.fenced) throw new CliError(`broker ${label} is down; start it first`, exitCode.rejected)
   const rebalancer = new Rebalancer(session.cluster, status)
   const moves = await rebalancer.planAddition(broker.nodeId)
+  const coverage = await rebalancer.coverage()
+  const share = coverage.hiddenPartitions === undefined ? 'share' : 'share of the visible partitions'
   const when = (await rebalancer.progress()).left > 0 ? 'once the running rebalance has ended' : 'already'
   announce(
     moves,
     flags,
     moves.length === 0
-      ? `broker ${label} has its share ${when}`
-      : `broker ${label} gets a replica of ${plural(moves.length, 'partition')}`
+      ? `broker ${label} has its ${share} ${when}`
+      : `broker ${label} gets a replica of ${plural(moves.length, 'partition')}`,
+    coverage
   )
   if (flags.dryRun === true) return
   if (broker.draining) await admin.drain(broker.nodeId, false)
   await rebalancer.start(moves)
   await follow(session, rebalancer, moves, flags)
+  if (flags.wait === true) reportCoverage(coverage, true)
 }
 
 /**
@@ -103,15 +107,17 @@ export async function drainBroker ({ cluster, config }: Session, flags: ClusterF
     printResult(flags, `broker ${label} takes partitions again`)
     return
   }
-  const moves = await new Rebalancer(cluster, status).planDrain(nodeId)
+  const rebalancer = new Rebalancer(cluster, status)
+  const [moves, coverage] = [await rebalancer.planDrain(nodeId), await rebalancer.coverage()]
   // The controller may refuse, so the plan is announced only afterwards.
   const left = flags.dryRun === true ? 0 : await admin.drain(nodeId, true)
   announce(
     moves,
     flags,
     `broker ${label} gives up its replicas of ${
-      plural(moves.length, 'partition')
-    }; if all moved at once, the plan would be:`
+      plural(moves.length, coverage.hiddenPartitions === undefined ? 'partition' : 'visible partition')
+    }; if all moved at once, the plan would be:`,
+    coverage
   )
   if (flags.dryRun === true) return
   if (flags.wait !== true) {
@@ -154,7 +160,7 @@ export async function movePartition (
   }
   const status = await admin.status()
   const replicas = parseBrokers(flags.to!, status, flags)
-  const { replicas: from } = findPlace(await currentPlacement(admin), topic, partition)
+  const { replicas: from } = findPlace(await placesOf(session.cluster, topic), topic, partition)
   const moves = from.join() === replicas.join() ? [] : [{ topic, partition, from, to: replicas }]
   announce(
     moves,
@@ -179,7 +185,7 @@ export async function transferLeader (
   const status = await admin.status()
   const { nodeId } = findBroker(status, flags.to, flags)
   const label = nameOf(nodeId, status.brokers)
-  const { replicas, leader } = findPlace(await currentPlacement(admin), topic, partition)
+  const { replicas, leader } = findPlace(await placesOf(cluster, topic), topic, partition)
   if (!replicas.includes(nodeId)) {
     throw new CliError(
       `broker ${label} has no replica of ${topic}/${partition}, which is on ${replicas.join(' ')}; give it one first: ${
@@ -269,13 +275,17 @@ export async function upgradeCluster ({ cluster }: Session, flags: ClusterFlags)
   } else console.log(`the cluster works at feature level ${level}`)
 }
 
-async function currentPlacement (admin: ClusterAdmin): Promise<Placed[]> {
-  return await admin.placed(await admin.moving())
+async function placesOf (cluster: Session['cluster'], topic: string): Promise<Placed[]> {
+  // The lookup by name is denied without Describe, whereas the list of all topics would just lack this one.
+  await cluster.existingTopics([topic])
+  const admin = new ClusterAdmin(cluster)
+  return (await admin.placed(await admin.moving())).filter(place => place.topic === topic)
 }
 
 /** Prints the planned replica moves. With --json, they are the command's only output on stdout. */
-function announce (moves: readonly Move[], flags: ClusterFlags, headline: string): void {
-  if (flags.json === true) return console.log(JSON.stringify({ moves }))
+function announce (moves: readonly Move[], flags: ClusterFlags, headline: string, coverage: Coverage = {}): void {
+  reportCoverage(coverage)
+  if (flags.json === true) return console.log(JSON.stringify({ moves, ...coverage }))
   printLine(headline)
   if (moves.length > 0) console.log(planAsText(moves))
 }
@@ -362,8 +372,7 @@ function parsePartition (text: string): number {
   return Number(text)
 }
 
-function findPlace (places: readonly Placed[], topic: string, partition: number): Placed {
-  const ofTopic = places.filter(place => place.topic === topic)
+function findPlace (ofTopic: readonly Placed[], topic: string, partition: number): Placed {
   if (ofTopic.length === 0) {
     throw new CliError(`there is no topic ${topic}; see ${commandLine('topic list')}`, exitCode.notFound)
   }

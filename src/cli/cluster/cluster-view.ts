@@ -5,7 +5,12 @@ import { printable } from '../../base/text/printable.ts'
 import { spanAsText } from '../../base/text/span.ts'
 import { formatBytes } from '../../base/text/units.ts'
 import type { BrokerStatus, ClusterStatus, Moving, Placed } from '../../client/admin/cluster-admin.ts'
-import type { PartitionMove, PlacementStatus, RebalanceProgress } from '../../client/admin/rebalancer.ts'
+import {
+  hiddenText,
+  type PartitionMove,
+  type PlacementStatus,
+  type RebalanceProgress
+} from '../../client/admin/rebalancer.ts'
 import { commandLine, type TargetFlags } from '../command-line.ts'
 import { plural, Table } from '../terminal/table.ts'
 
@@ -154,6 +159,7 @@ function brokerTable (brokers: readonly BrokerStatus[]): string {
 export function placementLines (placement: PlacementStatus, target: TargetFlags): string[] {
   const { exposedPartitions: exposed, exposedVoters: voters, unreplicatedTopics: topics } = placement
   const lines = progressLines(placement.rebalance)
+  if (placement.hiddenPartitions !== undefined) lines.push(hiddenText('this status', placement.hiddenPartitions))
   const command = (flags = ''): string => commandLine(`cluster rebalance${flags}`, target)
   if (voters !== null) {
     lines.push(printable(

@@ -7,7 +7,7 @@ import { CliError, exitCode } from '../failure.ts'
 import { printResult } from '../terminal/output.ts'
 import { plural } from '../terminal/table.ts'
 import { planAsText, progressLines } from './cluster-view.ts'
-import { waitUntilNone } from './wait.ts'
+import { reportCoverage, waitUntilNone } from './wait.ts'
 
 export interface RebalanceFlags extends ClientFlags {
   readonly execute?: boolean
@@ -39,17 +39,21 @@ export async function rebalance ({ cluster, config }: Session, flags: RebalanceF
   if (!executed && plan.moves.length + plan.surplusVoters > 0) {
     printResult(flags, 'nothing has changed; to run this plan, repeat the command with --execute')
   }
-  if (progress.left === 0) return
+  if (progress.left === 0) return reportCoverage(plan, executed && flags.wait)
+  reportCoverage(plan)
   if (flags.wait !== true) return printResult(flags, `to follow it, see ${commandLine('cluster status', config)}`)
   const options = { ...flags, timeoutMs: cluster.timeoutMs, targetFlags: config.targetFlags }
   await waitUntilNone(async () => (await rebalancer.progress()).left, options, progress.total)
+  if (executed) reportCoverage(plan, true)
   printResult(flags, 'the rebalance has ended')
 }
 
-function planLines ({ moves, bytes, surplusVoters, absentBrokers }: RebalancePlan, isRunning: boolean): string[] {
+function planLines (plan: RebalancePlan, isRunning: boolean): string[] {
+  const { moves, bytes, surplusVoters, absentBrokers, hiddenPartitions } = plan
+  const which = `${isRunning ? 'further ' : ''}${hiddenPartitions === undefined ? '' : 'visible '}`
   return [
     ...moves.length === 0
-      ? [isRunning ? 'no further partition needs to move' : 'no partition needs to move']
+      ? [`no ${which}partition needs to move`]
       : [`the plan changes ${plural(moves.length, 'partition')} and copies ${formatBytes(bytes)}`, planAsText(moves)],
     ...surplusVoters === 0 ? [] : [`the metadata group gives up ${plural(surplusVoters, 'surplus voter')}`],
     ...absentBrokers.map(id => `broker ${id} is unavailable, and neither gets nor loses replicas`)

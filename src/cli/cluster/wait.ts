@@ -2,8 +2,10 @@
 import { setTimeout } from 'node:timers/promises'
 import { systemClock } from '../../base/clock.ts'
 import { parseDuration } from '../../base/text/units.ts'
+import { type Coverage, hiddenText } from '../../client/admin/rebalancer.ts'
 import { retrying } from '../../client/deadlines.ts'
 import { CliError, exitCode } from '../failure.ts'
+import { printNote } from '../terminal/output.ts'
 import { type Progress, showProgress } from '../terminal/progress.ts'
 import { commandLine, type TargetFlags } from '../command-line.ts'
 
@@ -13,6 +15,16 @@ export interface WaitOptions extends TargetFlags {
   readonly waitTimeout: string
   /** The time within which a broker must respond to each poll. */
   readonly timeoutMs: number
+}
+
+/**
+ * Says what a plan leaves out.
+ * @param hasWaited  whether the command has waited for the plan's end, which its caller takes for that of all the work
+ */
+export function reportCoverage ({ hiddenPartitions }: Coverage, hasWaited = false): void {
+  if (hiddenPartitions === undefined) return
+  if (hasWaited) throw new CliError(hiddenText('the plan', hiddenPartitions), exitCode.denied)
+  printNote(`warning: ${hiddenText('the plan', hiddenPartitions)}`)
 }
 
 /**

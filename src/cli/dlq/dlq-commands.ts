@@ -1,6 +1,7 @@
 /** Implements `dlq list`, `show`, `redrive` and `drop`, for messages that consumers have given up on. */
 import { systemClock } from '../../base/clock.ts'
 import { writeJson } from '../../base/text/json-text.ts'
+import { isDenial } from '../../client/errors/broker-error.ts'
 import { clientOn } from '../../client/open-client.ts'
 import { type AsyncChoice, type Choice, DeadLetterBox, type Settlement } from '../../client/retries/dead-letter-box.ts'
 import { choiceOf, type DeadLetterFilter } from '../../client/retries/dead-letters.ts'
@@ -36,11 +37,16 @@ export async function listDeadLetters (session: Session, flags: DlqFlags): Promi
   for (const names of found) {
     const { topic, group, deadLetters } = names
     let [count, lastMs] = [0, 0]
-    for await (const { lastFailure, timestamp } of new DeadLetterBox(clientOn(session.cluster), names).letters()) {
-      count++
-      lastMs = Math.max(lastMs, lastFailure?.getTime() ?? timestamp)
+    try {
+      for await (const { lastFailure, timestamp } of new DeadLetterBox(clientOn(session.cluster), names).letters()) {
+        count++
+        lastMs = Math.max(lastMs, lastFailure?.getTime() ?? timestamp)
+      }
+      counts.push({ topic, group, deadLetters, count, lastFailure: count === 0 ? null : new Date(lastMs) })
+    } catch (error) {
+      if (!isDenial(error)) throw error
+      printNote(`note: this leaves out ${deadLetters}, which the client may not read`)
     }
-    counts.push({ topic, group, deadLetters, count, lastFailure: count === 0 ? null : new Date(lastMs) })
   }
   if (json === true) printJson(counts)
   else if (counts.length > 0) console.log(countsAsText(counts, systemClock.wallMs()))

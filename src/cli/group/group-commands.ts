@@ -58,6 +58,9 @@ export async function describeGroups (session: Session, { group: names = [], jso
     const group = await findGroup(session, admin, name)
     const positions = positionsOf(group, await admin.offsets(name, group.type))
     const lag = await readLag(session.cluster, positions, systemClock.wallMs())
+    if (lag.hidden.length > 0) {
+      printNote(`note: the lag of ${name} leaves out ${lag.hidden.join(', ')}, which the client may not describe`)
+    }
     shown.push({ group, lag })
   }
   if (json === true) return printJson(shown.map(({ group, lag }) => groupAsJson(group, lag)))

@@ -2,6 +2,7 @@
 import { systemClock } from '../../base/clock.ts'
 import { formatBytes } from '../../base/text/units.ts'
 import type { DelayedMessage } from '../../client/delayed/delayed-message.ts'
+import { isDenial } from '../../client/errors/broker-error.ts'
 import { type HalfMessage, listHalves } from '../../client/half/half-list.ts'
 import { parseMessageId } from '../../client/delayed/message-id.ts'
 import { clientOn } from '../../client/open-client.ts'
@@ -26,12 +27,17 @@ export async function listHalfMessages ({ cluster, config }: Session, { all = fa
     : await cluster.topics([config.topic])
   const { router } = clientOn(cluster)
   const found: HalfMessage[] = []
-  let isMore = false
+  let [isMore, unread] = [false, 0]
   for (const topic of topics.sort((a, b) => a.name < b.name ? -1 : 1)) {
-    for await (const message of listHalves(router, { ...topic, bytesMax: 0 }, !all)) {
-      isMore = found.length === count
-      if (isMore) break
-      found.push(message)
+    try {
+      for await (const message of listHalves(router, { ...topic, bytesMax: 0 }, !all)) {
+        isMore = found.length === count
+        if (isMore) break
+        found.push(message)
+      }
+    } catch (error) {
+      if (config.topic !== '' || !isDenial(error)) throw error
+      unread++
     }
     if (isMore) break
   }
@@ -43,6 +49,7 @@ export async function listHalfMessages ({ cluster, config }: Session, { all = fa
         : 'no half message is in doubt; --all also lists those that are still being checked'
     )
   } else console.log(asText(found, systemClock.wallMs()))
+  if (unread > 0) printNote(`note: this leaves out ${plural(unread, 'topic')} that the client may not read`)
   if (isMore) printNote('there are more; see them with --count N')
 }
 

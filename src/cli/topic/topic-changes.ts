@@ -1,6 +1,6 @@
 /** Implements `topic add-partitions` and `topic delete-records`. */
 import type { OffsetRange } from '../../client/cluster/cluster.ts'
-import { addPartitions, checkDeletable, deleteBelow } from '../../client/admin/topic-admin.ts'
+import { addPartitions, deleteBelow, previewDeletion } from '../../client/admin/topic-admin.ts'
 import { type ClientFlags, requireTopic, type Session } from '../client-session.ts'
 import { CliError, exitCode } from '../failure.ts'
 import { printJson, printNote, printResult } from '../terminal/output.ts'
@@ -60,7 +60,8 @@ export async function deleteTopicRecords ({ config, cluster }: Session, flags: T
     Array.from(ranges, ([partition, range]) => [partition, fromTime?.get(partition) ?? limitIn(range, place)] as const)
       .filter(([partition, end]) => end > ranges.get(partition)!.start)
   )
-  if (dryRun && planned.size > 0) await checkDeletable(cluster, name)
+  const warning = dryRun && planned.size > 0 ? await previewDeletion(cluster, name) : undefined
+  if (warning !== undefined) printNote(`warning: ${warning}`)
   const starts = dryRun || planned.size === 0 ? planned : await deleteBelow(cluster, name, planned)
   const deletions = Array.from(starts, ([partition, newFirstOffset]) => ({
     partition,

@@ -3,7 +3,7 @@ import { CliError, exitCode } from '../failure.ts'
 import { RingMQError } from '../../client/errors/error.ts'
 import { leadingBroker } from '../../domain/thread-node.ts'
 import { hasCleanupPolicy, topicSettings } from '../../config/topic-config.ts'
-import { BrokerError } from '../../client/errors/broker-error.ts'
+import { BrokerError, ignoreDenial } from '../../client/errors/broker-error.ts'
 import { type ClientFlags, requireTopic, type Session } from '../client-session.ts'
 import { printJson, printLine, printNote, printResult } from '../terminal/output.ts'
 import { plural, Table } from '../terminal/table.ts'
@@ -52,7 +52,9 @@ async function create ({ config, given, cluster }: Session, flags: TopicFlags, s
   })
   // Without --partitions, create one partition whatever the broker's default is, because scripts may rely on all
   // messages being in order. The broker's default is only mentioned in a note below.
-  await suggesting(settings, settingNames, () => cluster.createTopic(topic, config.partitions, replicas, settings))
+  await suggesting(settings, settingNames, async () => {
+    await cluster.createTopic(topic, config.partitions, replicas, settings)
+  })
     .catch((error: unknown) => {
       if (error instanceof BrokerError && error.code === 'NOT_CONTROLLER') {
         throw new CliError(
@@ -89,7 +91,7 @@ export async function alterTopic ({ config, cluster }: Session, flags: ClientFla
   const topic = requireTopic(config)
   const changes = changesOf(flags)
   const policy = changes.findLast(({ name }) => name === 'cleanup.policy')
-  const before = policy && await cluster.topicSettings(topic)
+  const before = policy && await cluster.topicSettings(topic).catch(ignoreDenial)
   await suggesting(changes, settingNames, () => cluster.alterTopicSettings(topic, changes))
   printResult(flags, `changed topic ${topic}: ${changesAsText(changes)}`, { topic, changes })
   if (policy && before && exposesKeys(before, policy.value === null ? [] : [{ ...policy, value: policy.value }])) {
@@ -143,13 +145,14 @@ export async function describeTopic ({ config, cluster }: Session, { json }: Cli
     requireTopic(config),
     ({ internal, partitions }) => partitions.filter(({ leader }) => leader >= 0 && !internal).map(({ index }) => index)
   )
-  const settings = await cluster.topicSettings(topic.name)
+  const settings = await cluster.topicSettings(topic.name).catch(ignoreDenial)
+  if (settings === undefined) printNote('note: the settings are left out, because they need DescribeConfigs')
   if (json === true) {
     return printJson({
       name: topic.name,
       id: topic.id,
       internal: topic.internal,
-      settings: Object.fromEntries(settings.map(({ name, value }) => [name, value])),
+      settings: settings === undefined ? null : Object.fromEntries(settings.map(({ name, value }) => [name, value])),
       partitions: topic.partitions.map(({ index, leader, ...rest }) => ({
         partition: index,
         leader: leader < 0 ? null : leadingBroker({ leader, ...rest }),
@@ -164,7 +167,7 @@ export async function describeTopic ({ config, cluster }: Session, { json }: Cli
       topic.internal ? '  internal' : ''
     }`
   )
-  for (const { name, value } of settings) printLine(`  ${name} = ${value}`)
+  for (const { name, value } of settings ?? []) printLine(`  ${name} = ${value}`)
   const table = new Table([
     'partition',
     'leader',
@@ -190,7 +193,7 @@ export async function describeTopic ({ config, cluster }: Session, { json }: Cli
     ])
   }
   console.log(table.toString())
-  if (offsets.size > 0 && hasPolicy(settings, 'compact')) {
+  if (offsets.size > 0 && hasPolicy(settings ?? [], 'compact')) {
     printNote('note: the offsets include those of messages that compaction has removed')
   }
 }

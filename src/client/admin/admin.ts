@@ -4,9 +4,9 @@ import type { Silence } from '../../domain/alert.ts'
 import { leadingBroker } from '../../domain/thread-node.ts'
 import { withoutUnit } from '../../config/topic-config.ts'
 import { optionsProblem, requireObject, topicProblem } from '../arguments.ts'
-import type { Cluster, PartitionInfo } from '../cluster/cluster.ts'
+import type { Cluster, CreatedTopic, PartitionInfo, TopicInfo } from '../cluster/cluster.ts'
 import { requireWhole } from '../consumer/consumer-options.ts'
-import { BrokerError } from '../errors/broker-error.ts'
+import { BrokerError, ignoreDenial } from '../errors/broker-error.ts'
 import { ConnectionError } from '../errors/connection-error.ts'
 import { isRetriable, retrying } from '../deadlines.ts'
 import { invalidArgument } from '../errors/error.ts'
@@ -111,16 +111,20 @@ export class Admin {
         throw withAdvice(error, `topic ${topic.name} may have been created, and it is safe to call ensureTopic again`)
       }
       const isCreated = await retrying(cluster.timeoutMs, async inTime => {
-        const [existing] = await inTime(cluster.existingTopics([topic.name]))
+        const found = await inTime(cluster.existingTopics([topic.name])).catch(ignoreDenial)
+        const existing = found?.[0]
         if (existing !== undefined) {
           // Ignore errors from this check, because the user may lack the right to read the topic's settings.
           await inTime(warnOfShortfall(cluster, topic, existing.partitions)).catch(() => {})
           return false
         }
         wasMissing = true
-        await inTime(create(cluster))
-        return true
-      }, error => isRetriable(error) || (error instanceof BrokerError && error.code === 'TOPIC_ALREADY_EXISTS'))
+        return await inTime(create(cluster)).then(() => true, (error: unknown) => {
+          // A client that may create the topic but not describe it learns only in this way that it exists.
+          if (found === undefined && existsAlready(error)) return false
+          throw error
+        })
+      }, error => isRetriable(error) || existsAlready(error))
         .catch(explain)
       if (wasMissing) await untilLed(cluster, topic.name).catch(explain)
       return isCreated
@@ -140,6 +144,7 @@ export class Admin {
 
   /**
    * Returns the leaders, replicas and offsets of a topic's partitions, and the settings that were set on the topic.
+   * It needs both Describe and DescribeConfigs on the topic.
    *
    * @example const { partitions, config } = await admin.getTopicInfo('orders')
    */
@@ -466,9 +471,12 @@ export class Admin {
    */
   async rebalance (options: RebalanceOptions = {}): Promise<RebalancePlan> {
     options = copyArgument(options)
-    return await this.#run(async ({ router }) =>
-      await (await import('./rebalancer.ts')).rebalance(router.cluster, options)
-    )
+    return await this.#run(async ({ router }) => {
+      const { hiddenText, rebalance } = await import('./rebalancer.ts')
+      const plan = await rebalance(router.cluster, options)
+      if (plan.hiddenPartitions !== undefined) warnOnce(hiddenText('the plan', plan.hiddenPartitions))
+      return plan
+    })
   }
 
   /** Ends a rebalance and takes back its running moves. Returns the number of moves that were left. */
@@ -533,8 +541,8 @@ async function monitorOf ({ router }: OpenClient): Promise<MonitorAdmin> {
   return new (await import('./monitor-admin.ts')).MonitorAdmin(router.cluster)
 }
 
-/** Validates a new topic, and returns the function that creates it. */
-function creationOf (topic: NewTopic): (cluster: Cluster) => Promise<void> {
+/** Validates a new topic, and returns the function that creates it. @internal */
+export function creationOf (topic: NewTopic): (cluster: Cluster) => Promise<CreatedTopic> {
   requireObject('topic', topic, "{ name: 'orders', partitions: 3 }")
   const problem = optionsProblem(topic, topicOptions) ?? topicProblem(topic.name)
   if (problem !== undefined) throw problem
@@ -557,9 +565,12 @@ async function warnOfShortfall (cluster: Cluster, wanted: NewTopic, found: reado
   for (const key of keys) if (!settings.some(setting => setting.name === key)) warn(`without the setting ${key}`)
 }
 
-async function untilLed (cluster: Cluster, topic: string): Promise<void> {
-  await retrying(cluster.timeoutMs, async inTime => await inTime(cluster.topic(topic)))
+/** Returns a new topic once it has leaders, or undefined without Describe, which Create does not imply. @internal */
+export async function untilLed (cluster: Cluster, topic: string): Promise<TopicInfo | undefined> {
+  return await retrying(cluster.timeoutMs, async inTime => await inTime(cluster.topic(topic))).catch(ignoreDenial)
 }
+
+const existsAlready = (error: unknown): boolean => error instanceof BrokerError && error.code === 'TOPIC_ALREADY_EXISTS'
 
 /** Returns a copy of the same class, because other calls may have failed with the same error object. */
 function withAdvice (error: Error, advice: string): Error {

@@ -2,7 +2,7 @@
 import type { BackupNote, NotedStore } from '../../domain/backup-note.ts'
 import { ErrorCode } from '../../domain/error-code.ts'
 import { leadingBroker } from '../../domain/thread-node.ts'
-import { levelFeature } from '../../base/versions.ts'
+import { levelFeature, securityLevel } from '../../base/versions.ts'
 import type { AnyApi, RequestToWrite, ResponseToRead } from '../../protocol/api.ts'
 import { admitBroker } from '../../protocol/apis/admit-broker.ts'
 import { alterPartitionReassignments } from '../../protocol/apis/alter-partition-reassignments.ts'
@@ -14,6 +14,7 @@ import { noteBackup } from '../../protocol/apis/note-backup.ts'
 import { rebalance } from '../../protocol/apis/rebalance.ts'
 import { unregisterBroker } from '../../protocol/apis/unregister-broker.ts'
 import { updateFeatures } from '../../protocol/apis/update-features.ts'
+import { whoAmI } from '../../protocol/apis/who-am-i.ts'
 import { BrokerError, check } from '../errors/broker-error.ts'
 import type { Cluster } from '../cluster/cluster.ts'
 import { retrying } from '../deadlines.ts'
@@ -80,7 +81,7 @@ export class ClusterAdmin {
     )
   }
 
-  /** Returns all partitions with their replicas. A partition in `moving` is listed with its target replicas. */
+  /** Returns the partitions that the client may describe. One in `moving` is listed with its target replicas. */
   async placed (moving: readonly Moving[]): Promise<Placed[]> {
     const targets = new Map(moving.map(({ topic, partition, target }) => [`${topic}/${partition}`, target]))
     return (await this.#cluster.topics(null)).flatMap(({ name, internal, partitions }) =>
@@ -93,6 +94,16 @@ export class ClusterAdmin {
         inSync
       }))
     )
+  }
+
+  /** Counts the partitions that {@link placed} leaves out, because the client may not describe their topics. */
+  async countHidden ({ featureLevel, partitions }: ClusterStatus): Promise<number> {
+    if (featureLevel < securityLevel) return 0
+    const { mode, isSuperUser } = await this.#request(whoAmI, 0, {})
+    if (mode !== 'on' || isSuperUser) return 0
+    const { length } = await this.placed([])
+    // The second total keeps a topic that was deleted meanwhile from counting as hidden.
+    return length >= partitions ? 0 : Math.max(0, Math.min(partitions, (await this.status()).partitions) - length)
   }
 
   /**

@@ -2,11 +2,13 @@
  * The requests behind the `group` commands. Each consumer group has a coordinator, a broker that may change at any
  * time, and different groups may have different coordinators.
  */
+import { Operation } from '../../domain/acl.ts'
 import { ErrorCode } from '../../domain/error-code.ts'
 import { consumerGroupDescribe } from '../../protocol/apis/consumer-group-describe.ts'
 import { deleteGroups } from '../../protocol/apis/delete-groups.ts'
 import { describeGroups } from '../../protocol/apis/describe-groups.ts'
 import { listGroups } from '../../protocol/apis/list-groups.ts'
+import { metadata } from '../../protocol/apis/metadata.ts'
 import { offsetCommit } from '../../protocol/apis/offset-commit.ts'
 import { offsetDelete } from '../../protocol/apis/offset-delete.ts'
 import { offsetFetch } from '../../protocol/apis/offset-fetch.ts'
@@ -18,6 +20,7 @@ import type { Connection } from '../cluster/connection.ts'
 import { ConnectionError } from '../errors/connection-error.ts'
 import { coordinatorOf } from '../cluster/coordinator.ts'
 import { byTopic } from '../cluster/by-topic.ts'
+import { topicsOf } from '../cluster/topic-ids.ts'
 import { newestVersion } from '../cluster/api-version.ts'
 import { deleteShareOffsets, readShareOffsets, setShareOffsets } from './share-offsets.ts'
 
@@ -165,13 +168,13 @@ export class GroupAdmin {
    * @throws BrokerError  UNKNOWN_MEMBER_ID or a similar error if the group has members
    */
   async commit (id: string, offsets: readonly GroupOffset[], type = 'classic'): Promise<void> {
-    const topics = byTopic(offsets, ({ partition, offset }) => ({
-      index: partition,
-      committedOffset: offset,
-      committedMetadata: ''
-    }))
-    await this.#requestCoordinator(id, 'Read', async connection => {
-      if (type === 'share') return await setShareOffsets(connection, id, offsets)
+    await this.#changeOffsets(id, 'Read', offsets, async (connection, some) => {
+      if (type === 'share') return await setShareOffsets(connection, id, some)
+      const topics = byTopic(some, ({ partition, offset }) => ({
+        index: partition,
+        committedOffset: offset,
+        committedMetadata: ''
+      }))
       reject(
         id,
         (await connection.request(offsetCommit, 8, {
@@ -189,9 +192,9 @@ export class GroupAdmin {
    * @throws BrokerError  GROUP_SUBSCRIBED_TO_TOPIC, if members read one of the topics
    */
   async deleteOffsets (id: string, offsets: readonly GroupOffset[], type = 'classic'): Promise<void> {
-    const topics = byTopic(offsets, ({ partition }) => ({ index: partition }))
-    await this.#requestCoordinator(id, 'Delete', async connection => {
-      if (type === 'share') return await deleteShareOffsets(connection, id, offsets)
+    await this.#changeOffsets(id, 'Delete', offsets, async (connection, some) => {
+      if (type === 'share') return await deleteShareOffsets(connection, id, some)
+      const topics = byTopic(some, ({ partition }) => ({ index: partition }))
       const response = await connection.request(offsetDelete, 0, { groupId: id, topics })
       check(response.errorCode, null, { group: ['Delete', id] })
       reject(id, response.topics)
@@ -206,6 +209,28 @@ export class GroupAdmin {
     await this.#requestCoordinator(id, 'Delete', async connection => {
       const { errorCode } = only((await connection.request(deleteGroups, 2, { groupNames: [id] })).results)
       if (errorCode !== ErrorCode.GROUP_ID_NOT_FOUND) check(errorCode, null, { group: ['Delete', id] })
+    })
+  }
+
+  /**
+   * A broker changes the offsets of the topics that the client may read even if it denies others in the same request.
+   * So those that it is going to deny are sent first, and a denial means that nothing has changed.
+   */
+  async #changeOffsets (
+    group: string,
+    right: string,
+    offsets: readonly GroupOffset[],
+    change: (connection: Connection, some: readonly GroupOffset[]) => Promise<void>
+  ): Promise<void> {
+    await this.#requestCoordinator(group, right, async connection => {
+      const names = topicsOf(offsets)
+      const unreadable = names.length > 1 ? await unreadableAmong(connection, names) : new Set()
+      const first = offsets.filter(({ topic }) => unreadable.has(topic))
+      if (first.length > 0 && first.length < offsets.length) {
+        await change(connection, first)
+        return await change(connection, offsets.filter(({ topic }) => !unreadable.has(topic)))
+      }
+      await change(connection, offsets)
     })
   }
 
@@ -238,6 +263,17 @@ export class GroupAdmin {
         (error instanceof BrokerError && error.canRetry && error.code !== 'UNKNOWN_TOPIC_OR_PARTITION')
     )
   }
+}
+
+async function unreadableAmong (connection: Connection, names: readonly string[]): Promise<Set<string | null>> {
+  const { topics } = await connection.request(metadata, 12, {
+    topics: names.map(name => ({ name })),
+    allowAutoTopicCreation: false,
+    includeTopicAuthorizedOperations: true
+  })
+  return new Set(
+    topics.filter(topic => (topic.topicAuthorizedOperations & 1 << Operation.Read) === 0).map(topic => topic.name)
+  )
 }
 
 /** Finds the type of an existing group. DescribeGroups does not tell the two protocols of consumer groups apart. */

@@ -1,5 +1,5 @@
 /** Measures a group's lag in each partition, both in offsets and as the age of the first unread message. */
-import { BrokerError } from '../errors/broker-error.ts'
+import { BrokerError, ignoreDenial } from '../errors/broker-error.ts'
 import type { Cluster, TopicInfo } from '../cluster/cluster.ts'
 import { askEach } from '../cluster/shared-lookups.ts'
 import { retrying } from '../deadlines.ts'
@@ -34,6 +34,8 @@ export interface GroupLag {
   readonly partitions: readonly PartitionLag[]
   /** The topics that no longer exist, and `TOPIC/PARTITION` for a missing partition of an existing topic. */
   readonly gone: readonly string[]
+  /** The topics that are left out because the client may not describe them. */
+  readonly hidden: readonly string[]
   /** How many other partitions of the same topics may hold messages. The group has no position in them. */
   readonly omitted: number
 }
@@ -42,7 +44,11 @@ export interface GroupLag {
 export async function readLag (cluster: Cluster, positions: readonly Position[], nowMs: number): Promise<GroupLag> {
   const byTopic = Map.groupBy(positions, ({ topic }) => topic)
   return await retrying(cluster.timeoutMs, async () => {
-    const topics = new Map((await cluster.existingTopics([...byTopic.keys()])).map(topic => [topic.name, topic]))
+    const names = [...byTopic.keys()]
+    // The members may read topics that this client may not describe.
+    const found = await Promise.all(names.map(async name => await cluster.existingTopics([name]).catch(ignoreDenial)))
+    const hidden = new Set(names.filter((_, index) => found[index] === undefined))
+    const topics = new Map(found.flatMap(one => one ?? []).map(topic => [topic.name, topic]))
     const rangesByTopic = new Map(
       await Promise.all(
         topics.values().map(async topic => {
@@ -57,7 +63,7 @@ export async function readLag (cluster: Cluster, positions: readonly Position[],
     for (const [name, wanted] of byTopic) {
       const topic = topics.get(name)
       if (topic === undefined) {
-        gone.push(name)
+        if (!hidden.has(name)) gone.push(name)
         continue
       }
       const present = wanted.filter(({ partition }) => topic.partitions[partition] !== undefined)
@@ -91,7 +97,7 @@ export async function readLag (cluster: Cluster, positions: readonly Position[],
       }
     }
     const partitions = await askEach(reads, readsAtOnce, async read => [await read()])
-    return { partitions: partitions.sort(byPartition), gone: gone.sort(), omitted }
+    return { partitions: partitions.sort(byPartition), gone: gone.sort(), hidden: [...hidden].sort(), omitted }
   }, error => error instanceof ConnectionError || (error instanceof BrokerError && error.canRetry))
 }
 

@@ -36,8 +36,14 @@ export interface PartitionMove {
   readonly bytes: number
 }
 
+/** What a plan or a report on the placement leaves out. */
+export interface Coverage {
+  /** The number of partitions that are left out because the client may not describe their topics. Unset if none is. */
+  readonly hiddenPartitions?: number
+}
+
 /** The result of `admin.rebalance`. */
-export interface RebalancePlan {
+export interface RebalancePlan extends Coverage {
   /** The moves in addition to those of a rebalance that is running. */
   readonly moves: readonly PartitionMove[]
   /** The bytes that all these moves copy. */
@@ -59,11 +65,15 @@ export interface RebalanceProgress {
 }
 
 /** The result of `admin.getPlacement`. */
-export interface PlacementStatus extends PlacementRisks {
+export interface PlacementStatus extends PlacementRisks, Coverage {
   readonly rebalance: RebalanceProgress
 }
 
 export const replicasMax = 7
+
+export const hiddenText = (subject: string, count: number): string =>
+  `${subject} leaves out ${count} of the cluster's partitions, because the client may not describe their topics; ` +
+  'it needs Describe on the topic *'
 
 const idle = { total: 0, left: 0, bytesPerSecond: 0, surplusVoters: 0, moves: [] }
 const keyOf = ({ topic, partition }: Pick<Placed, 'topic' | 'partition'>): string => `${topic}/${partition}`
@@ -97,7 +107,12 @@ export class Rebalancer {
       voters.map(({ nodeId }) => nodeId),
       placed ?? await this.#placed()
     )
-    return { ...risks, rebalance: await this.progress() }
+    return { ...risks, rebalance: await this.progress(), ...await this.coverage() }
+  }
+
+  async coverage (): Promise<Coverage> {
+    const hiddenPartitions = await this.#admin.countHidden(this.#status)
+    return hiddenPartitions === 0 ? {} : { hiddenPartitions }
   }
 
   async progress (): Promise<RebalanceProgress> {
@@ -121,7 +136,8 @@ export class Rebalancer {
       moves,
       bytes: moves.reduce((sum, { bytes }) => sum + bytes, 0),
       surplusVoters,
-      absentBrokers: brokers.filter(broker => stateOf(broker) === 'absent').map(({ nodeId }) => nodeId)
+      absentBrokers: brokers.filter(broker => stateOf(broker) === 'absent').map(({ nodeId }) => nodeId),
+      ...await this.coverage()
     }
   }
 

@@ -3,7 +3,7 @@ import { systemClock } from '../../base/clock.ts'
 import { createPartitions } from '../../protocol/apis/create-partitions.ts'
 import { ErrorCode } from '../../domain/error-code.ts'
 import { deleteRecords } from '../../protocol/apis/delete-records.ts'
-import { BrokerError, checkTopic } from '../errors/broker-error.ts'
+import { BrokerError, checkTopic, isDenial } from '../errors/broker-error.ts'
 import type { Cluster, TopicInfo } from '../cluster/cluster.ts'
 import { beforeDeadline, retrying } from '../deadlines.ts'
 
@@ -20,6 +20,14 @@ export async function checkDeletable (cluster: Cluster, topic: string): Promise<
   if (policy.includes('compact') && !policy.includes('delete')) {
     checkTopic(topic, ErrorCode.POLICY_VIOLATION, compactedOnly)
   }
+}
+
+/** Like {@link checkDeletable}, but without DescribeConfigs, which a deletion does not need, it returns a warning. */
+export async function previewDeletion (cluster: Cluster, topic: string): Promise<string | undefined> {
+  return await checkDeletable(cluster, topic).then(() => undefined, (error: unknown) => {
+    if (!isDenial(error)) throw error
+    return `the preview needs DescribeConfigs on topic ${topic} to check its policy; ${compactedOnly}`
+  })
 }
 
 /**

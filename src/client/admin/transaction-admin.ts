@@ -37,7 +37,7 @@ export interface TransactionInfo {
 export interface HeldPartition {
   readonly topic: string
   readonly partition: number
-  /** The transaction's first offset, or null if it has written nothing here or the leader does not report it. */
+  /** The transaction's first offset, or null if it has written nothing here, or the client may not read the topic. */
   readonly firstOffset: number | null
   /** The last stable offset, where read-committed consumers stop. It is null while the partition has no leader. */
   readonly stableEnd: number | null
@@ -133,7 +133,8 @@ export class TransactionAdmin {
             topics: [{ name, partitionIndexes: indexes }]
           })
           for (const { index, errorCode, activeProducers } of response.topics.flatMap(({ partitions }) => partitions)) {
-            check(errorCode, null, { topic: ['Read', name] })
+            // Only the first offset needs Read, so one topic without that right must not hide the others.
+            if (errorCode !== ErrorCode.TOPIC_AUTHORIZATION_FAILED) check(errorCode)
             first.set(
               index,
               activeProducers.find(producer => producer.producerId === producerId)?.currentTxnStartOffset ?? -1

@@ -52,6 +52,11 @@ export interface TopicInfo {
   /** Set if the idempotency keys of delayed messages are hashed over only this many partitions. */
   readonly keyPartitions?: number | undefined
 }
+export interface CreatedTopic {
+  readonly id: string
+  readonly partitions: number
+  readonly replicas: number
+}
 /** A broker and the address at which clients reach it. */
 export interface BrokerInfo extends HostPort {
   readonly id: number
@@ -384,17 +389,20 @@ export class Cluster {
     )
   }
 
+  /** @returns the new topic. Its two counts are -1 unless the client has DescribeConfigs on it. */
   async createTopic (
     name: string,
     partitions: number,
     replicas: number,
     settings: ReadonlyArray<{ name: string, value: string }> = []
-  ): Promise<void> {
+  ): Promise<CreatedTopic> {
     const response = await this.requestSlow(createTopics, 7, {
       topics: [{ name, numPartitions: partitions, replicationFactor: replicas, configs: settings }],
       timeoutMs: this.timeoutMs
     })
-    for (const topic of response.topics) checkTopic(name, topic.errorCode, topic.errorMessage, 'Create', this.username)
+    const { errorCode, errorMessage, topicId, numPartitions, replicationFactor } = response.topics[0]!
+    checkTopic(name, errorCode, errorMessage, 'Create', this.username)
+    return { id: dashed(topicId), partitions: numPartitions, replicas: replicationFactor }
   }
 
   async deleteTopic (name: string): Promise<void> {

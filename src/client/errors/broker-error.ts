@@ -76,6 +76,11 @@ export function brokerError (errorCode: number, detail: string | null, needs: Ne
 export const isDenial = (error: unknown): error is BrokerError =>
   error instanceof BrokerError && error.code.endsWith('_AUTHORIZATION_FAILED')
 
+/** For `catch`, where a request's result is optional: returns undefined for a denial, and throws any other error. */
+export function ignoreDenial (error: unknown): undefined {
+  if (!isDenial(error)) throw error
+}
+
 /** Adds the role to grant to an access error, so that operators need not find its many permissions one by one. */
 export function withRole (error: unknown, role: string): unknown {
   if (!isDenial(error)) return error

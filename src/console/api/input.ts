@@ -1,5 +1,6 @@
 /** Reads and validates the path, query and body of a request. */
 import * as v from 'valibot'
+import { bufferOf } from '../../base/buffers.ts'
 import { parseKeeping } from '../../base/text/json-text.ts'
 import { suggestion } from '../../base/text/nearest.ts'
 import { shown } from '../../client/errors/error.ts'
@@ -15,8 +16,12 @@ export async function readInput (endpoint: Endpoint, request: Request): Promise<
     params: fromTexts('path', params, pathTexts(endpoint.path, pathname)),
     query: fromTexts('query', query, queryTexts(search))
   }
-  if (body === undefined) return input
   const bytes = new Uint8Array(await request.arrayBuffer())
+  if (body === undefined) {
+    // Other fields of a needless body do no harm, but a caller that asks for a preview must not get the change.
+    if (!/"dryRun"\s*:\s*true/.test(bufferOf(bytes).toString('latin1'))) return input
+    throw invalid(`this route takes no body, ${'dryRun' in query ? 'but ?dryRun=true' : 'and has no dryRun'}`)
+  }
   if (body === 'bytes') return { ...input, body: bytes }
   return { ...input, body: validated('body', body, jsonOf(bytes, request.headers.get('content-type'))) }
 }

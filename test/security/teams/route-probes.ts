@@ -42,7 +42,7 @@ const details: Readonly<Record<string, Details>> = {
   'PATCH /topics/:topic/settings': { body: { 'retention.ms': '3650d' } },
   'POST /topics/:topic/partitions': { spoils: true, body: { total: 3 } },
   'POST /topics/:topic/truncate': { body: { below: 'end' } },
-  'POST /topics/:topic/release-slots': { spoils: true, owner: 'cluster', body: { oldProducersStopped: true } },
+  'POST /topics/:topic/release-slots': { spoils: true, owner: 'cluster', body: { deleteMessages: true } },
   'POST /groups/:group/read': { ...work, body: { topic: blue } },
   'PUT /groups/:group/offsets': { body: { offsets: [{ topic: blue, partition: 0, offset: 0 }] } },
   'POST /groups/:group/skip': { body: { topic: skipped, partition: 0, offset: 0 } },
@@ -80,7 +80,9 @@ const details: Readonly<Record<string, Details>> = {
 
 let trials = 0
 
-export function routeProbes (teams: Teams): Probe[] {
+export const routeProbes = (teams: Teams): Probe[] => allRoutes().map(route => probeOf(teams, route))
+
+export function allRoutes (): Route[] {
   const routes = Object.values(sections).flat().flatMap(({ endpoint }) =>
     pathsOf(endpoint).map(path => ({ ...endpoint, path, base: '/api/v1' }))
   )
@@ -91,10 +93,10 @@ export function routeProbes (teams: Teams): Probe[] {
   ))
   // Reads come first, and a resource is deleted after its parts.
   const rank = ({ method, path }: Route): number => method === 'GET' ? 0 : method === 'DELETE' ? 1000 - path.length : 1
-  return [...routes, ...pages].sort((a, b) => rank(a) - rank(b)).map(route => probeOf(teams, route))
+  return [...routes, ...pages].sort((a, b) => rank(a) - rank(b))
 }
 
-type Route = Readonly<Record<'method' | 'path' | 'base' | 'right', string>>
+export type Route = Readonly<Record<'method' | 'path' | 'base' | 'right', string>> & Pick<Endpoint, 'body'>
 
 function pathsOf ({ path, params = {} }: Endpoint): string[] {
   const [name, choice] = Object.entries(params).find(([, { type }]) => type === 'picklist') ?? []
@@ -103,10 +105,28 @@ function pathsOf ({ path, params = {} }: Endpoint): string[] {
   ) ?? [path]
 }
 
-function probeOf (teams: Teams, { method, path, base, right }: Route): Probe {
+/** Creates what a route's request names, and returns the request. */
+export async function prepareRequest (teams: Teams, { method, path, base }: Route) {
+  trials++
+  const given = details[`${method} ${path}`] ?? {}
+  const { body = '', query } = given
+  const url = await filled(teams, path, given) + (query === undefined ? '' : `?${query}`)
+  const send = async (user: string, more?: object): Promise<{ status: number, response: string }> => {
+    const sent = more === undefined ? body : { ...body as object, ...more }
+    const reply = await open(teams.broker.address, base + url, { ...teams.httpLogin(user), method, body: sent })
+    const isEndless = reply.headers['content-type']?.includes('event-stream') === true
+    const response = `${reply.statusCode} ${isEndless ? '' : await text(reply)}`
+    reply.destroy()
+    return { status: reply.statusCode!, response }
+  }
+  return { request: `${url} ${JSON.stringify(body)}`, send }
+}
+
+function probeOf (teams: Teams, route: Route): Probe {
+  const { method, path, right } = route
   const title = `${method} ${path}`
   const given = details[title] ?? {}
-  const { body = '', query, isWork = false } = given
+  const { isWork = false } = given
   const owner = given.owner ?? (right === 'none' ? 'nobody' : /^\w+ on the cluster/.test(right) ? 'cluster' : 'blue')
   return {
     title,
@@ -115,14 +135,9 @@ function probeOf (teams: Teams, { method, path, base, right }: Route): Probe {
       // A user of its own identifies the request's lines in the audit log.
       const user = `${member}-${++trials}`
       await teams.addUser(member, user)
-      const url = await filled(teams, path, given) + (query === undefined ? '' : `?${query}`)
-      const request = `${url} ${JSON.stringify(body)}`
+      const { request, send } = await prepareRequest(teams, route)
       return async (): Promise<Outcome> => {
-        const reply = await open(teams.broker.address, base + url, { ...teams.httpLogin(user), method, body })
-        const status = reply.statusCode!
-        const isEndless = reply.headers['content-type']?.includes('event-stream') === true
-        const response = `${status} ${isEndless ? '' : await text(reply)}`
-        reply.destroy()
+        const { status, response } = await send(user)
         const isListing = owner === 'blue' && !path.includes(':') && !request.includes(blue)
         const verdict = verdictOf(status, owner, isListing && !response.includes(blue))
         const principal = `User:${user}`
@@ -165,6 +180,10 @@ async function filled (teams: Teams, path: string, { job, spoils }: Details): Pr
     await asBlue(`POST /topics/${skipped}/messages`, 'secret')
     await asBlue(`POST /groups/${skipped}/reset`, { to: 'earliest', topic: skipped, share: true })
     values.group = skipped
+  }
+  if (path.endsWith('/release-slots')) {
+    await asBlue(`POST /topics/${topic}/messages?messageGroup=one`, 'secret')
+    await asBlue(`POST /groups/${topic}/reset`, { to: 'latest', topic })
   }
   if (path.endsWith('/kick')) await asBlue(`POST /jobs/${await putSecret(scene.admin, blue)}/bury`)
   if (path.includes('/own-ids/')) await asBlue(`POST /tubes/${blue}/jobs?ownId=${values.ownId}`, 'secret')

@@ -123,7 +123,7 @@ export async function openTeams (t: Test) {
   await until(async () =>
     !(await stateOfBlue(scene)).join().includes(`"errorCode":${ErrorCode.NOT_LEADER_OR_FOLLOWER},`)
   )
-  return { broker, logDir, scene, kafka, asBlue, addUser, reconnect, beanstalkd, httpLogin, login }
+  return { broker, folder, stage, logDir, scene, kafka, asBlue, addUser, reconnect, beanstalkd, httpLogin, login }
 }
 
 /** These fields change with time alone. */

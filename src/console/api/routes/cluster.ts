@@ -2,7 +2,7 @@
 import { admissionLevel } from '../../../base/versions.ts'
 import { ErrorCode } from '../../../domain/error-code.ts'
 import { type BrokerStatus, ClusterAdmin, type ClusterStatus } from '../../../client/admin/cluster-admin.ts'
-import { rebalance, Rebalancer } from '../../../client/admin/rebalancer.ts'
+import { hiddenText, rebalance, Rebalancer } from '../../../client/admin/rebalancer.ts'
 import { BrokerError, check, isDenial } from '../../../client/errors/broker-error.ts'
 import { clusterStatus } from '../../../protocol/apis/cluster-status.ts'
 import { describeBroker } from '../../../protocol/apis/describe-broker.ts'
@@ -62,9 +62,10 @@ export const clusterRoutes = [
 
   route(schemas.drainBroker, async (context, { params: { id }, body: { dryRun } }) => {
     const { admin, status } = await about(context, [id])
-    const moves = await new Rebalancer(context.cluster, status).planDrain(id).catch(asConflict)
-    if (!dryRun) await admin.drain(id, true)
-    return { executed: !dryRun, moves }
+    const rebalancer = new Rebalancer(context.cluster, status)
+    const plan = { moves: await rebalancer.planDrain(id).catch(asConflict), ...await rebalancer.coverage() }
+    if (!dryRun) await admin.drain(id, true).catch(asConflict)
+    return { executed: !dryRun, ...plan }
   }),
 
   route(schemas.stopDraining, async (context, { params: { id } }) => {
@@ -76,10 +77,10 @@ export const clusterRoutes = [
     const { fenced, draining } = status.brokers.find(({ nodeId }) => nodeId === id)!
     if (fenced) throw conflict('BROKER_NOT_AVAILABLE', `broker ${id} is down; start it first`)
     const rebalancer = new Rebalancer(context.cluster, status)
-    const moves = await rebalancer.planAddition(id)
+    const plan = { moves: await rebalancer.planAddition(id), ...await rebalancer.coverage() }
     if (!dryRun && draining) await admin.drain(id, false)
-    if (!dryRun) await rebalancer.start(moves)
-    return { executed: !dryRun, moves }
+    if (!dryRun) await rebalancer.start(plan.moves)
+    return { executed: !dryRun, ...plan }
   }),
 
   route(schemas.getPlacement, async context => {
@@ -87,6 +88,9 @@ export const clusterRoutes = [
     const { status } = await members(survey)
     const read = async () => await new Rebalancer(context.cluster, status!).placement()
     const placement = status && await survey.attempt('the placement', read)
+    if (placement?.hiddenPartitions !== undefined) {
+      survey.note('TOPIC_AUTHORIZATION_FAILED', hiddenText('the placement', placement.hiddenPartitions))
+    }
     const unknown = { exposedPartitions: [], exposedVoters: null, unreplicatedTopics: [], rebalance: null }
     return { ...placement ?? unknown, incomplete: survey.gaps }
   }),

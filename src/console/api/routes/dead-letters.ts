@@ -33,7 +33,7 @@ export const deadLetterRoutes = [
     for (const some of chunksOf(page.items, 8)) {
       items.push(...(await Promise.all(some.map(async names => await count(survey, names, timeout)))).flat())
     }
-    return { ...page, items, incomplete: survey.gaps }
+    return { ...page, items, total: page.total - page.items.length + items.length, incomplete: survey.gaps }
   }),
 
   route(schemas.getBox, async (context, { params }) => {

@@ -6,6 +6,7 @@ import { listDelayed, type PartitionTotals, partitionTotals } from '../../../cli
 import type { DelayedMessage, MessageName } from '../../../client/delayed/delayed-message.ts'
 import { timelineOf } from '../../../client/delayed/delayed-timeline.ts'
 import { parseMessageId } from '../../../client/delayed/message-id.ts'
+import { ignoreDenial } from '../../../client/errors/broker-error.ts'
 import { shown } from '../../../client/errors/error.ts'
 import { listHalves } from '../../../client/half/half-list.ts'
 import type { RouteContext } from '../../route-context.ts'
@@ -157,7 +158,12 @@ async function halves (
       const topic = await context.parts.router.find(name, false)
       const one = { ...topic, partitions: topic.partitions.slice(partition, partition + 1) }
       const found = listHalves(context.parts.router, one, query.inDoubt, key === afterKey ? Number(afterOffset) : -1)
-      for await (const { due, ...message } of found) yield { ...message, dueMs: due.getTime() }
+      try {
+        for await (const { due, ...message } of found) yield { ...message, dueMs: due.getTime() }
+      } catch (error) {
+        // The totals need only Describe, so they include topics whose messages the caller may not list.
+        ignoreDenial(error)
+      }
       context.signal.throwIfAborted()
     }
   }

@@ -4,12 +4,11 @@ import type { Isolation } from '../../../client/cluster/isolation.ts'
 import { conditionNames, conditionsProblem, partitionChoosers } from '../../../client/delayed/delay-conditions.ts'
 import type { SentMessage } from '../../../client/producer/message-to-send.ts'
 import { systemClock } from '../../../base/clock.ts'
-import type { Part } from '../../../schemas/wire.ts'
 import type { RouteContext } from '../../route-context.ts'
-import { attachment, bytesFrom, headersFrom } from '../bytes.ts'
+import { attachment, headersFrom } from '../bytes.ts'
 import { Contents } from '../contents.ts'
+import { payloadsFor } from '../payloads.ts'
 import { invalid, notFound, ProblemError, problemOf, Refusal } from '../problem.ts'
-import type { openEncoder } from '../registry.ts'
 import { route } from '../route.ts'
 import * as schemas from '../schemas/messages.ts'
 import { splitHeader } from '../search/filter.ts'
@@ -25,20 +24,11 @@ export const messageRoutes = [
   }),
 
   route(schemas.produceBatch, async (context, { params: { topic }, body }) => {
-    let encode: ReturnType<typeof openEncoder> | undefined
-    const bytesOf = async (given: schemas.NewMessage['value'], part: Part, index: number) => {
-      if (given === null || typeof given === 'string' || !('subject' in given)) return bytesFrom(given)
-      // The registry is asked with the console's own login, so the broker's check of the send would come too late.
-      if (encode === undefined) await explainDenial(context, 'Write', 'topic', topic)
-      encode ??= (await import('../registry.ts')).openEncoder(context)
-      return await encode(given, part, index)
-    }
+    const bytesOf = payloadsFor(context, topic)
     const sends = await Array.fromAsync(body.messages, async ({ key = null, value, headers, ...sending }, index) => {
       const content = { key: await bytesOf(key, 'key', index), value: await bytesOf(value, 'value', index) }
       return prepare(context, { topic, ...content, headers: headersFrom(headers) }, sending)
     })
-    // A caller that has given up on a slow registry may send the batch again.
-    if (encode !== undefined) context.signal.throwIfAborted()
     const outcomes = await Promise.allSettled(sends.map(async send => await send()))
     const results = outcomes.map(outcome => outcome.status === 'fulfilled' ? outcome.value : problemOf(outcome.reason))
     const problems = results.filter(result => 'status' in result)

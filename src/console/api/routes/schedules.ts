@@ -15,6 +15,7 @@ import type { RouteContext } from '../../route-context.ts'
 import { bytesFrom, headersFrom, showBytes } from '../bytes.ts'
 import { Contents } from '../contents.ts'
 import { chunksOf, padded, pageOf, type PageQuery } from '../paging.ts'
+import { payloadsFor } from '../payloads.ts'
 import { invalid, notFound } from '../problem.ts'
 import { route } from '../route.ts'
 import * as schemas from '../schemas/schedules.ts'
@@ -54,10 +55,11 @@ export const scheduleRoutes = [
     return await pageOfSchedules(survey, schedules, query)
   }),
 
-  route(schemas.setTopicSchedule, async ({ client }, { params: { topic, name }, body }) => {
-    const { key = null, value, headers, partition, ...timing } = body
-    const message = { topic, partition, key: bytesFrom(key), value: bytesFrom(value), headers: headersFrom(headers) }
-    return show(await client.delayedProducer().setSchedule(name, message, timing))
+  route(schemas.setTopicSchedule, async (context, { params: { topic, name }, body }) => {
+    const { key: givenKey = null, value, headers, partition, ...timing } = body
+    const key = await payloadsFor(context, topic)(givenKey, 'key')
+    const message = { topic, partition, key, value: bytesFrom(value), headers: headersFrom(headers) }
+    return show(await context.client.delayedProducer().setSchedule(name, message, timing))
   }),
 
   route(schemas.getTopicSchedule, async (context, { params, query }) => {

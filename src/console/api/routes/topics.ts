@@ -1,5 +1,6 @@
 /** The routes for topics and their settings. */
-import { checkDeletable, deleteBelow } from '../../../client/admin/topic-admin.ts'
+import { creationOf, untilLed } from '../../../client/admin/admin.ts'
+import { deleteBelow, previewDeletion } from '../../../client/admin/topic-admin.ts'
 import type { TopicInfo } from '../../../client/cluster/cluster.ts'
 import { orderedTopic, placedGroups } from '../../../client/ordered/slot-list.ts'
 import { pageOf } from '../paging.ts'
@@ -21,10 +22,11 @@ export const topicRoutes = [
     return { ...page, items: summaries, incomplete: survey.gaps }
   }),
 
-  route(schemas.createTopic, async (context, { body: { settings, ...topic } }) => {
-    await context.client.admin().createTopic({ ...topic, config: asTexts(settings) })
-    const { name, id, partitions } = await topicOf(context, topic.name)
-    return { name, id, partitions: partitions.length, replicas: partitions[0]!.replicas.length }
+  route(schemas.createTopic, async ({ cluster }, { body: { settings, ...topic } }) => {
+    const created = await creationOf({ ...topic, config: asTexts(settings) })(cluster)
+    const { partitions } = await untilLed(cluster, topic.name) ?? {}
+    const counts = partitions && { partitions: partitions.length, replicas: partitions[0]!.replicas.length }
+    return { ...created, ...topic, ...counts }
   }),
 
   route(schemas.getTopic, async (context, { params }) => {
@@ -70,9 +72,9 @@ export const topicRoutes = [
       before: start,
       after: below === 'end' ? end : Math.max(start, Math.min(end, below))
     }))
-    if (dryRun) await checkDeletable(cluster, params.topic)
-    else await deleteBelow(cluster, params.topic, new Map(changes.map(({ partition, after }) => [partition, after])))
-    return { executed: !dryRun, changes }
+    if (dryRun) return { executed: false, changes, warning: await previewDeletion(cluster, params.topic) }
+    await deleteBelow(cluster, params.topic, new Map(changes.map(({ partition, after }) => [partition, after])))
+    return { executed: true, changes }
   }),
 
   route(schemas.releaseSlots, async ({ client }, { params, body }) => {

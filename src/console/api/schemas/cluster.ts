@@ -38,6 +38,13 @@ export type Move = Shape<typeof move>
 
 const plan = v.object({ executed: v.boolean(), moves: v.array(move) })
 
+const hiddenPartitions = v.optional(
+  doc(v.number(), 'Present if that many partitions are left out, because the caller may not describe their topics.')
+)
+const clusterPlan = v.object({ ...plan.entries, hiddenPartitions })
+const coverage =
+  'It covers the topics that the caller may describe, and `hiddenPartitions` counts the other partitions.'
+
 export const getCluster = endpoint({
   method: 'GET',
   path: '/cluster',
@@ -99,11 +106,12 @@ export const drainBroker = endpoint({
   method: 'POST',
   path: '/brokers/:id/drain',
   summary: 'Move all replicas off a broker, or preview that',
-  description: 'The controller moves a few partitions at a time, so its choices can differ from the preview.',
+  description: 'The controller moves all partitions, a few at a time, so its choices can differ from the preview. ' +
+    'That shows the topics that the caller may describe, and `hiddenPartitions` counts the other partitions.',
   right: 'Alter on the cluster',
   params: ofBroker,
   body: v.strictObject({ dryRun }),
-  response: plan
+  response: clusterPlan
 })
 
 export const stopDraining = endpoint({
@@ -118,16 +126,18 @@ export const fillBroker = endpoint({
   method: 'POST',
   path: '/brokers/:id/fill',
   summary: 'Move a fair share of the replicas to a broker, or preview that',
+  description: coverage,
   right: 'Alter on the cluster',
   params: ofBroker,
   body: v.strictObject({ dryRun }),
-  response: plan
+  response: clusterPlan
 })
 
 export const getPlacement = endpoint({
   method: 'GET',
   path: '/cluster/placement',
   summary: 'Show what the loss of one rack or broker would stop, and the progress of a rebalance',
+  description: coverage,
   right: 'Describe on the cluster',
   response: v.object({
     exposedPartitions: doc(
@@ -143,6 +153,7 @@ export const getPlacement = endpoint({
       v.nullable(v.object({ total: v.number(), left: v.number(), bytesPerSecond: v.number() })),
       'The moves of the running rebalance and its throttle, all 0 if there is none. Null without a controller.'
     ),
+    hiddenPartitions,
     incomplete
   })
 })
@@ -151,7 +162,7 @@ export const rebalance = endpoint({
   method: 'POST',
   path: '/cluster/rebalance',
   summary: 'Spread all partitions evenly over racks and brokers, or preview that',
-  description: 'The controller paces the moves. During a rebalance, the plan holds only further moves.',
+  description: `The controller paces the moves. During a rebalance, the plan holds only further moves. ${coverage}`,
   right: 'Alter on the cluster',
   body: v.strictObject({
     replicas: doc(v.optional(whole(1, 7)), 'Gives this many replicas to the partitions that have fewer.'),
@@ -162,7 +173,7 @@ export const rebalance = endpoint({
     dryRun
   }),
   response: v.object({
-    ...plan.entries,
+    ...clusterPlan.entries,
     bytes: v.number(),
     surplusVoters: doc(v.number(), 'The number of brokers that stop voting on the metadata.'),
     absentBrokers: doc(v.array(v.number()), 'The unavailable brokers, which neither get nor lose replicas.')
@@ -189,7 +200,7 @@ export const movePartition = endpoint({
   method: 'PUT',
   path: '/moves/:topic/:partition',
   summary: 'Move a partition to other brokers, or preview that',
-  right: 'Alter on the cluster',
+  right: 'Alter on the cluster, and Describe on the topic',
   params: ofPartition,
   body: v.strictObject({ to: v.pipe(v.array(int32()), v.minLength(1), v.maxLength(100)), dryRun }),
   response: plan
@@ -207,7 +218,7 @@ export const transferLeader = endpoint({
   method: 'PUT',
   path: '/topics/:topic/partitions/:partition/leader',
   summary: 'Make a replica the preferred leader, and elect it',
-  right: 'Alter on the cluster',
+  right: 'Alter on the cluster, and Describe on the topic',
   params: ofPartition,
   body: v.strictObject({ broker: int32() })
 })

@@ -413,7 +413,8 @@ export const changeJob = endpoint({
   description:
     '`finish`, `release` and `touch` need the token of the reservation, as does any change of a reserved job ' +
     'except `cancel`. A worker whose job was cancelled gets a 409 with the code `CANCELLED`, or a 404 if the job ' +
-    'is not kept. With `error`, the body is its stack trace, of which the broker keeps 4 KiB.',
+    'is not kept. With `error`, the body is its stack trace, of which the broker keeps 4 KiB. `delay` applies to ' +
+    '`release` and `kick`, and `priority` also to `bury`.',
   right: 'Read on the tube with a token; otherwise Alter, or Delete to delete or cancel',
   params: { ...ofJob, action: v.picklist(['finish', 'release', 'bury', 'touch', 'kick', 'delete', 'cancel']) },
   query: {

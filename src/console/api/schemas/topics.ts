@@ -90,6 +90,7 @@ export const createTopic = endpoint({
   method: 'POST',
   path: '/topics',
   summary: 'Create a topic',
+  description: 'In the response, a count that was left to the default is -1 if the caller may not look it up.',
   right: 'Create on the topic or the cluster',
   body: v.strictObject({
     name: topicName,
@@ -148,7 +149,8 @@ export const truncateTopic = endpoint({
   }),
   response: v.object({
     executed: v.boolean(),
-    changes: v.array(v.object({ partition: v.number(), before: v.number(), after: v.number() }))
+    changes: v.array(v.object({ partition: v.number(), before: v.number(), after: v.number() })),
+    warning: v.optional(doc(v.string(), 'Present if a preview could not check that the topic allows the deletion.'))
   })
 })
 

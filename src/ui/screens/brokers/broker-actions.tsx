@@ -2,6 +2,7 @@
 import type { VNode } from 'preact'
 import type { Broker, Move } from '../../../console/api/schemas/cluster.ts'
 import { Action, onCluster, Opener } from '../../components/action.tsx'
+import { Notice } from '../../components/basics.tsx'
 import { type Column, Table } from '../../components/table.tsx'
 import { api, link } from '../../state/api.ts'
 import { bytes, count, plural, sum } from '../../text/format.ts'
@@ -13,8 +14,24 @@ export const moveColumns: ReadonlyArray<Column<Move>> = [
   { title: 'To brokers', width: 120, value: move => move.to.join(', ') }
 ]
 
-export function PlannedMoves ({ moves }: { moves: readonly Move[] }): VNode {
+interface Plan {
+  readonly moves: readonly Move[]
+  readonly hiddenPartitions?: number | undefined
+}
+
+export function HiddenPartitions ({ hiddenPartitions: hidden }: Omit<Plan, 'moves'>): VNode | null {
+  if (hidden === undefined) return null
+  return <Notice tone='warning' title={`This leaves out ${plural(hidden, 'partition')}.`}>
+    You may not describe their topics.
+  </Notice>
+}
+
+export const movesText = ({ moves, hiddenPartitions }: Plan): string =>
+  `${plural(moves.length, hiddenPartitions === undefined ? 'partition' : 'visible partition')} will move.`
+
+export function PlannedMoves ({ moves, hiddenPartitions }: Plan): VNode {
   return <>
+    <HiddenPartitions hiddenPartitions={hiddenPartitions} />
     {moves.length > 0 && <p>The plan copies {bytes(sum(moves, move => move.bytes))}.</p>}
     <Table<Move>
       label='Planned moves'
@@ -26,7 +43,7 @@ export function PlannedMoves ({ moves }: { moves: readonly Move[] }): VNode {
         value: move => move.bytes ?? 0,
         cell: move => bytes(move.bytes)
       }]}
-      empty={<p>Nothing needs to move.</p>} />
+      empty={<p>Nothing {hiddenPartitions !== undefined && 'that you can see '}needs to move.</p>} />
   </>
 }
 
@@ -38,8 +55,8 @@ export function BrokerActions ({ broker: { id, state, replicas } }: { broker: Br
       needs={onCluster('Alter')}
       call={() => api(route, { id, body: {} })}
       preview={() => api(route, { id, body: { dryRun: true } })}
-      showPreview={({ moves }) => <PlannedMoves moves={moves} />}
-      done={({ moves }) => `${plural(moves.length, 'partition')} will move.`}>
+      showPreview={preview => <PlannedMoves {...preview} />}
+      done={movesText}>
       <p>{effect} Clients keep working meanwhile.</p>
     </Action>
   const undrain = <Action

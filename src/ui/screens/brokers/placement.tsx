@@ -6,7 +6,7 @@ import { Input, numberOf, Row, type Values } from '../../components/fields.tsx'
 import { api } from '../../state/api.ts'
 import { usePolled } from '../../state/polling.ts'
 import { bytes, count, plural } from '../../text/format.ts'
-import { PlannedMoves } from './broker-actions.tsx'
+import { HiddenPartitions, movesText, PlannedMoves } from './broker-actions.tsx'
 
 const namesMax = 10
 const mib = 2 ** 20
@@ -32,6 +32,7 @@ export function Placement (): VNode | null {
         It has {count(rebalance.left)} of {plural(rebalance.total, 'move')} left
         {rebalance.bytesPerSecond > 0 && `, at up to ${bytes(rebalance.bytesPerSecond)} per second`}.
       </Notice>}
+    <HiddenPartitions hiddenPartitions={data.hiddenPartitions} />
     {voters !== null && <Notice tone='warning' title={`The loss of rack ${voters.rack} would leave no controller.`}>
       It has the voters {voters.brokers.join(', ')}. They are spread once all brokers are up.
     </Notice>}
@@ -59,13 +60,13 @@ export function Rebalance ({ replicas }: { replicas?: number }): VNode {
     needs={onCluster('Alter')}
     call={values => api('POST /cluster/rebalance', { body: bodyOf(values) })}
     preview={values => api('POST /cluster/rebalance', { body: { replicas: numberOf(values.replicas), dryRun: true } })}
-    showPreview={({ moves, surplusVoters, absentBrokers }) =>
+    showPreview={({ surplusVoters, absentBrokers, ...plan }) =>
       <>
         {surplusVoters > 0 && <p>The metadata gives up {plural(surplusVoters, 'surplus voter')}.</p>}
         {absentBrokers.length > 0 && <p>Unavailable brokers keep their replicas: {absentBrokers.join(', ')}.</p>}
-        <PlannedMoves moves={moves} />
+        <PlannedMoves {...plan} />
       </>}
-    done={({ moves }) => `${plural(moves.length, 'partition')} will move.`}>
+    done={movesText}>
     <p>Each topic is spread evenly over the racks and brokers. Clients keep working meanwhile.</p>
     <Row>
       <Input

@@ -30,7 +30,8 @@ export function CreateTopic (): VNode {
           }
         }
       })}
-    done={({ name, partitions }) => `Created ${name} with ${plural(partitions, 'partition')}.`}
+    done={({ name, partitions }) =>
+      `Created ${name}${partitions < 0 ? '' : ` with ${plural(partitions, 'partition')}`}.`}
     next={({ name }) => link('topics', name!)}>
     <Input
       name='name'
