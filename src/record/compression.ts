@@ -103,7 +103,7 @@ export function decompress (codec: number, bytes: Uint8Array, bytesMax: number):
         content = bytes
         break
       case Codec.gzip:
-        content = zlib().gunzipSync(bytes, { maxOutputLength })
+        content = zlib().gunzipSync(bytes, { maxOutputLength, chunkSize: gzipChunkBytes(bytes, bytesMax) })
         break
       case Codec.snappy:
         content = unsnap(bytes, bytesMax)
@@ -136,6 +136,14 @@ function isFormatError (code: string, message: string): boolean {
     : /^(Z_DATA_ERROR|Z_BUF_ERROR|Z_NEED_DICT|ZSTD_error_(?!memory_allocation))/.test(code)
 }
 
+/** Gives a large stream one chunk of the size that its trailer states, because joining chunks doubles the memory. */
+function gzipChunkBytes (bytes: Uint8Array, bytesMax: number): number | undefined {
+  if (bytes.length < 1024) return undefined
+  const stated = Math.min(bytesMax, wordAt(viewOf(bytes), bytes.length - 4, true), bytes.length * gzipRatioMax)
+  return stated > 2 ** 20 ? stated + 1 : undefined
+}
+
+const gzipRatioMax = 1032
 const zstdMagic = 0xfd2fb528
 /** The most zstd frames accepted in a batch. Each needs its own decoder, and producers write only a few. */
 const zstdFramesMax = 1024

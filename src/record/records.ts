@@ -70,14 +70,20 @@ class RecordReader {
   }
 }
 
+/** The header that comes first if others are left out. Its value is their number. */
+export const omittedHeaders = 'ringmq-omitted-headers'
+/** With a limit on headers, this is the most that their names may take together. */
+const headerNamesBytesMax = 4 * 2 ** 20
+
 /**
  * Yields the records of one batch in order.
  *
  * @param payload  the bytes after the batch header, decompressed
  * @param count    the header's record count
+ * @param headersMax  a record's further headers are left out, because two bytes of the payload can become an object
  * @throws RecordError  the payload does not hold `count` valid records
  */
-export function* readRecords (payload: Uint8Array, count: number): Generator<Record> {
+export function* readRecords (payload: Uint8Array, count: number, headersMax?: number): Generator<Record> {
   const reader = new RecordReader(payload, 0)
   for (let i = 0; i < count; i++) {
     const length = reader.varint()
@@ -91,9 +97,14 @@ export function* readRecords (payload: Uint8Array, count: number): Generator<Rec
     const headerCount = reader.varint()
     if (headerCount < 0 || headerCount > end - reader.at) throw new RecordError('more headers than bytes')
     const headers: RecordHeader[] = []
-    for (let h = 0; h < headerCount; h++) {
+    for (let h = 0, nameBytes = 0; h < headerCount; h++) {
       const name = reader.bytes()
       if (name === null) throw new RecordError('header without a key')
+      if (headersMax !== undefined && (h === headersMax || (nameBytes += name.length) > headerNamesBytesMax)) {
+        headers.unshift({ key: omittedHeaders, value: utf8Encoder.encode(String(headerCount - h)) })
+        reader.at = end
+        break
+      }
       headers.push({ key: utf8Decoder.decode(name), value: reader.bytes() })
     }
     if (reader.at !== end) throw new RecordError('record length does not match its fields')

@@ -12,7 +12,7 @@ import {
   nextOffsetOf,
   recordCountOf
 } from '../../record/record-batch.ts'
-import { readRecords, RecordError, type RecordHeader } from '../../record/records.ts'
+import { omittedHeaders, readRecords, RecordError, type RecordHeader } from '../../record/records.ts'
 
 export interface FetchedBatches {
   readonly partition: number
@@ -32,11 +32,19 @@ export interface ReceivedMessage {
 
 /** The maximum decompressed size of a batch. It is far above what producers send, but safe for a command-line tool. */
 let unpackedBytesMax = 2 ** 30
+let headersMax: number | undefined
 
-/** Limits a batch's decompressed size in the whole process, to bound memory. A larger batch is treated as damaged. */
-export function limitUnpackedBytes (bytes: number): void {
-  unpackedBytesMax = bytes
+/**
+ * Bounds the memory for reading messages in the whole process. A batch that decompresses to more is treated as damaged,
+ * and a message's further headers are left out.
+ */
+export function limitReading (limits: { readonly unpackedBytesMax: number, readonly headersMax: number }): void {
+  unpackedBytesMax = limits.unpackedBytesMax
+  headersMax = limits.headersMax
 }
+
+/** Whether {@link limitReading} has left out some of these headers. */
+export const lacksHeaders = (headers: object): boolean => headersMax !== undefined && omittedHeaders in headers
 
 /** Yields the position of each complete batch. A truncated batch at the end is left for the next fetch. */
 export function* batchesIn (bytes: Uint8Array): Generator<number> {
@@ -90,7 +98,11 @@ export function* messagesIn (
       const appendTime = isLogAppendTime(bytes, at) ? maxTimestampOf(bytes, at) : undefined
       const baseTimestamp = baseTimestampOf(bytes, at)
       for (
-        const { offsetDelta, timestampDelta, key, value, headers } of readRecords(payload, recordCountOf(bytes, at))
+        const { offsetDelta, timestampDelta, key, value, headers } of readRecords(
+          payload,
+          recordCountOf(bytes, at),
+          headersMax
+        )
       ) {
         const offset = base + offsetDelta
         if (offset < start) continue

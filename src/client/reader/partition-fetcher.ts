@@ -84,6 +84,8 @@ export interface Chunk {
 
 export interface FetcherOptions {
   readonly isolation: Isolation
+  /** Lowers the size of a response, and the bytes that are fetched ahead from each leader. */
+  readonly bytesMax?: number | undefined
   /**
    * Called when an offset is out of range, for example after retention, and the partition restarts at its first
    * message. It is also called when a topic was deleted, and the other topics continue. Without this callback, either
@@ -427,7 +429,7 @@ export class PartitionFetcher {
   #fetchableOf ({ sources }: Broker): Source[] {
     if (this.#isClosed || this.#failure !== undefined) return []
     const wanted = [...sources].filter(({ isPaused, next, end }) => !isPaused && (next === undefined || next < end))
-    return wanted.reduce((sum, { bytes }) => sum + bytes, 0) < aheadBytesMax ? wanted : []
+    return wanted.reduce((sum, { bytes }) => sum + bytes, 0) < (this.#options.bytesMax ?? aheadBytesMax) ? wanted : []
   }
 
   async #fetch (broker: Broker, wanted: readonly Source[]): Promise<void> {
@@ -439,7 +441,7 @@ export class PartitionFetcher {
       const waitMs = wanted.length < broker.sources.size ? pausedWaitMs : maxWaitMs
       const limits = {
         maxWaitMs: Math.min(waitMs, Math.ceil(this.#cluster.responseTimeoutMs / 2)),
-        maxBytes: responseBytesMax,
+        maxBytes: this.#options.bytesMax ?? responseBytesMax,
         partitionMaxBytes,
         isolation: this.#options.isolation,
         rackId: this.#followers?.beginFetch(wanted) ?? ''

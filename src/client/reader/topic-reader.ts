@@ -26,6 +26,8 @@ export interface ReadOptions {
    */
   readonly growthMs?: number | undefined
   readonly isolation?: Isolation | undefined
+  /** Lowers the bytes that are fetched at a time. */
+  readonly bytesMax?: number | undefined
 }
 
 /**
@@ -38,13 +40,13 @@ export async function* readBatches (
   topic: string,
   positions: readonly ReadPosition[],
   signal: AbortSignal,
-  { growthMs = Infinity, isolation = 'read-uncommitted', rack }: ReadOptions = {}
+  { growthMs = Infinity, isolation = 'read-uncommitted', rack, bytesMax }: ReadOptions = {}
 ): AsyncGenerator<FetchedBatches> {
   const wanted = positions.filter(({ offset, end }) => offset < end)
   const fetcher = new PartitionFetcher(
     cluster,
     wanted.map(({ partition, offset, end }) => ({ topic, partition, from: offset, end })),
-    { isolation, rack }
+    { isolation, rack, bytesMax }
   )
   let open = wanted.length
   let partitionCount = positions.length

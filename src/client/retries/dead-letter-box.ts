@@ -23,7 +23,7 @@ import type { OpenClient } from '../open-client.ts'
 import { isOutage } from '../consumer/failure-policy.ts'
 import { endOf, messagesIn, readBatches } from '../reader/topic-reader.ts'
 import type { TransactionRunner } from '../transactions/transaction-runner.ts'
-import { type DeadLetter, letterOf, redrivenOf } from './failed-message.ts'
+import { bytesOf, type DeadLetter, letterOf, redrivenOf } from './failed-message.ts'
 import { type RetryNames, settlementIdOf } from './retry-names.ts'
 import { checkDeadLetters, failureSettings, hasRetryTopic, raiseSizeLimitFor, openRetryTopics } from './retry-topics.ts'
 import { isNote, noteHeader, SettledLetters, SettledNote } from './settled-letters.ts'
@@ -35,6 +35,8 @@ export type AsyncChoice = (letter: DeadLetter) => Promise<boolean>
 /** The maximum number of dead letters that one transaction redrives or drops. */
 const lettersMax = 500
 const bytesMax = 4 * 2 ** 20
+/** Letters are views, which keep their whole decompressed batches in memory. */
+const heldBytesMax = 32 * 2 ** 20
 const transactionMs = 60_000
 const never = new AbortController().signal
 
@@ -197,7 +199,9 @@ class SettlementBatch {
   readonly #names: RetryNames
   readonly #letters: ConsumedMessage[] = []
   readonly #notes = new Map<number, SettledNote>()
+  readonly #buffers = new Set<ArrayBufferLike>()
   #bytes = 0
+  #heldBytes = 0
 
   constructor (settlement: Settlement, names: RetryNames) {
     this.#settlement = settlement
@@ -213,13 +217,18 @@ class SettlementBatch {
   }
 
   get isFull (): boolean {
-    return this.count >= lettersMax || this.#bytes >= bytesMax
+    return this.count >= lettersMax || this.#bytes >= bytesMax || this.#heldBytes >= heldBytesMax
   }
 
   add (letter: ConsumedMessage): void {
-    const { partition, offset, key, value } = letter
+    const { partition, offset, key, value, headers, repeatedHeaders } = letter
     this.#letters.push(letter)
-    this.#bytes += (key?.length ?? 0) + (value?.length ?? 0)
+    this.#bytes += bytesOf({ ...letter, headers: { ...headers, ...repeatedHeaders } })
+    const buffer = (value ?? key ?? Object.values(headers).find(Boolean))?.buffer
+    if (buffer !== undefined && !this.#buffers.has(buffer)) {
+      this.#buffers.add(buffer)
+      this.#heldBytes += buffer.byteLength
+    }
     const note = this.#notes.get(partition) ?? new SettledNote()
     this.#notes.set(partition, note)
     note.add(offset)

@@ -17,6 +17,8 @@
 import type { PointInTime, ProduceMessage, RawMessage } from '../arguments.ts'
 import { messageGivenUp, messageRetried } from '../tracing/diagnostics.ts'
 import { errorText } from '../errors/error-text.ts'
+import { RingMQError } from '../errors/error.ts'
+import { lacksHeaders } from '../reader/fetched-messages.ts'
 import type { ConsumedMessage } from '../consumer/consumed-message.ts'
 import type { RetryNames } from './retry-names.ts'
 import { type CheckedPolicy, retryDelayMs } from './retry-policy.ts'
@@ -89,12 +91,14 @@ type Headers = ConsumedMessage['headers']
 const without = <T>(headers: Readonly<Record<string, T>>, isLeftOut: (name: string) => boolean): Record<string, T> =>
   Object.fromEntries(Object.entries(headers).filter(([name]) => !isLeftOut(name)))
 /** Returns the headers in the form that a producer accepts, with a list for each repeated header. */
-const allHeaders = ({ headers, repeatedHeaders }: ConsumedMessage): NonNullable<RawMessage['headers']> => ({
-  ...headers,
-  ...repeatedHeaders
-})
+function allHeaders ({ headers, repeatedHeaders }: ConsumedMessage): NonNullable<RawMessage['headers']> {
+  if (!lacksHeaders(headers)) return { ...headers, ...repeatedHeaders }
+  throw new RingMQError('MESSAGE_TOO_LARGE', 'the console cannot copy a message with so many headers; use the CLI')
+}
 const isFailureHeader = (name: string): boolean => name.startsWith(prefix) || name === createdHeader
-const textOf = (headers: Headers, name: string): string | undefined => headers[prefix + name]?.toString()
+/** Any client can write to the topic, so a header may be far longer than those that the SDK writes. */
+const textOf = (headers: Headers, name: string): string | undefined =>
+  headers[prefix + name]?.toString('utf8', 0, 16 * errorBytesMax)
 /**
  * Parses a numeric header. It returns undefined if the header is missing or malformed, since any client can write to
  * the topic.

@@ -1,10 +1,11 @@
 /** Serves the routes of /api/v1, and their OpenAPI document. */
 import { Hono } from 'hono'
-import { writeJson } from '../../base/text/json-text.ts'
 import { unlessAborted } from '../../client/arguments.ts'
 import { shown } from '../../client/errors/error.ts'
+import { maybeCollectGarbage, messageMemory, workMemory } from '../memory-pool.ts'
 import type { RouteContext, RouteEnv } from '../route-context.ts'
 import { readInput } from './input.ts'
+import { Output } from './output.ts'
 import { notFound, ProblemError, problemOf, problemResponse, Refusal } from './problem.ts'
 import { basePath, type Route } from './route.ts'
 import { sections } from './sections.ts'
@@ -28,10 +29,10 @@ for (const [path, same] of Map.groupBy(routes, ({ endpoint }) => endpoint.path))
 }
 
 let document: object | undefined
-api.get(
-  documentPath,
-  async ({ env }) => json(document ??= (await import('./openapi.ts')).openApiDocument(sections, env.context.pathPrefix))
-)
+api.get(documentPath, async ({ env: { context } }) => {
+  document ??= (await import('./openapi.ts')).openApiDocument(sections, context.pathPrefix)
+  return json(context, document)
+})
 
 api.all(
   '*',
@@ -41,19 +42,23 @@ api.all(
 
 async function respond ({ endpoint, handle }: Route, context: RouteContext, request: Request): Promise<Response> {
   try {
-    const input = await readInput(endpoint, request)
+    const input = await readInput(endpoint, request, context)
     const result = await unlessAborted(context.signal, async () => await handle(context, input as never, request))
     if (result instanceof Response) return result
-    return endpoint.response === undefined ? new Response(null, { status: 204 }) : json(result)
+    return endpoint.response === undefined ? new Response(null, { status: 204 }) : json(context, result)
   } catch (error) {
     if (error instanceof ProblemError) return problemResponse(error.problem)
     const ended = new Refusal(503, 'CLOSED', 'the request was cancelled; a change may have taken effect')
     return problemResponse(problemOf(context.signal.aborted ? ended : error, endpoint.right))
+  } finally {
+    maybeCollectGarbage()
   }
 }
 
 /** Builds a JSON response. It ends with a newline, so that after curl the shell prompt starts on its own line. */
-const json = (value: unknown): Response =>
-  new Response(`${writeJson(value)}\n`, {
-    headers: { 'content-type': 'application/json', 'cache-control': 'no-store' }
-  })
+function json (context: RouteContext, value: unknown): Response {
+  const output = new Output().addJson(value).add('\n')
+  const pool = [messageMemory, workMemory].find(pool => pool.has(context))
+  pool?.keep(context, output.bytes)
+  return new Response(output.toBody(), { headers: { 'content-type': 'application/json', 'cache-control': 'no-store' } })
+}

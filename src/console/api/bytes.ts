@@ -4,6 +4,8 @@ import { bufferOf } from '../../base/buffers.ts'
 import { parseExactly } from '../../base/text/exact-json.ts'
 import { type JsonPath, JsonText } from '../../base/text/json-text.ts'
 import type { Content } from '../../schemas/wire.ts'
+import { heapBytes } from '../memory-pool.ts'
+import { characterStart, LongText } from './output.ts'
 import { invalid } from './problem.ts'
 import type { Bytes, BytesIn } from './schemas/common.ts'
 
@@ -12,17 +14,43 @@ export interface Showing {
   readonly truncate?: number | undefined
 }
 
+/** Up to this length, bytes become a string at once. */
+const stringBytesMax = 64 * 1024
+/** The size of an ordinary message, which any topic accepts by default. */
+export const shortBytesMax = 2 ** 20
+
+/** The result must be written with an `Output`, because a {@link LongText} stands in for a long string. */
 export function showBytes (bytes: Uint8Array, { as, truncate = Infinity }: Showing): Bytes {
   const size = bytes.length
   const isText = as !== 'base64' && isUtf8(bytes)
-  let end = Math.min(size, truncate)
-  // Move the cut back to a UTF-8 character boundary, so that truncated text stays valid.
-  if (isText) { while (end < size && (bytes[end]! & 0xc0) === 0x80) end-- }
+  const end = isText ? characterStart(bytes, Math.min(size, truncate)) : Math.min(size, truncate)
   const facts = end < size ? { size, truncated: true } as const : { size }
-  if (!isText) return { base64: bufferOf(bytes).toString('base64', 0, end), ...facts }
-  const text = bufferOf(bytes).toString('utf8', 0, end)
-  const isJson = as === 'json' && end === size && jsonIn(text) !== undefined
-  return { ...isJson ? { json: new JsonText(text) } : { text }, ...facts }
+  const stringOf = (encoding: 'utf8' | 'base64'): string =>
+    end > stringBytesMax
+      ? new LongText(bytes.subarray(0, end), encoding) as unknown as string
+      : bufferOf(bytes).toString(encoding, 0, end)
+  if (!isText) return { base64: stringOf('base64'), ...facts }
+  const text = as === 'json' && end === size && canParse(bytes) ? bufferOf(bytes).toString() : undefined
+  const isJson = text !== undefined && jsonIn(text) !== undefined
+  return { ...isJson ? { json: new JsonText(text) } : { text: stringOf('utf8') }, ...facts }
+}
+
+export const jsonLimits = { bytes: Math.max(4 * 2 ** 20, heapBytes / 50), containers: 2 ** 19, values: 2 ** 21 }
+
+/** Whether JSON is small enough to parse. Even an empty object or list takes about 60 bytes of memory. */
+export function canParse (json: Uint8Array): boolean {
+  if (json.length <= shortBytesMax) return true
+  if (json.length > jsonLimits.bytes) return false
+  let [containers, values, isInString] = [0, 0, false]
+  for (let at = 0; at < json.length; at++) {
+    const character = String.fromCharCode(json[at]!)
+    if (character === '"') isInString = !isInString
+    else if (character === '\\') at++
+    else if (isInString) continue
+    else if (character === ',') values++
+    else if (character === '{' || character === '[') containers++
+  }
+  return containers <= jsonLimits.containers && values <= jsonLimits.values
 }
 
 /** The maximum JSON nesting depth. Deeper JSON could overflow the stack of this server or of the client. */
@@ -44,6 +72,9 @@ export function jsonIn (text: string, { mayBeDeep = false } = {}): { json: unkno
 export const sizeOf = ({ key, value, headers }: Content): number =>
   headers.reduce((sum, { key, value }) => sum + key.length + (value?.length ?? 0) + overheadBytes, overheadBytes) +
   (key?.length ?? 0) + (value?.length ?? 0)
+
+/** A page ends once it has this much, and shows only the beginning of a message that is larger by itself. */
+export const pageBytesMax = 4 * 2 ** 20
 
 /** Roughly the memory of a message or header without its bytes. */
 const overheadBytes = 200

@@ -5,7 +5,8 @@ import type { Decoder } from '../../schemas/decoder.ts'
 import type { Decoding } from '../../schemas/schema.ts'
 import { type Content, frameOf, type Part } from '../../schemas/wire.ts'
 import type { RouteContext } from '../route-context.ts'
-import { showBytes, type Showing } from './bytes.ts'
+import { maybeCollectGarbage } from '../memory-pool.ts'
+import { pageBytesMax, shortBytesMax, showBytes, type Showing } from './bytes.ts'
 import type { Payload } from './schemas/common.ts'
 
 /** After running for this long, a request yields to the event loop so that others can run. */
@@ -41,6 +42,7 @@ export class Contents {
   async decode (content: Content, part: Part): Promise<Decoding | undefined> {
     const frame = this.decodes ? frameOf(content, part) : undefined
     if (frame === undefined) return undefined
+    if (frame.rest.length > decodedBytesMax) return { error: 'the message is too large to decode' }
     await this.maybeYield()
     this.#decoder ??= (await import('./registry.ts')).openDecoder(this.#context, this.#topic, this.#waitMs)
     return await this.#decoder.decode(frame, part)
@@ -49,16 +51,34 @@ export class Contents {
   async maybeYield (): Promise<void> {
     if (systemClock.monotonicMs() < this.#sliceEndMs) return
     await setImmediate()
+    maybeCollectGarbage()
     this.#context.signal.throwIfAborted()
     this.#sliceEndMs = systemClock.monotonicMs() + sliceMs
   }
 
-  async show (content: Content) {
-    const plain = (bytes: Uint8Array | null): Payload | null => bytes && showBytes(bytes, this.#showing)
+  /** @param isWhole  whether even a message that is larger than a page is shown in full */
+  async show (content: Content, { isWhole = false } = {}) {
     const { key, value, headers } = content
+    const parts = [key, value, ...headers.map(({ value }) => value)]
+    const { as, truncate = Infinity } = this.#showing
+    const isCut = !isWhole && parts.reduce((sum, part) => sum + Math.min(part?.length ?? 0, truncate), 0) > pageBytesMax
+    let left = pageBytesMax
+    const plain = (bytes: Uint8Array | null): Payload | null => {
+      const shown = isCut ? Math.min(truncate, shortBytesMax, left, bytes?.length ?? 0) : truncate
+      if (isCut) left -= shown
+      return bytes && showBytes(bytes, { as, truncate: shown })
+    }
+    const payload = async (part: Part): Promise<Payload | null> => {
+      const bytes = plain(content[part])
+      if (frameOf(content, part) === undefined) return bytes
+      return {
+        ...bytes!,
+        ...await this.#showDecoded(content, part, isCut ? Math.min(truncate, shortBytesMax) : truncate)
+      }
+    }
     return {
-      key: frameOf(content, 'key') === undefined ? plain(key) : await this.#showDecoded(content, 'key'),
-      value: frameOf(content, 'value') === undefined ? plain(value) : await this.#showDecoded(content, 'value'),
+      key: await payload('key'),
+      value: await payload('value'),
       headers: headers.map(({ key, value }) => ({ name: key, value: plain(value) }))
     }
   }
@@ -68,16 +88,14 @@ export class Contents {
     this.#decodedBytes = 0
   }
 
-  async #showDecoded (content: Content, part: Part): Promise<Payload> {
-    const { as, truncate = Infinity } = this.#showing
-    const bytes = showBytes(content[part]!, this.#showing)
+  async #showDecoded (content: Content, part: Part, truncate: number): Promise<Partial<Payload>> {
     if (this.#decodedBytes >= decodedBytesMax) {
-      return { ...bytes, decodeError: 'the response is too large; ask for fewer messages' }
+      return { decodeError: 'the response is too large; ask for fewer messages' }
     }
     const { json, error, schema } = await this.decode(content, part) ?? {}
-    if (json === undefined) return { ...bytes, schema, decodeError: error }
-    const decoded = showBytes(Buffer.from(json), { as: as === 'json' ? as : 'text', truncate })
+    if (json === undefined) return { schema, decodeError: error }
+    const decoded = showBytes(Buffer.from(json), { as: this.#showing.as === 'json' ? 'json' : 'text', truncate })
     this.#decodedBytes += Math.min(decoded.size, truncate)
-    return { ...bytes, schema, decoded }
+    return { schema, decoded }
   }
 }

@@ -4,12 +4,17 @@ import { bufferOf } from '../../base/buffers.ts'
 import { parseKeeping } from '../../base/text/json-text.ts'
 import { suggestion } from '../../base/text/nearest.ts'
 import { shown } from '../../client/errors/error.ts'
-import { isTypedJson } from './bytes.ts'
+import { type Holder, maybeCollectGarbage, workMemory } from '../memory-pool.ts'
+import { canParse, isTypedJson, jsonLimits } from './bytes.ts'
 import { invalid, Refusal } from './problem.ts'
 import { type Endpoint, type Fields, nameOf } from './schemas/endpoint.ts'
 
+/** A body takes about this many times its size while its request runs. A small one is not counted. */
+const growth = { bytes: 3, json: 16 }
+const smallBodyBytes = 4096
+
 /** @throws Refusal */
-export async function readInput (endpoint: Endpoint, request: Request): Promise<object> {
+export async function readInput (endpoint: Endpoint, request: Request, holder: Holder): Promise<object> {
   const { pathname, search } = new URL(request.url)
   const { params = {}, query = {}, body } = endpoint
   const input = {
@@ -17,6 +22,10 @@ export async function readInput (endpoint: Endpoint, request: Request): Promise<
     query: fromTexts('query', query, queryTexts(search))
   }
   const bytes = new Uint8Array(await request.arrayBuffer())
+  if (bytes.length > smallBodyBytes) {
+    await workMemory.reserve(holder, bytes.length * (body === 'bytes' ? growth.bytes : growth.json))
+    maybeCollectGarbage()
+  }
   if (body === undefined) {
     // Other fields of a needless body do no harm, but a caller that asks for a preview must not get the change.
     if (!/"dryRun"\s*:\s*true/.test(bufferOf(bytes).toString('latin1'))) return input
@@ -80,6 +89,9 @@ function converted ({ type }: Typed, text: string): unknown {
 
 function jsonOf (bytes: Uint8Array, contentType: string | null): unknown {
   const text = textOf(bytes, contentType)
+  if (!canParse(Buffer.from(text))) {
+    throw new Refusal(413, 'REQUEST_TOO_LARGE', `a body has at most ${jsonLimits.containers} objects and lists`)
+  }
   try {
     return text.trim() === '' ? {} : parseKeeping(text, isTypedJson)
   } catch (error) {

@@ -15,6 +15,11 @@ import { Icon } from './icon.tsx'
 export const excerptBytes = 300
 export const shownMax = 100_000
 
+/** Whether the API has returned all of a message. It truncates a very large one, and leaves out its last headers. */
+export const isWhole = ({ key, value, headers }: Message): boolean =>
+  headers[0]?.name !== 'ringmq-omitted-headers' &&
+  ![key, value, ...headers.map(header => header.value)].some(bytes => bytes?.truncated)
+
 /** Shows the start of a key, value or job body on one line, for a table cell. */
 export function Excerpt ({ bytes }: { bytes: Payload | null }): VNode {
   if (bytes?.decoded !== undefined) return <Excerpt bytes={bytes.decoded} />
@@ -91,7 +96,7 @@ export function BytesView (
     </Code>
     {((view === 'hex' ? bytes : bytes.decoded ?? bytes).truncated ||
       (view === 'hex' ? bytes.size : text.length) > shownMax) &&
-      <p class='muted'>Only the beginning is shown.</p>}
+      <p class='muted'>Only the beginning is shown.{download && ' The download has all of it.'}</p>}
   </div>
 }
 

@@ -130,6 +130,14 @@ function Drawer ({ box, id }: { box: DeadLetterBox, id: string }): VNode {
     api('GET /dead-letters/:topic/:group/letters', { topic: box.topic, group: box.group, query: { ids: [id] } }),
     { isConstant: true }
   )
+  const [partition = 0, offset = 0] = id.split('-').map(Number)
+  const download = (part: 'key' | 'value') =>
+    api('GET /topics/:topic/partitions/:partition/messages/:offset/:part', {
+      topic: box.deadLetterTopic,
+      partition,
+      offset,
+      part
+    })
   return <Dialog kind='drawer' title={`Dead letter ${id}`} onClose={() => change({ letter: undefined })}>
     <div class='body'>
       <Loaded from={found}>
@@ -150,8 +158,8 @@ function Drawer ({ box, id }: { box: DeadLetterBox, id: string }): VNode {
                     Offset {letter.offset} of partition {letter.partition}
                   </a>
                 }} />
-              <BytesView label='Value' bytes={letter.value} />
-              <BytesView label='Key' bytes={letter.key} />
+              <BytesView label='Value' bytes={letter.value} download={download('value')} />
+              <BytesView label='Key' bytes={letter.key} download={download('key')} />
               <Headers headers={letter.headers} />
             </>}
       </Loaded>

@@ -8,7 +8,9 @@ import type { DeadLetter } from '../../../client/retries/failed-message.ts'
 import { findDeadLetters } from '../../../client/retries/find-dead-letters.ts'
 import { type RetryNames, retryNames, retryOf } from '../../../client/retries/retry-names.ts'
 import { contentOf, keyTest } from '../../../schemas/wire.ts'
+import { messageMemory, unpackedBytesMax } from '../../memory-pool.ts'
 import type { RouteContext } from '../../route-context.ts'
+import { pageBytesMax, sizeOf } from '../bytes.ts'
 import { Contents } from '../contents.ts'
 import { chunksOf, cursorOf, keyIn, padded, pageOf } from '../paging.ts'
 import { invalid, notFound, problemOf } from '../problem.ts'
@@ -22,15 +24,17 @@ import { largest, Survey } from '../survey/survey.ts'
 /** The time limit for counting dead letters, which reads them all. Partial counts are marked as incomplete. */
 const countingMs = 5000
 const patternsMax = 100
-const pageBytesMax = 4 * 2 ** 20
+/** Each count may hold a decompressed batch. */
+const countsAtOnce = 2
 
 export const deadLetterRoutes = [
   route(schemas.listBoxes, async (context, { query }) => {
     const survey = new Survey(context)
     const page = pageOf(await findDeadLetters(context.cluster), retryOf, query)
     const items: schemas.DeadLetterBox[] = []
+    await messageMemory.reserve(context, Math.min(page.items.length, countsAtOnce) * unpackedBytesMax)
     const timeout = timeoutSignal(countingMs)
-    for (const some of chunksOf(page.items, 8)) {
+    for (const some of chunksOf(page.items, countsAtOnce)) {
       items.push(...(await Promise.all(some.map(async names => await count(survey, names, timeout)))).flat())
     }
     return { ...page, items, total: page.total - page.items.length + items.length, incomplete: survey.gaps }
@@ -38,6 +42,7 @@ export const deadLetterRoutes = [
 
   route(schemas.getBox, async (context, { params }) => {
     const survey = new Survey(context)
+    await messageMemory.reserve(context, unpackedBytesMax)
     const [box] = await count(survey, await find(context, params), timeoutSignal(countingMs))
     if (box === undefined) throw notFound('the dead letters can no longer be read')
     return { ...box, incomplete: survey.gaps }
@@ -50,13 +55,17 @@ export const deadLetterRoutes = [
     // Dead letters from different partitions arrive unsorted, so read them all to find the first ones after the cursor.
     const page: Array<{ key: string, bytes: number, letter: schemas.DeadLetter }> = []
     let [beyond, pageBytes] = ['z', 0]
+    await messageMemory.reserve(context, unpackedBytesMax)
     for await (const letter of new DeadLetterBox(context.parts, await find(context, params)).letters(context.signal)) {
       const key = letter.id.split('-').map(part => padded(Number(part))).reverse().join()
       if (key <= after || key >= beyond || !await isChosen(letter)) continue
+      await contents.maybeYield()
       const item = await show(letter, contents)
       contents.release()
-      const bytes = [item.value, item.value?.decoded, item.key?.decoded]
-        .reduce((sum, part) => sum + Math.min(part?.size ?? 0, query.truncate ?? Infinity), 0)
+      const bytes =
+        [item.key, item.value, item.key?.decoded, item.value?.decoded, ...item.headers.map(one => one.value)]
+          .reduce((sum, part) => sum + Math.min(part?.size ?? 0, query.truncate ?? Infinity), 0) +
+        sizeOf({ key: null, value: null, headers: item.headers.map(({ name }) => ({ key: name, value: null })) })
       page.splice(page.findLastIndex(other => other.key < key) + 1, 0, { key, bytes, letter: item })
       pageBytes += bytes
       while (page.length > query.limit || (pageBytes > pageBytesMax && page.length > 1)) {
@@ -75,6 +84,7 @@ export const deadLetterRoutes = [
     }
     const { isChosen, incomplete } = choice(filter, new Contents(context, params.topic, {}))
     const box = new DeadLetterBox(context.parts, await find(context, params))
+    await messageMemory.reserve(context, unpackedBytesMax)
     if (!dryRun) return { executed: true, count: await box.settle(params.action, isChosen, context.signal), incomplete }
     let count = 0
     for await (const letter of box.letters(context.signal)) if (await isChosen(letter)) count++

@@ -9,6 +9,7 @@ import { parseMessageId } from '../../../client/delayed/message-id.ts'
 import { ignoreDenial } from '../../../client/errors/broker-error.ts'
 import { shown } from '../../../client/errors/error.ts'
 import { listHalves } from '../../../client/half/half-list.ts'
+import { messageMemory, unpackedBytesMax } from '../../memory-pool.ts'
 import type { RouteContext } from '../../route-context.ts'
 import { Contents } from '../contents.ts'
 import { keyIn, padded, pageOf, takePage } from '../paging.ts'
@@ -46,6 +47,7 @@ export const delayedRoutes = [
   }),
 
   route(schemas.getDelayed, async (context, { params, query }) => {
+    await messageMemory.reserve(context, unpackedBytesMax)
     const [message, content] = splitContent(
       await context.client.delayedProducer().query(await nameIn(context, params, query))
     )
@@ -53,7 +55,11 @@ export const delayedRoutes = [
     if (message.state === 'unknown') {
       throw notFound(`there is no delayed message ${shown(params.id)}: ${history.at(-1)}`)
     }
-    return { ...show(message), ...content && await new Contents(context, params.topic, query).show(content), history }
+    return {
+      ...show(message),
+      ...content && await new Contents(context, params.topic, query).show(content, { isWhole: true }),
+      history
+    }
   }),
 
   route(schemas.cancelDelayed, async (context, { params, query }) => {

@@ -7,6 +7,7 @@ import { openStates } from '../../../client/admin/transaction-admin.ts'
 import { topicsOf } from '../../../client/cluster/topic-ids.ts'
 import { BrokerError } from '../../../client/errors/broker-error.ts'
 import { shown } from '../../../client/errors/error.ts'
+import { messageMemory, unpackedBytesMax } from '../../memory-pool.ts'
 import type { RouteContext } from '../../route-context.ts'
 import { pageOf } from '../paging.ts'
 import { conflict, invalid, notFound, type Refusal } from '../problem.ts'
@@ -97,6 +98,7 @@ export const groupRoutes = [
   route(schemas.skipMessage, async (context, { params: { group }, body: { deadLetter, ...message } }) => {
     await explainDenial(context, 'Read', 'group', group)
     if ((await findGroup(new Survey(context), group)).type !== 'share') throw wrongType(group, 'consumer')
+    await messageMemory.reserve(context, unpackedBytesMax)
     return await context.client.admin().skipMessage(group, message, { deadLetter })
   }),
 

@@ -4,6 +4,7 @@ import { flattenFlow, type FlowNode } from '../../../client/jobs/flow-tree.ts'
 import { timeoutSignal } from '../../../base/host/real-timers.ts'
 import type { NewJob } from '../../../client/jobs/job-client.ts'
 import type { JobStatus } from '../../../client/jobs/job-status.ts'
+import { messageMemory, unpackedBytesMax } from '../../memory-pool.ts'
 import type { RouteContext } from '../../route-context.ts'
 import { attachment, bytesFrom, showBytes, type Showing } from '../bytes.ts'
 import { invalid, notFound } from '../problem.ts'
@@ -25,6 +26,7 @@ export const jobResultRoutes = [
   route(schemas.listChildren, async (context, { params: { id }, query }) => {
     const after = Number(query.cursor ?? 0)
     if (!Number.isSafeInteger(after) || after < 0) throw invalid('cursor is not that of a previous page')
+    await messageMemory.reserve(context, unpackedBytesMax)
     await requireStatus(context, id)
     const { jobs, hasMore } = await context.jobs.childrenPage(id, after, query.limit)
     const cursor = hasMore ? String(jobs.at(-1)!.id) : null

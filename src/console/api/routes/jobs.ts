@@ -6,6 +6,7 @@ import { cryptoRandom, uint53 } from '../../../base/prng.ts'
 import { shown } from '../../../client/errors/error.ts'
 import type { ClaimedJob, SeenJob, TubeCounts } from '../../../client/jobs/job-client.ts'
 import { searchSteps } from '../../../client/jobs/search-steps.ts'
+import { messageMemory, unpackedBytesMax, workMemory } from '../../memory-pool.ts'
 import type { RouteContext } from '../../route-context.ts'
 import { attachment, showBytes, type Showing } from '../bytes.ts'
 import { pageOf } from '../paging.ts'
@@ -35,6 +36,8 @@ const actions = {
 /** The job states that are listed if the request names none. Those that need attention come first. */
 const unfinished = ['buried', 'failed', 'reserved', 'ready', 'delayed', 'blocked'] as const
 
+/** What a reservation is taken to need. Most jobs are far smaller than the largest, and workers must not wait long. */
+const reservationBytes = 4 * 2 ** 20
 const searchPage = { count: 100, stepsMax: 100 }
 
 export const jobRoutes = [
@@ -58,6 +61,7 @@ export const jobRoutes = [
     const tube = await findTube(context, params.tube)
     const states = (query.state === undefined ? unfinished : [query.state])
       .filter(state => tube !== undefined && tube[state] > 0)
+    await messageMemory.reserve(context, unpackedBytesMax)
     const jobs = await Promise.all(states.map(async state => await context.jobs.first(params.tube, state, query.limit)))
     const total = states.reduce((sum, state) => sum + tube![state], 0)
     return { items: jobs.flat().map(job => showJob(job, query)), total, incomplete: [] }
@@ -66,6 +70,7 @@ export const jobRoutes = [
   route(schemas.searchJobs, async (context, { params: { tube }, query }) => {
     await explainDenial(context, 'Read', 'tube', tube)
     if (!await hasQueue(context)) return { items: [], cursor: null, incomplete: [] }
+    await messageMemory.reserve(context, unpackedBytesMax)
     const { jobs, cursor = null } = await searchSteps(context.jobs, tube, query, searchPage)
     return { items: jobs.map(job => showJob(job, query)), cursor, incomplete: [] }
   }),
@@ -78,9 +83,17 @@ export const jobRoutes = [
     }
   ),
 
-  route(schemas.reserveJobs, async ({ jobs, signal }, { params, query }) => {
+  route(schemas.reserveJobs, async (context, { params, query }) => {
+    const { jobs, signal } = context
     const token = uint53(cryptoRandom) || 1
-    const claimed = await jobs.reserve([params.tube], { token, limit: query.limit, waitMs: query.wait, signal })
+    const reserve = async (waitMs: number) =>
+      await jobs.reserve([params.tube], { token, limit: query.limit, waitMs, signal })
+    await workMemory.reserve(context, reservationBytes)
+    let claimed = await reserve(0)
+    if (claimed.length === 0 && query.wait > 0) {
+      workMemory.keep(context, 0)
+      claimed = await reserve(query.wait)
+    }
     // If the HTTP client has disconnected, release the reserved jobs at once, without counting an attempt.
     if (signal.aborted && claimed.length > 0) {
       await jobs.finish(claimed.map(({ id }) => ({ id, token, to: 'ready', postpone: true, isUnstarted: true })))
@@ -109,10 +122,15 @@ export const jobRoutes = [
     await jobs.setLimits(tube, { ...limits, perMs: limits.rate === 0 ? 0 : per })
   }),
 
-  route(schemas.getJob, async (context, { params, query }) => showJob(await requireJob(context, params.id), query)),
+  route(schemas.getJob, async (context, { params, query }) => {
+    await messageMemory.reserve(context, unpackedBytesMax)
+    return showJob(await requireJob(context, params.id), query)
+  }),
 
   route(schemas.downloadJob, async (context, { params: { id } }) => {
+    await messageMemory.reserve(context, unpackedBytesMax)
     const { state, body } = await requireJob(context, id)
+    messageMemory.keep(context, body.buffer.byteLength)
     if (state === 'done') throw notFound(`job ${id} is done, and only its result is kept`)
     return attachment(body, 'application/octet-stream', `job-${id}.bin`)
   }),

@@ -4,6 +4,7 @@ import type { Isolation } from '../../../client/cluster/isolation.ts'
 import { conditionNames, conditionsProblem, partitionChoosers } from '../../../client/delayed/delay-conditions.ts'
 import type { SentMessage } from '../../../client/producer/message-to-send.ts'
 import { systemClock } from '../../../base/clock.ts'
+import { messageMemory } from '../../memory-pool.ts'
 import type { RouteContext } from '../../route-context.ts'
 import { attachment, headersFrom } from '../bytes.ts'
 import { Contents } from '../contents.ts'
@@ -64,6 +65,7 @@ export const messageRoutes = [
     const { topic, partition, offset, part } = params
     const bytes = (await find(context, params, query))[part]
     if (bytes === null) throw notFound(`the ${part} of this message is null`)
+    messageMemory.keep(context, bytes.buffer.byteLength)
     return attachment(bytes, 'application/octet-stream', `${topic}-${partition}-${offset}.${part}.bin`)
   })
 ]

@@ -11,6 +11,7 @@ import type { JobSchedule, ScheduledChild } from '../../../client/schedules/job-
 import { tickOf } from '../../../client/schedules/schedule-pages.ts'
 import type { Schedule, ScheduleTick } from '../../../client/schedules/schedule.ts'
 import { childTrees, scheduledFlow } from '../../../client/schedules/scheduled-flow.ts'
+import { messageMemory, unpackedBytesMax } from '../../memory-pool.ts'
 import type { RouteContext } from '../../route-context.ts'
 import { bytesFrom, headersFrom, showBytes } from '../bytes.ts'
 import { Contents } from '../contents.ts'
@@ -63,9 +64,10 @@ export const scheduleRoutes = [
   }),
 
   route(schemas.getTopicSchedule, async (context, { params, query }) => {
+    await messageMemory.reserve(context, unpackedBytesMax)
     const found = await context.client.delayedProducer().getSchedule({ ...params, partition: query.partition })
     if (found === undefined) throw notInTopic(params)
-    return { ...show(found), ...await new Contents(context, params.topic, query).show(found) }
+    return { ...show(found), ...await new Contents(context, params.topic, query).show(found, { isWhole: true }) }
   }),
 
   route(schemas.deleteTopicSchedule, async ({ client }, { params, query }) => {
@@ -100,6 +102,7 @@ export const scheduleRoutes = [
   }),
 
   route(schemas.getTubeSchedule, async (context, { params, query }) => {
+    await messageMemory.reserve(context, unpackedBytesMax)
     const { job, ...schedule } = await inTube(context, params, (name, tube) => context.jobs.schedules.find(name, tube))
     const { body, priority, ttrMs, key = null, keepMs = null, keepFailedMs = null, flow } = job
     const options = { priority, ttrMs, key, keepMs, keepFailedMs, onChildFailure: flow?.onChildFailure ?? null }

@@ -4,7 +4,7 @@ import { digitsOf } from '../../../base/text/exact-json.ts'
 import { shown } from '../../../client/errors/error.ts'
 import type { ReceivedMessage } from '../../../client/reader/fetched-messages.ts'
 import { keyTest, type Part } from '../../../schemas/wire.ts'
-import { jsonIn } from '../bytes.ts'
+import { canParse, jsonIn, jsonLimits } from '../bytes.ts'
 import { invalid } from '../problem.ts'
 
 export interface FilterQuery {
@@ -19,6 +19,8 @@ export interface Filter {
   /** Returns false if `matches` holds for no message in a batch. This is far cheaper than reading the messages. */
   mayMatch(records: Buffer): boolean
   matches(message: ReceivedMessage): boolean
+  /** Whether a message that does not match might, if it were small enough to examine. */
+  isTooLarge?(message: ReceivedMessage): boolean
   /** How a message whose bytes do not match may still match by the JSON of its decoded key or value. */
   readonly decoded?: Partial<Record<Part, (json: string) => boolean>>
 }
@@ -116,6 +118,10 @@ const inNanoseconds = (text: string): string =>
     (_, seconds, fraction = '') => `${seconds}.${fraction.padEnd(9, '0')}`
   )
 
+/** Long bytes are not examined, because that would copy them into the heap. */
+const mayHaveExponent = (bytes: Buffer): boolean =>
+  bytes.length > jsonLimits.bytes || /\d[eE][+-]?\d+\s*[,}\]]/.test(bytes.toString('latin1'))
+
 function withJson (condition: string): Filter {
   const text = condition.trim().replace(/^\$(?=[.[=!<>~\s])/, '')
   const steps = [...text.matchAll(step)]
@@ -133,7 +139,9 @@ function withJson (condition: string): Filter {
   const needle = /^(=|==|~)$/.test(operator) ? Buffer.from(wanted.at(-1)!) : undefined
   const mayMatch = (bytes: Buffer): boolean =>
     needle === undefined || bytes.includes(needle) || bytes.includes('\\') ||
-    (wanted.length > 1 && (!/^-?\d+$/.test(wanted[1]!) || /\d[eE][+-]?\d+\s*[,}\]]/.test(bytes.toString('latin1'))))
+    (wanted.length > 1 && (!/^-?\d+$/.test(wanted[1]!) || mayHaveExponent(bytes)))
+  // A schema's prefix begins with a byte that JSON cannot have, and a failed parse is slow.
+  const isCandidate = (value: Uint8Array): boolean => value[0]! >= 0x09 && mayMatch(bufferOf(value))
   const compareDecoded = (found: string): boolean => {
     if (operator === '~') return found.includes(literal)
     // A decimal is decoded as a string with all the digits of its scale, and "20.50" must equal 20.5.
@@ -143,9 +151,9 @@ function withJson (condition: string): Filter {
   return {
     mayMatch,
     decoded: { value: json => valuesAt(jsonIn(json, { mayBeDeep: true })?.json, path).some(compareDecoded) },
-    // A schema's prefix begins with a byte that JSON cannot have, and a failed parse is slow.
+    isTooLarge: ({ value }) => value !== null && !canParse(value) && isCandidate(value),
     matches: ({ value }) =>
-      value !== null && value[0]! >= 0x09 && mayMatch(bufferOf(value)) &&
+      value !== null && isCandidate(value) && canParse(value) &&
       valuesAt(jsonIn(bufferOf(value).toString())?.json, path).some(found => compare(found, wanted.at(-1)!))
   }
 }

@@ -3,19 +3,21 @@ import { bufferOf } from '../../../base/buffers.ts'
 import {
   batchesIn,
   type FetchedBatches,
-  limitUnpackedBytes,
+  limitReading,
   messagesIn,
   type ReceivedMessage
 } from '../../../client/reader/fetched-messages.ts'
 import { batchBytesOf, maxTimestampOf, nextOffsetOf } from '../../../record/record-batch.ts'
 import type { Decoding } from '../../../schemas/schema.ts'
 import { frameOf, mayHaveFrames, type Part } from '../../../schemas/wire.ts'
+import { unpackedBytesMax } from '../../memory-pool.ts'
+import { shortBytesMax } from '../bytes.ts'
 import type { Contents } from '../contents.ts'
 import type { Gap } from '../schemas/common.ts'
 import type { Message } from '../schemas/messages.ts'
 import type { Filter } from './filter.ts'
 
-limitUnpackedBytes(64 * 2 ** 20)
+limitReading({ unpackedBytesMax, headersMax: 20_000 })
 
 export interface Found extends ReceivedMessage {
   readonly partition: number
@@ -51,6 +53,7 @@ export const decodesFor = (filters: readonly Filter[], contents: Contents): bool
 export async function* searchBatches (fetched: FetchedBatches, matching: Matching): AsyncGenerator<SearchedBatch> {
   const { partition, offset, end, bytes } = fetched
   for (const at of batchesIn(bytes)) {
+    if (nextOffsetOf(bytes, at) <= offset) continue
     const one = { partition, offset, end, bytes: bytes.subarray(at, at + batchBytesOf(bytes, at)) }
     const batch: SearchedBatch = {
       matches: matchesIn(one, matching, bytes => (batch.bytes = bytes)),
@@ -84,6 +87,13 @@ async function* matchesIn (
       ? await matchesDecoded(message, batch.partition, matching)
       : filters.every(filter => filter.matches(message))
     if (isMatch) yield message
+    else if (
+      filters.some(one => one.isTooLarge?.(message)) &&
+      filters.every(one => one.isTooLarge?.(message) || one.matches(message))
+    ) {
+      const detail = `offset ${message.offset} of partition ${batch.partition} is too large to search as JSON`
+      onSkip({ code: 'MESSAGE_TOO_LARGE', detail, offsets: 1 })
+    }
   }
 }
 
@@ -110,9 +120,10 @@ async function matchesDecoded (message: ReceivedMessage, partition: number, matc
   return false
 }
 
-/** Copies a message, so that its batch can be freed. */
+/** Copies a message, so that its batch can be freed. A part that makes up most of a large batch stays in it. */
 export function kept (partition: number, { offset, timestamp, key, value, headers }: ReceivedMessage): Found {
-  const copy = (bytes: Uint8Array | null): Uint8Array | null => bytes && Buffer.from(bytes)
+  const copy = (bytes: Uint8Array | null): Uint8Array | null =>
+    bytes && (bytes.length > Math.max(shortBytesMax, bytes.buffer.byteLength / 2) ? bytes : Buffer.from(bytes))
   return {
     partition,
     offset,
@@ -123,7 +134,7 @@ export function kept (partition: number, { offset, timestamp, key, value, header
   }
 }
 
-export async function showMessage (found: Found, contents: Contents): Promise<Message> {
+export async function showMessage (found: Found, contents: Contents, options?: { isWhole: boolean }): Promise<Message> {
   const { partition, offset, timestamp } = found
-  return { partition, offset, timestamp, ...await contents.show(found) }
+  return { partition, offset, timestamp, ...await contents.show(found, options) }
 }

@@ -69,6 +69,13 @@ export class PartitionScan {
     return this.#matches.pop()!
   }
 
+  /** Drops the matches that `take` has not returned. The next step finds them again. */
+  rewind (): void {
+    if (this.#context.isBackwards) this.#end = this.position
+    else this.#start = this.position
+    this.#matches = []
+  }
+
   /** Searches some more offsets, and keeps at most `limit` matches. All earlier matches must have been taken. */
   async step (limit: number): Promise<void> {
     await (this.#context.isBackwards ? this.#stepBack(limit) : this.#stepOn(limit))

@@ -8,7 +8,8 @@ import { fetchPartition } from '../../../client/cluster/wire.ts'
 import { BrokerError, checkTopic, isDenial, lookupFailure } from '../../../client/errors/broker-error.ts'
 import { endOf } from '../../../client/reader/topic-reader.ts'
 import type { RouteContext } from '../../route-context.ts'
-import { type Showing, sizeOf } from '../bytes.ts'
+import { messageMemory, unpackedBytesMax } from '../../memory-pool.ts'
+import { pageBytesMax, type Showing, sizeOf } from '../bytes.ts'
 import { Contents } from '../contents.ts'
 import { invalid } from '../problem.ts'
 import type { Gap } from '../schemas/common.ts'
@@ -37,7 +38,8 @@ export interface SearchQuery extends FilterQuery, Partial<Showing> {
 
 export type Page = Omit<SearchResult, 'items'> & { readonly items: readonly Found[] }
 
-const budget = { ms: 5000, bytes: 256 * 2 ** 20, heldBytes: 16 * 2 ** 20, pageBytes: 4 * 2 ** 20 }
+/** `contendedMs` applies while other requests wait for the memory that a search holds. */
+const budget = { ms: 5000, contendedMs: 1000, bytes: 256 * 2 ** 20, heldBytes: 16 * 2 ** 20 }
 
 export class Search {
   readonly topic: TopicInfo
@@ -126,15 +128,26 @@ export class Search {
     return new Map([...this.#unread, ...this.#scans.map(({ partition, position }) => [partition, position] as const)])
   }
 
-  /** Returns the next page of matches. The limits on time and bytes apply to each call separately. */
-  async page (limit: number): Promise<Page> {
+  /** The size of the matches that are found, but belong to later pages. */
+  get heldBytes (): number {
+    return this.#scans.reduce((sum, scan) => sum + scan.heldBytes, 0)
+  }
+
+  /**
+   * Returns the next page of matches. The limits on time and bytes apply to each call separately.
+   * @param onMatch  gets each match, and returns false to end the page after it
+   * @param waitMs  how long the call may wait for memory
+   */
+  async page (limit: number, onMatch?: (found: Found) => Promise<boolean>, waitMs?: number): Promise<Page> {
+    const onWait = (): void => this.#scans.forEach(scan => scan.rewind())
+    await messageMemory.reserve(this.#survey.context, unpackedBytesMax, { waitMs, onWait })
     const [startedMs, before] = [systemClock.monotonicMs(), this.positions]
     const items: Found[] = []
     let pageBytes = 0
-    let heldBytes = this.#scans.reduce((sum, scan) => sum + scan.heldBytes, 0)
+    let { heldBytes } = this
     let spent: 'time' | 'bytes' | undefined
     this.#context.bytes = 0
-    while (items.length < limit && pageBytes < budget.pageBytes) {
+    while (items.length < limit && pageBytes < pageBytesMax) {
       // Once the time or byte limit is reached, return the matches that are already found. A partition that is not
       // fully searched may still hold an earlier match.
       const scan = this.#next(spent !== undefined)
@@ -142,13 +155,19 @@ export class Search {
       if (scan.hasMatch) {
         items.push(scan.take())
         pageBytes += sizeOf(items.at(-1)!)
+        if (await onMatch?.(items.at(-1)!) === false) break
         continue
       }
+      await this.#context.contents.maybeYield()
       await scan.step(limit - items.length)
       this.#survey.context.signal.throwIfAborted()
       heldBytes += scan.heldBytes
+      // A page that gave way without any progress would be repeated for ever.
+      const givesWay = messageMemory.hasWaiters && scan.position !== before.get(scan.partition)
       if (this.#context.bytes >= budget.bytes || heldBytes - pageBytes >= budget.heldBytes) spent = 'bytes'
-      else if (systemClock.monotonicMs() - startedMs >= budget.ms) spent = 'time'
+      else if (systemClock.monotonicMs() - startedMs >= (givesWay ? budget.contendedMs : budget.ms)) {
+        spent = 'time'
+      }
     }
     const covered = this.#scans.map(({ partition, position }) => {
       const began = before.get(partition)!
@@ -227,6 +246,7 @@ export async function searchOrWait (
     const page = { ...found, items, incomplete: [...passed.values(), ...found.incomplete] }
     const { positions } = search
     if (!canWait || items.length > 0 || !page.done || waiting.aborted) return { page, positions }
+    messageMemory.keep(context, 0)
     const batches = arrivals(context.cluster, name, positions, waiting, query)
     const { done } = await batches.next()
     await batches.return(undefined)

@@ -26,7 +26,7 @@ export const consoleLimits = {
 /** Caps the console's heap. It shares the broker's container, so it must fail before the kernel OOM-kills both. */
 function nodeFlags (memoryBytes: number): string[] {
   const heapMib = Math.min(384, Math.max(96, Math.floor(memoryBytes / 4 / 2 ** 20)))
-  return [`--max-old-space-size=${heapMib}`, '--max-semi-space-size=8', '--v8-pool-size=1']
+  return [`--max-old-space-size=${heapMib}`, '--max-semi-space-size=8', '--v8-pool-size=1', '--expose-gc']
 }
 
 export interface ConsoleProcessOptions extends Pick<ConsoleStart, 'registry'> {
@@ -96,7 +96,8 @@ export class ConsoleProcess {
       const { execArgv, env } = processFlags(this.#withPreloads)
       child = fork(entry, [], {
         execArgv: [...execArgv, ...nodeFlags(memoryBytes)],
-        env,
+        // With a fixed threshold, glibc returns large buffers to the system instead of keeping them for reuse.
+        env: { MALLOC_MMAP_THRESHOLD_: String(256 * 1024), ...env },
         stdio: ['ignore', 'ignore', 'inherit', 'ipc']
       })
     } catch (error) {

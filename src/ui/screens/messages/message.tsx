@@ -3,7 +3,7 @@ import type { VNode } from 'preact'
 import { useState } from 'preact/hooks'
 import { Opener } from '../../components/action.tsx'
 import { Facts, Segments } from '../../components/basics.tsx'
-import { BytesView, Headers } from '../../components/bytes.tsx'
+import { BytesView, Headers, isWhole } from '../../components/bytes.tsx'
 import { Command } from '../../components/code.tsx'
 import { closeDialog, Dialog } from '../../components/dialog.tsx'
 import { Loaded } from '../../components/page.tsx'
@@ -43,7 +43,9 @@ export function MessageDrawer ({ topic, position }: { topic: string, position: s
       </Loaded>
     </div>
     {loaded.data && <footer>
-      <Opener icon='redo' dialog={<Resend topic={topic} message={loaded.data} />}>Resend</Opener>
+      {isWhole(loaded.data)
+        ? <Opener icon='redo' dialog={<Resend topic={topic} message={loaded.data} />}>Resend</Opener>
+        : <p class='muted'>This message is too large to resend here.</p>}
     </footer>}
   </Dialog>
 }
