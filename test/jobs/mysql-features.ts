@@ -1,4 +1,4 @@
-/** Tests results, flows and schedules on a MariaDB that the caller has started. */
+/** Tests results, flows and schedules on a MariaDB or MySQL that the caller has started. */
 import type { Test } from 'tap'
 import { timingOf } from '../../src/client/schedule-timing.ts'
 import { resultsBytesMax, resultsMax } from '../../src/jobs/storage/bounds.ts'
@@ -120,7 +120,7 @@ export function mysqlFeatures (t: Test, server: MySQLServer): void {
     const detour = await Detour.open(t, server)
     const storage = await open(t, detour.url)
     const lose = async (call: () => Promise<unknown>): Promise<void> => {
-      await Promise.all([detour.loseResponseTo('COMMIT'), t.rejects(call(), { code: 'UNAVAILABLE' })])
+      await Promise.all([detour.loseResponseTo('COMMIT'), call()])
     }
     await lose(async () => await storage.putFlow(pair, 'fail'))
     const root = await storage.putFlow(pair, 'fail')
@@ -207,10 +207,10 @@ export function mysqlFeatures (t: Test, server: MySQLServer): void {
     const { run } = MySQLConnection.prototype
     MySQLConnection.prototype.run = async function (sql, values) {
       const result = await run.call(this, sql, values)
-      if (sql === 'COMMIT') throw Object.assign(new Error('Got error 1 during COMMIT'), { errno: 1180 })
+      if (sql.endsWith('COMMIT')) throw Object.assign(new Error('Got error 1 during COMMIT'), { errno: 1180 })
       return result
     }
-    await Promise.all([1, 2].map(() => t.rejects(storage.put([newJob('a')]), { code: 'UNAVAILABLE' })))
+    await Promise.all([1, 2].map(() => storage.put([newJob('a')])))
     t.match((await storage.counts()).get('a'), { ready: 2 })
   })
 

@@ -5,6 +5,7 @@ import { createInterface } from 'node:readline'
 import t, { type Test } from 'tap'
 import type { RingMQError } from '../../src/client/errors/error.ts'
 import { JobQueue } from '../../src/jobs/job-queue.ts'
+import { MySQLConnection } from '../../src/jobs/mysql/connection.ts'
 import { MySQLStorage } from '../../src/jobs/mysql/storage.ts'
 import type { StoredJob } from '../../src/jobs/storage/storage.ts'
 import { OutageProxy } from '../client/outage-kit.ts'
@@ -12,7 +13,7 @@ import { until } from '../until.ts'
 import { conformance } from './conformance.ts'
 import { claim, newJob } from './kit.ts'
 import { mysqlFeatures } from './mysql-features.ts'
-import { Detour, MySQLServer, withoutMySQL } from './mysql-server.ts'
+import { Detour, MySQLServer, usualProduct, withoutMySQL } from './mysql-server.ts'
 import { releasedSchedules } from './released-schedules.ts'
 
 // A busy machine is no failure.
@@ -27,7 +28,7 @@ async function open (t: Test, url: string, prefix: string): Promise<MySQLStorage
   return storage
 }
 
-t.test('MariaDB', options, async t => {
+t.test(usualProduct, options, async t => {
   const server = await MySQLServer.start(t)
   let subjects = 0
   conformance(t, async t => {
@@ -42,9 +43,45 @@ t.test('MariaDB', options, async t => {
   releasedSchedules(t, library => new library.MySQLStorage({ url: server.url, prefix: 'schedules' }))
   mysqlFeatures(t, server)
 
-  t.test('the answer to a commit gets lost: the caller hears that nobody knows, and nothing is done twice', async t => {
+  t.test('the response to a commit is lost: the call gets its result, and a claim no job that has expired', async t => {
     const detour = await Detour.open(t, server)
-    const storage = await open(t, detour.url, 'lost')
+    const storage = await open(t, detour.url, 'receipts')
+    const lose = async <T>(call: Promise<T>): Promise<T> =>
+      (await Promise.all([call, detour.loseResponseTo('; COMMIT')]))[0]
+    t.strictSame(await lose(storage.put([newJob('a')])), [1])
+    t.strictSame(await lose(storage.put([newJob('a', { ttrMs: 1 }), newJob('b')])), [2, 3])
+    const jobs = await lose(storage.claim(['a'], 2, 'token'))
+    t.strictSame(jobs.map(({ id }) => id), [1])
+    t.equal(await lose(storage.finish(jobs[0]!, 'token', { to: 'deleted' })), true)
+    t.equal(await lose(storage.finish(jobs[0]!, 'token', { to: 'deleted' })), false)
+
+    await server.database.run('UPDATE receipts_receipts SET expires_ms = 0')
+    await open(t, server.url, 'receipts')
+    t.same(await server.database.rows('SELECT name FROM receipts_receipts'), [], 'old receipts are removed')
+  })
+
+  t.test('a put that arrives after its repetition stores nothing', async t => {
+    const detour = await Detour.open(t, server)
+    const storage = await open(t, detour.url, 'overtaken')
+    const cutting = detour.cutBefore('; COMMIT')
+    // Some clusters cannot end another session.
+    t.capture(MySQLConnection.prototype, 'endSessionOf', async () => {})
+    const ids = await storage.put([newJob('a')])
+    t.match(await (await cutting)(), /out of range/)
+    t.same((await storage.claim(['a'], 9, 'token')).map(({ id }) => id), ids)
+  })
+
+  t.test('without receipts, a call whose commit gets no response fails, and nothing is done twice', async t => {
+    await server.database.run('CREATE DATABASE strict')
+    await open(t, server.url.replace('/test?', '/strict?'), 'lost')
+    await server.database.run('CREATE USER limited_lost@localhost')
+    for (const table of ['jobs', 'about', 'pauses', 'debounces']) {
+      await server.database.run(`GRANT ALL ON strict.lost_${table} TO limited_lost@localhost`)
+    }
+    const detour = await Detour.open(t, server)
+    const warnings = t.capture(process, 'emitWarning', () => {})
+    const storage = await open(t, detour.url.replace('root', 'limited_lost').replace('/test', '/strict'), 'lost')
+    t.match(warnings(), [{ args: [/until this user can write the table `lost_receipts`/] }])
     const unknown = { code: 'UNAVAILABLE', canRetry: true }
 
     let lost = detour.loseResponseTo('INSERT')
@@ -63,7 +100,7 @@ t.test('MariaDB', options, async t => {
     t.match(await storage.counts(), new Map([['a', { ready: 2, reserved: 1 }]]))
     const [job] = await storage.claim(['a'], 1, 'token')
     t.match(job, { id: 2 })
-    await server.age('lost', 60_001)
+    await server.age('strict.lost', 60_001)
     t.match(await claim(storage, ['a'], 1, 'next'), [{ id: 1, attempts: 2 }], 'its TTR is over')
 
     const [third] = await storage.claim(['a'], 1, 'third')
@@ -255,7 +292,7 @@ t.test('MariaDB', options, async t => {
     })
     await t.rejects(new MySQLStorage({ url: server.url, ssl: {} }).open(), {
       canRetry: false,
-      message: /does not support secure connection/
+      message: /does not support secure connection|self-signed certificate/
     })
     for (const url of ['127.0.0.1', 'mysql://127.0.0.1', 'redis://127.0.0.1/jobs']) {
       t.throws(() => new MySQLStorage({ url }), { code: 'INVALID_ARGUMENT' })

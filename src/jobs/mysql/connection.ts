@@ -5,8 +5,9 @@
 import { systemClock } from '../../base/clock.ts'
 import { realTimers } from '../../base/host/real-timers.ts'
 import { cryptoRandom, uuidHex } from '../../base/prng.ts'
-import { startDeadline } from '../../client/deadlines.ts'
+import { silenceMsOf, startDeadline } from '../../client/deadlines.ts'
 import { RingMQError } from '../../client/errors/error.ts'
+import { uploadMsOf } from '../storage/slow-uploads.ts'
 
 /** Text is passed as bytes, so that no character set or SQL mode of the server can change it. */
 export type Value = number | Buffer | null | readonly Value[]
@@ -40,7 +41,8 @@ type Done = (error: Error | null, result?: unknown) => void
  * The part of mysql2 that this module uses. Users install mysql2 themselves, so other storages must not need its types.
  */
 interface Driver {
-  readonly stream: { destroy(): void, unref(): void }
+  readonly config: { allowPublicKeyRetrieval?: boolean }
+  readonly stream: { readonly bytesRead: number, readonly bytesWritten: number, destroy(): void, unref(): void }
   on(event: 'error', listener: (error: Error) => void): void
   connect(done: Done): void
   query(sql: string, values: readonly Value[], done: Done): void
@@ -67,16 +69,24 @@ const settings = [
 const idleMsMax = 30_000
 /** A connection that has just responded needs no check, so a busy program pays for none. */
 const trustMs = 100
+/** How often a step looks for a part of its response before the connection counts as silent. */
+const looksPerSilence = 16
 
 export class MySQLConnection implements Session {
-  /** How long each further step may take. */
-  timeoutMs: number
+  /** Is called if a step is silent for its share of the timeout. `ended` is aborted when the silence ends. */
+  onSilence: ((ended: AbortSignal) => void) | undefined
+  /** Counts the statements that may have changed something. */
+  changes = 0
   /**
    * The session holds a lock with this name, by which others can find it. Its id would not do, because after a restart
    * or failover that may belong to another program's session.
    */
-  readonly #name = `ringmq-${uuidHex(cryptoRandom)}`
+  readonly name = `ringmq-${uuidHex(cryptoRandom)}`
   readonly #driver: Driver
+  readonly #timeoutMs: number
+  #roundTripMs = 0
+  /** When the latest step began, and how many bytes had been sent before it. */
+  #began = { ms: 0, bytes: 0 }
   #usedAtMs = 0
   #problem: Error | undefined
   #failStep: (error: Error) => void = () => {}
@@ -84,9 +94,14 @@ export class MySQLConnection implements Session {
 
   /** Must be followed by {@link prepare}. */
   constructor (mysql2: MySQL2, { url, ssl, timeoutMs }: ConnectionOptions) {
-    this.timeoutMs = timeoutMs
+    this.#timeoutMs = timeoutMs
     const tls = ssl === undefined ? {} : { ssl }
-    this.#driver = mysql2.createConnection({ uri: url, connectTimeout: 0, flags: ['FOUND_ROWS'], ...tls })
+    const options = { uri: url, connectTimeout: 0, flags: ['FOUND_ROWS'], multipleStatements: true }
+    this.#driver = mysql2.createConnection({ ...options, ...tls })
+    // Without TLS, MySQL 8 needs the password encrypted with its public key, at a user's first login after a restart.
+    // Older drivers always fetch that key, and would warn of this setting among the options. Whoever could forge the
+    // key could also take over the unencrypted session.
+    if (!new URL(url).searchParams.has('allowPublicKeyRetrieval')) this.#driver.config.allowPublicKeyRetrieval = true
     this.#driver.on('error', error => this.destroy(error))
   }
 
@@ -96,13 +111,21 @@ export class MySQLConnection implements Session {
 
   async prepare (): Promise<void> {
     await this.#step(done => this.#driver.connect(done))
-    for (const sql of settings) await this.run(sql)
-    await this.#runIfAble(`DO GET_LOCK('${this.#name}', 0)`)
+    await this.run(settings.join(';'))
+    this.#roundTripMs = this.#usedAtMs - this.#began.ms
+    await this.#runIfAble(`DO GET_LOCK('${this.name}', 0)`)
+  }
+
+  /** Measures the link, and returns when the request of the silent connection should have reached the server. */
+  async uploadEndMsOf (silent: MySQLConnection): Promise<number> {
+    const { ms, bytes } = silent.#began
+    const sent = silent.#driver.stream.bytesWritten - bytes
+    return ms + await uploadMsOf(sent, silent.#roundTripMs, sample => this.rows(`DO '${sample}'`))
   }
 
   /** Makes the server end the session of a lost connection, and so free its locks. That needs no special right. */
   async endSessionOf (lost: MySQLConnection): Promise<void> {
-    await this.#runIfAble(`KILL IS_USED_LOCK('${lost.#name}')`)
+    await this.#runIfAble(`KILL IS_USED_LOCK('${lost.name}')`)
   }
 
   /** Ignores the server's refusal: a session may have ended already, and some clusters have no named locks. */
@@ -122,10 +145,12 @@ export class MySQLConnection implements Session {
   }
 
   async run (sql: string, values: readonly Value[] = []): Promise<Result> {
+    this.changes++
     return await this.#step(done => this.#driver.query(sql, values, done)) as Result
   }
 
   async runLarge (sql: string, values: readonly Value[]): Promise<Result> {
+    this.changes++
     return await this.#step(done => this.#driver.execute(sql, values, done)) as Result
   }
 
@@ -150,10 +175,7 @@ export class MySQLConnection implements Session {
     const { promise, resolve, reject } = Promise.withResolvers()
     this.#failStep = reject
     realTimers.clearTimeout(this.#idleTimer)
-    const cancel = startDeadline(systemClock.monotonicMs() + this.timeoutMs, () => {
-      const message = `the database: no response within ${this.timeoutMs} ms`
-      this.destroy(new RingMQError('UNAVAILABLE', message, { canRetry: true }))
-    })
+    const cancel = this.#watch()
     try {
       begin((error, result) => error ? reject(error) : resolve(result))
       return await promise
@@ -163,7 +185,39 @@ export class MySQLConnection implements Session {
       if (this.isOpen) this.#idleTimer = realTimers.setTimeout(() => this.end(), idleMsMax).unref()
     }
   }
+
+  /** Reports the silence of a step that begins now, and ends it at its deadline. @returns what stops watching */
+  #watch (): () => void {
+    const [startMs, silenceMs] = [systemClock.monotonicMs(), silenceMsOf(this.#timeoutMs)]
+    const deadlineMs = startMs + this.#timeoutMs
+    this.#began = { ms: startMs, bytes: this.#driver.stream.bytesWritten }
+    let [heardMs, heardBytes] = [startMs, this.#driver.stream.bytesRead]
+    let silence: AbortController | undefined
+    const look = (): void => {
+      const [nowMs, { bytesRead }] = [systemClock.monotonicMs(), this.#driver.stream]
+      if (nowMs >= deadlineMs) return this.destroy(noResponse(this.#timeoutMs))
+      if (bytesRead !== heardBytes) {
+        ;[heardMs, heardBytes] = [nowMs, bytesRead]
+        silence?.abort()
+        silence = undefined
+      }
+      if (silence === undefined && nowMs >= heardMs + silenceMs) {
+        silence = new AbortController()
+        this.onSilence?.(silence.signal)
+      }
+      const silentAtMs = silence === undefined ? heardMs + silenceMs : Infinity
+      cancel = startDeadline(Math.min(nowMs + silenceMs / looksPerSilence, silentAtMs, deadlineMs), look)
+    }
+    let cancel = startDeadline(startMs + silenceMs / looksPerSilence, look)
+    return () => {
+      cancel()
+      silence?.abort()
+    }
+  }
 }
+
+export const noResponse = (ms: number): RingMQError =>
+  new RingMQError('UNAVAILABLE', `the database: no response within ${ms} ms`, { canRetry: true })
 
 export async function loadMySQL2 (): Promise<MySQL2> {
   try {

@@ -1,16 +1,21 @@
 /**
- * A pool of connections to MySQL or MariaDB. Work that certainly had no effect is retried for a while, such as after a
- * deadlock or when the connection was lost before the commit. If the response to a commit is lost, the outcome is
- * unknown and the caller gets an error.
+ * A pool of connections to MySQL or MariaDB. Work that had no effect is retried until its timeout, such as after a
+ * deadlock or a lost connection. If the response to a commit is lost, its receipt tells whether it had one.
+ *
+ * A silent connection may just be slow, so it is given up only when a second one has responded. The work then begins
+ * again there, with the whole timeout for each step.
  */
+import { systemClock } from '../../base/clock.ts'
 import { type InTime, isRetriable, retrying, silenceMsOf } from '../../client/deadlines.ts'
 import { RingMQError } from '../../client/errors/error.ts'
+import { sleep } from '../../client/timers.ts'
 import { isCertificateProblem, messageOf } from '../storage/connection-problems.ts'
 import {
   type ConnectionOptions,
   loadMySQL2,
   type MySQL2,
   MySQLConnection,
+  noResponse,
   type Result,
   type Row,
   type Session,
@@ -31,19 +36,56 @@ const transientErrors: ReadonlySet<number> = new Set([
   1203,
   1226, // too many connections, in total or for this user
   1053,
+  1317,
   1927,
   4031, // the server is shutting down, or is closing this connection
   2006,
   2013, // a proxy has lost its connection to the server
   ...rejectionCodes
 ])
+/** The driver's errors for a login that cannot succeed with these settings. */
+const loginErrors: ReadonlySet<unknown> = new Set([
+  'HANDSHAKE_NO_SSL_SUPPORT',
+  'AUTH_SWITCH_PLUGIN_ERROR',
+  'PUBLIC_KEY_RETRIEVAL_NOT_ALLOWED'
+])
 /** The errors for a full disk and a full table. InnoDB may report the latter as an auto-increment failure. */
 const fullErrors: ReadonlySet<number> = new Set([1021, 1114, 1467])
 
-type Work<T> = (session: MySQLConnection, onCommit: () => void, isRetry: boolean) => Promise<T>
+export interface Receipt {
+  /** The statements that write the receipt and commit. */
+  readonly commit: string
+  /** Returns the result of the last statement before the commit, or undefined if the commit will never happen. */
+  readonly find: (session: Session) => Promise<Result | undefined>
+}
+
+/** See receipts.ts. */
+export interface Receipts {
+  /** @param isAlone  whether the transaction has only one statement, which needs no receipt if it changes nothing */
+  next(session: MySQLConnection, isAlone: boolean): Receipt
+  removeExpired(): Promise<void>
+}
+
+/** A commit that has been sent. */
+interface Commit<T> {
+  readonly session: MySQLConnection
+  /** Gets the result on another connection, if the commit has happened. Undefined if there is no way to know. */
+  readonly find: ((session: Session) => Promise<{ result: T } | undefined>) | undefined
+}
+
+/** Must call `onCommit` before it sends a statement that cannot be rolled back. */
+type Work<T> = (session: MySQLConnection, onCommit: (find?: Commit<T>['find']) => void, isRetry: boolean) => Promise<T>
+
+interface Retries {
+  readonly retryMs?: number
+  /** Whether to wait for a server that is slow, and to give up if it rejects the work. */
+  readonly isDefinition?: boolean
+}
 
 /** A connection pool without a size limit. Each call takes a connection, so the caller limits concurrent calls. */
 export class MySQLDatabase {
+  /** Undefined while the table of receipts cannot be used. */
+  receipts: Receipts | undefined
   readonly #options: ConnectionOptions
   readonly #busy = new Set<MySQLConnection>()
   readonly #idle: MySQLConnection[] = []
@@ -60,7 +102,7 @@ export class MySQLDatabase {
   async open (): Promise<void> {
     this.#mysql2 = await loadMySQL2()
     try {
-      const [row] = await this.#request(async session => await session.rows('SELECT VERSION() AS version'), 0)
+      const [row] = await this.#request(session => session.rows('SELECT VERSION() AS version'), { retryMs: 0 })
       const version = String(row!['version'])
       const [major = 0, minor = 0] = version.split('.').map(Number)
       const isNew = /mariadb/i.test(version) ? major > 10 || (major === 10 && minor >= 6) : major >= 8
@@ -82,6 +124,7 @@ export class MySQLDatabase {
     for (const connection of this.#busy) connection.destroy(closedError())
   }
 
+  /** Runs a statement that is safe to repeat. */
   async rows (sql: string, values: readonly Value[] = []): Promise<Row[]> {
     return await this.#request(async session => await session.rows(sql, values))
   }
@@ -89,25 +132,42 @@ export class MySQLDatabase {
   /** Runs a single statement that changes something. */
   async run (sql: string, values: readonly Value[] = []): Promise<Result> {
     return await this.#request(async (session, onCommit) => {
-      await session.check()
-      onCommit()
-      return await session.run(sql, values)
+      const receipt = this.receipts?.next(session, true)
+      if (receipt === undefined) {
+        await session.check()
+        onCommit()
+        return await session.run(sql, values)
+      }
+      onCommit(other => receipt.find(other).then(result => result && { result }))
+      const results = await session.run(`START TRANSACTION; ${sql}; ${receipt.commit}`, values) as unknown as Result[]
+      return results[1]!
     })
   }
 
-  /** Like {@link run}, without retries. */
-  async runOnce (sql: string): Promise<Result> {
-    return await this.#request(async session => await session.run(sql), 0)
+  /** Runs a statement about the schema. It must be safe to repeat, and fails at once if a table is locked. */
+  async runUnlessBusy (sql: string): Promise<Result> {
+    return await this.#request(async session => await session.run(sql), { isDefinition: true })
   }
 
-  /** Runs `work` in a transaction. It may be retried from the beginning, so it must have no other side effects. */
-  async transact<T> (work: (session: Session, isRetry: boolean) => Promise<T>): Promise<T> {
-    return await this.#request(async (session, onCommit, isRetry) => {
+  /**
+   * Runs `work` in a transaction. It may be retried from the beginning, so it must have no other side effects.
+   * @param refresh  updates the result, if the commit has been confirmed late
+   */
+  async transact<T> (
+    work: (session: Session, isRetry: boolean) => Promise<T>,
+    refresh = async (_session: Session, result: T): Promise<T> => result
+  ): Promise<T> {
+    return await this.#request<T>(async (session, onCommit, isRetry) => {
       await session.run('START TRANSACTION')
       this.#inTransaction.add(session)
+      const { changes } = session
       const result = await work(session, isRetry)
-      onCommit()
-      await session.run('COMMIT').catch(error => {
+      const hasChanges = session.changes > changes
+      const receipt = hasChanges ? this.receipts?.next(session, false) : undefined
+      if (hasChanges) {
+        onCommit(receipt && (async other => await receipt.find(other) && { result: await refresh(other, result) }))
+      }
+      await session.run(receipt?.commit ?? 'COMMIT').catch(error => {
         // A proxy or replication may report an error although the commit succeeded. So unless the server's error is one
         // of `rejectionCodes`, the outcome is unknown.
         throw rejectionCodes.has(errnoOf(error)) || errnoOf(error) <= 0 ? error : failure(error, 'UNAVAILABLE')
@@ -128,47 +188,71 @@ export class MySQLDatabase {
     })
   }
 
-  /** @param work  must call `onCommit` before it sends a statement that cannot be rolled back */
-  async #request<T> (work: Work<T>, retryMs = this.#options.timeoutMs): Promise<T> {
-    const { timeoutMs } = this.#options
-    let isUndone = true
+  async #request<T> (work: Work<T>, { retryMs = this.#options.timeoutMs, isDefinition }: Retries = {}): Promise<T> {
+    /** The commit whose outcome is unknown. Nobody ends its session meanwhile, which may be waiting for replicas. */
+    let commit: Commit<T> | undefined
     let isRetry = false
-    // Do not retry on a full database: that would delay the program's later calls, which might free the space.
-    const canRetry = (error: unknown): boolean =>
-      isUndone && isRetriable(error) && (error as RingMQError).code !== 'QUEUE_FULL'
-    return await retrying(retryMs, async inTime => {
-      isUndone = true
-      // The first attempt leaves time for another. That one gets the whole timeout, in case the work is just slow.
-      const stepMs = isRetry || retryMs === 0 ? timeoutMs : silenceMsOf(timeoutMs)
+    const giveUpCommit = (): void => {
+      if (commit !== undefined) this.#inTransaction.add(commit.session)
+      commit = undefined
+    }
+    const workOnce = async (session: MySQLConnection): Promise<T> => {
+      const found = commit && await commit.find!(session)
+      if (found !== undefined) return found.result
+      giveUpCommit()
+      await this.#endLostSessions(session)
+      return await work(session, find => {
+        commit = { session, find }
+        this.#inTransaction.delete(session)
+        if (find === undefined) session.onSilence = undefined
+      }, isRetry)
+    }
+    const attempt = async (inTime: InTime, given?: MySQLConnection): Promise<T> => {
+      const earlier = commit
+      let replacement: MySQLConnection | undefined
+      const onReplaced = isRetry || isDefinition === true || retryMs === 0
+        ? undefined
+        : (other: MySQLConnection) => (replacement = other)
       try {
-        return await this.#try(stepMs, async session =>
-          await work(session, () => {
-            isUndone = false
-            session.timeoutMs = timeoutMs
-          }, isRetry), inTime)
+        return await this.#try(workOnce, inTime, given, onReplaced)
       } catch (error) {
         isRetry = true
-        isUndone ||= rejectionCodes.has(errnoOf(error))
+        if (replacement !== undefined) return await attempt(inTime, replacement)
+        // No error may claim that the work had no effect while an earlier commit is in doubt.
+        if (earlier !== undefined && commit === earlier) throw failure(error, 'UNAVAILABLE')
+        if (rejectionCodes.has(errnoOf(error))) commit = undefined
         throw failure(error)
       }
-    }, canRetry)
+    }
+    // Do not retry on a full database: that would delay the program's later calls, which might free the space.
+    const canRetry = (error: unknown): boolean =>
+      (commit === undefined || commit.find !== undefined) && isRetriable(error) &&
+      (error as RingMQError).code !== 'QUEUE_FULL' &&
+      !(isDefinition === true && rejectionCodes.has(errnoOf((error as Error).cause ?? error)))
+    try {
+      return await retrying(retryMs, attempt, canRetry)
+    } catch (error) {
+      giveUpCommit()
+      throw error
+    }
   }
 
-  /** Makes one attempt. After an error the connection is closed, so that the server rolls back any open transaction. */
-  async #try<T> (stepMs: number, work: (session: MySQLConnection) => Promise<T>, inTime: InTime): Promise<T> {
-    if (this.#mysql2 === undefined) throw closedError()
-    const idle = this.#takeIdle()
-    const connection = idle ?? new MySQLConnection(this.#mysql2, this.#options)
-    connection.timeoutMs = stepMs
+  /**
+   * Makes one attempt. After an error the connection is closed, so that the server rolls back any open transaction.
+   * @param onReplaced  lets a silent connection be replaced, and gets the new one before the attempt fails
+   */
+  async #try<T> (
+    work: (session: MySQLConnection) => Promise<T>,
+    inTime: InTime,
+    given: MySQLConnection | undefined,
+    onReplaced: ((other: MySQLConnection) => void) | undefined
+  ): Promise<T> {
+    const prepared = given ?? this.#takeIdle()
+    const connection = prepared ?? this.#newConnection()
+    connection.onSilence = onReplaced && (ended => this.#replace(connection, ended, onReplaced).catch(() => {}))
     this.#busy.add(connection)
     try {
-      if (idle === undefined) await inTime(connection.prepare())
-      // If the network has dropped a connection silently, the server would keep its row locks for a minute.
-      for (const other of this.#inTransaction) {
-        if (other.isOpen) continue
-        await connection.endSessionOf(other)
-        this.#inTransaction.delete(other)
-      }
+      if (prepared === undefined) await inTime(connection.prepare())
       const result = await work(connection)
       this.#idle.push(connection)
       return result
@@ -183,6 +267,47 @@ export class MySQLDatabase {
     } finally {
       this.#busy.delete(connection)
     }
+  }
+
+  /** Closes a silent connection once another one works, unless its step has ended by then. */
+  async #replace (
+    silent: MySQLConnection,
+    ended: AbortSignal,
+    onReplaced: (other: MySQLConnection) => void
+  ): Promise<void> {
+    const { timeoutMs } = this.#options
+    await retrying(timeoutMs, async () => {
+      ended.throwIfAborted()
+      const other = this.#newConnection()
+      const close = (): void => other.destroy(closedError())
+      ended.addEventListener('abort', close)
+      try {
+        await other.prepare()
+        await sleep(Math.max(0, await other.uploadEndMsOf(silent) - systemClock.monotonicMs()), ended)
+        ended.throwIfAborted()
+      } catch (error) {
+        close()
+        throw failure(error)
+      } finally {
+        ended.removeEventListener('abort', close)
+      }
+      onReplaced(other)
+      silent.destroy(noResponse(silenceMsOf(timeoutMs)))
+    })
+  }
+
+  /** If the network has dropped a connection silently, the server would keep its row locks for a minute. */
+  async #endLostSessions (session: MySQLConnection): Promise<void> {
+    for (const other of this.#inTransaction) {
+      if (other.isOpen) continue
+      await session.endSessionOf(other)
+      this.#inTransaction.delete(other)
+    }
+  }
+
+  #newConnection (): MySQLConnection {
+    if (this.#mysql2 === undefined) throw closedError()
+    return new MySQLConnection(this.#mysql2, this.#options)
   }
 
   #takeIdle (): MySQLConnection | undefined {
@@ -200,7 +325,7 @@ const errnoOf = (error: unknown): number => (error as { errno?: number }).errno 
 function isTransient (error: unknown): boolean {
   const { code, fatal } = error as { code?: string, fatal?: boolean }
   if (errnoOf(error) > 0) return transientErrors.has(errnoOf(error))
-  if (code === 'HANDSHAKE_NO_SSL_SUPPORT' || code === 'AUTH_SWITCH_PLUGIN_ERROR') return false
+  if (loginErrors.has(code)) return false
   return !isCertificateProblem(error) && (code !== undefined || fatal === true)
 }
 
@@ -210,5 +335,10 @@ const codeOf = (error: unknown): RingMQError['code'] =>
 function failure (error: unknown, code = codeOf(error)): RingMQError {
   if (error instanceof RingMQError) return error
   const canRetry = code !== 'STORAGE_FAILED'
+  if ((error as { code?: string }).code === 'PUBLIC_KEY_RETRIEVAL_NOT_ALLOWED') {
+    const message = "the login needs TLS or the server's public key: give MySQLStorage the option ssl, add " +
+      'serverPublicKey to the URL, or remove allowPublicKeyRetrieval=false from it'
+    return new RingMQError(code, `the database: ${message}`, { canRetry, cause: error })
+  }
   return new RingMQError(code, `the database: ${messageOf(error)}`, { canRetry, cause: error })
 }

@@ -16,12 +16,13 @@ import { CallRounds } from '../storage/call-rounds.ts'
 import { parsedUrl } from '../storage/connection-problems.ts'
 import { isFinished } from '../storage/flow-rules.ts'
 import { heldBy } from './moves.ts'
-import type { Session } from './connection.ts'
+import { idsOf, type Session } from './connection.ts'
 import { MySQLDatabase } from './database.ts'
 import { MySQLDebounces } from './debounces.ts'
 import { MySQLFlows } from './flows.ts'
 import { MySQLPauses } from './pauses.ts'
 import { MySQLPuts } from './puts.ts'
+import { MySQLReceipts } from './receipts.ts'
 import { MySQLResults } from './results.ts'
 import { MySQLSchedules } from './schedules.ts'
 import { StackBudget } from './stacks.ts'
@@ -80,6 +81,7 @@ export class MySQLStorage implements JobStorage {
   readonly isShared = true
   readonly #database: MySQLDatabase
   readonly #tables: MySQLTables
+  readonly #receipts: MySQLReceipts
   readonly #jobs: string
   readonly #rounds: CallRounds<'put' | 'change' | 'read' | 'status' | 'alone'>
   readonly #puts: MySQLPuts
@@ -114,6 +116,7 @@ export class MySQLStorage implements JobStorage {
     const timeoutMs = checkedTimeout(options.timeout)
     this.#database = new MySQLDatabase({ url, ssl, timeoutMs })
     this.#tables = new MySQLTables(this.#database, prefix)
+    this.#receipts = new MySQLReceipts(this.#database, prefix, timeoutMs)
     this.#jobs = this.#tables.jobs
     const results = new MySQLResults(this.#database, this.#tables)
     const debounces = new MySQLDebounces(this.#database, this.#tables, results)
@@ -141,6 +144,7 @@ export class MySQLStorage implements JobStorage {
     await this.#database.open()
     try {
       await this.#tables.prepare()
+      await this.#receipts.prepare()
     } catch (error) {
       await this.close()
       throw error
@@ -320,18 +324,29 @@ export class MySQLStorage implements JobStorage {
     return [...Map.groupBy(next, row => String(row['topic']))].map(([topic, rows]) => [Buffer.from(topic), rows.length])
   }
 
-  /** Reserves jobs in a transaction. If the response to its commit is lost, they are given back later. */
+  /** Reserves jobs in a transaction. If the outcome of its commit stays unknown, they are given back later. */
   async #commitClaim (
     shares: ReadonlyArray<readonly [topic: Buffer, count: number]>,
     token: string
   ): Promise<StoredJob[] | undefined> {
     let jobs: StoredJob[] | undefined
-    return await this.#database.transact(async session => (jobs = await this.#claim(session, shares, token)))
-      .catch(error => {
-        const keys = jobs?.map(({ id, topic }) => ({ id, topic })) ?? []
-        if (keys.length > 0) this.#lostClaims.add(token, () => this.#giveBack(keys, token))
-        throw error
-      })
+    return await this.#database.transact(
+      async session => (jobs = await this.#claim(session, shares, token)),
+      async session => await this.#renew(session, jobs!, token)
+    ).catch(error => {
+      const keys = jobs?.map(({ id, topic }) => ({ id, topic })) ?? []
+      if (keys.length > 0) this.#lostClaims.add(token, () => this.#giveBack(keys, token))
+      throw error
+    })
+  }
+
+  /** Returns those jobs of a claim that are still reserved after an outage, and gives them their full TTR again. */
+  async #renew (session: Session, jobs: readonly StoredJob[], token: string): Promise<StoredJob[]> {
+    const [isHeld, holder] = heldBy(token)
+    const [where, values] = [`WHERE id IN (?) AND ${isHeld}`, [jobs.map(({ id }) => id), ...holder]]
+    await session.run(`UPDATE ${this.#jobs} FORCE INDEX (PRIMARY) SET sort_key = ${now} + ttr_ms ${where}`, values)
+    const held = new Set(idsOf(await session.rows(`SELECT id FROM ${this.#jobs} ${where}`, values)))
+    return jobs.filter(({ id }) => held.has(id))
   }
 
   /** If a lost session cannot be ended, its rows stay locked for a minute. Waiting would hold up all calls. */

@@ -114,6 +114,7 @@ export class MySQLSweeps {
       while (await clamp() === clampJobsMax);
     }
     await this.#database.run(`UPDATE ${this.#tables.about} SET clock_ms = ${now}`)
+    await this.#database.receipts?.removeExpired()
   }
 
   async #makeReady (topics: readonly Buffer[]): Promise<void> {

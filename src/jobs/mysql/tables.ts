@@ -211,7 +211,7 @@ export class MySQLTables {
     if (this.has(column)) return
     const { clauses, lack } = additions[column]
     const sql = `ALTER TABLE ${this.jobs} ${clauses.map(clause => `ADD ${clause}`).join(', ')}`
-    const problem = await this.#database.runOnce(sql).then(() => undefined, (error: RingMQError) => error)
+    const problem = await this.#database.runUnlessBusy(sql).then(() => undefined, (error: RingMQError) => error)
     await this.#readColumns()
     if (problem === undefined || this.has(column)) return
     const message = `${lack} until this statement has run: ${sql} (${problem.message})`
@@ -221,7 +221,7 @@ export class MySQLTables {
   /** Runs statements that change the schema. `need` explains their purpose in the error message if one fails. */
   async #define (need: string, statements: readonly string[]): Promise<void> {
     for (const sql of statements) {
-      await this.#database.runOnce(sql).catch(({ code, message, canRetry, cause }: RingMQError) => {
+      await this.#database.runUnlessBusy(sql).catch(({ code, message, canRetry, cause }: RingMQError) => {
         throw new RingMQError(code, `${need}: ${sql.split(/ \(\n| MODIFY/)[0]} (${message})`, { canRetry, cause })
       })
     }
@@ -319,7 +319,7 @@ export class MySQLTables {
   }
 }
 
-const creationOf = (table: string): string =>
+export const creationOf = (table: string): string =>
   `CREATE TABLE IF NOT EXISTS ${table}\n) ENGINE = InnoDB ROW_FORMAT = DYNAMIC`
 
 const needsControl = ({ debounceId, keepFailedMs }: Partial<NewJob>): boolean =>

@@ -108,7 +108,7 @@ const mysql: Start = async (scope, { MySQLStorage }) => {
   const fill = async (table: string): Promise<void> => {
     const sql = `INSERT INTO ${table} SELECT REPEAT('x', 7000) FROM seq_1_to_20`
     try {
-      for (let left = 1000; left > 0; left--) await database.runOnce(sql)
+      for (let left = 1000; left > 0; left--) await database.runUnlessBusy(sql)
     } catch (error) {
       if ((error as Jobs.RingMQError).code !== 'QUEUE_FULL') throw error
     }

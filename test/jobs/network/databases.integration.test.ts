@@ -106,12 +106,17 @@ t.test('MySQL: a lost claim is given back, and a forgotten connection fails no p
     await sleep(200)
     await queue.put('a', how, { ttr: '1h' })
   }
-  await Promise.all([detour.loseResponseTo('COMMIT'), t.rejects(storage.claim(['a'], 2, 'token'))])
+  await Promise.all([
+    detour.loseResponseTo('COMMIT').then(() => proxy.goAway()),
+    t.rejects(storage.claim(['a'], 2, 'token'))
+  ])
+  proxy.recover()
   await until(async () => (await direct.stats('a')).ready === 2)
   t.match(await direct.peekBatch('a', 'ready', 9), [{ attempts: 0 }, { attempts: 0 }])
 
-  const holding = detour.hold('COMMIT').finally(() => proxy.forget('drop'))
+  const holding = detour.hold('COMMIT').finally(() => [proxy.forget('drop'), proxy.goSilent()])
   const [commit] = await Promise.all([holding, t.rejects(storage.claim(['a'], 2, 'late'))])
+  proxy.recover({ keepLost: true })
   await sleep(1000)
   await queue.put('b', '')
   const [waits] = await server.database.rows("SHOW GLOBAL STATUS LIKE 'Innodb_row_lock_waits'")
@@ -121,23 +126,19 @@ t.test('MySQL: a lost claim is given back, and a forgotten connection fails no p
   await until(async () => (await direct.stats('a')).ready === 2)
 })
 
-t.test('MySQL: a transaction that the network drops leaves no locks', { skip: withoutMySQL ?? false }, async t => {
+t.test('MySQL: a transaction that the network drops is repeated', { skip: withoutMySQL ?? false }, async t => {
   const server = await MySQLServer.start(t)
   const direct = await open(t, new MySQLStorage({ url: server.url }))
   const detour = await Detour.open(t, server)
   const proxy = await OutageProxy.open(t, Number(new URL(detour.url).port))
   const queue = await open(t, new MySQLStorage({ url: `mysql://root@${proxy.address}/test`, timeout: '5s' }))
-  const repeat = async (call: () => Promise<unknown>): Promise<void> => {
-    await Promise.all([
-      detour.hold('COMMIT').then(() => proxy.forget('drop')),
-      t.rejects(call, { code: 'UNAVAILABLE' })
-    ])
-    await t.resolves(call)
+  const dropCommitOf = async (call: () => Promise<unknown>): Promise<void> => {
+    await Promise.all([detour.hold('COMMIT').then(() => proxy.forget('drop')), call()])
   }
   const id = await direct.put('a', '', { keep: '1h', ttr: '1h' })
   const job = (await direct.reserve('a'))!
-  await repeat(() => queue.complete(job, 'result'))
+  await dropCommitOf(() => queue.complete(job, 'result'))
   t.match(await direct.status(id), { state: 'done' })
-  await repeat(() => queue.putBatch(['x', 'y'].map(body => ({ topic: 'a', body, idempotencyKey: body }))))
+  await dropCommitOf(() => queue.putBatch(['x', 'y'].map(body => ({ topic: 'a', body, idempotencyKey: body }))))
   t.same(await bodiesOf(direct), ['x', 'y'])
 })
