@@ -163,7 +163,7 @@ const homes: Readonly<Record<string, readonly string[]>> = {
     'src/base/logging/log-file.ts'
   ],
   '@aws-sdk/client-s3': ['src/backup/stores/s3-store.ts'],
-  ioredis: ['src/jobs/redis/connection.ts'],
+  ioredis: ['src/jobs/redis/link.ts'],
   '@opentelemetry/api': ['src/client/tracing/spans.ts'],
   mysql2: ['src/jobs/mysql/connection.ts'],
   'node:sqlite': ['src/jobs/sqlite/file.ts', 'src/disk/file-lock.ts'],

@@ -33,7 +33,6 @@ t.test('after a failover the address leads to the new primary, and so does the s
   const storage = await open(t, { url: `redis://${proxy.address}` })
   proxy.targetPort = after.port
   await before.call('REPLICAOF', '127.0.0.1', String(await freePort()))
-  await t.rejects(storage.put([newJob('a')]), { ...unavailable, message: /READONLY/ })
   await storage.put([newJob('a')])
   t.equal(await after.call('HLEN', 'ringmq:{topic:a}:jobs'), ':1')
 })
@@ -73,6 +72,26 @@ t.test(
     t.capture(console, 'warn', () => {})
     await server.run()
     await until(async () => await canPut(storage))
+  }
+)
+
+t.test(
+  'a server that is in no cluster says so, and one that evicts after a reconnect takes no jobs',
+  options,
+  async t => {
+    const [before, after] = await Promise.all([RedisServer.start(t), RedisServer.start(t)])
+    await t.rejects(open(t, { url: before.url, isCluster: true }), {
+      code: 'STORAGE_FAILED',
+      message: /remove the option isCluster/
+    })
+    const proxy = await OutageProxy.open(t, before.port)
+    const storage = await open(t, { url: `redis://${proxy.address}` })
+    const warnings = t.capture(process, 'emitWarning', () => {})
+    await after.call('CONFIG', 'SET', 'maxmemory-policy', 'allkeys-lru')
+    proxy.targetPort = after.port
+    await before.kill()
+    await t.rejects(storage.put([newJob('a')]), { code: 'STORAGE_FAILED', message: /it is allkeys-lru/ })
+    t.match(warnings(), [{ args: [/it is allkeys-lru/] }])
   }
 )
 

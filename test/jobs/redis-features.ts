@@ -4,7 +4,7 @@ import { jobBounds } from '../../src/domain/job-bounds.ts'
 import { timingOf } from '../../src/client/schedule-timing.ts'
 import { resultsMax } from '../../src/jobs/storage/bounds.ts'
 import { RedisConnection } from '../../src/jobs/redis/connection.ts'
-import { keyNames } from '../../src/jobs/redis/lua.ts'
+import { keyNamesOf } from '../../src/jobs/redis/lua.ts'
 import { scripts } from '../../src/jobs/redis/scripts.ts'
 import { RedisStorage } from '../../src/jobs/redis/storage.ts'
 import { RedisTopics } from '../../src/jobs/redis/topics.ts'
@@ -24,8 +24,12 @@ function shiftClock (t: Test): Pick<SharedSubject, 'advance' | 'putBack' | 'wall
   RedisTopics.prototype.runAt = async function (name, base, words) {
     if (shiftMs === 0) return await runAt.call(this, name, base, words)
     const lua = scripts[name].replace('local now = ', 'local now = table.remove(ARGV) + ')
-    const keys = keyNames.map(key => base + key)
-    return await this.request(async (client: any) => await client.evalBuffer(lua, keys.length, keys, words, shiftMs))
+    const keys = keyNamesOf(false).map(key => base + key)
+    return await this.request(
+      'change',
+      base,
+      async (client: any) => await client.evalBuffer(lua, keys.length, keys, words, shiftMs)
+    )
   }
   const advance = async (ms: number): Promise<void> => {
     shiftMs += ms
@@ -44,7 +48,7 @@ return count`
 const timing = timingOf({ every: '1d', offset: (Date.now() + hourMs) % (24 * hourMs), overlap: 'allow' }, 'jobs')
 const reportOn = (topic: string): NewSchedule => ({ name: 'report', timing, job: newJob(topic) })
 
-export function redisFeatures (t: Test, server: RedisServer, isCluster: boolean): void {
+export function redisFeatures (t: Test, server: Pick<RedisServer, 'url' | 'call'>, isCluster: boolean): void {
   const connect = async (t: Test): Promise<RedisStorage> => {
     const storage = new RedisStorage({ url: server.url, isCluster })
     t.teardown(async () => await storage.close())
@@ -147,7 +151,7 @@ export function redisFeatures (t: Test, server: RedisServer, isCluster: boolean)
   })
 
   t.test('an empty topic leaves the registry, unless a put overlaps any step of that', async t => {
-    const connection = await RedisConnection.open({ url: server.url, isCluster, timeoutMs: 10_000 })
+    const connection = await RedisConnection.open({ url: server.url, isCluster, minReplicas: 0, timeoutMs: 10_000 })
     t.teardown(() => connection.close())
     const { registry } = new RedisTopics(connection, 'ringmq')
     const storage = await connect(t)
@@ -171,20 +175,22 @@ export function redisFeatures (t: Test, server: RedisServer, isCluster: boolean)
     RedisTopics.prototype.runAt = async function (name, ...rest) {
       const [response] = await Promise.all([
         runAt.call(this, name, ...rest),
-        name.startsWith('put') && this.request((client: any) => client.config('SET', 'maxmemory', 1))
+        name.startsWith('put') && this.request('read', rest[0], (client: any) => client.config('SET', 'maxmemory', 1))
       ])
       return response
     }
     const root = await storage.putFlow([{ ...newJob('a'), parent: 1 }, newJob('a')], 'fail')
     const other = await connect(t)
-    await t.rejects(other.put([newJob('b')]), { code: 'QUEUE_FULL' })
+    // The brace ends the hash tag, so these topics are on the same node as the first.
+    const [b, c] = ['a}b', 'a}c']
+    await t.rejects(other.put([newJob(b)]), { code: 'QUEUE_FULL' })
     t.equal((await other.children(root)).length, 1)
     await other.setPaused('a', true)
     t.equal(await other.cancel(root), 'cancelled')
     await limitMemory(t, 0)
-    const putting = storage.put([newJob('b'), newJob('c')])
-    await (isCluster ? t.rejects(putting, { code: 'UNAVAILABLE', message: /\["b"\] were stored/ }) : putting)
-    t.same([...(await other.counts()).keys()].sort(), isCluster ? ['b'] : ['b', 'c'])
+    const putting = storage.put([newJob(b), newJob(c)])
+    await (isCluster ? t.rejects(putting, { code: 'UNAVAILABLE', message: /\["a\}b"\] were stored/ }) : putting)
+    t.same([...(await other.counts()).keys()].sort(), isCluster ? [b] : [b, c])
   })
 
   t.test('a debounced put that arrives after a newer one does not replace it', async t => {
@@ -194,7 +200,7 @@ export function redisFeatures (t: Test, server: RedisServer, isCluster: boolean)
     await server.call('SET', 'ringmq:ids', '5')
     const newer = await storage.put([job])
     await server.call('SET', 'ringmq:ids', '4')
-    await storage.put([job])
+    await (await connect(t)).put([job])
     t.same((await take(storage, 'a', 9)).map(({ id }) => id), newer)
   })
 

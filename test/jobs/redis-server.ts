@@ -25,33 +25,39 @@ function missing (): string | undefined {
 
 export class RedisServer {
   readonly port: number
+  /** The port on which the nodes of a cluster talk to each other. */
+  readonly busPort: number
   readonly #args: readonly string[]
   #process: ChildProcess | undefined
 
-  private constructor (port: number, args: readonly string[]) {
+  private constructor (port: number, busPort: number, args: readonly string[]) {
+    this.busPort = busPort
     this.port = port
     this.#args = args
   }
 
   /**
-   * With `isCluster` it is a cluster of one node, which refuses scripts that mix the keys of different slots. It tells
-   * clients the announced port; 0 is its own.
+   * With `isCluster` it is a node of a cluster, which has all slots or none. It tells clients the announced port; 0 is
+   * its own.
    */
-  static async start (t: Teardowns, { isCluster = false, announcedPort = 0 } = {}): Promise<RedisServer> {
-    const port = await freePort()
+  static async start (
+    t: Teardowns,
+    { isCluster = false, hasSlots = true, announcedPort = 0, flags = [] as readonly string[] } = {}
+  ): Promise<RedisServer> {
+    const [port, busPort] = [await freePort(), await freePort()]
     const cluster = isCluster
       ? [
         '--cluster-enabled',
         'yes',
         '--cluster-port',
-        String(await freePort()),
+        String(busPort),
         '--cluster-announce-ip',
         '127.0.0.1',
         '--cluster-announce-port',
         String(announcedPort)
       ]
       : []
-    const server = new RedisServer(port, [
+    const server = new RedisServer(port, busPort, [
       '--port',
       String(port),
       '--bind',
@@ -64,11 +70,12 @@ export class RedisServer {
       'yes',
       '--appendfsync',
       'no',
-      ...cluster
+      ...cluster,
+      ...flags
     ])
     t.teardown(async () => await server.kill())
     await server.run()
-    if (isCluster) {
+    if (isCluster && hasSlots) {
       await server.call('CLUSTER', 'ADDSLOTSRANGE', '0', '16383')
       await until(async () => await server.call('SET', 'ready', '1') === '+OK')
     }
@@ -90,6 +97,15 @@ export class RedisServer {
     const closed = once(this.#process, 'close')
     this.#process.kill('SIGKILL')
     await closed
+  }
+
+  /** It keeps its connections, and answers nothing until it goes on. */
+  freeze (): void {
+    this.#process!.kill('SIGSTOP')
+  }
+
+  goOn (): void {
+    this.#process!.kill('SIGCONT')
   }
 
   /** @returns the first line of the answer */

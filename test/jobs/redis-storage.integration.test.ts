@@ -5,6 +5,7 @@ import { RedisStorage } from '../../src/jobs/redis/storage.ts'
 import { until } from '../until.ts'
 import { conformance } from './conformance.ts'
 import { newJob } from './kit.ts'
+import { RedisCluster } from './redis-cluster.ts'
 import { redisFeatures } from './redis-features.ts'
 import { RedisServer, withoutRedis } from './redis-server.ts'
 import { releasedSchedules } from './released-schedules.ts'
@@ -15,8 +16,8 @@ t.setTimeout(600_000)
 const options = withoutRedis === undefined ? {} : { skip: withoutRedis }
 
 for (const isCluster of [false, true]) {
-  t.test(isCluster ? 'a cluster' : 'one server', options, async t => {
-    const server = await RedisServer.start(t, { isCluster })
+  t.test(isCluster ? 'a cluster of three nodes' : 'one server', options, async t => {
+    const server = await (isCluster ? RedisCluster.start(t) : RedisServer.start(t))
     let subjects = 0
     conformance(t, async t => {
       const prefix = `test-${++subjects}`

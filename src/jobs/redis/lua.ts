@@ -16,7 +16,13 @@
  * sorted sets, which is its state. Other features add states and keys (flows.ts, control.ts, schedule-scripts.ts).
  * Scripts derive those keys from the topic's key prefix (`base`), so that calls need not send them.
  */
-export const keyNames = ['ready', 'delayed', 'reserved', 'buried', 'jobs', 'bodies', 'clock', 'unique'] as const
+const keyNames = ['ready', 'delayed', 'reserved', 'buried', 'jobs', 'bodies', 'clock', 'unique']
+
+/**
+ * While a slot migrates, Redis starts a script if it has all declared keys, and aborts it halfway at another key that
+ * it lacks. Scripts in a cluster therefore declare a key that never exists, and are refused until the migration ends.
+ */
+export const keyNamesOf = (isCluster: boolean): readonly string[] => isCluster ? [...keyNames, 'absent'] : keyNames
 
 const common = `
 local keys = {

@@ -14,9 +14,11 @@
  * | the response to a claim is lost | the retry gets those of the jobs that are still reserved |
  * | a claim times out | it keeps its slot until a *recall* has found its jobs, which are then given back |
  * | the server loses its last writes | the receipts are lost with the changes, and the retries run |
- * | it has then given a repeated put's id to another job of the topic | the put fails, and overwrites nothing |
+ * | it has then given a put's id to another job of the topic | the put overwrites nothing, and takes a new id |
+ * | a claim finds nothing, and its second copy finds jobs | if the first response counts, a recall follows |
  */
 import { cryptoRandom, uuidHex } from '../../base/prng.ts'
+import type { Kind } from './request.ts'
 import { claimingAgain, scripts } from './scripts.ts'
 
 /** A recall changes nothing that the earlier attempts have not, and keeps those from running later. */
@@ -27,7 +29,7 @@ export interface Call {
   readonly slot: number
   /** The script's last argument, without the {@link Attempt}. */
   readonly text: string
-  isSent: boolean
+  sends: number
 }
 
 /** How long a delayed request may still arrive after its caller has timed out. */
@@ -46,7 +48,7 @@ export class Receipts {
 
   begin (): Call {
     const slot = this.#freeSlots.pop() ?? this.#slots++
-    return { slot, text: `${this.#prefix} ${slot} ${++this.#sequence}`, isSent: false }
+    return { slot, text: `${this.#prefix} ${slot} ${++this.#sequence}`, sends: 0 }
   }
 
   end ({ slot }: Call): void {
@@ -61,7 +63,12 @@ const changing: ReadonlySet<string> = new Set(
     .map(([name]) => name)
 )
 
-export const hasReceipt = (name: string): boolean => changing.has(name)
+const adding: ReadonlySet<string> = new Set(
+  Object.entries(scripts).filter(([, lua]) => lua.startsWith('#!lua\n')).map(([name]) => name)
+)
+
+/** Every script that is no read has a receipt. A chore counts as a read, because it can be lost or overtaken. */
+export const kindOf = (name: string): Kind => adding.has(name) ? 'put' : changing.has(name) ? 'change' : 'read'
 
 /** A claim's receipt has only the ids, and lasts as long as the jobs may need it. An idle poll writes none. */
 const savingClaim = `
@@ -71,12 +78,16 @@ for i, job in ipairs(response) do saved[i], keep = job[1], math.max(keep, math.m
 
 /** @param first  the index of the first job among the arguments */
 const checkingIds = (first: number): string => `
-for i = ${first}, attempt == '${Attempt.first}' and 0 or #ARGV, 8 do
+for i = ${first}, #ARGV, 8 do
   if redis.call('HEXISTS', ARGV[i + 1] .. 'jobs', ARGV[i]) == 1 then
     return redis.error_reply('IDTAKEN the server has lost writes, and has given the id of this job to another')
   end
 end`
-const checks: Readonly<Record<string, string>> = { put: checkingIds(1), putFlow: checkingIds(3) }
+const checks: Readonly<Record<string, string>> = {
+  put: checkingIds(1),
+  putFlow: checkingIds(3),
+  runSchedule: checkingIds(8)
+}
 
 const bodyOf = (lua: string): string => lua.slice(lua.indexOf('\n'))
 
@@ -87,7 +98,10 @@ local receipt = redis.call('HGET', receipts, slot)
 if receipt then
   local latest, saved = cmsgpack.unpack(receipt)
   if latest > tonumber(sequence) then return nil end
-  if latest == tonumber(sequence) then ${name === 'claim' ? bodyOf(claimingAgain) : 'return saved'} end
+  -- WAIT covers only what its own connection has written, so a retry must write something.
+  if latest == tonumber(sequence) then redis.call('HSET', receipts, slot, receipt) ${
+    name === 'claim' ? bodyOf(claimingAgain) : 'return saved'
+  } end
 end
 ${checks[name] ?? ''}
 local response = attempt == '${Attempt.recall}' and {} or (function () ${bodyOf(lua)}
@@ -101,5 +115,5 @@ return response`
 
 /** All scripts, each in a form that is safe to repeat. */
 export const repeatableScripts = Object.fromEntries(
-  Object.entries(scripts).map(([name, lua]) => [name, hasReceipt(name) ? withReceipt(name, lua) : lua])
+  Object.entries(scripts).map(([name, lua]) => [name, changing.has(name) ? withReceipt(name, lua) : lua])
 )

@@ -18,6 +18,7 @@
  */
 import { systemClock } from '../../base/clock.ts'
 import type { RedisConnection } from './connection.ts'
+import { replyOf } from './request.ts'
 
 /** How long a topic stays registered after a `put` call. This leaves the call ample time to store its jobs. */
 const leaseMs = 60_000
@@ -27,12 +28,18 @@ const renewalMs = 10_000
 const header = `#!lua flags=allow-oom
 local now = redis.call('TIME')[1] * 1000
 `
-/** Keeps the topics in ARGV[2..] registered. Given the id counter as KEYS[2], it also allocates ARGV[1] job ids. */
+/** How many ids are skipped after the server has lost writes. Other programs may have used them. */
+const skippedIds = 1_000_000
+/** Allocates ARGV[1] ids from the counter, the last of KEYS. ARGV[2] is the highest id that this program has seen. */
+const counting = `
+local last = redis.call('INCRBY', KEYS[#KEYS], ARGV[1])
+local lost = ARGV[1] + ARGV[2] - last
+return lost > 0 and redis.call('INCRBY', KEYS[#KEYS], lost + ${skippedIds}) or last`
+const drawing = `#!lua flags=allow-oom${counting}`
+/** Keeps the topics in ARGV[3..] registered. */
 const leasing = `${header}
-for i = 2, #ARGV do redis.call('ZADD', KEYS[1], now + ${leaseMs}, ARGV[i]) end
-return KEYS[2] and redis.call('INCRBY', KEYS[2], ARGV[1])`
-const raising = `#!lua flags=allow-oom
-if tonumber(redis.call('GET', KEYS[1]) or 0) < tonumber(ARGV[1]) then redis.call('SET', KEYS[1], ARGV[1]) end`
+for i = 3, #ARGV do redis.call('ZADD', KEYS[1], now + ${leaseMs}, ARGV[i]) end`
+const leasingAndDrawing = leasing + counting
 const listing = `#!lua flags=allow-oom
 for _, topic in ipairs(ARGV) do redis.call('SADD', KEYS[1], topic) end`
 const findingExpired = `${header} return redis.call('ZRANGEBYSCORE', KEYS[1], '-inf', now)`
@@ -53,19 +60,36 @@ export class RedisRegistry {
     this.#leases = `${prefix}:leases`
     this.#set = `${prefix}:topics`
     this.#ids = `${prefix}:ids`
-    // A server that has lost its last writes must not hand out the ids of the puts that are about to be repeated.
-    connection.onReconnect = client => client.eval(raising, 1, [this.#ids], [this.#lastId]).catch(() => {})
   }
 
   /** Returns ids for new jobs of these topics, and registers the topics in the same round trip. */
   async newIds (count: number, topics: readonly string[]): Promise<number[]> {
-    const [last] = this.#connection.isCluster
-      ? await Promise.all([this.#connection.run(client => client.incrby(this.#ids, count)), this.#lease(topics)])
-      : [await this.#run(leasing, [this.#leases, this.#ids], [count, ...topics]) as number]
+    const draw = (lua: string, keys: readonly string[], more: readonly string[]): Promise<unknown> =>
+      this.#connection.run(
+        'change',
+        this.#ids,
+        client => client.eval(lua, keys.length, keys, [count, this.#lastId, ...more])
+      )
+    const [last] = (this.#connection.isCluster
+      ? await Promise.all([draw(drawing, [this.#ids], []), this.#lease(topics)])
+      : [await draw(leasingAndDrawing, [this.#leases, this.#ids], topics)]) as [number]
     this.#lastId = Math.max(this.#lastId, last)
     const ids: number[] = []
     for (let id = last - count + 1; id <= last; id++) ids.push(id)
     return ids
+  }
+
+  /** Stores jobs with these ids, or with new ones if a server that has lost writes has given them out twice. */
+  storeWith<T> (
+    ids: readonly number[],
+    topics: readonly string[],
+    store: (ids: readonly number[]) => Promise<T>
+  ): Promise<T> {
+    return store(ids).catch(async error => {
+      if (!replyOf(error).startsWith('IDTAKEN')) throw error
+      this.#lastId = Math.max(this.#lastId, ids[0]! + skippedIds)
+      return await store(await this.newIds(ids.length, topics))
+    })
   }
 
   /**
@@ -99,15 +123,17 @@ export class RedisRegistry {
     const unleased = new Set(listed).difference(new Set(leased))
     if (unleased.size > 0) await this.#lease([...unleased])
     for (const topic of await this.#run(findingExpired, [this.#leases], []) as string[]) {
-      if (!await hasJobs(topic)) await this.#connection.run(client => client.srem(this.#set, topic))
+      if (!await hasJobs(topic)) {
+        await this.#connection.run('change', this.#set, client => client.srem(this.#set, topic))
+      }
       await (await hasJobs(topic) ? this.#register(topic) : this.#run(endingLease, [this.#leases], [topic]))
     }
   }
 
   #read (): Promise<[leased: string[], listed: string[]]> {
     return Promise.all([
-      this.#connection.run(client => client.zrange(this.#leases, 0, -1)),
-      this.#connection.run(client => client.smembers(this.#set))
+      this.#connection.run('read', this.#leases, client => client.zrange(this.#leases, 0, -1)),
+      this.#connection.run('read', this.#set, client => client.smembers(this.#set))
     ])
   }
 
@@ -116,10 +142,10 @@ export class RedisRegistry {
   }
 
   #lease (topics: readonly string[]): Promise<unknown> {
-    return this.#run(leasing, [this.#leases], [0, ...topics])
+    return this.#run(leasing, [this.#leases], [0, 0, ...topics])
   }
 
   #run (lua: string, keys: readonly string[], words: ReadonlyArray<string | number>): Promise<unknown> {
-    return this.#connection.run(client => client.eval(lua, keys.length, keys, words))
+    return this.#connection.run('change', keys[0]!, client => client.eval(lua, keys.length, keys, words))
   }
 }

@@ -40,16 +40,16 @@ export class RedisResults {
   /** When the next background cleanup of all topics is due, or Infinity while one is running. */
   #nextVisitMs = 0
 
-  /** @param memoryBytesMax  the `maxmemory` of Redis, where 0 means no limit */
+  /** @param memoryBytesMax  the `maxmemory` of Redis, or Infinity */
   constructor (topics: RedisTopics, memoryBytesMax: number) {
     this.#topics = topics
     this.bytesMax = Math.min(resultsBytesMax, Math.floor(memoryBytesMax * memoryShare) || Infinity)
-    this.stacksBytesMax = stacksBytesMax(memoryBytesMax || Infinity)
+    this.stacksBytesMax = stacksBytesMax(memoryBytesMax)
   }
 
   /** @throws RingMQError  STORAGE_FAILED if a newer version has stored the jobs */
   async readVersion (): Promise<void> {
-    const found = Number(await this.#topics.request(async client => await client.get(this.#versionKey)))
+    const found = Number(await this.#topics.request('read', this.#versionKey, (client, key) => client.get(key)))
     if (found > version) {
       throw new RingMQError(
         'STORAGE_FAILED',
@@ -61,7 +61,9 @@ export class RedisResults {
 
   /** Writes the schema version. Call it before storing a flow, a schedule, or a job with `keep` or a debounce id. */
   async upgrade (): Promise<void> {
-    if (!this.#isUpgraded) await this.#topics.request(client => client.setnx(this.#versionKey, version))
+    if (!this.#isUpgraded) {
+      await this.#topics.request('change', this.#versionKey, (client, key) => client.setnx(key, version))
+    }
     this.#isUpgraded = true
     this.maybeVisit()
   }

@@ -28,7 +28,8 @@ import { runOf, Ticking } from '../schedules/ticking.ts'
 import type { StoredSchedule } from '../storage/storage-control.ts'
 import type { NewSchedule, JobScheduleInfo } from '../storage/storage-features.ts'
 import { keyIsTaken } from './schedule-scripts.ts'
-import type { Argument, RedisTopics } from './topics.ts'
+import type { Argument } from './request.ts'
+import type { RedisTopics } from './topics.ts'
 import { flowWords } from './words.ts'
 
 /** A schedule as stored in JSON. The JSON also has `lastTopic` and `revision`, which older RingMQ versions need. */
@@ -99,7 +100,9 @@ export class RedisSchedules {
   }
 
   async list (): Promise<JobScheduleInfo[]> {
-    const topics = new Set(await this.#topics.request(async client => await client.hvals(`${this.#directory}topics`)))
+    const topics = new Set(
+      await this.#topics.request('read', `${this.#directory}topics`, (client, key) => client.hvals(key))
+    )
     const lists = await Promise.all([...topics].map(async topic => {
       const { nowMs, schedules } = await this.#read(topic, 'all', '')
       const homes = await this.#entries('topics', schedules.map(({ id }) => id))
@@ -170,16 +173,17 @@ export class RedisSchedules {
   async #run (schedule: Read, plan: Plan): Promise<number | 'stale' | 'taken'> {
     const { jobs, onChildFailure = '' } = runOf(schedule, schedule.template, plan.tickMs!)
     const [{ registry }, topics] = [this.#topics, [...new Set(jobs.map(({ topic }) => topic))]]
-    const ids = await registry.newIds(jobs.length, topics)
-    const words = [
-      ...wordsOf(schedule, { ...schedule, ...afterRun(plan, ids.at(-1)) }),
-      ...flowWords(this.#topics, jobs, ids, onChildFailure)
-    ]
-    const [result] = await Promise.all([
-      this.#topics.run('runSchedule', schedule.topic, words),
-      registry.remember(topics)
-    ])
-    return result === 1 ? ids.at(-1)! : result === keyIsTaken ? 'taken' : 'stale'
+    return await registry.storeWith(await registry.newIds(jobs.length, topics), topics, async ids => {
+      const words = [
+        ...wordsOf(schedule, { ...schedule, ...afterRun(plan, ids.at(-1)) }),
+        ...flowWords(this.#topics, jobs, ids, onChildFailure)
+      ]
+      const [result] = await Promise.all([
+        this.#topics.run('runSchedule', schedule.topic, words),
+        registry.remember(topics)
+      ])
+      return result === 1 ? ids.at(-1)! : result === keyIsTaken ? 'taken' : 'stale'
+    })
   }
 
   async #advance (before: Read, after: Schedule): Promise<boolean> {
@@ -246,7 +250,7 @@ export class RedisSchedules {
 
   async #entries (hash: 'topics' | 'stamps', ids: readonly string[]): Promise<Array<string | null>> {
     if (ids.length === 0) return []
-    return await this.#topics.request(async client => await client.hmget(this.#directory + hash, ...ids))
+    return await this.#topics.request('read', this.#directory + hash, (client, key) => client.hmget(key, ...ids))
   }
 }
 

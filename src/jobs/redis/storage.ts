@@ -7,7 +7,7 @@ import type { Duration } from '../../client/arguments.ts'
 import { invalidArgument, RingMQError } from '../../client/errors/error.ts'
 import { LostClaims } from '../../client/jobs/lost-claims.ts'
 import { givenBack } from '../stopping.ts'
-import { checkedTimeout, checkOptions } from '../queue/arguments.ts'
+import { checkedCount, checkedTimeout, checkOptions } from '../queue/arguments.ts'
 import { tooManyPauses } from '../storage/bounds.ts'
 import { parsedUrl } from '../storage/connection-problems.ts'
 import { RedisConnection, type RedisConnectionOptions } from './connection.ts'
@@ -16,7 +16,8 @@ import { type PolledJob, RedisResults } from './results.ts'
 import { newJobsOf } from '../schedules/schedule.ts'
 import { RedisSchedules } from './schedules.ts'
 import { Swept } from './scripts.ts'
-import { type Argument, RedisTopics, textOf } from './topics.ts'
+import type { Argument } from './request.ts'
+import { RedisTopics, textOf } from './topics.ts'
 import { flowWords, jobWords, seenJob, storedJob } from './words.ts'
 import { matching } from '../storage/search-step.ts'
 import type { AddedJob, Cancellation, JobSearch, SearchPage, StoredSchedule } from '../storage/storage-control.ts'
@@ -50,13 +51,18 @@ export interface RedisStorageOptions {
   readonly prefix?: string | undefined
   /** Whether the URL refers to a node of a Redis Cluster. */
   readonly isCluster?: boolean | undefined
+  /**
+   * How many replicas must have a change before its call succeeds; 0 by default. With 0, a failover can lose the latest
+   * changes. With more, changes wait while a primary has too few replicas.
+   */
+  readonly minReplicas?: number | undefined
   /** How long a request waits for a connection and a response before it fails; `'10s'` by default. */
   readonly timeout?: Duration | undefined
 }
 
 /** Reserving from several topics may take retries, because other workers can take the jobs that were just found. */
 const claimTriesMax = 5
-const versionMin = 7
+const replicasMax = 100
 
 /** The response of the script `countJobs`. */
 type Counted = readonly [
@@ -90,8 +96,8 @@ export class RedisStorage implements JobStorage {
 
   /** @throws RingMQError  INVALID_ARGUMENT */
   constructor (options: RedisStorageOptions) {
-    checkOptions(options, ['url', 'prefix', 'isCluster', 'timeout'])
-    const { url, prefix = 'ringmq', isCluster = false } = options ?? {}
+    checkOptions(options, ['url', 'prefix', 'isCluster', 'minReplicas', 'timeout'])
+    const { url, prefix = 'ringmq', isCluster = false, minReplicas = 0 } = options ?? {}
     const database = parsedUrl(url)?.pathname
     if (database === undefined || !/^rediss?:\/\/./.test(url)) {
       throw invalidArgument('url', url, "an address such as 'redis://127.0.0.1:6379'")
@@ -100,7 +106,8 @@ export class RedisStorage implements JobStorage {
       throw invalidArgument('url', url, isCluster ? 'only database 0 in a cluster' : 'a number as the database')
     }
     if (typeof prefix !== 'string' || prefix === '') throw invalidArgument('prefix', prefix, 'a text')
-    this.#options = { url, isCluster, timeoutMs: checkedTimeout(options.timeout) }
+    if (minReplicas !== 0) checkedCount('minReplicas', minReplicas, replicasMax)
+    this.#options = { url, isCluster, minReplicas, timeoutMs: checkedTimeout(options.timeout) }
     this.#prefix = prefix
   }
 
@@ -108,21 +115,8 @@ export class RedisStorage implements JobStorage {
     this.#connection = await RedisConnection.open(this.#options)
     this.#topics = new RedisTopics(this.#connection, this.#prefix)
     this.#schedules = new RedisSchedules(this.#topics)
+    this.#results = new RedisResults(this.#topics, this.#connection.memoryBytesMax)
     try {
-      const info = await this.#topics.request(async client => await client.info('server')) +
-        await this.#topics.request(async client => await client.info('memory'))
-      const version = /^redis_version:(\S+)/m.exec(info)?.[1] ?? ''
-      if (Number.parseInt(version) < versionMin) {
-        throw new RingMQError('STORAGE_FAILED', `Redis ${version} is too old: jobs need version ${versionMin}`)
-      }
-      const policy = /^maxmemory_policy:(\S+)/m.exec(info)?.[1]
-      if (policy !== 'noeviction') {
-        throw new RingMQError(
-          'STORAGE_FAILED',
-          `Redis may delete jobs when its memory is full: set maxmemory-policy to noeviction (it is ${policy})`
-        )
-      }
-      this.#results = new RedisResults(this.#topics, Number(/^maxmemory:(\d+)/m.exec(info)?.[1] ?? 0))
       await this.#results.readVersion()
     } catch (error) {
       await this.close()
@@ -153,17 +147,22 @@ export class RedisStorage implements JobStorage {
     drawing.then(drawn, drawn)
     const [, ids] = await drawing
     const added: AddedJob[] = []
-    const puts = this.#topics.groups([...jobs.keys()], index => jobs[index]!.topic).map(async indexes => {
+    const put = async (indexes: readonly number[], ids: readonly number[]): Promise<void> => {
       const words: Argument[] = []
-      for (const i of indexes) words.push(...jobWords(this.#topics, jobs[i]!, ids[i]!), jobs[i]!.uniqueId ?? '')
+      for (const [i, index] of indexes.entries()) {
+        words.push(...jobWords(this.#topics, jobs[index]!, ids[i]!), jobs[index]!.uniqueId ?? '')
+      }
       const found = await this.#topics.run('put', jobs[indexes[0]!]!.topic, words) as Buffer[]
       for (const [i, index] of indexes.entries()) {
         const [id, { topic, keepMs, debounceId }] = [Number(found[i]), jobs[index]!]
-        added[index] = { id, isNew: id === ids[index] }
+        added[index] = { id, isNew: id === ids[i] }
         if (keepMs !== undefined) this.#results.noteTopic(id, topic)
         if (debounceId !== undefined) this.#successors.add(topic)
       }
-    })
+    }
+    const puts = this.#topics.groups([...jobs.keys()], index => jobs[index]!.topic).map(indexes =>
+      registry.storeWith(indexes.map(index => ids[index]!), topics, ids => put(indexes, ids))
+    )
     const results = await Promise.allSettled([...puts, registry.remember(topics)])
     const errors = results.flatMap(result => result.status === 'rejected' ? [result.reason as RingMQError] : [])
     if (errors.length > 0) throw failedPut(errors, topicsOf(jobs.filter((_, index) => added[index]?.isNew)))
@@ -265,12 +264,14 @@ export class RedisStorage implements JobStorage {
     const { registry } = this.#topics
     const [, ids] = await Promise.all([this.#results.upgrade(), registry.newIds(jobs.length, topics)])
     const { topic } = jobs.at(-1)!
-    const [root] = await Promise.all([
-      this.#topics.run('putFlow', topic, flowWords(this.#topics, jobs, ids, onChildFailure)),
-      registry.remember(topics)
-    ])
-    this.#results.noteTopic(Number(root), topic)
-    return { id: Number(root), isNew: Number(root) === ids.at(-1) }
+    return await registry.storeWith(ids, topics, async ids => {
+      const [root] = await Promise.all([
+        this.#topics.run('putFlow', topic, flowWords(this.#topics, jobs, ids, onChildFailure)),
+        registry.remember(topics)
+      ])
+      this.#results.noteTopic(Number(root), topic)
+      return { id: Number(root), isNew: Number(root) === ids.at(-1) }
+    })
   }
 
   async cancel (id: number): Promise<Cancellation> {
@@ -287,16 +288,18 @@ export class RedisStorage implements JobStorage {
   async setPaused (topic: string, isPaused: boolean): Promise<void> {
     // This Redis set serves only to cap the number of paused topics. Pausing and resuming both update it first and the
     // topic second, so that neither call can overtake the other.
-    const key = `${this.#prefix}:paused`
-    const admitted = await this.#topics.request(client =>
-      isPaused ? client.eval(admittingPause, 1, [key], [topic]) : client.srem(key, topic)
+    const admitted = await this.#topics.request(
+      'change',
+      `${this.#prefix}:paused`,
+      (client, key) => isPaused ? client.eval(admittingPause, 1, [key], [topic]) : client.srem(key, topic)
     )
     if (isPaused && admitted === 0) throw tooManyPauses()
     await this.#topics.run('setPaused', topic, [Number(isPaused)])
   }
 
   async isPaused (topic: string): Promise<boolean> {
-    return await this.#topics.request(client => client.exists(`${this.#topics.baseOf(topic)}paused`)) === 1
+    const key = `${this.#topics.baseOf(topic)}paused`
+    return await this.#topics.request('read', key, client => client.exists(key)) === 1
   }
 
   async failed (topic: string, count: number): Promise<JobInfo[]> {

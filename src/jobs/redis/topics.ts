@@ -1,12 +1,12 @@
 /** The topics of a Redis storage: their keys, the scripts that run on them, and what they share. */
 import { isRetriable } from '../../client/deadlines.ts'
-import type { Commands, RedisConnection } from './connection.ts'
-import { keyNames } from './lua.ts'
+import type { RedisConnection } from './connection.ts'
+import { keyNamesOf } from './lua.ts'
 import { RedisRegistry } from './registry.ts'
-import { Attempt, type Call, hasReceipt, Receipts } from './receipts.ts'
+import { Attempt, type Call, kindOf, Receipts } from './receipts.ts'
+import type { Argument, Commands, Kind } from './request.ts'
 import type { scripts } from './scripts.ts'
 
-export type Argument = string | number | Buffer
 export type ScriptName = keyof typeof scripts
 type Recall = () => Promise<unknown>
 /** ioredis defines a method for each script, and a `…Buffer` variant that returns raw bytes. */
@@ -40,48 +40,53 @@ export class RedisTopics {
   }
 
   /** Sends a command. This and the next methods are not `async`, because extra promises would slow down every job. */
-  request<T> (command: (client: Commands) => Promise<T>): Promise<T> {
-    return this.#connection.run(command)
+  request<T> (kind: Kind, key: string, command: (client: Commands, key: string) => Promise<T>): Promise<T> {
+    return this.#connection.run(kind, key, client => command(client, key))
   }
 
   run (name: ScriptName, topic: string, words: readonly Argument[]): Promise<unknown> {
     return this.runAt(name, this.baseOf(topic), words)
   }
 
-  /** @param onLost  is called if a change fails after it was sent, with a function that fetches its response */
+  /** @param onLost  is called if a claim may have reserved jobs for nobody, with a function that fetches them */
   runAt (
     name: ScriptName,
     base: string,
     words: readonly Argument[],
     onLost?: (recall: Recall) => void
   ): Promise<unknown> {
-    if (!hasReceipt(name)) return this.#connection.run(client => this.#send(client, name, base, words))
+    const kind = kindOf(name)
+    if (kind === 'read') return this.#connection.run(kind, base, client => this.#send(client, name, base, words))
     const call = this.#receipts.begin()
-    const end = (): void => this.#receipts.end(call)
-    const response = this.#runOnce(call, name, base, words)
-    response.then(end, error => {
-      if (onLost === undefined || !call.isSent || !isRetriable(error)) return end()
+    const end = (isLost: boolean): void => {
+      if (onLost === undefined || !isLost) return this.#receipts.end(call)
       let found: unknown
       onLost(async () => {
         if (found !== undefined) return found
         found = await this.#runOnce(call, name, base, words, Attempt.recall)
-        end()
+        this.#receipts.end(call)
         return found
       })
-    })
+    }
+    const response = this.#runOnce(call, name, base, words)
+    response.then(
+      found => end(call.sends > 1 && Array.isArray(found) && found.length === 0),
+      error => end(call.sends > 0 && isRetriable(error))
+    )
     return response
   }
 
   #runOnce (call: Call, name: ScriptName, base: string, words: readonly Argument[], as?: Attempt): Promise<unknown> {
-    return this.#connection.run(client => {
-      const attempt = as ?? (call.isSent ? Attempt.again : Attempt.first)
-      call.isSent = true
+    return this.#connection.run(kindOf(name), base, client => {
+      const attempt = as ?? (call.sends++ > 0 ? Attempt.again : Attempt.first)
       return this.#send(client, name, base, [...words, `${call.text} ${attempt}`])
-    })
+    }, words)
   }
 
   #send (client: Commands, name: ScriptName, base: string, words: readonly Argument[]): Promise<unknown> {
-    if (base !== this.#last.base) this.#last = { base, keys: keyNames.map(name => base + name) }
+    if (base !== this.#last.base) {
+      this.#last = { base, keys: keyNamesOf(this.#connection.isCluster).map(name => base + name) }
+    }
     return (client as unknown as Scripts)[`${name}Buffer`]!(this.#last.keys, words)
   }
 

@@ -1,6 +1,7 @@
 /** Converts jobs to the arguments of the Redis scripts, and their responses to jobs. */
 import { tickOfRunKey } from '../../base/timing/timing.ts'
-import { type Argument, type RedisTopics, textOf } from './topics.ts'
+import type { Argument } from './request.ts'
+import { type RedisTopics, textOf } from './topics.ts'
 import type { ChildFailurePolicy, NewFlowJob } from '../storage/storage-features.ts'
 import { type JobState, type NewJob, type JobInfo, seenState, type StoredJob } from '../storage/storage.ts'
 
