@@ -201,6 +201,10 @@ const trial: Choices = {
     about: 'compares each storage of the job library with a model, in random programs',
     command: `${largeYoungHeap} --disable-warning=RingMQWarning test/jobs/model/run.ts`
   },
+  storages: {
+    about: "runs the job library's tests on MySQL 8, and restarts, reshards and fails over its servers under load",
+    command: 'test/jobs/faults/run.ts'
+  },
   fresh: { about: 'runs the random tests with a new seed; TEST_SEED=N replays one', command: 'scripts/test-fresh.ts' }
 }
 
