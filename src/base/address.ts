@@ -29,7 +29,7 @@ export interface Founder extends PeerAddress {
 export const hostPattern = /^[^\s\0]{0,255}$/
 
 /** Matches `HOST:PORT`, where the host has no colon or is an IPv6 address in brackets. */
-const pattern = /^(?:\[([\da-f:.]+(?:%[\w.-]+)?)\]|([^\s:[\]/@]{1,255})):(\d{1,5})$/i
+const pattern = /^(?:\[([\da-f:.]+(?:%[\w.-]+)?)\]|([^\s:[\]/@?#]{1,255})):(\d{1,5})$/i
 
 /** Parses `HOST:PORT`. Returns undefined if the text is malformed or the port is not from 1 to 65535. */
 export function parseAddress (text: string): HostPort | undefined {
@@ -60,7 +60,7 @@ export function formatAddress ({ host, port }: HostPort): string {
 
 /** Whether the text is a host name, an IPv4 address, or an IPv6 address without brackets. */
 export function isHost (text: string): boolean {
-  return /^[^\s\0:/@[\],]{1,255}$/.test(text) || /^(?=.*:.*:)[\da-f:.]+(%[\w.-]+)?$/i.test(text)
+  return /^[^\s\0:/@?#[\],]{1,255}$/.test(text) || /^(?=.*:.*:)[\da-f:.]+(%[\w.-]+)?$/i.test(text)
 }
 
 /** Whether the host stands for all interfaces of the machine. Other machines cannot connect to such an address. */

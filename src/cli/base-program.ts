@@ -3,11 +3,12 @@ import { type Command, CommanderError } from 'commander'
 import { isClientFile } from '../config/config-file.ts'
 import { settingFlag, settingNames } from '../config/config.ts'
 import { printable } from '../base/text/printable.ts'
+import { withoutSecretsOf } from '../base/text/secrets.ts'
 import { type FileKind, type KnownFlags, normalizeArguments } from './arguments.ts'
 import { addBrokerFlags, runBroker } from './broker/broker-command.ts'
 import { clientConfig, readConfigFile } from './client-session.ts'
 import { CliCommand } from './command.ts'
-import { describeFailure, exitCode } from './failure.ts'
+import { CliError, describeFailure, exitCode } from './failure.ts'
 import { examples } from './help.ts'
 import { stdoutFailure, watchStdout } from './terminal/stdout.ts'
 import { version } from '../base/package-version.ts'
@@ -19,7 +20,12 @@ export function brokerProgram (): Command {
     .version(version)
     .enablePositionalOptions()
     .exitOverride()
-    .configureOutput({ outputError: (text, write) => write(`ringmq: ${usageLine(text)}\n`) })
+    // `runCommand` prints the error, because it knows the arguments that the text may quote.
+    .configureOutput({
+      outputError: text => {
+        throw new CliError(usageLine(text), exitCode.usage)
+      }
+    })
     .addHelpText(
       'after',
       examples(
@@ -105,7 +111,8 @@ async function runCommand (program: Command, args: readonly string[]): Promise<n
   } catch (error) {
     if (error instanceof CommanderError) return error.exitCode === 0 ? exitCode.ok : exitCode.usage
     const { text, code } = describeFailure(error)
-    console.error(`ringmq: ${text}`)
+    const values = [...args, process.env.RINGMQ_PROFILE ?? ''].flatMap(arg => [arg.replace(/^[\w.-]+=/, ''), arg])
+    console.error(`ringmq: ${withoutSecretsOf(values, text)}`)
     return code
   }
 }

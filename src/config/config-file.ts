@@ -2,7 +2,7 @@
 import type { Document, LineCounter, YAMLError } from 'yaml'
 import { loadPackage } from '../base/load-package.ts'
 import { suggestion } from '../base/text/nearest.ts'
-import { ConfigError, type Given, type Setting, shownValue } from './setting.ts'
+import { ConfigError, type Given, quoted, type Setting, shownKey, shownValue } from './setting.ts'
 
 /** Loads the yaml package on first use, so that a broker configured only by flags does not pay for loading it. */
 const yaml = (): typeof import('yaml') => loadPackage('yaml')
@@ -33,6 +33,7 @@ interface Entry {
 const errorsMax = 10
 /** The maximum nesting depth, above that of any known key. A YAML alias could make a section contain itself. */
 const partsMax = 5
+const quotingAdvice = 'put a text that begins with a sign such as *, | or ! in single quotes'
 
 /**
  * Returns the values of a file by setting name. Appends a line to `problems` for each key that is unknown or has two
@@ -64,14 +65,14 @@ export function readConfigFile (
   )) {
     const name = nameByKey.get(key)
     if (name === undefined) {
-      problems.push(`${key}: unknown key in ${place}${hintOn(key, nameByKey.keys())}`)
+      problems.push(`${shownKey(key)}: unknown key in ${place}${hintOn(key, nameByKey.keys())}`)
     } else if (value === null) {
       warnings.push(`${key} (from ${place}) has no value, so its default is used`)
     } else {
       const fileValue = settings[name]!.isText === true && typeof value !== 'object' ? written : value
       const before = given.get(name)
       if (before !== undefined && String(before.value) !== String(fileValue)) {
-        const [now, earlier] = [fileValue, before.value].map(one => JSON.stringify(shownValue(settings[name]!, one)))
+        const [now, earlier] = [fileValue, before.value].map(one => quoted(shownValue(settings[name]!, one)))
         problems.push(`${key}: ${now} (from ${place}) contradicts ${earlier} (from ${before.from}); keep one of them`)
       }
       given.set(name, { value: fileValue, from: place })
@@ -128,8 +129,9 @@ function parseFile (file: ConfigFile): ParsedFile {
   let tree: unknown
   try {
     tree = document.toJS()
-  } catch (error) {
-    throw new ConfigError([unreadable(name, (error as Error).message)])
+  } catch {
+    // The parser's message names the alias, which may be a password.
+    throw new ConfigError([unreadable(name, `an alias is unknown or used too often; ${quotingAdvice}`)])
   }
   if (tree === null || tree === undefined) tree = {}
   if (typeof tree !== 'object' || Array.isArray(tree)) {
@@ -156,11 +158,16 @@ const causes: ReadonlyArray<[pattern: { test: (text: string) => boolean }, words
   [{ test: text => !isJson(text) && /^ *\t[ \t]*[^\s#]/m.test(text) }, 'a line is indented with a tab: use spaces']
 ]
 
-/** Returns the parser's message, or a clearer one for errors whose usual cause is known. */
+/** Returns the parser's message, unless it could quote a password from the file, or the usual cause is known. */
 function reasonOf ({ code, message }: YAMLError): string {
   switch (code) {
     case 'BAD_DQ_ESCAPE':
-      return `${message}: in double quotes \\ starts an escape; write a Windows path in single quotes, or with /`
+      return 'in double quotes \\ starts an escape; write a Windows path in single quotes, or with /'
+    case 'BAD_DIRECTIVE':
+    case 'BAD_SCALAR_START':
+    case 'TAG_RESOLVE_FAILED':
+    case 'UNEXPECTED_TOKEN':
+      return `a character is out of place; check the indentation, commas and brackets, and ${quotingAdvice}`
     case 'DUPLICATE_KEY':
       return 'the key appears twice'
     case 'MULTIPLE_DOCS':
@@ -196,8 +203,10 @@ function* entriesOf (
     } else if (!isSection || ![...known].some(other => other.startsWith(`${key}.`))) {
       const scalar = resolved(pair?.value)
       const start = isScalar(pair?.key) ? pair.key.range?.[0] : undefined
+      // Text in braces that lacks a colon may be the rest of a password, after a comma that was not in quotes.
+      const isRest = pair?.value === null && !known.has(key) && !part.startsWith('// ')
       yield {
-        key,
+        key: isRest ? [...parts, '(text without a value)'].join('.') : key,
         value,
         written: isScalar(scalar) ? scalar.source : undefined,
         place: start === undefined ? file.name : `${file.name}:${file.lines.linePos(start).line}`

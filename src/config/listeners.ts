@@ -2,6 +2,7 @@
  * Defines the options of each item in the `listeners` setting, and combines them with `security.mode` into that
  * listener's policy. `bind_port` and `jobs_port` define two listeners that need not appear in the list.
  */
+import { valueWithoutSecrets } from '../base/text/secrets.ts'
 import { type HostPort, isLoopback, parseAddress, parseBindAddress } from '../base/address.ts'
 import { suggestion } from '../base/text/nearest.ts'
 import { defaultJobsListenerName, defaultListenerName } from './listener-names.ts'
@@ -19,6 +20,7 @@ import {
   orEmpty,
   principal,
   setting,
+  shownKey,
   text,
   type Values
 } from './setting.ts'
@@ -144,6 +146,7 @@ const fields = {
   proxies: setting('proxies', '', listOf(network), '')
 } as const satisfies Record<keyof ListenerEntry, unknown>
 type Fields = Values<typeof fields>
+export { fields as listenerFields }
 
 /**
  * Returns all listeners, beginning with `default`.
@@ -185,8 +188,9 @@ function readEntry (entry: ListenerEntry, index: number, problems: string[]): Fi
   const given = new Map<string, Given>()
   const place = (key: string): string => `listeners[${index}].${key}`
   for (const [key, value] of Object.entries({ ...entry, name: entry.name ?? '' })) {
-    if (!Object.hasOwn(fields, key)) problems.push(`${place(key)}: unknown key${suggestion(key, Object.keys(fields))}`)
-    else if (value !== undefined) given.set(key, { value, from: 'listeners', typed: place(key) })
+    if (!Object.hasOwn(fields, key)) {
+      problems.push(`${place(shownKey(key))}: unknown key${suggestion(key, Object.keys(fields))}`)
+    } else if (value !== undefined) given.set(key, { value, from: 'listeners', typed: place(key) })
   }
   return checkValues(fields, given, problems)
 }
@@ -246,7 +250,8 @@ function rulesProblems (place: string, rules: string): string[] {
     if (rules !== '') subjectRules(rules)
     return []
   } catch (error) {
-    return [`${place}: ${(error as Error).message}`]
+    // The message quotes a part of the rules.
+    return [`${place}: ${valueWithoutSecrets(rules) === rules ? (error as Error).message : 'these are no rules'}`]
   }
 }
 

@@ -2,7 +2,18 @@
 import { ruleNames } from '../domain/alert.ts'
 import { suggestion } from '../base/text/nearest.ts'
 import { parseText } from './config-file.ts'
-import { boolean, duration, entries, integer, listOf, type Setting, setting, text, type Values } from './setting.ts'
+import {
+  boolean,
+  duration,
+  entries,
+  integer,
+  listOf,
+  quoted,
+  type Setting,
+  setting,
+  text,
+  type Values
+} from './setting.ts'
 
 /** A webhook in `alerts.webhooks`. The files named by the `_file` fields are read again for each request. */
 export interface WebhookEntry {
@@ -140,7 +151,7 @@ const webhookKeys = ['name', 'format', 'url', 'url_file', 'secret', 'secret_file
 /** Returns an error for each invalid monitoring setting. Errors omit webhook values, because a URL may be secret. */
 export function monitorProblems ({ monitorIntervalMs, alertsDisabled, alertsWebhooks }: MonitorConfig): string[] {
   const problems = alertsDisabled.filter(name => !ruleNames.some(rule => rule === name)).map(name =>
-    `alerts.disabled: ${JSON.stringify(name)} is no rule${suggestion(name, ruleNames)}`
+    `alerts.disabled: ${quoted(name)} is no rule${suggestion(name, ruleNames)}`
   )
   if (monitorIntervalMs > 0 && (monitorIntervalMs < intervalMsMin || monitorIntervalMs > 3_600_000)) {
     problems.push(`monitor.interval: ${monitorIntervalMs} ms is not allowed; allowed: 0, or ${intervalMsMin}ms to 1h`)

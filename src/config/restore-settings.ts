@@ -1,11 +1,11 @@
 /** The settings with which empty brokers restore a backup. */
-import { path, setting, text, type Values } from './setting.ts'
+import { pathOrUrl, quoted, setting, text, type Values } from './setting.ts'
 
 export const restoreSettings = {
   restoreFrom: setting(
     'restore.from',
     '',
-    path('a folder, s3://BUCKET/PREFIX, or empty'),
+    pathOrUrl('a folder, s3://BUCKET/PREFIX, or empty'),
     'Folder or `s3://BUCKET/PREFIX` from which a new cluster restores a backup. ' +
       'While it is set, messages and committed offsets do not expire by age'
   ),
@@ -28,7 +28,7 @@ export function restoreProblems (
   }
   if (!/^[\w-]{1,64}$/.test(restoreBackup)) {
     return [
-      `restore.backup: "${restoreBackup}" is not allowed; ` +
+      `restore.backup: ${quoted(restoreBackup)} is not allowed; ` +
       'allowed: an id that ringmq backup list shows, as restore.from is set'
     ]
   }

@@ -2,6 +2,7 @@
 import * as v from 'valibot'
 import { formatAddress, isHost, isWildcard, parseAddress, parseBindAddress } from '../base/address.ts'
 import { isPublicUrl, pathPrefixOf } from '../base/public-url.ts'
+import { valueWithoutSecrets } from '../base/text/secrets.ts'
 import { expandHome, homeWarning } from './home-path.ts'
 import {
   type DurationUnit,
@@ -46,9 +47,24 @@ export interface Setting<T = unknown> extends Kind<T> {
   readonly isSecret?: true
 }
 
-/** Returns a setting's value for logs, errors and other output, with a secret replaced by `[hidden]`. */
-export const shownValue = ({ isSecret }: Setting, value: unknown): unknown =>
-  isSecret === true && String(value) !== '' ? '[hidden]' : value
+/** Returns a setting's value for logs, errors and other output, without its secrets. */
+export function shownValue ({ isSecret }: Setting, value: unknown): unknown {
+  if (isSecret === true && String(value) !== '') return '[hidden]'
+  if (!Array.isArray(value) || !value.every(isFlatObject)) return masked(value)
+  return value.map(entry => Object.fromEntries(Object.entries(entry).map(([key, field]) => [key, masked(field)])))
+}
+
+const isQuotable = (value: unknown): boolean =>
+  [value].flat().every(item => item === null || ['string', 'number', 'boolean'].includes(typeof item))
+
+/** A list is searched as one text, because a comma in a password may have divided it. */
+function masked (value: unknown): unknown {
+  const text = isQuotable(value) ? String(value) : ''
+  return valueWithoutSecrets(text) === text ? value : valueWithoutSecrets(text)
+}
+
+/** Returns an unknown key for an error message. Without a space after its colon, it includes its value. */
+export const shownKey = (key: string): string => key.replace(/(?<=[:=]).+/s, '***')
 
 /** Describes a setting that existing configuration files contain, but that RingMQ does not need. */
 export interface Unused {
@@ -77,14 +93,20 @@ export const text = (allowed: string, lengthMin = 0, lengthMax = 4096): Kind<str
   allowed,
   isText: true
 })
-/** The path of a file or folder, in which `~` stands for the home folder. */
-export const path = (allowed: string, lengthMin = 0): Kind<string> => {
+/** A path, in which `~` stands for the home folder, or the URL of a store. */
+export const pathOrUrl = (allowed: string, lengthMin = 0): Kind<string> => {
   const { schema, ...kind } = text(allowed, lengthMin)
   return {
     ...kind,
     schema: v.pipe(schema, v.check(value => !/\p{Cc}/u.test(value)), v.transform(expandHome)),
     isPath: true
   }
+}
+/** The path of a file or folder. A URL with a secret is refused, because messages and file names would show it. */
+export const path = (allowed: string, lengthMin = 0): Kind<string> => {
+  const { schema, ...kind } = pathOrUrl(allowed, lengthMin)
+  const hasSecret = (value: string): boolean => value.includes('://') && valueWithoutSecrets(value) !== value
+  return { ...kind, schema: v.pipe(schema, v.check(value => !hasSecret(value))) }
 }
 export const nodeName: Kind<string> = {
   schema: prepared(numberAsText, v.pipe(v.string() as v.GenericSchema<unknown, string>, v.regex(/^[\w.-]{1,128}$/))),
@@ -340,14 +362,8 @@ const hintOn = (value: unknown): string =>
     ? '; \\t, \\n and the like are escapes in double quotes: write a Windows path in single quotes, or with /'
     : ''
 
-/** Formats a rejected value for an error message, hiding the user name and password of any URL in it. */
-function quoted (value: unknown): string {
-  try {
-    return String(JSON.stringify(value)).replaceAll(/(?<=:\/\/)[^"]*@/g, '[hidden]@')
-  } catch {
-    return 'a value that contains itself'
-  }
-}
+/** Formats a rejected value for an error message, without its secrets. Any key or value of an object could be one. */
+export const quoted = (value: unknown): string => isQuotable(value) ? JSON.stringify(masked(value)) : 'the value'
 
 const secondMs = 1000
 /** If a duration is normally seconds or longer, a plain number below this probably lacks its unit by mistake. */

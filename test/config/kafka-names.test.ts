@@ -42,7 +42,5 @@ t.test('files, variables, options and flags name the counterpart in their own sp
   t.throws(() => load('ssl.keystore.location: x'), /use security.dir/)
   t.match(unknownVariables({ RINGMQ_LOG_DIRS: 'x' }), [/use RINGMQ_DATA_DIR/])
   t.throws(() => brokerConfig({ logDirs: 'x' } as object), /use dataDir/)
-  const written = t.capture(process.stderr, 'write')
-  t.match(await runHere(t, ['config', 'show', '--log-dirs', 'x']), { code: 2 })
-  t.match(written.args(), [[/^ringmq: .*use --data-dir/]])
+  t.match(await runHere(t, ['config', 'show', '--log-dirs', 'x']), { code: 2, stderr: /^ringmq: .*use --data-dir/ })
 })

@@ -118,7 +118,7 @@ t.test('mistakes stop the start, and name the remedy', async t => {
   ]
   for (const [options, expected] of mistakes) t.match(problemOf(() => brokerConfig(options)), expected)
   const file = { name: 'broker.yaml', text: 'listeners: &a [{name: *a}]' }
-  t.match(problemOf(() => loadConfig({ file })), /a value that contains itself/)
+  t.match(problemOf(() => loadConfig({ file })), /^listeners: the value .* is not allowed/)
 })
 
 t.test('an error does not repeat the password in an address', async t => {
@@ -126,7 +126,7 @@ t.test('an error does not repeat the password in an address', async t => {
     const options of [{ discoveryEndpoints: 'https://a:planted@etcd:2379' }, { oauthJwksUrl: 'https://a:planted@b/' }]
   ) {
     const problem = problemOf(() => brokerConfig(options))
-    t.match(problem, 'https://[hidden]@')
+    t.match(problem, 'https://***@')
     t.notMatch(problem, 'planted')
   }
 })

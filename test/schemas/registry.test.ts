@@ -180,6 +180,6 @@ t.test('a registry with TLS gets the login', async t => {
   t.match(await lookUp({ tokenFile: join(dir, 'latin') }), { message: /token_file .*save it as UTF-8/ })
   t.same(requests.map(({ headers }) => headers.authorization), [`Basic ${btoa('anna:se:cret')}`, 'Bearer se:cret'])
 
-  t.throws(() => brokerConfig({ schemaRegistryUrl: url.replace('//', '//anna:secret@') }), /\[hidden\]@/)
+  t.throws(() => brokerConfig({ schemaRegistryUrl: url.replace('//', '//anna:secret@') }), /\/\*\*\*@/)
   t.throws(() => brokerConfig({ schemaRegistryUrl: url, schemaRegistryUser: 'anna' }), /need each other/)
 })

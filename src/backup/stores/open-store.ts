@@ -17,8 +17,8 @@ export interface StoreOptions {
   readonly retries?: S3Retries
 }
 
-/** Any scheme before a slash, or a known one without it. A single letter is a drive of Windows. */
-const likeUrl = /^([a-z][a-z\d+.-]+:[/\\]|(s3[an]?|gc?s|b2|r2|oss|cos|azure|arn|https?|s?ftp|file):)/i
+/** Any scheme before a slash, a known one without it, or a login. A single letter is a drive of Windows. */
+const likeUrl = /^([a-z][a-z\d+.-]+:[/\\]|[\w.%+-]{2,}:.*@|(s3[an]?|gc?s|b2|r2|oss|cos|azure|arn|https?|s?ftp|file):)/i
 const s3Options = ['credentials=auto', 'addressing=virtual', 'addressing=path']
 
 /** No error repeats the URL, because a user may have put a secret into it. */

@@ -1,4 +1,5 @@
 /** Names the cause of a failed S3 request. Servers agree on few statuses, so the error's code is looked at first. */
+import { valueWithoutSecrets } from '../../base/text/secrets.ts'
 import { BackupError, type BackupProblem, ObjectArchived, ObjectLocked, StoreFull } from '../backup-error.ts'
 
 export interface S3Error extends Error {
@@ -51,7 +52,8 @@ export const statusOf = (error: S3Error): number => error.$metadata?.httpStatusC
  */
 export function explainS3Error (cause: S3Error, action: string, target: Target): BackupError {
   const { name, message, code = '', $metadata, $response } = cause
-  const { bucket, region, endpoint = `Amazon S3 in ${region}` } = target
+  const { bucket, region } = target
+  const endpoint = valueWithoutSecrets(target.endpoint ?? `Amazon S3 in ${region}`)
   const [status, detail] = [statusOf(cause), message.split('\n')[0] || code]
   const because = (reason: string) => [`cannot ${action}: ${reason}`, { cause }] as const
   const failure = (problem: BackupProblem, reason: string) => new BackupError(problem, ...because(reason))

@@ -65,7 +65,7 @@ class PropertiesFile {
   }
 
   brokers (): readonly string[] {
-    const value = this.#get('bootstrap.servers')?.replaceAll(/\b\w+:\/\//g, '')
+    const value = this.#get('bootstrap.servers')?.replaceAll(/(?<=^|[\s,])\w+:\/\/(?![^]*[@?#])/g, '')
     if (value === undefined) return []
     const problems: string[] = []
     const settings = { list: setting('bootstrap.servers', '', brokers, 'Bootstrap brokers') }
@@ -120,7 +120,8 @@ class PropertiesFile {
   /** Returns the OAuth token's file if the endpoint is a `file:` URL. The CLI never calls an identity provider. */
   #token (): Source | undefined {
     const url = this.#get('sasl.oauthbearer.token.endpoint.url')
-    return url?.startsWith('file:') === true ? { file: fileURLToPath(url) } : undefined
+    if (url?.startsWith('file:') !== true) return undefined
+    return URL.canParse(url) ? { file: fileURLToPath(url) } : this.#reject('the URL of the token is not valid')
   }
 
   #text (key: string): Source | undefined {

@@ -49,6 +49,7 @@ const settings = {
 
 /** The settings of a profile, with absolute paths. An empty string means that the setting is not given. */
 export type ProfileValues = Values<typeof settings>
+export { settings as profileSettings }
 
 /** Whether a word is a profile's name. Names have no dot or slash, so that --profile can tell them from paths. */
 export const isProfileName = (word: string): boolean => /^[\w-]{1,64}$/.test(word)

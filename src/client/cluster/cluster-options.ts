@@ -32,7 +32,7 @@ const defaultPort = 9092
 const defaultTimeoutMs = 30_000
 const timeoutMsMax = 2 ** 31 - 1
 const nameBytesMax = 255
-const optionNames = [
+export const optionNames = [
   'brokers',
   'timeout',
   'timeoutMs',
@@ -87,7 +87,7 @@ export function clusterAt (given: RingMQOptions): ClusterOptions {
  * error message.
  */
 const addressesIn = (text: unknown): unknown[] =>
-  typeof text === 'string' && !text.includes('@')
+  typeof text === 'string' && !/[@?#]/.test(text)
     ? text.split(',').map(part => part.trim()).filter(part => part !== '')
     : [text]
 

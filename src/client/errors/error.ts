@@ -1,5 +1,5 @@
 import type { ErrorName } from '../../domain/error-code.ts'
-import { withoutSecrets } from '../../base/text/secrets.ts'
+import { valueWithoutSecrets } from '../../base/text/secrets.ts'
 import { recogniseCopies } from '../../base/host/copies.ts'
 
 /**
@@ -139,7 +139,7 @@ const shownLength = 100
 /** Formats a value for an error message: shortened, and with any password in a URL masked. */
 export function shown (value: unknown): string {
   const text = typeof value === 'string'
-    ? JSON.stringify(withoutSecrets(value))
+    ? JSON.stringify(valueWithoutSecrets(value))
     : Array.isArray(value) && value.length === 0
     ? 'an empty list'
     : typeof value === 'object' && value !== null

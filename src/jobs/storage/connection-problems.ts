@@ -11,12 +11,15 @@ export function messageOf (error: unknown): string {
   return message === '' ? String(code) : message
 }
 
-/** Returns undefined if the text is not a URL, or has a `%` that drivers cannot decode. */
+/** Returns undefined if the text is not a URL, has a `%` that drivers cannot decode, or a cut password. */
 export function parsedUrl (text: unknown): URL | undefined {
   try {
     const url = new URL(text as string)
     for (const part of [url.username, url.password]) decodeURIComponent(part)
-    return typeof text === 'string' ? url : undefined
+    // After `user:12?ab@host` the user counts as the host, and drivers would quote the rest of the password.
+    const isCut = url.username + url.password === '' &&
+      [url.pathname, url.hash, ...url.searchParams.keys()].join().includes('@')
+    return typeof text === 'string' && !isCut ? url : undefined
   } catch {
     return undefined
   }

@@ -1,5 +1,5 @@
 import t from 'tap'
-import { withoutSecrets } from '../../../src/base/text/secrets.ts'
+import { valueWithoutSecrets, withoutSecrets, withoutSecretsOf } from '../../../src/base/text/secrets.ts'
 
 t.test('passwords are masked, also in URLs that are not valid', async t => {
   const cases = {
@@ -26,4 +26,27 @@ t.test('text without a password stays as it is', async t => {
   ]) {
     t.equal(withoutSecrets(text), text)
   }
+})
+
+t.test('a given value keeps its scheme, host and path', async t => {
+  const cases = {
+    's3://KEY:s3/cr@t@bucket/prefix': 's3://***@bucket/prefix',
+    'user:two words@host:9092': '***@host:9092',
+    'https://token@host/keys?sig=a&b=c': 'https://***@host/keys?***',
+    'host:8081/#s3cret': 'host:8081/#***',
+    'https://user:s3?cret@host': 'https://***',
+    'https://user:s3c': 'https://user:***',
+    'Module required password="a b";': 'Module required password=***'
+  }
+  for (const [value, masked] of Object.entries(cases)) t.equal(valueWithoutSecrets(value), masked)
+  for (const value of ['anna@example.com', 'User:a@b', 'C:\\a@b', '0 0 ? * *', 'why?not', 'http://[::1]:80/a', '']) {
+    t.equal(valueWithoutSecrets(value), value)
+  }
+})
+
+t.test('a text loses only the secrets of the given values', async t => {
+  t.equal(
+    withoutSecretsOf(['https://user:"a"@host?k=e', 'orders'], 'orders: "https://user:\\"a\\"@host?k=e" is like a:b@c'),
+    'orders: "https://***@host?***" is like a:b@c'
+  )
 })

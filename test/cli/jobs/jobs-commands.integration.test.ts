@@ -234,11 +234,10 @@ t.test('wrong words are explained', async t => {
   for (const args of [['put'], ['reserve'], ['peek'], ['kick'], ['delete'], ['pause']]) {
     t.equal((await run(...args)).code, 2, args.join(' '))
   }
-  const written = t.capture(process.stderr, 'write')
-  await run('stats', '--jsno')
-  t.same(written().map(({ args }) => args[0]), [
+  t.equal(
+    (await run('stats', '--jsno')).stderr,
     "ringmq: unknown option '--jsno' (Did you mean --json?); use --help for usage\n"
-  ])
+  )
 })
 
 t.test('text of users stays text', async t => {

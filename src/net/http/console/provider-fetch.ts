@@ -2,6 +2,7 @@
 import { once } from 'node:events'
 import type { IncomingMessage } from 'node:http'
 import https from 'node:https'
+import { valueWithoutSecrets } from '../../../base/text/secrets.ts'
 
 const responseBytesMax = 1024 * 1024
 
@@ -43,7 +44,7 @@ export async function providerFetch (url: string, { body, ...sending }: Sending,
   } catch (error) {
     const { message, code } = error as NodeJS.ErrnoException
     const cause = sending.signal?.aborted === true ? 'no response in time' : message || code
-    throw new ProviderDown(`the request for ${url.split('?')[0]} failed (${cause})`)
+    throw new ProviderDown(`the request for ${valueWithoutSecrets(url)} failed (${cause})`)
   } finally {
     request.destroy()
   }
