@@ -1,8 +1,9 @@
 # A broker from the package that `npm pack` writes: docs/operations/install.md, "In a container".
-FROM node:26-slim
+# The tests run on this exact version of Node.js: docs/reference/platforms.md.
+FROM node:26.15.1-slim
 COPY ringmq-*.tgz /tmp/ringmq.tgz
 # The S3 client is an optional dependency, which backups in a bucket need.
-RUN npm install --global /tmp/ringmq.tgz @aws-sdk/client-s3@3 && rm /tmp/ringmq.tgz
+RUN npm install --global /tmp/ringmq.tgz @aws-sdk/client-s3@3.1194.0 && rm /tmp/ringmq.tgz
 # A new volume takes the owner and mode of its folder. OpenShift runs images as an arbitrary user of group 0.
 RUN install --directory --owner node --group 0 --mode 775 /data /backups
 # The user `node`. Kubernetes can verify runAsNonRoot only for a number.

@@ -91,6 +91,11 @@ const trial: Choices = {
     about: 'runs the packed package on other runtimes and systems, and under test runners and bundlers',
     command: 'test/platforms/run.ts'
   },
+  newest: {
+    about: 'runs secured brokers on the newest release of each Node.js line, and the job library on the newest drivers',
+    command: 'test/platforms/newest.ts',
+    release: ['--oldest']
+  },
 
   crash: { about: 'kills, floods and fills a broker under load', command: 'test/crash/run.ts' },
   cluster: {

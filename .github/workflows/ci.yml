@@ -16,12 +16,12 @@ concurrency:
 jobs:
   all:
     name: checks and all tests
-    runs-on: ubuntu-latest
+    runs-on: ubuntu-24.04
     timeout-minutes: 90
     # The stages install Debian's packages as root. Tests mount file systems and create network namespaces, which needs
     # privileges, and they leave orphans that an init process must reap.
     container:
-      image: node:24-bookworm
+      image: node:24.24.0-bookworm
       options: --privileged --init --shm-size 2g
     steps:
       - uses: actions/checkout@v5
@@ -32,9 +32,11 @@ jobs:
       - name: Let Git read a checkout that belongs to the runner's user
         run: git config --system --add safe.directory "$GITHUB_WORKSPACE"
       - name: Install the system tools that the image lacks
-        run: apt-get update -q && apt-get install -qy iproute2 python3-venv
+        run: apt-get update -q && apt-get install -qy iproute2
+      # `.ci/run` takes Go and several servers from conda-forge.
       - uses: mamba-org/setup-micromamba@v2
         with:
+          micromamba-version: 2.9.0-0
           init-shell: none
       - run: .ci/run packages
       - run: .ci/run checks
@@ -46,7 +48,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        os: [ubuntu-latest, macos-latest, windows-latest]
+        os: [ubuntu-24.04, macos-15, windows-2025]
     runs-on: ${{ matrix.os }}
     timeout-minutes: 30
     steps:
@@ -57,7 +59,7 @@ jobs:
       # This provides npm. The tests run on the Node.js that `npm ci` installs.
       - uses: actions/setup-node@v5
         with:
-          node-version: 24
+          node-version: 24.24.0
           cache: npm
       - run: npm ci
       - run: npm test

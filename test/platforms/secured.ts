@@ -13,7 +13,13 @@ export interface Secured {
 /** The variables with which a command logs in as `admin`. */
 export const asAdmin = { RINGMQ_PROFILE: 'security/profile.yaml' }
 
-export async function startSecured (t: Test, project: Project, ringmq: Command, count: number): Promise<Secured> {
+export async function startSecured (
+  t: Test,
+  project: Project,
+  ringmq: Command,
+  count: number,
+  otherFlags: Command = []
+): Promise<Secured> {
   const first = await freePorts(2 * count)
   const ports = Array.from({ length: count }, (_, index) => first + index)
   const addresses = ports.map(port => `127.0.0.1:${port}`)
@@ -31,7 +37,7 @@ export async function startSecured (t: Test, project: Project, ringmq: Command, 
       })
     )
     const flags = ['--config', `${name}.yaml`, '--bind-port', String(port), '--threads', index === 1 ? '2' : '1']
-    return await project.startBroker(t, { ringmq, flags })
+    return await project.startBroker(t, { ringmq, flags: [...flags, ...otherFlags] })
   }))
   const read = (name: string): string => readFileSync(project.path(`security/${name}`), 'utf8').trim()
   const sasl = { username: 'admin', password: read('admin.password') }

@@ -30,6 +30,8 @@ export async function npmTools (...packages: string[]): Promise<string> {
 
 /** The first version that `engines` in package.json allows. */
 export const oldestNode = '22.15.0'
+/** The version that the Dockerfile names. Raise both once `npm run trial newest` passes on a later one. */
+export const imageNode = '26.15.1'
 
 /** @param system  such as `linux-arm64` or `win-x64` @returns the path of the executable */
 export async function installNode (version: string, system = `linux-${process.arch}`): Promise<string> {

@@ -25,7 +25,7 @@ install_checkout() {
   npm pack --silent --ignore-scripts --pack-destination "$checkout" > /dev/null
 }
 
-# The machine cannot pull node:26-slim. The stand-in has Debian, Node.js, npm and the user `node`, as that image does,
+# The machine cannot pull the base image. The stand-in has Debian, Node.js, npm and the user `node`, as that image does,
 # and an npm cache from which the Dockerfile installs offline.
 make_base_image() {
   install_debian "$base" ''

@@ -3,7 +3,8 @@ broker=(ringmq broker --advertised-addr localhost --http-console on)
 
 build_image() {
   docker image inspect ringmq > /dev/null 2>&1 && return
-  docker import --change 'ENV PATH=/usr/local/bin:/usr/bin:/bin:/usr/sbin:/sbin' base.tar node:26-slim > /dev/null
+  docker import --change 'ENV PATH=/usr/local/bin:/usr/bin:/bin:/usr/sbin:/sbin' base.tar \
+    "$(sed -n 's/^FROM //p' /opt/ringmq/Dockerfile)" > /dev/null
   check 'the image builds' '' docker build --tag ringmq /opt/ringmq
 }
 
