@@ -29,6 +29,8 @@ export interface Clients {
 
 export interface RouteContext extends Clients, Pick<ConsoleStart, 'registry'> {
   readonly caller: Caller
+  /** The request's body. Reading it from the `Request` would make a copy that no limit counts. */
+  readonly body: Buffer
   /** Whether the caller is authenticated by a cookie from the console's login form. */
   readonly hasCookie?: boolean
   readonly clusterId?: string

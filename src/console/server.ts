@@ -72,6 +72,7 @@ export class ConsoleServer {
       this.#contexts.set(request, {
         ...this.#clients.lend(delegation, signal),
         caller,
+        body,
         hasCookie,
         pathPrefix,
         nodeId,

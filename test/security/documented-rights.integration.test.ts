@@ -153,6 +153,16 @@ t.test('offsets of several topics stay as they are if one topic is denied', asyn
   }
 })
 
+t.test('a command that is denied one of its messages names those that it has changed', async t => {
+  const [own, other] = await Promise.all(
+    [blue, red].map(name => asAdmin(`POST /topics/${name}/messages?delay=1h`, 'x'))
+  )
+  t.match(await run(t, await userWith(onTopic('Write')), `delay cancel ${other.id} ${own.id}`), {
+    stdout: new RegExp(`${own.id}.*cancelled`),
+    stderr: /access denied/
+  })
+})
+
 t.test('commands do not fail for a part that they can leave out', async t => {
   const { deadLetters } = retryNames(blue, blue)
   const consumer = stage.root.consumer({ group: `${blue}-wide`, topics: [blue, hidden] })

@@ -14,6 +14,7 @@ import type { TopicRouter } from '../../client/cluster/topic-router.ts'
 import { type ClientFlags, requireTopic, type Session } from '../client-session.ts'
 import { timelineOf } from '../../client/delayed/delayed-timeline.ts'
 import { contentErrorText, messageAsText, messagesAsText, partitionsAsText, topicsAsText } from './delay-view.ts'
+import { allChanges } from './all-changes.ts'
 import { CliError, exitCode } from '../failure.ts'
 import { groupHeaders, parseHeader } from '../terminal/headers.ts'
 import { contentAsJson, contentAsText, printJson, printLine, printNote } from '../terminal/output.ts'
@@ -125,13 +126,13 @@ export async function queryDelayed (session: Session, flags: DelayFlags, ids: re
 export async function cancelDelayed (session: Session, flags: DelayFlags, ids: readonly string[]): Promise<void> {
   const names = namesOf(session, flags, ids)
   const { producer } = await open(session)
-  showChanged(await Promise.all(names.map(async name => await producer.cancel(name))), 'cancelled', flags.json)
+  showChanged(await allChanges(names.map(name => producer.cancel(name)), flags.json), 'cancelled', flags.json)
 }
 
 export async function releaseDelayed (session: Session, flags: DelayFlags, ids: readonly string[]): Promise<void> {
   const names = namesOf(session, flags, ids)
   const { producer } = await open(session)
-  showChanged(await Promise.all(names.map(async name => await producer.release(name))), 'released', flags.json)
+  showChanged(await allChanges(names.map(name => producer.release(name)), flags.json), 'released', flags.json)
 }
 
 export async function rescheduleDelayed (session: Session, flags: DelayFlags, ids: readonly string[]): Promise<void> {
@@ -145,7 +146,7 @@ export async function rescheduleDelayed (session: Session, flags: DelayFlags, id
     : parseMoment('--at', at)
   const { producer } = await open(session)
   showChanged(
-    await Promise.all(names.map(async name => await producer.reschedule(name, atMs))),
+    await allChanges(names.map(name => producer.reschedule(name, atMs)), flags.json),
     'rescheduled',
     flags.json
   )

@@ -8,6 +8,7 @@ import { parseMessageId } from '../../client/delayed/message-id.ts'
 import { clientOn } from '../../client/open-client.ts'
 import type { Decision } from '../../client/half/transaction-state.ts'
 import type { ClientFlags, Session } from '../client-session.ts'
+import { allChanges } from '../delay/all-changes.ts'
 import { messageAsText } from '../delay/delay-view.ts'
 import { CliError, exitCode } from '../failure.ts'
 import { printJson, printLine, printNote } from '../terminal/output.ts'
@@ -81,7 +82,7 @@ export async function decideHalfMessages (
   // Contact the cluster first, so that an unreachable one is reported at once rather than after all retries.
   await cluster.brokers()
   const { transactions } = clientOn(cluster)
-  const decided = await Promise.all(ids.map(async id => await transactions.decide(id, decision)))
+  const decided = await allChanges(ids.map(id => transactions.decide(id, decision)), json)
   const isDone = ({ state }: DelayedMessage): boolean => state === (decision === 'commit' ? 'delivered' : 'rolledBack')
   const lines = (messages: readonly DelayedMessage[]): string[] =>
     messages.map(message => messageAsText(message, systemClock.wallMs()))

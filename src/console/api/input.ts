@@ -1,10 +1,10 @@
 /** Reads and validates the path, query and body of a request. */
 import * as v from 'valibot'
-import { bufferOf } from '../../base/buffers.ts'
 import { parseKeeping } from '../../base/text/json-text.ts'
 import { suggestion } from '../../base/text/nearest.ts'
 import { shown } from '../../client/errors/error.ts'
-import { type Holder, maybeCollectGarbage, workMemory } from '../memory-pool.ts'
+import { maybeCollectGarbage, workMemory } from '../memory-pool.ts'
+import type { RouteContext } from '../route-context.ts'
 import { canParse, isTypedJson, jsonLimits } from './bytes.ts'
 import { invalid, Refusal } from './problem.ts'
 import { type Endpoint, type Fields, nameOf } from './schemas/endpoint.ts'
@@ -14,21 +14,21 @@ const growth = { bytes: 3, json: 16 }
 const smallBodyBytes = 4096
 
 /** @throws Refusal */
-export async function readInput (endpoint: Endpoint, request: Request, holder: Holder): Promise<object> {
+export async function readInput (endpoint: Endpoint, request: Request, context: RouteContext): Promise<object> {
   const { pathname, search } = new URL(request.url)
   const { params = {}, query = {}, body } = endpoint
   const input = {
     params: fromTexts('path', params, pathTexts(endpoint.path, pathname)),
     query: fromTexts('query', query, queryTexts(search))
   }
-  const bytes = new Uint8Array(await request.arrayBuffer())
+  const bytes = context.body
   if (bytes.length > smallBodyBytes) {
-    await workMemory.reserve(holder, bytes.length * (body === 'bytes' ? growth.bytes : growth.json))
+    await workMemory.reserve(context, bytes.length * (body === 'bytes' ? growth.bytes : growth.json))
     maybeCollectGarbage()
   }
   if (body === undefined) {
     // Other fields of a needless body do no harm, but a caller that asks for a preview must not get the change.
-    if (!/"dryRun"\s*:\s*true/.test(bufferOf(bytes).toString('latin1'))) return input
+    if (!/"dryRun"\s*:\s*true/.test(bytes.toString('latin1'))) return input
     throw invalid(`this route takes no body, ${'dryRun' in query ? 'but ?dryRun=true' : 'and has no dryRun'}`)
   }
   if (body === 'bytes') return { ...input, body: bytes }
