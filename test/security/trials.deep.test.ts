@@ -7,11 +7,12 @@ import { firstSeed } from '../seeds.ts'
 import { certificates } from './trials/certificates.ts'
 import { flood } from './trials/flood.ts'
 import { fuzz } from './trials/fuzz.ts'
+import { largeRequests } from './trials/large-requests.ts'
 import { secrets } from './trials/secrets.ts'
 import { upgrade } from './trials/upgrade.ts'
 
 const timeout = 600_000
-t.setTimeout(5 * timeout)
+t.setTimeout(6 * timeout)
 
 const isShort = true
 const withoutLinux = process.platform !== 'linux' && 'it needs /proc and all loopback addresses'
@@ -20,5 +21,6 @@ const withoutClients = spawnSync('which', ['javac', 'mvn', 'python3']).status !=
 t.test('upgrade', { timeout, skip: withoutRelease }, async t => await upgrade(t, { isShort }))
 t.test('fuzz', { timeout, skip: withoutLinux }, async t => await fuzz(t, { isShort, inputs: 3000, seed: firstSeed }))
 t.test('flood', { timeout, skip: withoutLinux }, async t => await flood(t, { isShort, connections: 100, seconds: 1 }))
+t.test('large requests', { timeout, skip: withoutLinux }, async t => await largeRequests(t, { isShort }))
 t.test('secrets', { timeout, skip: withoutEtcd ?? false }, async t => await secrets(t, { isShort }))
 t.test('certificates', { timeout, skip: withoutClients }, async t => await certificates(t, { isShort }))

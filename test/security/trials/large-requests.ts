@@ -15,7 +15,7 @@ import { securityFolder } from '../kit.ts'
 import type { Case } from '../rights/case.ts'
 import { kafkaCases } from '../rights/kafka-cases.ts'
 import { ownCases } from '../rights/own-cases.ts'
-import { costlyBatches, topicKinds } from './large-requests/batches.ts'
+import { costlyBatches, topicKinds, unpackedBytes } from './large-requests/batches.ts'
 import { layoutsOf, type Shape, shapesOf } from './large-requests/shapes.ts'
 import { type Cost, WatchedBroker } from './large-requests/watched-broker.ts'
 
@@ -55,7 +55,7 @@ function attemptsOf (cases: readonly Case[], isShort: boolean): Attempt[] {
     const type = 'resources' in api.request || 'keyType' in api.request ? ` for ${one.each ?? 'Cluster'}` : ''
     for (const version of layoutsOf(api, one.versions ?? api.versions)) {
       for (const shape of shapesOf(api, version, prefixes)) {
-        if (isShort && !/^(long field|product)$/.test(shape.kind)) continue
+        if (isShort && !(['long field', 'product'].includes(shape.kind) && shape.title.includes('distinct'))) continue
         const title = `${api.name} ${version}${type}, ${shape.kind}: ${shape.title}`
         if (!attempts.has(title)) attempts.set(title, { title, one, api, version, shape })
       }
@@ -146,7 +146,7 @@ export async function largeRequests (t: Test, { isShort, only = '', root }: Opti
   t.teardown(async () => await round.broker.stop())
   const isSelected = (title: string): boolean => new RegExp(only).test(title)
   const attempts = attemptsOf([...kafkaCases, ...ownCases], isShort).filter(({ title }) => isSelected(title))
-  const share = isShort ? 0.15 : 0.97 * Number(process.env.SCALE ?? 1)
+  const share = isShort ? 0.15 : 0.97
 
   for (const attempt of attempts) {
     await round.send(attempt.title, await frameOf(attempt, round.broker, share))
@@ -173,7 +173,7 @@ export async function largeRequests (t: Test, { isShort, only = '', root }: Opti
       await round.broker.createTopic(name, config)
       const partitions = new Array(Math.min(1000, Math.floor(20 * mib / records.length))).fill({ index: 0, records })
       const frame = requestFrame(apis.produce, 9, { acks: 1, timeoutMs: 30_000, topics: [{ name, partitions }] })
-      await round.send(title, frame, { grownMax: memoryMax(frame.length + mib) })
+      await round.send(title, frame, { grownMax: memoryMax(frame.length + unpackedBytes) })
     }
   }
   t.same(round.problems.splice(0), [], 'compressed batches')

@@ -3,7 +3,7 @@ import { Codec, compress } from '../../../../src/record/compression.ts'
 import { encodeRecords, frameBatch } from '../../../../src/record/records.ts'
 
 /** A little less than the most that a partition decompresses. */
-const unpackedBytes = 16_000_000
+export const unpackedBytes = 16_000_000
 const record = { key: 'k', value: 'v' }
 
 const batchOf = (attributes: Codec, payload: Uint8Array): Uint8Array =>

@@ -1,5 +1,5 @@
 /** A secured broker in a process that sees a memory limit of 512 MiB, and what requests cost it. It needs Linux. */
-import { writeFileSync } from 'node:fs'
+import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { memoryOfProcess } from '../../../../bench/process-stats.ts'
@@ -34,9 +34,11 @@ export class WatchedBroker {
   readonly scene: Scene
   /** The resident memory before the first large request. */
   readonly idleBytes: number
+  readonly #stallsFile: string
   #client: RawClient | undefined
 
-  private constructor (process: BrokerProcess, scene: Scene) {
+  private constructor (process: BrokerProcess, scene: Scene, stallsFile: string) {
+    this.#stallsFile = stallsFile
     this.process = process
     this.scene = scene
     this.idleBytes = process.rssBytes
@@ -45,10 +47,11 @@ export class WatchedBroker {
   /** @param root  the checkout whose broker runs */
   static async start (folder: SecurityFolder, dataDir: string, root?: string): Promise<WatchedBroker> {
     const flags = [...securityFlags(folder), '--bind-addr', '127.0.0.1', '--log-flush', 'os']
-    const process = await BrokerProcess.start({ dataDir, flags, nodeFlags, root })
+    const env = { STALLS_FILE: `${dataDir}.stalls` }
+    const process = await BrokerProcess.start({ dataDir, flags, nodeFlags, env, root })
     const scene = await Scene.open(process.address, folder, 'a', [team])
     await scene.job()
-    return new WatchedBroker(process, scene)
+    return new WatchedBroker(process, scene, env.STALLS_FILE)
   }
 
   /** Sends the frame `depth` times on each of `connections` connections at once, and waits for all responses. */
@@ -57,6 +60,7 @@ export class WatchedBroker {
     if (this.#client?.isClosed !== false) this.#client = await this.#connect()
     const clients = [this.#client]
     while (clients.length < connections) clients.push(await this.#connect())
+    writeFileSync(this.#stallsFile, '')
     // This resets the kernel's record of the peak.
     writeFileSync(`/proc/${pid}/clear_refs`, '5')
     const [{ rssBytes }, lines] = [memoryOfProcess(pid), this.process.logLines]
@@ -66,11 +70,11 @@ export class WatchedBroker {
     try {
       const { topics } = await this.scene.admin.call(apis.metadata, 12, { topics: null })
       // A thread reports a long turn only after it.
-      if (performance.now() - startedMs > 50) await sleep(50)
+      if (performance.now() - startedMs > 200) await sleep(50)
       const { peakRssBytes: peakBytes } = memoryOfProcess(pid)
       const count = this.process.logLines - lines
       const log = count === 0 ? '' : this.process.errors.split('\n').slice(-count - 1).join('\n')
-      const stallMs = Math.max(0, ...log.matchAll(/stalled for (\d+) ms/g).map(([, ms]) => Number(ms)))
+      const stallMs = Math.max(0, ...readFileSync(this.#stallsFile, 'latin1').split('\n').map(Number))
       const errors = log.split('\n').filter(line =>
         /crashed|"level":"?(error|fatal|50|60)|\b(ERROR|FATAL)\b/.test(line)
       )
