@@ -2,7 +2,8 @@
  * The SDK's single policy for deadlines and outages.
  *
  * - A call is retried with exponential back-off and jitter until its `timeoutMs` has passed.
- * - One silent connection may use only a share of that time, so that the call can still succeed on another.
+ * - A dead connection may use only a share of that time, so that the call can still succeed on another. One that is
+ *   only slow may use all of it; see cluster/suspicion.ts.
  * - The first attempt always runs to completion, bounded only by its request timeouts (connection.ts). A retry is
  *   abandoned at the call's deadline, and the call then fails with the error that caused the retry.
  * - If a deadline passes while the event loop is blocked, the process first reads its sockets, because the response may

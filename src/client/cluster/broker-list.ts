@@ -1,13 +1,13 @@
 /** The brokers that a client knows, and which of them it asks. All of the client's connection pools share the list. */
 import { formatAddress, type HostPort } from '../../base/address.ts'
 import { brokerIdOf } from '../../domain/thread-node.ts'
-import { SlowRequests } from './slow-requests.ts'
 
 export interface ListedBroker extends HostPort {
   readonly nodeId: number
 }
 
 const departedMax = 1000
+const topicsMax = 100
 
 export const isSameAddress = (a: HostPort, b: HostPort | undefined): boolean => a.host === b?.host && a.port === b.port
 
@@ -30,7 +30,8 @@ export class BrokerList {
   source: HostPort | undefined
   /** When a connection last ended because its broker was silent. Leaders that were looked up before may have moved. */
   timedOutAtMs = -Infinity
-  readonly slowRequests = new SlowRequests()
+  /** The topics that were looked up last. Their leaders show whether a silent broker has been replaced. */
+  readonly topics = new Set<string>()
   /** The addresses that earlier metadata listed, and the latest does not. */
   readonly #departed = new Set<string>()
 
@@ -45,6 +46,11 @@ export class BrokerList {
 
   hasDeparted (address: HostPort): boolean {
     return this.#departed.has(formatAddress(address))
+  }
+
+  noteTopic (name: string): void {
+    this.topics.delete(name)
+    if (this.topics.add(name).size > topicsMax) this.topics.delete(this.topics.values().next().value!)
   }
 
   replace (listed: readonly ListedBroker[]): void {

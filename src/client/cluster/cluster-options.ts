@@ -74,6 +74,7 @@ export function clusterAt (given: RingMQOptions): ClusterOptions {
     brokers: addresses.map(addressOf),
     timeoutMs,
     responseTimeoutMs: silenceMsOf(timeoutMs),
+    patienceMs: timeoutMs,
     clientId,
     rack,
     tls: securityOf(options).tls,

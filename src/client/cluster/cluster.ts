@@ -2,6 +2,7 @@
 import { formatAddress, type HostPort } from '../../base/address.ts'
 import { systemClock } from '../../base/clock.ts'
 import { ErrorCode } from '../../domain/error-code.ts'
+import { groupsTopic, transactionsTopic } from '../../domain/internal-topics.ts'
 import type { AnyApi, RequestToWrite, ResponseToRead } from '../../protocol/api.ts'
 import { createTopics } from '../../protocol/apis/create-topics.ts'
 import { deleteTopics } from '../../protocol/apis/delete-topics.ts'
@@ -25,7 +26,7 @@ import { byTopic } from './by-topic.ts'
 import type { AssignedPartition } from '../consumer/assignment.ts'
 import { partitionName } from '../consumer/finished-offsets.ts'
 import { ClosedError, ConnectionError } from '../errors/connection-error.ts'
-import { retrying, silenceMsMax } from '../deadlines.ts'
+import { retrying } from '../deadlines.ts'
 import { type Isolation, isolationLevels } from './isolation.ts'
 import { ClientSecurity } from '../security/client-security.ts'
 import { securityOf, type SecurityOptions } from '../security/security-options.ts'
@@ -88,8 +89,10 @@ export interface ClusterOptions extends SecurityOptions {
   readonly brokers: readonly HostPort[]
   /** The time limit for a call, including all retries. */
   readonly timeoutMs: number
-  /** The longest wait for one response, after which the client tries another broker; `timeoutMs` by default. */
+  /** The silence after which the client gives up a connection that proves to be dead; `timeoutMs` by default. */
   readonly responseTimeoutMs?: number
+  /** The silence after which it gives up one that may only be slow; `responseTimeoutMs` by default. */
+  readonly patienceMs?: number | undefined
   readonly clientId?: string | undefined
   /** How long a topic's partitions and size limit are cached; five minutes by default. */
   readonly topicAgeMsMax?: number
@@ -97,8 +100,8 @@ export interface ClusterOptions extends SecurityOptions {
   readonly rack?: string | undefined
 }
 
-/** The kinds of requests that have connections of their own, because a quota pauses a whole connection. */
-export type Lane = 'job outcomes' | 'job control' | 'groups'
+/** The kinds of requests that have connections of their own, mostly because a quota pauses a whole connection. */
+export type Lane = 'job outcomes' | 'job control' | 'groups' | 'followers'
 
 type TopicConfigs = ResponseToRead<typeof describeConfigs>['results'][number]
 type ListedOffset = ResponseToRead<typeof listOffsets>['topics'][number]['partitions'][number]
@@ -108,6 +111,7 @@ const namesAtOnce = 200
 /** The maximum number of partitions in one ListOffsets request. */
 const offsetsAtOnce = 1000
 
+const coordinatorTopics = [groupsTopic.name, transactionsTopic.name]
 /** The resource type of a topic in config requests. */
 const topicResource = 2
 /** Kafka's default for max.message.bytes, used if the broker does not report the setting. */
@@ -120,14 +124,15 @@ export class Cluster {
   readonly rack: string | undefined
   readonly topicAgeMsMax: number | undefined
   readonly lookups: Lookups
+  readonly #patienceMs: number | undefined
   readonly #list: BrokerList
   readonly #security: ClientSecurity
   /** The shared connections, one for each address. */
   readonly #connections = new Map<string, Connection>()
   /** A second connection per address, for partitions whose requests time out, so that they do not block others. */
   readonly #forStalled = new Map<string, Connection>()
-  /** The dedicated connections, each of which has a single user. */
-  #dedicated: Connection[] = []
+  /** All connections that have not ended, including dedicated ones and those that the pools have replaced. */
+  readonly #dialed = new Set<Connection>()
   readonly #lanes = new Map<Lane, Cluster>()
   readonly #topicLookups = new SharedLookups<string, Metadata['topics'][number]>(namesAtOnce, name => name)
   readonly #configLookups = new SharedLookups<string, TopicConfigs>(namesAtOnce, name => name)
@@ -139,6 +144,9 @@ export class Cluster {
       if (!this.#list.hasChoice) return false
       return await this.lookups.check().then(() => this.#list.hasDeparted(address), () => false)
     },
+    // A client that logs in may lack the right to see the coordinators' topics, and its denials would be audited.
+    isDeposed: async address =>
+      await this.lookups.isDeposed(address, this.isSecured ? [] : coordinatorTopics).catch(() => false),
     timedOut: () => (this.#list.timedOutAtMs = systemClock.monotonicMs())
   }
 
@@ -149,6 +157,7 @@ export class Cluster {
   constructor (options: ClusterOptions, security?: ClientSecurity, list = new BrokerList(options.brokers)) {
     this.timeoutMs = options.timeoutMs
     this.responseTimeoutMs = options.responseTimeoutMs ?? options.timeoutMs
+    this.#patienceMs = options.patienceMs
     this.clientId = options.clientId ?? defaultClientId
     this.rack = options.rack
     this.topicAgeMsMax = options.topicAgeMsMax
@@ -159,7 +168,7 @@ export class Cluster {
       connect: address => this.#connect(address),
       isOpen: address => this.#connections.get(formatAddress(address))?.isOpen
     })
-    this.#security = security ?? new ClientSecurity(securityOf(options), this.responseTimeoutMs)
+    this.#security = security ?? new ClientSecurity(securityOf(options), this.#patienceMs ?? this.responseTimeoutMs)
   }
 
   /** The name with which the client logs in, or undefined if it has no password. */
@@ -190,18 +199,21 @@ export class Cluster {
   /**
    * Returns a client for the same cluster with a separate connection pool.
    * @param responseTimeoutMsMax  an upper bound for the new client's response timeout
+   * @param patienceMsMax  an upper bound for its wait on a connection that may only be slow
    */
-  apart (responseTimeoutMsMax = Infinity): Cluster {
+  apart (responseTimeoutMsMax = Infinity, patienceMsMax = Infinity): Cluster {
     const { timeoutMs, clientId, rack } = this
     const brokers = this.#list.bootstrap
     const responseTimeoutMs = Math.min(this.responseTimeoutMs, responseTimeoutMsMax)
-    return new Cluster({ brokers, timeoutMs, clientId, rack, responseTimeoutMs }, this.#security, this.#list)
+    const patienceMs = this.#patienceMs && Math.min(this.#patienceMs, patienceMsMax)
+    const options = { brokers, timeoutMs, clientId, rack, responseTimeoutMs, patienceMs }
+    return new Cluster(options, this.#security, this.#list)
   }
 
   /** Like {@link apart}, but all callers share the pool, and it closes with this one. */
-  lane (name: Lane): Cluster {
+  lane (name: Lane, patienceMsMax?: number): Cluster {
     if (this.closed.aborted) return this
-    if (!this.#lanes.has(name)) this.#lanes.set(name, this.apart())
+    if (!this.#lanes.has(name)) this.#lanes.set(name, this.apart(Infinity, patienceMsMax))
     return this.#lanes.get(name)!
   }
 
@@ -280,21 +292,22 @@ export class Cluster {
     reads?: SocketReads
   ): Promise<Connection> {
     this.closed.throwIfAborted()
-    const connection = this.#dial(address, node, { silenceMs, openingMs: this.responseTimeoutMs, reads })
-    this.#dedicated = this.#dedicated.filter(({ isOpen }) => isOpen).concat(connection)
-    return await connection.opened()
+    return await this.#dial(address, node, { silenceMs, openingMs: this.responseTimeoutMs, reads }).opened()
   }
 
   /** Creates a connection. All of the client's connections are created here, so that none lacks TLS or a login. */
   #dial (address: HostPort, node: number | undefined, options: ConnectionOptions): Connection {
-    return new Connection(address, {
+    for (const connection of this.#dialed) if (connection.hasEnded) this.#dialed.delete(connection)
+    const connection = new Connection(address, {
       ...options,
+      patienceMs: this.#patienceMs,
       node,
       clientId: this.clientId,
       security: this.#security,
-      watch: this.#watch,
-      slow: { requests: this.#list.slowRequests, silenceMs: Math.min(this.timeoutMs, silenceMsMax) }
+      watch: this.#watch
     })
+    this.#dialed.add(connection)
+    return connection
   }
 
   /**
@@ -456,11 +469,11 @@ export class Cluster {
     const [set, remove] = [0, 1]
     const configs = changes.map(({ name, value }) => ({ name, configOperation: value === null ? remove : set, value }))
     await retrying(this.timeoutMs, async () => {
-      const connection = await this.any()
-      const response = await connection.awaitUnrepeatable(connection.request(incrementalAlterConfigs, 1, {
+      const request = {
         resources: [{ resourceType: topicResource, resourceName: topic, configs }],
         validateOnly: false
-      }))
+      }
+      const response = await (await this.any()).request(incrementalAlterConfigs, 1, request, false)
       for (const { errorCode, errorMessage } of response.resources) {
         checkTopic(topic, errorCode, errorMessage, 'AlterConfigs', this.username)
       }
@@ -579,9 +592,7 @@ export class Cluster {
   /** Closes all connections without waiting. Requests in flight fail with a {@link ClosedError}. */
   close (): void {
     this.#closed.abort(new ClosedError())
-    for (const pool of [this.#connections, this.#forStalled, this.#dedicated, this.#lanes]) {
-      for (const connection of [...pool.values()]) connection.close()
-    }
+    for (const each of [...this.#dialed, ...this.#lanes.values()]) each.close()
   }
 }
 

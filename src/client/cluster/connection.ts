@@ -1,14 +1,15 @@
 /**
  * One connection to a broker. The broker responds to requests in the order in which they were sent.
  *
- * Two time limits apply, and one timer watches both. Writes by the client extend neither.
- * - A broker that sends nothing for `silenceMs` while a response is due may be frozen, so the connection is closed.
- *   That happens sooner if its {@link SilenceWatch} finds that the broker is down, and later for a retry.
+ * Three time limits apply, and one timer watches them. Writes by the client extend none.
+ * - After `silenceMs` without a byte while a response is due, the connection is given up if a {@link Suspicion} shows
+ *   that a retry would be quicker. Requests that cannot be repeated still wait for their responses then.
+ * - After `patienceMs` of such silence it is closed, or sooner if its {@link SilenceWatch} finds the broker down.
  * - A request fails after its own `timeoutMs`, unless its response has begun to arrive. The connection stays open.
  *
  * New requests are held back, in order, during the TLS handshake, during a login, and for the throttle time that a
  * broker reports when the client exceeds a quota (KIP-219). A throttling broker reads nothing, so that time counts
- * towards neither limit of the requests that are already in flight.
+ * towards no limit of the requests that are already in flight.
  */
 import { connect, type Socket } from 'node:net'
 import { formatAddress, type HostPort } from '../../base/address.ts'
@@ -23,11 +24,12 @@ import { loginRequired } from '../../sasl/mechanisms.ts'
 import { AccessError } from '../errors/access-error.ts'
 import { BrokerError } from '../errors/broker-error.ts'
 import { ClosedError, ConnectionError } from '../errors/connection-error.ts'
-import { silenceMsMax, startDeadline } from '../deadlines.ts'
+import { startDeadline } from '../deadlines.ts'
 import type { ClientSecurity } from '../security/client-security.ts'
 import type { LoginSession } from '../security/login-session.ts'
 import { connectionClosed, connectionOpened } from '../tracing/diagnostics.ts'
-import type { SlowRequests } from './slow-requests.ts'
+import { type SentRequest, standInFor } from './stand-ins.ts'
+import { earlyShare, Suspicion } from './suspicion.ts'
 
 /** The largest valid response. It also detects an HTTP server, whose first bytes read as a larger length. */
 const responseBytesMax = 2 ** 30
@@ -42,14 +44,18 @@ const tlsAlert = 0x1503
 const probeMsMax = 5000
 /** After this much silence, and then at this interval, a connection asks whether its broker is down. */
 const watchMs = 2000
+/** The most bytes that the buffers of operating systems and proxies are assumed to hold for one connection. */
+const hiddenBytesMax = 8 * 2 ** 20
 export const defaultClientId = 'ringmq'
 
 export interface TimeLimits {
-  /** The longest time that the broker may be silent while connecting or while a response is due; 0 means no limit. */
+  /** How long the broker may be silent while connecting or while a response is due; 0 means no limit. */
   readonly silenceMs: number
   /** Takes the place of `silenceMs` until the connection has logged in, for one that later waits much longer. */
   readonly openingMs?: number | undefined
-  /** The longest wait for the response to one request; by default only `silenceMs` limits it. */
+  /** If it is longer than `silenceMs`, a connection that may only be slow is kept for this long. */
+  readonly patienceMs?: number | undefined
+  /** The longest wait for the response to one request; by default only silence limits it. */
   readonly timeoutMs?: number | undefined
 }
 
@@ -62,7 +68,9 @@ export type SocketReads = (onRead: (bytes?: Buffer) => void) => { buffer(): Buff
 export interface SilenceWatch {
   /** Whether other brokers consider the one at this address down. It never rejects. */
   isDown(address: HostPort): Promise<boolean>
-  /** Called when a connection ends because of silence, before its requests fail. */
+  /** Whether other brokers have taken over the partitions of the one at this address. It never rejects. */
+  isDeposed(address: HostPort): Promise<boolean>
+  /** Called when a connection is given up because of silence, before its requests fail. */
   timedOut(): void
 }
 
@@ -74,8 +82,6 @@ export interface ConnectionOptions extends TimeLimits {
   readonly security?: ClientSecurity | undefined
   readonly reads?: SocketReads | undefined
   readonly watch?: SilenceWatch | undefined
-  /** The kinds of requests that may be silent for longer, and their limit. */
-  readonly slow?: { readonly requests: SlowRequests, readonly silenceMs: number } | undefined
 }
 
 /** A request that has not been sent yet. */
@@ -85,11 +91,11 @@ interface Held {
   readonly deadlineMs: number
 }
 
-interface Waiting {
-  readonly api: AnyApi
-  readonly sentMs: number
+interface Waiting extends SentRequest {
+  readonly canRepeat: boolean
   readonly correlationId: number
-  readonly read: (reader: Reader) => { readonly correlationId: number, readonly response: object }
+  /** The bytes that the connection has sent up to the end of this request. */
+  readonly sentBytes: number
   readonly resolve: (response: any) => void
   readonly reject: (error: Error) => void
   /**
@@ -105,12 +111,11 @@ export class Connection {
   readonly #node: number | undefined
   readonly #openingMs: number
   readonly #usualSilenceMs: number
+  readonly #patienceMs: number
   readonly #timeoutMs: number
   readonly #security: ClientSecurity | undefined
   readonly #watch: SilenceWatch | undefined
-  readonly #slow: ConnectionOptions['slow']
   readonly #addressText: string
-  readonly #dialedAtMs = systemClock.monotonicMs()
   readonly #session: LoginSession | undefined
   /** The socket. It is undefined while a custom `security.dial` is still connecting; nothing is sent until then. */
   #socket: Socket | undefined
@@ -129,8 +134,12 @@ export class Connection {
   #failure: Error | undefined
   /** The number of one-way requests that have not been handed to the operating system yet. */
   #unwritten = 0
-  /** The number of requests that their callers cannot repeat. */
-  #unrepeatable = 0
+  #sentBytes = 0
+  /** The sent bytes that are known to have arrived, because the broker has responded to them. */
+  #arrivedBytes = 0
+  #suspicion: Suspicion | undefined
+  /** Set once the connection is given up, and only waits for the responses to requests that cannot be repeated. */
+  #abandonment: Error | undefined
   /** When the client last heard from the broker, or began to wait for it. */
   #silentSinceMs = systemClock.monotonicMs()
   #watchedAtMs = 0
@@ -143,25 +152,23 @@ export class Connection {
   readonly #opened = Promise.withResolvers<this>()
 
   /** Starts to connect. The caller need not wait for the connection before sending requests. */
-  constructor (
-    address: HostPort,
-    { silenceMs, openingMs, timeoutMs = Infinity, node, clientId, security, reads, watch, slow }: ConnectionOptions
-  ) {
+  constructor (address: HostPort, options: ConnectionOptions) {
+    const { silenceMs, openingMs, patienceMs = 0, timeoutMs = Infinity, node, clientId, security, reads } = options
     this.address = address
     this.#node = node
     this.clientId = clientId ?? defaultClientId
     this.#usualSilenceMs = silenceMs === 0 ? Infinity : silenceMs
     this.#openingMs = Math.min(openingMs ?? Infinity, this.#usualSilenceMs)
+    this.#patienceMs = patienceMs
     this.#timeoutMs = timeoutMs
     this.#opened.promise.catch(() => {}) // callers of opened() get the error
     this.#security = security
-    this.#watch = watch
-    this.#slow = slow
+    this.#watch = options.watch
     this.#addressText = formatAddress(address)
     this.#session = security?.session(
       address,
       async (api, version, request) =>
-        await new Promise((resolve, reject) => this.#exchange(api, version, request, resolve, reject))
+        await new Promise((resolve, reject) => this.#exchange(api, version, request, true, resolve, reject))
     )
     if (security?.dial === undefined) {
       const tlsSocket = security?.connectTls(address)
@@ -175,7 +182,7 @@ export class Connection {
         else socket.destroy()
       }, this.#onError)
     }
-    this.#checkAt(Math.min(this.#silentSinceMs + this.#silenceMs, this.#watchAtMs))
+    this.#checkAt(Math.min(this.#silentSinceMs + this.#quietMs, this.#watchAtMs))
   }
 
   #use (socket: Socket): Socket {
@@ -199,8 +206,14 @@ export class Connection {
     return this.#opened.promise
   }
 
+  /** Whether the connection accepts requests. */
   get isOpen (): boolean {
-    return this.#failure === undefined
+    return this.#failure === undefined && this.#abandonment === undefined
+  }
+
+  /** Whether the socket is closed. One that accepts no more requests may still wait for responses. */
+  get hasEnded (): boolean {
+    return this.#failure !== undefined
   }
 
   /** How long a second connection may take to find out why this one was closed. */
@@ -219,23 +232,19 @@ export class Connection {
     }
   }
 
-  /** Waits longer for the response to a request that cannot be repeated, because no retry needs the time. */
-  async awaitUnrepeatable<T> (response: Promise<T>): Promise<T> {
-    this.#unrepeatable++
-    try {
-      return await response
-    } finally {
-      this.#unrepeatable--
-    }
-  }
-
   /**
    * @param version  must be supported by the broker, which otherwise closes the connection
+   * @param canRepeat  false if the caller would not retry after a timeout, although the API has a stand-in
    * @throws RangeError  the request cannot be encoded; nothing was sent
    */
-  async request<A extends AnyApi> (api: A, version: number, request: RequestToWrite<A>): Promise<ResponseToRead<A>> {
+  async request<A extends AnyApi> (
+    api: A,
+    version: number,
+    request: RequestToWrite<A>,
+    canRepeat = true
+  ): Promise<ResponseToRead<A>> {
     return await new Promise((resolve, reject) =>
-      this.#submit(() => this.#exchange(api, version, request, resolve, reject), reject)
+      this.#submit(() => this.#exchange(api, version, request, canRepeat, resolve, reject), reject)
     )
   }
 
@@ -248,7 +257,7 @@ export class Connection {
       this.#submit(() => {
         this.#send(api, version, request, error => {
           this.#unwritten--
-          if (this.#waiting.length === 0) this.#silentSinceMs = systemClock.monotonicMs()
+          if (this.#waiting.length === 0) this.#endSilence()
           if (error != null) this.#break((error as NodeJS.ErrnoException).code ?? error.message, error)
           // A socket that is destroyed in the middle of a write reports no error for it.
           if (this.#failure === undefined) resolve()
@@ -267,7 +276,7 @@ export class Connection {
   async #onConnected (): Promise<void> {
     // Wine fails a connection that asks for keep-alive before it is made.
     this.#socket!.setKeepAlive(true, keepAliveMs)
-    this.#silentSinceMs = systemClock.monotonicMs()
+    this.#endSilence()
     await this.#logIn()
     if (this.#failure !== undefined) return
     this.#opened.resolve(this)
@@ -287,7 +296,7 @@ export class Connection {
   }
 
   #submit (send: () => void, reject: Held['reject']): void {
-    if (this.#failure !== undefined) return reject(this.#failure)
+    if (!this.isOpen) return reject(this.#failure ?? this.#abandonment)
     this.#held.push({ send, reject, deadlineMs: systemClock.monotonicMs() + this.#timeoutMs })
     this.#release()
   }
@@ -328,40 +337,51 @@ export class Connection {
     api: A,
     version: number,
     request: RequestToWrite<A>,
+    canRepeat: boolean,
     resolve: Waiting['resolve'],
     reject: Waiting['reject']
   ): void {
     if (this.#failure !== undefined) return reject(this.#failure)
     const correlationId = this.#send(api, version, request)
-    const sentMs = this.#beginToWait()
-    this.#waiting.push({
-      api,
-      sentMs,
-      correlationId,
-      read: reader => readResponse(reader, api, version),
-      resolve,
-      reject,
-      deadlineMs: sentMs + this.#timeoutMs
-    })
+    const deadlineMs = this.#beginToWait()
+    const sentBytes = this.#sentBytes
+    this.#waiting.push({ api, version, request, canRepeat, correlationId, sentBytes, resolve, reject, deadlineMs })
+  }
+
+  get #isOpening (): boolean {
+    return this.#state === 'connecting' || this.#state === 'logging-in'
   }
 
   get #silenceMs (): number {
-    const api = this.#waiting[0]?.api
-    const slowMs = api && this.#slow?.requests.has(this.#addressText, api, this.#dialedAtMs) ? this.#slow.silenceMs : 0
-    if (this.#state === 'connecting' || this.#state === 'logging-in') return Math.max(this.#openingMs, slowMs)
-    return Math.max(this.#usualSilenceMs, slowMs, this.#unrepeatable > 0 ? Math.min(this.#timeoutMs, silenceMsMax) : 0)
+    return this.#isOpening ? this.#openingMs : this.#usualSilenceMs
+  }
+
+  /** The silence after which the connection is first tested, or is closed if it has no time for a test. */
+  get #quietMs (): number {
+    const silenceMs = this.#silenceMs
+    return this.#patienceMs > silenceMs ? silenceMs * earlyShare : silenceMs
+  }
+
+  #endSilence (): void {
+    this.#silentSinceMs = systemClock.monotonicMs()
+    if (this.#suspicion === undefined) return
+    this.#suspicion.end()
+    this.#suspicion = undefined
+    this.#checkAt(this.#silentSinceMs + this.#quietMs)
   }
 
   get #isWaiting (): boolean {
     return this.#waiting.length > 0 || this.#unwritten > 0 || this.#state === 'connecting'
   }
 
-  /** Starts the timeouts for a request that is being sent now, and returns the time. */
+  /** Starts the timeouts for a request that is being sent now, and returns its deadline. */
   #beginToWait (): number {
     const nowMs = systemClock.monotonicMs()
     if (!this.#isWaiting) this.#silentSinceMs = nowMs
-    this.#checkAt(Math.min(this.#silentSinceMs + this.#silenceMs, nowMs + this.#timeoutMs, this.#watchAtMs))
-    return nowMs
+    // A check for a time that has already been dealt with would displace the one that is due.
+    const quietEndMs = this.#suspicion === undefined ? this.#silentSinceMs + this.#quietMs : Infinity
+    this.#checkAt(Math.min(quietEndMs, nowMs + this.#timeoutMs, this.#watchAtMs))
+    return nowMs + this.#timeoutMs
   }
 
   /**
@@ -382,12 +402,12 @@ export class Connection {
   #check (atMs: number): void {
     this.#checkAtMs = Infinity
     this.#release()
-    if (!this.#isWaiting) return
-    let nextMs = Math.max(this.#silentSinceMs, this.#throttledUntilMs) + this.#silenceMs
-    if (nextMs <= atMs) {
-      if (this.#waiting.length > 0) this.#slow?.requests.add(this.#addressText, this.#waiting[0]!.api)
-      return this.#timeOut()
-    }
+    if (!this.#isWaiting) return this.#abandonment && this.#fail(this.#abandonment)
+    const sinceMs = Math.max(this.#silentSinceMs, this.#throttledUntilMs)
+    let nextMs = sinceMs + Math.max(this.#silenceMs, this.#patienceMs)
+    if (nextMs <= atMs) return this.#timeOut()
+    if (sinceMs + this.#quietMs > atMs) nextMs = sinceMs + this.#quietMs
+    else if (this.isOpen) this.#suspicion ??= this.#suspect(sinceMs)
     if (this.#watchAtMs <= atMs) this.#endIfDown()
     // Do not time out a request whose response has begun to arrive, because a large response may take a while.
     const arriving = this.#chunkBytes > 0 ? this.#waiting[0] : undefined
@@ -413,6 +433,30 @@ export class Connection {
     if (await this.#watch!.isDown(this.address) && this.#silentSinceMs === sinceMs) this.#timeOut()
   }
 
+  #suspect (sinceMs: number): Suspicion {
+    const [oldest] = this.#waiting
+    const silenceMs = this.#silenceMs
+    const unconfirmedBytes = (oldest?.sentBytes ?? this.#sentBytes) - this.#arrivedBytes
+    return new Suspicion({
+      sinceMs,
+      silenceMs,
+      standIn: oldest && standInFor(oldest),
+      uploadBytes: Math.min(unconfirmedBytes, (this.#socket?.writableLength ?? 0) + hiddenBytesMax),
+      redial: () => this.redial({ silenceMs }),
+      isDeposed: async () => await this.#watch?.isDeposed(this.address) ?? false,
+      giveUp: () => this.#giveUp()
+    })
+  }
+
+  /** Fails the requests that their callers retry. For the others, a late response is the only chance. */
+  #giveUp (): void {
+    const repeatable = this.#waiting.filter(waiting => waiting.canRepeat && standInFor(waiting) !== undefined)
+    if (this.#isOpening || (repeatable.length === this.#waiting.length && this.#unwritten === 0)) return this.#timeOut()
+    this.#watch?.timedOut()
+    this.#abandonment = new ConnectionError(this.address, 'TIMEOUT', { node: this.#node })
+    for (const { reject } of [...repeatable, ...this.#held.splice(0)]) reject(this.#abandonment)
+  }
+
   #timeOut (): void {
     this.#watch?.timedOut()
     this.#break('TIMEOUT')
@@ -434,13 +478,16 @@ export class Connection {
     const parts = this.#writer.finish()
     const socket = this.#socket!
     socket.cork()
-    for (const [i, part] of parts.entries()) socket.write(part, i === parts.length - 1 ? written : undefined)
+    for (const [i, part] of parts.entries()) {
+      this.#sentBytes += part.length
+      socket.write(part, i === parts.length - 1 ? written : undefined)
+    }
     socket.uncork()
     return correlationId
   }
 
   #onData (chunk: Buffer | undefined): void {
-    this.#silentSinceMs = systemClock.monotonicMs()
+    this.#endSilence()
     if (chunk === undefined) return
     this.#chunks.push(chunk)
     this.#chunkBytes += chunk.length
@@ -453,13 +500,11 @@ export class Connection {
       const waiting = this.#waiting.shift()
       try {
         if (waiting === undefined) throw new Error('received a response with no request in flight')
-        const { correlationId, response } = waiting.read(
-          new Reader(bytes, lengthBytes, frameBytes, responseElementsMax)
-        )
+        const reader = new Reader(bytes, lengthBytes, frameBytes, responseElementsMax)
+        const { correlationId, response } = readResponse(reader, waiting.api, waiting.version)
         if (correlationId !== waiting.correlationId) throw new Error('the response has the wrong correlation id')
         this.#hasResponded = true
-        const isQuick = this.#silentSinceMs - waiting.sentMs < this.#usualSilenceMs
-        if (isQuick) this.#slow?.requests.delete(this.#addressText, waiting.api)
+        this.#arrivedBytes = waiting.sentBytes
         const { throttleTimeMs = 0 } = response as { throttleTimeMs?: number }
         if (throttleTimeMs > 0) this.#throttle(throttleTimeMs)
         waiting.resolve(response)
@@ -529,6 +574,8 @@ export class Connection {
     this.#failure = failure
     this.#opened.reject(failure)
     this.#cancelCheck?.()
+    this.#suspicion?.end()
+    this.#suspicion = undefined
     this.#socket?.destroy()
     this.#probe?.close()
     this.#chunks = []

@@ -29,10 +29,11 @@ export async function requestExtension<A extends AnyApi> (
   connection: Connection,
   api: A,
   request: RequestToWrite<A>,
-  feature = delayedMessages
+  feature = delayedMessages,
+  canRepeat = true
 ): Promise<ResponseToRead<A>> {
   try {
-    return await connection.request(api, 0, request)
+    return await connection.request(api, 0, request, canRepeat)
   } catch (error) {
     if (!(error instanceof ConnectionError && error.code === 'ENDED') || await mayKnow(connection, feature)) {
       throw error

@@ -5,6 +5,7 @@
 import { formatAddress, type HostPort } from '../../base/address.ts'
 import { systemClock } from '../../base/clock.ts'
 import { ErrorCode } from '../../domain/error-code.ts'
+import { brokerIdOf } from '../../domain/thread-node.ts'
 import { metadata } from '../../protocol/apis/metadata.ts'
 import { startDeadline } from '../deadlines.ts'
 import { AccessError } from '../errors/access-error.ts'
@@ -97,10 +98,26 @@ export class Lookups {
     if (absentCount(answer.response) > 0) answer = await this.#confirmAbsence(request, answer)
     const { address, response } = answer
     this.epochs.accept(response)
+    for (const name of names ?? []) this.#list.noteTopic(name)
     this.#list.replace(response.brokers)
     this.#list.source = address
     this.#checkedAtMs = systemClock.monotonicMs()
     return response
+  }
+
+  /**
+   * Whether a broker leads none of the partitions that it shares with others. That happens within a second if it is
+   * frozen or cut off, long before it is fenced. A broker that is only slow keeps its partitions.
+   * @param topics  are examined besides those that the client has used
+   */
+  async isDeposed (address: HostPort, topics: readonly string[]): Promise<boolean> {
+    const [node] = this.#list.nodes.entries().find(([, known]) => isSameAddress(known, address)) ?? []
+    if (node === undefined || !this.#list.hasChoice) return false
+    const id = brokerIdOf(node)
+    const { response } = await this.#first(metadataRequest([...this.#list.topics, ...topics], false))
+    const shared = response.topics.flatMap(({ partitions }) => partitions)
+      .filter(({ replicaNodes }) => replicaNodes.length > 1 && replicaNodes.includes(id))
+    return shared.length > 0 && shared.every(({ leaderId }) => brokerIdOf(leaderId) !== id)
   }
 
   #isSound (response: Metadata): boolean {
@@ -158,7 +175,7 @@ export class Lookups {
     const { promise, resolve, reject } = Promise.withResolvers<Answer<T>>()
     let inFlight = 0
     let failure: unknown
-    let mayRedial = this.#pool.timeoutMs >= 2 * this.#pool.responseTimeoutMs
+    let redialUntilMs = systemClock.monotonicMs() + this.#pool.timeoutMs - this.#pool.responseTimeoutMs
     const askNext = (): void => {
       const address = addresses.shift()
       if (address === undefined) return inFlight === 0 ? reject(failure) : undefined
@@ -171,8 +188,8 @@ export class Lookups {
       }
       this.#send(address, send, askNext).then(response => resolve({ address, response }), (error: unknown) => {
         inFlight--
-        if (mayRedial && isOld && isSent && error instanceof ConnectionError) {
-          mayRedial = false
+        if (isOld && isSent && error instanceof ConnectionError && systemClock.monotonicMs() < redialUntilMs) {
+          redialUntilMs = 0
           addresses.push(address)
         } else if (endsSearch(error, isSent)) return reject(error)
         if (failure === undefined || error instanceof AccessError) failure = error
@@ -182,7 +199,7 @@ export class Lookups {
     askNext()
     return await promise.finally(() => {
       addresses.length = 0
-      mayRedial = false
+      redialUntilMs = 0
     })
   }
 

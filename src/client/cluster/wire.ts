@@ -55,8 +55,7 @@ export function produceBatches (
   const { version = topics[0]!.topicId === zeroUuid ? produceVersions.byName : produceVersions.byId } = options
   const request = { transactionalId, acks, timeoutMs, countsDuplicates, topics }
   if (acks === 0) return connection.tell(produce, version, request) as Promise<undefined>
-  const response = connection.request(produce, version, request)
-  return acks === 1 ? connection.awaitUnrepeatable(response) : response
+  return connection.request(produce, version, request, acks === -1)
 }
 
 /** Like {@link produceBatches}, for one batch. */

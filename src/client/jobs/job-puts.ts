@@ -77,7 +77,7 @@ interface Route {
   readonly connection: Connection
 }
 
-/** A broker is silent while a request is uploaded, so a larger one could time out where its puts alone would not. */
+/** On a slow link, a larger request could time out where its first puts alone would not. */
 const sharedBytesMax = 32 * 2 ** 10
 /** The most bytes that a request and a job need besides the job's body and texts. */
 const [requestOverhead, jobOverhead] = [400, 128]

@@ -92,10 +92,9 @@ export class JobRequests {
     options: RequestOptions<A> = {}
   ): Promise<ResponseToRead<A>> {
     const { right = 'Read', canRepeat = true } = options
-    const inFlight = levelOf(options) > 0
-      ? connection.request(api, api.versions[1], request)
-      : requestExtension(connection, api, request, jobsFeature)
-    const response = await (canRepeat ? inFlight : connection.awaitUnrepeatable(inFlight))
+    const response = await (levelOf(options) > 0
+      ? connection.request(api, api.versions[1], request, canRepeat)
+      : requestExtension(connection, api, request, jobsFeature, canRepeat))
     const { errorCode, errorMessage } = response as ResponseToRead<A> & ResponseError
     if (errorCode !== ErrorCode.NONE) {
       const isUnknown = !canRepeat && errorCode === ErrorCode.REQUEST_TIMED_OUT

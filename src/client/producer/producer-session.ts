@@ -22,7 +22,9 @@ export class ProducerSession {
   constructor (router: TopicRouter, acks: -1 | 0 | 1, countsDuplicates = false) {
     this.router = router
     this.acks = acks
-    const options = { acks, timeoutMs: brokerTimeoutMs(router.cluster.responseTimeoutMs), countsDuplicates }
+    // A batch without a sequence number cannot be repeated after the broker's timeout, so it gets all the time.
+    const { timeoutMs, responseTimeoutMs } = router.cluster
+    const options = { acks, timeoutMs: brokerTimeoutMs(acks === -1 ? responseTimeoutMs : timeoutMs), countsDuplicates }
     this.requests = new SharedRequests(
       router.sizes,
       (connection, topics) => produceBatches(connection, options, topics)

@@ -107,8 +107,8 @@ export interface FetcherOptions {
 const [firstOffset, endOffset] = [-2, -1]
 const maxWaitMs = 500
 /**
- * The response timeout for fetches, far above the `maxWaitMs` for which a broker may delay them. A broker that is
- * silent for this long is frozen, and its partitions may have new leaders.
+ * The response timeout for fetches, far above the `maxWaitMs` for which a broker may delay them. A connection that is
+ * silent for this long may be dead, or its broker frozen.
  */
 export const fetchTimeoutMs = 10_000
 /**
@@ -447,7 +447,9 @@ export class PartitionFetcher {
         rackId: this.#followers?.beginFetch(wanted) ?? ''
       }
       const sentAtMs = systemClock.wallMs()
-      const connection = await this.#cluster.to(broker.node)
+      // A silent follower gets no extra time, because the leader can take its place.
+      const isFollower = this.#followers !== undefined && wanted.every(source => this.#followers!.isRedirected(source))
+      const connection = await (isFollower ? this.#cluster.lane('followers', 0) : this.#cluster).to(broker.node)
       if (wanted.some(source => source.broker !== broker)) return // one was removed meanwhile
       for (const { source, fetched } of await broker.session.fetch(connection, wanted, limits)) {
         if (source.broker !== broker || this.#reroutes(source, broker, fetched)) continue

@@ -46,7 +46,7 @@ export abstract class Session {
 
   constructor (cluster: Cluster, options: SessionOptions) {
     // Heartbeats get their own connections. Brokers respond in order, so a slow produce request would delay them.
-    this.cluster = cluster.apart(Math.ceil(options.sessionMs / attemptsASession))
+    this.cluster = cluster.apart(Math.ceil(options.sessionMs / attemptsASession), options.sessionMs)
     this.coordinator = new Coordinator(this.cluster, 'group', options.group)
     this.options = options
   }

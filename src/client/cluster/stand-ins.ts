@@ -1,0 +1,78 @@
+/**
+ * The requests that a second connection sends in the place of one that has no response yet; see suspicion.ts. A
+ * stand-in has the same API, so that it waits wherever requests of that kind wait. It stores no message, takes no job
+ * or lock and touches no session, so it may arrive at any time.
+ */
+import type { AnyApi, RequestToWrite } from '../../protocol/api.ts'
+import { ShareSessionEpoch } from '../../protocol/group-fields.ts'
+
+/** The APIs whose requests stand in for themselves, because they only read, or set a value that a retry sets again. */
+const unchanged = new RegExp(
+  '^(describe|list)|(Describe|List|Status)$|^(apiVersions|metadata|findCoordinator|explainAccess|offsetFetch|' +
+    'offsetCommit|heartbeat|noteBackup|orderedSlots|delayedQuery|halfState|jobFind|jobChildren)$'
+)
+
+/** An id that no job, reservation or producer has. */
+const unknownId = Number.MAX_SAFE_INTEGER
+const noTopics = { topics: [] }
+const noProducer = { producerId: unknownId }
+const noMember = { memberId: 'stand-in', memberEpoch: 1, instanceId: null }
+const noSchedule = { name: '', retry: null }
+
+/** The fields that take the effect out of the other requests that callers repeat. */
+const changes: Readonly<Record<string, object>> = {
+  produce: noTopics,
+  fetch: { sessionId: 0, sessionEpoch: -1, forgottenTopics: [], maxWaitMs: 0, maxBytes: 1 },
+  deleteRecords: noTopics,
+  incrementalAlterConfigs: { resources: [] },
+  orderedRelease: { step: 3 },
+
+  initProducerId: { transactionalId: null, producerId: -1, producerEpoch: -1 },
+  addPartitionsToTxn: noProducer,
+  addOffsetsToTxn: noProducer,
+  txnOffsetCommit: noTopics,
+  endTxn: noProducer,
+
+  consumerGroupHeartbeat: noMember,
+  leaveGroup: { members: [] },
+  offsetDelete: noTopics,
+  deleteGroups: { groupNames: [] },
+  shareGroupHeartbeat: noMember,
+  shareFetch: { ...noMember, ...noTopics, shareSessionEpoch: ShareSessionEpoch.open, maxWaitMs: 0 },
+  shareAcknowledge: { ...noMember, ...noTopics, failures: [] },
+  skipShareRecord: { partition: -1 },
+  alterShareGroupOffsets: noTopics,
+  deleteShareGroupOffsets: noTopics,
+
+  delayedProduce: noTopics,
+  delayedCancel: noTopics,
+  delayedRelease: noTopics,
+  delayedReschedule: noTopics,
+  halfPrepare: noTopics,
+  halfCommit: noTopics,
+  halfRollback: noTopics,
+  halfCheck: { ...noTopics, maxWaitMs: 0 },
+  scheduleSet: { ...noSchedule, value: null, descendants: [] },
+  scheduleDelete: noSchedule,
+  scheduleControl: { action: 'show', retry: null },
+
+  jobPut: { jobs: [], retry: undefined, follows: undefined },
+  jobReserve: { tubes: [], id: unknownId, token: unknownId, maxWaitMs: 0, endsWait: false, failures: 0 },
+  jobFinish: { jobs: [] },
+  jobWait: { token: 0, isNew: false, removedIds: [], ids: [], maxWaitMs: 0 },
+  jobTubes: { kick: 0, pauseMs: -1, isEndless: false, retry: undefined },
+  jobCancel: { id: unknownId, retry: undefined },
+  jobLimits: { tube: '', retry: undefined }
+}
+
+export interface SentRequest {
+  readonly api: AnyApi
+  readonly version: number
+  readonly request: RequestToWrite<AnyApi>
+}
+
+/** Returns undefined for an API whose requests are never repeated, such as most administrative changes. */
+export function standInFor ({ api, version, request }: SentRequest): SentRequest | undefined {
+  const change = unchanged.test(api.name) ? {} : changes[api.name]
+  return change && { api, version, request: { ...request, ...change } }
+}
