@@ -108,7 +108,7 @@ const trial: Choices = {
     command: 'test/clients/half-failures/run.ts'
   },
   'late-network': {
-    about: 'runs jobs and messages through 200 late, silent, reset, frozen and throttled spells',
+    about: 'compares the SDK with earlier ones on slow and dead links, and runs 200 spells of such trouble',
     command: 'test/late-network/run.ts'
   },
   racks: {

@@ -1,28 +1,51 @@
-/** `npm run trial late-network -- [--spells 200] [--seed 1] [--commit COMMIT]`: see trial.ts. */
+/**
+ * `npm run trial late-network -- [--timeouts 10,30] [--spells 200] [--seed 1] [--commit COMMIT]` compares this SDK with
+ * earlier ones at each timeout, in seconds (comparison.ts), and then runs the spells (trial.ts). `--timeouts ''` and
+ * `--spells 0` each leave out one part. `--commit` runs only the spells, with that commit's SDK and broker.
+ */
 import { parseArgs } from 'node:util'
 import { checkOut } from '../../bench/earlier-commit.ts'
+import type { Teardowns } from '../broker/kit.ts'
+import { compare } from './comparison.ts'
 import { runTrial } from './trial.ts'
 
 const { values } = parseArgs({
   options: {
+    timeouts: { type: 'string', default: '10,30' },
     spells: { type: 'string', default: '200' },
     seed: { type: 'string', default: '1' },
     commit: { type: 'string' }
   }
 })
-await using ends = new AsyncDisposableStack()
-const { ledger, throttles, recoveryMsMax } = await runTrial({
-  teardown: end =>
-    ends.defer(async () => {
-      await end()
-    })
-}, {
-  spellCount: Number(values.spells),
-  spellMsMax: 13_000,
-  seed: Number(values.seed),
-  root: values.commit === undefined ? undefined : checkOut(values.commit),
-  print: console.log
-})
+
+/** Runs one part, and then stops its brokers and clients. */
+async function part<T> (run: (t: Teardowns) => Promise<T>): Promise<T> {
+  await using ends = new AsyncDisposableStack()
+  return await run({
+    teardown: end =>
+      ends.defer(async () => {
+        await end()
+      })
+  })
+}
+
+for (const seconds of values.commit === undefined ? values.timeouts.split(',').filter(Boolean) : []) {
+  const problems = await part(async t => await compare(t, 1000 * Number(seconds), console.log))
+  for (const problem of problems) console.log(problem)
+  console.log(`${problems.length === 0 ? 'ok' : 'not ok'}: the comparison with a timeout of ${seconds} s`)
+  if (problems.length > 0) process.exitCode = 1
+}
+if (values.spells === '0') process.exit()
+
+const { ledger, throttles, recoveryMsMax } = await part(async t =>
+  await runTrial(t, {
+    spellCount: Number(values.spells),
+    spellMsMax: 13_000,
+    seed: Number(values.seed),
+    root: values.commit === undefined ? undefined : checkOut(values.commit),
+    print: console.log
+  })
+)
 const { reports, problems, puts, cancels, sent, related } = ledger
 for (const [error, count] of reports) console.log(`onError, ${count} times: ${error}`)
 for (const [rule, examples] of problems) console.log(`${examples.length} ${rule}: ${examples.slice(0, 3).join('; ')}`)
@@ -31,4 +54,4 @@ console.log(
     `${sent.length} messages, ${related.length} pairs of related calls, ${throttles} throttles; ` +
     `jobs were done at most ${recoveryMsMax} ms after a spell`
 )
-process.exitCode = problems.size === 0 ? 0 : 1
+if (problems.size > 0) process.exitCode = 1
