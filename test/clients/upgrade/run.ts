@@ -2,25 +2,26 @@
  * The rolling upgrade with consumers of Java, librdkafka, franz-go, kafkajs and both SDKs. Four rounds cover all
  * variants.
  *
- * `npm run trial upgrade -- [--from be458845|0727fdaa] [--rounds 0,1,2,3] [--short]`
+ * `npm run trial upgrade -- [--from 2ec2ec71|be458845|0727fdaa] [--rounds 0,1,2,3] [--short]`
  */
 import { parseArgs } from 'node:util'
 import t from 'tap'
 import * as version2 from '../../compat/0727fdaa/release.ts'
+import * as version4 from '../../compat/2ec2ec71/release.ts'
 import * as version3 from '../../compat/be458845/release.ts'
 import { clients } from '../clients.ts'
 import { upgradeTrial } from './trial.ts'
 
 const { values } = parseArgs({
   options: {
-    from: { type: 'string', default: 'be458845' },
+    from: { type: 'string', default: '2ec2ec71' },
     rounds: { type: 'string', default: '0,1,2,3' },
     short: { type: 'boolean', default: false }
   }
 })
 if (!/^\d+(,\d+)*$/.test(values.rounds)) throw new Error(`--rounds ${values.rounds}: it must be a list such as 0,1`)
-const release = { be458845: version3, '0727fdaa': version2 }[values.from]?.openRelease()
-if (release === undefined) throw new Error(`--from ${values.from}: it must be be458845 or 0727fdaa`)
+const release = { '2ec2ec71': version4, be458845: version3, '0727fdaa': version2 }[values.from]?.openRelease()
+if (release === undefined) throw new Error(`--from ${values.from}: it must be 2ec2ec71, be458845 or 0727fdaa`)
 const rounds = values.rounds.split(',').map(Number)
 const chosen = clients.filter(({ name }) => ['java', 'confluent-kafka', 'franz-go', 'kafkajs'].includes(name))
 

@@ -13,7 +13,7 @@ export interface Handles extends earlier.Handles, MessageHandles, EndHandles {
 }
 
 /** Replicas compact and apply retention at different times, and the busy topics are written last. */
-const omittedTopics = /^__|-(prices|expired|busy)$/
+export const omittedTopics = /^__|-(prices|expired|busy)$/
 
 const isSecured = ({ options }: Clients): boolean => options.sasl !== undefined
 
@@ -25,7 +25,9 @@ export async function store (clients: Clients, prefix: Prefix): Promise<Handles>
   return { ...handles, ...messages, ...ends, workflows }
 }
 
-export async function readContents (clients: Clients, handles: Holds<Handles>['handles']): Promise<Contents> {
+export async function readContents (
+  clients: Clients, handles: Holds<Handles>['handles'], omitted = omittedTopics
+): Promise<Contents> {
   const access = isSecured(clients) ? await readAccess(clients) : {}
-  return { ...await earlier.readContents(clients, handles, omittedTopics), ...access }
+  return { ...await earlier.readContents(clients, handles, omitted), ...access }
 }

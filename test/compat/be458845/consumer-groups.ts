@@ -18,13 +18,13 @@ export interface Rebalance {
 /** The longest that a broker allows. A session must last for the rest of the writing, and for the test. */
 export const sessionMs = 30 * 60_000
 
-class Member {
+export class Member {
   epoch: number
   assigned: readonly number[] = []
   readonly #clients: Clients
   readonly #ids: { readonly groupId: string, readonly memberId: string }
 
-  constructor (clients: Clients, prefix: Prefix, memberId: string, epoch = 0) {
+  constructor (clients: Clients, prefix: string, memberId: string, epoch = 0) {
     this.#clients = clients
     this.#ids = { groupId: `${prefix}-fleet`, memberId }
     this.epoch = epoch

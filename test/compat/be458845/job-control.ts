@@ -11,12 +11,12 @@ export type ControlIds =
 const trace = '{"traceparent":"00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01"}'
 const stack = 'Error: no paper\n    at print (größe.js:1:2)'
 const strictRate = { rate: 3, perMs: dayMs, burst: 3, isStrict: true }
-const hourly: Timing =
+export const hourly: Timing =
   { cron: '', timeZone: '', everyMs: hourMs, offsetMs: 0, windowMs: 60_000, missed: 'once', overlap: 'skip' }
 
-const template = (topic: string, body: string): Omit<NewJob, 'delayMs'> =>
+export const template = (topic: string, body: string): Omit<NewJob, 'delayMs'> =>
   ({ topic, body: Buffer.from(body), priority: 7, ttrMs: dayMs, keepMs: 7 * dayMs })
-const put = async (storage: JobStorage, topic: string, body: string, more?: Partial<NewJob>): Promise<number> =>
+export const put = async (storage: JobStorage, topic: string, body: string, more?: Partial<NewJob>): Promise<number> =>
   (await storage.put([{ ...template(topic, body), delayMs: 0, ...more }]))[0]!
 
 export async function storeControl (given: JobStorage, prefix: string): Promise<ControlIds> {

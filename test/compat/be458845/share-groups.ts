@@ -19,7 +19,8 @@ const unordered = {
   'share.record.lock.duration.ms': '3600000',
   'share.session.timeout.ms': String(sessionMs)
 }
-const settings = { unordered, ordered: { ...unordered, 'ringmq.share.order': 'key', 'ringmq.share.backoff.ms': '0' } }
+export const settings =
+  { unordered, ordered: { ...unordered, 'ringmq.share.order': 'key', 'ringmq.share.backoff.ms': '0' } }
 
 type Outcome = 'accept' | 'release' | 'reject'
 
@@ -30,8 +31,8 @@ async function send ({ sdk }: Clients, prefix: Prefix, ...values: string[]): Pro
 }
 
 /** The SDK cannot leave a lock behind or take one over, so this member sends the requests itself. */
-async function join (clients: Clients, prefix: Prefix, group: keyof typeof settings, memberId: string) {
-  const [{ raw }, topic, ids] = [clients, `${prefix}-tasks`, { groupId: `${prefix}-${group}`, memberId }]
+export async function joinShareGroup (clients: Clients, groupId: string, topic: string, memberId: string) {
+  const [{ raw }, ids] = [clients, { groupId, memberId }]
   const topicId = await topicIdOf(clients, topic)
   await raw.ask(apis.shareGroupHeartbeat, 1, { ...ids, memberEpoch: 0, subscribedTopicNames: [topic] }, isAccepted)
   const opening = { ...ids, shareSessionEpoch: 0, maxWaitMs: 100, maxRecords: 1, shareAcquireMode: 1 }
@@ -61,6 +62,9 @@ async function join (clients: Clients, prefix: Prefix, group: keyof typeof setti
   }
   return { take, acknowledge }
 }
+
+const join = async (clients: Clients, prefix: Prefix, group: keyof typeof settings, memberId: string) =>
+  await joinShareGroup(clients, `${prefix}-${group}`, `${prefix}-tasks`, memberId)
 
 /** In the ordered group, `b2` waits behind the locked `b1`, and `d2` behind `d1`, which has failed twice. */
 export async function storeShares (clients: Clients, prefix: Prefix): Promise<ShareHandles> {

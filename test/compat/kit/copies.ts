@@ -44,6 +44,8 @@ export interface Writing<Handles> {
   readonly root: string
   /** They make the release write at once the files that it otherwise writes only for a large log. */
   readonly thresholds: readonly Threshold[]
+  /** These thresholds and settings apply to both copies. */
+  readonly always?: { readonly thresholds: readonly Threshold[], readonly env: Readonly<Record<string, string>> }
   /** False if the release derives from its election timeout how long a peer may be silent. */
   readonly hasFixedSilence?: boolean
   readonly store: (clients: Clients, prefix: Prefix) => Promise<Handles>
@@ -58,12 +60,14 @@ const twoDaysMs = 2 * 86_400_000
 
 /** Starts the release's brokers and stores both copies. The brokers go on running. */
 export async function storeCopies<Handles> (
-  t: Test, brokers: Installation, { root, thresholds, hasFixedSilence = true, store, readContents }: Writing<Handles>
+  t: Test, brokers: Installation, writing: Writing<Handles>
 ): Promise<Holds<Handles>> {
+  const { root, thresholds, always, hasFixedSilence = true, store, readContents } = writing
   const [release, roots] = [await importPackage(root), brokers.cluster.nodes.map(() => root)]
-  const silence = hasFixedSilence ? [longSilence] : []
+  const common = [...hasFixedSilence ? [longSilence] : [], ...always?.thresholds ?? []]
   const storeCopy = async (prefix: Prefix, thresholds: readonly Threshold[], env = {}): Promise<Handles> => {
-    await brokers.start({ roots, env: { ...env, ...longTimeouts, ...withThresholds([...silence, ...thresholds]) } })
+    env = { ...env, ...always?.env, ...longTimeouts, ...withThresholds([...common, ...thresholds]) }
+    await brokers.start({ roots, env })
     await using clients = await brokers.connect(release)
     return await store(clients, prefix)
   }

@@ -1,6 +1,6 @@
 /** Causes the accident of each runbook, follows the page as written, and checks which messages are there afterwards. */
 import t from 'tap'
-import { openRelease, withoutRelease } from '../../compat/be458845/release.ts'
+import { openRelease, withoutRelease } from '../../compat/2ec2ec71/release.ts'
 import { blocksOf } from '../pages.ts'
 import { followGuide, needs, noJobsPort, ownBrokers } from './follow.ts'
 
@@ -163,7 +163,7 @@ t.test('upgrades', { skip: withoutRelease }, async t => {
       'Upgrading a single broker': `
         ${installRelease}; replicas=1
         $ ringmq --version
-        0.3.0
+        0.4.0
         ${startSingle}
         ${produce}`,
       'Upgrading a cluster': `$ kill %1\n${installRelease}; replicas=3\n${startCluster}\n${produce}`
