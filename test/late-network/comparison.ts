@@ -25,11 +25,15 @@ async function sdkOf (name: string): Promise<typeof RingMQ> {
 
 const median = (values: number[]): number => values.sort((a, b) => a - b)[values.length >> 1] ?? NaN
 
-/** @returns the problems */
-export async function compare (t: Teardowns, timeoutMs: number, print: (line: string) => void): Promise<string[]> {
+/** @returns the number of problems */
+export async function compare (t: Teardowns, timeoutMs: number, print: (line: string) => void): Promise<number> {
   const sdks = await Promise.all(names.map(sdkOf))
   const site = await openSite(t)
-  const problems: string[] = []
+  let problemCount = 0
+  const blame = (problem: string): void => {
+    problemCount++
+    print(problem)
+  }
   for (const [title, trouble] of Object.entries(troubles)) {
     const prepared = await Promise.all(
       callsIn(trouble).map(async ([callTitle, call]) => ({
@@ -45,15 +49,15 @@ export async function compare (t: Teardowns, timeoutMs: number, print: (line: st
       ]
       const where = `timeout ${timeoutMs} ms, ${title}, ${callTitle}`
       const isRequired = trouble.isSilence !== true || be458845.error === undefined || released.error === undefined
-      if (now.error !== undefined && isRequired) problems.push(`${where}: ${now.error}`)
+      if (now.error !== undefined && isRequired) blame(`${where}: ${now.error}`)
       if (trouble.isSilence === true && released.error === undefined && now.ms > released.ms + noiseMs) {
-        problems.push(`${where}: ${now.ms} ms instead of ${released.ms}`)
+        blame(`${where}: ${now.ms} ms instead of ${released.ms}`)
       }
       return { be458845, '2ec2ec71': released, now }
     }))
     print(`timeout ${timeoutMs} ms, ${title}: ${summary(rows)}`)
   }
-  return problems
+  return problemCount
 }
 
 function summary (rows: readonly Row[]): string {

@@ -30,10 +30,9 @@ async function part<T> (run: (t: Teardowns) => Promise<T>): Promise<T> {
 }
 
 for (const seconds of values.commit === undefined ? values.timeouts.split(',').filter(Boolean) : []) {
-  const problems = await part(async t => await compare(t, 1000 * Number(seconds), console.log))
-  for (const problem of problems) console.log(problem)
-  console.log(`${problems.length === 0 ? 'ok' : 'not ok'}: the comparison with a timeout of ${seconds} s`)
-  if (problems.length > 0) process.exitCode = 1
+  const problemCount = await part(async t => await compare(t, 1000 * Number(seconds), console.log))
+  console.log(`${problemCount === 0 ? 'ok' : 'not ok'}: the comparison with a timeout of ${seconds} s`)
+  if (problemCount > 0) process.exitCode = 1
 }
 if (values.spells === '0') process.exit()
 

@@ -128,8 +128,11 @@ async function responseMs (connection: TestConnection, { api, version, request }
 async function uploadMs (connection: TestConnection, bytes: number): Promise<number> {
   if (bytes <= sampleBytesMin) return 0
   const sampleBytes = Math.min(Math.max(Math.ceil(bytes * sampleShare), sampleBytesMin), sampleBytesMax)
-  const distanceMs = Math.min(await responseMs(connection), distanceMsMax)
+  const beforeMs = Math.min(await responseMs(connection), await responseMs(connection))
+  const sampleMs = await responseMs(connection, padded(sampleBytes))
   // A rate limiter may let the sample pass at once, and hold back what follows it.
-  const sampleMs = await responseMs(connection, padded(sampleBytes)) + await responseMs(connection)
-  return Math.max(sampleMs - 2 * distanceMs, 0) * bytes / sampleBytes
+  const afterMs = await responseMs(connection)
+  // Jitter must not make the link seem fast, so only the quickest round trip is subtracted.
+  const distanceMs = Math.min(beforeMs, sampleMs, afterMs, distanceMsMax)
+  return (sampleMs + afterMs - 2 * distanceMs) * bytes / sampleBytes
 }
