@@ -43,6 +43,16 @@ t.test('a subscription that is too large is rejected before its topics are autho
   t.match(await join(50_001), { errorCode: ErrorCode.INVALID_REQUEST, errorMessage: 'the subscription is too large' })
 })
 
+t.test('a reserve and a schedule have limits on their lists', async t => {
+  const tubes = new Array<string>(50_001).fill('mail')
+  const reserve = { tubes, id: 0, limit: 1, token: 1, maxWaitMs: 0 }
+  t.match(await admin.call(apis.jobReserve, 0, reserve), { errorCode: ErrorCode.INVALID_REQUEST })
+  const headers = new Array(20_001).fill({ key: 'k', value: null })
+  const timing = { cron: '', timeZone: '', everyMs: 86_400_000, offsetMs: 0, windowMs: 0, missed: '', overlap: '' }
+  const schedule = { topic: 'shop-orders', name: 'daily', timing, value: null, headers }
+  t.match(await shop.call(apis.scheduleSet, 0, schedule), { errorMessage: /at most 20000 headers/ })
+})
+
 t.test('topics without partitions do not fill the audit log', async t => {
   const topics = [
     { name: 'shop-none', partitions: [] },

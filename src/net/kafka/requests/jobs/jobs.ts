@@ -56,6 +56,8 @@ import { handleJobChildren, handleJobWait } from './job-statuses.ts'
 import { undeliverableCode } from '../undeliverable.ts'
 
 const tubesMax = 100_000
+/** The leader visits each tube of a reserve in one step. */
+const watchedMax = 50_000
 
 export const handleJobPut: JobHandler<'jobPut'> = (exchange, { jobs: requested, retry, follows }, context) => {
   const isValid = requested.length <= requestJobsMax && isValidRetry(retry) &&
@@ -103,6 +105,9 @@ const handleJobReserve: JobHandler<'jobReserve'> = (exchange, request, context) 
   const { tubes, id, limit, token, maxWaitMs, endsWait } = request
   if (token <= 0 || (id === 0 && !endsWait && (tubes.length === 0 || !tubes.every(isTubeName)))) {
     return reject(exchange, ErrorCode.INVALID_REQUEST)
+  }
+  if (tubes.length > watchedMax) {
+    return reject(exchange, ErrorCode.INVALID_REQUEST, `a reserve can name at most ${watchedMax} tubes`)
   }
   const target = leaderFor(exchange, context)
   if (target === undefined) return true

@@ -19,11 +19,17 @@ import { askOne } from '../ask-one.ts'
 import { askLeader, callerOf, deadlineMs, reject } from '../jobs/job-leader.ts'
 import { ownToken } from '../own-token.ts'
 
+/** Each header is encoded by itself, when the schedule is set and at each run. */
+const headersMax = 20_000
+
 export function handleScheduleSet (
   exchange: Exchange,
   { topic, partition, name, timing, retry, ...template }: RequestOf<typeof scheduleSet>,
   context: RequestContext
 ): boolean {
+  if (template.headers.length > headersMax) {
+    return reject(exchange, ErrorCode.INVALID_REQUEST, `a scheduled message can have at most ${headersMax} headers`)
+  }
   return ask(exchange, context, topic, partition, {
     kind: 'set-schedule',
     name,
