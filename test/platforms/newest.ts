@@ -45,7 +45,11 @@ async function round (name: string, body: (t: Test) => Promise<void>): Promise<v
 async function testDrivers (t: Test, drivers: readonly string[]): Promise<void> {
   const project = await Project.install(...drivers)
   cpSync(join(import.meta.dirname, 'node-22'), project.folder, { recursive: true })
-  const [broker, redis, mysql] = await Promise.all([project.startBroker(t), RedisServer.start(t), MySQLServer.start(t)])
+  const [broker, redis, mysql] = await Promise.all([
+    project.startBroker(t),
+    RedisServer.start(t),
+    MySQLServer.start(t, [], 'MySQL 8')
+  ])
   const output = await project.output(
     ['node', '--test-reporter=tap', '--test-name-pattern=the job library', 'jobs.cjs'],
     { RINGMQ_BROKER: broker.address, REDIS_URL: redis.url, MYSQL_URL: mysql.url }
