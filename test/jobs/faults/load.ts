@@ -1,6 +1,6 @@
 /**
- * Makes every kind of call on a storage while a test disturbs its servers. Each client has a tube of its own and knows
- * what every call must return. Beside them, producers and workers share some tubes, and a ledger counts each job's runs.
+ * Makes every kind of call on a storage while a test disturbs its servers. Each client has its own queue and tube, and
+ * knows what every call must return. Beside them, producers and workers share tubes, and a ledger counts the runs.
  */
 import assert from 'node:assert/strict'
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -30,18 +30,15 @@ export class Load {
 
   private constructor (queues: readonly JobQueue[]) {
     this.#queues = queues.map(queue => this.#timed(queue))
-    for (const [index, tube] of ownTubes.entries()) this.#loop(() => everyCall(this.#queues[index % 2]!, tube))
-    for (const queue of this.#queues) {
-      for (const tube of sharedTubes) this.#loop(() => this.#produce(queue, tube))
-      this.#loop(() => this.#work(queue))
-    }
+    for (const [index, tube] of ownTubes.entries()) this.#loop(() => everyCall(this.#queues[index]!, tube))
+    const sharing = this.#queues.slice(ownTubes.length)
+    for (const [index, tube] of sharedTubes.entries()) this.#loop(() => this.#produce(sharing[index % 2]!, tube))
+    for (const queue of sharing) this.#loop(() => this.#work(queue))
   }
 
   static async start (t: Test, storage: () => JobStorage): Promise<Load> {
-    const queues = [
-      await new JobQueue({ storage: storage() }).start(),
-      await new JobQueue({ storage: storage() }).start()
-    ]
+    const queues: JobQueue[] = []
+    while (queues.length < ownTubes.length + 2) queues.push(await new JobQueue({ storage: storage() }).start())
     const load = new Load(queues)
     t.teardown(async () => {
       load.#isOver = true
@@ -94,7 +91,7 @@ export class Load {
     const loop = async (): Promise<void> => {
       for (; !this.#isOver; this.#rounds[index]!++) {
         await round().catch((error: Error) => this.#problems.push(String(error.stack).replace(/\s+/g, ' ')))
-        await sleep(5)
+        await sleep(20)
       }
     }
     this.#loops.push(loop())

@@ -1,4 +1,7 @@
-/** A Redis Cluster of three primaries with replicas. `FAULT_ROUNDS` repeats the faults under load. */
+/**
+ * A Redis Cluster of three primaries with replicas. `FAULT_ROUNDS` repeats the faults under load. With `MIN_REPLICAS=0`
+ * the storage waits for no replica, so a kill may lose the latest changes.
+ */
 import { readFile } from 'node:fs/promises'
 import { setTimeout as sleep } from 'node:timers/promises'
 import t, { type Test } from 'tap'
