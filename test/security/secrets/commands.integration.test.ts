@@ -34,25 +34,25 @@ t.test('every flag and argument', async t => {
   const [search, seen] = [new Search(), new Set<string>()]
   let turn = 0
   for (const [words, { options, registeredArguments }] of commandsIn(buildProgram())) {
-    // These two would start brokers. `config show` has the flags of the first.
+    // These two would start brokers. The test of the settings tries the flags of the first, which `config` shares.
     if (['broker', 'bench scaling'].includes(words.join(' '))) continue
     const operands = registeredArguments.map(() => '1')
     const flags = options.flatMap(({ long, mandatory }) => mandatory || long === '--timeout' ? [`${long}=1ms`] : [])
     const run = async (place: string, args: (value: string) => string[]): Promise<void> => {
       if (seen.has(place)) return
       seen.add(place)
-      const { stdout, stderr } = await runHere(t, [...words, ...args(values[turn++ % (values.length - 1)]!)])
-      search.add(`${words.join(' ')} ${place}`, words[0] === 'config' ? stdout + stderr : stderr)
+      const { stderr } = await runHere(t, [...words, ...args(values[turn++ % (values.length - 1)]!)])
+      search.add(`${words.join(' ')} ${place}`, stderr)
     }
     for (const [index, argument] of registeredArguments.entries()) {
       await run(`${words[0]} ${argument.name()}`, value => [...operands.with(index, value), ...flags])
     }
-    if (words.join(' ') === 'config check') continue
+    if (words[0] === 'config') continue
     for (const { long } of options.filter(({ required, optional }) => required || optional)) {
       await run(long!, value => [...operands, ...flags, long!, value])
     }
   }
-  search.end(t, 280)
+  search.end(t, 150)
 })
 
 t.test('every form in the flags that take an address, and in unknown flags and commands', async t => {

@@ -36,15 +36,16 @@ function dumpsOf (sources: ConfigSources): string {
 t.test("every setting of a broker, from each source and in each of a listener's fields", async t => {
   const search = new Search()
   for (const [index, name] of settingNames.entries()) {
-    const { key } = settings[name]
+    const { key, fallback, unit } = settings[name]
     const sources = [
       (value: string) => dumpsOf({ flags: { [name]: value } }),
       (value: string) => dumpsOf({ environment: { [settingVariable(name)]: value } }),
       (value: string) => dumpsOf({ file: fileOf(`${key}: ${JSON.stringify(value)}`) }),
       (value: string) => [optionWarnings({ [name]: value }), changedSettings(brokerConfig({ [name]: value }), defaults)]
     ]
-    // The sources share their validation, so they take turns.
-    for (const [turn, value] of values.entries()) {
+    // The sources share their validation, so they take turns. A number or a switch needs only a few of the forms.
+    const isText = typeof fallback === 'string' && unit === undefined
+    for (const [turn, value] of values.slice(0, isText ? undefined : sources.length).entries()) {
       await search.after(key, () => sources[(index + turn) % sources.length]!(value))
     }
     for (const value of [{ password: passwords[0] }, [{ url: values[3] }]]) {
@@ -67,7 +68,7 @@ t.test("every setting of a broker, from each source and in each of a listener's 
       await search.after(`alerts.webhooks.${field}`, () => dumpsOf({ flags: { alertsWebhooks } }))
     }
   }
-  search.end(t, 4000)
+  search.end(t, 2000)
 })
 
 t.test("every key of a client's file and of a profile, and every option of the SDK", async t => {
