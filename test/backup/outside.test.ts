@@ -9,6 +9,7 @@ import { manifestName, spareOf } from '../../src/backup/names.ts'
 import { getObject, putDocument, putObject } from '../../src/backup/objects.ts'
 import { openStore } from '../../src/backup/stores/open-store.ts'
 import { startBroker } from '../../src/index.ts'
+import { verifyBackup } from '../../src/backup/verify.ts'
 import { runHere } from '../cli/in-process.ts'
 import { World } from './copy/kit.ts'
 import { ordersId, sampleId, writeSample } from './restore/sample-backup.ts'
@@ -81,7 +82,7 @@ t.test('a manifest is damaged if one of its ids, names or offsets leads outside'
 const settle = async (work: Promise<unknown> | AsyncIterable<unknown>): Promise<unknown> =>
   await (work instanceof Promise ? work : Array.fromAsync(work)).catch(error => error)
 
-t.test('a store may be a link, but follows none that it contains', async t => {
+t.test('a store may be a link, but changes nothing behind one that it contains', async t => {
   const { dir, elsewhere } = await setUp(t)
   symlinkSync(join(dir, 'store'), join(dir, 'link'))
   const store = await openStore(join(dir, 'link'))
@@ -90,14 +91,12 @@ t.test('a store may be a link, but follows none that it contains', async t => {
   writeOld(join(elsewhere, 'sub/file'))
   symlinkSync(elsewhere, join(store.url, 'data/folder'))
   symlinkSync(join(elsewhere, 'sub/file'), join(store.url, 'data/file'))
-  const refused = await Promise.all([
-    store.get('data/file'),
-    store.get('data/folder/sub/file'),
-    store.put('data/folder/new/file', []),
-    store.remove('data/folder/sub/file'),
-    store.list('data/folder/'),
-    store.list('data/folder/sub/')
-  ].map(settle))
+  symlinkSync('/dev/zero', join(store.url, 'endless'))
+  await t.rejects(store.get('endless'), { problem: 'damaged', message: /is a special file/ })
+  t.equal(String(Buffer.from((await store.get('data/folder/sub/file'))!)), 'old')
+  const refused = await Promise.all(
+    [store.put('data/folder/new/file', []), store.remove('data/folder/sub/file')].map(settle)
+  )
   t.match(refused, refused.map(() => ({ problem: 'damaged', message: /is a symbolic link/ })))
   t.same((await Array.fromAsync(store.list('data/'), ({ name }) => name)).sort(), [
     'data/file',
@@ -135,6 +134,6 @@ t.test("pruning removes only the store's own objects, and nothing behind a link"
   writeOld(join(store.url, unused[0]!))
   const before = filesIn(elsewhere)
   await t.rejects(new Pruning(store, manifest).run(5), { problem: 'damaged', message: /first is a symbolic link/ })
-  t.match(await runHere(t, ['backup', 'verify', '--store', store.url]), { code: 8, stderr: /is a symbolic link/ })
+  t.same((await verifyBackup(store, manifest, () => {})).problems, [], 'a moved folder stays readable')
   t.same(filesIn(elsewhere), before)
 })

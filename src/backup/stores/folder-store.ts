@@ -1,6 +1,6 @@
 /**
  * A store in a folder. Only its owner can read it, because a backup holds all messages and password verifiers. The
- * folder itself may be a symbolic link, but no link in it is followed.
+ * folder itself may be a symbolic link, but nothing is written or removed behind a link in it.
  */
 import { constants, type FileHandle, lstat, mkdir, open, readdir, rename, rm, rmdir, stat } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
@@ -40,17 +40,17 @@ export class FolderStore implements Store {
   }
 
   async put (name: string, parts: readonly Uint8Array[]): Promise<void> {
-    const path = await this.#pathOf(name)
+    const path = await this.#changeablePathOf(name)
     await this.#explained(writeAtomically(path, parts, this.#direct))
     // The parents are synced too, because a put that is still in flight may have made them.
     await this.#explained(syncFolders(dirname(path), this.url))
   }
 
   async get (name: string): Promise<Uint8Array | undefined> {
-    const path = await this.#pathOf(name)
+    const path = this.#pathOf(name)
     for (let isRetry = false;; isRetry = true) {
       try {
-        await this.#checkKind(path)
+        await this.#checkFile(path)
         return await this.#explained(orAbsent(readAtOnce(path)))
       } catch (error) {
         const { cause } = error as BackupError
@@ -65,11 +65,11 @@ export class FolderStore implements Store {
   }
 
   /**
-   * Also lists the temporary files of killed runs, so that pruning removes them like any other unused object. A link is
-   * listed as an object, so that one in place of a manifest counts as damage and not as a removed backup.
+   * Also lists the temporary files of killed runs, so that pruning removes them like any other unused object. A link
+   * below the folder is listed as an object, because it could lead in a circle.
    */
   async *list (folder: string): AsyncIterable<ListedObject> {
-    const path = await this.#pathOf(folder)
+    const path = this.#pathOf(folder)
     const seen = new Set<string>()
     for (let pass = 0, hasChanged = true; hasChanged && pass < listPassesMax; pass++) {
       hasChanged = false
@@ -86,7 +86,7 @@ export class FolderStore implements Store {
   }
 
   async remove (name: string): Promise<void> {
-    const path = await this.#pathOf(name)
+    const path = await this.#changeablePathOf(name)
     const folder = dirname(path)
     await this.#explained(whenFree([path], () => rm(path, { force: true })))
     await this.#explained(orAbsent(syncFolders(folder, folder)))
@@ -96,20 +96,29 @@ export class FolderStore implements Store {
 
   close (): void {}
 
-  /** Checks the folders that lead to a name. Its last part needs no check, because a write or removal replaces it. */
-  async #pathOf (name: string): Promise<string> {
+  #pathOf (name: string): string {
     checkName(this, name)
-    let folder = this.url
-    for (const part of name.split('/').slice(0, -1)) await this.#checkKind(folder = join(folder, part))
     return join(this.url, name)
   }
 
-  /** A link may lead anywhere, and reading a pipe or a device may never end. */
-  async #checkKind (path: string): Promise<void> {
-    const found = await this.#explained(orAbsent(lstat(path)))
+  /** Checks the folders that lead to a name. Its last part needs no check, because a write or removal replaces it. */
+  async #changeablePathOf (name: string): Promise<string> {
+    const path = this.#pathOf(name)
+    let folder = this.url
+    for (const part of name.split('/').slice(0, -1)) {
+      folder = join(folder, part)
+      if ((await this.#explained(orAbsent(lstat(folder))))?.isSymbolicLink() !== true) continue
+      const remedy = 'nothing is written or removed behind one, so move or mount its target there'
+      throw new BackupError('damaged', `${folder} is a symbolic link; ${remedy}`)
+    }
+    return path
+  }
+
+  /** Reading a pipe or a device may never end. */
+  async #checkFile (path: string): Promise<void> {
+    const found = await this.#explained(orAbsent(stat(path)))
     if (found === undefined || found.isFile() || found.isDirectory()) return
-    const kind = found.isSymbolicLink() ? 'a symbolic link' : 'a special file'
-    throw new BackupError('damaged', `${path} is ${kind}, but a store may hold only plain files and folders`)
+    throw new BackupError('damaged', `${path} is a special file, but a store may hold only plain files and folders`)
   }
 
   async #explained<Result> (work: Promise<Result>): Promise<Result> {
