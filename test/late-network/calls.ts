@@ -112,6 +112,8 @@ export interface Trouble {
   readonly isSilence?: boolean
   /** Whether the value is large. The trouble then concerns only the calls that carry it. */
   readonly isLarge?: boolean
+  /** Whether some calls may fail with any SDK. Only those that an earlier one completes must then succeed. */
+  readonly isSevere?: boolean
   /** The timeouts after which a call counts as stuck; 4 by default. */
   readonly timeoutsMax?: number
   readonly strike: (network: Network) => unknown
@@ -127,6 +129,8 @@ export const troubles: Readonly<Record<string, Trouble>> = {
   'one kind of response takes 65% of the timeout': lateKind(0.65),
   'one kind of response takes 90% of the timeout': lateKind(0.9),
   'every response takes 45% of the timeout': {
+    // With a long timeout, the lookups before a consumer's first heartbeat outlast its session.
+    isSevere: true,
     timeoutsMax: 14,
     strike: ({ link, timeoutMs }) => (link.lateMs = () => 0.45 * timeoutMs)
   },

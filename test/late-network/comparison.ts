@@ -9,7 +9,7 @@ import { projectRoot } from '../../bench/harness.ts'
 import { builtCommand } from '../../bench/start-command.ts'
 import type { RingMQ } from '../../src/index.ts'
 import type { Teardowns } from '../broker/kit.ts'
-import { callsIn, openSite, type Outcome, prepare, troubles } from './calls.ts'
+import { callsIn, openSite, type Outcome, prepare, type Trouble, troubles } from './calls.ts'
 
 const names = ['be458845', '2ec2ec71', 'now'] as const
 type Row = Record<typeof names[number], Outcome>
@@ -34,7 +34,8 @@ export async function compare (t: Teardowns, timeoutMs: number, print: (line: st
     problemCount++
     print(problem)
   }
-  for (const [title, trouble] of Object.entries(troubles)) {
+  // The first row loads the SDKs' lazy modules, which would otherwise block the proxies and add to their delays.
+  for (const [title, trouble] of Object.entries<Trouble>({ 'no trouble': { strike: () => {} }, ...troubles })) {
     const prepared = await Promise.all(
       callsIn(trouble).map(async ([callTitle, call]) => ({
         callTitle,
@@ -48,7 +49,8 @@ export async function compare (t: Teardowns, timeoutMs: number, print: (line: st
         Outcome
       ]
       const where = `timeout ${timeoutMs} ms, ${title}, ${callTitle}`
-      const isRequired = trouble.isSilence !== true || be458845.error === undefined || released.error === undefined
+      const mayFail = trouble.isSilence === true || trouble.isSevere === true
+      const isRequired = !mayFail || be458845.error === undefined || released.error === undefined
       if (now.error !== undefined && isRequired) blame(`${where}: ${now.error}`)
       if (trouble.isSilence === true && released.error === undefined && now.ms > released.ms + noiseMs) {
         blame(`${where}: ${now.ms} ms instead of ${released.ms}`)
