@@ -4,6 +4,7 @@ import { inspect, promisify } from 'node:util'
 import t, { type Test } from 'tap'
 import type { RingMQError } from '../../src/client/errors/error.ts'
 import { RedisStorage, type RedisStorageOptions } from '../../src/jobs/redis/storage.ts'
+import { serve } from '../client/kit.ts'
 import { blockEventLoop, OutageProxy } from '../client/outage-kit.ts'
 import { freePort } from '../ports.ts'
 import { until } from '../until.ts'
@@ -35,6 +36,35 @@ t.test('after a failover the address leads to the new primary, and so does the s
   await before.call('REPLICAOF', '127.0.0.1', String(await freePort()))
   await storage.put([newJob('a')])
   t.equal(await after.call('HLEN', 'ringmq:{topic:a}:jobs'), ':1')
+})
+
+t.test('calls for many tubes wait while the address still leads to the old primary', options, async t => {
+  const server = await RedisServer.start(t)
+  const proxy = await OutageProxy.open(t, server.port)
+  const storage = await open(t, { url: `redis://${proxy.address}`, timeout: '2m' })
+  const topics = [...'abcdefghij']
+  await storage.put(topics.map(topic => newJob(topic)))
+  await server.call('REPLICAOF', '127.0.0.1', String(await freePort()))
+  const claims = Promise.allSettled(topics.map(async topic => (await storage.claim([topic], 1, topic)).length))
+  await until(() => proxy.accepted > 6)
+  await server.call('REPLICAOF', 'NO', 'ONE')
+  t.same(await claims, topics.map(() => ({ status: 'fulfilled', value: 1 })))
+})
+
+t.test('however long the timeout, links that ask a silent node for the slots do not pile up', options, async t => {
+  const server = await RedisServer.start(t, { isCluster: true })
+  const seed = new OutageProxy(server.port)
+  let ended = 0
+  const { port } = await serve(t, socket => seed.accept(socket.on('close', () => ended++)))
+  const storage = await open(t, { url: `redis://127.0.0.1:${port}`, isCluster: true, timeout: '1h' })
+  seed.goSilent()
+  await server.call('CLUSTER', 'DELSLOTS', '0')
+  await until(async () => (await server.call('GET', 'a')).startsWith('-CLUSTERDOWN'))
+  const asking = storage.isPaused('a')
+  await until(() => ended > 1 || seed.accepted > 30)
+  t.ok(ended > 1)
+  await server.call('CLUSTER', 'ADDSLOTS', '0')
+  t.equal(await asking, false)
 })
 
 for (const event of ['goAway', 'goSilent'] as const) {

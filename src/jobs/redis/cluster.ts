@@ -3,7 +3,7 @@
  * use nodes whose settings nobody has checked, and retry in its own order and for its own time.
  */
 import { systemClock } from '../../base/clock.ts'
-import { beforeDeadline, isRetriable, silenceMsOf } from '../../client/deadlines.ts'
+import { beforeDeadline, isRetriable, silenceMsMax, silenceMsOf } from '../../client/deadlines.ts'
 import { RingMQError } from '../../client/errors/error.ts'
 import { sleep } from '../../client/timers.ts'
 import { type LinkOptions, RedisLink, type SlotRange } from './link.ts'
@@ -41,7 +41,7 @@ export class RedisCluster {
 
   /** Connects to the primaries. One that is down now is checked when it is back. */
   async open (): Promise<RedisLink[]> {
-    await this.#ask(this.#seed).catch((error: RingMQError) => {
+    await this.#ask(this.#seed, Infinity).catch((error: RingMQError) => {
       if (!replyOf(error).includes('cluster support disabled')) throw error
       throw new RingMQError('STORAGE_FAILED', `Redis at ${this.#seed} is not in a cluster: remove the option isCluster`)
     })
@@ -96,14 +96,15 @@ export class RedisCluster {
     do {
       const asked = this.#addresses.slice(0, askedNodesMax)
       this.#addresses = [...this.#addresses.slice(askedNodesMax), ...asked]
-      for (const address of new Set([...asked, this.#seed])) this.#ask(address).catch(() => {})
+      for (const address of new Set([...asked, this.#seed])) this.#ask(address, silenceMsMax).catch(() => {})
       await sleep(refreshPauseMs, this.#closing.signal)
     } while (!this.#closing.signal.aborted && [...this.nodes.values()].some(isStuck))
     this.#isRefreshing = false
   }
 
-  async #ask (address: string): Promise<void> {
-    this.#apply(await this.#withLink(address, link => link.slots()), address)
+  /** @param msMax  keeps the links to a frozen node from piling up during a long timeout */
+  async #ask (address: string, msMax: number): Promise<void> {
+    this.#apply(await this.#withLink(address, link => link.slots(msMax)), address)
   }
 
   /** An outdated list does no harm, because a node refuses the keys of others. */

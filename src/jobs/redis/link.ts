@@ -99,8 +99,8 @@ export class RedisLink {
   }
 
   /** Connects, and asks which nodes own which slots. @throws RingMQError  UNAVAILABLE, STORAGE_FAILED */
-  async slots (): Promise<SlotRange[]> {
-    return await this.#connect(async () => await this.#client.cluster('SLOTS'))
+  async slots (msMax: number): Promise<SlotRange[]> {
+    return await this.#connect(async () => await this.#client.cluster('SLOTS'), msMax)
   }
 
   close (): void {
@@ -148,8 +148,8 @@ export class RedisLink {
     return await uploadMsOf(bytes, roundTripMs, sample => this.#client.eval('return 0', 0, [], [sample]))
   }
 
-  async #connect<T> (ask: () => Promise<T>): Promise<T> {
-    const { timeoutMs } = this.#options
+  async #connect<T> (ask: () => Promise<T>, msMax = Infinity): Promise<T> {
+    const timeoutMs = Math.min(this.#options.timeoutMs, msMax)
     const silence = new Error(`no response within ${timeoutMs} ms of connecting`)
     try {
       const asking = Promise.race([this.ended, this.#client.connect().then(ask)])

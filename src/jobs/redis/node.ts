@@ -68,9 +68,9 @@ export class RedisNode {
     if (this.#cancelWatch === undefined) this.#watch()
   }
 
-  /** Closes the links that were made before this time. */
+  /** Closes the links that were made before this time. The requests on them are not at fault. */
   dropLinks (error: RingMQError, beforeMs = Infinity): void {
-    for (const link of this.#links) if (link.createdMs < beforeMs) this.#drop(link, error)
+    for (const link of this.#links) if (link.createdMs < beforeMs) this.#drop(link, error, false)
   }
 
   #send (link: RedisLink, request: Request): void {
@@ -181,16 +181,19 @@ export class RedisNode {
     this.#cancelReconnect = undefined
   }
 
-  /** Gives up a link. The requests, which may have had their effect, wait for the next. */
-  #drop (link: RedisLink, error: RingMQError): void {
+  /**
+   * Gives up a link. The requests, which may have had their effect, wait for the next.
+   * @param isLost  whether it has ended by itself under the requests. The next one then follows at once.
+   */
+  #drop (link: RedisLink, error: RingMQError, isLost = link.isServing): void {
     if (!this.#links.delete(link)) return
     link.close()
     this.problem = error
     for (const request of this.requests) {
-      if (link.isServing) request.losses++
+      if (isLost) request.losses++
       if (request.losses === lossesMax || (!error.canRetry && this.#links.size === 0)) request.reject(error)
     }
-    if (!link.isServing) this.#failures++
+    if (!isLost) this.#failures++
     if (this.requests.size > 0) this.#reconnect()
   }
 }
