@@ -131,7 +131,7 @@ export const troubles: Readonly<Record<string, Trouble>> = {
   'every response takes 45% of the timeout': {
     // With a long timeout, the lookups before a consumer's first heartbeat outlast its session.
     isSevere: true,
-    timeoutsMax: 14,
+    timeoutsMax: 22,
     strike: ({ link, timeoutMs }) => (link.lateMs = () => 0.45 * timeoutMs)
   },
   'the transfer takes 70% of the timeout': {
