@@ -144,6 +144,8 @@ interface Statement {
 /** A way to the server on which a statement can wait, or its answer get lost. */
 export class Detour {
   readonly url: string
+  /** False imitates a proxy that takes only one statement in a request. */
+  allowsSeveralStatements = true
   #caught: { readonly word: string, readonly resolve: (statement: Statement) => void } | undefined
 
   private constructor (port: number) {
@@ -209,6 +211,8 @@ export class Detour {
       from.on('error', () => {}).on('close', () => to.destroy())
     }
     far.on('data', bytes => near.write(bytes))
+    // The client's first packet has its capabilities, and this bit is CLIENT_MULTI_STATEMENTS.
+    if (!this.allowsSeveralStatements) near.once('data', (bytes: Buffer) => (bytes[6]! &= ~1))
     near.on('data', bytes => {
       if (this.#caught === undefined || !bytes.includes(this.#caught.word)) {
         far.write(bytes)

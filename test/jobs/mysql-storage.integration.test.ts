@@ -11,6 +11,7 @@ import type { StoredJob } from '../../src/jobs/storage/storage.ts'
 import { OutageProxy } from '../client/outage-kit.ts'
 import { until } from '../until.ts'
 import { conformance } from './conformance.ts'
+import { everyCall } from './faults/load.ts'
 import { claim, newJob } from './kit.ts'
 import { mysqlFeatures } from './mysql-features.ts'
 import { Detour, MySQLServer, usualProduct, withoutMySQL } from './mysql-server.ts'
@@ -84,7 +85,7 @@ t.test(usualProduct, options, async t => {
     t.match(warnings(), [{ args: [/until this user can write the table `lost_receipts`/] }])
     const unknown = { code: 'UNAVAILABLE', canRetry: true }
 
-    let lost = detour.loseResponseTo('INSERT')
+    let lost = detour.loseResponseTo('INSERT INTO `lost_jobs`')
     await t.rejects(storage.put([newJob('a')]), unknown)
     await lost
     t.match(await storage.counts(), new Map([['a', { ready: 1 }]]), 'put once')
@@ -104,10 +105,67 @@ t.test(usualProduct, options, async t => {
     t.match(await claim(storage, ['a'], 1, 'next'), [{ id: 1, attempts: 2 }], 'its TTR is over')
 
     const [third] = await storage.claim(['a'], 1, 'third')
-    lost = detour.loseResponseTo('DELETE')
+    lost = detour.loseResponseTo('DELETE FROM `lost_jobs`')
     await t.rejects(storage.finish(third!, 'third', { to: 'deleted' }), unknown)
     await lost
     t.equal(await storage.find(third!.id), undefined)
+
+    await server.database.run('GRANT ALL ON strict.lost_receipts TO limited_lost@localhost')
+    await until(async () => {
+      await storage.put([newJob('a')])
+      return (await server.database.rows(
+        'SELECT 1 FROM strict.lost_receipts WHERE affected_rows = 1 AND insert_id > 3'
+      ))
+        .length > 0
+    }, 'the running program uses its new right')
+  })
+
+  t.test('a proxy that takes one statement in a request costs only the receipts', async t => {
+    const detour = await Detour.open(t, server)
+    detour.allowsSeveralStatements = false
+    const warnings = t.capture(process, 'emitWarning', () => {})
+    await using queue = await new JobQueue({ storage: new MySQLStorage({ url: detour.url, prefix: 'single' }) }).start()
+    await everyCall(queue, 'a')
+    t.match(warnings(), [{ args: [/several statements/] }])
+  })
+
+  t.test('workers go on when there is no room for receipts', async t => {
+    await (await open(t, server.url, 'full')).put([newJob('a'), newJob('a')])
+    // A table in memory has a size limit of its own, so the server's other tests keep their room.
+    await server.database.run('ALTER TABLE full_receipts ENGINE = MEMORY MAX_ROWS = 1')
+    const fill = async (): Promise<void> => {
+      const sql = 'INSERT INTO full_receipts (name, expires_ms) SELECT UUID(), expires_ms FROM full_receipts'
+      for (let left = 20; left > 0; left--) await server.database.run(sql)
+    }
+    await t.rejects(fill, { code: 'QUEUE_FULL' })
+    const [worker, other] = [await open(t, server.url, 'full'), await open(t, server.url, 'full')]
+    const [job] = await worker.claim(['a'], 1, 'token')
+    t.match(job, { id: 1, attempts: 1 })
+    t.equal(await other.finish(job!, 'token', { to: 'deleted' }), true)
+  })
+
+  t.test('a storage opens again after its tables were dropped', async t => {
+    const storage = await open(t, server.url, 'reopened')
+    await storage.close()
+    await server.database.run('DROP TABLE reopened_jobs, reopened_about, reopened_receipts')
+    await storage.open()
+    t.strictSame(await storage.put([newJob('a')]), [1])
+  })
+
+  t.test('text in place of an id or a state is not run as SQL', async t => {
+    await server.database.run("SET GLOBAL sql_mode = 'NO_BACKSLASH_ESCAPES'")
+    t.teardown(async () => await server.database.run('SET GLOBAL sql_mode = DEFAULT'))
+    const storage = await open(t, server.url, 'texts')
+    await storage.put([newJob('a')])
+    const text = (end: string): never => `'${end}; DELETE FROM texts_jobs; COMMIT; -- ` as never
+    await Promise.allSettled([
+      storage.extend({ id: text(' AND FALSE'), topic: 'a' }, 'token'),
+      storage.finish({ id: text(' AND FALSE'), topic: 'a' }, 'token', { to: 'deleted' }),
+      storage.first('a', text(''), 1),
+      storage.search('a', { text: '', state: text(')') })
+    ])
+    t.match(await storage.counts(), new Map([['a', { ready: 1 }]]))
+    t.equal(await storage.finish({ id: '1' as never, topic: 'a' }, undefined, { to: 'deleted' }), true)
   })
 
   t.test('a connection ends within a claim: it begins again', async t => {

@@ -111,7 +111,7 @@ export class MySQLConnection implements Session {
 
   async prepare (): Promise<void> {
     await this.#step(done => this.#driver.connect(done))
-    await this.run(settings.join(';'))
+    for (const sql of settings) await this.run(sql)
     this.#roundTripMs = this.#usedAtMs - this.#began.ms
     await this.#runIfAble(`DO GET_LOCK('${this.name}', 0)`)
   }

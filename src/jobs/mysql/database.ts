@@ -51,6 +51,8 @@ const loginErrors: ReadonlySet<unknown> = new Set([
 ])
 /** The errors for a full disk and a full table. InnoDB may report the latter as an auto-increment failure. */
 const fullErrors: ReadonlySet<number> = new Set([1021, 1114, 1467])
+/** The errors for a table that takes no row: it is full, forbidden or gone. */
+const tableErrors: ReadonlySet<number> = new Set([...fullErrors, 1142, 1146])
 
 export interface Receipt {
   /** The statements that write the receipt and commit. */
@@ -61,8 +63,15 @@ export interface Receipt {
 
 /** See receipts.ts. */
 export interface Receipts {
-  /** @param isAlone  whether the transaction has only one statement, which needs no receipt if it changes nothing */
-  next(session: MySQLConnection, isAlone: boolean): Receipt
+  /**
+   * Returns undefined while the table cannot be used.
+   * @param isAlone  whether the transaction has only one statement, which needs no receipt if it changes nothing
+   */
+  next(session: MySQLConnection, isAlone: boolean): Receipt | undefined
+  /** Tries the table again, if it could not be used and its pause is over. */
+  resume(session: Session): Promise<void> | undefined
+  /** Pauses the receipts if this error says that one could not be written. Its commit has then not happened. */
+  pauseAfter(error: Error): boolean
   removeExpired(): Promise<void>
 }
 
@@ -84,7 +93,6 @@ interface Retries {
 
 /** A connection pool without a size limit. Each call takes a connection, so the caller limits concurrent calls. */
 export class MySQLDatabase {
-  /** Undefined while the table of receipts cannot be used. */
   receipts: Receipts | undefined
   readonly #options: ConnectionOptions
   readonly #busy = new Set<MySQLConnection>()
@@ -132,6 +140,7 @@ export class MySQLDatabase {
   /** Runs a single statement that changes something. */
   async run (sql: string, values: readonly Value[] = []): Promise<Result> {
     return await this.#request(async (session, onCommit) => {
+      await this.receipts?.resume(session)
       const receipt = this.receipts?.next(session, true)
       if (receipt === undefined) {
         await session.check()
@@ -158,6 +167,7 @@ export class MySQLDatabase {
     refresh = async (_session: Session, result: T): Promise<T> => result
   ): Promise<T> {
     return await this.#request<T>(async (session, onCommit, isRetry) => {
+      await this.receipts?.resume(session)
       await session.run('START TRANSACTION')
       this.#inTransaction.add(session)
       const { changes } = session
@@ -220,6 +230,11 @@ export class MySQLDatabase {
         if (replacement !== undefined) return await attempt(inTime, replacement)
         // No error may claim that the work had no effect while an earlier commit is in doubt.
         if (earlier !== undefined && commit === earlier) throw failure(error, 'UNAVAILABLE')
+        const cause = ((error as Error).cause ?? error) as Error
+        if (commit !== undefined && tableErrors.has(errnoOf(cause)) && this.receipts?.pauseAfter(cause) === true) {
+          commit = undefined
+          throw failure(error, 'UNAVAILABLE')
+        }
         if (rejectionCodes.has(errnoOf(error))) commit = undefined
         throw failure(error)
       }

@@ -8,7 +8,10 @@
  * | the server is still committing | it waits for the row's lock |
  * | the server dies before the commit, or a replica without it takes over | it finds an older number, and repeats |
  * | the request arrives after its repetition | it has closed the row, so the request fails before its COMMIT |
+ * | the database has no room for a receipt | it repeats the work without one, so that workers can free space |
  */
+import { type BackOff, backOffMs } from '../../base/back-off.ts'
+import { systemClock } from '../../base/clock.ts'
 import type { MySQLConnection, Result, Session } from './connection.ts'
 import type { MySQLDatabase, Receipt, Receipts } from './database.ts'
 import { deleteStatement } from './moves.ts'
@@ -17,12 +20,17 @@ import { creationOf, now } from './tables.ts'
 /** How long a delayed request may still arrive after its caller has timed out. */
 const lateMsMax = 3_600_000
 const expiredMax = 1000
+/** The pauses before a table that could not be used is tried again. A failover or a backup may have been the cause. */
+const pauses: BackOff = { firstMs: 1000, msMax: 60_000 }
 
 export class MySQLReceipts implements Receipts {
   readonly #database: MySQLDatabase
   readonly #table: string
   readonly #expiry: string
   #commits = 0
+  #isUsable = false
+  #pauses = 0
+  #resumeAtMs = 0
 
   constructor (database: MySQLDatabase, prefix: string, timeoutMs: number) {
     this.#database = database
@@ -30,34 +38,32 @@ export class MySQLReceipts implements Receipts {
     this.#expiry = `${now} + ${Math.ceil(Math.min(timeoutMs, 2 ** 48)) + lateMsMax}`
   }
 
-  /** Creates the table, and lets the database use it. Without the rights, the program works on with a warning. */
+  /** Creates the table, and lets the database use it. If that fails, the program works on with a warning. */
   async prepare (): Promise<void> {
-    const database = this.#database
-    const tryRights = async (): Promise<void> => {
-      await database.runUnlessBusy(`EXPLAIN ${this.#closing('')}`)
-      await database.runUnlessBusy(`EXPLAIN DELETE FROM ${this.#table} WHERE name = ''`)
-    }
+    this.#database.receipts = this
     try {
-      await tryRights().catch(async () => {
-        await database.runUnlessBusy(creationOf(`${this.#table} (
-          name VARBINARY(64) NOT NULL PRIMARY KEY,
-          number BIGINT NOT NULL DEFAULT 0,
-          insert_id BIGINT NOT NULL DEFAULT 0,
-          affected_rows BIGINT NOT NULL DEFAULT 0,
-          is_closed BOOL NOT NULL DEFAULT FALSE,
-          expires_ms BIGINT NOT NULL`))
-        await tryRights()
-      })
-      database.receipts = this
+      await this.#enable(sql => this.#database.runUnlessBusy(sql))
       await this.removeExpired()
     } catch (error) {
       const need = `a call whose commit gets no response fails, until this user can write the table ${this.#table}: ` +
-        'start one program with the right CREATE'
+        'start one program with the right CREATE, and let any proxy pass several statements in one request'
       process.emitWarning(`${need} (${(error as Error).message})`, 'RingMQWarning')
     }
   }
 
-  next ({ name }: MySQLConnection, isAlone: boolean): Receipt {
+  resume (session: Session): Promise<void> | undefined {
+    if (this.#isUsable || systemClock.monotonicMs() < this.#resumeAtMs) return undefined
+    return this.#enable(sql => session.run(sql)).catch(() => {})
+  }
+
+  pauseAfter ({ message }: Error): boolean {
+    if (!message.toLowerCase().includes(this.#table.slice(1, -1).toLowerCase())) return false
+    if (this.#isUsable) this.#pause()
+    return true
+  }
+
+  next ({ name }: MySQLConnection, isAlone: boolean): Receipt | undefined {
+    if (!this.#isUsable) return undefined
     const number = ++this.#commits
     const read = async (session: Session): Promise<Result | undefined> => {
       const [row] = await session.rows(`SELECT * FROM ${this.#table} WHERE name = '${name}' FOR UPDATE`)
@@ -76,11 +82,33 @@ export class MySQLReceipts implements Receipts {
   }
 
   async removeExpired (): Promise<void> {
+    if (!this.#isUsable) return
     const sql = `SELECT name FROM ${this.#table} WHERE expires_ms < ${now} LIMIT ${expiredMax}`
     const names = (await this.#database.rows(sql)).map(row => row['name'] as Buffer)
     if (names.length === 0) return
     const [deletion, values] = deleteStatement(this.#table, ['name', 'number'], names)
     await this.#database.rows(`${deletion} AND expires_ms < ${now}`, values)
+  }
+
+  async #enable (run: (sql: string) => Promise<unknown>): Promise<void> {
+    this.#pause()
+    const trial = `EXPLAIN ${this.#closing('')}; EXPLAIN DELETE FROM ${this.#table} WHERE name = ''`
+    await run(trial).catch(async () => {
+      await run(creationOf(`${this.#table} (
+        name VARBINARY(64) NOT NULL PRIMARY KEY,
+        number BIGINT NOT NULL DEFAULT 0,
+        insert_id BIGINT NOT NULL DEFAULT 0,
+        affected_rows BIGINT NOT NULL DEFAULT 0,
+        is_closed BOOL NOT NULL DEFAULT FALSE,
+        expires_ms BIGINT NOT NULL`))
+      await run(trial)
+    })
+    this.#isUsable = true
+  }
+
+  #pause (): void {
+    this.#isUsable = false
+    this.#resumeAtMs = systemClock.monotonicMs() + backOffMs(pauses, ++this.#pauses)
   }
 
   #closing (name: string): string {

@@ -73,6 +73,9 @@ const putCallsMax = 10_000
 /** The maximum number of `status` calls that share their queries. */
 const statusCallsMax = 1000
 
+/** A job may have come back from elsewhere as JSON. The driver's escaping of text does not hold in every SQL mode. */
+const idOf = ({ id }: JobKey): number => Number(id) || 0
+
 /**
  * Stores jobs in MySQL 8 or MariaDB 10.6, or later, for programs on any machine. It needs the package `mysql2`. It has
  * all features except fairness keys and rate or concurrency limits.
@@ -184,7 +187,8 @@ export class MySQLStorage implements JobStorage {
     })
   }
 
-  async finish ({ id }: JobKey, token: string | undefined, outcome: Outcome): Promise<boolean> {
+  async finish (job: JobKey, token: string | undefined, outcome: Outcome): Promise<boolean> {
+    const id = idOf(job)
     const finish = (outcome: Outcome): Promise<boolean> =>
       this.#flows.finish(id, { condition: heldBy(token), token, outcome })
     return await this.#rounds.run('change', async () => {
@@ -201,7 +205,8 @@ export class MySQLStorage implements JobStorage {
     }, id)
   }
 
-  async extend ({ id }: JobKey, token: string, progress?: Buffer): Promise<boolean> {
+  async extend (job: JobKey, token: string, progress?: Buffer): Promise<boolean> {
+    const id = idOf(job)
     const [isHeld, holder] = heldBy(token)
     const [setProgress, values] = progress !== undefined && this.#tables.has('kind')
       ? ['progress = ?,', [progress]]

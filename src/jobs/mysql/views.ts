@@ -31,7 +31,7 @@ export class MySQLViews {
   }
 
   async first (topic: string, state: JobState, count: number): Promise<JobInfo[]> {
-    const inState = `FORCE INDEX (in_order) WHERE topic = ? AND state = '${state}'`
+    const inState = `FORCE INDEX (in_order) WHERE topic = ? AND state = ${quoted(state)}`
     const values = [Buffer.from(topic), count]
     if (state !== 'buried') return await this.#see(`${inState} ORDER BY sort_key, id LIMIT ?`, values)
     // Query the jobs that never expire (`sort_key` 0) separately. The index already has them in id order, so MySQL
@@ -45,7 +45,9 @@ export class MySQLViews {
   /** Returns one page of a search. The cursor is a job id, which stays the same when the job changes its state. */
   async search (topic: string, search: JobSearch): Promise<SearchPage> {
     const { state, cursor = 0 } = search
-    const inState = state === undefined ? '' : `AND state IN ('${state}'${state === 'delayed' ? ", 'blocked'" : ''})`
+    const inState = state === undefined
+      ? ''
+      : `AND state IN (${quoted(state)}${state === 'delayed' ? ", 'blocked'" : ''})`
     const candidates = idsOf(
       await this.#database.rows(
         `SELECT id FROM ${this.#tables.jobs} WHERE topic = ? ${inState} AND id > ? ORDER BY id LIMIT ?`,
@@ -93,6 +95,9 @@ export class MySQLViews {
     return (await this.withRunKeys(this.#database, found)).map(seenJob)
   }
 }
+
+/** A program may pass a user's text to the storage, and a request may have several statements. */
+const quoted = (state: string): string => `'${state.replace(/\W/g, '')}'`
 
 const isChild = ({ kind }: Row): boolean => kind === 'child' || kind === 'orphan'
 
