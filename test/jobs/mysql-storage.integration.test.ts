@@ -355,7 +355,7 @@ t.test(usualProduct, options, async t => {
     for (const url of ['127.0.0.1', 'mysql://127.0.0.1', 'redis://127.0.0.1/jobs']) {
       t.throws(() => new MySQLStorage({ url }), { code: 'INVALID_ARGUMENT' })
     }
-    t.throws(() => new MySQLStorage({ url: 'mariadb://user:s3cret@127.0.0.1/jobs' }), { message: /user:\*\*\*@/ })
+    t.throws(() => new MySQLStorage({ url: 'mariadb://user:s3cret@127.0.0.1/jobs' }), { message: /\/\/\*\*\*@/ })
     for (const more of [{ prefix: 'a`b' }, { connectionLimit: 0 }, { ssl: true as unknown as object }]) {
       t.throws(() => new MySQLStorage({ url: server.url, ...more }), { code: 'INVALID_ARGUMENT' })
     }
