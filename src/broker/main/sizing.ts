@@ -1,13 +1,13 @@
 /**
- * Fits the broker's threads, caches and heaps to the cores and memory of its machine or container. Settings that were
- * given are never changed. docs/operations/sizing.md states the rules for operators.
+ * Fits the broker's threads, caches, requests and heaps to the cores and memory of its machine or container. Settings
+ * that were given are never changed. docs/operations/sizing.md states the rules for operators.
  */
 import { availableParallelism, totalmem } from 'node:os'
 import { type BrokerConfig, brokerConfig, type SettingName, settings } from '../../config/config.ts'
 import { formatBytes } from '../../base/text/units.ts'
 import { isSoftMemoryLimit } from '../../linux/soft-memory-limit.ts'
 import { threadsMax } from '../../runtime/actors/placement.ts'
-import { processBytes, threadBytes, usualHeapBytes } from '../reactor/thread-budgets.ts'
+import { processBytes, threadBytes, usualHeapBytes, usualRequestBytes } from '../reactor/thread-budgets.ts'
 
 const mib = 2 ** 20
 /** The default thread count assumes this much memory per thread, and the same again for the rest of the process. */
@@ -16,6 +16,8 @@ const allowanceBytes = 128 * mib
 const threadWriteCacheBytes = 4 * mib
 const threadReadCacheBytes = 16 * mib
 const cleanerBytesMin = 32 * mib
+/** A request of this size can hold the largest job. */
+const requestBytesMin = 20 * mib
 /** Nearly all objects die within milliseconds, so V8's default young generation of 48 MiB would waste memory. */
 const maxYoungGenerationSizeMb = 12
 
@@ -56,7 +58,7 @@ export function sizeBroker (wanted: BrokerConfig, isGiven: (name: SettingName) =
   const { memoryBytes, limit } = machine
   const [threads, reason] = chooseThreads(wanted, machine)
   const usual = brokerConfig()
-  const fitted = fitCaches(usual, threads, memoryBytes)
+  const fitted = { ...fitCaches(usual, threads, memoryBytes), maxRequestBytes: fitRequests(wanted, memoryBytes) }
   const config = {
     ...wanted,
     ...Object.fromEntries(Object.entries(fitted).filter(([name]) => !isGiven(name as SettingName)))
@@ -93,6 +95,12 @@ function fitCaches (usual: BrokerConfig, threads: number, memoryBytes: number): 
     performanceReadCacheBytes: Math.min(readBytes, part(8)),
     logCleanerMemoryBytes: Math.min(usual.logCleanerMemoryBytes, Math.max(cleanerBytesMin, part(8)))
   }
+}
+
+/** With its copies and garbage, a request can take five times its size, and several threads can each have one. */
+function fitRequests ({ messageMaxBytes }: BrokerConfig, memoryBytes: number): number {
+  const fitting = Math.floor((memoryBytes - 2 * allowanceBytes) / 16 / mib) * mib
+  return Math.min(usualRequestBytes, Math.max(fitting, requestBytesMin, messageMaxBytes + mib))
 }
 
 function shortage (

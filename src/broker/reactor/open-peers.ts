@@ -34,7 +34,7 @@ export async function openPeers (
     remoteKinds,
     electionTimeoutMs: electionTimeoutMs(config),
     // A topic's `max.message.bytes` may exceed the broker's, so a batch can be as large as a request.
-    limits: peerLimits(Math.max(config.messageMaxBytes, config.maxRequestBytes), peerIdleBytes(init))
+    limits: peerLimits(Math.max(config.messageMaxBytes, requestBytes), peerIdleBytes(init))
   }, {
     self,
     runtime: system,

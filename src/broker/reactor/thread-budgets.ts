@@ -9,6 +9,8 @@ const mib = 2 ** 20
 const creditRequestsMin = 1024
 /** A thread whose heap grows beyond this is terminated and replaced, before the machine runs out of memory. */
 export const usualHeapBytes = 2048 * mib
+/** The default of `max_request_bytes` where the memory suffices. */
+export const usualRequestBytes = 100 * mib
 /** What the process and each of its threads need under load, without caches and state. */
 export const processBytes = 112 * 2 ** 20
 export const threadBytes = 48 * 2 ** 20

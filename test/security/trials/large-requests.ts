@@ -154,9 +154,10 @@ export async function largeRequests (t: Test, { isShort, only = '', root }: Opti
   }
   t.same(round.problems.splice(0), [], `${attempts.length} requests, one at a time`)
 
-  // One broker takes all of these, so that what it keeps of each adds up. Several frames of `max_request_bytes` do not
-  // fit into its memory, so those are left out.
-  for (const { title } of round.worst(isShort ? 1 : 8, one => one.title.includes('large bytes') ? 0 : one.grownBytes)) {
+  // One broker takes all of these, so that what it keeps of each adds up.
+  const costliest = (ofBytes: boolean): Round['results'] =>
+    round.worst(isShort ? 1 : 8, one => one.title.includes('large bytes') === ofBytes ? one.grownBytes : 0)
+  for (const { title } of new Set([...costliest(false), ...isShort ? [] : costliest(true)])) {
     const frame = await frameOf(attempts.find(one => one.title === title)!, round.broker, share)
     await round.send(`${title}, 12 at once`, frame, { connections: 6, depth: 2, grownMax: Infinity })
   }
