@@ -11,7 +11,7 @@ import type { Actor } from '../../runtime/actor.ts'
 import { controllerId, peersId } from '../actor-specs.ts'
 import type { ReactorParts } from './reactor-parts.ts'
 import { remoteKinds } from './remote-kinds.ts'
-import { peerIdleBytes } from './thread-budgets.ts'
+import { peerIdleBytes, usualRequestBytes } from './thread-budgets.ts'
 
 export async function openPeers (
   { context, ports, metrics, logger, threadLinks }: ReactorParts,
@@ -23,6 +23,9 @@ export async function openPeers (
   const { config, membership, directoryId, raftAddress, incarnation } = init
   const { clusterId, member, nodeId, metadataInitialVoters: founders, peers } = membership
   const me = { nodeName: config.nodeId, directoryId, address: raftAddress! }
+  // A default that was lowered for this machine's memory does not bind the leaders on other machines.
+  const isDefault = config.maxRequestBytes === init.defaults.maxRequestBytes
+  const requestBytes = isDefault ? usualRequestBytes : config.maxRequestBytes
   const links = await PeerLinks.open({
     identity: { clusterId, member, nodeName: config.nodeId, directoryId, incarnation },
     thread,
