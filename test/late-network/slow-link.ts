@@ -54,6 +54,8 @@ export class SlowLink {
   count = 0
   /** Returns how long after a request with this API key the response arrives at the earliest. */
   lateMs: (apiKey: number) => number = () => 0
+  /** Is called after `lateMs`. The request stays on the link until the result resolves, even if its sender has gone. */
+  holdRequest: () => Promise<void> | undefined = () => undefined
 
   static async open (t: Teardowns, targetPort: number): Promise<SlowLink> {
     const link = new SlowLink()
@@ -64,7 +66,10 @@ export class SlowLink {
   async #accept (client: Socket, port: number): Promise<void> {
     const server = connect({ host: '127.0.0.1', port, noDelay: true }).on('error', () => {})
     const dueMs: number[] = []
-    const noteRequest = (head: Buffer): number => dueMs.push(performance.now() + this.lateMs(head.readInt16BE(keyAt)))
+    const noteRequest = (head: Buffer): unknown => {
+      dueMs.push(performance.now() + this.lateMs(head.readInt16BE(keyAt)))
+      return this.holdRequest()
+    }
     this.count++
     await Promise.race([
       this.up.carry(client.setNoDelay(true), server, noteRequest),

@@ -59,6 +59,8 @@ export class OffsetRequests {
       if (offsets.length > 0) committed.push([id, offsets])
     }
     const reply: GroupReply = { kind: 'offsets-committed', correlation, errorCodes }
+    // An empty commit waits for the earlier ones, so that the SDK can tell a slow disk from a dead connection by it.
+    if (request.topics.length === 0) return this.#decide([], nothing, request, () => reply, out)
     if (committed.length === 0) return out.tell(request.replyTo, reply)
     if (group === undefined) {
       added.groups = 1

@@ -130,9 +130,11 @@ export class TransactionOffsets {
       : errorForProducer(errorCode)
     if (rejection !== ErrorCode.NONE) respondToAll(request, rejection, out)
     // A request on an abandoned connection may belong to an earlier transaction, and must not join the current one. The
-    // epoch does not reveal this, because older producers use the same epoch for many transactions.
-    else if (!this.#acceptConnection(request)) respondToAll(request, ErrorCode.NETWORK_EXCEPTION, out)
-    else {
+    // epoch does not reveal this, because older producers use the same epoch for many transactions. An empty
+    // commit only tests the coordinator, and does not mean that the producer has moved to its connection.
+    else if (request.topics.length > 0 && !this.#acceptConnection(request)) {
+      respondToAll(request, ErrorCode.NETWORK_EXCEPTION, out)
+    } else {
       const { producerId, epoch } = request
       return { ...request, kind: 'offset-commit', transaction: { producerId, epoch, number } }
     }

@@ -263,7 +263,10 @@ export class TransactionCoordinator {
 
   #arrive (request: ProducerRequest, out: Outbox, now: number): void {
     const problem = this.#problemOf(request)
-    if (problem !== ErrorCode.NONE) return reject(request, problem, out)
+    // The rejection waits for earlier writes, so that the SDK can tell a slow disk from a dead connection by it.
+    if (problem !== ErrorCode.NONE) {
+      return this.#options.decisions.decide([], (_, out) => reject(request, problem, out), out)
+    }
     const { transactionalId: id } = request
     const held: HeldRequest = {
       request,

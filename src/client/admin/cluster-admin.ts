@@ -16,6 +16,7 @@ import { unregisterBroker } from '../../protocol/apis/unregister-broker.ts'
 import { updateFeatures } from '../../protocol/apis/update-features.ts'
 import { whoAmI } from '../../protocol/apis/who-am-i.ts'
 import { BrokerError, check } from '../errors/broker-error.ts'
+import { ConnectionError } from '../errors/connection-error.ts'
 import type { Cluster } from '../cluster/cluster.ts'
 import { retrying } from '../deadlines.ts'
 
@@ -197,7 +198,7 @@ export class ClusterAdmin {
   }
 
   /**
-   * Sends a request to any broker, and retries while there is no controller.
+   * Sends a request to any broker, and retries while there is no controller. A read is retried after a timeout too.
    * @throws BrokerError  if the response has a top-level error code
    */
   async #request<A extends AnyApi> (
@@ -206,8 +207,14 @@ export class ClusterAdmin {
     request: RequestToWrite<A>,
     right: 'Describe' | 'Alter' = 'Alter'
   ): Promise<ResponseToRead<A>> {
-    return await retrying(this.#cluster.timeoutMs, async () => {
-      const response = await (await this.#cluster.any()).request(api, version, request) as ResponseToRead<A> & {
+    const isRead = right === 'Describe'
+    const canRetry = (error: unknown): boolean =>
+      error instanceof ConnectionError
+        ? isRead && error.code === 'TIMEOUT'
+        : error instanceof BrokerError && error.code === 'NOT_CONTROLLER'
+    return await retrying(this.#cluster.timeoutMs, async inTime => {
+      const sent = this.#cluster.any().then(connection => connection.request(api, version, request))
+      const response = await (isRead ? inTime(sent) : sent) as ResponseToRead<A> & {
         errorCode: number
         errorMessage?: string | null
       }
@@ -216,7 +223,7 @@ export class ClusterAdmin {
         user: this.#cluster.username
       })
       return response
-    }, error => error instanceof BrokerError && error.code === 'NOT_CONTROLLER')
+    }, canRetry)
   }
 }
 

@@ -216,6 +216,10 @@ export class Connection {
     return this.#failure !== undefined
   }
 
+  get hasResponded (): boolean {
+    return this.#hasResponded
+  }
+
   /** How long a second connection may take to find out why this one was closed. */
   get probeMs (): number {
     return Math.min(this.#openingMs, probeMsMax)

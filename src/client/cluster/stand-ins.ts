@@ -1,15 +1,15 @@
 /**
  * The requests that a second connection sends in the place of one that has no response yet; see suspicion.ts. A
  * stand-in has the same API, so that it waits wherever requests of that kind wait. It stores no message, takes no job
- * or lock and touches no session, so it may arrive at any time.
+ * or lock and touches no session, so it may arrive at any time. It needs no right that its original does not need.
  */
 import type { AnyApi, RequestToWrite } from '../../protocol/api.ts'
 import { ShareSessionEpoch } from '../../protocol/group-fields.ts'
 
-/** The APIs whose requests stand in for themselves, because they only read, or set a value that a retry sets again. */
+/** The APIs whose requests stand in for themselves, because they only read, or do nothing new when repeated later. */
 const unchanged = new RegExp(
   '^(describe|list)|(Describe|List|Status)$|^(apiVersions|metadata|findCoordinator|explainAccess|offsetFetch|' +
-    'offsetCommit|heartbeat|noteBackup|orderedSlots|delayedQuery|halfState|jobFind|jobChildren)$'
+    'heartbeat|noteBackup|orderedSlots|delayedQuery|halfState|jobFind|jobChildren)$'
 )
 
 /** An id that no job, reservation or producer has. */
@@ -18,6 +18,7 @@ const noTopics = { topics: [] }
 const noProducer = { producerId: unknownId }
 const noMember = { memberId: 'stand-in', memberEpoch: 1, instanceId: null }
 const noSchedule = { name: '', retry: null }
+const invalidRetry = { sender: '', sequence: 0, ageMs: 0, timeoutMs: 0 }
 
 /** The fields that take the effect out of the other requests that callers repeat. */
 const changes: Readonly<Record<string, object>> = {
@@ -27,7 +28,7 @@ const changes: Readonly<Record<string, object>> = {
   incrementalAlterConfigs: { resources: [] },
   orderedRelease: { step: 3 },
 
-  initProducerId: { transactionalId: null, producerId: -1, producerEpoch: -1 },
+  initProducerId: { transactionTimeoutMs: 0 },
   addPartitionsToTxn: noProducer,
   addOffsetsToTxn: noProducer,
   txnOffsetCommit: noTopics,
@@ -35,12 +36,13 @@ const changes: Readonly<Record<string, object>> = {
 
   consumerGroupHeartbeat: noMember,
   leaveGroup: { members: [] },
+  offsetCommit: noTopics,
   offsetDelete: noTopics,
   deleteGroups: { groupNames: [] },
   shareGroupHeartbeat: noMember,
   shareFetch: { ...noMember, ...noTopics, shareSessionEpoch: ShareSessionEpoch.open, maxWaitMs: 0 },
   shareAcknowledge: { ...noMember, ...noTopics, failures: [] },
-  skipShareRecord: { partition: -1 },
+  skipShareRecord: { partition: -1, step: 'hold' },
   alterShareGroupOffsets: noTopics,
   deleteShareGroupOffsets: noTopics,
 
@@ -54,7 +56,7 @@ const changes: Readonly<Record<string, object>> = {
   halfCheck: { ...noTopics, maxWaitMs: 0 },
   scheduleSet: { ...noSchedule, value: null, descendants: [] },
   scheduleDelete: noSchedule,
-  scheduleControl: { action: 'show', retry: null },
+  scheduleControl: noSchedule,
 
   jobPut: { jobs: [], retry: undefined, follows: undefined },
   jobReserve: { tubes: [], id: unknownId, token: unknownId, maxWaitMs: 0, endsWait: false, failures: 0 },
@@ -62,7 +64,7 @@ const changes: Readonly<Record<string, object>> = {
   jobWait: { token: 0, isNew: false, removedIds: [], ids: [], maxWaitMs: 0 },
   jobTubes: { kick: 0, pauseMs: -1, isEndless: false, retry: undefined },
   jobCancel: { id: unknownId, retry: undefined },
-  jobLimits: { tube: '', retry: undefined }
+  jobLimits: { retry: invalidRetry }
 }
 
 export interface SentRequest {

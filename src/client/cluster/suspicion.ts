@@ -8,12 +8,13 @@
  * | the request's stand-in gets a response, and the link is fast enough for the upload | it is given up |
  * | the upload may still be on its way, in buffers that hide its progress | it waits, and the test is repeated later |
  * | the link, the broker or this kind of request is slow, or nothing responds | it waits, and the test is repeated |
- * | other brokers now lead the partitions of this one | it is given up |
+ * | nothing responds, and other brokers lead the partitions of this one | it is given up |
  */
 import { systemClock } from '../../base/clock.ts'
 import { apiVersions, ownSoftware } from '../../protocol/apis/api-versions.ts'
 import { retryDelayMs, startDeadline } from '../deadlines.ts'
 import { ConnectionError } from '../errors/connection-error.ts'
+import { sleep } from '../timers.ts'
 import type { SentRequest } from './stand-ins.ts'
 
 /** The first test starts after this share of the silence, so that its result is known when the silence is over. */
@@ -27,6 +28,7 @@ const [sampleBytesMin, sampleBytesMax] = [4096, 32_000]
 const distanceMsMax = 200
 
 interface TestConnection {
+  readonly hasResponded: boolean
   opened(): Promise<unknown>
   request(api: SentRequest['api'], version: number, request: SentRequest['request']): Promise<unknown>
   close(): void
@@ -52,8 +54,8 @@ export class Suspicion {
   readonly #limitMs: number
   /** The connections of the tests. Each ends when it is silent itself, so there are only a few. */
   readonly #tests = new Set<TestConnection>()
+  readonly #over = new AbortController()
   #refusals = 0
-  #isOver = false
   #cancel: (() => void) | undefined
 
   constructor (suspect: Suspect) {
@@ -64,7 +66,7 @@ export class Suspicion {
 
   /** Stops all tests. Call it when the connection has heard from the broker, or has ended. */
   end (): void {
-    this.#isOver = true
+    this.#over.abort()
     this.#cancel?.()
     for (const connection of this.#tests) connection.close()
   }
@@ -72,26 +74,34 @@ export class Suspicion {
   #investigate (): void {
     const nowMs = systemClock.monotonicMs()
     this.#repeatAt(nowMs < this.#limitMs ? this.#limitMs : nowMs + this.#suspect.silenceMs)
-    this.#test()
-    this.#suspect.isDeposed().then(isDeposed => isDeposed && this.#confirm())
+    const connection = this.#suspect.redial()
+    this.#test(connection)
+    this.#confirmIfFrozen(connection)
+  }
+
+  /** A healthy broker too may lead none of the partitions that the client knows, and coordinate its group. */
+  async #confirmIfFrozen (connection: TestConnection): Promise<void> {
+    responseMs(connection).catch(() => {})
+    const waited = sleep(this.#suspect.silenceMs * (1 - earlyShare), this.#over.signal)
+    const [isDeposed] = await Promise.all([this.#suspect.isDeposed(), waited])
+    if (isDeposed && !connection.hasResponded) this.#confirm()
   }
 
   #repeatAt (atMs: number): void {
-    if (this.#isOver) return
+    if (this.#over.signal.aborted) return
     this.#cancel?.()
     this.#cancel = startDeadline(atMs, () => this.#investigate())
   }
 
   #confirm (): void {
-    if (this.#isOver) return
+    if (this.#over.signal.aborted) return
     this.end()
     this.#cancel = startDeadline(Math.max(this.#limitMs, systemClock.monotonicMs()), () => this.#suspect.giveUp())
   }
 
   /** It never rejects. */
-  async #test (): Promise<void> {
+  async #test (connection: TestConnection): Promise<void> {
     const { sinceMs, standIn, uploadBytes } = this.#suspect
-    const connection = this.#suspect.redial()
     this.#tests.add(connection)
     try {
       await connection.opened()

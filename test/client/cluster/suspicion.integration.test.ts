@@ -1,4 +1,5 @@
 /** A silent connection may be dead or only slow. The cases wait side by side, each with a network of its own. */
+import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import t, { type Test } from 'tap'
 import { Cluster } from '../../../src/client/cluster/cluster.ts'
@@ -6,6 +7,9 @@ import { Connection } from '../../../src/client/cluster/connection.ts'
 import { standInFor } from '../../../src/client/cluster/stand-ins.ts'
 import { RingMQ } from '../../../src/index.ts'
 import { apis } from '../../../src/protocol/apis.ts'
+import { temporaryFolder } from '../../broker/kit.ts'
+import { SlowDisk } from '../../cluster/disks.ts'
+import { BrokerProcess } from '../../crash/broker-process.ts'
 import { callsIn, openSite, prepare, troubles } from '../../late-network/calls.ts'
 import { SlowLink } from '../../late-network/slow-link.ts'
 import { securityFolder } from '../../security/kit.ts'
@@ -80,6 +84,61 @@ t.test('the first connection responds late with an error, which the caller gets'
   await t.rejects(client.admin().alterTopic('missing', { 'retention.ms': '1' }), { code: 'UNKNOWN_TOPIC_OR_PARTITION' })
 })
 
+t.test('a stand-in that arrives after a newer commit does not move the offset back', async t => {
+  const { client, gateway, link, send, topic } = await open(t)
+  await send('second')
+  const reset = (to: 'earliest' | 'latest') => client.admin().resetOffsets(topic, { topic, to })
+  const held = Promise.withResolvers<void>()
+  let commits = 0
+  link.lateMs = key => key === apis.offsetCommit.key && ++commits === 1 ? lateMs : 0
+  link.holdRequest = () => commits === 2 ? (commits++, held.promise) : undefined
+  const { accepted } = gateway
+  await reset('earliest')
+  t.ok(gateway.accepted > accepted)
+  await reset('latest')
+  held.resolve()
+  await until(() => link.count === 1)
+  t.match((await site.observer.admin().getGroupInfo(topic))!.offsets, [{ offset: 2 }])
+})
+
+t.test('a read of the status of the cluster is repeated after its connection was given up', async t => {
+  const { client, link } = await open(t)
+  let reads = 0
+  link.lateMs = key => key === apis.clusterStatus.key && reads++ === 0 ? lateMs : 0
+  t.equal(await client.admin().cancelRebalance(), 0)
+})
+
+t.test('a slow disk does not cut off the writes that a retry would begin anew', async t => {
+  const dataDir = await temporaryFolder(t)
+  const disk = new SlowDisk(join(await temporaryFolder(t), 'control'), dataDir)
+  const broker = await BrokerProcess.start({ dataDir, env: disk.env, flags: ['--threads', '1', '--jobs-port', '0'] })
+  const patient = new RingMQ({ brokers: broker.address, timeout: '2m' })
+  const client = new RingMQ({ brokers: broker.address, timeout: timeoutMs })
+  const offsets = [{ topic: 'orders', partition: 0, offset: 0 }]
+  const setSlow = async (isSlow: boolean): Promise<void> => {
+    if (isSlow) disk.slow(0.45 * timeoutMs)
+    else disk.heal()
+    await sleep(300)
+  }
+  try {
+    await patient.admin().createTopic({ name: 'orders', partitions: 1 })
+    await patient.producer().transaction(tx => tx.sendOffsets('billing', offsets))
+    await setSlow(true)
+    await t.resolves(
+      client.producer().transaction(async tx => {
+        await setSlow(false)
+        await tx.sendOffsets('billing', offsets)
+        await setSlow(true)
+        await tx.sendOffsets('billing', offsets)
+        await setSlow(false)
+      })
+    )
+  } finally {
+    await Promise.all([patient, client].map(each => each.close({ timeout: 0 })))
+    await broker.kill()
+  }
+})
+
 t.test('a connection that seems dead still serves a call that cannot be repeated, while others move on', async t => {
   const { gateway, link, send, stored } = await open(t)
   await send('second', 'leader')
@@ -147,17 +206,18 @@ t.test('a slow TLS handshake and a slow source of passwords each get the whole t
   ])
 })
 
-t.test('a broker that is late for all requests is left only if another one leads its partitions', async t => {
-  const ask = async (leaderId: number): Promise<unknown> => {
+t.test('a late broker is left only if it responds to nothing, and another one leads its partitions', async t => {
+  const ask = async (leaderId: number, isLateFor = /./): Promise<unknown> => {
     let isLate = false
     const addresses: Array<{ host: string, port: number }> = await Promise.all(
       [1, 2].map(id =>
-        serveApis(t, async () => {
+        serveApis(t, async api => {
           const partitions = [{ errorCode: 0, index: 0, leaderId, replicaNodes: [1, 2], isrNodes: [] }]
           const brokers = addresses.map((address, i) => ({ nodeId: i + 1, ...address }))
           const response = { errorCode: 0, brokers, topics: [{ errorCode: 0, name: 'orders', topicId, partitions }] }
-          if (isLate && id === 1) await (leaderId === 1 ? sleep(lateMs) : new Promise(() => {}))
-          return response
+          const isFrozen = leaderId === 2 && isLateFor.test('apiVersions')
+          if (isLate && id === 1 && isLateFor.test(api)) await (isFrozen ? new Promise(() => {}) : sleep(lateMs))
+          return { ...response, apiKeys: [] }
         })
       )
     )
@@ -170,10 +230,10 @@ t.test('a broker that is late for all requests is left only if another one leads
     const request = { groupId: 'g', generationId: 1, memberId: 'm' }
     return await (await cluster.to(1)).request(apis.heartbeat, 4, request).then(() => 'responded', error => error.code)
   }
-  t.same(await Promise.all([ask(1), ask(2)]), ['responded', 'TIMEOUT'])
+  t.same(await Promise.all([ask(1), ask(2), ask(2, /heartbeat/)]), ['responded', 'TIMEOUT', 'responded'])
 })
 
-t.test('of the requests that stand in for themselves, only those that a retry repeats anyway write', async t => {
+t.test('of the requests that stand in for themselves, only those that can be repeated at any time write', async t => {
   const unchanged = Object.values(apis).filter(api => {
     const standIn = standInFor({ api, version: 0, request: {} })
     return standIn !== undefined && Object.keys(standIn.request).length === 0
@@ -182,7 +242,6 @@ t.test('of the requests that stand in for themselves, only those that a retry re
   t.same(unchanged.map(({ name }) => name).filter(name => !reads.test(name)).sort(), [
     'heartbeat',
     'noteBackup',
-    'offsetCommit',
     'orderedSlots'
   ])
 })
