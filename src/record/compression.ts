@@ -63,6 +63,8 @@ export function compress (codec: Codec, bytes: Uint8Array): Uint8Array {
 const usualGrowthMax = 32
 /** The work for each zstd frame and each snappy block after the first, which need a call of the library each. */
 const partWork = { zstd: 32 * 1024, snappy: 4 * 1024 }
+/** More output than this counts as unusual even for a large input, which bounds the memory of finding out. */
+const probedBytesMax = 16 * 2 ** 20
 let work = 0
 let workMax = Infinity
 let excess = 0
@@ -74,7 +76,7 @@ export const excessWork = (): number => excess
 export function takesExcessWork (codec: number, bytes: Uint8Array): boolean {
   workMax = usualGrowthMax * bytes.length
   try {
-    decompress(codec, bytes, workMax)
+    decompress(codec, bytes, Math.min(workMax, probedBytesMax))
     return false
   } catch (error) {
     return error instanceof UnpackedSizeError

@@ -72,16 +72,34 @@ t.test('topics without partitions do not fill the audit log', async t => {
 const records = Array.from({ length: 100 }, (_, i) => ({ key: `key ${i}`, value: `value ${i * i}` }))
 const ordinary = frameBatch({ records, attributes: Codec.zstd }, compress(Codec.zstd, encodeRecords(records)))
 
+async function produce (acks: number, batches: readonly Uint8Array[]) {
+  const topics = [{ name: 'shop-orders', partitions: batches.map(records => ({ index: 0, records })) }]
+  return (await shop.call(apis.produce, 9, { acks, timeoutMs: 60_000, topics })).topics[0]!.partitions
+}
+
 for (const kind of ['zeros in zstd', 'empty snappy blocks']) {
-  t.test(`of many batches with ${kind}, a turn takes only a few, and ordinary ones still pass`, async t => {
-    const costly = costlyBatches[kind]!()
-    const produce = async (...batches: Uint8Array[]): Promise<number[]> => {
-      const topics = [{ name: 'shop-orders', partitions: batches.map(records => ({ index: 0, records })) }]
-      const response = await shop.call(apis.produce, 9, { acks: 1, timeoutMs: 60_000, topics })
-      return response.topics[0]!.partitions.map(({ errorCode }) => errorCode)
-    }
-    const codes = await produce(...new Array<Uint8Array>(10).fill(costly), ordinary)
-    t.same([codes[0], codes[9], codes[10]], [ErrorCode.NONE, ErrorCode.NOT_ENOUGH_REPLICAS, ErrorCode.NONE])
-    t.same(await produce(costly), [ErrorCode.NONE], 'a retry succeeds')
+  t.test(`batches with ${kind} that exceed the work of one turn are all stored, in order`, async t => {
+    const count = kind === 'zeros in zstd' ? 7 : 3
+    const results = await produce(1, [...new Array<Uint8Array>(count).fill(costlyBatches[kind]!()), ordinary])
+    t.same(
+      results.map(({ errorCode, baseOffset }) => [errorCode, baseOffset - results[0]!.baseOffset]),
+      results.map((_, index) => [ErrorCode.NONE, index])
+    )
   })
 }
+
+t.test('a flood of such batches is rejected in the end, and other requests are served meanwhile', async t => {
+  const costly = costlyBatches['zeros in zstd']!()
+  const logEnd = async (): Promise<number> => {
+    const topics = [{ name: 'shop-orders', partitions: [{ index: 0, timestamp: -1 }] }]
+    return (await admin.call(apis.listOffsets, 5, { topics })).topics[0]!.partitions[0]!.offset
+  }
+  const before = await logEnd()
+  const flood = produce(1, new Array<Uint8Array>(7000).fill(costly))
+  let between = before
+  await until(async () => (between = await logEnd()) > before)
+  const results = await flood
+  t.same([results[0]!.errorCode, results.at(-1)!.errorCode], [ErrorCode.NONE, ErrorCode.NOT_ENOUGH_REPLICAS])
+  t.match(await produce(1, [costly]), [{ errorCode: ErrorCode.NONE }], 'a retry succeeds')
+  t.ok(between < await logEnd() - 1)
+})

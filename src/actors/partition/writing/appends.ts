@@ -40,7 +40,7 @@ import type { Append, Appended, PartitionConfig } from '../messages.ts'
 import type { PartitionState } from '../partition-state.ts'
 import { ReturningProducers } from './returning-producers.ts'
 import type { Maintenance } from '../maintenance.ts'
-import { mayUnpack } from './unpack-budget.ts'
+import { UnpackQueue } from './unpack-queue.ts'
 import { WaitingAppends } from './waiting-appends.ts'
 
 export interface AppendsOptions extends Omit<JoinsOptions, 'append' | 'reject'> {
@@ -83,6 +83,10 @@ export class Appends {
   readonly #waitingForDisk = new WaitingAppends()
   readonly #joins: Joins
   readonly #returning: ReturningProducers
+  readonly #toUnpack = new UnpackQueue({
+    append: (append, out, now) => this.#check(append, out, now),
+    reject: (append, errorCode, out) => this.#reject(append, errorCode, out)
+  })
   #out: Outbox | undefined
 
   constructor (options: AppendsOptions) {
@@ -103,17 +107,25 @@ export class Appends {
   }
 
   get waitingCount (): number {
-    return this.#waiting.count + this.#waitingForDisk.count + this.#joins.count
+    return this.#waiting.count + this.#waitingForDisk.count + this.#joins.count + this.#toUnpack.count
   }
 
   receive (append: Append, out: Outbox, now: number): void {
+    if (!this.#toUnpack.takes(append, out, now)) this.#check(append, out, now)
+  }
+
+  onUnpackDue (out: Outbox, now: number): void {
+    this.#toUnpack.resume(out, now)
+  }
+
+  #check (append: Append, out: Outbox, now: number): void {
     const { records } = append
     const limits = this.#options.limits()
     const problem = this.#problem(append, limits, now)
     if (problem !== ErrorCode.NONE) this.#reject(append, problem, out)
     else if (limits.storesUncompressed === true && codecOf(records, 0) !== Codec.none) {
       const result = uncompressed(records, limits.batchBytesMax)
-      if (isUint8Array(result)) this.receive({ ...append, records: result }, out, now)
+      if (isUint8Array(result)) this.#check({ ...append, records: result }, out, now)
       else this.#reject(append, result, out)
     } else if (isTransactional(records, 0) && !this.#joins.isKnown(append)) this.#joins.hold(append, out, now)
     else this.#append(append, out, now)
@@ -263,7 +275,6 @@ export class Appends {
     const id = producerIdOf(records, 0)
     if (inTransaction && (transaction === undefined || id < 0)) return ErrorCode.INVALID_RECORD
     if (!inTransaction && this.#state.transactions?.openEpoch(id) !== undefined) return ErrorCode.INVALID_TXN_STATE
-    if (codecOf(records, 0) !== Codec.none && !mayUnpack(records, now)) return ErrorCode.NOT_ENOUGH_REPLICAS
     return this.#options.check.check(records, limits, now)
   }
 
@@ -324,11 +335,13 @@ export class Appends {
     this.#waiting.take(Infinity, fail)
     this.#waitingForDisk.take(Infinity, fail)
     this.#joins.deposed(out)
+    this.#toUnpack.rejectAll(ErrorCode.NOT_LEADER_OR_FOLLOWER, out)
     this.#returning.deposed()
   }
 
   close (): void {
     this.#joins.close()
+    this.#toUnpack.close()
   }
 
   /**

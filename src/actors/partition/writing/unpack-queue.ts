@@ -1,0 +1,92 @@
+/**
+ * Bounds the time that all partitions of a thread spend in one event loop turn on batches that grow very much when they
+ * are decompressed. A batch of 600 bytes can hold 16 MiB, and one request can hold thousands of such batches.
+ *
+ * Further such batches wait for a later turn, and their partition's next batches wait behind them. A rejection would
+ * lose a batch with acks=0, and reorder those of a producer without idempotence, so it is left for a lasting overload.
+ */
+import { ErrorCode } from '../../../domain/error-code.ts'
+import { Codec, excessWork, takesExcessWork } from '../../../record/compression.ts'
+import { batchHeaderBytes, codecOf } from '../../../record/record-batch.ts'
+import type { Outbox } from '../../../runtime/actor.ts'
+import type { Append } from '../messages.ts'
+
+const turnWorkMax = 64 * 2 ** 20
+const waitMsMax = 5000
+/** For the waiting batches of all partitions of the thread. */
+const waitingBytesMax = 32 * 2 ** 20
+const memoryOf = ({ records }: Append): number => records.length + 512
+
+/** The time at which the current event loop turn began, and the thread's {@link excessWork} before its first batch. */
+let turn = NaN
+let workBefore = 0
+let waitingBytes = 0
+
+function hasBudget (now: number): boolean {
+  if (now !== turn) [turn, workBefore] = [now, excessWork()]
+  return excessWork() - workBefore < turnWorkMax
+}
+
+function mayUnpack (batch: Uint8Array, now: number): boolean {
+  const codec = codecOf(batch, 0)
+  return codec === Codec.none || hasBudget(now) || !takesExcessWork(codec, batch.subarray(batchHeaderBytes))
+}
+
+export interface UnpackDue {
+  readonly kind: 'unpack-due'
+}
+
+interface Owner {
+  append(append: Append, out: Outbox, now: number): void
+  reject(append: Append, errorCode: number, out: Outbox): void
+}
+
+export class UnpackQueue {
+  readonly #owner: Owner
+  readonly #waiting: Array<{ readonly append: Append, readonly untilMs: number }> = []
+
+  constructor (owner: Owner) {
+    this.#owner = owner
+  }
+
+  get count (): number {
+    return this.#waiting.length
+  }
+
+  /** Returns false if the batch may be appended now. Otherwise the queue has the owner append or reject it. */
+  takes (append: Append, out: Outbox, now: number): boolean {
+    if (this.count === 0 && mayUnpack(append.records, now)) return false
+    if (waitingBytes + memoryOf(append) > waitingBytesMax) {
+      this.#owner.reject(append, ErrorCode.NOT_ENOUGH_REPLICAS, out)
+    } else {
+      if (this.count === 0) out.timer<UnpackDue>(1, { kind: 'unpack-due' })
+      waitingBytes += memoryOf(append)
+      // The bytes are borrowed.
+      this.#waiting.push({ append: { ...append, records: new Uint8Array(append.records) }, untilMs: now + waitMsMax })
+    }
+    return true
+  }
+
+  resume (out: Outbox, now: number): void {
+    while (this.count > 0) {
+      if (hasBudget(now)) this.#owner.append(this.#shift(), out, now)
+      else if (now >= this.#waiting[0]!.untilMs) this.rejectAll(ErrorCode.NOT_ENOUGH_REPLICAS, out)
+      else break
+    }
+    if (this.count > 0) out.timer<UnpackDue>(1, { kind: 'unpack-due' })
+  }
+
+  rejectAll (errorCode: number, out: Outbox): void {
+    while (this.count > 0) this.#owner.reject(this.#shift(), errorCode, out)
+  }
+
+  close (): void {
+    while (this.count > 0) this.#shift()
+  }
+
+  #shift (): Append {
+    const { append } = this.#waiting.shift()!
+    waitingBytes -= memoryOf(append)
+    return append
+  }
+}
