@@ -214,7 +214,7 @@ export class KafkaServer implements ProtocolServer, SessionHost, RequestContext 
     session.handshakeMs ??= this.gateway.now - session.openedAt
     if (!session.admitsAnother(api)) return false
     const request = readRequest(frame, codec)
-    const { weight } = frame
+    const weight = this.#large.chargeOf(request, frame.weight)
     if (!this.#large.admits(session, weight)) return false
     if (session.promptable !== undefined && promptsAtRequest(session, api, request)) return false
     session.login?.limitWait(request)

@@ -16,7 +16,7 @@ export interface WeightLimits {
   readonly requestMax: number
   /** For all large requests of one user on this thread. It is at least `requestMax`. */
   readonly userMax: number
-  /** Called for each large request that begins. */
+  /** Called for each large request that has been decoded. */
   readonly onLarge?: () => void
 }
 
@@ -38,9 +38,19 @@ export class LargeRequests {
     this.#limits = limits
   }
 
+  /**
+   * Returns the weight that counts against the user's limit. Long polls of ordinary size have none: a user's consumers
+   * all wait at once, and would keep each other from new records. A fetch session holds as much without any request.
+   */
+  chargeOf (request: { readonly maxWaitMs?: number }, weight: number): number {
+    if (weight < weightMin) return 0
+    this.#limits.onLarge?.()
+    return (request.maxWaitMs ?? 0) > 0 && weight <= this.#limits.requestMax / 8 ? 0 : weight
+  }
+
   /** Whether a request may begin. If not, the connection is resumed when it may. */
   admits (session: Session, weight: number): boolean {
-    const user = weight < weightMin ? undefined : this.#users.get(session.caller.principal)
+    const user = weight === 0 ? undefined : this.#users.get(session.caller.principal)
     if (user === undefined || user.weight + weight <= this.#limits.userMax) return true
     user.waiting.set(session, weight)
     return false
@@ -48,8 +58,7 @@ export class LargeRequests {
 
   /** Counts a request that has begun, until its response has been sent or its connection has closed. */
   add (exchange: Exchange, weight: number): void {
-    if (weight < weightMin || exchange.session.connection.closed) return
-    this.#limits.onLarge?.()
+    if (weight === 0 || exchange.session.connection.closed) return
     const { principal } = exchange.session.caller
     const user = this.#users.get(principal) ?? { weight: 0, exchanges: new Set(), waiting: new Map() }
     this.#users.set(principal, user)

@@ -76,6 +76,18 @@ t.test("a user's large requests take turns, while its small ones are served", as
   t.equal((await third).groups.length, 6000)
 })
 
+t.test("a user's long polls over many partitions are served beside its other large requests", async t => {
+  const { kit, asked, answer } = await open(t)
+  const held = (await kit.connect(t)).call(apis.describeGroups, 5, { groups: names(7500) })
+  const other = (await kit.connect(t)).call(apis.describeGroups, 5, { groups: names(2000) })
+  await until(() => asked.length === 2)
+  const partitions = Array.from({ length: 1500 }, (_, index) => ({ index, fetchOffset: 0, partitionMaxBytes: 1000 }))
+  const poll = { maxWaitMs: 500, minBytes: 1, maxBytes: 1000, topics: [{ name: 'unknown', partitions }] }
+  t.equal((await (await kit.connect(t)).call(apis.fetch, 11, poll)).topics[0]!.partitions.length, 1500)
+  for (const which of [0, 1]) answer(which)
+  await Promise.all([held, other])
+})
+
 t.test('a connection has at most four lookups of one API in flight', async t => {
   const { kit, asked, answer } = await open(t)
   const client = await kit.connect(t)
