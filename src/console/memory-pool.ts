@@ -119,6 +119,8 @@ export const unpackedBytesMax = 64 * mib
 export const messageMemory = new MemoryPool(0.4 * heapBytes)
 /** For request bodies and reserved jobs, so that producers and workers do not wait for searches. */
 export const workMemory = new MemoryPool(0.16 * heapBytes)
+/** For redriving and dropping dead letters, which can take minutes and cannot give way as a search does. */
+export const settlementMemory = new MemoryPool(0.2 * heapBytes)
 
 const garbageBytesMax = 0.08 * heapBytes
 let liveBytes = 0

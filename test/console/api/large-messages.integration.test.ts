@@ -90,6 +90,14 @@ t.test('downloads, exports and tails work, also at the same time', async t => {
   t.ok(tailed >= 7 * shownBytes)
 })
 
+t.test('dead letters are settled and jobs are looked up while slow downloads hold the memory for messages', async t => {
+  const path = '/api/v1/topics/large/partitions/0/messages/0/value'
+  const unread = [await open(address, path), await open(address, path)]
+  t.teardown(() => unread.forEach(response => response.destroy()))
+  t.has(await api('GET /jobs/1'), { status: 404 })
+  t.has(await ok('POST /dead-letters/large/mails/drop', { ids: ['0-1'] }), { count: 1 })
+})
+
 t.test('a body with too many objects is refused', async t => {
   const body = `{"messages":[{"value":{"json":[${'{},'.repeat(1e6)}1]}}]}`
   t.match(await api('POST /topics/json/messages/batch', body), { status: 413, text: /objects and lists/ })

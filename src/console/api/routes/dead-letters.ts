@@ -8,7 +8,7 @@ import type { DeadLetter } from '../../../client/retries/failed-message.ts'
 import { findDeadLetters } from '../../../client/retries/find-dead-letters.ts'
 import { type RetryNames, retryNames, retryOf } from '../../../client/retries/retry-names.ts'
 import { contentOf, keyTest } from '../../../schemas/wire.ts'
-import { messageMemory, unpackedBytesMax } from '../../memory-pool.ts'
+import { messageMemory, settlementMemory, unpackedBytesMax } from '../../memory-pool.ts'
 import type { RouteContext } from '../../route-context.ts'
 import { pageBytesMax, sizeOf } from '../bytes.ts'
 import { Contents } from '../contents.ts'
@@ -23,6 +23,8 @@ import { largest, Survey } from '../survey/survey.ts'
 
 /** The time limit for counting dead letters, which reads them all. Partial counts are marked as incomplete. */
 const countingMs = 5000
+/** A redrive waits this long for those before it. */
+const settlementWaitMs = 10 * 60_000
 const patternsMax = 100
 /** Each count may hold a decompressed batch. */
 const countsAtOnce = 2
@@ -32,7 +34,8 @@ export const deadLetterRoutes = [
     const survey = new Survey(context)
     const page = pageOf(await findDeadLetters(context.cluster), retryOf, query)
     const items: schemas.DeadLetterBox[] = []
-    await messageMemory.reserve(context, Math.min(page.items.length, countsAtOnce) * unpackedBytesMax)
+    const counts = Math.min(page.items.length, countsAtOnce)
+    if (counts > 0) await messageMemory.reserve(context, counts * unpackedBytesMax)
     const timeout = timeoutSignal(countingMs)
     for (const some of chunksOf(page.items, countsAtOnce)) {
       items.push(...(await Promise.all(some.map(async names => await count(survey, names, timeout)))).flat())
@@ -84,8 +87,11 @@ export const deadLetterRoutes = [
     }
     const { isChosen, incomplete } = choice(filter, new Contents(context, params.topic, {}))
     const box = new DeadLetterBox(context.parts, await find(context, params))
+    if (!dryRun) {
+      await settlementMemory.reserve(context, unpackedBytesMax, { waitMs: settlementWaitMs })
+      return { executed: true, count: await box.settle(params.action, isChosen, context.signal), incomplete }
+    }
     await messageMemory.reserve(context, unpackedBytesMax)
-    if (!dryRun) return { executed: true, count: await box.settle(params.action, isChosen, context.signal), incomplete }
     let count = 0
     for await (const letter of box.letters(context.signal)) if (await isChosen(letter)) count++
     return { executed: false, count, incomplete }

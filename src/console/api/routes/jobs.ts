@@ -36,7 +36,7 @@ const actions = {
 /** The job states that are listed if the request names none. Those that need attention come first. */
 const unfinished = ['buried', 'failed', 'reserved', 'ready', 'delayed', 'blocked'] as const
 
-/** What a reservation is taken to need. Most jobs are far smaller than the largest, and workers must not wait long. */
+/** What a reservation or a lookup is taken to need. Most jobs are small, and workers must not wait long. */
 const reservationBytes = 4 * 2 ** 20
 const searchPage = { count: 100, stepsMax: 100 }
 
@@ -123,7 +123,7 @@ export const jobRoutes = [
   }),
 
   route(schemas.getJob, async (context, { params, query }) => {
-    await messageMemory.reserve(context, unpackedBytesMax)
+    await workMemory.reserve(context, reservationBytes)
     return showJob(await requireJob(context, params.id), query)
   }),
 
