@@ -61,7 +61,7 @@ t.test('a broker notices that the interfaces behave differently, and serves with
     await using client = new RingMQ({ brokers: address, timeout: '1m', ...options })
     await client.producer().send({ topic, value })
     const messages = client.reader({ topic })[Symbol.asyncIterator]()
-    t.ok(value.equals((await messages.next()).value.value), `a ${topic} client gets its message`)
+    t.ok(value.equals((await messages.next()).value!.value!), `a ${topic} client gets its message`)
     await messages.return!()
   }
 })
