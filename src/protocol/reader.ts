@@ -47,7 +47,7 @@ export class Reader {
   end: number
   /** The weight of what has been read since {@link reset}; see {@link itemWeight}. */
   weight = 0
-  #weightMax = Infinity
+  weightMax = Infinity
   #elementsLeft: number
 
   /** @param elementsLeft  the maximum number of array elements in the frame */
@@ -64,7 +64,7 @@ export class Reader {
     this.position = start
     this.end = end
     this.weight = 0
-    this.#weightMax = weightMax
+    this.weightMax = weightMax
     this.#elementsLeft = elementsMax
     return this
   }
@@ -303,8 +303,8 @@ export class Reader {
 
   #weigh (weight: number): void {
     this.weight += weight
-    if (this.weight > this.#weightMax) {
-      throw new ProtocolError(`its lists and names weigh more than ${this.#weightMax} bytes; split the request`)
+    if (this.weight > this.weightMax) {
+      throw new ProtocolError(`its lists and names weigh more than ${this.weightMax} bytes; split the request`)
     }
   }
 }

@@ -45,8 +45,8 @@ export const burstFactor = ({ threads, memoryBytes = Infinity }: Resources): num
   Math.max(1, Math.min(8, Math.floor(memoryBytes / (threads + 1) / (256 * mib))))
 
 /**
- * Returns what requests may weigh. The largest limit leaves room for all topics or groups of the largest cluster, and
- * the smallest for a put of 10,000 jobs. Beside a user's largest requests there is room for its ordinary ones.
+ * Returns what requests may weigh. The largest limit leaves room for all topics or groups of the largest cluster.
+ * Beside a user's largest requests there is room for its ordinary ones.
  */
 export function weightLimits (resources: Resources): WeightLimits {
   const requestMax = Math.min(24 * mib, Math.max(8 * mib, Math.floor((resources.memoryBytes ?? Infinity) / 64)))

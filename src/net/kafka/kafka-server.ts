@@ -30,7 +30,7 @@ import { RateLimitedLogger } from '../rate-limited-logger.ts'
 import { ClientConnections, type ConnectionOptions, type ConnectionParts } from './client-connections.ts'
 import { detach, DetachedShareSessions, type ShareSessionDetached } from './detached-share-sessions.ts'
 import type { FetchReader } from './fetch-reader.ts'
-import { LargeRequests, type WeightLimits } from './large-requests.ts'
+import { LargeRequests, putWeightMax, type WeightLimits } from './large-requests.ts'
 import { MetadataPrompts, promptable, promptsAtRequest } from './metadata-prompts.ts'
 import { isWork } from './moves/affinity.ts'
 import type { RequestContext, RequestOptions } from './request-context.ts'
@@ -213,6 +213,7 @@ export class KafkaServer implements ProtocolServer, SessionHost, RequestContext 
     session.clientId = header.clientId
     session.handshakeMs ??= this.gateway.now - session.openedAt
     if (!session.admitsAnother(api)) return false
+    if (api === apis.jobPut) frame.weightMax = Math.max(frame.weightMax, putWeightMax)
     const request = readRequest(frame, codec)
     const weight = this.#large.chargeOf(request, frame.weight)
     if (!this.#large.admits(session, weight)) return false

@@ -10,6 +10,11 @@ import type { Exchange, Session } from './session.ts'
 const weightMin = 64 * 1024
 /** A request that is older than this and keeps others waiting loses its connection. Its client may never read. */
 const blockingMsMax = 30_000
+/**
+ * A put may weigh this much even where memory is short, because clients cannot split an atomic one. It is enough for
+ * 10,000 jobs with the longest tube, ids and key, and a `traceparent`.
+ */
+export const putWeightMax = 14 * 2 ** 20
 
 /** Limits on the weights of requests, which protocol/reader.ts defines. */
 export interface WeightLimits {
@@ -45,7 +50,8 @@ export class LargeRequests {
   chargeOf (request: { readonly maxWaitMs?: number }, weight: number): number {
     if (weight < weightMin) return 0
     this.#limits.onLarge?.()
-    return (request.maxWaitMs ?? 0) > 0 && weight <= this.#limits.requestMax / 8 ? 0 : weight
+    const { requestMax } = this.#limits
+    return (request.maxWaitMs ?? 0) > 0 && weight <= requestMax / 8 ? 0 : Math.min(weight, requestMax)
   }
 
   /** Whether a request may begin. If not, the connection is resumed when it may. */

@@ -49,6 +49,14 @@ t.test('a request whose lists and names weigh too much closes its connection', a
   t.equal(kit.metrics.at(metrics.malformedFrames), 3)
 })
 
+t.test('a put of 10,000 jobs with the longest names is read under the lowest limit', async t => {
+  const { kit } = await open(t, weightLimits({ threads: 1, memoryBytes: 512 * mib }).requestMax)
+  const [name, id] = ['n'.repeat(200), 'i'.repeat(255)]
+  const job = { tube: name, key: name, ownId: id, debounceId: id, trace: 't'.repeat(55), priority: 0, ttrMs: 1000 }
+  const jobs = new Array(10_000).fill({ ...job, body: new Uint8Array(1) })
+  await t.resolves((await kit.connect(t)).call(apis.jobPut, 1, { jobs }))
+})
+
 t.test('the limit follows the memory', async t => {
   const limitIn = (mibs: number): number => weightLimits({ threads: 3, memoryBytes: mibs * mib }).requestMax / mib
   t.same([256, 512, 1024, 2048, 65_536].map(limitIn), [8, 8, 16, 24, 24])
