@@ -125,7 +125,8 @@ export const settings = {
     'max_request_bytes',
     '100MiB',
     size(1024, requestBytesMax),
-    'Maximum size of a request; the broker closes a connection that sends a larger one'
+    'Maximum size of a request; the broker closes a connection that sends a larger one. The default is lower with ' +
+      'less than 2 GiB of memory'
   ),
   messageMaxBytes: setting('message_max_bytes', 1048588, size(1, maxInt32), 'Maximum size of a record batch'),
   autoCreateTopics: setting('auto_create_topics', true, boolean, 'Create a topic when a client first requests it'),

@@ -34,6 +34,12 @@ t.test('the defaults follow cores and memory', async t => {
   t.same(limits.filter(limit => size(machine(64, limit)).warning !== undefined), [], 'and always fit')
 })
 
+t.test('the largest request follows a small memory, unless it or the largest message is given', async t => {
+  const largest = (limit: number, given = {}): number => size(machine(4, limit), given).config.maxRequestBytes / mib
+  t.same([256, 512, 1024, 2048, 8192].map(limit => largest(limit)), [20, 20, 48, 100, 100])
+  t.same([largest(512, { maxRequestBytes: '120MiB' }), largest(512, { messageMaxBytes: '40MiB' })], [120, 41])
+})
+
 t.test('given settings are kept, with a warning if they cannot fit', async t => {
   t.same(cachesOf(size(machine(64, 65_536), { performanceWriteCacheBytes: '16MiB' })), [16, 1024, 128])
   t.match(size(machine(16, 256), { threads: 16 }), { threads: 16, warning: /limit of 256 MiB.*lower threads$/ })

@@ -4,6 +4,8 @@
  */
 import { join } from 'node:path'
 import type { Test } from 'tap'
+import { sizeBroker } from '../../../src/broker/main/sizing.ts'
+import { brokerConfig } from '../../../src/config/config.ts'
 import { weightLimits } from '../../../src/broker/reactor/thread-budgets.ts'
 import type { AnyApi } from '../../../src/protocol/api.ts'
 import { apis } from '../../../src/protocol/apis.ts'
@@ -21,6 +23,8 @@ import { type Cost, WatchedBroker } from './large-requests/watched-broker.ts'
 
 const mib = 2 ** 20
 const { requestMax } = weightLimits({ threads: 3, memoryBytes: 512 * mib })
+const machine = { cores: 3, memoryBytes: 512 * mib, limit: 'hard' } as const
+const { maxRequestBytes } = sizeBroker(brokerConfig(), () => false, machine).config
 const prefixes = { own: 'a-inside', foreign: 'a-outside' }
 
 /** The limits that docs/reference/threat-model.md states. */
@@ -80,7 +84,7 @@ async function frameOf (
   const facts = { ...inside, version, listed: [inside], producer: scene.producer, nodeId: scene.nodeId }
   const valid = { ...one.request(facts), maxWaitMs: 0 }
   const frameWith = (count: number): Buffer => requestFrame(api, version, shape.build(valid, count))
-  const sizeOf = (frame: Buffer): number => Math.max(loadOf(frame), frame.length / (100 * mib))
+  const sizeOf = (frame: Buffer): number => Math.max(loadOf(frame), frame.length / maxRequestBytes)
   let count = 100
   let frame = frameWith(count)
   if (shape.kind === 'large number') return frame
@@ -172,7 +176,10 @@ export async function largeRequests (t: Test, { isShort, only = '', root }: Opti
       await round.freshen()
       const name = `${prefixes.own}-${round.results.length}`
       await round.broker.createTopic(name, config)
-      const partitions = new Array(Math.min(1000, Math.floor(20 * mib / records.length))).fill({ index: 0, records })
+      const partitions = new Array(Math.min(1000, Math.floor(0.97 * maxRequestBytes / records.length))).fill({
+        index: 0,
+        records
+      })
       const frame = requestFrame(apis.produce, 9, { acks: 1, timeoutMs: 30_000, topics: [{ name, partitions }] })
       await round.send(title, frame, { grownMax: memoryMax(frame.length + unpackedBytes) })
     }
