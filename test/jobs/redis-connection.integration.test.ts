@@ -157,7 +157,8 @@ t.test('ioredis 5.2 works, too', options, async t => {
     import { registerHooks } from 'node:module'
     registerHooks({ resolve: (name, context, next) => next(name === 'ioredis' ? 'ioredis-5.2' : name, context) })
     const { JobQueue, RedisStorage } = await import('${import.meta.resolve('../../src/jobs/index.ts')}')
-    for (const options of [{ url: '${one.url}' }, { url: '${cluster.url}', isCluster: true }]) {
+    const url = 'redis://localhost:${cluster.port}?family=0&keyPrefix=ignored'
+    for (const options of [{ url: '${one.url}' }, { url, isCluster: true }]) {
       await using queue = await new JobQueue({ storage: new RedisStorage(options) }).start()
       await queue.put('a', 'done')
       const job = await queue.reserve('a')
@@ -168,6 +169,7 @@ t.test('ioredis 5.2 works, too', options, async t => {
   const env = { ...process.env, NODE_OPTIONS: '' }
   const { stdout } = await promisify(execFile)(process.execPath, ['--input-type=module', '--eval', program], { env })
   t.equal(stdout, 'done\ndone\nSTORAGE_FAILED\n')
+  t.equal(await cluster.call('EXISTS', 'ringmq:ids'), ':1')
 })
 
 t.test('a response that has arrived while the event loop was blocked counts', options, async t => {

@@ -63,8 +63,8 @@ export class RedisLink {
   constructor (options: LinkOptions, address: string) {
     this.#options = options
     this.#address = address
-    const url = Object.assign(new URL(options.url), { host: address })
-    this.#client = new options.Redis(address === new URL(options.url).host ? options.url : url.href, {
+    this.#client = new options.Redis(options.isCluster ? urlOfNode(options.url, address) : options.url, {
+      ...options.isCluster && { family: 0 },
       lazyConnect: true,
       connectTimeout: Math.min(options.timeoutMs, 2 ** 31 - 1),
       disconnectTimeout: 0,
@@ -189,6 +189,13 @@ export class RedisLink {
       ? undefined
       : unfit(`may delete jobs when its memory is full: set maxmemory-policy to noeviction (it is ${policy})`)
   }
+}
+
+/** Like the cluster client of ioredis, a node's link takes an address of any family, and adds no prefix to keys. */
+function urlOfNode (clusterUrl: string, host: string): string {
+  const url = Object.assign(new URL(clusterUrl), { host })
+  for (const name of ['family', 'keyPrefix']) url.searchParams.delete(name)
+  return url.href
 }
 
 export const endedError = (): RingMQError => failure(new Error('the connection is closed'))
