@@ -29,8 +29,8 @@ const fetchesMax = 2
 const lookupsMax = 4
 const lookups: ReadonlySet<AnyApi> = new Set([
   ...Object.values(apis).filter(({ name }) => /describe|list(?!Offsets)/i.test(name)),
-  ...(['offsetFetch', 'syncGroup', 'halfState', 'delayedQuery', 'scheduleControl'] as const).map(name => apis[name]),
-  ...(['jobFind', 'jobChildren', 'jobTubes', 'jobWait'] as const).map(name => apis[name])
+  ...(['offsetFetch', 'syncGroup', 'halfState', 'delayedQuery'] as const).map(name => apis[name]),
+  ...(['jobFind', 'jobChildren', 'jobWait'] as const).map(name => apis[name])
 ])
 
 /**
@@ -209,9 +209,10 @@ export class Session implements ConnectionOwner, Flushable, Waiter {
   /**
    * Whether a further request of this API may begin. If not, the connection is resumed when one can. A few bytes can
    * ask for megabytes, which count towards the limit for unsent bytes only once they are encoded.
+   * @param isLookup  for the handler of an API that also writes. Writes are not limited, so that they share a sync.
    */
-  admitsAnother (api: AnyApi): boolean {
-    if (this.#exchanges.count < lookupsMax || !lookups.has(api)) return true
+  admitsAnother (api: AnyApi, isLookup = false): boolean {
+    if (this.#exchanges.count < lookupsMax || !(isLookup || lookups.has(api))) return true
     if (this.exchanges().filter(exchange => exchange.api === api).length < lookupsMax) return true
     this.#stalled = true
     return false

@@ -50,7 +50,7 @@ t.test('below the feature level, the error names it', async t => {
     [handleJobWait, wait],
     [handleJobChildren, { parents: [1], after: 0, limit: 1 }],
     [handleJobLimits, { tube: 'a', concurrency: 1 }],
-    [handleScheduleSet, { topic: 'a' }],
+    [handleScheduleSet, { topic: 'a', headers: [] }],
     [handleScheduleList, { topic: '' }]
   ] as const
   for (const [handler, request] of requests) {

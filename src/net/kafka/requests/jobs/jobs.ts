@@ -241,6 +241,7 @@ export const handleJobTubes: JobHandler<'jobTubes'> = (exchange, request, contex
   const lists = kick <= 0 && pauseMs < 0
   if ((tube !== '' || !lists) && !isTubeName(tube)) return reject(exchange, ErrorCode.INVALID_REQUEST)
   if (lists) {
+    if (tube === '' && !exchange.session.admitsAnother(exchange.api, true)) return false
     return askLeader<TubesListed>(exchange, context, {
       kind: 'list-tubes',
       tube,

@@ -62,6 +62,7 @@ export function handleScheduleControl (
   context: RequestContext
 ): boolean {
   const action = scheduleActions.find(action => action === request.action)
+  if (action === 'show' && !exchange.session.admitsAnother(exchange.api, true)) return false
   if (action !== undefined) {
     const sender = ownerOf(exchange.session, context.gateway)
     return ask(exchange, context, topic, partition, { kind: 'control-schedule', ...request, action, sender })
