@@ -114,10 +114,14 @@ export class Lookups {
     const [node] = this.#list.nodes.entries().find(([, known]) => isSameAddress(known, address)) ?? []
     if (node === undefined || !this.#list.hasChoice) return false
     const id = brokerIdOf(node)
-    const { response } = await this.#first(metadataRequest([...this.#list.topics, ...topics], false))
-    const shared = response.topics.flatMap(({ partitions }) => partitions)
-      .filter(({ replicaNodes }) => replicaNodes.length > 1 && replicaNodes.includes(id))
-    return shared.length > 0 && shared.every(({ leaderId }) => brokerIdOf(leaderId) !== id)
+    // A client that only talks to a coordinator knows no such partition, so it looks at all that it may see.
+    for (const names of [[...this.#list.topics, ...topics], null]) {
+      const { response } = await this.#first(metadataRequest(names, false))
+      const shared = response.topics.flatMap(({ partitions }) => partitions)
+        .filter(({ replicaNodes }) => replicaNodes.length > 1 && replicaNodes.includes(id))
+      if (shared.length > 0) return shared.every(({ leaderId }) => brokerIdOf(leaderId) !== id)
+    }
+    return false
   }
 
   #isSound (response: Metadata): boolean {

@@ -211,13 +211,13 @@ t.test('a late broker is left only if it responds to nothing, and another one le
     let isLate = false
     const addresses: Array<{ host: string, port: number }> = await Promise.all(
       [1, 2].map(id =>
-        serveApis(t, async api => {
+        serveApis(t, async (api, { topics: asked }) => {
           const partitions = [{ errorCode: 0, index: 0, leaderId, replicaNodes: [1, 2], isrNodes: [] }]
           const brokers = addresses.map((address, i) => ({ nodeId: i + 1, ...address }))
-          const response = { errorCode: 0, brokers, topics: [{ errorCode: 0, name: 'orders', topicId, partitions }] }
+          const topics = asked === null ? [{ errorCode: 0, name: 'orders', topicId, partitions }] : []
           const isFrozen = leaderId === 2 && isLateFor.test('apiVersions')
           if (isLate && id === 1 && isLateFor.test(api)) await (isFrozen ? new Promise(() => {}) : sleep(lateMs))
-          return { ...response, apiKeys: [] }
+          return { errorCode: 0, brokers, topics, apiKeys: [] }
         })
       )
     )
@@ -225,7 +225,7 @@ t.test('a late broker is left only if it responds to nothing, and another one le
     const limits = { timeoutMs: 700_000, patienceMs: 700_000, responseTimeoutMs: 1000 }
     const cluster = new Cluster({ brokers: addresses.slice(1), ...limits })
     t.teardown(() => cluster.close())
-    await cluster.topic('orders')
+    await cluster.brokers()
     isLate = true
     const request = { groupId: 'g', generationId: 1, memberId: 'm' }
     return await (await cluster.to(1)).request(apis.heartbeat, 4, request).then(() => 'responded', error => error.code)
