@@ -48,6 +48,15 @@ t.test('calls that wait without any answer are refused', async t => {
   t.same(log, [])
 })
 
+t.test('their error names the failure of the earlier calls', async t => {
+  const rounds = new CallRounds({ put: 1 }, 300)
+  const first = rounds.run('put', async () => {
+    blockEventLoop(310)
+    throw new Error('connect ECONNREFUSED')
+  })
+  await Promise.all([t.rejects(first), t.rejects(rounds.run('put', async () => {}), /behind earlier.*ECONNREFUSED/)])
+})
+
 t.test('a call is not refused because the program has blocked its event loop after making it', async t => {
   const { call } = started(new CallRounds({ put: 1, change: 1 }, 500))
   const putting = call('put', 'a')

@@ -106,7 +106,8 @@ export class MySQLStorage implements JobStorage {
       throw invalidArgument(
         'url',
         url,
-        "an address with a database, such as 'mysql://user:password@127.0.0.1:3306/jobs'"
+        "an address with a database, such as 'mysql://user:password@127.0.0.1:3306/jobs', " +
+          'with a percent-encoded password'
       )
     }
     if (typeof prefix !== 'string' || !/^\w{1,50}$/.test(prefix)) {

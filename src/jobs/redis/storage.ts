@@ -100,7 +100,7 @@ export class RedisStorage implements JobStorage {
     const { url, prefix = 'ringmq', isCluster = false, minReplicas = 0 } = options ?? {}
     const database = parsedUrl(url)?.pathname
     if (database === undefined || !/^rediss?:\/\/./.test(url)) {
-      throw invalidArgument('url', url, "an address such as 'redis://127.0.0.1:6379'")
+      throw invalidArgument('url', url, "an address such as 'redis://127.0.0.1:6379', with a percent-encoded password")
     }
     if (!(isCluster ? /^\/?0?\/?$/ : /^\/?\d*\/?$/).test(database)) {
       throw invalidArgument('url', url, isCluster ? 'only database 0 in a cluster' : 'a number as the database')

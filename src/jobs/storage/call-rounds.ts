@@ -25,6 +25,8 @@ export class CallRounds<Kind extends string> {
   readonly #calls: Array<Call<Kind>> = []
   #isRunning = false
   #respondedMs = 0
+  /** The latest error since a call has succeeded. */
+  #failure: Error | undefined
 
   /**
    * @param roundCallsMax  how many calls of each kind may run at once; different kinds never run together
@@ -44,13 +46,14 @@ export class CallRounds<Kind extends string> {
     const { promise, resolve, reject } = Promise.withResolvers<T>()
     const respond = (result: T): void => {
       this.#respondedMs = systemClock.monotonicMs()
+      this.#failure = undefined
       resolve(result)
     }
     this.#calls.push({
       kind,
       key,
       requestedMs: systemClock.monotonicMs(),
-      run: async () => await run().then(respond, reject),
+      run: async () => await run().then(respond, (error: Error) => reject(this.#failure = error)),
       reject
     })
     if (!this.#isRunning) {
@@ -82,7 +85,9 @@ export class CallRounds<Kind extends string> {
   async #start ({ requestedMs, run, reject }: Call<Kind>): Promise<void> {
     if (systemClock.monotonicMs() < Math.max(requestedMs, this.#respondedMs) + this.#silentMsMax) await run()
     else {
-      reject(new RingMQError('UNAVAILABLE', 'timed out behind earlier calls that got no response', { canRetry: true }))
+      const cause = this.#failure
+      const message = `timed out behind earlier calls that got no response${cause ? ` (${cause.message})` : ''}`
+      reject(new RingMQError('UNAVAILABLE', message, { canRetry: true, cause }))
     }
   }
 }
