@@ -50,6 +50,7 @@ t.test('an invalid store is refused with the cause, and without its secret', asy
     const [url, cause] of [
       ['', /folder's path/],
       ['s3:/bucket', /folder's path/],
+      ['s3//bucket', /folder's path/],
       ['s3:bucket', /folder's path/],
       ['minio://bucket', /folder's path/],
       [`${env.AWS_ENDPOINT_URL}/bucket`, /AWS_ENDPOINT_URL/],

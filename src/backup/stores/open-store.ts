@@ -19,6 +19,7 @@ export interface StoreOptions {
 
 /** Any scheme before a slash, a known one without it, or a login. A single letter is a drive of Windows. */
 const likeUrl = /^([a-z][a-z\d+.-]+:[/\\]|[\w.%+-]{2,}:.*@|(s3[an]?|gc?s|b2|r2|oss|cos|azure|arn|https?|s?ftp|file):)/i
+const lacksColon = /^(s3|https?)\/\//i
 const s3Options = ['credentials=auto', 'addressing=virtual', 'addressing=path']
 
 /** No error repeats the URL, because a user may have put a secret into it. */
@@ -41,7 +42,7 @@ function pathOf (text: string): string {
     }
   }
   // A mistyped URL such as "s3:/bucket" must not become a local folder, where nobody would look for the backups.
-  if (text === '' || likeUrl.test(text)) {
+  if (text === '' || likeUrl.test(text) || lacksColon.test(text)) {
     throw invalid(
       "a store is a folder's path or s3://BUCKET/PREFIX; AWS_ENDPOINT_URL names a server other than Amazon's"
     )
