@@ -21,7 +21,7 @@ export class ReplicasNotice {
   }
 }
 
-const oneReplica = 'this cluster has two brokers, so a new topic has one replica and is lost with its disk; two ' +
-  'replicas would accept no writes while either broker is down; add a third broker, or set default_replication_factor'
+const oneReplica = 'this cluster has two brokers, so a new topic has one replica and is lost with its disk, and ' +
+  'consumer groups, transactions and jobs stop while either broker is down; add a third broker'
 const twoReplicas = 'a new topic has two replicas, so it accepts no writes while either of its brokers is down; use ' +
   'three brokers and three replicas, or set default_replication_factor to 1'

@@ -63,8 +63,8 @@ function parseTimestamp (text: string): number {
   return ms >= 0 ? ms : reject('--timestamp', text, allowed)
 }
 
-export const oneLineAdvice =
-  "the JSON of each message must be on one line; use jq -c, or jq -c '.[]' for a list of them"
+export const oneLineAdvice = 'the JSON of each message must be on one line, without a comma at its end; ' +
+  "use jq -c, or jq -c '.[]' for a list of them"
 
 /** Whether the line is a part of indented JSON. No whole JSON text ends with one of these characters. */
 export const continuesOnNextLine = (line: string): boolean => /[[{,]/.test(line.trimEnd().slice(-1))
@@ -99,7 +99,9 @@ function parseJsonLine (
     if (Array.isArray(json)) throw new Error(oneLineAdvice)
     if (json?.valueDecoded !== undefined || json?.keyDecoded !== undefined) onDecoded()
     // A missing value is an error rather than null, because null would write a tombstone and delete the key.
-    if (json?.value === undefined && json?.valueBase64 === undefined) throw new Error('it has no value')
+    if (json?.value === undefined && json?.valueBase64 === undefined) {
+      throw new Error('it has no value; without --from-json, each line is sent as it is')
+    }
     const unknown = Object.keys(json).find(name => !jsonFields.includes(name) && !decodedField.test(name))
     if (unknown !== undefined) throw new Error(`there is no field ${unknown}`)
     const { timestamp = -1, headers = [] } = json
@@ -124,7 +126,7 @@ function bytesIn (json: Record<string, unknown>, name: string): Buffer | null {
     if (bytes.toString('base64') !== base64) throw new Error(`${name}Base64 is not base64`)
     return bytes
   }
-  if (text !== null && typeof text !== 'string') throw new Error(`${name} must be a text or null`)
+  if (text !== null && typeof text !== 'string') throw new Error(`${name} must be a text or null; put JSON in a text`)
   return text === null ? null : Buffer.from(text)
 }
 

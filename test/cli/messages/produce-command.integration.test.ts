@@ -27,7 +27,7 @@ t.test('the lines of consume --json come back as they were, and a wrong line is 
   const lines = [...messages, { key: 'a' }].map(message => JSON.stringify(message)).join('\n')
   t.match(await run('produce --topic copy --from-json --file', join(t.testdir({ lines }), 'lines')), {
     code: exitCode.usage,
-    stderr: /line 3 .* has no value; 2 messages are stored/
+    stderr: /line 3 .* has no value;.* 2 messages are stored/
   })
   t.strictSame(await stored('copy'), messages)
 })
@@ -41,7 +41,7 @@ t.test('blank lines between JSON are skipped, and indented JSON gets advice', as
     list: JSON.stringify([a, b])
   })
   const send = async (name: string) => await run('produce --topic blanks --from-json --file', join(dir, name))
-  t.match(await send('blanks'), { stderr: /line 6 .* no value; 2 messages are stored \(non-blank lines 1 to 2\)/ })
+  t.match(await send('blanks'), { stderr: /line 6 .* no value;.* 2 messages are stored \(non-blank lines 1 to 2\)/ })
   for (const name of ['indented', 'indentedList', 'list']) {
     t.match(await send(name), { code: exitCode.usage, stderr: /line 1 .*jq -c/ })
   }
