@@ -293,6 +293,8 @@ class Reactor {
     this.#monitor = monitor?.({ init: this.#context.init, clock, disk, gateway: () => this.#gateway }, this.#logger)
     const crashes = new CrashWatch()
     const logEvent = logRuntimeEvents(this.#logger, this.#metrics)
+    const { memoryPressure } = this.#ports
+    const endPressure = memoryPressure && this.#ports.every(memoryPressure.periodMs, () => memoryPressure.check())
     let seconds = 0
     const endWatch = watchLoop(this.#ports, this.#context.system, this.#metrics, load => {
       this.#load.measure(load, this.#kafka?.connections.moves?.guests ?? 0)
@@ -357,6 +359,7 @@ class Reactor {
       drain: async () => await this.#drain(),
       close: async () => {
         endWatch()
+        endPressure?.()
         await this.#diskWatch.close()
         await this.#monitor?.close()
         this.#ports.sockets.batch?.close()

@@ -24,3 +24,16 @@ export function trimMemory (): void {
     // Other C libraries, such as musl, lack the function.
   }
 }
+
+const mmapThreshold = -3
+
+/** Makes glibc map each block of a MiB or more by itself, so that freeing it returns it to the system at once. */
+export function mapLargeBlocks (): void {
+  if (ffiProblem() !== undefined) return
+  try {
+    const { mallopt } = loadFfi().dlopen(null, { mallopt: { return: 'i32', arguments: ['i32', 'i32'] } }).functions
+    mallopt(mmapThreshold, 2 ** 20)
+  } catch {
+    // Other C libraries lack the function, and map large blocks anyway.
+  }
+}

@@ -2,17 +2,22 @@
 import { decode as decodeAny, Encoder } from '@msgpack/msgpack'
 import { isWholeMessagePack } from './msgpack-walk.ts'
 
-const encoder = new Encoder({ ignoreUndefined: true })
+const options = { ignoreUndefined: true }
+/** An encoder keeps the buffer of its largest value, so it is replaced after a larger one. */
+const keptBytesMax = 4 * 2 ** 20
+let encoder = new Encoder(options)
 
 /** Returns the value as MessagePack bytes. `undefined` fields are left out; Uint8Array fields stay binary. */
 export function encode (value: unknown): Uint8Array<ArrayBuffer> {
-  // `encode` copies the result out of the encoder's buffer, which the next value overwrites.
-  return encoder.encode(value)
+  // The result is copied out of the encoder's buffer, which the next value overwrites.
+  return encodeInPlace(value).slice()
 }
 
 /** Like {@link encode}, but without the copy: the bytes are valid until the next value is encoded. */
 export function encodeInPlace (value: unknown): Uint8Array {
-  return encoder.encodeSharedRef(value)
+  const bytes = encoder.encodeSharedRef(value)
+  if (bytes.length > keptBytesMax) encoder = new Encoder(options)
+  return bytes
 }
 
 /**

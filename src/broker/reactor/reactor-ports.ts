@@ -20,8 +20,9 @@ import { MemoryDisk } from '../../disk/memory-disk.ts'
 import { reportingDisk } from '../../disk/reporting-disk.ts'
 import { avoidedInterfaces } from '../../base/private-interfaces.ts'
 import { openBatchPolicy } from '../../linux/batch-policy.ts'
+import { MemoryPressure } from '../../runtime/threads/memory-pressure.ts'
 import { IdleCores } from '../../linux/idle-cores.ts'
-import { trimMemory } from '../../linux/trim-memory.ts'
+import { mapLargeBlocks, trimMemory } from '../../linux/trim-memory.ts'
 import type { CachedFiles } from '../../log/reading/segment-ranges.ts'
 import type { ClientSockets } from '../../net/client-socket.ts'
 import { nodeSockets } from '../../net/node-sockets.ts'
@@ -90,6 +91,8 @@ export interface ReactorPorts {
   sleep(delayMs: number): Promise<void>
   /** Returns freed memory to the operating system. Absent if the setting `io` is `portable`. */
   readonly trimMemory?: (() => void) | undefined
+  /** Set if the broker has a process of its own, and little memory. */
+  readonly memoryPressure?: MemoryPressure | undefined
   /** Returns a function that toggles Linux's `SCHED_BATCH` for this thread. Absent if `io` is set to `portable`. */
   readonly openBatchPolicy?: typeof openBatchPolicy | undefined
   /** Returns the fraction of the time since the last call in which this thread was busy. */
@@ -171,6 +174,7 @@ export function nodePorts (
     },
     sleep: async delayMs => await new Promise(resolve => realTimers.setTimeout(resolve, delayMs)),
     trimMemory: config.io === 'portable' ? undefined : trimMemory,
+    memoryPressure: watchMemory(init),
     openBatchPolicy: config.io === 'portable' ? undefined : openBatchPolicy,
     idleCores: () => idleCores.measure(),
     utilization: () => {
@@ -179,4 +183,11 @@ export function nodePorts (
       return utilization
     }
   }
+}
+
+function watchMemory ({ config, ownsProcess, memoryBytes = Infinity }: ReactorInit): MemoryPressure | undefined {
+  if (ownsProcess !== true || memoryBytes > 2 ** 30) return undefined
+  if (config.io === 'portable') return new MemoryPressure(memoryBytes, undefined)
+  mapLargeBlocks()
+  return new MemoryPressure(memoryBytes, trimMemory)
 }

@@ -49,7 +49,10 @@ export const burstFactor = ({ threads, memoryBytes = Infinity }: Resources): num
  * Beside a user's largest requests there is room for its ordinary ones.
  */
 export function weightLimits (resources: Resources): WeightLimits {
-  const requestMax = Math.min(24 * mib, Math.max(8 * mib, Math.floor((resources.memoryBytes ?? Infinity) / 64)))
+  const requestMax = Math.min(
+    24 * mib,
+    Math.max(4 * mib, Math.floor(((resources.memoryBytes ?? Infinity) - 256 * mib) / 64))
+  )
   return { requestMax, userMax: requestMax * (burstFactor(resources) + 0.25) }
 }
 

@@ -215,7 +215,7 @@ export class KafkaServer implements ProtocolServer, SessionHost, RequestContext 
     if (!session.admitsAnother(api)) return false
     if (api === apis.jobPut) frame.weightMax = Math.max(frame.weightMax, putWeightMax)
     const request = readRequest(frame, codec)
-    const weight = this.#large.chargeOf(request, frame.weight)
+    const weight = this.#large.chargeOf(request, frame.weight, end - start)
     if (!this.#large.admits(session, weight)) return false
     if (session.promptable !== undefined && promptsAtRequest(session, api, request)) return false
     session.login?.limitWait(request)

@@ -15,9 +15,16 @@ export function collectStartGarbage (bytesMax = collectedBytesMax): void {
   // Node keeps the cached code of every module that it has loaded, 6 MiB per worker thread, until this flush.
   module.flushCompileCache()
   if (getHeapStatistics().used_heap_size > bytesMax) return
-  setFlagsFromString('--expose-gc')
-  const collect = runInNewContext('gc') as (options: { type: 'major', flavor: 'last-resort' }) => void
-  collect({ type: 'major', flavor: 'last-resort' })
+  collectGarbage('last-resort')
+}
+
+let gc: ((options: { type: 'major', flavor: string }) => void) | undefined
+
+/** @param flavor  `last-resort` also drops compiled code and caches */
+export function collectGarbage (flavor: 'regular' | 'last-resort' = 'regular'): void {
+  if (gc === undefined) setFlagsFromString('--expose-gc')
+  gc ??= runInNewContext('gc')
+  gc!({ type: 'major', flavor })
 }
 
 let isGarbageLimited = false

@@ -59,7 +59,7 @@ t.test('a put of 10,000 jobs with the longest names is read under the lowest lim
 
 t.test('the limit follows the memory', async t => {
   const limitIn = (mibs: number): number => weightLimits({ threads: 3, memoryBytes: mibs * mib }).requestMax / mib
-  t.same([256, 512, 1024, 2048, 65_536].map(limitIn), [8, 8, 16, 24, 24])
+  t.same([256, 512, 1024, 2048, 65_536].map(limitIn), [4, 4, 12, 24, 24])
 })
 
 t.test("a user's large requests take turns, while its small ones are served", async t => {
