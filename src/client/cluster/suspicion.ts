@@ -19,6 +19,8 @@ import type { SentRequest } from './stand-ins.ts'
 
 /** The first test starts after this share of the silence, so that its result is known when the silence is over. */
 export const earlyShare = 0.75
+/** The last test before the limit starts when less than this share of the silence is left. */
+const lateShare = 0.1
 /** A response is overdue after this multiple of the time that a test has predicted. */
 const margin = 1.5
 /** A sample of this share of an upload measures the link. A whole copy would halve the speed of the upload. */
@@ -72,8 +74,11 @@ export class Suspicion {
   }
 
   #investigate (): void {
-    const nowMs = systemClock.monotonicMs()
-    this.#repeatAt(nowMs < this.#limitMs ? this.#limitMs : nowMs + this.#suspect.silenceMs)
+    const [nowMs, { silenceMs }] = [systemClock.monotonicMs(), this.#suspect]
+    const leftMs = this.#limitMs - nowMs
+    // An outage may swallow the first test and end before the limit, so further tests halve the time that is left.
+    this.#repeatAt(nowMs + (leftMs <= 0 ? silenceMs : leftMs > silenceMs * lateShare ? leftMs / 2 : leftMs))
+    if (leftMs > 0 && [...this.#tests].some(({ hasResponded }) => hasResponded)) return
     const connection = this.#suspect.redial()
     this.#test(connection)
     this.#confirmIfFrozen(connection)

@@ -176,7 +176,7 @@ t.test('while nothing responds, few connections are opened, and none outlasts th
   const { accepted } = gateway
   gateway.goSilent()
   await t.rejects(send('a'), { code: 'OUTCOME_UNKNOWN' })
-  t.ok(gateway.accepted - accepted <= 4)
+  t.ok(gateway.accepted - accepted <= 6, 'three tests before the limit, one at it, and one for each further silence')
   await until(() => link.count === 0)
 })
 
