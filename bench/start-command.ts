@@ -3,14 +3,35 @@ import { execFileSync } from 'node:child_process'
 import { existsSync, readFileSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { brokerV8Flags } from '../src/cli/v8-flags.ts'
+import { lockFile } from '../src/disk/file-lock.ts'
 import { root as projectRoot, useCurrentBuild } from '../scripts/build/current.mjs'
 
 /** Returns the file of the `ringmq` command of a checkout, which is built first if necessary. */
 export function builtCommand (root = projectRoot): string {
   const main = join(root, 'dist/cli/main.js')
   if (resolve(root) === resolve(projectRoot)) useCurrentBuild()
-  else if (!existsSync(main)) execFileSync('npm', ['run', '--silent', 'build'], { cwd: root, stdio: 'inherit' })
+  else buildOnce(root, main)
   return main
+}
+
+const buildMsMax = 600_000
+
+/** Test files run side by side, and a second build would remove files that the first one's brokers are loading. */
+function buildOnce (root: string, main: string): void {
+  for (const end = performance.now() + buildMsMax; performance.now() < end;) {
+    const unlock = lockFile(join(root, 'build.lock'))
+    if (typeof unlock === 'function') {
+      try {
+        if (!existsSync(main)) execFileSync('npm', ['run', '--silent', 'build'], { cwd: root, stdio: 'inherit' })
+        return
+      } finally {
+        unlock()
+      }
+    }
+    if (unlock !== 'taken') throw unlock
+    Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 50)
+  }
+  throw new Error(`another process has been building ${root} for too long`)
 }
 
 /**
