@@ -210,7 +210,7 @@ t.test('errors name their topic and hide passwords; settings and options take un
   await t.rejects(admin.deleteTopic('missing'), { message: /missing/ })
   await t.rejects(admin.addPartitions(topic, 1), { message: /numbers/ })
   t.throws(() => new RingMQ({ brokers: 'kafka://user:s3,cret@host:9092' }), {
-    message: /"kafka:\/\/user:\*\*\*@host:9092"/
+    message: /"kafka:\/\/\*\*\*@host:9092"/
   })
   t.doesNotThrow(() => new RingMQ({ brokers: 'host', timeoutMs: '2 minutes' }))
   await admin.createTopic({ name: 'kept', config: { 'retention.ms': '7d' } })

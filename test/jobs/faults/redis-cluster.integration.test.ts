@@ -146,6 +146,8 @@ t.test('a cluster with one replica', options, async t => {
   t.test('a promoted replica and a new node take no jobs while they may evict them, but hand them out', async t => {
     const warnings = t.capture(process, 'emitWarning', () => {})
     await setPolicy(replica, 'allkeys-lru')
+    // A node lists a replica only after gossip has said that it is up and has replicated something.
+    await until(async () => (await first.client.cluster('SLOTS')).flat(2).includes(replica.server.port))
     const queue = await open(t, cluster.url)
     await until(() => warnings.calls.length > 0)
     t.match(warnings(), [{ args: [`after a failover, ${evicts(replica).message}`] }])
