@@ -28,6 +28,8 @@ type PartitionResult = ResponseOf<typeof halfCheck>['topics'][number]['partition
 
 const partitionsMax = 10_000
 const checksMax = 100
+/** Each partition gets a copy of the group's id. No message has a group this long, so cutting one changes no result. */
+const groupCharsMax = 512
 const waitMsMax = 300_000
 /** A partition that was told to end its long poll counts as gone if it has not replied within this time. */
 const responseTimeoutMsMax = 30_000
@@ -57,7 +59,7 @@ class HalfCheckRequest implements Requester, TimeWaiter, Work {
 
   constructor (exchange: Exchange, request: Request, context: RequestContext) {
     this.#exchange = exchange
-    this.#request = request
+    this.#request = { ...request, groupId: request.groupId.slice(0, groupCharsMax) }
     this.#context = context
     const isTooLong = request.topics.reduce((sum, { partitions }) => sum + partitions.length, 0) > partitionsMax
     this.#topics = request.topics.map(({ name, topicId, partitions }) => {
