@@ -1,6 +1,6 @@
 /**
  * Finds the values of a store's documents that must not become paths. A checksum only shows that a document is
- * complete: whoever can write to the store can also compute one.
+ * complete, because any writer of the store can compute one.
  */
 import { isPlainId, staysInside } from '../base/plain-name.ts'
 
