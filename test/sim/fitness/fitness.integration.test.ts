@@ -136,3 +136,17 @@ t.test('a stalled disk takes the place of a cut that has ended', t =>
     stage.wait(20_000)
     hasResigned(t, stage, slow, 'disk', witness)
   }))
+
+t.test('a brief second cut does not shift the blame for a lasting one to its other end', t =>
+  onStage((stage, witness, third, _, fit, unfit) => {
+    stage.cut(fit, unfit)
+    stage.wait(9000)
+    hasResigned(t, stage, unfit, 'cut', witness)
+    const terms = stage.terms(witness)
+    const mend = stage.cut(fit, third)
+    stage.wait(2800)
+    t.same(stage.unfit(witness), { [unfit.number]: 'cut' })
+    mend()
+    stage.wait(5000)
+    t.same(stage.terms(witness), terms, 'the leaders stay')
+  }, { replicas: 5, brokers: 5 }))

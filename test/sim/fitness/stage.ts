@@ -73,10 +73,10 @@ export class Stage {
 
 export async function onStage (
   play: (stage: Stage, ...brokers: SimBroker[]) => void,
-  { replicas = 3 } = {}
+  { replicas = 3, brokers = 3 } = {}
 ): Promise<void> {
   await fromLoop(() => {
-    const stage = new Stage(Number(process.env.TEST_SEED ?? 1), 3)
+    const stage = new Stage(Number(process.env.TEST_SEED ?? 1), brokers)
     const { replace } = MetadataCache.prototype
     MetadataCache.prototype.replace = function (...images) {
       stage.views.set(stage.world.incarnation!.broker, this)

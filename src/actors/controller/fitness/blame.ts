@@ -25,8 +25,10 @@ export function blame ({ faults, suspected, unfitBefore, controller, brokers }: 
     return [
       Number(acute.some(({ cause }) => cause === 'disk')),
       Number(acute.some(({ cause }) => cause !== 'space')),
-      acute.length === 0 ? 0 : own.length + suspected.filter(isOwn).length,
+      acute.length === 0 ? 0 : own.length,
       Number(unfitBefore.includes(member)),
+      // A young cut may be over in a moment, so it does not overturn a verdict.
+      acute.length === 0 ? 0 : suspected.filter(isOwn).length,
       // The broker that reports a flapping link has shown that its other links are steady.
       Number(own.some(({ cause, members }) => cause === 'flapping' && members[0] === member)),
       // The next controller reaches both ends of the cut, so neither is fenced.
