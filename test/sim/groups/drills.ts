@@ -185,3 +185,9 @@ async function pass (stage: Stage, consumer: ShareConsumer, key: string): Promis
   await writeKeys(stage, key)
   await accept(stage, consumer)
 }
+
+/** The broken keys and a healthy one get a segment each, which is too large to share the cache with the other. */
+export async function crowdCache (stage: Stage): Promise<void> {
+  await writeKeys(stage, ...Array.from({ length: 90 }, (_, index) => `k${index % 3}`))
+  await writeKeys(stage, ...Array<string>(90).fill('healthy'))
+}

@@ -1,4 +1,5 @@
 /** A share group's consumers, which come and go, and its operator. */
+import { shareLimits } from '../../../src/actors/share/limits.ts'
 import { alterShareGroupOffsets } from '../../../src/protocol/apis/alter-share-group-offsets.ts'
 import { deleteShareGroupOffsets } from '../../../src/protocol/apis/delete-share-group-offsets.ts'
 import { offsetFetch } from '../../../src/protocol/apis/offset-fetch.ts'
@@ -90,7 +91,8 @@ export class ShareTeam {
   finish (): void {
     const stage = this.#stage
     if (stage.brokenKeys.size > 0) {
-      stage.world.complete('the healthy keys are judged', 2 * progressMsMax, () => this.#finishHealthyKeys())
+      const withinMs = progressMsMax + this.#rereadMs()
+      stage.world.complete('the healthy keys are judged', 2 * withinMs, () => this.#finishHealthyKeys(withinMs))
       stage.brokenKeys.clear()
     }
     const untilMs = stage.world.nowMs + progressMsMax
@@ -139,14 +141,27 @@ export class ShareTeam {
     stage.count(what)
   }
 
+  /**
+   * Returns the time that the healthy backlog may lose to a cache that is lowered to one chunk. The chunks of a retry
+   * and of a first attempt then evict each other, so that every fetch takes all its reads, and brings only one of them.
+   */
+  #rereadMs (): number {
+    const { limits, readMs } = this.#shape
+    if (limits.cacheBytesMax === undefined) return 0
+    const backlogs = this.#stage.partitions.map(index =>
+      this.#judges[index]!.due().filter(({ key }) => !this.#stage.brokenKeys.has(key)).length
+    )
+    return Math.max(...backlogs) * 2 * (shareLimits.readsMax + 1) * readMs
+  }
+
   /** HealthyKeysProgress: while the broken keys keep failing, all other keys finish, however much waits before them. */
-  async #finishHealthyKeys (): Promise<void> {
+  async #finishHealthyKeys (withinMs: number): Promise<void> {
     const stage = this.#stage
     const { isOrdered, intervention, limits, deliveriesMax } = this.#shape
     if (deliveriesMax > 0) return
     // Without order, all records of a broken key are delivered, and only undelivered ones can be parked.
     if ((!isOrdered || intervention === 'change-order') && limits.windowMax !== undefined) return
-    const untilMs = stage.world.nowMs + progressMsMax
+    const untilMs = stage.world.nowMs + withinMs
     await writeKeys(stage, ...Array<string>(limits.windowMax ?? 0).fill('k0'), 'healthy', 'healthy')
     for (const index of stage.partitions) {
       const waiting = () => this.#judges[index]!.due().find(({ key }) => !stage.brokenKeys.has(key))

@@ -133,6 +133,15 @@ export const groups = {
     ...shared({ limits: { ...limits, passedBytesPerSecond: 10_000 }, lockMs: 1000, readMs: 200 }, bursts, alone),
     script: [{ waitMs: 1500 }, { fault: 'kill', on: 'first' }]
   },
+  'crowded-share-cache': {
+    story: 'the batches of retries and of a healthy backlog evict each other, so that each fetch takes all its reads',
+    ...shared(
+      { drill: drills.crowdCache, limits: { cacheBytesMax: 2000 }, consumers: 1, brokenKeys: 3, readMs: 70 },
+      {},
+      { ...alone, config: { ...groupConfig, logSegmentBytes: 1024 } }
+    ),
+    script: [{ waitMs: 3000 }]
+  },
   'parked-keys-deleted': {
     story: 'retention removes the oldest records of a parked key',
     ...shared({ limits, brokenKeys: 1, lockMs: 1000 }, { ...bursts, retentionMs: 2000 }, alone),
