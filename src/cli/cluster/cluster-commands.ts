@@ -1,7 +1,10 @@
 /** Implements `cluster status`, `add`, `drain`, `move`, `transfer-leader`, `upgrade`, `remove` and `admit`. */
-import { type BrokerStatus, ClusterAdmin, type ClusterStatus, type Placed } from '../../client/admin/cluster-admin.ts'
+import { type BrokerStatus, ClusterAdmin, type ClusterStatus } from '../../client/admin/cluster-admin.ts'
+import { type Goal, goalsOf, plannedIn, runningIn } from '../../client/admin/move-outcomes.ts'
+import { type PartitionView, PlacementReader, type PlacementView } from '../../client/admin/placement-view.ts'
 import { suggestion } from '../../base/text/nearest.ts'
 import { admissionLevel, featureRange } from '../../base/versions.ts'
+import { leadingBroker } from '../../domain/thread-node.ts'
 import { retrying } from '../../client/deadlines.ts'
 import { BrokerError } from '../../client/errors/broker-error.ts'
 import type { ClientFlags, Session } from '../client-session.ts'
@@ -13,16 +16,13 @@ import { plural } from '../terminal/table.ts'
 import { commandLine } from '../command-line.ts'
 import { apiVersions } from '../../protocol/apis/api-versions.ts'
 import { formatAddress } from '../../base/address.ts'
-import { reportCoverage, waitUntilNone } from './wait.ts'
+import { reportCoverage, Wait, type WaitFlags } from './wait.ts'
 
 export { rebalance } from './rebalance-command.ts'
 
-export interface ClusterFlags extends ClientFlags {
+export interface ClusterFlags extends ClientFlags, WaitFlags {
   readonly to?: string
   readonly dryRun?: boolean
-  readonly wait?: boolean
-  /** How long a command waits at most if --wait is given. */
-  readonly waitTimeout: string
   readonly undo?: boolean
   readonly cancel?: boolean
   /** With --id, an argument that names a broker matches only numeric ids. With --name, it matches only names. */
@@ -64,6 +64,7 @@ async function failWithUnreachable (cluster: Session['cluster'], error: unknown)
 export async function addBroker (session: Session, flags: ClusterFlags, name: string): Promise<void> {
   const admin = new ClusterAdmin(session.cluster)
   let status = await admin.status()
+  const wait = new Wait(session, flags, status)
   const admitted = await admitIfRemoved(admin, status, name, flags)
   if (admitted !== undefined) {
     if (flags.dryRun === true) return announce([], flags, `broker ${name} was removed, and would be admitted first`)
@@ -87,26 +88,35 @@ export async function addBroker (session: Session, flags: ClusterFlags, name: st
     coverage
   )
   if (flags.dryRun === true) return
+  const before = flags.wait === true ? await wait.reader.read() : undefined
   if (broker.draining) await admin.drain(broker.nodeId, false)
   await rebalancer.start(moves)
-  await follow(session, rebalancer, moves, flags)
-  if (flags.wait === true) reportCoverage(coverage, true)
+  if (before === undefined) return moves.length === 0 ? undefined : reportStart(session, flags)
+  // The plan builds on the moves that are under way, so the broker has its share only once those have ended too.
+  const earlier = goalsOf([...runningIn(before), ...plannedIn(before)], before)
+    .filter(({ from, to }) => to.includes(broker.nodeId) && !from.includes(broker.nodeId))
+  const goals = goalsOf([...earlier, ...moves], before)
+  if (goals.length > 0) printResult(flags, `moved ${plural(await wait.forMoves(goals), 'partition')}`)
+  reportCoverage(coverage, true)
 }
 
 /**
  * Starts a drain. The controller moves a few partitions at a time and places no new ones on the broker, whether or not
  * this command waits.
  */
-export async function drainBroker ({ cluster, config }: Session, flags: ClusterFlags, name: string): Promise<void> {
+export async function drainBroker (session: Session, flags: ClusterFlags, name: string): Promise<void> {
+  const { cluster, config } = session
   const admin = new ClusterAdmin(cluster)
   const status = await admin.status()
   const { nodeId } = findBroker(status, name, flags)
   const label = nameOf(nodeId, status.brokers)
   if (flags.undo === true) {
+    if (flags.dryRun === true) return printResult(flags, `broker ${label} would take partitions again`)
     await admin.drain(nodeId, false)
     printResult(flags, `broker ${label} takes partitions again`)
     return
   }
+  const wait = new Wait(session, flags, status)
   const rebalancer = new Rebalancer(cluster, status)
   const [moves, coverage] = [await rebalancer.planDrain(nodeId), await rebalancer.coverage()]
   // The controller may refuse, so the plan is announced only afterwards.
@@ -129,11 +139,7 @@ export async function drainBroker ({ cluster, config }: Session, flags: ClusterF
     )
     return
   }
-  await waitUntilNone(async () => await admin.drain(nodeId, true), {
-    ...flags,
-    timeoutMs: cluster.timeoutMs,
-    targetFlags: config.targetFlags
-  })
+  if (!await wait.forDrain(nodeId, label)) return printResult(flags, `broker ${label} is empty, and has been removed`)
   printResult(
     flags,
     `broker ${label} is empty: it can be stopped, and then removed with: ${
@@ -153,26 +159,40 @@ export async function movePartition (
   if ((flags.to === undefined) === (flags.cancel !== true)) {
     throw new CliError('specify either --to BROKER,… or --cancel', exitCode.usage)
   }
-  if (flags.cancel === true) {
-    await admin.reassign([{ topic, partition, replicas: null }])
-    printResult(flags, `${topic}/${partition} goes back to where it was`)
-    return
-  }
+  if (flags.cancel === true) return await cancelMove(session, flags, topic, partition)
   const status = await admin.status()
-  const replicas = parseBrokers(flags.to!, status, flags)
-  const { replicas: from } = findPlace(await placesOf(session.cluster, topic), topic, partition)
-  const moves = from.join() === replicas.join() ? [] : [{ topic, partition, from, to: replicas }]
-  announce(
-    moves,
-    flags,
-    moves.length === 0 ? `${topic}/${partition} is on ${replicas.join(' ')} already` : `${topic}/${partition} moves`
-  )
-  if (flags.dryRun === true || moves.length === 0) return
-  await admin.reassign([{ topic, partition, replicas }], true)
-  await follow(session, new Rebalancer(session.cluster, status), moves, flags)
+  const wait = new Wait(session, flags, status)
+  const to = parseBrokers(flags.to!, status, flags)
+  const before = await wait.reader.read([topic])
+  const now = findPlace(before, topic, partition)
+  const moves = now.target.join() === to.join() ? [] : [{ topic, partition, from: now.target, to }]
+  const state = moves.length > 0 ? 'moves' : `is ${now.isMoving ? 'moving to' : 'on'} ${to.join(' ')} already`
+  announce(moves, flags, `${topic}/${partition} ${state}`)
+  if (flags.dryRun === true) return
+  await admin.place(now, to)
+  if (moves.length === 0 && !now.isMoving) return
+  if (flags.wait !== true) return reportStart(session, flags)
+  await awaitMove(wait, goalsOf([{ topic, partition, to }], before))
+  printResult(flags, 'moved 1 partition')
 }
 
-/** Elects a replica as leader. It is first made the preferred leader, or automatic balancing would undo the change. */
+async function cancelMove (session: Session, flags: ClusterFlags, topic: string, partition: number): Promise<void> {
+  const admin = new ClusterAdmin(session.cluster)
+  if (flags.dryRun === true) return printResult(flags, `a move of ${topic}/${partition} would be cancelled`)
+  const wait = flags.wait === true ? new Wait(session, flags, await admin.status()) : undefined
+  await admin.reassign([{ topic, partition, replicas: null }])
+  printResult(flags, `${topic}/${partition} goes back to where it was`)
+  if (wait === undefined) return
+  const view = await wait.reader.read([topic])
+  const { target: to } = findPlace(view, topic, partition)
+  await awaitMove(wait, goalsOf([{ topic, partition, to }], view))
+  printResult(flags, `${topic}/${partition} is on ${to.join(' ')}`)
+}
+
+async function awaitMove (wait: Wait, goals: readonly Goal[]): Promise<void> {
+  if (await wait.forMoves(goals) === 0) throw new CliError('the partition no longer exists', exitCode.notFound)
+}
+
 export async function transferLeader (
   { cluster, config }: Session,
   flags: ClusterFlags,
@@ -185,7 +205,8 @@ export async function transferLeader (
   const status = await admin.status()
   const { nodeId } = findBroker(status, flags.to, flags)
   const label = nameOf(nodeId, status.brokers)
-  const { replicas, leader } = findPlace(await placesOf(cluster, topic), topic, partition)
+  const now = findPlace(await new PlacementReader(cluster, status).read([topic]), topic, partition)
+  const { target: replicas } = now
   if (!replicas.includes(nodeId)) {
     throw new CliError(
       `broker ${label} has no replica of ${topic}/${partition}, which is on ${replicas.join(' ')}; give it one first: ${
@@ -194,11 +215,8 @@ export async function transferLeader (
       exitCode.rejected
     )
   }
-  if (replicas[0] !== nodeId) {
-    await admin.reassign([{ topic, partition, replicas: [nodeId, ...replicas.filter(id => id !== nodeId)] }])
-  }
   try {
-    await admin.electPreferred({ topic, partition })
+    await admin.transferLeader(now, nodeId)
   } catch (error) {
     if (!(error instanceof BrokerError) || error.code !== 'PREFERRED_LEADER_NOT_AVAILABLE') throw error
     throw new CliError(
@@ -208,7 +226,7 @@ export async function transferLeader (
   }
   printResult(
     flags,
-    leader === nodeId
+    leadingBroker(now) === nodeId
       ? `broker ${label} leads ${topic}/${partition} already`
       : `broker ${label} leads ${topic}/${partition}`
   )
@@ -275,13 +293,6 @@ export async function upgradeCluster ({ cluster }: Session, flags: ClusterFlags)
   } else console.log(`the cluster works at feature level ${level}`)
 }
 
-async function placesOf (cluster: Session['cluster'], topic: string): Promise<Placed[]> {
-  // The lookup by name is denied without Describe, whereas the list of all topics would just lack this one.
-  await cluster.existingTopics([topic])
-  const admin = new ClusterAdmin(cluster)
-  return (await admin.placed(await admin.moving())).filter(place => place.topic === topic)
-}
-
 /** Prints the planned replica moves. With --json, they are the command's only output on stdout. */
 function announce (moves: readonly Move[], flags: ClusterFlags, headline: string, coverage: Coverage = {}): void {
   reportCoverage(coverage)
@@ -290,22 +301,8 @@ function announce (moves: readonly Move[], flags: ClusterFlags, headline: string
   if (moves.length > 0) console.log(planAsText(moves))
 }
 
-async function follow (
-  { cluster, config }: Session,
-  rebalancer: Rebalancer,
-  moves: readonly Move[],
-  flags: ClusterFlags
-): Promise<void> {
-  if (moves.length === 0) return
-  if (flags.wait !== true) {
-    return printResult(flags, `the reassignment has started; see ${commandLine('cluster status', config)}`)
-  }
-  await waitUntilNone(async () => await rebalancer.countOpen(moves), {
-    ...flags,
-    timeoutMs: cluster.timeoutMs,
-    targetFlags: config.targetFlags
-  }, moves.length)
-  printResult(flags, `moved ${plural(moves.length, 'partition')}`)
+function reportStart ({ config }: Session, flags: ClusterFlags): void {
+  printResult(flags, `the reassignment has started; see ${commandLine('cluster status', config)}`)
 }
 
 /**
@@ -372,7 +369,8 @@ function parsePartition (text: string): number {
   return Number(text)
 }
 
-function findPlace (ofTopic: readonly Placed[], topic: string, partition: number): Placed {
+function findPlace ({ partitions }: PlacementView, topic: string, partition: number): PartitionView {
+  const ofTopic = [...partitions.values()]
   if (ofTopic.length === 0) {
     throw new CliError(`there is no topic ${topic}; see ${commandLine('topic list')}`, exitCode.notFound)
   }

@@ -1,5 +1,7 @@
 /** Implements `ringmq cluster rebalance`. */
 import { formatBytes, parseSize } from '../../base/text/units.ts'
+import { ClusterAdmin, keyOf } from '../../client/admin/cluster-admin.ts'
+import { goalsOf, plannedIn, runningIn } from '../../client/admin/move-outcomes.ts'
 import { type RebalancePlan, Rebalancer, replicasMax } from '../../client/admin/rebalancer.ts'
 import type { ClientFlags, Session } from '../client-session.ts'
 import { commandLine } from '../command-line.ts'
@@ -7,28 +9,25 @@ import { CliError, exitCode } from '../failure.ts'
 import { printResult } from '../terminal/output.ts'
 import { plural } from '../terminal/table.ts'
 import { planAsText, progressLines } from './cluster-view.ts'
-import { reportCoverage, waitUntilNone } from './wait.ts'
+import { reportCoverage, Wait, type WaitFlags } from './wait.ts'
 
-export interface RebalanceFlags extends ClientFlags {
+export interface RebalanceFlags extends ClientFlags, WaitFlags {
   readonly execute?: boolean
   readonly dryRun?: boolean
   readonly cancel?: boolean
   readonly replicas?: string
   readonly throttle?: string
-  readonly wait?: boolean
-  readonly waitTimeout: string
 }
 
-export async function rebalance ({ cluster, config }: Session, flags: RebalanceFlags): Promise<void> {
+export async function rebalance (session: Session, flags: RebalanceFlags): Promise<void> {
+  const { cluster, config } = session
   const { replicas, bytesPerSecond } = parse(flags)
-  const rebalancer = await Rebalancer.open(cluster)
-  if (flags.cancel === true) {
-    const cancelled = await rebalancer.cancel()
-    if (flags.json === true) return console.log(JSON.stringify({ cancelled }))
-    return printResult(flags, cancelled === 0 ? 'no rebalance is running' : `cancelled ${plural(cancelled, 'move')}`)
-  }
+  const status = await new ClusterAdmin(cluster).status()
+  const [rebalancer, wait] = [new Rebalancer(cluster, status), new Wait(session, flags, status)]
+  if (flags.cancel === true) return await cancel(rebalancer, wait, flags)
   const executed = flags.execute === true && flags.dryRun !== true
   const plan = await rebalancer.plan(replicas)
+  const before = flags.wait === true ? await wait.reader.read() : undefined
   if (executed) await rebalancer.execute(plan, bytesPerSecond)
   const progress = await rebalancer.progress()
   console.log(
@@ -39,13 +38,25 @@ export async function rebalance ({ cluster, config }: Session, flags: RebalanceF
   if (!executed && plan.moves.length + plan.surplusVoters > 0) {
     printResult(flags, 'nothing has changed; to run this plan, repeat the command with --execute')
   }
-  if (progress.left === 0) return reportCoverage(plan, executed && flags.wait)
+  // The plan may be empty by now because its moves were dropped, so the goals decide whether to wait.
+  const goals = before === undefined ? [] : goalsOf([...plannedIn(before), ...executed ? plan.moves : []], before)
+  if (progress.left + goals.length === 0) return reportCoverage(plan, executed && flags.wait)
   reportCoverage(plan)
   if (flags.wait !== true) return printResult(flags, `to follow it, see ${commandLine('cluster status', config)}`)
-  const options = { ...flags, timeoutMs: cluster.timeoutMs, targetFlags: config.targetFlags }
-  await waitUntilNone(async () => (await rebalancer.progress()).left, options, progress.total)
+  await wait.forMoves(goals, true)
   if (executed) reportCoverage(plan, true)
   printResult(flags, 'the rebalance has ended')
+}
+
+async function cancel (rebalancer: Rebalancer, wait: Wait, flags: RebalanceFlags): Promise<void> {
+  const planned = new Set(flags.wait === true ? plannedIn(await wait.reader.read()).map(keyOf) : [])
+  const cancelled = await rebalancer.cancel()
+  if (flags.json === true) console.log(JSON.stringify({ cancelled }))
+  else printResult(flags, cancelled === 0 ? 'no rebalance is running' : `cancelled ${plural(cancelled, 'move')}`)
+  if (planned.size === 0) return
+  const view = await wait.reader.read()
+  await wait.forMoves(goalsOf(runningIn(view).filter(move => planned.has(keyOf(move))), view))
+  printResult(flags, 'the unfinished moves are taken back')
 }
 
 function planLines (plan: RebalancePlan, isRunning: boolean): string[] {

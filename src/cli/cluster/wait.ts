@@ -1,20 +1,39 @@
-/** Waits for background work of the cluster, and shows a progress bar on a terminal. */
+/**
+ * The one way in which the `cluster` commands wait: they poll with requests that change nothing, show a progress bar
+ * on a terminal, and in the end compare the cluster with what they were asked for.
+ */
 import { setTimeout } from 'node:timers/promises'
 import { systemClock } from '../../base/clock.ts'
 import { parseDuration } from '../../base/text/units.ts'
+import { type ClusterStatus, keyOf } from '../../client/admin/cluster-admin.ts'
+import { drainOutcome, type Goal, outcomeOf } from '../../client/admin/move-outcomes.ts'
+import { PlacementReader, type PlacementView } from '../../client/admin/placement-view.ts'
 import { type Coverage, hiddenText } from '../../client/admin/rebalancer.ts'
-import { retrying } from '../../client/deadlines.ts'
+import { isRetriable } from '../../client/deadlines.ts'
+import { ConnectionError } from '../../client/errors/connection-error.ts'
+import type { Session } from '../client-session.ts'
 import { CliError, exitCode } from '../failure.ts'
 import { printNote } from '../terminal/output.ts'
-import { type Progress, showProgress } from '../terminal/progress.ts'
-import { commandLine, type TargetFlags } from '../command-line.ts'
+import { type Progress, showProgress, warnOverProgress } from '../terminal/progress.ts'
+import { plural } from '../terminal/table.ts'
+import { commandLine } from '../command-line.ts'
 
 const pollMs = 500
+/** The most partitions or topics that a message names. */
+const namedMax = 3
 
-export interface WaitOptions extends TargetFlags {
+export interface WaitFlags {
+  readonly wait?: boolean
+  /** How long a command waits at most if --wait is given. */
   readonly waitTimeout: string
-  /** The time within which a broker must respond to each poll. */
-  readonly timeoutMs: number
+}
+
+/** What a view of the cluster leaves to wait for. */
+interface Remainder {
+  /** The number of partitions that have yet to arrive. */
+  readonly count: number
+  /** What else the command waits for once they have. */
+  readonly obstacle?: string | undefined
 }
 
 /**
@@ -27,45 +46,110 @@ export function reportCoverage ({ hiddenPartitions }: Coverage, hasWaited = fals
   printNote(`warning: ${hiddenText('the plan', hiddenPartitions)}`)
 }
 
-/**
- * Waits until `left`, which counts the partitions that are still moving, returns 0. Failed polls are retried, so
- * brokers may restart in the meantime.
- *
- * @param total  the value of `left` before any work is done, or 0 to use its first result
- * @throws CliError  the wait timed out; the cluster continues the work
- */
-export async function waitUntilNone (
-  left: () => Promise<number>,
-  { waitTimeout, timeoutMs, targetFlags }: WaitOptions,
-  total = 0
-): Promise<void> {
-  const waitMs = parseDuration(waitTimeout)
-  if (waitMs === undefined) {
+export class Wait {
+  readonly reader: PlacementReader
+  readonly #session: Session
+  readonly #timeout: string
+  readonly #timeoutMs: number
+
+  /** @throws CliError  --wait-timeout is invalid, so create this before the command changes anything */
+  constructor (session: Session, { wait, waitTimeout }: WaitFlags, status: ClusterStatus) {
+    const timeoutMs = wait === true ? parseDuration(waitTimeout) : 0
+    if (timeoutMs === undefined) {
+      throw new CliError(
+        `--wait-timeout: ${JSON.stringify(waitTimeout)} is not allowed; allowed: a duration such as 30s, 10m or 1h`,
+        exitCode.usage
+      )
+    }
+    this.reader = new PlacementReader(session.cluster, status)
+    this.#session = session
+    this.#timeout = waitTimeout
+    this.#timeoutMs = timeoutMs
+  }
+
+  /**
+   * Waits until none of these moves is waiting or running.
+   * @param awaitsPlan  whether to wait for all other moves of the controller's plan too
+   * @returns the number that have arrived; the topics of the others were deleted
+   * @throws CliError  a partition is not where it should be
+   */
+  async forMoves (goals: readonly Goal[], awaitsPlan = false): Promise<number> {
+    const byOutcome = (view: PlacementView) => Object.groupBy(goals, goal => outcomeOf(goal, view))
+    const view = await this.#poll(goals.length === 1 ? [goals[0]!.topic] : null, goals.length, view => ({
+      count: Math.max(byOutcome(view).open?.length ?? 0, awaitsPlan ? view.plannedCount : 0)
+    }))
+    const { arrived = [], missed = [], deleted = [] } = byOutcome(view)
+    const topics = [...new Set(deleted.map(({ topic }) => topic))]
+    for (const topic of topics) {
+      // A topic also vanishes from the view if the client loses its right to it. The lookup by name is then denied.
+      await this.#session.cluster.existingTopics([topic])
+      printNote(`note: topic ${topic} was deleted meanwhile`)
+    }
+    if (missed.length === 0) return arrived.length
+    const places = missed.slice(0, namedMax).map(goal => {
+      const { target, isMoving } = view.partitions.get(keyOf(goal))!
+      return `${keyOf(goal)} ${isMoving ? 'goes to' : 'is on'} ${target.join(' ')} instead of ${goal.to.join(' ')}`
+    })
     throw new CliError(
-      `--wait-timeout: ${JSON.stringify(waitTimeout)} is not allowed; allowed: a duration such as 30s, 10m or 1h`,
-      exitCode.usage
+      `${missed.length} of ${plural(goals.length, 'partition')} did not arrive, because a move was cancelled, or ` +
+        `replaced by another move or a drain: ${places.join(', ')}${missed.length > namedMax ? ', …' : ''}`,
+      exitCode.rejected
     )
   }
-  const deadlineMs = systemClock.monotonicMs() + waitMs
-  let bar: Progress | undefined
-  try {
-    for (;;) {
-      const count = await retrying(timeoutMs, left, () => true)
-      total = Math.max(total, count)
-      bar ??= await showProgress('{bar} {value}/{total} partitions', total)
-      bar?.update(total - count)
-      if (count === 0) return
-      if (systemClock.monotonicMs() > deadlineMs) {
-        throw new CliError(
-          `${count} of ${total} are still moving after ${waitTimeout}; the cluster continues to move them; see ${
-            commandLine('cluster status', { targetFlags })
-          }`,
-          exitCode.timedOut
-        )
+
+  /**
+   * Waits until a draining broker may be stopped.
+   * @returns whether the broker is still in the cluster
+   * @throws CliError  the drain was undone
+   */
+  async forDrain (id: number, label: string): Promise<boolean> {
+    const view = await this.#poll(null, 0, view => {
+      const outcome = drainOutcome(id, view)
+      if (outcome.kind === 'undone') {
+        throw new CliError(`the drain of broker ${label} was undone, and it takes partitions again`, exitCode.rejected)
       }
-      await setTimeout(pollMs)
+      if (outcome.kind !== 'draining') return { count: 0 }
+      const obstacle = `broker ${label} is empty, but the voters of the metadata have no majority without it`
+      return { count: outcome.replicasLeft, obstacle: outcome.isVoteNeeded ? obstacle : undefined }
+    })
+    return drainOutcome(id, view).kind !== 'removed'
+  }
+
+  /**
+   * Returns the first view that leaves nothing to wait for. It outlasts restarts and a change of the controller.
+   * @throws CliError  the wait timed out; the cluster continues the work
+   */
+  async #poll (
+    topics: readonly string[] | null,
+    total: number,
+    remainderOf: (view: PlacementView) => Remainder
+  ): Promise<PlacementView> {
+    const deadlineMs = systemClock.monotonicMs() + this.#timeoutMs
+    const isLate = (): boolean => systemClock.monotonicMs() > deadlineMs
+    let bar: Progress | undefined
+    let hasWarned = false
+    try {
+      for (;; await setTimeout(pollMs)) {
+        const view = await this.reader.read(topics).catch((error: Error) => {
+          const isUnreachable = error instanceof ConnectionError && error.code !== 'TIMEOUT'
+          if (!isRetriable(error) || isUnreachable || isLate()) throw error
+          if (!hasWarned) warnOverProgress(`the progress is unknown (${error.message}); still waiting`)
+          hasWarned = true
+        })
+        if (view === undefined) continue
+        const { count, obstacle } = remainderOf(view)
+        total = Math.max(total, count)
+        bar ??= await showProgress('{bar} {value}/{total} partitions', total)
+        bar?.update(total - count)
+        if (count === 0 && obstacle === undefined) return view
+        if (!isLate()) continue
+        const state = count === 0
+          ? `${obstacle} after ${this.#timeout}`
+          : `${count} of ${total} are still moving after ${this.#timeout}; the cluster continues to move them`
+        throw new CliError(`${state}; see ${commandLine('cluster status', this.#session.config)}`, exitCode.timedOut)
+      }
+    } finally {
+      bar?.stop()
     }
-  } finally {
-    bar?.stop()
   }
 }

@@ -18,6 +18,7 @@ import { whoAmI } from '../../protocol/apis/who-am-i.ts'
 import { BrokerError, check } from '../errors/broker-error.ts'
 import { ConnectionError } from '../errors/connection-error.ts'
 import type { Cluster } from '../cluster/cluster.ts'
+import type { Connection } from '../cluster/connection.ts'
 import { retrying } from '../deadlines.ts'
 
 export type ClusterStatus = ResponseToRead<typeof clusterStatus>
@@ -46,18 +47,31 @@ export interface Placed {
   readonly inSync: readonly number[]
 }
 
-interface InTopic {
+export interface InTopic {
   readonly topic: string
   readonly partition: number
 }
+
+/** Where a partition is going. */
+export interface Course extends InTopic {
+  /** The replicas once the running move has ended, or the present ones if none runs. */
+  readonly target: readonly number[]
+  /** The replicas that the controller's plan has for the partition, whether or not that move has started. */
+  readonly planned: readonly number[] | undefined
+}
+
+export const keyOf = ({ topic, partition }: InTopic): string => `${topic}/${partition}`
 
 /** The maximum number of reassignments in one request. The controller commits those of one request together. */
 export const movesAtOnce = 1000
 
 export class ClusterAdmin {
   readonly #cluster: Cluster
+  readonly #connection: Connection | undefined
 
-  constructor (cluster: Cluster) {
+  /** @param connection  sends each request once on this connection, instead of to any broker with retries */
+  constructor (cluster: Cluster, connection?: Connection) {
+    this.#connection = connection
     this.#cluster = cluster
   }
 
@@ -132,6 +146,22 @@ export class ClusterAdmin {
     }
   }
 
+  /** Gives a partition these replicas, and ends any other move of it, including one that is only planned. */
+  async place (
+    { topic, partition, target, planned }: Course,
+    replicas: readonly number[],
+    resizes = true
+  ): Promise<void> {
+    if (planned === undefined && target.join() === replicas.join()) return
+    await this.reassign([{ topic, partition, replicas }], resizes)
+  }
+
+  /** Elects a replica. It is first made the preferred leader, or automatic balancing would undo the change. */
+  async transferLeader (now: Course, brokerId: number): Promise<void> {
+    await this.place(now, [...new Set([brokerId, ...now.target])], false)
+    await this.electPreferred(now)
+  }
+
   /**
    * Resolves when the partition's preferred replica is its leader.
    * @throws BrokerError  if that replica cannot lead now
@@ -160,8 +190,12 @@ export class ClusterAdmin {
     return await this.#request(rebalance, 0, request, onlyReads ? 'Describe' : 'Alter')
   }
 
+  /** Removes a broker that the caller has seen in the status. */
   async unregister (brokerId: number): Promise<void> {
-    await this.#request(unregisterBroker, 0, { brokerId })
+    await this.#request(unregisterBroker, 0, { brokerId }).catch((error: unknown) => {
+      // A retry finds the broker gone if the previous controller removed it and could no longer respond.
+      if (!(error instanceof BrokerError) || error.code !== 'BROKER_ID_NOT_REGISTERED') throw error
+    })
   }
 
   /**
@@ -212,8 +246,10 @@ export class ClusterAdmin {
       error instanceof ConnectionError
         ? isRead && error.code === 'TIMEOUT'
         : error instanceof BrokerError && error.code === 'NOT_CONTROLLER'
-    return await retrying(this.#cluster.timeoutMs, async inTime => {
-      const sent = this.#cluster.any().then(connection => connection.request(api, version, request))
+    return await retrying(this.#connection === undefined ? this.#cluster.timeoutMs : 0, async inTime => {
+      const sent = Promise.resolve(this.#connection ?? this.#cluster.any()).then(to =>
+        to.request(api, version, request)
+      )
       const response = await (isRead ? inTime(sent) : sent) as ResponseToRead<A> & {
         errorCode: number
         errorMessage?: string | null

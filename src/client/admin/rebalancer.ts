@@ -4,6 +4,8 @@
  */
 import { rebalanceLevel } from '../../base/versions.ts'
 import { ErrorCode } from '../../domain/error-code.ts'
+import { internalReplicas } from '../../domain/internal-topics.ts'
+import { brokersToKeep, shrunk } from '../../domain/placement/drain.ts'
 import type { PlanBroker, PlanInput } from '../../domain/placement/layout.ts'
 import { placeEvenly, placeMissing, placeOn, type Plan } from '../../domain/placement/planner.ts'
 import { placementRisks, type PlacementRisks } from '../../domain/placement/risks.ts'
@@ -12,7 +14,14 @@ import { optionsProblem, requireObject, type Size, sizeBytes } from '../argument
 import type { Cluster } from '../cluster/cluster.ts'
 import { BrokerError } from '../errors/broker-error.ts'
 import { invalidArgument } from '../errors/error.ts'
-import { type BrokerStatus, ClusterAdmin, type ClusterStatus, movesAtOnce, type Placed } from './cluster-admin.ts'
+import {
+  type BrokerStatus,
+  ClusterAdmin,
+  type ClusterStatus,
+  keyOf,
+  movesAtOnce,
+  type Placed
+} from './cluster-admin.ts'
 
 /** The options of `admin.rebalance`. */
 export interface RebalanceOptions {
@@ -76,7 +85,6 @@ export const hiddenText = (subject: string, count: number): string =>
   'it needs Describe on the topic *'
 
 const idle = { total: 0, left: 0, bytesPerSecond: 0, surplusVoters: 0, moves: [] }
-const keyOf = ({ topic, partition }: Pick<Placed, 'topic' | 'partition'>): string => `${topic}/${partition}`
 const stateOf = ({ draining, fenced, leaving, unfit }: BrokerStatus): PlanBroker['state'] =>
   draining ? 'draining' : fenced || leaving || unfit === 'disk' ? 'absent' : 'live'
 
@@ -131,7 +139,7 @@ export class Rebalancer {
       )
     }
     const { placed, surplusVoters } = await this.#afterRunningPlan()
-    const moves = await this.#moves(placeEvenly, placed, stateOf, replicas)
+    const moves = this.#withoutGrowing(await this.#moves(placeEvenly, placed, stateOf, replicas), placed, stateOf)
     return {
       moves,
       bytes: moves.reduce((sum, { bytes }) => sum + bytes, 0),
@@ -143,15 +151,19 @@ export class Rebalancer {
 
   async planAddition (id: number): Promise<PartitionMove[]> {
     const { placed } = await this.#afterRunningPlan()
-    return await this.#moves(input => placeOn(id, input), placed, one => one.nodeId === id ? 'live' : stateOf(one))
+    const state: typeof stateOf = one => one.nodeId === id ? 'live' : stateOf(one)
+    return this.#withoutGrowing(await this.#moves(input => placeOn(id, input), placed, state), placed, state)
   }
 
-  /** @throws BrokerError  INVALID_REPLICA_ASSIGNMENT if all other brokers have a replica of some partition already */
+  /** @throws BrokerError  INVALID_REPLICA_ASSIGNMENT if a partition can neither go to another broker nor shrink */
   async planDrain (id: number): Promise<PartitionMove[]> {
     const placed = await this.#placed()
-    const others = this.#status.brokers.filter(broker => broker.nodeId !== id && stateOf(broker) === 'live')
-    const stuck = placed.find(({ replicas }) =>
-      replicas.includes(id) && others.every(({ nodeId }) => replicas.includes(nodeId))
+    const { brokers } = this.#status
+    const others = brokers.filter(broker => broker.nodeId !== id && stateOf(broker) === 'live')
+    const held = placed.filter(({ replicas }) => replicas.includes(id))
+    const stuck = held.find(({ replicas, internal }) =>
+      brokersToKeep(replicas.length, internal) > others.length &&
+      others.every(({ nodeId }) => replicas.includes(nodeId))
     )
     if (stuck !== undefined) {
       throw new BrokerError(
@@ -161,7 +173,14 @@ export class Rebalancer {
       )
     }
     const moves = await this.#moves(placeMissing, placed, one => one.nodeId === id ? 'draining' : stateOf(one))
-    return moves.filter(({ from }) => from.includes(id))
+    const byKey = new Map(moves.map(move => [keyOf(move), move]))
+    const isDraining = (one: number): boolean =>
+      one === id || brokers.some(({ nodeId, draining }) => nodeId === one && draining)
+    return held.flatMap(({ topic, partition, internal, replicas: from }) => {
+      const move = byKey.get(keyOf({ topic, partition })) ?? { topic, partition, from, to: from, bytes: 0 }
+      const to = shrunk(move.to, internal, isDraining)
+      return to === from ? [] : [{ ...move, to }]
+    })
   }
 
   /** @throws BrokerError  UNSUPPORTED_VERSION until all brokers are upgraded */
@@ -188,12 +207,6 @@ export class Rebalancer {
     return (await this.#ask({ cancels: true })).left
   }
 
-  /** Counts those of these moves that are waiting or running. */
-  async countOpen (moves: ReadonlyArray<Pick<Placed, 'topic' | 'partition'>>): Promise<number> {
-    const open = new Set([...(await this.#ask({ listsMoves: true })).moves, ...await this.#admin.moving()].map(keyOf))
-    return moves.filter(move => open.has(keyOf(move))).length
-  }
-
   async #ask (request: Parameters<ClusterAdmin['rebalance']>[0]) {
     return this.#isPaced ? await this.#admin.rebalance(request) : idle
   }
@@ -208,6 +221,13 @@ export class Rebalancer {
     const targets = new Map(moves.map(move => [keyOf(move), move.replicas]))
     const placed = (await this.#placed()).map(one => ({ ...one, replicas: targets.get(keyOf(one)) ?? one.replicas }))
     return { placed, surplusVoters }
+  }
+
+  /** Leaves out the internal partitions that the controller is about to give more replicas, and would not move. */
+  #withoutGrowing (moves: PartitionMove[], placed: readonly Placed[], state: typeof stateOf): PartitionMove[] {
+    if (this.#status.brokers.filter(broker => state(broker) === 'live').length < internalReplicas) return moves
+    const growing = new Set(placed.filter(one => one.internal && one.replicas.length < internalReplicas).map(keyOf))
+    return moves.filter(move => !growing.has(keyOf(move)))
   }
 
   async #moves (

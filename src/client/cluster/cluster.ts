@@ -380,8 +380,7 @@ export class Cluster {
    * @param connection  selects the broker whose metadata is used; any broker by default
    */
   async existingTopics (names: readonly string[], connection?: Connection): Promise<TopicInfo[]> {
-    return (await this.#metadata(names, false, connection)).filter(({ errorCode }) => !absent.has(errorCode))
-      .map(topic => topicInfo(topic, this.username))
+    return topicsOf(await this.#metadata(names, false, connection), this.username)
   }
 
   /** Returns a topic once all its partitions have leaders. It waits until the timeout for a newly created topic. */
@@ -601,6 +600,10 @@ const canShare = (name: string): boolean => /^[\w.-]{1,249}$/.test(name)
 
 /** The error codes for a topic that does not exist or whose name is invalid. */
 const absent = new Set<number>([ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, ErrorCode.INVALID_TOPIC_EXCEPTION])
+
+/** Returns those topics of a response that exist. */
+export const topicsOf = (topics: Metadata['topics'], user: string | undefined): TopicInfo[] =>
+  topics.filter(({ errorCode }) => !absent.has(errorCode)).map(topic => topicInfo(topic, user))
 
 function topicInfo (topic: Metadata['topics'][number], user: string | undefined): TopicInfo {
   checkTopic(topic.name ?? dashed(topic.topicId), topic.errorCode, null, 'Read, Write or Describe', user)

@@ -1,6 +1,6 @@
 /**
- * Moves a broker's replicas to other brokers and stops placing new ones on it. A false `drain` undoes the drain. A
- * client can repeat the request to poll how many replicas are left.
+ * Moves a broker's replicas to other brokers and stops placing new ones on it. A false `drain` undoes the drain. The
+ * response counts the replicas that are left. A client must not poll with it, because that would defeat an undo.
  */
 import { defineApi } from '../api.ts'
 import { bool, int16, int32, string } from '../schema.ts'

@@ -3,7 +3,15 @@ import t, { type Test } from 'tap'
 import type { Message } from '../../../src/base/effect.ts'
 import { ErrorCode } from '../../../src/domain/error-code.ts'
 import { featureRange } from '../../../src/base/versions.ts'
-import { type AnyMessage, brokerImage, clusterImage, NetworkKit, partitionImage, topic } from '../../net/network-kit.ts'
+import {
+  type AnyMessage,
+  brokerImage,
+  clusterImage,
+  NetworkKit,
+  partitionImage,
+  topic,
+  topicId
+} from '../../net/network-kit.ts'
 import { type Output, runHere } from '../in-process.ts'
 import { ringmq } from '../kit.ts'
 
@@ -58,19 +66,20 @@ interface Played {
   readonly address: string
 }
 
-/** @param polls  how often a move is seen on its way */
+/** @param polls  how often a move is seen on its way; a drain empties its broker at once unless this is Infinity */
 async function play (
   t: Test,
-  { polls = 0, elections = fine, raising = fine, left = [0], names = {} }: {
+  { polls = 0, elections = fine, raising = fine, names = {} }: {
     raising?: typeof fine | { errorCode: number, errorMessage: string }
     polls?: number
     elections?: { errorCode: number, errorMessage: string | null }
-    left?: number[]
     names?: Record<number, string>
   } = {}
 ): Promise<Played> {
   const requested: AnyMessage[] = []
   let moving: AnyMessage['partitions'] = []
+  let present = images
+  const drained = new Set<number>()
   const kit = await NetworkKit.open(t, {
     images,
     cluster: clusterImage(brokers),
@@ -78,12 +87,23 @@ async function play (
       const respond = (fields: object): void =>
         out.tell(message.replyTo, { correlation: message.correlation, ...fields } as unknown as Message)
       const { replyTo, correlation, ...request } = message
+      const place = (replicasOf: (before: readonly number[], partition: number) => readonly number[]): void => {
+        present = present.map((image, index) =>
+          partitionImage({ ...image, replicas: replicasOf(image.replicas, index) })
+        )
+        const topics = [{ name: topic, id: topicId, config: {}, partitions: present }]
+        out.tell(replyTo, { kind: 'metadata-changed', topics, deleted: [], cluster: null } as Message)
+      }
       if (!['describe-quorum', 'list-reassignments'].includes(message.kind)) requested.push(request)
       switch (message.kind) {
         case 'describe-quorum':
           respond({
             ...status,
-            brokers: status.brokers.map(broker => ({ ...broker, name: names[broker.nodeId] ?? broker.name }))
+            brokers: status.brokers.map(broker => ({
+              ...broker,
+              name: names[broker.nodeId] ?? broker.name,
+              ...drained.has(broker.nodeId) && { draining: true, replicas: 0 }
+            }))
           })
           break
         case 'list-reassignments':
@@ -97,6 +117,9 @@ async function play (
             results: message.partitions.map(({ topic, partition }: AnyMessage) => ({ topic, partition, ...fine }))
           })
           if (polls > 0) {
+            place((before, index) =>
+              message.partitions.find(({ partition }: AnyMessage) => partition === index)?.replicas ?? before
+            )
             moving = message.partitions.map(({ topic, partition, replicas }: AnyMessage) => ({
               topic,
               partition,
@@ -114,7 +137,9 @@ async function play (
           })
           break
         case 'drain-broker':
-          respond({ kind: 'broker-drained', ...fine, partitionsLeft: left.length > 1 ? left.shift() : left[0] })
+          if (message.drain) drained.add(message.nodeId)
+          if (message.drain && polls !== Infinity) place(before => before.filter(id => id !== message.nodeId))
+          respond({ kind: 'broker-drained', ...fine, partitionsLeft: 4 })
           break
         case 'finalize-feature':
           respond({ kind: 'feature-answered', ...raising, level: message.level })
@@ -218,7 +243,7 @@ t.test('add: a broker gets its share, in as few moves as that takes', async t =>
 })
 
 t.test('drain: the controller empties a broker; the plan shows where things could go', async t => {
-  const { run, requested } = await play(t, { left: [4, 4, 2, 0] })
+  const { run, requested } = await play(t)
   const planned = await run('drain', '3', '--dry-run', '--json')
   const { moves } = JSON.parse(planned.stdout)
   t.equal(moves.length, 4)
@@ -234,10 +259,8 @@ t.test('drain: the controller empties a broker; the plan shows where things coul
     (await run('drain', '3', '--wait')).stdout,
     /broker 3 \(broker-3\) is empty: it can be stopped, and then removed with: npm run -s ringmq -- cluster remove 3 --broker \S+\n$/
   )
-  t.strictSame(
-    new Set(requested.map(message => JSON.stringify(message))),
-    new Set([JSON.stringify({ kind: 'drain-broker', nodeId: 3, drain: true })])
-  )
+  t.match(await run('drain', '3', '--undo', '--dry-run'), { code: 0, stdout: /would take partitions again/ })
+  t.strictSame(requested, Array(2).fill({ kind: 'drain-broker', nodeId: 3, drain: true }), 'the polls change nothing')
   t.match(await run('drain', '3', '--undo'), { code: 0, stdout: 'broker 3 (broker-3) takes partitions again\n' })
   t.strictSame(requested.at(-1), { kind: 'drain-broker', nodeId: 3, drain: false })
   t.match(await run('remove', '3'), {
@@ -275,7 +298,7 @@ t.test('a word that is the number of one broker and the name of another chooses 
 })
 
 t.test('a wait ends, the move does not', async t => {
-  const { run } = await play(t, { left: [4] })
+  const { run } = await play(t, { polls: Infinity })
   t.match(await run('drain', '3', '--wait', '--wait-timeout', '1s'), {
     code: 6,
     stderr:
@@ -298,7 +321,9 @@ t.test('move', async t => {
     partitions: [{ topic, partition: 0, replicas: [4, 2] }],
     allowReplicationFactorChange: true
   }])
-  t.match(await run('move', topic, '0', '--to', '1,2'), { code: 0, stdout: 't/0 is on 1 2 already\n' })
+  t.match(await run('move', topic, '0', '--to', '4,2'), { code: 0, stdout: 't/0 is on 4 2 already\n' })
+  t.match(await run('move', topic, '0', '--cancel', '--dry-run'), { code: 0, stdout: /would be cancelled/ })
+  t.match(await run('move', topic, '0', '--to', '1,2', '--wait', '--wait-timeout', 'soon'), { code: 2 })
   t.equal(requested.length, 1)
   t.match(await run('move', topic, '0', '--cancel'), { code: 0 })
   t.match(requested[1], { partitions: [{ topic, partition: 0, replicas: null }] })

@@ -5,6 +5,7 @@
  */
 import type { MemberId, NodeId, PartitionIndex } from '../../../base/ids.ts'
 import { isClosed, isInternal } from '../../../domain/internal-topics.ts'
+import { brokersToKeep, shrunk } from '../../../domain/placement/drain.ts'
 import { placeMissing } from '../../../domain/placement/planner.ts'
 import { allPlanBrokers, type Candidate, currentFolders } from './candidates.ts'
 import type { Members, PartitionReassigned } from '../metadata/record.ts'
@@ -78,17 +79,14 @@ export function completions (chosen: readonly Chosen[], context: MoverContext, w
   return [...byTopic.values()].flat().flatMap(({ topic, partition }, index) => {
     const assignment = topic.partitions[partition]!
     // A replica moves from a lost data folder to its broker's new one only once that is live.
-    let target = Array.from(
+    const replaced = Array.from(
       new Set(planned[index] as Members),
       member =>
         candidates.some(candidate => candidate.member === member)
           ? member
           : targetOf(assignment).find(old => state.nodeOf(old) === state.nodeOf(member))!
     )
-    // No user chose the replication factor of an internal topic, so it shrinks rather than block a drain.
-    for (const member of isInternal(topic) ? target : []) {
-      if (target.length > 1 && isDraining(member, state)) target = target.filter(other => other !== member)
-    }
+    const target = shrunk(replaced, isInternal(topic), member => isDraining(member, state))
     return moveTo({ id: topic.id, partition: partition as PartitionIndex }, assignment, target) ?? []
   })
 }
@@ -136,7 +134,7 @@ export function brokersNeeded (nodeId: NodeId, state: MetadataState): number {
   for (const topic of state.topics.values()) {
     for (const assignment of topic.partitions) {
       const target = targetOf(assignment)
-      const needed = isInternal(topic) ? 1 : target.length
+      const needed = brokersToKeep(target.length, isInternal(topic))
       if (needed > most && target.some(member => members.includes(member))) most = needed
     }
   }
@@ -157,7 +155,7 @@ function isDraining (member: MemberId, state: MetadataState): boolean {
 
 /** Whether a leaving replica can be replaced or dropped now. The others must not use up the quota of moves. */
 function canLeave (member: MemberId, all: Members, topic: TopicState, { state, candidates }: MoverContext): boolean {
-  if (isInternal(topic) && all.length > 1 && isDraining(member, state)) return true
+  if (all.length > brokersToKeep(all.length, isInternal(topic)) && isDraining(member, state)) return true
   const node = state.nodeOf(member)!
   return state.brokers.get(node)?.draining === false
     ? candidates.some(({ nodeId }) => nodeId === node)

@@ -1,7 +1,8 @@
 /** The routes for the cluster, its brokers, and the placement of replicas. */
 import { admissionLevel } from '../../../base/versions.ts'
 import { ErrorCode } from '../../../domain/error-code.ts'
-import { type BrokerStatus, ClusterAdmin, type ClusterStatus } from '../../../client/admin/cluster-admin.ts'
+import { type BrokerStatus, ClusterAdmin, type ClusterStatus, keyOf } from '../../../client/admin/cluster-admin.ts'
+import { type PartitionView, PlacementReader } from '../../../client/admin/placement-view.ts'
 import { hiddenText, rebalance, Rebalancer } from '../../../client/admin/rebalancer.ts'
 import { BrokerError, check, isDenial } from '../../../client/errors/broker-error.ts'
 import { clusterStatus } from '../../../protocol/apis/cluster-status.ts'
@@ -122,10 +123,10 @@ export const clusterRoutes = [
   }),
 
   route(schemas.movePartition, async (context, { params, body: { to, dryRun } }) => {
-    const { admin } = await about(context, to)
-    const from = await replicasOf(context, admin, params)
-    const moves = from.join() === to.join() ? [] : [{ ...params, from, to }]
-    if (!dryRun && moves.length > 0) await admin.reassign([{ ...params, replicas: to }], true)
+    const { admin, status } = await about(context, to)
+    const now = await partitionOf(context, status, params)
+    const moves = now.target.join() === to.join() ? [] : [{ ...params, from: now.target, to }]
+    if (!dryRun) await admin.place(now, to)
     return { executed: !dryRun, moves }
   }),
 
@@ -134,17 +135,15 @@ export const clusterRoutes = [
   }),
 
   route(schemas.transferLeader, async (context, { params, body: { broker } }) => {
-    const admin = new ClusterAdmin(context.cluster)
-    const replicas = await replicasOf(context, admin, params)
-    if (!replicas.includes(broker)) {
+    const { admin, status } = await about(context, [])
+    const now = await partitionOf(context, status, params)
+    if (!now.target.includes(broker)) {
       const detail = `broker ${broker} has no replica of this partition, which is on ${
-        replicas.join(', ')
+        now.target.join(', ')
       }; move it first`
       throw conflict('INVALID_REPLICA_ASSIGNMENT', detail)
     }
-    // Make the broker the preferred replica first, or leader balancing would move the leadership back.
-    if (replicas[0] !== broker) await admin.reassign([{ ...params, replicas: [...new Set([broker, ...replicas])] }])
-    await admin.electPreferred(params)
+    await admin.transferLeader(now, broker)
   })
 ]
 
@@ -260,16 +259,15 @@ async function about (
   return { admin, status }
 }
 
-/** Returns the replicas of a partition, or its target replicas if it is being reassigned. */
-async function replicasOf (
+async function partitionOf (
   context: RouteContext,
-  admin: ClusterAdmin,
-  { topic, partition }: { readonly topic: string, readonly partition: number }
-): Promise<readonly number[]> {
-  const info = await topicOf(context, topic)
-  requirePartitions(info, [partition])
-  const moving = (await admin.moving()).find(move => move.topic === topic && move.partition === partition)
-  return moving?.target ?? info.partitions[partition]!.replicas
+  status: ClusterStatus,
+  place: { readonly topic: string, readonly partition: number }
+): Promise<PartitionView> {
+  requirePartitions(await topicOf(context, place.topic), [place.partition])
+  const now = (await new PlacementReader(context.cluster, status).read([place.topic])).partitions.get(keyOf(place))
+  if (now === undefined) throw notFound(`topic ${place.topic} has been deleted`, 'UNKNOWN_TOPIC_OR_PARTITION')
+  return now
 }
 
 /** Reports a plan that the cluster's present state rules out as a conflict, because the request itself is valid. */
