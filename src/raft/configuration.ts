@@ -47,7 +47,7 @@ export function hasQuorum (configuration: Configuration, agrees: (member: Member
   return majority(configuration.voters, agrees) && (!isJoint(configuration) || majority(configuration.outgoing, agrees))
 }
 
-function majority (members: readonly MemberId[], agrees: (member: MemberId) => boolean): boolean {
+export function majority (members: readonly MemberId[], agrees: (member: MemberId) => boolean): boolean {
   let count = 0
   for (const member of members) if (agrees(member)) count++
   return count > members.length >> 1

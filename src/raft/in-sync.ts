@@ -1,9 +1,15 @@
 /**
- * Decides whether a follower is in sync, which means that it has the data. Metadata, the choice of leaders, throttles,
- * `min.insync.replicas` and the readiness probe all go by this. Elections and commits do not.
+ * Defines the state of a replica. Elections and commits do not depend on it.
+ *
+ * | a follower is | if | which decides |
+ * |---|---|---|
+ * | caught up | it trails the leader by no more than its link and disk explain; see {@link Lag} | the rest |
+ * | able to append | it does not ignore appends, as it does on a full disk | the rest |
+ * | in sync | it is live, able to append, and was caught up lately | metadata, throttles, readiness |
+ * | dependable | it is in sync, and its broker is fit | changes of membership, follower reads |
  *
  * ```
- *              holds all earlier terms         down, lost entries, lagged too long
+ *              holds all earlier terms     down, lost entries, cannot append, lagged too long
  *   inherited ------------------------> in --------------------------------------> out
  *       |                                ^                                         | ^
  *       |                                +-- holds what was committed at its ------+ |
@@ -12,6 +18,7 @@
  * ```
  */
 import type { MemberId, Offset } from '../base/ids.ts'
+import { Lag } from './lag.ts'
 
 /** What a member knows about its group's in-sync set, in any role. */
 export class InSyncSet {
@@ -31,22 +38,42 @@ export class InSyncSet {
   }
 }
 
-/** The parts of the leading member that a follower's standing depends on. */
-interface Leading {
+/** The parts of a member that a replica's state depends on. */
+interface Judging {
+  readonly self: MemberId
   readonly inSync: InSyncSet
   readonly highWatermark: Offset
-  readonly log: { readonly endOffset: Offset }
+  readonly log: { readonly endOffset: Offset, readonly writable: boolean }
+  readonly port: { readonly isUnfit?: ((member: MemberId) => boolean) | undefined }
   readonly timing: { readonly heartbeatTicks: number, readonly electionTicks: number }
   isDown(member: MemberId): boolean
 }
 
+/** How far the leader has replicated its log to a follower; see {@link Progress}. */
+interface Position {
+  readonly member: MemberId
+  readonly state: 'probe' | 'replicate' | 'reset'
+  readonly match: Offset
+  readonly next: Offset
+}
+
+/** Whether a follower is dependable, as far as it knows itself. It may have heard of no in-sync set yet. */
+export function isDependable ({ self, inSync: { announced }, log, port }: Judging): boolean {
+  return log.writable && (announced.length === 0 || announced.includes(self)) && port.isUnfit?.(self) !== true
+}
+
 /** Commits can no longer count on a follower that has been behind for this many election timeouts. */
 const stalledTimeouts = 4
+/** A follower cannot append if it has ignored this many probes, and stored nothing meanwhile. One may be lost. */
+const ignoredProbesMax = 3
 
 /** Where one follower stands with the leader of one term. */
 export class Standing {
-  readonly #raft: Leading
-  readonly #member: MemberId
+  /** The ticks by which the follower trailed when it was last caught up, and all ticks since. */
+  behindTicks = 0
+  readonly #lag: Lag
+  readonly #raft: Judging
+  readonly #position: Position
   #state: 'inherited' | 'in' | 'out'
   /** The leader's log end when it began to track the follower. Earlier leaders committed nothing beyond it. */
   readonly #firstEnd: Offset
@@ -54,10 +81,13 @@ export class Standing {
   #joinsAt: number | undefined
   #inheritedTicks: number
   #isStalled = false
+  #ignoredProbes = 0
 
-  constructor (raft: Leading, member: MemberId) {
+  constructor (raft: Judging, position: Position) {
+    const { member } = position
     this.#raft = raft
-    this.#member = member
+    this.#position = position
+    this.#lag = new Lag(raft.log.endOffset, raft.timing.heartbeatTicks)
     this.#firstEnd = raft.log.endOffset
     this.#inheritedTicks = raft.timing.electionTicks
     if (raft.isDown(member)) this.#state = 'out'
@@ -65,8 +95,18 @@ export class Standing {
     else this.#state = raft.inSync.announced.includes(member) ? 'inherited' : 'out'
   }
 
+  get isCaughtUp (): boolean {
+    const { state, match } = this.#position
+    // A follower that trails by more would leave the in-sync set between two acknowledgements.
+    return state === 'replicate' && 2 * this.#lag.ticksAt(match) < this.#raft.inSync.lagTicksMax
+  }
+
   get isInSync (): boolean {
     return this.#state !== 'out'
+  }
+
+  get isDependable (): boolean {
+    return this.isInSync && this.#raft.port.isUnfit?.(this.#position.member) !== true
   }
 
   /** Whether commits can count on the follower. One whose disk has stalled stays in sync for much longer. */
@@ -79,9 +119,10 @@ export class Standing {
    * because it may have lost what it acknowledged before it went away.
    */
   holds (end: Offset, isCaughtUp: boolean): void {
+    if (isCaughtUp) this.#caughtUp()
     if (this.#state === 'inherited' && end >= this.#firstEnd) this.#state = 'in'
     // The response of a member that is reported down may come from a process that has ended since.
-    if (this.#state !== 'out' || this.#raft.isDown(this.#member)) return
+    if (this.#state !== 'out' || this.#raft.isDown(this.#position.member)) return
     this.#joinsAt ??= Math.max(this.#raft.highWatermark, this.#firstEnd)
     if (end < this.#joinsAt || !isCaughtUp) return
     this.#state = 'in'
@@ -97,8 +138,32 @@ export class Standing {
     this.#inheritedTicks = Math.min(this.#inheritedTicks, 2 * this.#raft.timing.heartbeatTicks)
   }
 
-  passed (ticks: number, behindTicks: number): void {
-    const { inSync, timing } = this.#raft
+  /** Takes note that the follower has acknowledged more of the log. */
+  advanced (): void {
+    this.#ignoredProbes = 0
+    this.#lag.acknowledged(this.#position.match, this.#position.next, this.#raft.log.endOffset)
+  }
+
+  /**
+   * Takes note that the follower has answered a heartbeat, but not the probe before it. A follower that cannot append
+   * drops appends in silence, so this tells it from a distant one without a timeout.
+   */
+  ignoredProbe (): void {
+    if (this.#ignoredProbes < ignoredProbesMax) this.#ignoredProbes++
+    if (this.#ignoredProbes === ignoredProbesMax) this.leave()
+  }
+
+  slept (): void {
+    this.#lag.slept()
+  }
+
+  /** Takes note that a heartbeat interval has passed. */
+  passed (ticks: number): void {
+    const { inSync, timing, log } = this.#raft
+    if (this.isCaughtUp) this.#caughtUp()
+    else this.behindTicks += ticks
+    this.#lag.passed(ticks, this.#position.match, log.endOffset)
+    const { behindTicks } = this
     const isStalled = behindTicks >= stalledTimeouts * timing.electionTicks
     if (isStalled !== this.#isStalled) inSync.version++
     this.#isStalled = isStalled
@@ -110,5 +175,13 @@ export class Standing {
     if (this.isInSync) this.#raft.inSync.version++
     this.#state = 'out'
     this.#joinsAt = undefined
+    this.#lag.reset()
+  }
+
+  #caughtUp (): void {
+    this.#ignoredProbes = 0
+    const ticks = this.#lag.ticksAt(this.#position.match)
+    // A follower that sets the pace of the commits is caught up without steady rounds.
+    this.behindTicks = ticks === Infinity ? 0 : ticks
   }
 }

@@ -11,6 +11,9 @@
  * configuration in its log. It commits an entry of its own term before its first step; otherwise two leaders could
  * change the same configuration in different ways.
  *
+ * Joint consensus stops the group if the new voters lack a majority. The leader therefore enters it only while most of
+ * them are dependable and caught up, and turns back if that ends before it has left again.
+ *
  * Each configuration records the version number (*generation*) of its target, and the leader ignores a target with an
  * older one. Otherwise a new leader that has not heard of the newer target could bring back removed members, which have
  * deleted their logs. For the same reason a newer target is logged even if it names the current voters: it may cancel
@@ -19,7 +22,7 @@
  * Source: Ongaro 2014, section 4.3; the raft-dev note on single-server changes of 2015.
  */
 import type { MemberId, Offset } from '../base/ids.ts'
-import { type Configuration, isJoint, noMember } from './configuration.ts'
+import { type Configuration, isJoint, majority, noMember } from './configuration.ts'
 import type { Member } from './member.ts'
 import type { Progress } from './progress.ts'
 
@@ -40,7 +43,6 @@ interface Leadership {
   readonly transferee: MemberId
   readonly hasCommitted: boolean
   readonly progress: ReadonlyMap<MemberId, Progress>
-  isCaughtUp(member: MemberId): boolean
   configured(): void
   replicate(): void
   stepAside(): void
@@ -79,6 +81,7 @@ export class Membership {
     const { configurations, log, port, self } = raft
     const present = configurations.current
     if (present === this.#reached) return
+    if (isJoint(present) && this.#isInVain(present) && this.turnBack()) return
     if (!configurations.isCommitted(raft.highWatermark) || !log.writable || this.#leader.transferee !== noMember) return
     if (!isJoint(present) && !present.voters.includes(self)) return this.#leader.stepAside()
     const next = this.#next(present)
@@ -86,12 +89,42 @@ export class Membership {
     if (next === undefined || !this.#isReady(present, next)) return
     if (this.#leader.hasCommitted) {
       if (!next.voters.includes(self) && port.mayLeave?.() === false) return
-      configurations.append(port.appendConfiguration(next), next)
-      this.#leader.configured()
+      this.#append(next)
     } else if (log.endOffset === this.#leader.termStart) {
       port.appendLeaderChange()
       this.#leader.replicate()
     }
+  }
+
+  /**
+   * Returns from joint consensus to the outgoing voters, even if the joint configuration is not committed.
+   *
+   * That is safe once this leader has committed in its term: no earlier leader's step to the new voters alone can then
+   * survive, and this leader has taken none. Every member that can still be elected needs a majority of the outgoing
+   * voters, whether its log ends before, with or after the joint configuration.
+   * @returns whether the leader has turned back
+   */
+  turnBack (): boolean {
+    const { configurations: { current }, log } = this.#raft
+    const { hasCommitted, transferee } = this.#leader
+    if (!isJoint(current) || !hasCommitted || !log.writable || transferee !== noMember) return false
+    const learners = [...current.voters, ...current.learners].filter(member => !current.outgoing.includes(member))
+    this.#append(from(current, { voters: current.outgoing, outgoing: [], learners }))
+    return true
+  }
+
+  #append (next: Configuration): void {
+    this.#raft.configurations.append(this.#raft.port.appendConfiguration(next), next)
+    this.#leader.configured()
+  }
+
+  /** Whether the new voters have lost their majority, or are no longer wanted while the group waits for them. */
+  #isInVain (joint: Configuration): boolean {
+    const { configurations, highWatermark } = this.#raft
+    const target = this.#target
+    const isObsolete = target !== undefined && !isOlder(target, joint) && !same(target.voters, joint.voters)
+    return (isObsolete && !configurations.isCommitted(highWatermark)) ||
+      !this.#hasMajority(joint, ({ standing }) => standing.isDependable)
   }
 
   /**
@@ -113,16 +146,22 @@ export class Membership {
   }
 
   /**
-   * Whether all new voters in `next` are ready. A new voter must be caught up, or commits could stall. To be able to
-   * vote, it must also have recovered any lost log entries and saved the configuration that added it to the group.
+   * Whether the voters of `next` are ready: each new one, and a majority of all. A voter must be caught up, or commits
+   * could stall. To be able to vote, it must also have recovered any lost log entries and saved the configuration that
+   * added it to the group.
    */
   #isReady (present: Configuration, next: Configuration): boolean {
-    return next.voters.every(member => present.voters.includes(member) || this.#canPromote(member))
+    if (!isJoint(next)) return true
+    const isReady = ({ whole, match, standing }: Progress): boolean =>
+      whole && match > this.#raft.configurations.offset && standing.isCaughtUp
+    return next.voters.every(member =>
+      present.voters.includes(member) || isReady(this.#leader.progress.get(member)!)
+    ) &&
+      this.#hasMajority(next, progress => isReady(progress) && progress.standing.isDependable)
   }
 
-  #canPromote (member: MemberId): boolean {
-    const { whole, match } = this.#leader.progress.get(member)!
-    return whole && match > this.#raft.configurations.offset && this.#leader.isCaughtUp(member)
+  #hasMajority ({ voters }: Configuration, counts: (follower: Progress) => boolean): boolean {
+    return majority(voters, member => member === this.#raft.self || counts(this.#leader.progress.get(member)!))
   }
 }
 

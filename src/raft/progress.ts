@@ -40,8 +40,6 @@ export class Progress {
   heard = false
   /** Whether the follower's broker is reported down, or has restarted and the follower has not responded since. */
   down = false
-  /** The ticks since the follower was last caught up. */
-  behindTicks = 0
   /** Whether the follower has responded in this term, and since it was last reported down. */
   isPresent = false
   /** Whether the follower last reported that it can vote. False while it recovers from a possible data loss. */
@@ -53,19 +51,16 @@ export class Progress {
     this.member = member
     this.next = raft.log.endOffset
     this.inflights = new Inflights(raft.limits, raft.port.links?.windowTo?.(member))
-    this.standing = new Standing(raft, member)
+    this.standing = new Standing(raft, this)
   }
 
-  passed (ticks: number, caughtUp: boolean): void {
-    this.behindTicks = caughtUp ? 0 : this.behindTicks + ticks
-    this.standing.passed(ticks, this.behindTicks)
-  }
-
-  /** Takes note of a response in which the follower says that its log matches up to `endOffset`. */
-  responded (endOffset: Offset, caughtUp: boolean): void {
+  /**
+   * Takes note of a response in which the follower says that its log matches up to `endOffset`.
+   * @param setsPace  whether commits wait for this follower. It then has all committed data, however slow it is.
+   */
+  responded (endOffset: Offset, setsPace = false): void {
     this.isPresent = true
-    if (caughtUp) this.behindTicks = 0
-    this.standing.holds(Math.min(endOffset, this.match) as Offset, caughtUp)
+    this.standing.holds(Math.min(endOffset, this.match) as Offset, setsPace || this.standing.isCaughtUp)
   }
 
   wentDown (): void {

@@ -229,7 +229,10 @@ export const mutants: Readonly<Record<string, Mutant>> = {
     stuck: true
   },
   'who does not know on its disk that it is a member becomes a voter': {
-    changes: change('membership.ts', 'match > this.#raft.configurations.offset', 'match >= 0'),
+    changes: [
+      ...change('membership.ts', 'match > this.#raft.configurations.offset && standing.isCaughtUp', 'match >= 0'),
+      ...change('membership.ts', ' && progress.standing.isDependable', '')
+    ],
     scenario: 'a second voter',
     found: /nobody leads/,
     stuck: true
@@ -295,11 +298,11 @@ export const visibleChanges: Readonly<
     transcript: 'read-index'
   },
   'a leader change in an empty log': {
-    changes: change('leader.ts', 'if (this.termStart > 0 && !this.#raft.isOnlyVoter)', 'if (!this.#raft.isOnlyVoter)'),
+    changes: change('leader.ts', 'this.termStart > 0 && this.#progress.size > 0', 'this.#progress.size > 0'),
     transcript: 'campaign'
   },
   'a leader change by a single voter': {
-    changes: change('leader.ts', 'if (this.termStart > 0 && !this.#raft.isOnlyVoter)', 'if (this.termStart > 0)'),
+    changes: change('leader.ts', 'this.termStart > 0 && this.#progress.size > 0', 'this.termStart > 0'),
     transcript: 'single-voter'
   },
   'a heartbeat tells all that is committed': {

@@ -253,6 +253,18 @@ export const scenarios: Readonly<Record<string, (machine: Machine) => Scenario>>
     return { group, budget: {}, bagMax: 8, changing: true }
   },
 
+  /** The leader turns back from joint consensus, of which only the new voters know. One of them wants to lead. */
+  'turning back from joint consensus': machine => {
+    const group = fiveOfWhich(machine)
+    const leader = group.at(1).raft.leading!
+    leader.setTarget({ voters: [1, 4, 5] as MemberId[], learners: [] })
+    group.settle(message => message.to === 4 || message.to === 5)
+    leader.setTarget({ voters: [1, 2, 3] as MemberId[], learners: [] })
+    group.collect()
+    group.bag = group.bag.filter(message => message.to === 2)
+    return { group, budget: { campaign: 2, propose: 1, crash: 1 }, bagMax: 6, changing: true }
+  },
+
   /** A voter has lost what it had acknowledged; who leads again does not know what it once had committed. */
   'a voter that has forgotten': machine => {
     const group = led([1, 2, 3], { ...clockless, machine })

@@ -27,11 +27,9 @@ export async function finishMoves (t: Test, { sdk }: Clients): Promise<void> {
   // Without `replicas`, only the stored plan can add any.
   await admin.rebalance({ execute: true, throttle: 0 })
   const topics = prefixes.map(prefix => `${prefix}-moving`)
-  // When a partition's only voter has restarted, its new replicas count as caught up only after the next write.
-  for (const topic of topics) await sdk.producer().send({ topic, value: 'next' })
   await until(async () => (await admin.getPlacement()).rebalance.left === 0, 'the rebalance has ended')
   for (const topic of topics) {
     t.equal((await admin.getTopicInfo(topic)).replicas, 3)
-    t.ok((await committed(sdk, topic)).join() === [...values, 'next'].join(), `${topic} is whole`)
+    t.ok((await committed(sdk, topic)).join() === values.join(), `${topic} is whole`)
   }
 }
