@@ -11,6 +11,7 @@ const { text } = await metricsPage(
     version: '',
     isController: true,
     knowsController: true,
+    replicasBehind: 0,
     partitions: { offline: 0, leaderless: 0, underReplicated: 0 },
     topics: new Map(),
     slots: new Map(),

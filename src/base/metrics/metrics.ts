@@ -240,7 +240,7 @@ export const metrics = {
   started: gauge('started', '1 once the broker no longer waits for its partitions to open after its start'),
   openingPartitions: gauge('opening_partitions', 'Partitions that this broker is opening or creating'),
   leaderPartitions: gauge('leader_partitions', 'Partitions that this broker leads'),
-  catchingUpReplicas: gauge('catching_up_replicas', 'Replicas on this broker that have yet to copy what they missed'),
+  catchingUpReplicas: gauge('catching_up_replicas', 'Replicas that keep this broker from being ready'),
   leaderlessReplicas: gauge('leaderless_replicas', 'Replicas on this broker without a known leader'),
   stalledPartitions: gauge(
     'stalled_partitions',

@@ -18,7 +18,7 @@ import { settingsInForce } from '../gateway/claims.ts'
 import type { Gateway } from '../gateway/gateway.ts'
 import { monitorHost, type MonitorResponded } from '../gateway/monitor-queries.ts'
 import { GroupLagReader } from './group-lag.ts'
-import { type Health, healthOf, readinessOf } from './health.ts'
+import { type Health, type Readiness, healthOf, readinessOf } from './health.ts'
 import type { GuardedRequest, Rejection } from './http-guard.ts'
 import type { HttpPages } from './http-server.ts'
 import { type MetricsPage, metricsPage } from './metrics-page.ts'
@@ -69,7 +69,7 @@ export class BrokerPages implements HttpPages {
     })
   }
 
-  readiness (): Health {
+  readiness (): Readiness {
     const { metadata, logins } = this.#gateway
     const catchingUp = this.#options.total(metrics.catchingUpReplicas)
     const readiness = readinessOf({
@@ -116,6 +116,7 @@ export class BrokerPages implements HttpPages {
       knowsController: metadata.cluster.controller !== noNode,
       lastBackupMs: metadata.cluster.lastBackup?.createdMs,
       partitions,
+      replicasBehind: this.readiness().behind,
       topics,
       deadLetterTopics: [...metadata.topics()].filter(topic => holdsDeadLetters(settingsInForce(topic, this.#gateway)))
         .map(({ name }) => name),

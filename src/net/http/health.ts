@@ -36,6 +36,11 @@ export interface Health {
   readonly text: object
 }
 
+export interface Readiness extends Health {
+  /** The number of replicas that keep the broker from being ready. */
+  readonly behind: number
+}
+
 export function healthOf (facts: HealthFacts): Health {
   const { node, metadata, isAlone, quarantinedPartitions, refusingPartitions, leaderlessPartitions } = facts
   const { stalledPartitions, admitsUsers, crashingActors = 0, diskWaitSeconds = 0 } = facts
@@ -64,7 +69,7 @@ export function healthOf (facts: HealthFacts): Health {
  */
 export function readinessOf (
   { node, metadata, admitsUsers, catchingUp = 0, opening = 0, hasStarted = true, wasReady = true }: ReadinessFacts
-): Health {
+): Readiness {
   const { cluster } = metadata
   // Just after a start, the broker knows no leaders, and has no open replica that could call itself behind.
   const unopened = (cluster.brokers.length === 1 ? hasStarted : wasReady) ? 0 : opening
@@ -72,5 +77,9 @@ export function readinessOf (
   const isMember = metadata.hasSeenController && admitsUsers && metadata.broker(cluster.self)?.fenced === false
   const healthy = isMember && behind === 0
   const waiting = isMember ? {} : { waitsFor: 'controller' }
-  return { healthy, text: { status: healthy ? 'ready' : 'catching-up', node, replicasBehind: behind, ...waiting } }
+  return {
+    healthy,
+    behind,
+    text: { status: healthy ? 'ready' : 'catching-up', node, replicasBehind: behind, ...waiting }
+  }
 }

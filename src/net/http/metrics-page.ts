@@ -2,7 +2,7 @@
  * Renders GET /metrics: the counters of all threads as Prometheus text. This is the only module that uses prom-client.
  * It is loaded with the first page, so a broker that is never scraped does not pay for it.
  */
-import { type Metric, type MetricRow, metricList, metricRows } from '../../base/metrics/metrics.ts'
+import { type Metric, type MetricRow, metricList, metricRows, metrics } from '../../base/metrics/metrics.ts'
 import { residentBytes } from '../../base/metrics/resident-memory.ts'
 import { topicMetricList, topicMetrics } from '../../base/metrics/topic-metrics.ts'
 import type { OwnPartitions } from '../gateway/cluster-status.ts'
@@ -24,6 +24,8 @@ export interface BrokerFacts {
   readonly knowsController: boolean
   readonly lastBackupMs?: number | undefined
   readonly partitions: OwnPartitions & { readonly offline: number }
+  /** As /ready counts them. The threads count only the replicas that are behind by their own judgement. */
+  readonly replicasBehind: number
   /** The values of each topic by its name, in the order of {@link topicMetricList}. */
   readonly topics: ReadonlyMap<string, readonly number[]>
   /**
@@ -75,12 +77,9 @@ export async function metricsPage (
   const rows = metricRows(shared)
   for (const metric of metricList) {
     const name = `ringmq_${metric.name}`
-    add(
-      name,
-      metric.kind,
-      metric.help,
-      metric.kind === 'histogram' ? histogramSamples(metric, name, rows) : sumSamples(metric, rows, names)
-    )
+    const samples = metric.kind === 'histogram' ? histogramSamples(metric, name, rows) : sumSamples(metric, rows, names)
+    const isReadiness = metric === metrics.catchingUpReplicas
+    add(name, metric.kind, metric.help, isReadiness ? [{ labels: {}, value: facts.replicasBehind }] : samples)
     if (metric.perThread) {
       add(`ringmq_thread_${metric.name}`, metric.kind, `${metric.help}, by thread`, threadSamples(metric, rows))
     }

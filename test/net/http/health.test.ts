@@ -66,7 +66,7 @@ t.test('a broker is ready when it has caught up with every leader', async t => {
     )
     return readinessOf({ node: 'a', metadata: cache, admitsUsers, catchingUp, opening, wasReady })
   }
-  t.strictSame(readiness({}), { healthy: true, text: { status: 'ready', node: 'a', replicasBehind: 0 } })
+  t.strictSame(readiness({}), { healthy: true, behind: 0, text: { status: 'ready', node: 'a', replicasBehind: 0 } })
   t.match(readiness({ isr: [2, 3] }), { healthy: false, text: { status: 'catching-up', replicasBehind: 1 } })
   t.match(readiness({}, { catchingUp: 1 }), { healthy: false, text: { replicasBehind: 1 } }, 'by its own judgement')
   t.notOk(readiness({ actor: noActor }, { wasReady: false }).healthy, 'it has yet to open the replica')

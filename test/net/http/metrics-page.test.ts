@@ -11,6 +11,7 @@ const facts = {
   slots: new Map(),
   groups: undefined,
   knowsController: true,
+  replicasBehind: 4,
   deadLetterTopics: [],
   sampled: [],
   tubes: undefined
@@ -43,6 +44,7 @@ t.test('the page sums threads and shows them', async t => {
     'ringmq_build_info{version="1.2.3"} 1',
     'ringmq_active_controller 1',
     'ringmq_offline_partitions 6',
+    'ringmq_catching_up_replicas 4',
     'ringmq_leaderless_partitions 4',
     'ringmq_under_replicated_partitions 5',
     'ringmq_topic_appended_records_total{topic="orders"} 1',
