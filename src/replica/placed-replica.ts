@@ -164,6 +164,7 @@ export class PlacedReplica {
         return true
       case 'in-sync-announced':
         this.#replica.inSyncSet.announced = placement.inSync
+        if (!this.#leads) this.follow(out, now)
         return true
       case 'announce-leader':
         if (this.#replica.role === 'leader') this.#announcements.tell(true, out)
@@ -213,7 +214,9 @@ export class PlacedReplica {
     if (leads && (checksInSync || this.#announcements.isDue)) this.#announcements.tell(false, out)
     if (checksInSync) this.#isStuck = leads && this.#replica.isStuck
     const stamp = this.#replica.commitStamp
-    const isRoutine = mayBeRoutine && stamp >= 0 && stamp === this.#commitStamp
+    // No message tells a follower that its broker is unfit, so its ticks must end the fetches that wait.
+    const isRoutine = mayBeRoutine && stamp >= 0 && stamp === this.#commitStamp &&
+      !(checksInSync && !leads && this.#replica.isUnfit)
     this.#commitStamp = stamp
     this.#options.owner.advanced(out, now, isRoutine)
   }

@@ -58,6 +58,7 @@ export interface ClusterOptions {
   readonly quotaOf?: QuotaOf
   readonly isInternal?: boolean
   readonly links?: ThreadLinks
+  readonly isUnfit?: (member: MemberId) => boolean
   readonly amnesia?: (node: { readonly member: number, readonly starts: number }) => 'maybe' | 'surely' | undefined
 }
 
@@ -248,6 +249,7 @@ export class Node<State extends DerivedState = DerivedState> {
         quotaOf: options.quotaOf,
         creditTo,
         links: options.links,
+        isUnfit: member => options.isUnfit?.(member) === true,
         isInternal: options.isInternal === true,
         wasAway: own > 1,
         onBehind: isBehind => {

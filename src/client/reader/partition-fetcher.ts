@@ -479,9 +479,10 @@ export class PartitionFetcher {
     const returns = errorCode === ErrorCode.NONE
       ? followers.isOutdated(source, node, readableEnd)
       : followers.isRedirected(source)
+    const isRedirected = errorCode === ErrorCode.NONE && readReplica >= 0
     if (returns) this.#release(source)
-    else if (readReplica >= 0) this.#moveTo(readReplica, source, true)
-    return returns || readReplica >= 0
+    else if (isRedirected) this.#moveTo(readReplica, source, true)
+    return returns || isRedirected
   }
 
   /**

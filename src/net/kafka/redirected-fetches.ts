@@ -4,24 +4,39 @@
  * then serves the client, which would otherwise bounce between the two for ever.
  */
 const stayMs = 60_000
+/**
+ * A client that returns later is served for this long. Usually its lease has expired, but the follower may also have
+ * sent it back for a fault that the leader has yet to notice.
+ */
+const returnMs = 3000
 /** The most partitions remembered for one client. The oldest redirect is forgotten first. */
 const partitionsMax = 10_000
 
-export class RedirectedFetches {
-  /** For each partition, when the client was last told to fetch from a follower, oldest first. */
-  readonly sentAt: Map<string, number>
+export interface Redirect {
+  /** Until this time, the leader serves the client itself. */
+  staysUntil: number
+  hasReturned: boolean
+}
 
-  constructor (sentAt = new Map<string, number>()) {
-    this.sentAt = sentAt
+export class RedirectedFetches {
+  /** The last redirect of each partition, oldest first. */
+  readonly redirects: Map<string, Redirect>
+
+  constructor (redirects = new Map<string, Redirect>()) {
+    this.redirects = redirects
   }
 
   /** Returns whether the client may be redirected now, and if so records the redirect. */
   sends (partition: string, now: number): boolean {
-    const sentAt = this.sentAt.get(partition)
-    if (sentAt !== undefined && now - sentAt < stayMs) return false
-    this.sentAt.delete(partition)
-    if (this.sentAt.size === partitionsMax) this.sentAt.delete(this.sentAt.keys().next().value!)
-    this.sentAt.set(partition, now)
+    const last = this.redirects.get(partition)
+    if (last?.hasReturned === false) {
+      last.hasReturned = true
+      last.staysUntil = Math.max(last.staysUntil, now + returnMs)
+    }
+    if (last !== undefined && now < last.staysUntil) return false
+    this.redirects.delete(partition)
+    if (this.redirects.size === partitionsMax) this.redirects.delete(this.redirects.keys().next().value!)
+    this.redirects.set(partition, { staysUntil: now + stayMs, hasReturned: false })
     return true
   }
 }

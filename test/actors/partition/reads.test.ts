@@ -36,6 +36,7 @@ function kit (change: Record<string, unknown> = {}, state = new PartitionState()
     role: 'leader',
     leader: 1,
     established: true,
+    servesAsFollower: true,
     term: 6,
     highWatermark: 100,
     ...change

@@ -78,16 +78,17 @@ export class Reads {
 
   /**
    * Returns the error code for a fetch, or 0 if this replica can serve it. A follower serves fetches only if the client
-   * accepts reading from followers, and only once it has learned what the leader has committed.
+   * accepts reading from followers, and see {@link Replica.servesAsFollower}. NOT_LEADER_OR_FOLLOWER makes clients
+   * forget their preferred replica.
    *
    * @param confirmed  a majority has confirmed this replica's leadership since the fetch arrived
    */
   fetchProblem ({ leaderEpoch, lastFetchedEpoch = -1, replicaOk }: Fetch, confirmed = false): number {
-    const { readable, role, leader, established, term } = this.#replica
+    const { readable, term } = this.#replica
     // The client has read from a later term than this replica knows. Either there is a newer leader or, if this leader
     // is confirmed, the client has read a different log with the same name.
     if (lastFetchedEpoch > term) return confirmed ? ErrorCode.OFFSET_OUT_OF_RANGE : ErrorCode.UNKNOWN_LEADER_EPOCH
-    const serves = readable || (replicaOk === true && role === 'follower' && leader !== 0 && established)
+    const serves = readable || (replicaOk === true && this.#replica.servesAsFollower)
     return serves ? this.#epochProblem(leaderEpoch) : ErrorCode.NOT_LEADER_OR_FOLLOWER
   }
 

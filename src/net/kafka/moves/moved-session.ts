@@ -2,7 +2,7 @@
 import type { Caller } from '../../../security/caller.ts'
 import type { Gateway } from '../../gateway/gateway.ts'
 import { FetchSession, type SavedFetchSession } from '../fetch-session.ts'
-import { RedirectedFetches } from '../redirected-fetches.ts'
+import { type Redirect, RedirectedFetches } from '../redirected-fetches.ts'
 import type { Promptable, SavedLogin, Session } from '../session.ts'
 import type { ShareSession } from '../share-session.ts'
 import type { Itinerary } from './affinity.ts'
@@ -22,10 +22,11 @@ export interface MovedSession {
   readonly clientId: string | null
   readonly takesHints: boolean
   readonly isJava: boolean
+  readonly needsPlainRedirect: boolean
   readonly isLibrdkafka: boolean
   readonly promptable: Promptable | undefined
   readonly hasFetchedInternal: boolean
-  readonly redirects: Map<string, number>
+  readonly redirects: Map<string, Redirect>
   readonly shareSession: ShareSession | undefined
   readonly fetchSession: SavedFetchSession | undefined
   /** The version of the ACLs that allowed the partitions of the fetch session. */
@@ -48,10 +49,11 @@ export function saveSession (session: Session, { security }: Gateway): MovedSess
     clientId: session.clientId,
     takesHints: session.takesHints,
     isJava: session.isJava,
+    needsPlainRedirect: session.needsPlainRedirect,
     isLibrdkafka: session.isLibrdkafka,
     promptable: session.promptable,
     hasFetchedInternal: session.hasFetchedInternal,
-    redirects: session.redirectedFetches.sentAt,
+    redirects: session.redirectedFetches.redirects,
     shareSession: session.shareSession,
     fetchSession: session.fetchSession?.save(),
     securityVersion: security?.tables.version
@@ -68,6 +70,7 @@ export function restoreSession (session: Session, moved: MovedSession, { securit
   session.clientId = moved.clientId
   session.takesHints = moved.takesHints
   session.isJava = moved.isJava
+  session.needsPlainRedirect = moved.needsPlainRedirect
   session.isLibrdkafka = moved.isLibrdkafka
   session.promptable = moved.promptable
   session.shareSession = moved.shareSession

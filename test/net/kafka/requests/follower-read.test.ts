@@ -1,6 +1,7 @@
 /** Fetches that name a rack, and fetches that name their last fetched epoch. */
 import t, { type Test } from 'tap'
 import { ErrorCode } from '../../../../src/domain/error-code.ts'
+import { apiVersions } from '../../../../src/protocol/apis/api-versions.ts'
 import { fetch } from '../../../../src/protocol/apis/fetch.ts'
 import type { ResponseToRead } from '../../../../src/protocol/api.ts'
 import { RedirectedFetches } from '../../../../src/net/kafka/redirected-fetches.ts'
@@ -120,13 +121,35 @@ t.test('the followers of an unfit broker serve no reads', async t => {
   t.match(requested, [{ replicaOk: false }])
 })
 
+t.test('a follower that refuses a client names the leader, in the form that the client reads', async t => {
+  const kit = await NetworkKit.open(t, {
+    images: [[2, 1], [2]].map((isr, index) =>
+      partitionImage({ actor: partitionId + index, leader: 2, replicas: [2, 1], isr })
+    ),
+    cluster: clusterImage(brokers),
+    network: { enableFollowerRead: true },
+    react: (message, out) => {
+      if (message.kind === 'fetch') fetched(message, out, { errorCode: ErrorCode.NOT_LEADER_OR_FOLLOWER })
+    }
+  })
+  const refused = { errorCode: ErrorCode.NOT_LEADER_OR_FOLLOWER, preferredReadReplica: 2 }
+  for (const [clientSoftwareName, isPlain] of [['librdkafka', false], ['', true], ['kafka-python', true]] as const) {
+    const client = await kit.connect(t)
+    await client.call(apiVersions, 3, { clientSoftwareName, clientSoftwareVersion: '2' })
+    t.match(await read(client, 'a'), refused, 'a replica that is in sync may only be waiting for an election')
+    t.match(await read(client, 'a', { index: 1 }), isPlain ? { ...refused, errorCode: ErrorCode.NONE } : refused)
+    t.match(await read(client, '', { index: 1 }), { ...refused, preferredReadReplica: -1 })
+  }
+})
+
 t.test('after a minute it is sent again', async t => {
   const redirectedFetches = new RedirectedFetches()
   const sent = (partition: number, now: number): boolean => redirectedFetches.sends(`t/${partition}`, now)
   t.same(
     [sent(0, 1000), sent(0, 1001), sent(1, 2000), sent(0, 60_999), sent(0, 61_000), sent(0, 62_000), sent(1, 62_000)],
-    [true, false, true, false, true, false, true]
+    [true, false, true, false, true, false, false]
   )
+  t.same([sent(1, 64_999), sent(1, 65_000)], [false, true], 'a late return is served until a fault would be known')
   for (let partition = 2; partition < 10_001; partition++) sent(partition, 70_000)
   t.same([sent(1, 70_000), sent(0, 70_000)], [false, true], 'the one sent longest ago has been forgotten')
 })

@@ -31,7 +31,7 @@ import { type TimeWaiter, unwatchedMsMax } from '../../../gateway/gateway.ts'
 import type { Requester } from '../../../gateway/requests-in-flight.ts'
 import type { FetchReader } from '../../fetch-reader.ts'
 import { LeaderHints } from './leader-hints.ts'
-import { preferredReplica } from './read-replica.ts'
+import { isRuledOut, leaderInstead, preferredReplica } from './read-replica.ts'
 
 type Request = RequestOf<typeof fetch>
 type Response = ResponseOf<typeof fetch>
@@ -271,6 +271,19 @@ class FetchRequest implements Requester, SessionFetch, TimeWaiter, Work {
     return session.redirectedFetches.sends(`${image!.id}/${index}`, startedAt) ? nodeId : noNode
   }
 
+  /** Redirects a client that this follower has refused to the leader. */
+  #sendBack (part: FetchPart): void {
+    const { metadata } = this.#context
+    const { session } = this.#exchange
+    const partition = metadata.find(part.topic.name, part.topic.topicId)?.partitions[part.index]
+    if (partition === undefined) return
+    const leader = leaderInstead(partition, part.leaderEpoch, metadata)
+    if (onListener(metadata.broker(leader), session.listener) === undefined) return
+    part.readReplica = leader
+    // KafkaJS keeps to a redirect even if that broker dies, so it must not be sent to a leader that is being replaced.
+    if (session.needsPlainRedirect && isRuledOut(partition, metadata)) part.errorCode = ErrorCode.NONE
+  }
+
   /**
    * Copies the records that a partition returned from its own memory, because they are valid only during this call.
    * Records that do not fit into the response are not copied; they can still be read from the log file.
@@ -446,6 +459,7 @@ class FetchRequest implements Requester, SessionFetch, TimeWaiter, Work {
     const topics: Array<{ name: string, topicId: string, partitions: PartitionResponse[] }> = []
     let hints: LeaderHints | undefined
     for (const part of this.#parts) {
+      if (part.errorCode === ErrorCode.NOT_LEADER_OR_FOLLOWER && this.#mode.rack !== '') this.#sendBack(part)
       const { name, topicId } = part.topic
       const { errorCode, highWatermark, lastStableOffset, logStartOffset, diverging, readReplica } = part
       const lease = part.lease ?? part.marker

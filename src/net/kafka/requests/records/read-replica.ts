@@ -27,3 +27,22 @@ export function preferredReplica (
   })
   return near[spread % near.length] ?? noNode
 }
+
+/**
+ * Returns the leader as the preferred replica of a client that a follower has refused, or {@link noNode} if the client
+ * knows another term. After NOT_LEADER_OR_FOLLOWER alone, franz-go and librdkafka before 2.1 look up the leader, find
+ * it unchanged, and keep asking the follower for minutes.
+ *
+ * @param clientEpoch  the client's current leader epoch, or -1 for none
+ */
+export function leaderInstead (partition: PartitionImage, clientEpoch: number, metadata: MetadataCache): NodeId {
+  const { leader, term } = partition
+  const isUsable = leader !== metadata.cluster.self && metadata.broker(leader)?.fenced === false
+  return isUsable && (clientEpoch === -1 || clientEpoch === term) ? leader : noNode
+}
+
+/** Whether the metadata says that this broker's replica is not dependable, as it does not during a mere election. */
+export function isRuledOut ({ isr }: PartitionImage, metadata: MetadataCache): boolean {
+  const { self } = metadata.cluster
+  return !isr.includes(self) || metadata.broker(self)?.unfit !== undefined
+}
