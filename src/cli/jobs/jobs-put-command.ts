@@ -5,6 +5,7 @@
 import { createReadStream } from 'node:fs'
 import { addAbortSignal } from 'node:stream'
 import { jobBounds } from '../../domain/job-bounds.ts'
+import { isRejection } from '../../client/jobs/job-requests.ts'
 import { RingMQError } from '../../client/errors/error.ts'
 import { JobClient, type NewJob } from '../../client/jobs/job-client.ts'
 import { placeOf, type Session } from '../client-session.ts'
@@ -60,7 +61,7 @@ export async function putJobs (
     const { text, code } = stop.code === undefined
       ? describeFailure(error, placeOf(config))
       : { text: 'stopped', code: stop.code }
-    const isRejected = error instanceof RingMQError && !error.canRetry
+    const isRejected = isRejection(error) || (error instanceof RingMQError && !error.canRetry)
     throw new CliError(`${text}; ${describeStored(count, isRejected ? 0 : open)}`, code)
   } finally {
     stop.release()

@@ -8,6 +8,7 @@ import { ErrorCode } from '../../domain/error-code.ts'
 import { jobsTopic } from '../../domain/internal-topics.ts'
 import { jobTubes } from '../../protocol/apis/jobs.ts'
 import { BrokerError, check } from '../errors/broker-error.ts'
+import { RingMQError } from '../errors/error.ts'
 import { ClosedError } from '../errors/connection-error.ts'
 import type { Cluster, PartitionInfo } from '../cluster/cluster.ts'
 import { requestExtension, type OwnFeature } from '../cluster/extension-apis.ts'
@@ -23,6 +24,20 @@ interface Watched {
   readonly fail: (error: Error) => void
   /** Whether the request was already in flight at the previous check. */
   isSlow: boolean
+}
+
+/** @throws BrokerError  LEADER_NOT_AVAILABLE in place of a timeout, which would cast doubt on the caller's request */
+async function createQueue (pool: Cluster): Promise<void> {
+  const connection = await pool.any()
+  try {
+    const { errorCode, errorMessage } = await requestExtension(connection, jobTubes, {}, jobsFeature)
+    check(errorCode, errorMessage)
+  } catch (error) {
+    if (!(error instanceof RingMQError) || !['TIMEOUT', 'REQUEST_TIMED_OUT', 'NOT_CONTROLLER'].includes(error.code)) {
+      throw error
+    }
+    throw new BrokerError(ErrorCode.LEADER_NOT_AVAILABLE, `the job queue is still being created: ${error.message}`)
+  }
 }
 
 export class JobLeader {
@@ -93,10 +108,7 @@ export class JobLeader {
     const partition = topic?.partitions[0]
     if (partition !== undefined && partition.leader !== noLeader) return this.#follow(partition)
     // The queue's topic does not exist yet. Any job request to any broker creates it, so send a harmless one.
-    if (topic === undefined) {
-      const { errorCode, errorMessage } = await requestExtension(await pool.any(), jobTubes, {}, jobsFeature)
-      check(errorCode, errorMessage)
-    }
+    if (topic === undefined) await createQueue(pool)
     pool.distrustLeaders(jobsTopic.name)
     throw new BrokerError(ErrorCode.LEADER_NOT_AVAILABLE, 'no broker leads the job queue')
   }

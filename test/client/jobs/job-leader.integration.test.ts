@@ -9,6 +9,7 @@ import { BrokerError } from '../../../src/client/errors/broker-error.ts'
 import { JobClient } from '../../../src/client/jobs/job-client.ts'
 import { JobLeader } from '../../../src/client/jobs/job-leader.ts'
 import { JobRequests } from '../../../src/client/jobs/job-requests.ts'
+import { runHere } from '../../cli/in-process.ts'
 import { until } from '../../until.ts'
 import { serveApis, serveJobs } from '../kit.ts'
 
@@ -43,6 +44,35 @@ t.test('requests leave a silent leader when a replica names another one', async 
   leaderId = 2
   t.match(await reserving, [{ id: 7 }])
   await putting
+})
+
+t.test('a put waits for a new queue until its timeout, and then knows that nothing is stored', async t => {
+  let [creations, creationsNeeded] = [0, Infinity]
+  const broker = await serveApis(t, api => {
+    const partitions = [{ errorCode: 0, index: 0, leaderId: 1, leaderEpoch: 1, replicaNodes: [1], isrNodes: [1] }]
+    const topic = creations < creationsNeeded
+      ? { errorCode: ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, partitions: [] }
+      : { errorCode: 0, partitions }
+    if (api === 'metadata') return { brokers: [{ nodeId: 1, ...broker }], topics: [{ name: '__jobs', ...topic }] }
+    if (api === 'apiVersions') return { errorCode: 0, apiKeys: [] }
+    if (api === 'jobPut') return { errorCode: 0, ids: [7] }
+    creations++
+    return { errorCode: ErrorCode.REQUEST_TIMED_OUT, errorMessage: 'its partitions have no leaders yet' }
+  })
+  const put = async (timeout: string) =>
+    await runHere(t, [
+      'jobs',
+      'put',
+      'mail',
+      'hello',
+      '--broker',
+      `${broker.host}:${broker.port}`,
+      '--timeout',
+      timeout
+    ])
+  t.match(await put('1s'), { code: 6, stderr: /the job queue is still being created.*; no job is stored\n$/ })
+  creationsNeeded = creations + 3
+  t.match(await put('1m'), { code: 0, stdout: '7\n' })
 })
 
 t.test('a connection to the old leader that opens late does not keep an abort from the new one', async t => {

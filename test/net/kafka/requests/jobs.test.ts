@@ -12,6 +12,9 @@ import {
   handleJobTubes
 } from '../../../../src/net/kafka/requests/jobs/jobs.ts'
 import { handleScheduleList, handleScheduleSet } from '../../../../src/net/kafka/requests/pending/schedules.ts'
+import type { Message } from '../../../../src/base/effect.ts'
+import { jobPut } from '../../../../src/protocol/apis/jobs.ts'
+import { NetworkKit } from '../../network-kit.ts'
 
 type Handler = (exchange: never, request: never, context: never) => boolean
 
@@ -89,5 +92,20 @@ t.test('a request beyond the bounds gets an error that names the cause', async t
   ] as const
   for (const [handler, request, errorCode, errorMessage] of cases) {
     t.match(responseTo(handler, request), { errorCode, errorMessage })
+  }
+})
+
+t.test('a request that finds the queue still being created is known to have had no effect', async t => {
+  const { LEADER_NOT_AVAILABLE, REQUEST_TIMED_OUT, NOT_CONTROLLER, INVALID_PARTITIONS } = ErrorCode
+  const outcomes = [REQUEST_TIMED_OUT, NOT_CONTROLLER, INVALID_PARTITIONS]
+  const kit = await NetworkKit.open(t, {
+    controller: ({ replyTo, correlation }, out) => {
+      const results = [{ errorCode: outcomes.shift(), errorMessage: 'why' }]
+      out.tell(replyTo, { kind: 'topics-created', correlation, results } as Message)
+    }
+  })
+  const client = await kit.connect(t)
+  for (const errorCode of [LEADER_NOT_AVAILABLE, LEADER_NOT_AVAILABLE, INVALID_PARTITIONS]) {
+    t.match(await client.call(jobPut, 0, { jobs: [job] }), { errorCode, errorMessage: 'why' })
   }
 })

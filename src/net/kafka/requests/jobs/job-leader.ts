@@ -7,7 +7,7 @@ import {
   type JobRequestKind,
   type RetryToken
 } from '../../../../actors/jobs/messages.ts'
-import { ErrorCode } from '../../../../domain/error-code.ts'
+import { ErrorCode, isRetriable } from '../../../../domain/error-code.ts'
 import type { ActorId } from '../../../../base/ids.ts'
 import { isInternal, jobsTopic } from '../../../../domain/internal-topics.ts'
 import { jobControlLevel } from '../../../../base/versions.ts'
@@ -94,18 +94,22 @@ export function leaderOf ({ metadata }: RequestContext): ActorId | undefined {
   return leader === metadata.cluster.self ? actor : noActor
 }
 
-/** Creates the topic. On success the client gets LEADER_NOT_AVAILABLE, so that it retries at the new leader. */
+/**
+ * Creates the topic. Unless that is refused for good, the client gets LEADER_NOT_AVAILABLE, so that it retries at the
+ * new leader. A timeout would tell it that its own request may have taken effect.
+ */
 function makeTopic (exchange: Exchange, context: RequestContext): void {
+  const response = (errorCode: number, errorMessage: string | null) => ({
+    errorCode: errorCode === ErrorCode.NONE || isRetriable(errorCode) ? ErrorCode.LEADER_NOT_AVAILABLE : errorCode,
+    errorMessage
+  })
   askController(
     exchange,
     context,
     { kind: 'create-internal-topic', name: jobsTopic.name, timeoutMs: makeTopicMs },
     controllerDeadlineMs(makeTopicMs),
-    (errorCode, errorMessage) => ({ errorCode, errorMessage }),
-    ({ results: [result] }: TopicsCreated) => ({
-      errorCode: result!.errorCode === ErrorCode.NONE ? ErrorCode.LEADER_NOT_AVAILABLE : result!.errorCode,
-      errorMessage: result!.errorMessage
-    })
+    response,
+    ({ results: [result] }: TopicsCreated) => response(result!.errorCode, result!.errorMessage)
   )
 }
 
