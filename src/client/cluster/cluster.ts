@@ -40,7 +40,10 @@ export interface PartitionInfo {
   readonly leaderEpoch: number
   /** The ids of the brokers that hold a replica. */
   readonly replicas: readonly number[]
-  /** The ids of the in-sync replicas. Each of them has every acknowledged message. */
+  /**
+   * The ids of the in-sync replicas, which have lately kept up with the leader. An acknowledged message is on a
+   * majority of the replicas, so any one follower in this list may lack the newest.
+   */
   readonly inSync: readonly number[]
   /** The ids of the replicas that are unreachable. */
   readonly offline: readonly number[]

@@ -21,7 +21,7 @@ import { detachContent } from '../producer/copy-message.ts'
 
 /**
  * Options of `client.orderedProducer()`. There is no `acks` or `partitioner`, because ordering requires acknowledgement
- * by all in-sync replicas, and the message group alone selects the partition.
+ * by a majority of the replicas, and the message group alone selects the partition.
  */
 export type OrderedProducerOptions<Key = Bytes, Value = Bytes> = Omit<
   ProducerOptions<Key, Value>,

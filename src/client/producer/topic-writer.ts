@@ -24,7 +24,7 @@ export interface TopicWriterOptions {
    */
   readonly partition: number | undefined
   /**
-   * -1 waits for all in-sync replicas, 1 waits for the leader, and 0 does not wait. With -1, retries are idempotent.
+   * -1 waits for a majority, 1 waits for the leader, and 0 does not wait. With -1, retries are idempotent.
    */
   readonly acks: -1 | 0 | 1
   readonly compression: Compression
