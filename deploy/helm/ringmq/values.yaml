@@ -3,6 +3,8 @@
 # A removed broker keeps its volume. If you raise the number again, its pod is ready only after `cluster add`, so run
 # `ringmq cluster admit` beforehand if you use `helm upgrade --wait`.
 # Upgrade only while all pods are ready, because Kubernetes restarts the last pod even if an earlier one is down.
+# With 2, a new topic gets two replicas, and accepts no writes while either pod is down. To give it one instead, set
+# config.default_replication_factor to 1.
 replicas: 3
 
 # Build the image from the repository's Dockerfile, and push it to a registry of your own.
