@@ -20,6 +20,8 @@ export interface Founder extends PeerAddress {
    * has the same name and address.
    */
   readonly directoryId: string
+  /** Set only in a cluster that restores a backup, which places replicas before any broker has registered its rack. */
+  readonly rack?: string
 }
 
 /**

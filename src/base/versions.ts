@@ -176,5 +176,5 @@ export const featureLevels: Readonly<Record<number, string>> = {
     'schedules whose runs wait; pinned partitions for the keys of delayed messages; ' +
     'parked keys and skips in share groups; a note of the last backup in each store; ' +
     'the longest `offsets.retention_minutes` of any broker applies',
-  16: 'one replica by default in new clusters of two brokers'
+  16: 'restores that follow racks; one replica by default in new clusters of two brokers'
 }

@@ -134,8 +134,15 @@ export class ListedBrokers {
       member: 0,
       nodeId: 0,
       founders: [],
-      ...marked(this.#self.restore)
+      ...marked(this.#self.restore),
+      ...this.#rack
     }
+  }
+
+  /** The founders of a restore record their racks, so that all of them place the replicas alike. */
+  get #rack (): { rack?: string } {
+    const { restore, request: { rack } } = this.#self
+    return restore === undefined || rack === null ? {} : { rack }
   }
 
   async #probeAll (): Promise<Map<string, ProbeResult>> {
@@ -251,7 +258,7 @@ export class ListedBrokers {
     const brokers: FoundingBroker[] = []
     const silent = new Map<string, string[]>()
     const isListed = endpoints.includes(this.#endpoint)
-    if (isListed) brokers.push({ endpoint: this.#endpoint, nodeName, directoryId })
+    if (isListed) brokers.push({ endpoint: this.#endpoint, nodeName, directoryId, ...this.#rack })
     for (const [endpoint, one] of results) {
       if (typeof one === 'string') {
         silent.set(one, [...silent.get(one) ?? [], endpoint])
@@ -278,7 +285,12 @@ export class ListedBrokers {
         )
       } else {
         if (isListed) this.#checkBackup(one)
-        brokers.push({ endpoint, nodeName: one.nodeName, directoryId: one.directoryId })
+        brokers.push({
+          endpoint,
+          nodeName: one.nodeName,
+          directoryId: one.directoryId,
+          ...one.rack !== undefined && { rack: one.rack }
+        })
       }
     }
     if (silent.size > 0) return [...silent].map(([reason, from]) => `${from.join(', ')}: ${reason}`).join('; ')

@@ -146,15 +146,13 @@ export function sortedEndpoints (endpoints: readonly string[]): string[] {
 }
 
 /** A broker that takes part in founding a cluster, with its address as written in `discovery.endpoints`. */
-export interface FoundingBroker {
+export interface FoundingBroker extends Pick<Founder, 'nodeName' | 'directoryId' | 'rack'> {
   readonly endpoint: string
-  readonly nodeName: string
-  readonly directoryId: string
 }
 
 /**
  * Computes the id and members of the cluster that these brokers create together. The result depends only on their
- * addresses, names, data folders and backup, so every computation gives the same cluster with the same members.
+ * addresses, names, racks, data folders and backup, so every computation gives the same cluster with the same members.
  */
 export function foundedBy (
   brokers: readonly FoundingBroker[],
@@ -167,12 +165,13 @@ export function foundedBy (
   return {
     ...originOf(origin),
     clusterId: hash.update(origin.backupId ?? '').digest('hex').slice(0, 32),
-    founders: inOrder.map(({ endpoint, nodeName, directoryId }, index) => ({
+    founders: inOrder.map(({ endpoint, nodeName, directoryId, rack }, index) => ({
       member: index + 1 as MemberId,
       nodeId: index + 1 as NodeId,
       nodeName,
       directoryId,
-      ...parseAddress(endpoint)!
+      ...parseAddress(endpoint)!,
+      ...rack !== undefined && { rack }
     }))
   }
 }

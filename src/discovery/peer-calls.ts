@@ -20,6 +20,8 @@ export interface Discovered extends HostPort {
   readonly founders: readonly Founder[]
   /** The backup from which a member's cluster was restored, or which a broker without a cluster wants to restore. */
   readonly backupId?: string
+  /** The rack of a broker that wants to restore a backup. Since feature level 16, which all such founders share. */
+  readonly rack?: string
 }
 
 /** The registration that a joining broker sends to the controller. A repeated request gets the same ids. */

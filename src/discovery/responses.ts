@@ -34,7 +34,8 @@ export function readDiscovered (value: unknown): Discovered {
     member: clusterId === undefined ? 0 : number(fields, 'member', 0),
     nodeId: clusterId === undefined ? 0 : number(fields, 'nodeId', 0),
     founders: clusterId === undefined ? [] : list(fields, 'founders', readFounder),
-    ...fields.backupId !== undefined && { backupId: text(fields, 'backupId', idPattern) }
+    ...fields.backupId !== undefined && { backupId: text(fields, 'backupId', idPattern) },
+    ...readRack(fields)
   }
 }
 
@@ -80,7 +81,7 @@ export function readJoinRequest (value: unknown): JoinRequest {
     port: number(fields, 'port', 1, 65535),
     raftHost: text(fields, 'raftHost'),
     raftPort: number(fields, 'raftPort', 1, 65535),
-    rack: fields.rack === null || fields.rack === undefined ? null : text(fields, 'rack', /^[^\n]{1,4096}$/),
+    rack: readRack(fields).rack ?? null,
     features: { min: number(features, 'min', 0), max: number(features, 'max', 0) },
     ...fields.yields === true && { yields: true }
   }
@@ -101,8 +102,13 @@ function readFounder (value: unknown): Founder {
   return {
     ...readPeer(fields),
     nodeName: text(fields, 'nodeName', namePattern),
-    directoryId: text(fields, 'directoryId', idPattern)
+    directoryId: text(fields, 'directoryId', idPattern),
+    ...readRack(fields)
   }
+}
+
+function readRack (fields: Fields): { rack?: string } {
+  return fields.rack === null || fields.rack === undefined ? {} : { rack: text(fields, 'rack', /^[^\n]{1,4096}$/) }
 }
 
 const malformed = (field: string): Error => new Error(`not understood: its field ${field} is wrong`)

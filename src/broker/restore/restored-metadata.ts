@@ -8,9 +8,10 @@ import {
 import type { Manifest } from '../../backup/manifest.ts'
 import { bytesOf, sha256Of } from '../../backup/objects.ts'
 import type { Founder } from '../../base/address.ts'
-import type { TopicId } from '../../base/ids.ts'
+import type { MemberId, TopicId } from '../../base/ids.ts'
 import { allBrokers, isThrottledReplicas } from '../../config/replication-rates.ts'
 import { internalConfig, internalReplicas, jobsTopic } from '../../domain/internal-topics.ts'
+import { placeMissing } from '../../domain/placement/planner.ts'
 
 /**
  * Returns how many producer ids and job ids a restore skips, because programs may hold ids issued after the backup.
@@ -45,7 +46,8 @@ export function restoredMetadata (
   // The founders register themselves once they run, as in any new cluster.
   const { brokers, members, names } = new MetadataState(founders).tables()
   const defaults = saved.brokerConfigs?.[allBrokers]
-  let placedCount = 0
+  const topics = saved.topics.filter(({ id }) => !manifest.deletedIds?.includes(id))
+  const assignments = placed(topics, founders)
   return {
     ...saved,
     brokers,
@@ -57,19 +59,27 @@ export function restoredMetadata (
     producerIdEnd: saved.producerIdEnd + skippedIds(founders),
     // The saved metadata knows only the backup before this one.
     ...origin === 'cluster' && { lastBackup: { id, createdMs, bytes: bytesOf(manifest) } },
-    topics: saved.topics.filter(({ id }) => !manifest.deletedIds?.includes(id)).map(topic => ({
+    topics: topics.map((topic, index) => ({
       ...topic,
       config: Object.fromEntries(
         Object.entries(topic.config).filter(([name, value]) => !isThrottledReplicas(name) || value === '*')
       ),
-      partitions: topic.partitions.map(assignment => placed(assignment, founders, placedCount++))
+      partitions: assignments[index]!
     }))
   }
 }
 
-/** Places the replicas on consecutive founders. A partition that was being moved gets as many as its target had. */
-function placed (saved: Assignment, founders: readonly Founder[], first: number): Assignment {
-  const length = Math.min(targetOf(saved).length, founders.length)
-  const replicas = Array.from({ length }, (_, index) => founders[(first + index) % founders.length]!.member)
-  return { initial: replicas, departed: [], replicas, adding: [], removing: [], origin: null, generation: 0 }
+/** Places the partitions like those of new topics. One that was being moved gets as many replicas as its target had. */
+function placed (topics: MetadataTables['topics'], founders: readonly Founder[]): Assignment[][] {
+  const plan = placeMissing({
+    brokers: founders.map(({ member, rack = null }) => ({ id: member, rack, state: 'live', bytes: 0 })),
+    topics: topics.map(({ partitions }) => ({
+      partitions: partitions.map(saved => ({ replicas: [], wanted: Math.min(targetOf(saved).length, founders.length) }))
+    }))
+  }) as MemberId[][][]
+  return plan.map(partitions =>
+    partitions.map(replicas => {
+      return { initial: replicas, departed: [], replicas, adding: [], removing: [], origin: null, generation: 0 }
+    })
+  )
 }

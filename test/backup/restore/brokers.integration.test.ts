@@ -6,6 +6,7 @@ import { type Broker, type ReaderOptions, RingMQ } from '../../../src/index.ts'
 import { Brokers } from '../../broker/brokers.ts'
 import { openBroker, temporaryFolder } from '../../broker/kit.ts'
 import { ringmq } from '../../cli/kit.ts'
+import { freePort } from '../../ports.ts'
 import { until } from '../../until.ts'
 import { sampleId, writeSample } from './sample-backup.ts'
 
@@ -141,6 +142,20 @@ t.test('a backup goes from one broker to three, and back to one', async t => {
     await after.jobs().complete(job)
   }
   t.ok(await after.jobs().triggerSchedule('report') > 2 ** 33)
+})
+
+t.test("a restore spreads each partition over the founders' racks", async t => {
+  const restoreFrom = join(await temporaryFolder(t), 'store')
+  await writeSample(await openStore(restoreFrom, { create: true }))
+  const brokers = await Brokers.stopped(t, { restoreFrom, restoreBackup: sampleId, logFlush: 'os' })
+  brokers.listed.push(await freePort())
+  brokers.raftPorts.splice(0, 3, ...brokers.listed.sort())
+  const racks = ['a', 'a', 'b', 'c']
+  await Promise.all(racks.map(async (rack, index) => await brokers.start(index, undefined, { rack })))
+  const client = connect(t, brokers.running.get(0)!)
+  const { partitions } = await client.admin().getTopicInfo('orders')
+  t.same(partitions.map(({ replicas }) => replicas.map(id => racks[id - 1]).sort().join('')), ['abc', 'abc', 'abc'])
+  t.same(await readTo(client, 'last'), ['committing', 'last'])
 })
 
 t.test('old messages expire only once the broker starts without the restore settings', async t => {
