@@ -237,6 +237,7 @@ export async function startBroker (options: BrokerOptions = {}, hooks: BrokerHoo
   let scans: SharedScans | undefined
   const onRequest = async (request: MainRequest, flags: NodeFlags): Promise<unknown> => {
     if (request.kind === 'mark-journal-use') return await (await place).directory!.markJournalUse()
+    if (request.kind === 'borrow-space') return await (await place).directory!.reserve.lend(request.loan)
     if (request.kind === 'report-removal') {
       return request.isServing ? removal.resolve(request.reason) : hooks.onStartNews?.(request.reason)
     }

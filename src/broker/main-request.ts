@@ -1,4 +1,5 @@
 /** What a reactor can ask of the main thread, which holds the data folder and starts and stops the broker. */
+import type { Loan } from '../disk/reserve.ts'
 import type { TicketName } from '../log/journal/journal-format.ts'
 import type { ScanRequest } from '../log/recovery/scan.ts'
 
@@ -11,5 +12,7 @@ export type MainRequest =
   SharedScan |
   /** Records in the data folder's identity file that journals are in use. Only the main thread writes that file. */
   { readonly kind: 'mark-journal-use' } |
+  /** Frees some of the disk's reserve. Only the main thread changes that file. */
+  { readonly kind: 'borrow-space', readonly loan: Loan } |
   /** The cluster has removed or replaced this broker, or needs a newer version. If it is serving, it must stop. */
   { readonly kind: 'report-removal', readonly reason: string, readonly isServing: boolean }

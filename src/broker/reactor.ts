@@ -230,6 +230,7 @@ class Reactor {
     this.#logs = new ReactorLogs({
       dataDir: config.dataDir,
       disk,
+      borrow: async loan => await askMain?.<boolean>({ kind: 'borrow-space', loan } satisfies MainRequest) ?? false,
       clock,
       bootId: init.bootId,
       turn: () => context.system.turn,
@@ -329,19 +330,20 @@ class Reactor {
         network: async (_spec: unknown, context: ActorContext) => this.#makeNetwork(context),
         listener: async (spec: Extract<ReactorSpec, { type: 'listener' }>, { fresh }: ActorContext) =>
           await this.#makeListener(spec, fresh),
-        votes: async () => await (await this.#ports.controlActors()).openVotes(this.#parts),
+        votes: async () => await (await this.#ports.controlActors()).openVotes(this.#parts, this.#logs.borrowingDisk),
         controller: async () => await this.#makeController(),
         peers: async ({ listen }: Extract<ReactorSpec, { type: 'peers' }>, context: ActorContext) =>
           await (await this.#ports.openPeers())(this.#parts, listen, context.self, this.#acceptDelegated),
         groups: async () => (this.#groups = (await this.#ports.controlActors()).openGroups(this.#parts)),
         wheel: async () => (this.#wheel = this.#makeWheel()),
-        partition: async (spec: PartitionSpec, { self, fresh, isStopped, mustRecover }: ActorContext) => {
+        partition: async (spec: PartitionSpec, { self, fresh, wasPostponed, isStopped, mustRecover }: ActorContext) => {
           if (!fresh || this.#context.init.wasUnclean === true) mustRecover()
+          if (wasPostponed) await this.#logs.checkSpace()
           // Clients are waiting for a partition that has run before, and for those of groups, transactions and jobs.
           return await this.#openings.run(!fresh || isInternal(spec), async () => {
             if (isStopped()) throw new Error(stoppedBeforeStart)
             return await this.#partitions.make(self, spec, fresh, this.#gateway?.metadata.byId(spec.topicId)?.config)
-          })
+          }).catch((error: unknown) => this.#logs.postponeIfFull(spec, error))
         }
       },
       onEvent: event => {

@@ -9,7 +9,7 @@
  * data_dir/meta/disk-probe   one byte, rewritten to test the disk
  * data_dir/meta/hard-state   Raft terms and votes
  * data_dir/meta/journal-*    the journals of the threads; removed by a clean stop
- * data_dir/meta/reserve      space that is released when the disk is full
+ * data_dir/meta/reserve      space that is lent when the disk is full
  * data_dir/meta/restoring    present while a backup is being restored
  * data_dir/meta/secured      present once the broker has run with security on
  * data_dir/topics/<topic id>-<partition>/
@@ -21,11 +21,13 @@ import { type RandomSource, uuidHex } from '../base/prng.ts'
 import type { Founder, PeerAddress } from '../base/address.ts'
 import { decode, encode } from '../base/encoding/msgpack.ts'
 import { readBootId } from './boot-id.ts'
-import { readChecked, syncFile, writeAt, writeChecked } from './checked-file.ts'
+import { borrowingDisk } from './borrowing-disk.ts'
+import { readChecked, writeChecked } from './checked-file.ts'
 import { errorCode, type Disk, type FileStat, ignoreUnreadable, RealDisk } from './disk.ts'
 import { type FolderLock, lockFolder } from './folder-lock.ts'
 import { probeFolder } from './folder-probe.ts'
 import { endRemovals } from './folder-removal.ts'
+import { Reserve } from './reserve.ts'
 
 const formatVersion = 1
 /**
@@ -38,13 +40,6 @@ const clusterFormatVersion = 2
  * journals would lose acknowledged records, so it must be unable to read the file.
  */
 const journalFormatVersion = 3
-const reserveBytes = 16 << 20
-const reservePieceBytes = 1 << 20
-/**
- * With less free space than this, a starting broker deletes the file that reserves space for emergencies. This much is
- * enough to write the `running` file, vote, and become the leader of the metadata log.
- */
-const startBytes = 1 << 20
 
 export interface DirectoryIdentity {
   /** The folder's id: 32 hex digits, generated at its creation. A Raft voter is identified by node and folder. */
@@ -82,6 +77,7 @@ export interface DataDirectoryOptions {
 
 export class DataDirectory {
   readonly path: string
+  readonly reserve: Reserve
   readonly #disk: Disk
   readonly #name: string
   readonly #lock: FolderLock | undefined
@@ -94,13 +90,14 @@ export class DataDirectory {
   readonly sameBoot: boolean
 
   private constructor (
-    options: DataDirectoryOptions,
+    options: DataDirectoryOptions & { readonly reserve: Reserve },
     { name, lock }: LockedFolder,
     identity: DirectoryIdentity,
     bootId: string | undefined,
     lastBootId: string | undefined
   ) {
     this.path = options.path
+    this.reserve = options.reserve
     this.#disk = options.disk
     this.#name = name
     this.#lock = lock
@@ -117,12 +114,13 @@ export class DataDirectory {
    * @throws Error  the folder cannot be written to, or its identity file is damaged
    */
   static async open (options: DataDirectoryOptions): Promise<DataDirectory> {
-    const { path, disk, random } = options
+    const { path, random } = options
     const meta = join(path, 'meta')
+    const reserve = new Reserve(options.disk, meta)
+    const disk = borrowingDisk(options.disk, meta, loan => reserve.lend(loan))
     const locked = await makeAndLock(options)
     try {
       await endRemovals(disk, join(path, 'topics'))
-      if (await disk.freeBytes(path) < startBytes) await spendReserve(disk, meta)
       const identityPath = join(meta, 'identity')
       const content = await readChecked(disk, identityPath, journalFormatVersion)
       let identity: DirectoryIdentity
@@ -144,7 +142,7 @@ export class DataDirectory {
       const running = await readChecked(disk, join(meta, 'running'), formatVersion)
       const bootId = options.bootId ?? (options.lock ? await readBootId(disk, meta) : undefined)
       const directory = new DataDirectory(
-        options,
+        { ...options, reserve },
         locked,
         identity,
         bootId,
@@ -157,6 +155,7 @@ export class DataDirectory {
       }
       return directory
     } catch (error) {
+      await reserve.close()
       await locked.lock?.release()
       throw error
     }
@@ -201,32 +200,6 @@ export class DataDirectory {
     await markJournalUse(this.#disk, this.metaFolder)
   }
 
-  /**
-   * Fills the reserve file, which is deleted to free space when the disk is full. Real bytes are written to allocate
-   * the space. The file takes at most a quarter of the free space, so that a nearly full disk still accepts writes.
-   *
-   * @returns whether the reserve has its full size
-   */
-  async fillReserve (): Promise<boolean> {
-    const path = join(this.metaFolder, 'reserve')
-    const size = (await this.#disk.stat(path))?.size ?? 0
-    // Round down to whole chunks. A partial chunk, left by a killed process or a full disk, is written again.
-    const present = size - size % reservePieceBytes
-    if (present >= reserveBytes) return true
-    const wanted = Math.min(reserveBytes, (present + await this.#disk.freeBytes(this.path)) / 4)
-    if (wanted < present + reservePieceBytes) return false
-    // Allocate only after the checks above. An idle thread rarely collects garbage, so unused buffers would pile up.
-    const piece = new Uint8Array(reservePieceBytes).fill(1)
-    const file = await this.#disk.open(path, 'write')
-    try {
-      for (let at = present; at + piece.length <= wanted; at += piece.length) await writeAt(file, [piece], at, false)
-      await syncFile(file)
-    } finally {
-      await file.close()
-    }
-    return wanted === reserveBytes
-  }
-
   /** Checks that the data folder and its contents have not been removed, replaced or hidden by a mount. */
   async isThere (): Promise<boolean> {
     const [folder, ...parts] = await Promise.all(
@@ -249,6 +222,7 @@ export class DataDirectory {
   /** @param clean  whether everything was synced and every log was closed */
   async close (clean: boolean): Promise<void> {
     try {
+      await this.reserve.close()
       if (clean) {
         await this.#disk.remove(join(this.metaFolder, 'running'))
         await this.#disk.syncFolder(this.metaFolder)
@@ -346,13 +320,4 @@ export async function markJournalUse (disk: Disk, metaFolder: string): Promise<v
     if (content !== undefined) await writeChecked(disk, path, journalFormatVersion, content)
     else if (await readChecked(disk, path, journalFormatVersion) === undefined) throw new Error(`${path} is damaged`)
   })
-}
-
-/**
- * Deletes the file that reserves disk space, so that a broker can start and vote on a full disk. It is idempotent, so
- * any thread may call it.
- */
-export async function spendReserve (disk: Disk, metaFolder: string): Promise<void> {
-  await disk.remove(join(metaFolder, 'reserve'))
-  await disk.syncFolder(metaFolder)
 }

@@ -5,7 +5,7 @@ import { spawn } from 'node:child_process'
 import { join } from 'node:path'
 import { cryptoRandom } from '../../src/base/prng.ts'
 import type { Offset } from '../../src/base/ids.ts'
-import { DataDirectory, spendReserve } from '../../src/disk/data-directory.ts'
+import { DataDirectory } from '../../src/disk/data-directory.ts'
 import { Descriptors } from '../../src/disk/descriptors.ts'
 import { isMissing, RealDisk } from '../../src/disk/disk.ts'
 import { FolderLockedError } from '../../src/disk/folder-lock.ts'
@@ -182,9 +182,8 @@ t.test('a data folder has one holder, keeps its identity and knows how it was le
   })
   t.equal(second.cleanStop, false)
   if (process.platform === 'linux') t.equal(second.sameBoot, true)
-  await second.fillReserve()
+  await second.reserve.fill()
   t.equal(fs.statSync(join(second.metaFolder, 'reserve')).size, 16 << 20)
-  await spendReserve(disk, second.metaFolder)
   await second.close(true)
   const third = await DataDirectory.open(options)
   t.equal(third.cleanStop, true)
@@ -211,7 +210,7 @@ t.test('the reserve leaves three quarters of what is free, and grows when there 
   const directory = await DataDirectory.open({ path: join(root, 'crowded'), disk, random: cryptoRandom, lock: false })
   const sizeWith = async (freeMiB: number): Promise<number> => {
     disk.freeBytes = async () => freeMiB << 20
-    const filled = await directory.fillReserve()
+    const filled = await directory.reserve.fill()
     const { size } = fs.statSync(join(directory.metaFolder, 'reserve'), { throwIfNoEntry: false }) ?? { size: 0 }
     t.equal(filled, size === 16 << 20)
     return size >> 20
@@ -230,7 +229,7 @@ t.test('a reserve that a kill left half written is filled to its full size', asy
     lock: false
   })
   fs.writeFileSync(join(directory.metaFolder, 'reserve'), new Uint8Array(5000))
-  t.equal(await directory.fillReserve(), true)
+  t.equal(await directory.reserve.fill(), true)
   t.equal(fs.statSync(join(directory.metaFolder, 'reserve')).size, 16 << 20)
 })
 
@@ -240,11 +239,14 @@ t.test('a start on a full disk uses the reserve', async t => {
   const open = async (): Promise<DataDirectory> =>
     await DataDirectory.open({ path: '/data', disk, random: cryptoRandom, lock: false })
   const first = await open()
-  await first.fillReserve()
+  await first.reserve.fill()
   await first.close(true)
   disk.capacity = disk.usedBytes
-  await open()
-  t.equal(disk.usedBytes < 1000, true)
+  const before = disk.sizes.get('/data/meta/reserve')!
+  const second = await open()
+  t.ok(disk.sizes.has('/data/meta/running'))
+  t.ok(disk.sizes.get('/data/meta/reserve')! > before - 20_000, 'it takes no more than it needs')
+  await second.close(true)
 })
 
 t.test('a folder that is gone from its path is unlocked all the same', async () => {

@@ -9,6 +9,7 @@ import type { Message } from '../../src/base/effect.ts'
 import type { ActorId, RaftGroupKey, MemberId } from '../../src/base/ids.ts'
 import { seededRandom } from '../../src/base/prng.ts'
 import { BlockPool } from '../../src/log/writing/block-pool.ts'
+import { borrowingDisk } from '../../src/disk/borrowing-disk.ts'
 import { HardStateStore, readVotedGroups } from '../../src/disk/hard-state-store.ts'
 import { defaultLogConfig, Log, type LogConfig } from '../../src/log/log.ts'
 import { AmnesiaNotes } from '../../src/replica/amnesia-notes.ts'
@@ -79,6 +80,8 @@ export class Node<State extends DerivedState = DerivedState> {
   readonly member: MemberId
   readonly cluster: Cluster<State>
   disk: FaultyDisk
+  /** What the log may still borrow on a full disk. */
+  reserveBytes = 0
   running = false
   crashes: Error[] = []
   /** Counts the starts of its processes. */
@@ -192,11 +195,9 @@ export class Node<State extends DerivedState = DerivedState> {
       }
     })))
     started(system.start(votesId, async () => {
-      const store = await HardStateStore.open(disk, '/data/meta')
-      const spendReserve = async (): Promise<void> => {
-        disk.capacity += 1 << 20
-      }
-      return new Votes(store, spendReserve, undefined, store.mayLackStates(this.#boot > 1))
+      const borrow = async (): Promise<boolean> => (disk.capacity = Math.max(disk.capacity, disk.usedBytes) + 4096) > 0
+      const store = await HardStateStore.open(borrowingDisk(disk, '/data', borrow), '/data/meta')
+      return new Votes(store, undefined, store.mayLackStates(this.#boot > 1))
     }))
     started(system.start(groupId, async () => {
       const state = owner.state()
@@ -215,6 +216,12 @@ export class Node<State extends DerivedState = DerivedState> {
       const opened = await Log.open({
         directory,
         disk,
+        borrowingDisk: borrowingDisk(disk, '/data', async ({ neededBytes }) => {
+          if (neededBytes > this.reserveBytes) return false
+          this.reserveBytes -= neededBytes
+          disk.capacity += neededBytes
+          return true
+        }),
         pool,
         clock: scheduler.clock,
         config,

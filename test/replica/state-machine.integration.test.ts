@@ -283,7 +283,7 @@ t.test('a log that was to be emptied while its disk was full is trimmed when the
   await cluster.until(() => node.log.rejection === undefined, 'there is room')
   sum.add(await sum.deciding(), 'b', 1)
   await cluster.run(6 * 60_000)
-  t.ok(await storedBytes(node) < 2000)
+  t.ok(node.log.bytes < 2000)
   t.same(cluster.crashes, [])
   await cluster.close()
 })

@@ -6,6 +6,7 @@ import { metadataGroupKey } from '../../src/actors/controller/options.ts'
 import type { Message } from '../../src/base/effect.ts'
 import type { ActorId, TopicId } from '../../src/base/ids.ts'
 import { seededRandom } from '../../src/base/prng.ts'
+import { borrowingDisk } from '../../src/disk/borrowing-disk.ts'
 import { HardStateStore } from '../../src/disk/hard-state-store.ts'
 import type { CheckTopics } from '../../src/replica/placement-messages.ts'
 import { Votes } from '../../src/replica/votes.ts'
@@ -17,7 +18,7 @@ const votesId = 1 as ActorId
 const requesterId = 2 as ActorId
 const controllerId = 3 as ActorId
 
-async function setUp (spendReserve: (disk: FaultyDisk) => Promise<void> = async () => {}) {
+async function setUp (borrow: (disk: FaultyDisk) => Promise<boolean> = async () => false) {
   const scheduler = new VirtualScheduler()
   const disk = new FaultyDisk({
     random: seededRandom(1),
@@ -35,7 +36,10 @@ async function setUp (spendReserve: (disk: FaultyDisk) => Promise<void> = async 
     system.start(
       votesId,
       async () =>
-        new Votes(await HardStateStore.open(disk, '/data/meta'), async () => await spendReserve(disk), controllerId)
+        new Votes(
+          await HardStateStore.open(borrowingDisk(disk, '/data', () => borrow(disk)), '/data/meta'),
+          controllerId
+        )
     ),
     system.start(requesterId, async () => ({
       receive: message => {
@@ -112,6 +116,7 @@ t.test('a disk that fails is told of, and works again', async t => {
 t.test('on a full disk the reserve makes room', async t => {
   const { scheduler, disk, replies, save, found } = await setUp(async disk => {
     disk.capacity = Infinity
+    return true
   })
   disk.capacity = disk.usedBytes
   save(1, 1, 1)
@@ -122,8 +127,8 @@ t.test('on a full disk the reserve makes room', async t => {
 
 t.test('what is tried again on a full disk never undoes what came after it', async t => {
   let spent = (): void => {}
-  const reserve = new Promise<void>(resolve => {
-    spent = resolve
+  const reserve = new Promise<boolean>(resolve => {
+    spent = () => resolve(true)
   })
   const { scheduler, disk, replies, save, found } = await setUp(async () => await reserve)
   disk.capacity = disk.usedBytes
@@ -133,10 +138,9 @@ t.test('what is tried again on a full disk never undoes what came after it', asy
   disk.capacity = Infinity
   save(2, 6, 2)
   await scheduler.advance(20)
-  t.match(replies, [{ correlation: 2, saved: true }])
   spent()
   await scheduler.advance(20)
-  t.match(replies[1], { correlation: 1, saved: false })
+  t.match(replies, [{ correlation: 1, saved: true }, { correlation: 2, saved: true }])
   t.same(await found(), { term: 6, vote: 2 })
 })
 

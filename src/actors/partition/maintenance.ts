@@ -210,6 +210,7 @@ export class Maintenance {
       this.#compaction.step(out, now)
       const needsSnapshot = this.#isDeletedUnsaved() || this.#compaction.needsSnapshot
       if (needsSnapshot && this.#snapshot === undefined) this.#takeSnapshot()
+      if (this.#isDeletedUnsaved() && !this.#written && !this.#canSaveSnapshot()) this.#takeCommittedSnapshot()
       this.#requestCheckpoint(out, now)
       this.#fileAborted(out)
       this.#pending.checkSpace(out, now)
@@ -247,24 +248,17 @@ export class Maintenance {
   }
 
   /**
-   * How far segments may be deleted. A full disk cannot wait for a snapshot, unless the segments hold the Raft
-   * configuration or the log has ever held jobs.
+   * How far retention may move the log start. On a full disk it passes the snapshot, because only a snapshot that
+   * deleted segments wait for may use the reserve.
    */
-  #deletableEnd (): Offset {
-    const { log, state } = this.#replica
-    const isFull = log.rejection === 'full' || log.startAtFailedSnapshot !== undefined
-    return isFull && this.#options.state.highestJob === 0 ? state.neededFrom(log.snapshotOffset) : log.snapshotOffset
+  #deletableEnd (): number {
+    const { log } = this.#replica
+    return log.rejection === 'full' || log.lacksSnapshotSpace ? Infinity : log.snapshotOffset
   }
 
-  /**
-   * Allows the log to remove the files that the saved snapshot covers. Other deleted files go only after their snapshot
-   * has not fitted, or while a full disk keeps it from being committed.
-   */
+  /** Allows the log to remove the files that the saved snapshot covers. */
   #noteSaved (): void {
-    const { log } = this.#replica
-    const isStuck = log.rejection === 'full' && this.#snapshot !== undefined && !this.#canSaveSnapshot()
-    const abandonedEnd = isStuck ? log.logStartOffset : log.startAtFailedSnapshot ?? 0
-    this.#options.state.savedEnd = Math.max(log.snapshotOffset, Math.min(abandonedEnd, this.#deletableEnd()))
+    this.#options.state.savedEnd = this.#replica.log.snapshotOffset
   }
 
   /**
@@ -282,6 +276,13 @@ export class Maintenance {
     this.#bytesSinceSnapshot = 0
     this.#snapshotVersion = this.#replica.state.configurations.version
     this.#snapshot = { offset: this.#replica.log.logEndOffset, bytes: this.#replica.state.snapshot() }
+  }
+
+  /** Captures the state without the log's uncommitted end, which may never commit while disks are full. */
+  #takeCommittedSnapshot (): void {
+    const { log, highWatermark, state } = this.#replica
+    const offset = Math.min(highWatermark, log.durableEndOffset) as Offset
+    this.#snapshot = { offset, bytes: state.snapshot(offset, undefined, this.#options.state.snapshotAt(offset)) }
   }
 
   /** Whether the batches that the snapshot covers are durable and committed, and so will not be truncated. */

@@ -25,7 +25,7 @@ export function watchFolder (directory: DataDirectory | undefined, logger: Logge
       onLost()
       return
     }
-    const filled = await directory.fillReserve()
+    const filled = await directory.reserve.fill()
     if (hasSpace && !filled) logger.warn({ path }, 'the disk of the data folder is nearly full')
     hasSpace = filled
   }

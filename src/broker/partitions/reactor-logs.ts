@@ -12,10 +12,11 @@ import type { Offset } from '../../base/ids.ts'
 import type { Logger } from '../../base/logging/logger.ts'
 import { type MetricRow, metrics } from '../../base/metrics/metrics.ts'
 import { BlockPool } from '../../log/writing/block-pool.ts'
-import type { Disk } from '../../disk/disk.ts'
+import { type Borrow, borrowingDisk } from '../../disk/borrowing-disk.ts'
+import { type Disk, isDiskFull } from '../../disk/disk.ts'
 import { readVotedGroups } from '../../disk/hard-state-store.ts'
 import type { ThreadJournals } from '../../log/journal/thread-journals.ts'
-import { Log, type LogConfig } from '../../log/log.ts'
+import { Log, type LogConfig, spaceBytesMin } from '../../log/log.ts'
 import { restartName } from '../../log/recovery/log-restart.ts'
 import { AmnesiaNotes } from '../../replica/amnesia-notes.ts'
 import { type ReplicaState, visibleStartIn } from '../../replica/replica-state.ts'
@@ -24,11 +25,13 @@ import { removeLogFolder } from '../../disk/folder-removal.ts'
 import type { OnExpired } from '../../log/segments/retention.ts'
 import type { Cleaner } from '../../log/compaction/round.ts'
 import { roundLogger } from '../log-lines/rounds.ts'
+import { Postponed } from '../../runtime/actors/cell.ts'
 import type { Scans } from './scans.ts'
 
 export interface ReactorLogsOptions {
   readonly dataDir: string
   readonly disk: Disk
+  readonly borrow: Borrow
   readonly clock: Clock
   readonly bootId: string
   /** Returns the number of this thread's current event loop turn; see {@link BlockPool}. */
@@ -52,6 +55,8 @@ interface LogOwner {
 
 export class ReactorLogs {
   readonly topicsDirectory: string
+  /** The disk for the writes that may use the reserve. */
+  readonly borrowingDisk: Disk
   readonly #options: ReactorLogsOptions
   readonly #pool: BlockPool
   /** The folders of logs whose sync has failed, where that failure could not be recorded on disk. */
@@ -62,6 +67,7 @@ export class ReactorLogs {
   constructor (options: ReactorLogsOptions) {
     this.#options = options
     this.topicsDirectory = join(options.dataDir, 'topics')
+    this.borrowingDisk = borrowingDisk(options.disk, options.dataDir, options.borrow)
     this.#pool = new BlockPool(options.writeCacheBytes, undefined, options.turn)
   }
 
@@ -77,6 +83,9 @@ export class ReactorLogs {
     const opened = await Log.open({
       directory: this.#checkedDirectory(topicId, partition),
       disk,
+      borrowingDisk: this.borrowingDisk,
+      // The metadata must go on, because it tells this broker what it may delete.
+      alwaysBorrows: topicId === metadataTopicId,
       pool: this.#pool,
       spares: this.#options.spares,
       clock,
@@ -121,6 +130,18 @@ export class ReactorLogs {
         reason: 'the snapshots of the entries before its start are missing or damaged'
       }
     }
+  }
+
+  /** Throws the error of a failed opening, or {@link Postponed} if the partition only has to wait for space. */
+  postponeIfFull ({ topic, partition }: { topic: string, partition: number }, error: unknown): never {
+    if (!isDiskFull(error)) throw error
+    this.#options.logger.error({ topic, partition, error }, 'partition cannot open; it waits for free disk space')
+    throw new Postponed()
+  }
+
+  /** @throws Postponed  until the disk has as much space as the running partitions wait for */
+  async checkSpace (): Promise<void> {
+    if (await this.#options.disk.freeBytes(this.topicsDirectory) < spaceBytesMin) throw new Postponed()
   }
 
   /** Shrinks the write cache to its configured size, which writes to many partitions at once can exceed. */
@@ -214,7 +235,7 @@ export class ReactorLogs {
   async remove (topicId: string, partitions: readonly number[]): Promise<void> {
     const { disk } = this.#options
     for (const partition of partitions) {
-      await removeLogFolder(disk, this.#checkedDirectory(topicId, partition))
+      await removeLogFolder(this.borrowingDisk, this.#checkedDirectory(topicId, partition))
       await this.notes(topicId, partition).remove()
     }
     await disk.syncFolder(this.topicsDirectory)

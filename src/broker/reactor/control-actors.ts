@@ -15,7 +15,7 @@ import { GroupsInMemory } from '../../actors/groups/groups-in-memory.ts'
 import type { ActorId } from '../../base/ids.ts'
 import { featureRange } from '../../base/versions.ts'
 import { type CameBack, comeBack } from '../../discovery/rejoin.ts'
-import { spendReserve } from '../../disk/data-directory.ts'
+import type { Disk } from '../../disk/disk.ts'
 import { HardStateStore } from '../../disk/hard-state-store.ts'
 import { Votes } from '../../replica/votes.ts'
 import type { Actor } from '../../runtime/actor.ts'
@@ -38,9 +38,10 @@ export interface ControllerParts extends ReactorParts {
   readonly usedBytes: () => number
 }
 
-export async function openVotes ({ context, ports, logger }: ReactorParts): Promise<Actor> {
+/** @param disk  may use the reserve, because a partition must be able to elect a leader, if only to serve reads */
+export async function openVotes ({ context, logger }: ReactorParts, disk: Disk): Promise<Actor> {
   const folder = join(context.init.config.dataDir, 'meta')
-  const store = await HardStateStore.open(ports.disk, folder)
+  const store = await HardStateStore.open(disk, folder)
   const isUnsure = store.mayLackStates(context.init.amnesia)
   if (isUnsure) {
     logger.warn(
@@ -48,12 +49,7 @@ export async function openVotes ({ context, ports, logger }: ReactorParts): Prom
       'stored votes are damaged; replicas vote again once they have heard from the others'
     )
   }
-  return new Votes(
-    store,
-    async () => await spendReserve(ports.disk, folder),
-    controllerId(context.threads),
-    isUnsure
-  )
+  return new Votes(store, controllerId(context.threads), isUnsure)
 }
 
 export function openGroups ({ context, ports, logger }: ReactorParts): GroupsInMemory {

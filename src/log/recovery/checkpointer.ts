@@ -9,6 +9,7 @@ import { epochsFormatVersion, epochsPath } from './recovery.ts'
 
 export class Checkpointer {
   readonly #disk: Disk
+  readonly #borrowing: Disk
   readonly #directory: string
   readonly #checkpoint: Checkpoint
   #epochsSaved = -1
@@ -26,7 +27,9 @@ export class Checkpointer {
   /** The last state that was written. */
   saved: CheckpointState | undefined
 
-  constructor (disk: Disk, directory: string, boot: number, sequence: number, spares?: SpareFiles) {
+  /** @param borrowing  the disk with access to its reserve, for the epoch file that a new log start needs */
+  constructor (disk: Disk, directory: string, boot: number, sequence: number, spares?: SpareFiles, borrowing = disk) {
+    this.#borrowing = borrowing
     this.#disk = disk
     this.#directory = directory
     this.#checkpoint = new Checkpoint(disk, directory, boot, sequence, spares)
@@ -51,7 +54,8 @@ export class Checkpointer {
       const claimsLess = this.saved !== undefined && state.written.offset < this.saved.written.offset
       if (claimsLess) await write()
       if (terms !== undefined && version !== this.#epochsSaved) {
-        await writeChecked(this.#disk, epochsPath(this.#directory), epochsFormatVersion, terms).catch(async error => {
+        const disk = state.logStartOffset > (this.saved?.logStartOffset ?? 0) ? this.#borrowing : this.#disk
+        await writeChecked(disk, epochsPath(this.#directory), epochsFormatVersion, terms).catch(async error => {
           if (!isDiskFull(error) || !await this.#hasEpochs(terms)) throw error
         })
         this.#epochsSaved = version

@@ -39,6 +39,10 @@ export interface LogOptions {
   /** The log's folder, which is created if it is missing. */
   readonly directory: string
   readonly disk: Disk
+  /** The same disk with access to its reserve, for the files that a deletion of segments needs. */
+  readonly borrowingDisk?: Disk
+  /** Whether all files of the log may use the reserve. */
+  readonly alwaysBorrows?: boolean
   readonly pool: BlockPool
   /** Decides whether the checkpoint's file stays open between writes. Without it, the file always does. */
   readonly spares?: SpareFiles | undefined
@@ -97,7 +101,8 @@ export async function salvageFiles (options: LogOptions): Promise<void> {
 }
 
 async function recoverFiles (options: LogOptions, syncs: SegmentSyncs, replay?: LogReplay): Promise<OpenedFiles> {
-  const { disk, directory, config } = options
+  const { directory, config, borrowingDisk = options.disk } = options
+  const disk = options.alwaysBorrows === true ? borrowingDisk : options.disk
   const boot = bootHash(options.bootId)
   // A broker opens thousands of logs, so all steps share one listing, unless a repair changes the folder.
   let names = await disk.list(directory)
@@ -132,7 +137,7 @@ async function recoverFiles (options: LogOptions, syncs: SegmentSyncs, replay?: 
   if (replay !== undefined) await replayLog(disk, directory, segments, snapshots, replay)
   const visibility = new Visibility(disk, directory, segments, replay?.openTransactions)
   await visibility.load(recovered)
-  const checkpoints = new Checkpointer(disk, directory, boot, checkpoint?.sequence ?? 0, options.spares)
+  const checkpoints = new Checkpointer(disk, directory, boot, checkpoint?.sequence ?? 0, options.spares, borrowingDisk)
   if (isNew) checkpoints.omitEmptyEpochs()
   const files = new LogFiles(
     directory,

@@ -6,7 +6,7 @@
 import { join } from 'node:path'
 import type { Offset } from '../../base/ids.ts'
 import { readChecked, writeChecked } from '../../disk/checked-file.ts'
-import { type Disk, isDiskFull } from '../../disk/disk.ts'
+import type { Disk } from '../../disk/disk.ts'
 import { offsetName, offsetOfName } from '../segments/segment.ts'
 
 const formatVersion = 1
@@ -64,17 +64,14 @@ export class StateSnapshots {
     return undefined
   }
 
-  /**
-   * Durably writes the state of the log below `offset`, then removes all but the newest two snapshots.
-   * @param obsoleteBelow  on a full disk, the snapshots below this offset are removed to make room
-   */
-  async save (offset: Offset, bytes: Uint8Array, obsoleteBelow = 0 as Offset): Promise<void> {
-    const write = (): Promise<void> => writeChecked(this.#disk, this.#path(offset), formatVersion, bytes)
-    await write().catch(async (error: unknown) => {
-      if (!isDiskFull(error) || (this.#offsets[0] ?? Infinity) >= obsoleteBelow) throw error
-      await this.removeBelow(obsoleteBelow)
-      await write()
-    }).catch(async (error: unknown) => {
+  /** Returns the size of a snapshot's file, or 0 if there is none. */
+  async bytesOf (offset: Offset): Promise<number> {
+    return (await this.#disk.stat(this.#path(offset)))?.size ?? 0
+  }
+
+  /** Durably writes the state of the log below `offset`, then removes all but the newest two snapshots. */
+  async save (offset: Offset, bytes: Uint8Array, disk = this.#disk): Promise<void> {
+    await writeChecked(disk, this.#path(offset), formatVersion, bytes).catch(async (error: unknown) => {
       // The file already has its name if only the sync of the folder has failed.
       if (!this.#offsets.includes(offset)) await this.#disk.remove(this.#path(offset)).catch(() => {})
       throw error

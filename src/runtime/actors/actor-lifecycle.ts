@@ -5,7 +5,7 @@ import type { Message } from '../../base/effect.ts'
 import type { ActorId, ThreadIndex } from '../../base/ids.ts'
 import { isError } from '../../base/host/realms.ts'
 import type { Actor, Undeliverable } from '../actor.ts'
-import { type ActorContext, type Cell, Unstartable } from './cell.ts'
+import { type ActorContext, type Cell, Postponed, Unstartable } from './cell.ts'
 import { ActorState, stateOf, versionOf, type Placement } from './placement.ts'
 import type { OnRuntimeEvent } from '../runtime-event.ts'
 import { afterRunningFor, type Scheduler } from './scheduler.ts'
@@ -13,6 +13,7 @@ import type { SystemLimits } from './system-options.ts'
 
 /** The maximum number of actors that close concurrently when the thread shuts down. */
 const closingMax = 64
+const postponedMs = 1000
 /** The message of the error with which a start fails if the actor is stopped meanwhile. */
 export const stoppedBeforeStart = 'actor was stopped before it ran'
 
@@ -154,13 +155,14 @@ export class ActorLifecycle {
         incarnation: cell.incarnation,
         attempt: cell.attempt,
         fresh: version === 1,
+        wasPostponed: cell.isPostponed,
         isStopped: () => cell.effectEpoch !== effectEpoch,
         mustRecover: () => {
           cell.isUnclosed = true
         }
       }
       actor = await cell.factory(context)
-      cell.isUnclosed = false
+      cell.isUnclosed = cell.isPostponed = false
     } catch (error) {
       if (cell.effectEpoch === effectEpoch) this.#retry(cell, error)
       return
@@ -180,8 +182,10 @@ export class ActorLifecycle {
   }
 
   #retry (cell: Cell, thrown: unknown): void {
-    const { limits, onEvent, scheduler } = this.#host
+    const { limits, onEvent } = this.#host
     const error = isError(thrown) ? thrown : new Error(String(thrown))
+    cell.isPostponed = error instanceof Postponed
+    if (cell.isPostponed) return this.#launchAfter(postponedMs, cell)
     const attempt = ++cell.attempt
     if (attempt > limits.restartAttemptsMax || error instanceof Unstartable) {
       cell.onStarted?.(error)
@@ -193,7 +197,11 @@ export class ActorLifecycle {
     }
     const restartMs = backOffMs({ firstMs: limits.restartFirstMs, msMax: limits.restartMsMax }, attempt)
     onEvent({ kind: 'actor-crashed', actor: cell.self, attempt, restartMs, error })
-    cell.cancelRestart = scheduler.later(restartMs, () => {
+    this.#launchAfter(restartMs, cell)
+  }
+
+  #launchAfter (delayMs: number, cell: Cell): void {
+    cell.cancelRestart = this.#host.scheduler.later(delayMs, () => {
       cell.cancelRestart = undefined
       cell.launching = this.#launch(cell)
     })

@@ -262,9 +262,10 @@ export class ActorSystem implements CellHost {
     return isBusy
   }
 
-  /** The number of actors that are down because their files could not be closed or recovered. */
+  /** The number of actors that are down because their files could not be closed or recovered, or that are postponed. */
   get unrecoveredCount (): number {
-    return this.#lifecycle.cells.filter(cell => cell?.isUnclosed === true && cell.attempt > 0).length
+    return this.#lifecycle.cells.filter(cell => cell && (cell.isPostponed || (cell.isUnclosed && cell.attempt > 0)))
+      .length
   }
 
   stats (): SystemStats {

@@ -16,6 +16,8 @@ export interface ActorContext {
   readonly attempt: number
   /** Whether this is the actor's first start in this process, rather than a restart or a move between threads. */
   readonly fresh: boolean
+  /** Whether the previous call of the factory threw {@link Postponed}. */
+  readonly wasPostponed: boolean
   /** Whether the actor was stopped while its factory ran, which may then throw instead of finishing. */
   readonly isStopped: () => boolean
   /** Call this if the actor's files may need recovery. A shutdown then counts as unclean until the factory succeeds. */
@@ -25,6 +27,11 @@ export interface ActorContext {
 /** Thrown by an actor's factory when a retry would not help. The runtime then stops trying to start the actor. */
 export class Unstartable extends Error {
   override name = 'Unstartable'
+}
+
+/** Thrown by an actor's factory that waits for something outside it. The next attempt follows, but this is no crash. */
+export class Postponed extends Error {
+  override name = 'Postponed'
 }
 
 /**
@@ -72,6 +79,7 @@ export class Cell implements Outbox {
   runningSince = 0
   /** Whether the actor's files await recovery, after a failed `close` or {@link ActorContext.mustRecover}. */
   isUnclosed = false
+  isPostponed = false
   /** Whether the actor is in the thread's queue of actors that have messages to process. */
   queued = false
   wantsTurnEnd = false

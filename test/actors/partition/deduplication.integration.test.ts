@@ -333,14 +333,64 @@ for (const waitMs of [0, 1500, 5000]) {
   })
 }
 
-t.test('a disk without space for a snapshot is freed by a deletion, and gets the snapshot afterwards', async t => {
-  const { cluster, leader, baseOffset, restarted } = await deleted(({ disk }) => {
+t.test('deleted segments stay for as long as their snapshot does not fit', async t => {
+  const { cluster, baseOffset, restarted } = await deleted(({ disk }) => {
     disk.fault = (operation, path) => operation === 'write' && path.includes('.snapshot') ? 'ENOSPC' : undefined
   })
+  await cluster.run(5000)
+  const leader = await restarted()
+  t.match(await sent(cluster, leader, ['a']), { errorCode: 0, baseOffset })
+  t.match(leader.state.producers.check(7, 0, 0, 0), { kind: 'duplicate', baseOffset })
   await cluster.until(() => leader.log.segmentCount === 1, 'the files are removed')
-  leader.disk.fault = undefined
+  await cluster.close()
+})
+
+t.test('a disk without a free byte is freed, and forgets nothing in a power loss', async t => {
+  const cluster = new PartitionCluster({ dedup: byId, initial: [1] })
+  const leader = await cluster.elected()
+  const ids = Array.from({ length: 900 }, (_, index) => `id ${index}`)
+  const { baseOffset } = await sent(cluster, leader, ids, { producerId: 7, producerEpoch: 0, baseSequence: 0 })
+  await cluster.fill(20, 1, 60_000)
   await cluster.run(2000)
-  t.match(await sent(cluster, await restarted(), ['a']), { errorCode: 0, baseOffset })
+  leader.disk.capacity = leader.disk.usedBytes
+  for (const letter of 'xy') send(cluster, leader, [letter.repeat(400_000)])
+  await cluster.until(() => leader.log.rejection === 'full', 'the disk is full')
+  await cluster.run(2000)
+  leader.disk.capacity = leader.disk.usedBytes
+  leader.reserveBytes = 100_000
+  await cluster.call(leader, { kind: 'delete-records', offset: -1 })
+  await cluster.until(() => leader.disk.usedBytes < 100_000, 'the only segment is removed')
+  leader.crash(true)
+  leader.disk.capacity = Infinity
+  leader.start()
+  t.match(await sent(cluster, await cluster.elected(), ['id 0']), { errorCode: 0, baseOffset })
+  t.match(leader.state.producers.check(7, 0, 0, ids.length - 1), { kind: 'duplicate', baseOffset })
+  await cluster.close()
+})
+
+t.test('a log whose end cannot commit is freed, and forgets nothing in a power loss', async t => {
+  const cluster = new PartitionCluster({ dedup: byId, config: { segmentBytesMax: 200 } })
+  const leader = await cluster.elected()
+  await sent(cluster, leader, ['a'])
+  await cluster.fill(5, 1, 100)
+  await cluster.even()
+  for (const { disk } of cluster.followers) disk.capacity = 0
+  send(cluster, leader, ['uncommitted'])
+  await cluster.run(20)
+  const { highWatermark } = leader.replica
+  leader.disk.fault = (operation, path) => operation === 'write' && path.endsWith('.log') ? 'ENOSPC' : undefined
+  leader.disk.freeBytes = async () => 0
+  send(cluster, leader, ['b'])
+  await cluster.until(() => leader.log.rejection === 'full', 'the disk is full')
+  t.ok(leader.log.logEndOffset > highWatermark)
+  await cluster.call(leader, { kind: 'delete-records', offset: highWatermark, onlyFreesSpace: true })
+  await cluster.until(() => leader.log.segmentCount === 1 && !leader.log.isWorking, 'the files are removed')
+  t.equal(leader.log.snapshotOffset, highWatermark)
+  leader.crash(true)
+  leader.start()
+  await cluster.run(100)
+  const timestamp = cluster.scheduler.clock.wallMs()
+  t.match(leader.state.dedup!.take(batchOf([withId('a')], { timestamp }), 100, timestamp), { count: 1 })
   await cluster.close()
 })
 

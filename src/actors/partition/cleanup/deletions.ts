@@ -18,6 +18,8 @@ import type { CompactionConfig, DeleteRecords, RecordsDeleted } from '../message
 
 /** The maximum number of deletions that wait for their commit or for the disk. */
 const deletionsMax = 1000
+/** The newest segment is closed when all its records are deleted, if that frees at least this many bytes. */
+const closedBytesMin = 1 << 20
 
 interface Deletion {
   readonly request: DeleteRecords
@@ -39,6 +41,8 @@ export class Deletions {
   #waiting: Deletion[] = []
   /** How far records were deleted while this was the only replica. Such deletions are not recorded in the log. */
   #localStart = 0 as Offset
+  /** How far whole segments are deleted without a control batch, which a full disk cannot store. */
+  #freedEnd = 0
 
   constructor (replica: Replica, starts: LogStarts, offsets: ClientOffsets) {
     this.#replica = replica
@@ -56,7 +60,10 @@ export class Deletions {
     const target = (request.offset === -1 ? highWatermark : request.offset) as Offset
     let problem = request.onlyFreesSpace === true ? ErrorCode.NONE : this.#problem(errorCode)
     if (problem === ErrorCode.NONE && policy.isEnabled && !policy.deletes) problem = ErrorCode.POLICY_VIOLATION
-    if (problem === ErrorCode.NONE && request.onlyFreesSpace === true) return this.#freeSpace(request, out)
+    if (problem === ErrorCode.NONE && request.onlyFreesSpace === true) {
+      this.freeSpace(request.offset, out)
+      return this.#respond(request, ErrorCode.NONE, out)
+    }
     // A new leader may not know yet how much of the log is committed, so an offset that seems too high may be valid.
     if (problem === ErrorCode.NONE && target > highWatermark && !established) problem = ErrorCode.OFFSET_NOT_AVAILABLE
     if (problem === ErrorCode.NONE && (target < 0 || target > highWatermark)) problem = ErrorCode.OFFSET_OUT_OF_RANGE
@@ -94,22 +101,16 @@ export class Deletions {
    * Makes room on a full disk for the control batch of a deletion. Only whole segments of committed records are
    * removed. Each replica's retention does the same by itself, so the replicas need not agree on it.
    */
-  #freeSpace (request: DeleteRecords, out: Outbox): void {
-    const { log } = this.#replica
-    const start = this.#fileStart(request.offset)
-    if (log.rejection === 'full' && start > log.wantedStartOffset) log.deleteBefore(start, out)
-    this.#respond(request, ErrorCode.NONE, out)
-  }
-
-  /** How far the log may be deleted. The batch that lists the Raft group's members stays until a snapshot has them. */
-  get #limit (): number {
-    const { log, state } = this.#replica
-    return Math.min(log.highWatermark, state.neededFrom(log.snapshotOffset))
+  freeSpace (offset: number, out: Outbox): void {
+    const { log, highWatermark } = this.#replica
+    if (log.rejection !== 'full') return
+    this.#freedEnd = Math.max(this.#freedEnd, Math.min(offset, highWatermark))
+    this.move(out)
   }
 
   /** Returns the first offset of the oldest segment that remains if the records below `offset` are deleted. */
   #fileStart (offset: number): Offset {
-    const end = Math.min(this.#limit, offset)
+    const end = Math.min(this.#replica.highWatermark, offset)
     return this.#replica.log.segments.findLast(({ base }) => base <= end)?.base ?? 0 as Offset
   }
 
@@ -131,12 +132,14 @@ export class Deletions {
     const { log, highWatermark } = this.#replica
     this.#starts.commit(highWatermark)
     const start = Math.max(this.#localStart, this.#starts.committed) as Offset
+    const end = Math.max(start, this.#freedEnd) as Offset
     // Clients cannot ask to delete internal batches. Delete those that directly follow the deleted messages too, so
     // that they do not keep files on disk.
-    const hiddenEnd = start === 0 ? 0 : log.skipHidden(start)
+    const hiddenEnd = end === 0 ? 0 : log.skipHidden(end)
+    if (hiddenEnd === log.logEndOffset && log.openBytes >= closedBytesMin) log.endSegment(out)
     if (hiddenEnd > log.wantedStartOffset) {
       const wanted = Math.max(start, this.#fileStart(hiddenEnd)) as Offset
-      if (wanted > log.wantedStartOffset && wanted <= this.#limit) log.deleteBefore(wanted, out)
+      if (wanted > log.wantedStartOffset && wanted <= highWatermark) log.deleteBefore(wanted, out)
     }
     if (this.#waiting.length > 0) this.#respondDone(out)
   }

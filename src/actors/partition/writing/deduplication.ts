@@ -136,6 +136,10 @@ export class Deduplication {
     if (!isTransactional(batch, 0)) this.#read(batch, offset, undefined)
   }
 
+  get config (): DedupConfig {
+    return this.#config
+  }
+
   truncate (end: number): void {
     this.#table.truncate(end)
   }
