@@ -148,6 +148,9 @@ export const offsetsRetentionLevel = 15
 /** A cluster whose founders all support this level has one replica by default until it gets a third broker. */
 export const twoBrokersLevel = 16
 
+/** From this level on, brokers compare their clocks, and each stores the date up to which it has run. */
+export const clockLevel = 16
+
 /** The feature level of a cluster whose metadata log records none. */
 export const firstFeatureLevel = 1
 
@@ -176,5 +179,6 @@ export const featureLevels: Readonly<Record<number, string>> = {
     'schedules whose runs wait; pinned partitions for the keys of delayed messages; ' +
     'parked keys and skips in share groups; a note of the last backup in each store; ' +
     'the longest `offsets.retention_minutes` of any broker applies',
-  16: 'restores that follow racks; one replica by default in new clusters of two brokers'
+  16: 'brokers compare their clocks; ' +
+    'restores that follow racks; one replica by default in new clusters of two brokers'
 }

@@ -76,6 +76,8 @@ export interface ReactorInit {
   readonly topicMetrics: SharedArrayBuffer
   /** Where each thread publishes how busy it is, for load balancing; see runtime/threads/load-board.ts. */
   readonly loadBoard: SharedArrayBuffer
+  /** The dates that thread 0 has decided; see clock/guarded-clock.ts. */
+  readonly clockWords: SharedArrayBuffer
   /** Limits how many threads compact a log at a time; see cleaner-queue.ts. */
   readonly cleanerSlots: SharedArrayBuffer
   /** Limits how many threads check a password or token at a time. */

@@ -23,6 +23,7 @@ import { cryptoRandom } from '../base/prng.ts'
 import { createTopicMetrics } from '../base/metrics/topic-metrics.ts'
 import { featureRange } from '../base/versions.ts'
 import { type BrokerClock, brokerClock, openClock } from './broker-clock.ts'
+import { createClockWords } from './clock/guarded-clock.ts'
 import type { BrokerOptions } from './broker-options.ts'
 import { entryUrl } from '../base/package-files.ts'
 import { version } from '../base/package-version.ts'
@@ -459,6 +460,7 @@ function reactorInit (
     metrics: words,
     topicMetrics: createTopicMetrics(threads, config.metricsTopics),
     loadBoard: createLoadBoard(threads),
+    clockWords: createClockWords(),
     cleanerSlots: createSharedSlots(cleanerRoundsMax),
     loginSlots: createSharedSlots(Math.max(1, Math.floor(poolSize() / 4))),
     connectionCounts: createConnectionCounts(config.securityMode === 'off' ? 0 : threads),

@@ -51,7 +51,7 @@ import { controllerId, groupsId, peersId, type ReactorInit, type ReactorSpec } f
 import { ReactorLogs } from './partitions/reactor-logs.ts'
 import type { ReactorSecurity } from './security/reactor-security.ts'
 import type { ReactorParts } from './reactor/reactor-parts.ts'
-import type { ReactorPorts } from './reactor/reactor-ports.ts'
+import type { GuardedPorts, ReactorPorts } from './reactor/reactor-ports.ts'
 import type { Actor } from '../runtime/actor.ts'
 import { type ActorContext, Unstartable } from '../runtime/actors/cell.ts'
 import { Credits } from '../runtime/credit.ts'
@@ -60,6 +60,8 @@ import { SharedBuckets } from '../runtime/threads/shared-buckets.ts'
 import { logRuntimeEvents } from './log-lines/runtime-events.ts'
 import type { MainRequest } from './main-request.ts'
 import { ReplicaFactory } from './partitions/replica-factory.ts'
+import { GuardedClock } from './clock/guarded-clock.ts'
+import { type OpenClockKeeper, openClockKeeper } from './clock/open-clock-keeper.ts'
 import { CrashWatch } from './health/crash-watch.ts'
 import { DiskWatch } from './health/disk-watch.ts'
 import { StalledReads } from './health/stalled-reads.ts'
@@ -106,11 +108,13 @@ export function reactorProgram (
     open: async context => {
       // This thread may replace a crashed one, whose gauges still count connections and other things that are gone.
       new MetricRow(context.init.metrics, 1 + context.thread).resetGauges()
-      const ports = openPorts(context)
+      const machine = openPorts(context)
+      const keeping = context.thread === 0 ? await openClockKeeper(context.init, machine) : undefined
+      const ports = { ...machine, clock: new GuardedClock(machine.clock, context.init.clockWords) }
       const isOff = context.init.config.securityMode === 'off'
       const security = isOff ? undefined : await openSecurity(context, ports)
       const tls = await ports.openTls?.(security?.audit ?? noAudit)
-      return new Reactor(context, ports, security, tls).program(await ports.loadMonitor?.())
+      return new Reactor(context, ports, keeping, security, tls).program(await ports.loadMonitor?.())
     }
   }
 }
@@ -121,7 +125,9 @@ async function loadSecurity (context: ThreadContext<ReactorInit>, ports: Reactor
 
 class Reactor {
   readonly #context: ThreadContext<ReactorInit>
-  readonly #ports: ReactorPorts
+  readonly #ports: GuardedPorts
+  /** Only thread 0 has it. */
+  readonly #keeping: OpenClockKeeper | undefined
   readonly #config: BrokerConfig
   readonly #metrics: MetricRow
   readonly #topicMetrics: TopicMetrics
@@ -161,10 +167,12 @@ class Reactor {
   #draining = false
   /** Set if this version of the broker is too old for its cluster. */
   #unfit: Unstartable | undefined
+  readonly #featureLevel = (): number => this.#gateway?.metadata.cluster.featureLevel ?? 0
 
   constructor (
     context: ThreadContext<ReactorInit>,
-    ports: ReactorPorts,
+    ports: GuardedPorts,
+    keeping: OpenClockKeeper | undefined,
     security: ReactorSecurity | undefined,
     tls: ClientTls | undefined
   ) {
@@ -174,6 +182,7 @@ class Reactor {
     this.#keptOpenMax = keptOpenMax(threads, descriptors?.max)
     this.#context = context
     this.#ports = ports
+    this.#keeping = keeping
     this.#config = config
     this.#metrics = new MetricRow(init.metrics, 1 + thread)
     this.#topicMetrics = new TopicMetrics(init.topicMetrics, thread, threads)
@@ -208,7 +217,7 @@ class Reactor {
       memoryBytes: config.logCleanerMemoryBytes,
       bytesPerSecond: config.logCleanerThrottleBytes === -1 ? Infinity : config.logCleanerThrottleBytes
     })
-    const featureLevel = (): number => this.#gateway?.metadata.cluster.featureLevel ?? 0
+    const featureLevel = this.#featureLevel
     this.#journals = config.dataDir === 'memory' ? undefined : new ThreadJournals({
       disk,
       dataDir: config.dataDir,
@@ -315,8 +324,8 @@ class Reactor {
       this.#diskWatch.check()
       this.#stalledReads.check(this.#gateway?.metadata.unfitCauses.get(this.#context.init.membership.member) === 'disk')
       this.#metrics.set(metrics.crashingActors, crashes.check())
+      this.#keeping?.tick(this.#featureLevel())
       this.#partitions.measure()
-      this.#partitions.date.at(clock.monotonicMs())
       this.#metrics.set(metrics.wheelEntries, this.#wheel?.entries ?? 0)
       this.#metrics.set(metrics.groupMembers, (this.#groups?.memberCount ?? 0) + this.#partitions.groupMembers)
       this.#leaders.writeLost()
@@ -362,6 +371,7 @@ class Reactor {
       close: async () => {
         endWatch()
         endPressure?.()
+        await this.#keeping?.close(this.#featureLevel())
         await this.#diskWatch.close()
         await this.#monitor?.close()
         this.#ports.sockets.batch?.close()
@@ -385,7 +395,7 @@ class Reactor {
   }
 
   #makeWheel (): TimingWheelActor {
-    return new TimingWheelActor(now => this.#partitions.date.at(now), this.#ports.clock.monotonicMs())
+    return new TimingWheelActor(this.#ports.clock.dueMs, this.#ports.clock.monotonicMs())
   }
 
   // ---- network
@@ -593,7 +603,8 @@ class Reactor {
     const disk = this.#diskWatch.watchBroker()
     const usedBytes = (): number => this.#total(metrics.logBytes)
     try {
-      return await openController({ ...this.#parts, logs: this.#logs, replicas: this.#replicas, disk, usedBytes })
+      const parts = { ...this.#parts, logs: this.#logs, replicas: this.#replicas, clock: this.#keeping!.keeper }
+      return await openController({ ...parts, disk, usedBytes })
     } catch (error) {
       if (error instanceof Unstartable) this.#unfit = error
       throw error

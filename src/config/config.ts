@@ -6,6 +6,7 @@ import { privateInterfaceNames } from '../base/private-interfaces.ts'
 import { raftPortProblems } from './raft-port.ts'
 import { type ConfigFile, readConfigFile } from './config-file.ts'
 import { coordinatorProblems, coordinatorSettings } from './coordinator-settings.ts'
+import { clockSettings } from './clock-settings.ts'
 import { settingHint } from './kafka-names.ts'
 import { listenersOf } from './listeners.ts'
 import { monitorProblems, monitorSettings } from './monitor-settings.ts'
@@ -445,6 +446,7 @@ export const settings = {
   ...registrySettings,
   ...securitySettings,
   ...monitorSettings,
+  ...clockSettings,
 
   compressionEnabled: setting(
     'compression_enabled',

@@ -4,6 +4,7 @@ export const ruleNames = [
   'BrokerDown',
   'BrokerUnfit',
   'DiskStalled',
+  'ClockWrong',
   'ActorsCrashing',
   'NoController',
   'OfflinePartitions',

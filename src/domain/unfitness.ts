@@ -1,6 +1,6 @@
 /** The reasons why a running broker may be unfit to lead. See docs/internals/fitness.md. */
 
-export const unfitCauses = ['disk', 'cut', 'flapping', 'space'] as const
+export const unfitCauses = ['disk', 'cut', 'flapping', 'space', 'clock'] as const
 export type UnfitCause = typeof unfitCauses[number]
 
 /** Completes the sentence "The broker is unfit to lead, because …". */
@@ -8,7 +8,8 @@ export const unfitReasons: Readonly<Record<UnfitCause, string>> = {
   disk: 'its disk is stalled or far slower than the others',
   cut: 'its link to another running broker is cut',
   flapping: 'its link to another broker keeps failing',
-  space: 'its disk is too full for delayed messages and jobs'
+  space: 'its disk is too full for delayed messages and jobs',
+  clock: "its machine's clock is wrong"
 }
 
 /** A disk operation of this age fails /health and raises an alert, however quick or slow other brokers' disks are. */

@@ -60,6 +60,7 @@ export function sampleBroker (sample: Sample, before: Counters, after: Counters,
   if (!Number.isNaN(late)) sample.set('broker.lateP99', late)
 
   sample.set('diskWait', gauge(metrics.diskWaitSeconds))
+  sample.set('clockDifference', gauge(metrics.clockDifferenceSeconds))
   sample.set('crashingActors', gauge(metrics.crashingActors))
   sample.set('quarantined', gauge(metrics.quarantinedPartitions))
   sample.set('routingFailures', rate(metrics.orderedRoutingFailures))

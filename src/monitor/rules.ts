@@ -2,6 +2,7 @@
  * The alert rules. Each states its condition twice, side by side: as a check of a sample for the built-in evaluator,
  * and as PromQL over /metrics for the Prometheus rules file. Both take their thresholds from the same settings.
  */
+import { clockToleranceMs } from '../base/timing/dates.ts'
 import { diskStalledSeconds, unfitCauses, unfitReasons } from '../domain/unfitness.ts'
 import type { MonitorConfig } from '../config/monitor-settings.ts'
 import type { RuleName } from '../domain/alert.ts'
@@ -71,8 +72,8 @@ export function alertRules (config: MonitorConfig): Readonly<Record<RuleName, Ru
       severity: 'critical',
       resource: 'broker',
       reporter: 'controller',
-      condition: 'A broker is unfit to lead, because of its disk or its links to other brokers',
-      remedy: 'Repair the disk or the network. For a link, the log names both ends.',
+      condition: 'A broker is unfit to lead, because of its disk, its clock or its links to other brokers',
+      remedy: 'Repair the disk, the clock or the network. For a link, the log names both ends.',
       forMs: 0,
       promql: 'max by (job, broker, cause) (ringmq_broker_unfit) > 0',
       check: above('unfit.broker', 0),
@@ -87,6 +88,19 @@ export function alertRules (config: MonitorConfig): Readonly<Record<RuleName, Ru
       promql: `ringmq_disk_wait_seconds >= ${diskStalledSeconds}`,
       check: above('diskWait', diskStalledSeconds - 1),
       summary: (broker, seconds) => `The disk of broker ${broker} has been stalled for ${span(seconds)}`
+    },
+    ClockWrong: {
+      ...own,
+      severity: 'critical',
+      condition: `A broker's clock differs from those of other brokers by more than ${clockToleranceMs / 1000} s`,
+      remedy: "Compare the machines' clocks with the true time, and repair the synchronization of the wrong one. " +
+        'The broker needs no restart.',
+      forMs: 0,
+      promql: 'ringmq_clock_difference_seconds != 0',
+      check: ({ signals }) => new Map([...signals.get('clockDifference') ?? []].filter(([, seconds]) => seconds !== 0)),
+      summary: (broker, seconds) =>
+        `The clock of broker ${broker} is ${span(Math.abs(seconds))} ${seconds > 0 ? 'ahead of' : 'behind'} ` +
+        'those of other brokers'
     },
     ActorsCrashing: {
       ...own,

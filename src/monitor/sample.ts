@@ -8,6 +8,7 @@ type RuleInput =
   // 0 for a fit broker, else 1 + the index in `unfitCauses`.
   'unfit.broker' |
   'diskWait' |
+  'clockDifference' |
   'crashingActors' |
   'behind.broker' |
   'exposed.topic' |

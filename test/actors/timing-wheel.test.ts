@@ -1,5 +1,4 @@
 import t from 'tap'
-import { GuardedDate } from '../../src/actors/timing-wheel/guarded-date.ts'
 import type { WheelDue } from '../../src/actors/timing-wheel/messages.ts'
 import { TimingWheelActor } from '../../src/actors/timing-wheel/timing-wheel.ts'
 import type { Message } from '../../src/base/effect.ts'
@@ -91,42 +90,6 @@ t.test('the entries of many who left at once go together', async t => {
   thread.add(7, [1000])
   thread.run(1000)
   t.same(thread.told, [[7, [0]]])
-})
-
-t.test('a clock that jumps ahead is believed after a minute, one that goes back at once', async t => {
-  let wallMs = 1_000_000
-  const date = new GuardedDate(() => wallMs)
-  t.equal(date.at(0), 1_000_000)
-  wallMs += 10_000
-  t.equal(date.at(1000), 1_010_000, 'a small jump counts')
-  wallMs += 3_600_000
-  t.equal(date.at(2000), 1_011_000)
-  t.equal(date.at(60_000), 1_069_000)
-  wallMs -= 3_600_000
-  t.equal(date.at(61_000), 1_010_000, 'it was put right')
-  wallMs += 3_600_000
-  t.equal(date.at(70_000), 1_019_000)
-  t.equal(date.at(130_000), 4_610_000)
-})
-
-t.test('the minute of doubt counts from when the clock was last seen right', async t => {
-  let wallMs = 1_000_000
-  const date = new GuardedDate(() => wallMs)
-  date.at(0)
-  wallMs += 75_000 + 600_000
-  t.equal(date.at(75_000), wallMs)
-})
-
-t.test('a clock that returns from a step back is believed at once', async t => {
-  let wallMs = 1_000_000
-  const date = new GuardedDate(() => wallMs)
-  date.at(0)
-  wallMs += 1000 - 600_000
-  t.equal(date.at(1000), 401_000)
-  wallMs += 1000 + 600_000
-  t.equal(date.at(2000), 1_002_000)
-  wallMs += 1000 + 600_000
-  t.same(date.unconfirmedJump(3000), { dateMs: 1_003_000, leftMs: 59_000 }, 'a further jump is not')
 })
 
 t.test('an owner is told when more is due than one turn hands out', async t => {

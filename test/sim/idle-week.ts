@@ -53,6 +53,7 @@ export class IdleWeek {
     this.#stopAll()
     this.#world.note('week-passes', 0, () => '')
     for (const { clock } of brokers) clock.jump(idleMs)
+    for (const broker of brokers) broker.configure({ logClockJumpWaitMs: retentionCheckMs })
     // The run's pace restores the level.
     Object.assign(featureRange, { max: newestLevel })
     this.#startAll()

@@ -39,6 +39,7 @@ import * as controlActors from '../../src/broker/reactor/control-actors.ts'
 import * as coordinators from '../../src/broker/partitions/coordinator-shards.ts'
 import { openPeers } from '../../src/broker/reactor/open-peers.ts'
 import { openJobs } from '../../src/broker/reactor/open-jobs.ts'
+import { createClockWords } from '../../src/broker/clock/guarded-clock.ts'
 import { reactorProgram } from '../../src/broker/reactor.ts'
 import type { ReactorPorts } from '../../src/broker/reactor/reactor-ports.ts'
 import { decompress } from '../../src/record/compression.ts'
@@ -322,6 +323,7 @@ export class SimBroker {
       metrics: createMetrics(2),
       topicMetrics: createTopicMetrics(1, 0),
       loadBoard: createLoadBoard(1),
+      clockWords: createClockWords(),
       cleanerSlots: createSharedSlots(1),
       connectionCounts: createConnectionCounts(config.securityMode === 'off' ? 0 : 1),
       loginSlots: createSharedSlots(1),

@@ -25,6 +25,7 @@ import type { BetweenMessage, BrokerBeat, Forward, LeadersAnnounced } from './pe
 import { Rejoin, type JoinAttempted } from './rejoin.ts'
 import { ReplicasNotice } from './replicas-notice.ts'
 import { controllerTick, type LeaderRequest, type ControllerMessage } from './controller-message.ts'
+import { ClockExchange } from './fitness/clock-exchange.ts'
 import { awaitLeaders, Creations } from './creations.ts'
 import { CurrentMetadata } from './current-metadata.ts'
 import { tellDeleted, tellNames } from './group-topics.ts'
@@ -79,6 +80,7 @@ export class Controller implements Actor<ControllerMessage> {
   readonly #peers: PeerList
   readonly #broker: SelfRegistration
   readonly #fitness: Fitness
+  readonly #clocks: ClockExchange
   readonly #rejoin: Rejoin
   readonly #cuts: MetadataCuts
   /** The members that are reachable and not shutting down. */
@@ -159,14 +161,10 @@ export class Controller implements Actor<ControllerMessage> {
     })
     this.#peers = new PeerList({ self, links: peers, state, known: knownPeers })
     this.#broker = new SelfRegistration(options, state)
-    this.#fitness = new Fitness({
-      options,
-      state,
-      isReady: () => this.#broker.isReady,
-      others: () => this.#others(),
-      send: (to, report) => this.#send(to, report),
-      changed: () => this.#publisher.cluster(this.#out)
-    })
+    const links = { state, others: () => this.#others(), send: this.#send.bind(this) }
+    const changed = (): void => this.#publisher.cluster(this.#out)
+    this.#fitness = new Fitness({ ...links, options, isReady: () => this.#broker.isReady, changed })
+    this.#clocks = new ClockExchange({ ...links, clock: options.clock })
     this.#rejoin = new Rejoin(options, state)
     this.#cuts = new MetadataCuts(options, this.#metadata, leaders)
     this.#host = new StateMachineHost({
@@ -387,6 +385,7 @@ export class Controller implements Actor<ControllerMessage> {
   #follow (): void {
     const { entries, replica: { leader, configuration } } = this.#options
     this.#host.follow(this.#out, this.#now)
+    this.#clocks.follow(this.#now)
     this.#forwards.replayed(entries.appliedEnd, this.#out)
     if (leader !== this.#leader || configuration !== this.#configuration) {
       this.#leader = leader
@@ -535,6 +534,9 @@ export class Controller implements Actor<ControllerMessage> {
       case 'fitness-report':
         this.#fitness.receive(from, body)
         break
+      case 'clock-request':
+      case 'clock-response':
+        return this.#clocks.receive(from, body)
       case 'capacity-report':
         return this.#options.capacities?.learn(from, body)
       case 'hand-over':
@@ -587,6 +589,7 @@ export class Controller implements Actor<ControllerMessage> {
     else this.#present.delete(member)
     const nodeId = this.#state.nodeOf(member)
     if (nodeId !== undefined && !this.#state.isRetired(member)) this.#active?.link(nodeId, up)
+    if (up) this.#clocks.ask(member, this.#now)
     if (up) this.#tellCapacity([member])
     if (up) this.#gossip.sendAllTo(member, this.#out)
     else this.#forwards.lost(member, this.#out)
@@ -662,6 +665,7 @@ export class Controller implements Actor<ControllerMessage> {
   #tick (): void {
     this.#out.timer(this.#options.timing.beatMs, controllerTick)
     this.#report()
+    this.#clocks.tick(this.#now)
     this.#fitness.tick()
     const cause = this.#fitness.causeOf(this.#options.member)
     this.#shutdownHandover.resign(cause, this.#out, this.#now)

@@ -1,5 +1,6 @@
 /** The options of a controller. */
 import type { Capacities } from './capacities.ts'
+import type { ComparedClock } from './fitness/clock-exchange.ts'
 import type { DiskHealth } from './fitness/messages.ts'
 import type { Founder } from '../../base/address.ts'
 import type { Effect } from '../../base/effect.ts'
@@ -103,6 +104,7 @@ export interface ControllerOptions {
   /** Returns the size of all partitions on this broker, which the active controller uses to place new ones. */
   readonly usedBytes: () => number
   readonly disk: DiskHealth
+  readonly clock: ComparedClock
   readonly warn: ControllerOptions['note']
   /** Writes a log line. */
   readonly note: (fields: Readonly<Record<string, unknown>>, text: string) => void

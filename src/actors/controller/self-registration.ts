@@ -13,6 +13,7 @@ export class SelfRegistration {
   /** The committed metadata. */
   readonly #state: MetadataState
   #lastWarning: string | null = null
+  #hasComparedClock = false
   leaving = false
 
   constructor (options: ControllerOptions, state: MetadataState) {
@@ -27,11 +28,12 @@ export class SelfRegistration {
   }
 
   /**
-   * Whether this broker has caught up with what was committed when it started, and is registered with its current data
-   * folder and feature levels.
+   * Whether this broker has caught up with what was committed when it started, is registered with its current data
+   * folder and feature levels, and has compared its clock.
    */
   get isReady (): boolean {
-    return this.#options.replica.established && this.isMember && this.#isLevelKnown
+    return this.#options.replica.established && this.isMember && this.#isLevelKnown &&
+      (this.#hasComparedClock ||= this.#options.clock.isCompared)
   }
 
   /**

@@ -11,6 +11,7 @@
  * A new coordinator is created each time the replica becomes leader, so no state of an earlier coordinator carries
  * over.
  */
+import { type Dates, expiryMsOf } from '../../base/timing/dates.ts'
 import { unreachable } from '../../base/assert.ts'
 import { ErrorCode } from '../../domain/error-code.ts'
 import type { ActorId } from '../../base/ids.ts'
@@ -69,7 +70,7 @@ const heartbeatsMax = 250
 /** Frequent requests that neither change a group's members nor make it busy, so they may overtake heartbeats. */
 const overtakingKinds: ReadonlySet<string> = new Set(['offset-commit', 'open-share-state'])
 
-export interface GroupCoordinatorOptions {
+export interface GroupCoordinatorOptions extends Dates {
   readonly table: GroupTable
   readonly decisions: Decisions<GroupEntry>
   readonly random: RandomSource
@@ -83,8 +84,6 @@ export interface GroupCoordinatorOptions {
   readonly countFinished?: SharePorts['countFinished']
   /** Whether the log accepts entries. If omitted, it always does. */
   readonly canDecide?: () => boolean
-  /** Returns the wall-clock time in milliseconds at the monotonic time `now`. */
-  readonly wallMs: (now: number) => number
   /**
    * The monotonic time when the previous coordinator's last log entry arrived here. A request on a connection that was
    * opened before then may be stale.
@@ -613,12 +612,12 @@ export class GroupCoordinator implements Actor<GroupMessage> {
   #expire (out: Outbox, now: number): boolean {
     const { emptyRetentionMs } = this.#config
     const offsetsRetentionMs = this.#offsetsRetentionMs()
-    const wallMs = this.#options.wallMs(now)
+    const expiryMs = expiryMsOf(this.#options, now)
     const entries: GroupEntry[] = []
     for (const [id, { at, isEmpty, offsets, type }] of this.#table.groups) {
       // A share group that was created again would start at the end of the log, and skip its backlog.
       if (type === 'share' || this.#assigned.hasMembers(id)) continue
-      const isOver = wallMs - at >= (offsets.isEmpty ? emptyRetentionMs : offsetsRetentionMs)
+      const isOver = expiryMs - at >= (offsets.isEmpty ? emptyRetentionMs : offsetsRetentionMs)
       if (
         isOver && isEmpty && !this.#live.has(id) && !this.#table.staged.has(id) &&
         entries.push({ kind: 'gone', id, at }) === expiredMax
@@ -646,7 +645,7 @@ export class GroupCoordinator implements Actor<GroupMessage> {
   }
 
   #retainedSince (now: number): number {
-    return this.#options.wallMs(now) - this.#offsetsRetentionMs()
+    return expiryMsOf(this.#options, now) - this.#offsetsRetentionMs()
   }
 
   /** The longest setting of any broker applies, so that a broker that lacks the setting deletes nothing early. */

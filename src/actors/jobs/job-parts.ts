@@ -1,4 +1,5 @@
 /** The state that the job queue shares with the components that serve its requests. */
+import type { QueueTime } from './queue-time.ts'
 import type { Rows } from '../../pending/rows.ts'
 import type { PendingStore } from '../../pending/store.ts'
 import type { BusyRows } from '../pending/busy-rows.ts'
@@ -24,8 +25,7 @@ interface AllParts extends QueueHost {
   readonly access: JobAccess
   readonly jobLimits: JobLimits
   readonly tables: Readonly<JobTables>
-  /** The monotonic and the wall-clock time of the current request or event, in milliseconds. */
-  readonly time: { readonly now: number, readonly dateMs: number }
+  readonly time: QueueTime
   /** Returns the monotonic deadline of a reservation that begins now. */
   readonly deadlineOf: (row: number) => number
   /** Returns the cluster's feature level as this broker knows it. */
@@ -55,6 +55,6 @@ export interface QueueHost {
   readonly isDiskFull: () => boolean
   /** Whether disk space is so low that the rest must be saved for reserving jobs and freeing old log segments. */
   readonly isDiskLow: () => boolean
-  /** Returns the wall-clock time, but ignores a forward jump until it persists, so that no result expires early. */
-  readonly guardedDateMs: (now: number) => number
+  /** Returns the date by which results and buried jobs expire. */
+  readonly expiryMs: (now: number) => number
 }

@@ -33,6 +33,8 @@ import { JobCommands } from './queue/job-commands.ts'
 import { JobEntries } from './queue/job-entries.ts'
 import { JobHistories } from './queue/job-histories.ts'
 import { type JobLimits, jobLimitsOf } from './job-limits.ts'
+import { QueueTime } from './queue-time.ts'
+import type { UnconfirmedJump } from '../../pending/schedule.ts'
 import type { JobTables, QueueHost } from './job-parts.ts'
 import { JobResponses } from './job-responses.ts'
 import { JobRuns } from './queue/job-runs.ts'
@@ -123,12 +125,12 @@ export class JobQueue {
   readonly #receipts: Receipts
   /** The stored jobs and their indexes. The fields are unset until this replica first becomes the leader. */
   readonly #tables = {} as JobTables
-  readonly #time = { now: 0, dateMs: 0 }
+  readonly #time = new QueueTime()
   /** The monotonic time at which the {@link JobsTime} timer fires. */
   #timeAt = Infinity
   #timer: TimerId | undefined
 
-  constructor (options: JobQueueOptions, busy: BusyRows, { isDiskFull, isDiskLow, guardedDateMs }: QueueHost) {
+  constructor (options: JobQueueOptions, busy: BusyRows, { isDiskFull, isDiskLow, expiryMs }: QueueHost) {
     const { replica, reads, state, limits, featureLevel = () => featureRange.max, jobLimits = jobLimitsOf() } = options
     const { onDebouncedKick = () => {} } = options
     this.#replica = replica
@@ -165,7 +167,7 @@ export class JobQueue {
       recordUsage: limiter => limitRows.recordUsage(limiter)
     })
     const results = this.#results = new Results(
-      { busy, jobLimits, tables, time, entries, isDiskLow, guardedDateMs, removed: (...job) => waiters.removed(...job) }
+      { busy, jobLimits, tables, time, entries, isDiskLow, expiryMs, removed: (...job) => waiters.removed(...job) }
     )
     const statuses = new Statuses({ replica, access, tables, time, responses, bodies, histories, progress, results })
     const waiters: Waiters = this.#waiters = new Waiters({ jobLimits, tables, responses, statuses })
@@ -190,13 +192,13 @@ export class JobQueue {
     )
     const cancellations = this.#cancellations = new Cancellations({ busy, tables, time, entries, changes })
     const flowCancels = this.#flowCancels = new FlowCancels(
-      { replica, busy, access, tables, time, responses, entries, guardedDateMs, changes, receipts, statuses }
+      { replica, busy, access, tables, time, responses, entries, expiryMs, changes, receipts, statuses }
     )
     const respond = this.#respondToPut.bind(this)
     const newJobs = this.#newJobs = new NewJobs(
-      { replica, busy, jobLimits, tables, responses, entries, bodies, state, limits, results, receipts, respond }
+      { replica, busy, jobLimits, tables, time, responses, entries, bodies, state, limits, results, receipts, respond }
     )
-    this.runs = new JobRuns({ replica, access, tables, bodies, state, newJobs })
+    this.runs = new JobRuns({ replica, access, tables, time, bodies, state, newJobs })
     const pauses = this.#pauses = new Pauses(
       { replica, busy, jobLimits, tables, time, responses, entries, newJobs, receipts }
     )
@@ -271,9 +273,8 @@ export class JobQueue {
    * Updates the queue's clock. Call this before each request and event, and before the store applies committed log
    * entries, because a job's time to run (TTR) starts when its reservation is committed.
    */
-  setTime (now: number, dateMs: number): void {
-    this.#time.now = now
-    this.#time.dateMs = dateMs
+  setTime (now: number, wallMs: number, jump: UnconfirmedJump | undefined): void {
+    this.#time.set(now, wallMs, jump)
   }
 
   // ---- leadership: begins once a new leader has applied the log entries of all earlier leaders

@@ -2,6 +2,7 @@
  * The jobs in a partition of `__jobs`. Every replica replays them from the log, and the leader serves them through a
  * {@link JobQueue}.
  */
+import { expiryMsOf } from '../../base/timing/dates.ts'
 import type { Message } from '../../base/effect.ts'
 import { ErrorCode } from '../../domain/error-code.ts'
 import type { Offset } from '../../base/ids.ts'
@@ -15,13 +16,15 @@ import { isJobMessage, reject, type JobMessage } from './messages.ts'
 
 export class PendingJobs extends Pending {
   readonly #queue: JobQueue
+  readonly #clockJump: PendingOptions['clockJump']
 
   constructor (options: PendingOptions & JobQueueOptions) {
     super({ ...options, holdsJobs: true })
+    this.#clockJump = options.clockJump
     this.#queue = new JobQueue(options, this.busy, {
       isDiskFull: () => this.space.isShortForClaims,
       isDiskLow: () => this.space.isShortForDeliveries,
-      guardedDateMs: now => this.guardedDateMs(now)
+      expiryMs: now => expiryMsOf(options, now)
     })
   }
 
@@ -133,7 +136,7 @@ export class PendingJobs extends Pending {
   }
 
   #setTime (now: number): void {
-    this.#queue.setTime(now, this.dateMs(now))
+    this.#queue.setTime(now, this.dateMs(now), this.#clockJump?.(now))
   }
 
   #handle (message: JobMessage, out: Outbox): void {

@@ -8,6 +8,7 @@
  * Segments that were kept only for undelivered (pending) messages are removed by the maintenance that runs each second,
  * so that they cannot pile up between two retention checks.
  */
+import { type Dates, expiryMsOf } from '../../base/timing/dates.ts'
 import type { CheckpointPace } from './checkpoint-pace.ts'
 import type { Message } from '../../base/effect.ts'
 import type { Offset } from '../../base/ids.ts'
@@ -57,7 +58,7 @@ const checkpointDue: CheckpointDue = { kind: 'checkpoint-due' }
 const maintenanceDue: MaintenanceDue = { kind: 'maintenance' }
 const retentionCheck: RetentionCheck = { kind: 'retention-check' }
 
-export interface MaintenanceOptions {
+export interface MaintenanceOptions extends Dates {
   readonly replica: Replica
   readonly state: PartitionState
   readonly deletions: Deletions
@@ -68,8 +69,6 @@ export interface MaintenanceOptions {
   readonly limits: () => PartitionConfig
   /** Returns whether the topic's settings are known to be current, which they are not just after a start. */
   readonly hasCurrentSettings: () => boolean
-  /** Returns the wall-clock time in milliseconds at the monotonic time `now`. */
-  readonly wallMs: (now: number) => number
 }
 
 interface Snapshot {
@@ -201,7 +200,7 @@ export class Maintenance {
     this.#noteSaved()
     const due = now - this.#checkpointedAt > maintenanceMs - gridMs
     if (due && this.#pending.needsMaintenance) {
-      if (this.#pending.needsPromptRetention) this.#removeFiles(this.#options.wallMs(now), out)
+      if (this.#pending.needsPromptRetention) this.#removeFiles(out, now)
       else this.#pending.releaseFiles(out, this.#compaction.isActive)
     }
     log.maintain(now, out, this.#pending.needsSync)
@@ -311,16 +310,16 @@ export class Maintenance {
   /** Expires old segments and producer state. Returns false if a segment must stay until a snapshot covers it. */
   #applyRetention (out: Outbox, now: number, recentFrom = this.#recentFrom(now)): boolean {
     const { state, check } = this.#options
-    const wallMs = this.#options.wallMs(now)
+    const expiryMs = expiryMsOf(this.#options, now)
     check.readClock(now)
-    state.producers.expire(wallMs - producerIdleMsMax, recentFrom)
-    state.dedup?.expire(wallMs)
+    state.producers.expire(expiryMs - producerIdleMsMax, recentFrom)
+    state.dedup?.expire(expiryMs)
     const { log } = this.#replica
     state.transactions?.forgetBefore(log.logStartOffset)
     this.#fileAborted(out)
     this.#pending.checkSpace(out, now)
     this.#pending.shrink(out)
-    const isCovered = this.#removeFiles(wallMs, out)
+    const isCovered = this.#removeFiles(out, now)
     this.#compaction.check(out, now)
     this.watchLog(out, now)
     return isCovered
@@ -337,12 +336,13 @@ export class Maintenance {
   }
 
   /** Deletes the segments that are no longer needed. Returns false if one must first be covered by a snapshot. */
-  #removeFiles (wallMs: number, out: Outbox): boolean {
+  #removeFiles (out: Outbox, now: number): boolean {
     const { log } = this.#replica
     this.#pending.releaseFiles(out, this.#compaction.isActive)
     const neededFrom = this.#replica.state.neededFrom(log.snapshotOffset)
     this.#noteSaved()
-    log.applyRetention(wallMs, out, this.mayExpire() ? this.#deletableEnd() : 0, this.#pending.hiddenBytes)
+    const [limit, expiryMs] = [this.mayExpire() ? this.#deletableEnd() : 0, expiryMsOf(this.#options, now)]
+    log.applyRetention(this.#options.wallMs(now), out, limit, this.#pending.hiddenBytes, expiryMs)
     const [first, second = first] = log.readableSegments
     const isCovered = neededFrom === Infinity && second!.base <= log.snapshotOffset
     if (!isCovered && this.#snapshot === undefined) this.#takeSnapshot()

@@ -32,7 +32,7 @@ import {
 import { RecordError } from '../../record/records.ts'
 import type { PendingReplica, PendingState } from './ports.ts'
 import type { Outbox } from '../../runtime/actor.ts'
-import type { ClockJump } from '../timing-wheel/messages.ts'
+import type { UnconfirmedJump } from '../../pending/schedule.ts'
 import type { Signals } from './signals.ts'
 
 const unpackedBytesMax = 32 * 1024 * 1024
@@ -102,7 +102,7 @@ export class Intake {
   }
 
   /** Reports a jump of the wall clock that may still be corrected. Meanwhile, new delays ignore the jump. */
-  setClockJump (clockJump: ClockJump | undefined): void {
+  setClockJump (clockJump: UnconfirmedJump | undefined): void {
     this.#batch.schedule.clockJump = clockJump
   }
 

@@ -9,6 +9,7 @@
  * A leader changes rows only once it knows what earlier leaders have committed (is *established*) and has replayed the
  * log up to its election. So it never repeats what an earlier leader has done.
  */
+import type { Dates } from '../../base/timing/dates.ts'
 import type { Message } from '../../base/effect.ts'
 import { ErrorCode } from '../../domain/error-code.ts'
 import type { Offset } from '../../base/ids.ts'
@@ -17,7 +18,7 @@ import { type RowMover, RowState } from '../../pending/rows.ts'
 import { PendingStore, type RowsWatcher } from '../../pending/store.ts'
 import type { Outbox } from '../../runtime/actor.ts'
 import { rejection, type ScheduleRequest } from '../partition/messages.ts'
-import type { ClockJump } from '../timing-wheel/messages.ts'
+import type { UnconfirmedJump } from '../../pending/schedule.ts'
 import { BusyRows } from './busy-rows.ts'
 import { Relocation, type RelocationMessage, type RelocationOptions } from './relocation.ts'
 import type { Taken } from './intake.ts'
@@ -47,13 +48,11 @@ export interface ScheduleSupport extends Pick<SchedulesOptions, 'zones' | 'event
   readonly load: () => Promise<void>
 }
 
-export interface PendingOptions extends RelocationOptions {
+export interface PendingOptions extends RelocationOptions, Dates {
   /** The partition's state on every replica. `pendingFrom` is the offset of its first pending message or job. */
   readonly state: { pendingFrom: Offset | undefined, bodiesFrom: number }
-  /** Returns the wall-clock time at the monotonic time `now`, in milliseconds. */
-  readonly wallMs: (now: number) => number
   /** If the wall clock has jumped and the new time is not trusted yet, returns that jump. Defaults to no jump. */
-  readonly clockJump?: (now: number) => ClockJump | undefined
+  readonly clockJump?: (now: number) => UnconfirmedJump | undefined
   readonly schedules?: ScheduleSupport
 }
 
@@ -311,7 +310,7 @@ export abstract class Pending implements RowsWatcher {
     return Math.floor(this.#options.wallMs(now))
   }
 
-  /** Like {@link dateMs}, but ignores a big forward clock jump until it has lasted. Use it for irreversible actions. */
+  /** Like {@link dateMs}, but ignores a big forward clock jump until it has lasted. It decides what is due. */
   protected guardedDateMs (now: number): number {
     return this.#options.clockJump?.(now)?.dateMs ?? this.dateMs(now)
   }

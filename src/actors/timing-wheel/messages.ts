@@ -47,12 +47,4 @@ export interface WheelDue extends Message {
   readonly isPartial: boolean
 }
 
-/** A forward jump of the wall clock that the timing wheel ignores for now, in case the clock is corrected. */
-export interface ClockJump {
-  /** The time that the clock would show without the jump, in milliseconds since 1970. */
-  readonly dateMs: number
-  /** The time left until the timing wheel stops ignoring the jump and follows the wall clock again. */
-  readonly leftMs: number
-}
-
 export type WheelRequest = WheelAdd | WheelForget | WheelWatch

@@ -2,6 +2,7 @@
  * Keeps the transaction table small: records which transactions have ended in all participants, and removes unused
  * transactional ids.
  */
+import { type Dates, expiryMsOf } from '../../base/timing/dates.ts'
 import type { BusyKeys } from '../../replica/busy-keys.ts'
 import type { Decisions } from '../../replica/state-machine.ts'
 import type { Outbox } from '../../runtime/actor.ts'
@@ -26,14 +27,12 @@ const idsShare = 0.75
 /** The maximum number of log entries written in one event loop turn. The rest follow within a second. */
 const entriesMax = 1000
 
-export interface MaintenanceOptions {
+export interface MaintenanceOptions extends Dates {
   readonly table: TransactionTable
   readonly decisions: Decisions<TransactionEntry>
   readonly busy: BusyKeys<TransactionEntry, unknown>
   readonly deadlines: Deadlines<Outbox>
   readonly config: TransactionConfig
-  /** Returns the wall-clock time in milliseconds at the monotonic time `now`. */
-  readonly wallMs: (now: number) => number
 }
 
 export class Maintenance {
@@ -82,15 +81,16 @@ export class Maintenance {
       undefined
     )
     // Never evict a recently used id: its producer is likely to use it again, and would then get a fatal error.
-    if (oldest === undefined || this.#options.wallMs(now) - oldest.at <= evictableAfterMs) return false
+    if (oldest === undefined || expiryMsOf(this.#options, now) - oldest.at <= evictableAfterMs) return false
     this.#remove(oldest, out, now)
     return true
   }
 
   /** Removes expired ids. Returns false if more may be left for the next call. */
   expire (out: Outbox, now: number): boolean {
-    const { config: { expirationMs }, deadlines, wallMs } = this.#options
-    const unused = [...this.#idle().filter(({ at }) => wallMs(now) - at >= expirationMs).take(entriesMax)]
+    const { config: { expirationMs }, deadlines } = this.#options
+    const expiryMs = expiryMsOf(this.#options, now)
+    const unused = [...this.#idle().filter(({ at }) => expiryMs - at >= expirationMs).take(entriesMax)]
     for (const row of unused) this.#remove(row, out, now)
     const isAll = unused.length < entriesMax
     deadlines.set(this.#expiry, now + (isAll ? expiryCheckMs : 1000))

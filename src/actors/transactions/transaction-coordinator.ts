@@ -12,6 +12,7 @@
  *
  * Each term of leadership gets a new coordinator, so that no in-memory state carries over from an earlier term.
  */
+import { type Dates, expiryMsOf } from '../../base/timing/dates.ts'
 import { unreachable } from '../../base/assert.ts'
 import { ErrorCode } from '../../domain/error-code.ts'
 import type { ActorId } from '../../base/ids.ts'
@@ -60,7 +61,7 @@ const busyMs = 100
 const stallMs = 1000
 const timer: TransactionTimer = { kind: 'transaction-timer' }
 
-export interface TransactionCoordinatorOptions {
+export interface TransactionCoordinatorOptions extends Dates {
   readonly table: TransactionTable
   readonly decisions: Decisions<TransactionEntry>
   /** The term in which the coordinator's replica leads. */
@@ -68,8 +69,6 @@ export interface TransactionCoordinatorOptions {
   readonly controller: ActorId
   /** The network actor of this thread. */
   readonly network: ActorId
-  /** Returns the wall-clock time in milliseconds at the monotonic time `now`. */
-  readonly wallMs: (now: number) => number
   /**
    * When this replica last received a log entry from an earlier coordinator, in monotonic time. Requests on connections
    * opened before then may be stale, because that coordinator may have served the client's retry.
@@ -130,7 +129,7 @@ export class TransactionCoordinator {
   #followedMs = -1
 
   constructor (options: TransactionCoordinatorOptions) {
-    const { controller, decisions, limits, network, table, term, wallMs } = options
+    const { controller, decisions, limits, network, table, term, wallMs, expiryMs } = options
     this.#options = options
     this.#table = table
     this.#config = { ...transactionConfigDefaults, ...options.config }
@@ -150,7 +149,8 @@ export class TransactionCoordinator {
       busy: this.#busy,
       deadlines: this.#deadlines,
       config: this.#config,
-      wallMs
+      wallMs,
+      expiryMs
     })
   }
 
@@ -158,7 +158,7 @@ export class TransactionCoordinator {
   led (out: Outbox, now: number): void {
     for (const row of this.#table.rows.values()) {
       if (row.phase === 'ending') this.#endings.begin(row, out)
-      this.#followTransaction(row.id, now, Math.max(0, this.#options.wallMs(now) - row.startedAt))
+      this.#followTransaction(row.id, now, Math.max(0, expiryMsOf(this.#options, now) - row.startedAt))
     }
     this.#producerIds.fill(out)
     this.settle(out, now)

@@ -248,6 +248,14 @@ export const metrics = {
   ),
   crashingActors: gauge('crashing_actors', 'Parts of the broker that crash again after each restart'),
   diskWaitSeconds: gauge('disk_wait_seconds', 'Age of the oldest unfinished disk operation', { isMax: true }),
+  clockDifferenceSeconds: gauge(
+    'clock_difference_seconds',
+    "How far the machine's clock is ahead of the brokers that contradict it; negative if behind, 0 if none does"
+  ),
+  deletionLagSeconds: gauge(
+    'deletion_lag_seconds',
+    'How far the date of retention and expiry is behind, after a downtime or a jump, or while clocks disagree'
+  ),
   diskNeededBytes: gauge(
     'disk_needed_bytes',
     'Free space that delayed messages and jobs need, while the disk has less',

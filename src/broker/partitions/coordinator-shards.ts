@@ -11,7 +11,7 @@ import { isTransactionMessage } from '../../actors/transactions/messages.ts'
 import { TransactionCoordinator, type TransactionCounts } from '../../actors/transactions/transaction-coordinator.ts'
 import type { TransactionEntry } from '../../actors/transactions/transaction-entry.ts'
 import { TransactionTable } from '../../actors/transactions/transaction-table.ts'
-import type { Clock } from '../../base/clock.ts'
+import type { GuardedClock } from '../clock/guarded-clock.ts'
 import type { BrokerConfig } from '../../config/config.ts'
 import type { ActorId } from '../../base/ids.ts'
 import { groupsTopic, transactionsTopic } from '../../domain/internal-topics.ts'
@@ -43,7 +43,7 @@ export function coordinatedEntries (holds: string | undefined): CoordinatedEntri
 export interface ShardParts {
   readonly config: BrokerConfig
   readonly random: RandomSource
-  readonly clock: Clock
+  readonly clock: GuardedClock
   readonly network: ActorId
   readonly catalog: TopicCatalog
 }
@@ -54,7 +54,7 @@ export function openShard (
   { config, random, clock, network, catalog }: ShardParts
 ): Shard {
   const { controller, partition, replica, topicId } = options
-  const wallMs = (): number => clock.wallMs()
+  const dates = { wallMs: () => clock.wallMs(), expiryMs: clock.expiryMs }
   if (isOfGroups(entries)) {
     return new CoordinatorShard({
       ...options,
@@ -62,7 +62,7 @@ export function openShard (
       coordinate: (host, inheritedAtMs) => new GroupCoordinator({
         controller,
         random,
-        wallMs,
+        ...dates,
         inheritedAtMs,
         config: { ...groupConfig(config), bytesMax: partitionBytesMax },
         place: { topicId, partition, network },
@@ -85,7 +85,7 @@ export function openShard (
       network,
       term: replica.term,
       config: { timeoutMsMax: config.transactionTimeoutMsMax },
-      wallMs,
+      ...dates,
       inheritedAtMs,
       table: host.machine,
       decisions: host

@@ -15,7 +15,6 @@ import { SignalAction } from '../../domain/conditions.ts'
 import { debouncedKickText } from '../../domain/debounced-kicks.ts'
 import { PendingStatus } from '../../domain/pending-status.ts'
 import { deliveryShare } from '../reactor/delivery-share.ts'
-import { GuardedDate } from '../../actors/timing-wheel/guarded-date.ts'
 import { JoinCapacity } from '../../actors/partition/transactions/join-capacity.ts'
 import { Partition, type PartitionMetrics } from '../../actors/partition/partition.ts'
 import type { PartitionConfig } from '../../actors/partition/messages.ts'
@@ -27,7 +26,7 @@ import type * as Coordinators from './coordinator-shards.ts'
 import type { CoordinatedEntries, Shard } from './coordinator-shards.ts'
 import { countRound, measureCompaction } from './compaction-metrics.ts'
 import { partitionConfig } from './partition-config.ts'
-import { type Clock, ManualClock } from '../../base/clock.ts'
+import type { GuardedClock } from '../clock/guarded-clock.ts'
 import { heldBy, isInternal, jobsTopic } from '../../domain/internal-topics.ts'
 import type { RandomSource } from '../../base/prng.ts'
 import type { ZoneTable } from '../../base/timing/zones.ts'
@@ -43,7 +42,6 @@ import type { SegmentReader } from '../../log/reading/segment-reader.ts'
 import type { AmnesiaNotes } from '../../replica/amnesia-notes.ts'
 import { metrics } from '../../base/metrics/metrics.ts'
 import { topicMetrics, type TopicCounts, type TopicMetrics } from '../../base/metrics/topic-metrics.ts'
-import { hasFakeDate } from '../../base/host/program-time.ts'
 import { controllerId, networkId, wheelId, type ReactorInit } from '../actor-specs.ts'
 import type { ReactorLogs } from './reactor-logs.ts'
 import type { ReplicaFactory } from './replica-factory.ts'
@@ -75,7 +73,7 @@ const unmeasuredSecondsMax = 10
 
 export interface PartitionFactoryOptions extends RetentionReportOptions, ShareSupportOptions {
   readonly context: ThreadContext<ReactorInit>
-  readonly clock: Clock
+  readonly clock: GuardedClock
   readonly random: RandomSource
   readonly descriptors: Descriptors | undefined
   readonly logs: ReactorLogs
@@ -99,8 +97,6 @@ export interface PartitionFactoryOptions extends RetentionReportOptions, ShareSu
 }
 
 export class PartitionFactory {
-  /** The wall clock, guarded against forward jumps, that decides when this thread's pending messages are due. */
-  readonly date: GuardedDate
   readonly #options: PartitionFactoryOptions
   readonly #open = new Map<Replica, { readonly topic: string, readonly counts: TopicCounts, readonly actor: Actor }>()
   readonly #retention: RetentionReport
@@ -128,10 +124,6 @@ export class PartitionFactory {
 
   constructor (options: PartitionFactoryOptions) {
     this.#options = options
-    this.date = new GuardedDate(
-      () => options.clock.wallMs(),
-      () => options.clock instanceof ManualClock || hasFakeDate()
-    )
     this.#retention = new RetentionReport(options)
     this.#stalls = new StallWatch(options.logger)
     this.#share = deliveryShare(options.context)
@@ -155,7 +147,7 @@ export class PartitionFactory {
     const topics = new Map<TopicCounts, { bytes: number, pending: number }>()
     const sum = { logBytes: 0, leaderless: 0, messages: 0, inDoubt: 0, bytes: 0, keptBytes: 0, hanging: 0 }
     const conditions = { held: 0, signals: 0 }
-    const dateMs = this.date.at(this.#options.clock.monotonicMs())
+    const dateMs = this.#options.clock.dueMs()
     let overdueMs = 0
     let neededBytes = 0
     for (const [{ log, undecided }, { counts, actor }] of this.#open) {
@@ -278,7 +270,7 @@ export class PartitionFactory {
     const { balancer, context, clock, logs, logger, metrics: row, replicas, scans, topics } = this.#options
     const { topicId, topic, partition } = spec
     // Clients stamp messages with the real time, which runs ahead of a manual clock, so allow future timestamps.
-    const defaults = clock instanceof ManualClock && { 'message.timestamp.after.max.ms': `${Number.MAX_SAFE_INTEGER}` }
+    const defaults = clock.isManual && { 'message.timestamp.after.max.ms': `${Number.MAX_SAFE_INTEGER}` }
     const configOf = (settings: Readonly<Record<string, string>>): PartitionConfig =>
       partitionConfig(context.init.config, { ...defaults, ...settings })
     const config = configOf(spec.config)
@@ -362,7 +354,8 @@ export class PartitionFactory {
       replica,
       controller: controllerId(context.threads),
       metrics: this.#metricsOf(spec, () => closes),
-      wallMs: () => clock.wallMs()
+      wallMs: () => clock.wallMs(),
+      expiryMs: clock.expiryMs
     }
     const restartedAtMs = fresh ? 0 : clock.monotonicMs()
     const traffic = new Traffic({ own: context.thread, threads: context.threads, now: clock.monotonicMs(), fresh })
@@ -388,7 +381,7 @@ export class PartitionFactory {
         featureLevel: () => Math.max(spec.featureLevel, this.#options.featureLevel()),
         move: thread => ({ run: () => balancer.follow(id, thread) }),
         wheel: wheelId(context.threads, context.thread),
-        clockJump: now => this.date.unconfirmedJump(now),
+        clockJump: clock.unconfirmedJump,
         schedules: this.#scheduleSupportOf(spec),
         reads: readsOf(this.#options.reader, logs.directory(topicId, partition)),
         checkpoints: this.#checkpoints,

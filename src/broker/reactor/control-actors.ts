@@ -5,6 +5,7 @@ import { heapBytesMax } from '../../runtime/threads/heap-guard.ts'
 import { capacityOf } from '../main/capacity.ts'
 import { Capacities } from '../../actors/controller/capacities.ts'
 import type { DiskHealth } from '../../actors/controller/fitness/messages.ts'
+import type { ComparedClock } from '../../actors/controller/fitness/clock-exchange.ts'
 import { Controller } from '../../actors/controller/controller.ts'
 import type { BrokerRegistration } from '../../actors/controller/messages.ts'
 import { metadataGroupKey, metadataTopicId, partitionsMax, timingFor } from '../../actors/controller/options.ts'
@@ -34,6 +35,7 @@ export interface ControllerParts extends ReactorParts {
   readonly logs: ReactorLogs
   readonly replicas: ReplicaFactory
   readonly disk: DiskHealth
+  readonly clock: ComparedClock
   /** Returns the size of all logs of the broker. */
   readonly usedBytes: () => number
 }
@@ -58,13 +60,14 @@ export function openGroups ({ context, ports, logger }: ReactorParts): GroupsInM
     controller: controllerId(context.threads),
     random: ports.random,
     wallMs: () => ports.clock.wallMs(),
+    expiryMs: ports.clock.expiryMs,
     warn: (fields, text) => logger.warn(fields, text)
   })
 }
 
 /** @throws Unstartable  this version of the broker is too old for its cluster */
 export async function openController (
-  { context, ports, logger, logs, replicas, disk, usedBytes }: ControllerParts
+  { context, ports, logger, logs, replicas, disk, clock, usedBytes }: ControllerParts
 ): Promise<Actor> {
   const { init, thread, threads } = context
   const { config, membership, broker, raftAddress, directoryId } = init
@@ -162,6 +165,7 @@ export async function openController (
     timing: timingFor(config.brokerSessionMs),
     usedBytes,
     disk,
+    clock,
     warn: (fields, text) => logger.warn(fields, text),
     note: (fields, text) => logger.info(fields, text)
   })

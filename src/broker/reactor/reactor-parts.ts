@@ -1,5 +1,4 @@
 /** What a reactor thread passes to the code that it loads on demand. */
-import type { Clock } from '../../base/clock.ts'
 import type { Logger } from '../../base/logging/logger.ts'
 import type { MetricRow } from '../../base/metrics/metrics.ts'
 import type { RandomSource } from '../../base/prng.ts'
@@ -10,12 +9,13 @@ import type { Transport } from '../../net/peers/transport.ts'
 import type { ThreadLinks } from '../../replica/pacing/thread-links.ts'
 import type { ThreadContext } from '../../runtime/program.ts'
 import type { ReactorInit } from '../actor-specs.ts'
+import type { GuardedClock } from '../clock/guarded-clock.ts'
 
 export interface ReactorParts {
   readonly context: ThreadContext<ReactorInit>
-  /** The thread's access to the outside world, which a simulator can replace; a subset of `ReactorPorts`. */
+  /** The thread's access to the outside world, which a simulator can replace; a subset of `GuardedPorts`. */
   readonly ports: {
-    readonly clock: Clock
+    readonly clock: GuardedClock
     readonly random: RandomSource
     readonly disk: Disk
     readonly descriptors?: Descriptors

@@ -36,6 +36,7 @@ import type { ReactorInit } from '../actor-specs.ts'
 import { openWriteBatch } from './batched-sends.ts'
 import type * as ControlActors from './control-actors.ts'
 import type * as Coordinators from '../partitions/coordinator-shards.ts'
+import type { GuardedClock } from '../clock/guarded-clock.ts'
 import { loadLate } from '../load-late.ts'
 import type { openJobs } from './open-jobs.ts'
 import type { openMonitor } from './open-monitor.ts'
@@ -100,6 +101,9 @@ export interface ReactorPorts {
   /** Returns how many of the cores available to this process were idle, on average, since the last call. */
   idleCores(): number
 }
+
+/** The ports as the parts of a reactor get them: with the guarded clock in place of the machine's. */
+export type GuardedPorts = ReactorPorts & { readonly clock: GuardedClock }
 
 export function nodePorts (
   { init, thread, threads }: ThreadContext<ReactorInit>,

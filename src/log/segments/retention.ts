@@ -40,24 +40,31 @@ export interface Expired {
 }
 export type OnExpired = (expired: Expired, limits: Pick<LogConfig, 'retentionMs' | 'retentionBytes'>) => void
 
+/** How far a producer's clock may be ahead by default. */
+const aheadMsMax = 3_600_000
+
 /**
- * Returns the time of the newest record in a closed segment whose timestamps are loaded. If the segment has no
- * timestamp, or its largest lies in the future, the time of the file's last write is used instead.
+ * Whether the time of the file's last write replaces the segment's largest timestamp, which is missing or in the
+ * future. A file has the time of the machine's clock, which may be wrong. So it does not count against a timestamp that
+ * is only slightly ahead, and far later than the file's.
  */
-export function youngestMs ({ maxTimestamp = -1, writtenMs, firstMs }: Segment, wallMs: number): number {
-  return maxTimestamp < 0 || maxTimestamp > wallMs ? writtenMs ?? firstMs : maxTimestamp
+function isDatedByFile ({ maxTimestamp = -1, writtenMs, firstMs }: Segment, wallMs: number): boolean {
+  if (maxTimestamp <= wallMs) return maxTimestamp < 0
+  return maxTimestamp - wallMs > aheadMsMax || maxTimestamp - (writtenMs ?? firstMs) <= aheadMsMax
+}
+
+/** Returns the time of the newest record in a closed segment whose timestamps are loaded. */
+export function youngestMs (segment: Segment, wallMs: number): number {
+  return isDatedByFile(segment, wallMs) ? segment.writtenMs ?? segment.firstMs : segment.maxTimestamp!
 }
 
 /**
  * Whether the newest record of a closed segment is older than `oldestMs`; undefined if its files must be read to tell.
  */
-function isTooOld (
-  { maxTimestamp = -1, writtenMs, timesRead }: Segment,
-  oldestMs: number,
-  wallMs: number
-): boolean | undefined {
+function isTooOld (segment: Segment, oldestMs: number, wallMs: number): boolean | undefined {
+  const { maxTimestamp = -1, writtenMs, timesRead } = segment
   if (writtenMs === undefined) return undefined
-  if (maxTimestamp < 0 || maxTimestamp > wallMs) return writtenMs < oldestMs
+  if (isDatedByFile(segment, wallMs)) return writtenMs < oldestMs
   if (maxTimestamp >= oldestMs) return false
   return timesRead || writtenMs < oldestMs ? true : undefined
 }
@@ -69,7 +76,8 @@ function isTooOld (
 export function expiredSegments (
   segments: readonly Segment[],
   limits: RetentionLimits,
-  wallMs: number
+  wallMs: number,
+  expiryMs = wallMs
 ): { readonly count: number, readonly tooOld: number } {
   let bytes = -limits.hiddenBytes
   for (const segment of segments) bytes += segment.size
@@ -78,7 +86,7 @@ export function expiredSegments (
   while (count < segments.length - 1) {
     const segment = segments[count]!
     if (segments[count + 1]!.base > limits.limit) break
-    const isOld = limits.retentionMs >= 0 && isTooOld(segment, wallMs - limits.retentionMs, wallMs) === true
+    const isOld = limits.retentionMs >= 0 && isTooOld(segment, expiryMs - limits.retentionMs, wallMs) === true
     const isTooMuch = limits.retentionBytes >= 0 && bytes - segment.size >= limits.retentionBytes
     if (!isOld && !isTooMuch) break
     if (isOld) tooOld++
@@ -104,6 +112,8 @@ export function isDue (
 
 export interface RetentionMoment {
   readonly wallMs: number
+  /** The date from which the time limit counts back. */
+  readonly expiryMs: number
   /** The number of bytes in the segments that clients cannot read. They do not count towards `retentionBytes`. */
   readonly hiddenBytes: number
   readonly limit: Offset
@@ -137,7 +147,7 @@ export class Retention {
     const closed = this.#closed
     if (closed.length === 0 || this.#jobs.has('retention')) return undefined
     const { retentionMs } = config
-    const oldestMs = moment.wallMs - retentionMs
+    const oldestMs = moment.expiryMs - retentionMs
     if (retentionMs < 0 || isTooOld(closed[0]!, oldestMs, moment.wallMs) !== undefined) {
       return this.expired(config, moment)
     }
@@ -179,9 +189,9 @@ export class Retention {
     segment.timesRead = true
   }
 
-  expired (config: LogConfig, { wallMs, limit, hiddenBytes }: RetentionMoment): Offset | undefined {
+  expired (config: LogConfig, { wallMs, expiryMs, limit, hiddenBytes }: RetentionMoment): Offset | undefined {
     const { readableSegments: segments, startOffset } = this.#files
-    const expired = expiredSegments(segments, { ...config, limit, hiddenBytes }, wallMs)
+    const expired = expiredSegments(segments, { ...config, limit, hiddenBytes }, wallMs, expiryMs)
     const count = Math.min(expired.count, this.#closed.length)
     if (count === 0) return undefined
     const { base } = segments[count]!

@@ -3,7 +3,7 @@
  * DescribeQuorum. `silentMs` is the time since the last contact with a broker or member, or -1 if there was none.
  * `behind` counts a broker's replicas that are not in sync. If there is no controller, the response has an error
  * code, but still gives the brokers and the last backup as the responding broker knows them. `unfit` says why a
- * broker is unfit to lead: `disk`, `space`, `cut` or `flapping`.
+ * broker is unfit to lead: `disk`, `space`, `clock`, `cut` or `flapping`.
  */
 import { defineApi } from '../api.ts'
 import { array, bool, int16, int32, int64, string, struct, uuid } from '../schema.ts'

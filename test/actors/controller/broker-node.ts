@@ -1,4 +1,5 @@
 /** One broker in a test: a real controller, with fakes for the components around it. */
+import { singleBrokerClock } from '../../broker/clock/kit.ts'
 import { Controller } from '../../../src/actors/controller/controller.ts'
 import type {
   ClusterImage,
@@ -140,6 +141,7 @@ export class BrokerNode {
       partitionsMax: 1000,
       timing,
       disk: this.disk,
+      clock: singleBrokerClock({ wallMs: () => cluster.now, monotonicMs: () => cluster.now }).keeper,
       warn: () => {},
       usedBytes: () => this.usedBytes,
       note: (_fields, text) => {

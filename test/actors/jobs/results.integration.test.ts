@@ -8,6 +8,7 @@ import { spaceLimits } from '../../../src/actors/pending/disk-space.ts'
 import { ErrorCode } from '../../../src/domain/error-code.ts'
 import { schedulesLevel } from '../../../src/base/versions.ts'
 import { expiredText } from '../../../src/jobs/storage/storage.ts'
+import { deletionWaitMs } from '../../broker/clock/kit.ts'
 import { directory } from '../../replica/kit.ts'
 import { type Jobs, setUp } from './kit.ts'
 import {
@@ -98,7 +99,9 @@ t.test('a clock that is briefly ahead removes no result, and prolongs none', asy
   await cluster.run(4000)
   t.same(await statuses(jobs, ...ids), ['completed before!', 'unknown'])
   cluster.aheadMs = 24 * hourMs
-  await cluster.run(62_000)
+  await cluster.run(120_000)
+  t.equal(countsOf(jobs).done, 1, 'results wait longer than deliveries')
+  await cluster.run(deletionWaitMs)
   t.equal(countsOf(jobs).done, 0, 'a jump that lasts counts')
   await jobs.done()
 })

@@ -14,7 +14,7 @@ import { readsOf } from '../../../src/actors/pending/reads.ts'
 import type { OwnerRights } from '../../../src/actors/pending/schedules/parts.ts'
 import { Schedules } from '../../../src/actors/pending/schedules/schedules.ts'
 import { TurnShare } from '../../../src/actors/pending/turn-share.ts'
-import { GuardedDate } from '../../../src/actors/timing-wheel/guarded-date.ts'
+import { singleBrokerClock } from '../../broker/clock/kit.ts'
 import { TimingWheelActor } from '../../../src/actors/timing-wheel/timing-wheel.ts'
 import { brokerConfig } from '../../../src/config/config.ts'
 import { featureRange, visibleOffsetsLevel } from '../../../src/base/versions.ts'
@@ -128,9 +128,17 @@ export class PartitionCluster extends Cluster<PartitionState> {
           retentionBytes: Number(more['retention.bytes'] ?? config.retentionBytes)
         })
         const wallMs = (): number => this.scheduler.clock.wallMs() + this.aheadMs
-        const date = new GuardedDate(wallMs, () => options.doubtsJumps !== true)
+        const { clock, tick } = singleBrokerClock({ wallMs, monotonicMs: () => this.scheduler.clock.monotonicMs() })
+        const guarded = <T>(read: () => T, unguarded: () => T) =>
+          options.doubtsJumps !== true ? unguarded : (): T => {
+            tick()
+            return read()
+          }
         const makeWheel = async (): Promise<TimingWheelActor> => {
-          const wheel = new TimingWheelActor(now => date.at(now), this.scheduler.clock.monotonicMs())
+          const wheel = new TimingWheelActor(
+            guarded(clock.dueMs, () => Math.floor(wallMs())),
+            this.scheduler.clock.monotonicMs()
+          )
           this.wheels.set(node.member, wheel)
           return wheel
         }
@@ -186,7 +194,8 @@ export class PartitionCluster extends Cluster<PartitionState> {
             return { run: () => {} }
           },
           wheel: wheelId,
-          clockJump: now => date.unconfirmedJump(now),
+          clockJump: guarded(clock.unconfirmedJump, () => undefined),
+          expiryMs: guarded(clock.expiryMs, wallMs),
           schedules: {
             loaded: () => this.loadsNeeded > 0 ? undefined : Schedules,
             load: async () => {

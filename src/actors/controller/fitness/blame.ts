@@ -1,9 +1,13 @@
 /** Chooses the brokers that are unfit for a set of faults: as few as it can, and the same as before if possible. */
 import type { MemberId } from '../../../base/ids.ts'
+import type { UnfitCause } from '../../../domain/unfitness.ts'
 import type { Blamed, Fault } from './messages.ts'
 
 /** A fault that was observed within this time goes before one whose broker only waits to be trusted again. */
 export const acuteMs = 5000
+
+/** Whether a broker with this fault still replicates, and hears of all that happens in the cluster. */
+export const isMild = (cause: UnfitCause): boolean => cause === 'space' || cause === 'clock'
 
 export interface BlameOptions {
   readonly faults: readonly Fault[]
@@ -24,7 +28,7 @@ export function blame ({ faults, suspected, unfitBefore, controller, brokers }: 
     const acute = own.filter(({ quietMs }) => quietMs < acuteMs)
     return [
       Number(acute.some(({ cause }) => cause === 'disk')),
-      Number(acute.some(({ cause }) => cause !== 'space')),
+      Number(acute.some(({ cause }) => !isMild(cause))),
       acute.length === 0 ? 0 : own.length,
       Number(unfitBefore.includes(member)),
       // A young cut may be over in a moment, so it does not overturn a verdict.

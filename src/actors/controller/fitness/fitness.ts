@@ -11,7 +11,7 @@ import { type UnfitCause, unfitReasons } from '../../../domain/unfitness.ts'
 import type { ClusterImage } from '../messages.ts'
 import type { MetadataState } from '../metadata/state.ts'
 import type { ControllerOptions } from '../options.ts'
-import { acuteMs } from './blame.ts'
+import { acuteMs, isMild } from './blame.ts'
 import { Judge } from './judge.ts'
 import { LinkHistory } from './link-history.ts'
 import type { FitnessReport, Observation, Verdict } from './messages.ts'
@@ -26,7 +26,7 @@ const verdictMs = 30_000
 const oneWayMs = 5000
 
 export interface FitnessParts {
-  readonly options: Pick<ControllerOptions, 'member' | 'replica' | 'timing' | 'disk' | 'note' | 'warn'>
+  readonly options: Pick<ControllerOptions, 'member' | 'replica' | 'timing' | 'disk' | 'clock' | 'note' | 'warn'>
   readonly state: MetadataState
   readonly isReady: () => boolean
   readonly others: () => MemberId[]
@@ -133,6 +133,7 @@ export class Fitness {
       neededBytes,
       freeBytes,
       isStarting: this.#isStarting,
+      ...this.#parts.options.clock.isWrong && { isClockWrong: true },
       down: peers.filter(peer => !this.#links.isUp(peer)),
       flapping: this.#links.flapping(peers, this.#now),
       reached: peers.filter(peer => this.#links.isUp(peer) && this.#reports.get(peer)?.isStarting === false)
@@ -146,7 +147,7 @@ export class Fitness {
     const peers = others()
     const own = this.#observe(peers)
     const isTroubled = own.isStarting || own.slowestMs > 0 || own.down.length + own.flapping.length > 0 ||
-      own.neededBytes > 0 || replica.leader === 0 || this.#causes.size > 0
+      own.neededBytes > 0 || own.isClockWrong === true || replica.leader === 0 || this.#causes.size > 0
     if (!isTroubled && !this.#reports.values().some(report => report.isTroubled)) return
     this.#sentAt = this.#now
     for (const peer of peers) send(peer, { kind: 'fitness-report', ...own, isTroubled, verdict: this.#verdict })
@@ -169,7 +170,7 @@ export class Fitness {
     if (this.#now - this.#oneWaySince >= oneWayMs && !causes.has(self)) causes.set(self, 'cut')
     const own = faults.filter(({ unfit }) => unfit === self)
     const wasInformed = this.#isInformed
-    this.#isInformed = own.length > 0 && own.every(({ cause, quietMs }) => cause === 'space' || quietMs >= acuteMs)
+    this.#isInformed = own.length > 0 && own.every(({ cause, quietMs }) => isMild(cause) || quietMs >= acuteMs)
     if (this.#isInformed !== wasInformed) changed()
     const nameOf = (member: MemberId): string => state.nameOf(member) ?? `member ${member}`
     for (const member of new Set([...before.keys(), ...causes.keys()])) {

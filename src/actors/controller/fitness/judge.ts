@@ -59,7 +59,7 @@ export class Judge {
     }
     const lasting = cuts.filter(cut => now - this.#cutSince.get(keyOf(cut))! >= faultMs)
     const disks = [...this.#slowDisks(observations, now), ...fullDisks(observations)]
-    for (const fault of [...disks, ...lasting, ...linkFaults('flapping', observations)]) {
+    for (const fault of [...disks, ...wrongClocks(observations), ...lasting, ...linkFaults('flapping', observations)]) {
       faults.set(keyOf(fault), { ...faults.get(keyOf(fault)) ?? fault, quietMs: 0 })
     }
     return blame({
@@ -93,6 +93,11 @@ function fullDisks (observations: Observations): Fault[] {
   const mostHave = (bytes: number): boolean => 2 * all.filter(([, one]) => one.freeBytes >= bytes).length > all.length
   return all.filter(([, { neededBytes }]) => neededBytes > 0 && mostHave(2 * neededBytes))
     .map(([member]) => ({ cause: 'space', members: [member], quietMs: 0, holdMs }))
+}
+
+function wrongClocks (observations: Observations): Fault[] {
+  return [...observations].filter(([, { isClockWrong }]) => isClockWrong)
+    .map(([member]) => ({ cause: 'clock', members: [member], quietMs: 0, holdMs }))
 }
 
 /** A link to a broker that is down or starting is no cut, so a cut needs a witness that both of its ends run. */

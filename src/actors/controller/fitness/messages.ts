@@ -21,6 +21,8 @@ export interface DiskHealth {
 export interface Observation extends Omit<DiskHealth, 'probe' | 'measureSpace'> {
   /** Whether the broker has just started, which explains the failures of its links so far. */
   readonly isStarting: boolean
+  /** Present only while the broker follows other brokers' clocks, which it does from feature level 16 on. */
+  readonly isClockWrong?: true
   readonly down: readonly MemberId[]
   readonly flapping: readonly MemberId[]
   /** The peers that have finished their start, whose links are up and whose reports arrive. */
@@ -29,7 +31,7 @@ export interface Observation extends Omit<DiskHealth, 'probe' | 'measureSpace'> 
 
 export interface Fault {
   readonly cause: UnfitCause
-  /** The disk's broker, or the two ends of the link. The first end is the one that the other has reported. */
+  /** The broker of the disk or clock, or the ends of the link. The first is the one that the other has reported. */
   readonly members: readonly MemberId[]
   /** The time since the fault was last observed. It is over when this reaches `holdMs`. */
   readonly quietMs: number

@@ -17,7 +17,7 @@ const expiriesPerTurn = 4096
 /** How long to wait before trying again to expire a buried job, if another change to it or its flow is pending. */
 const busyMs = 100
 
-type Parts = JobParts<'replica' | 'busy' | 'access' | 'tables' | 'time' | 'responses' | 'entries' | 'guardedDateMs'>
+type Parts = JobParts<'replica' | 'busy' | 'access' | 'tables' | 'time' | 'responses' | 'entries' | 'expiryMs'>
 export interface FlowCancelsOptions extends Parts {
   readonly changes: JobChanges
   readonly receipts: Receipts
@@ -38,7 +38,7 @@ export class FlowCancels {
 
   /** The time until {@link processDue} has work to do. */
   get waitMs (): number {
-    return this.expiring.count === 0 ? Infinity : this.expiring.nextDue - this.#dateMs
+    return this.expiring.count === 0 ? Infinity : this.expiring.nextDue - this.#options.expiryMs(this.#options.time.now)
   }
 
   handle (request: CancelJob, out: Outbox): void {
@@ -75,7 +75,7 @@ export class FlowCancels {
   processDue (out: Outbox): void {
     for (let left = expiriesPerTurn; left > 0 && this.waitMs <= 0; left--) {
       const row = this.expiring.first
-      this.expiring.set(row, this.#dateMs + busyMs)
+      this.expiring.set(row, this.#options.expiryMs(this.#options.time.now) + busyMs)
       const reach = this.#reachOf(row)
       if (typeof reach === 'number') continue
       this.#cancel(reach, out)
@@ -86,10 +86,6 @@ export class FlowCancels {
   stop (): void {
     this.expiring = new DueRows()
     this.#origins.clear()
-  }
-
-  get #dateMs (): number {
-    return this.#options.guardedDateMs(this.#options.time.now)
   }
 
   /**

@@ -34,7 +34,7 @@ export interface Ending extends Pick<FinishJob, 'token' | 'result' | 'resultDrop
   readonly lastError?: string | undefined
 }
 
-type Parts = JobParts<'busy' | 'jobLimits' | 'tables' | 'time' | 'entries' | 'isDiskLow' | 'guardedDateMs'>
+type Parts = JobParts<'busy' | 'jobLimits' | 'tables' | 'time' | 'entries' | 'isDiskLow' | 'expiryMs'>
 export interface ResultsOptions extends Parts {
   /** Called once the removal of a finished job from the store is committed. */
   readonly removed: (id: number, tube: string, outcome: JobOutcome, hadResult: boolean) => void
@@ -89,7 +89,9 @@ export class Results {
   get #datedWaitMs (): number {
     const { soonest } = this.#expiring
     if (soonest === -1) return Infinity
-    return this.#isOverBudget ? 0 : Math.ceil(this.#options.tables.rows.due(soonest) / sweepMs) * sweepMs - this.#dateMs
+    return this.#isOverBudget
+      ? 0
+      : Math.ceil(this.#options.tables.rows.due(soonest) / sweepMs) * sweepMs - this.#expiryMs
   }
 
   /** Whether the job stays stored after it ends, because it has `keepMs` or an unfinished parent or child. */
@@ -121,7 +123,7 @@ export class Results {
       lastError
     }
     const columns = {
-      due: this.#dateMs + keepMs,
+      due: time.after(keepMs),
       state: RowState.done,
       priority,
       attempts,
@@ -157,7 +159,7 @@ export class Results {
   /** Whether this is a finished job whose retention time has passed, but which has not been removed yet. */
   isExpired (row: number): boolean {
     const { tables } = this.#options
-    return tables.rows.state(row) === RowState.done && tables.rows.due(row) <= this.#dateMs &&
+    return tables.rows.state(row) === RowState.done && tables.rows.due(row) <= this.#expiryMs &&
       !tables.flows.isNeeded(row)
   }
 
@@ -172,7 +174,7 @@ export class Results {
     this.#bytes += bytes
     if (status === Status.needed) this.#neededBytes += bytes
     else this.#expiring.add(row)
-    this.#checkDate(row, this.#dateMs)
+    this.#checkDate(row, this.#options.time.dateMs)
   }
 
   /** Stops tracking a job that was removed from the store, and drops its cached result. */
@@ -247,8 +249,8 @@ export class Results {
     this.#cacheNumbers = new PagedNumbers()
   }
 
-  get #dateMs (): number {
-    return this.#options.guardedDateMs(this.#options.time.now)
+  get #expiryMs (): number {
+    return this.#options.expiryMs(this.#options.time.now)
   }
 
   get #isOverBudget (): boolean {
@@ -258,7 +260,7 @@ export class Results {
 
   /** If the wall clock was set back, finds the finished jobs whose end time now lies in the future. */
   #watchClock (): void {
-    const dateMs = this.#dateMs
+    const { dateMs } = this.#options.time
     const offsetMs = dateMs - this.#options.time.now
     const isSetBack = offsetMs < this.#clockOffsetMs - skewMsMax
     if (isSetBack || offsetMs > this.#clockOffsetMs) this.#clockOffsetMs = offsetMs

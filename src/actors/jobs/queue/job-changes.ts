@@ -73,7 +73,7 @@ export class JobChanges {
     const { tables, histories, time } = this.#options
     const change: Change = to === 'buried'
       ? { state: RowState.buried, due: time.dateMs }
-      : { state: RowState.job, due: delayMs > 0 ? time.dateMs + delayMs : atOnce }
+      : { state: RowState.job, due: delayMs > 0 ? time.after(delayMs) : atOnce }
     if (priority !== -1) change.priority = priority
     const count = to === 'buried' ? 'buries' : tables.rows.state(row) === RowState.reserved ? 'releases' : 'kicks'
     const isPostponed = count === 'releases' && postpone === true

@@ -30,7 +30,7 @@ const { tubeBytesMax, priorityMax, bodyBytesMax } = jobBounds
 /** The longest delay of a job equals the longest time to run (TTR), as in beanstalkd. */
 const delayMsMax = ttrMsMax
 
-export interface JobRunsOptions extends JobParts<'replica' | 'access' | 'tables' | 'bodies'> {
+export interface JobRunsOptions extends JobParts<'replica' | 'access' | 'tables' | 'time' | 'bodies'> {
   readonly state: { highestJob: number }
   readonly newJobs: NewJobs
 }
@@ -98,7 +98,7 @@ export class JobRuns implements Runs {
       const { tube, priority, delayMs, ttrMs, body, parent } = job
       const isRoot = parent === undefined
       const optional = { ...optionalColumnsOf(job, isRoot ? 0 : firstId + parent, false), isRun: Number(isRoot) }
-      const [id, due] = [++state.highestJob, delayMs > 0 ? dateMs + delayMs : atOnce]
+      const [id, due] = [++state.highestJob, delayMs > 0 ? this.#options.time.after(delayMs) : atOnce]
       const columns = { due, state: RowState.job, priority, attempts: 0, token: 0, ttrMs, tube, optional }
       entries.putJob(id, { ...columns, idempotencyKey: isRoot ? key : '' }, writeBody(entries, body, dateMs))
       bodies.keep(id, body)

@@ -52,7 +52,7 @@ interface PutInFlight extends Put {
   readonly keys: readonly string[]
 }
 
-type Parts = JobParts<'replica' | 'busy' | 'jobLimits' | 'tables' | 'responses' | 'entries' | 'bodies'>
+type Parts = JobParts<'replica' | 'busy' | 'jobLimits' | 'tables' | 'time' | 'responses' | 'entries' | 'bodies'>
 export interface NewJobsOptions extends Parts {
   /** The partition's state, which every replica derives from the log. `highestJob` is the highest job id so far. */
   readonly state: { highestJob: number, pendingFrom: Offset | undefined }
@@ -151,7 +151,7 @@ export class NewJobs {
       if (id <= state.highestJob) continue
       const job = jobs[index]!
       const { tube, priority, delayMs, ttrMs, ownId, body, parent, debounceId, trace } = job
-      const due = delayMs > 0 ? dateMs + delayMs : atOnce
+      const due = delayMs > 0 ? this.#options.time.after(delayMs) : atOnce
       let optional = optionalColumnsOf(job, parent === undefined ? 0 : ids[parent]!, roots?.[index] !== undefined)
       if (trace !== undefined && this.#storesTrace(bytesLeft -= Buffer.byteLength(trace))) {
         optional = { ...optional, trace }

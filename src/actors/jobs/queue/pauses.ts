@@ -46,7 +46,7 @@ export class Pauses {
     // The tube is not paused, so there is nothing to write. Confirm leadership before replying, because a newer leader
     // may have paused the tube.
     if (row === -1 && pauseMs <= 0) return responses.confirm(out, committed)
-    const due = isEndless ? never : time.dateMs + pauseMs
+    const due = isEndless ? never : time.after(pauseMs)
     if (row === -1) this.#create(request, due, out)
     else if (pauseMs > 0) receipts.cover(request, () => entries.change(row, { due }, committed))
     else receipts.cover(request, () => entries.end(row, 0, committed))

@@ -54,12 +54,12 @@ export class CompactionBounds {
    * it is unchanged. A tombstone stays for `retentionMs` after compaction removed the key's old values, so that a
    * consumer that has read such a value has time to see the deletion.
    */
-  aged (wallMs: number, retentionMs: number): Ageing | undefined {
+  aged (wallMs: number, retentionMs: number, expiryMs: number): Ageing | undefined {
     const { cleanEnd, agedEnd, agingEnd, agingSinceMs } = this.#replica.log.compaction.cleaned
     // If the tombstone retention timer started in the future, the clock was wrong. Restart the timer, so that
     // tombstones are not kept until that date.
     if (agingEnd > agedEnd && agingSinceMs > wallMs) return { agedEnd, agingEnd, agingSinceMs: wallMs }
-    if (agingEnd > agedEnd ? wallMs - agingSinceMs < retentionMs : cleanEnd <= agedEnd) return undefined
+    if (agingEnd > agedEnd ? Math.max(0, expiryMs - agingSinceMs) < retentionMs : cleanEnd <= agedEnd) return undefined
     return { agedEnd: Math.max(agedEnd, agingEnd) as Offset, agingEnd: cleanEnd, agingSinceMs: wallMs }
   }
 
@@ -67,7 +67,7 @@ export class CompactionBounds {
    * Leader only: returns how far the replicas should compact next. The offset advances only when the uncompacted part
    * of the log is large enough (`dirtyRatioMin`) or old enough (`lagMsMax`).
    */
-  nextCleanTo ({ dirtyRatioMin, lagMsMin, lagMsMax }: CompactionConfig, wallMs: number): number {
+  nextCleanTo ({ dirtyRatioMin, lagMsMin, lagMsMax }: CompactionConfig, wallMs: number, expiryMs: number): number {
     const { cleanTo } = this.#state.compactions.last
     const segments = this.#replica.log.readableSegments
     // The last batch before an open transaction must be kept (see `#lastStable`). Compaction would remove it if it
@@ -80,7 +80,7 @@ export class CompactionBounds {
       const dirty = dirtyBytesOf(segment, next, cleanTo)
       if (dirty > 0) {
         const newestMs = youngestMs(segment, wallMs)!
-        if (lagMsMin > 0 && newestMs > wallMs - lagMsMin) break
+        if (lagMsMin > 0 && newestMs > expiryMs - lagMsMin) break
         dirtyBytes += dirty
         oldestMs = Math.min(oldestMs, segment.firstMs, newestMs)
       }

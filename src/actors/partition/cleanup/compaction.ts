@@ -9,6 +9,7 @@
  * A replica obeys a committed command even if its own topic settings disagree, because those settings may be stale.
  * This class needs no timer, because {@link Maintenance} calls it regularly.
  */
+import { type Dates, expiryMsOf } from '../../../base/timing/dates.ts'
 import type { Offset } from '../../../base/ids.ts'
 import type { Log, LogEvent } from '../../../log/log.ts'
 import type { RoundOutcome } from '../../../log/compaction/round.ts'
@@ -25,7 +26,7 @@ export interface CompactionMetrics {
   compacted(outcome: RoundOutcome): void
 }
 
-export interface CompactionOptions {
+export interface CompactionOptions extends Dates {
   readonly replica: Replica
   readonly state: PartitionState
   readonly pending: { readonly floorBytes: number }
@@ -33,8 +34,6 @@ export interface CompactionOptions {
   readonly limits: () => PartitionConfig
   /** Returns whether the topic's settings are known to be current, which they are not just after a start. */
   readonly hasCurrentSettings: () => boolean
-  /** Returns the wall-clock time in milliseconds at the monotonic time `now`. */
-  readonly wallMs: (now: number) => number
 }
 
 export interface CompactionStatus {
@@ -192,7 +191,7 @@ export class Compaction {
   #age (out: Outbox, now: number): void {
     const { hasCurrentSettings, wallMs, limits } = this.#options
     if (!hasCurrentSettings()) return
-    const ageing = this.#bounds.aged(wallMs(now), limits().compaction.deleteRetentionMs)
+    const ageing = this.#bounds.aged(wallMs(now), limits().compaction.deleteRetentionMs, expiryMsOf(this.#options, now))
     if (ageing !== undefined) this.#log.compaction.save(ageing, out)
   }
 
@@ -202,7 +201,8 @@ export class Compaction {
     const config = limits().compaction
     if (!config.isEnabled || !hasCurrentSettings() || !this.#replica.canAppend || last !== committed) return
     if (!this.#log.compaction.loadTimes(out)) return
-    const entry = { cleanTo: this.#bounds.nextCleanTo(config, wallMs(now)), purgeTo: this.#bounds.nextPurgeTo() }
+    const cleanTo = this.#bounds.nextCleanTo(config, wallMs(now), expiryMsOf(this.#options, now))
+    const entry = { cleanTo, purgeTo: this.#bounds.nextPurgeTo() }
     if (entry.cleanTo === last.cleanTo && entry.purgeTo === last.purgeTo) return
     this.#entries.add(this.#replica.append(compactionBatch(entry), out) - 1, entry)
     this.#log.syncAppended()

@@ -8,6 +8,7 @@
  *                                            Joins: ask its coordinator
  * ```
  */
+import { type Dates, expiryMsOf } from '../../../base/timing/dates.ts'
 import { AppendProblem, type AppendRejection, appendRejection } from '../../../domain/append-problem.ts'
 import { ErrorCode } from '../../../domain/error-code.ts'
 import type { ActorId, Offset } from '../../../base/ids.ts'
@@ -43,7 +44,7 @@ import type { Maintenance } from '../maintenance.ts'
 import { UnpackQueue } from './unpack-queue.ts'
 import { WaitingAppends } from './waiting-appends.ts'
 
-export interface AppendsOptions extends Omit<JoinsOptions, 'append' | 'reject'> {
+export interface AppendsOptions extends Omit<JoinsOptions, 'append' | 'reject'>, Dates {
   readonly placed: PlacedReplica
   readonly offsets: ClientOffsets
   readonly pending: Pending
@@ -52,8 +53,6 @@ export interface AppendsOptions extends Omit<JoinsOptions, 'append' | 'reject'> 
   readonly check: BatchCheck
   readonly metrics: AppendMetrics & TransactionMetrics
   readonly limits: () => PartitionConfig
-  /** Returns the wall-clock time in milliseconds at the monotonic time `now`. */
-  readonly wallMs: (now: number) => number
   /** The maximum number of unflushed bytes. Further batches are rejected with a retriable error. */
   readonly pendingBytesMax: number
   /** Producers with a lower id may have written to a deleted topic of the same name; see {@link ReturningProducers}. */
@@ -196,7 +195,7 @@ export class Appends {
   }
 
   #deduplicate (records: Uint8Array, baseOffset: Offset, now: number): Repeated | undefined {
-    const repeated = this.#state.dedup?.take(records, baseOffset, this.#options.wallMs(now))
+    const repeated = this.#state.dedup?.take(records, baseOffset, expiryMsOf(this.#options, now))
     if (repeated !== undefined && repeated.count > 0) this.#options.metrics.repeated(repeated.count)
     return repeated
   }
