@@ -182,7 +182,18 @@ const trial: Choices = {
   soak: {
     about: 'runs the simulator on seed after seed, and continues where it last stopped',
     command: `${largeYoungHeap} test/sim/soak.ts`,
-    release: ['', '--compaction', '--journal', '--workflows', '--offsets', '--backups', '--groups', '--endless']
+    release: [
+      '',
+      '--compaction',
+      '--journal',
+      '--workflows',
+      '--offsets',
+      '--backups',
+      '--groups',
+      '--endless',
+      '--clocks',
+      '--moves'
+    ]
   },
   mutations: {
     about: 'checks that the simulator finds each planted bug',

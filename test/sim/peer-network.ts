@@ -47,6 +47,8 @@ export class PeerNetwork {
   readonly arena = new Arena()
   /** The brokers whose bulk connections, old and new, lose every frame. */
   readonly withoutBulk = new Set<number>()
+  /** For each broker, the time that a frame from or to it takes longer than the weather says. */
+  readonly distancesMs = Array<number>(brokersMax).fill(0)
   readonly #cut = new Map<number, number>()
   /** What waits for a cut way to be mended, in order. */
   readonly #waiting = new Map<number, Array<() => void>>()
@@ -163,7 +165,9 @@ class Line {
   }
 
   latency (): number {
-    return this.net.weather.latencyMs * (1 + this.net.random.next())
+    const { weather, random, distancesMs } = this.net
+    const distanceMs = Math.max(distancesMs[this.dialer.incarnation.broker]!, distancesMs[this.to]!)
+    return weather.latencyMs * (1 + random.next()) + distanceMs
   }
 
   /** Whether these frames vanish, because this is a bulk connection with a fault. */

@@ -2,7 +2,7 @@
  * Runs seeds and says what came of them.
  *
  * `npm run sim -- [--seed N] [--count N] [--trace [--from SECONDS]] [--mutation NAME] [--scenario NAME]
- * [--compaction | --journal | --workflows | --offsets | --backups | --groups | --endless]`
+ * [--compaction | --journal | --workflows | --offsets | --backups | --groups | --endless | --clocks | --moves]`
  */
 import { parseArgs } from 'node:util'
 import { mutationOf } from './mutations/all.ts'
@@ -20,10 +20,12 @@ const { values } = parseArgs({
     mutation: { type: 'string' },
     scenario: { type: 'string' },
     backups: { type: 'boolean', default: false },
+    clocks: { type: 'boolean', default: false },
     compaction: { type: 'boolean', default: false },
     endless: { type: 'boolean', default: false },
     groups: { type: 'boolean', default: false },
     journal: { type: 'boolean', default: false },
+    moves: { type: 'boolean', default: false },
     offsets: { type: 'boolean', default: false },
     workflows: { type: 'boolean', default: false }
   }

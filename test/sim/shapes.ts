@@ -3,7 +3,7 @@ import { backupShapeOf } from './backups/backup-shape.ts'
 import { compactedShapeOf } from './compaction-shape.ts'
 import { denseShapeOf } from './dense-shape.ts'
 import { groupShapeOf } from './groups/group-shape.ts'
-import { endlessShapeOf } from './health/endless-shape.ts'
+import { clocksShapeOf, endlessShapeOf, movesShapeOf } from './health/endless-shape.ts'
 import { journalShapeOf } from './journal-shape.ts'
 import { offsetsShapeOf } from './offsets-shape.ts'
 
@@ -22,6 +22,10 @@ export interface ShapeOptions {
   readonly groups?: boolean | undefined
   /** Whether the seed has faults that never end. */
   readonly endless?: boolean | undefined
+  /** Whether the seed has wall clocks that are wrong by a month. */
+  readonly clocks?: boolean | undefined
+  /** Whether the seed moves replicas during a fault that never ends. */
+  readonly moves?: boolean | undefined
 }
 
 export const shapes = {
@@ -31,7 +35,9 @@ export const shapes = {
   offsets: offsetsShapeOf,
   backups: backupShapeOf,
   groups: groupShapeOf,
-  endless: endlessShapeOf
+  endless: endlessShapeOf,
+  clocks: clocksShapeOf,
+  moves: movesShapeOf
 }
 type ShapeName = keyof typeof shapes
 export const shapeNameOf = (options: ShapeOptions): ShapeName | undefined =>

@@ -19,6 +19,7 @@ export function simLogger (world: World, broker: number): LogOutput {
       broker,
       () => `${message} ${JSON.stringify(rest)} ${error instanceof Error ? error.stack ?? error.message : error ?? ''}`
     )
+    if (level !== 'info' && /\bclock/.test(message)) world.note('clock-alert', broker, () => '')
     if (isDefect(error)) {
       world.violate('NoDefect', `broker ${broker}: ${message}: ${(error as Error).stack ?? String(error)}`)
     }

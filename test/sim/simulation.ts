@@ -136,7 +136,7 @@ export class Simulation {
     const clients = this.#clients = new ClientNetwork(world, shape.clientLatencyMs)
     const peers = this.#peers = new PeerNetwork(world, { ...shape.weather })
     const numbers = Array.from({ length: shape.brokers }, (_, i) => i + 1)
-    const founders = shape.apart ? [] : numbers.slice(0, scenario?.founders)
+    const founders = shape.apart ? [] : numbers.slice(0, shape.founders)
     const hasDate = shape.ages ||
       (shape.sparse ?? shape.backups ?? shape.groupProtocols ?? shape.endless) !== undefined ||
       (shape.delays ?? shape.jobs ?? shape.transactions ?? shape.compaction ?? shape.workflows) !== undefined
@@ -188,7 +188,7 @@ export class Simulation {
     this.#watch.begin()
     try {
       this.#direct = this.#scenario?.direct?.(this.#field('director'))
-      for (const broker of this.brokers.slice(0, this.#scenario?.founders)) broker.start()
+      for (const broker of this.brokers.slice(0, this.shape.founders)) broker.start()
       if (this.shape.burst !== undefined) return this.#runBurst()
       return this.shape.groupProtocols === undefined ? this.#run() : this.#runGroups()
     } finally {

@@ -3,7 +3,7 @@
  * code: a run that was stopped goes on where it was, and several add up.
  *
  * `npm run trial soak -- [--minutes M] [--seeds N] [--workers N] [--out FOLDER] [--first SEED]
- * [--compaction | --journal | --workflows | --offsets | --backups | --groups | --endless]`
+ * [--compaction | --journal | --workflows | --offsets | --backups | --groups | --endless | --clocks | --moves]`
  *
  * It ends after M minutes or N new seeds, whichever comes first; without either, after ten minutes. The last options
  * select the shapes that docs/internals/testing.md describes. Each has its own file, such as `<state>-journal.txt`.
@@ -31,10 +31,12 @@ const { values } = parseArgs({
     out: { type: 'string', default: join(import.meta.dirname, 'results') },
     first: { type: 'string', default: '1' },
     backups: { type: 'boolean', default: false },
+    clocks: { type: 'boolean', default: false },
     compaction: { type: 'boolean', default: false },
     endless: { type: 'boolean', default: false },
     groups: { type: 'boolean', default: false },
     journal: { type: 'boolean', default: false },
+    moves: { type: 'boolean', default: false },
     offsets: { type: 'boolean', default: false },
     workflows: { type: 'boolean', default: false },
     /** Of a worker: the seeds it takes, every `step` from here on. */
@@ -56,11 +58,12 @@ async function work (from: number, step: number): Promise<void> {
   // Without its parent nobody reads what it says.
   process.on('disconnect', () => stop.abort())
   for (let seed = from; !stop.signal.aborted; seed += step) {
-    const { outcome, error, tookMs } = await runSeed(seed, values)
+    const { shape, outcome, error, tookMs } = await runSeed(seed, values)
     const what = error === undefined ? 'ok' : error instanceof Violation ? error.invariant : 'NoUncaughtError'
     const { ok = 0, failed = 0, unknown = 0 } = outcome?.operations ?? {}
     const counts = [ok + failed + unknown, outcome?.events ?? 0, Math.round(tookMs), ...outcome?.compaction ?? []]
-    const faults = values.workflows || values.backups || values.groups || values.endless ? outcome?.faults : undefined
+    const countsFaults = values.workflows || values.backups || values.groups || shape.endless !== undefined
+    const faults = countsFaults ? outcome?.faults : undefined
     const named = [...outcome?.counts ?? [], ...faults ?? []].map(pair => pair.join('='))
     console.log([seed, what, outcome?.digest ?? '-', ...counts, ...outcome?.journal ?? [], ...named].join('  '))
     if (error !== undefined) console.error(failureLines(seed, error, flags.map(flag => ` ${flag}`).join('')).join('\n'))

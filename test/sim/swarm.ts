@@ -120,6 +120,8 @@ export interface Shape extends Schedule {
   /** The number of partitions of the internal topics for groups and for transactions. */
   readonly internalPartitions: number
   readonly brokers: number
+  /** The number of brokers that start and found the cluster; all by default. */
+  readonly founders?: number
   /** Every broker is a cluster of its own. */
   readonly apart: boolean
   readonly partitions: number

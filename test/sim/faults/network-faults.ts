@@ -14,6 +14,20 @@ function others ({ brokers }: Battlefield, number: number): number[] {
   return brokers.map(broker => broker.number).filter(other => other !== number)
 }
 
+const farRoundTripMs = 250
+
+export const farLinks: FaultKind = {
+  name: 'far',
+  multi: true,
+  lastsMs: 15_000,
+  begin: ({ peers: { distancesMs } }, { number }) => {
+    distancesMs[number]! += farRoundTripMs / 2
+    return () => {
+      distancesMs[number]! -= farRoundTripMs / 2
+    }
+  }
+}
+
 export const networkFaults: readonly FaultKind[] = [
   {
     name: 'isolated',

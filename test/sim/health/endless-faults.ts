@@ -1,5 +1,6 @@
 /** The faults that a broker outside the healthy core may keep for ever. */
 import type { Battlefield } from '../faults/fault-kind.ts'
+import { farLinks } from '../faults/network-faults.ts'
 import { faultKindOf } from '../nemesis.ts'
 import type { SimBroker } from '../sim-broker.ts'
 
@@ -28,6 +29,12 @@ const slowSyncs: Passing = (_, { faults }) => {
   }
 }
 
+/** Another program takes, once a second, all space that the broker has freed. */
+const keepFull: Begin = (field, broker) => {
+  broker.room(0)
+  field.world.plan(1000, 'disk-filled', undefined, () => keepFull(field, broker))
+}
+
 /** Repeats a fault. Without a rhythm, the seed draws 0.4 to 3.3 s for the fault, and again for the breaks. */
 const flapping = (begin: Passing, rhythm?: readonly [badMs: number, goodMs: number]): Begin => (field, broker) => {
   const { world, random } = field
@@ -50,7 +57,9 @@ export const endlessFaults = {
   'hung-syncs': (_, { faults }) => (faults.stallMs = foreverMs),
   'slow-syncs': slowSyncs,
   'write-errors': ordinary('write-errors'),
-  'full-disk': ordinary('full-disk'),
+  'full-disk': keepFull,
+  // What the broker frees is its own, so that it may have enough space for a while.
+  'filled-disk': ordinary('full-disk'),
   crash: ordinary('crash'),
   pause: ordinary('pause'),
   // The restart is quick enough to fit between two checks of the controller.
@@ -70,7 +79,18 @@ export const endlessFaults = {
   // To its peers, this looks like a frozen thread beside one that still answers beats.
   'only-beats': ({ peers }, { number }) => peers.withoutBulk.add(number),
   // The breaks are long enough for a preferred leader to return.
-  'relapsing-disk': flapping(slowSyncs, [5000, 25_000])
+  'relapsing-disk': flapping(slowSyncs, [5000, 25_000]),
+  far: (field, broker) => farLinks.begin(field, broker, 1)
 } as const satisfies Record<string, Begin>
 
 export type EndlessFault = keyof typeof endlessFaults
+
+/** The faults that a broker's peers see at once, and those that show only when it writes. None of them ever pauses. */
+export const outages = ['crash', 'pause', 'isolated', 'mute', 'deaf'] as const
+export const writeFaults = ['full-disk', 'hung-disk', 'hung-syncs', 'write-errors', 'only-beats'] as const
+
+/** Returns the time after which the cluster must know whether it can rely on a broker with this fault. */
+export function noticedMsOf (fault: EndlessFault): number {
+  const isAmong = (faults: readonly EndlessFault[]): boolean => faults.includes(fault)
+  return fault === 'far' ? 0 : isAmong(outages) ? 2000 : isAmong(writeFaults) ? 10_000 : Infinity
+}

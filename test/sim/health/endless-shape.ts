@@ -1,11 +1,14 @@
 /** The shape in which a few ordinary faults are followed by some that never end. */
+import type { RandomSource } from '../../../src/base/prng.ts'
 import { groupShapeOf } from '../groups/group-shape.ts'
 import { faultKindOf } from '../nemesis.ts'
 import { producers } from '../scenarios/clients.ts'
 import { shapeOfScenario } from '../scenarios/scenario.ts'
 import { type Shape, shapeOf } from '../swarm.ts'
 import type { World } from '../world.ts'
-import { type EndlessFault, endlessFaults } from './endless-faults.ts'
+import { type EndlessFault, endlessFaults, outages, writeFaults } from './endless-faults.ts'
+import { founderCount, manyMoves, type ReplacementShape } from './replacement.ts'
+import { monthMs, type WrongClocksShape } from './wrong-clocks.ts'
 
 export interface EndlessShape {
   /** One for each broker outside the core. A fault is left out if the core cannot spare another broker. */
@@ -14,6 +17,10 @@ export interface EndlessShape {
   readonly afterMs: number
   /** How long the run watches the cluster with them, at least. */
   readonly watchMs: number
+  readonly clocks?: WrongClocksShape
+  /** Whether operators move and drain during the faults. */
+  readonly hasOperators?: boolean
+  readonly replacement?: ReplacementShape
 }
 
 /** Long enough for a preferred leader to return twice. */
@@ -22,11 +29,16 @@ export const shortWatchMs = 45_000
 const longWatchMs = 150_000
 const longShare = 0.1
 const groupProtocolsShare = 0.15
+/** Long enough for an errand that a fault has stopped to be noticed. The work beside the errands takes longer. */
+export const briefWatchMs = 20_000
+const names = (Object.keys(endlessFaults) as EndlessFault[]).filter(name => name !== 'far')
+
+const pickerOf = (random: RandomSource) => <const T>(...items: readonly T[]): T =>
+  items[Math.floor(random.next() * items.length)]!
 
 export function endlessShapeOf (world: World): Shape {
   const random = world.random('endless-shape')
-  const pick = <T>(...items: readonly T[]): T => items[Math.floor(random.next() * items.length)]!
-  const names = Object.keys(endlessFaults) as EndlessFault[]
+  const pick = pickerOf(random)
   const endless = {
     // Consecutive seeds try every fault.
     faults: [names[world.seed % names.length]!, pick(...names)],
@@ -34,8 +46,52 @@ export function endlessShapeOf (world: World): Shape {
     watchMs: random.next() < longShare ? longWatchMs : shortWatchMs
   }
   if (random.next() < groupProtocolsShare) return { ...withGroupProtocols(world), endless }
+  return drawCluster(world, random, pick(3, 3, 3, 5), endless)
+}
+
+/** Wall clocks are wrong by a month. */
+export function clocksShapeOf (world: World): Shape {
+  const random = world.random('clocks-shape')
+  const pick = pickerOf(random)
+  const brokers = pick(3, 3, 3, 3, 5)
+  const drawErrorMs = (): number => pick(monthMs, -monthMs)
+  const isShared = random.next() < 0.15
+  const clocks: WrongClocksShape = isShared
+    ? { errorsMs: Array<number>(brokers).fill(drawErrorMs()), begins: 'jump', lastsMs: pick(40_000, Infinity) }
+    : {
+      errorsMs: Array.from({ length: brokers >> 1 }, drawErrorMs),
+      begins: pick('founding', 'restart', 'jump'),
+      lastsMs: pick(60_000, Infinity)
+    }
+  const endless = { faults: [], afterMs: 1000 * random.next(), watchMs: briefWatchMs, clocks }
+  // The general shape's workers would take the jobs that wait for their time.
+  const shape = { ...drawCluster(world, random, brokers, endless), pingMs: pick(100, 250, 250), jobs: undefined }
+  return isShared ? { ...shape, delays: undefined, transactions: undefined } : shape
+}
+
+/** Operators move replicas while a broker is faulty or far away, or a broker is replaced meanwhile. */
+export function movesShapeOf (world: World): Shape {
+  const random = world.random('moves-shape')
+  const pick = pickerOf(random)
+  const story = pick('operators', 'operators', 'operators', 'replacement', 'far')
+  const common = { afterMs: 1000 * random.next(), watchMs: briefWatchMs }
+  const steady = pick(pick(...outages), pick(...writeFaults), 'full-disk')
+  if (story === 'far') return drawCluster(world, random, 3, { ...common, faults: ['far'] })
+  const three = { replicas: 3, insyncMin: 1, pingMs: pick(100, 250, 250) }
+  if (story === 'operators') {
+    const faults = [pick(steady, steady, steady, pick(...names), 'far')]
+    return { ...drawCluster(world, random, pick(3, 4, 4), { ...common, faults, hasOperators: true }), ...three }
+  }
+  const replacement = { moves: pick(4, 4, manyMoves), drains: pick(true, false) }
+  const shape = drawCluster(world, random, replacement.drains ? 6 : 5, { ...common, faults: [steady], replacement })
+  // An ordinary fault would start the broker that waits to replace another.
+  const quiet = { faults: [], faultCount: 0, faultsMs: 0 }
+  return { ...shape, ...three, ...quiet, founders: founderCount, config: { ...shape.config, controllerVoters: 3 } }
+}
+
+function drawCluster (world: World, random: RandomSource, brokers: number, endless: EndlessShape): Shape {
+  const pick = pickerOf(random)
   const { groups, delays, jobs, transactions, diskMs, weather: { latencyMs }, config } = shapeOf(world)
-  const brokers = pick(3, 3, 3, 5)
   const faults = [
     pick('crash', 'kill', 'stop', 'pause'),
     pick('isolated', 'mute', 'deaf', 'split', 'link-cut'),

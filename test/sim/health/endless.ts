@@ -4,6 +4,7 @@
  * CoreServes: from then on, every errand ends within 15 s and one request timeout.
  * ClaimWithdrawn: after that time, no broker names itself as the leader of a term that had ended by then.
  * LeadersRest: after that time, no group changes its leader twice. One change may bring back a preferred leader.
+ * NoFalseClockAlert: no broker raises an alert about clocks while all are right.
  */
 import { metadata } from '../../../src/protocol/apis/metadata.ts'
 import { hasQuorum } from '../../../src/raft/configuration.ts'
@@ -11,9 +12,14 @@ import { requestMs } from '../clients/sim-client.ts'
 import type { GroupView } from '../group-view.ts'
 import type { SimBroker } from '../sim-broker.ts'
 import { type Cluster, connect } from './cluster.ts'
-import { type EndlessFault, endlessFaults } from './endless-faults.ts'
+import { type EndlessFault, endlessFaults, noticedMsOf } from './endless-faults.ts'
 import type { EndlessShape } from './endless-shape.ts'
 import { type Errand, prepareErrands, useNewTopic } from './errands.ts'
+import { followFromAfar } from './far-follower.ts'
+import { Operators } from './operators.ts'
+import { founderCount, Replacement } from './replacement.ts'
+import type { Siege, Sideline } from './siege.ts'
+import { WrongClocks } from './wrong-clocks.ts'
 
 const resumeMsMax = 15_000 + requestMs
 const prepareMsMax = 60_000
@@ -21,11 +27,16 @@ const prepareMsMax = 60_000
 const pauseMsMax = 5000
 /** The general shape's checks begin this long after the faults, when these have had their effect. */
 const effectMs = 5000
+const sidelinesMsMax = 180_000
+/** A broker that was short of space is trusted again after this time without a shortage. */
+const spaceHoldMs = 60_000
 
 export class Endless {
-  /** The healthy brokers. */
-  core: readonly SimBroker[]
-  readonly #cluster: Cluster
+  readonly #core: Set<SimBroker>
+  readonly #victims = new Map<SimBroker, EndlessFault>()
+  readonly #cluster: Siege
+  readonly #sidelines: readonly Sideline[]
+  #haveSidelinesEnded = false
   readonly #shape: EndlessShape
   /** When each errand that is in progress began. */
   readonly #open = new Map<string, number>()
@@ -36,9 +47,19 @@ export class Endless {
   #isOver = false
 
   constructor (cluster: Cluster) {
-    this.#cluster = cluster
-    this.#shape = cluster.shape.endless!
-    this.core = cluster.brokers
+    const { clocks, hasOperators, replacement } = this.#shape = cluster.shape.endless!
+    const core = this.#core = new Set(cluster.brokers.slice(0, cluster.shape.founders))
+    const siege = this.#cluster = { ...cluster, core, victims: this.#victims, violate: this.#violate.bind(this) }
+    this.#sidelines = [
+      clocks && new WrongClocks(siege, clocks),
+      hasOperators && new Operators(siege),
+      replacement && new Replacement(siege, replacement)
+    ].filter(sideline => !!sideline)
+  }
+
+  /** The healthy brokers. */
+  get core (): SimBroker[] {
+    return [...this.#core]
   }
 
   /** Runs every errand once, which creates the internal topics, and then keeps repeating them. */
@@ -47,6 +68,9 @@ export class Endless {
     world.complete('every errand has run without faults', prepareMsMax, async () => {
       const errands = await prepareErrands(this.#cluster)
       await Promise.all(errands.values().map(errand => errand(0)))
+      for (const sideline of this.#sidelines) await sideline.prepare?.()
+      // What is due at a date waits for a month if all clocks are put back.
+      if (this.#shape.clocks?.errorsMs.length === this.#core.size) return
       for (const [name, errand] of errands) this.#repeat(name, errand, 1)
     })
   }
@@ -62,12 +86,11 @@ export class Endless {
       const victims = this.#shape.faults.map(() => this.#leaveOut())
       for (const [index, victim] of victims.entries()) if (victim) this.#afflict(victim, this.#shape.faults[index]!)
       this.#checkErrands()
+      await this.#runSidelines()
     })
     world.plan(resumeMsMax, 'resumed', undefined, () => {
       this.#leadersBefore = new Map(watch.groups.map(group => [group, group.leaders.size]))
-      // With two faulty brokers, a new partition need not have its majority in the core.
-      const faulty = brokers.filter(broker => !this.core.includes(broker))
-      if (faulty.length === 1) world.spawn(() => this.#time('topic', useNewTopic(this.#cluster, faulty[0]!)))
+      this.#createTopic()
     })
     world.run(world.nowMs + effectMs)
   }
@@ -81,14 +104,53 @@ export class Endless {
   finish (): void {
     const { world } = this.#cluster
     world.run(this.#struckMs + this.#shape.watchMs)
+    world.await('the work beside the errands has ended', sidelinesMsMax, () => this.#haveSidelinesEnded)
     this.#isOver = true
     world.complete('all brokers were asked who leads', resumeMsMax, () => this.#checkClaims())
     world.await('the last errands have ended', 2 * resumeMsMax, () => this.#open.size === 0)
     for (const [{ name, leaders }, before] of this.#leadersBefore) {
       const later = [...leaders].slice(before).map(([term, broker]) => `${broker} in term ${term}`)
-      if (later.length > 1) this.#violate('LeadersRest', `${name} still changes its leader, to ${later.join(', ')}`)
+      if (later.length <= this.#changesMax) continue
+      this.#violate('LeadersRest', `${name} still changes its leader, to ${later.join(', ')}`)
+    }
+    const alarmed = this.#cluster.brokers.find(({ number }) => world.noted('clock-alert', number) > 0)
+    if (alarmed !== undefined && this.#shape.clocks === undefined) {
+      this.#violate('NoFalseClockAlert', `broker ${alarmed.number} has raised an alert about clocks`)
     }
     world.run(world.nowMs)
+  }
+
+  /** The changes of leader that a group may have once work has resumed. */
+  get #changesMax (): number {
+    if (this.#movesReplicas) return Infinity
+    // A disk that has had space for a minute is rightly trusted, and may then fill again.
+    const mayRelapse = this.#victims.values().some(fault => fault === 'filled-disk')
+    return 1 + (mayRelapse ? 2 * Math.floor(this.#shape.watchMs / spaceHoldMs) : 0)
+  }
+
+  get #movesReplicas (): boolean {
+    return this.#shape.hasOperators === true || this.#shape.replacement !== undefined
+  }
+
+  async #runSidelines (): Promise<void> {
+    const far = this.#victims.keys().find(broker => this.#victims.get(broker) === 'far')
+    // Operators would drain the brokers of its partitions.
+    const afar = far !== undefined && !this.#movesReplicas && followFromAfar(this.#cluster, far)
+    await Promise.all([afar, ...this.#sidelines.map(sideline => sideline.run())])
+    this.#haveSidelinesEnded = true
+  }
+
+  /**
+   * With two faulty brokers, a new partition need not have its majority in the core. After moves there may be too few
+   * brokers for three replicas, but a single one must avoid a broker that is known to be faulty.
+   */
+  #createTopic (): void {
+    if (this.#victims.size !== 1) return
+    const [victim, fault] = [...this.#victims][0]!
+    if (this.#movesReplicas && noticedMsOf(fault) === Infinity) return
+    const { shape, world } = this.#cluster
+    const cluster = this.#movesReplicas ? { ...this.#cluster, shape: { ...shape, replicas: 1 } } : this.#cluster
+    world.spawn(() => this.#time('topic', useNewTopic(cluster, victim)))
   }
 
   /** Takes a broker out of the core, if that can spare one. It prefers the leader of a random group. */
@@ -99,8 +161,9 @@ export class Endless {
       return groups.every(group => hasQuorum(group.newestConfiguration()!.configuration, stays))
     })
     const leader = [...this.#pick(groups)!.leaders.values()].at(-1)
-    const victim = spares.find(({ number }) => number === leader) ?? this.#pick(spares)
-    this.core = this.core.filter(broker => broker !== victim)
+    const wanted = this.#shape.replacement === undefined ? leader : founderCount + 1
+    const victim = spares.find(({ number }) => number === wanted) ?? this.#pick(spares)
+    if (victim !== undefined) this.#core.delete(victim)
     return victim
   }
 
@@ -110,6 +173,7 @@ export class Endless {
       endlessFaults[fault](field, victim)
       return () => {}
     }
+    this.#victims.set(victim, fault)
     this.#struck.push(`${fault} of broker ${victim.number} (peer ${field.peer})`)
     // The invariants know ordinary faults by their notes.
     field.world.note(fault, victim.number, () => 'without end')
@@ -161,7 +225,7 @@ export class Endless {
   }
 
   #violate (invariant: string, what: string): void {
-    const faults = `${this.#struck.join(' and ')} since ${Math.round(this.#struckMs)} ms`
+    const faults = `${this.#struck.join(' and ') || 'wrong clocks'} since ${Math.round(this.#struckMs)} ms`
     this.#cluster.world.violate(invariant, `${what}, with ${faults}`)
   }
 

@@ -25,8 +25,7 @@ const timeoutMs = 2000
 export const racks = {
   'racks-rebalanced': {
     story: 'After random additions, drains and outages, a rebalance lets nine brokers survive the loss of any rack.',
-    shape: { brokers: 9, partitions: 3, producers: producers(1, 500) },
-    founders: founderCount,
+    shape: { brokers: 9, founders: founderCount, partitions: 3, producers: producers(1, 500) },
     script: [],
     direct: field => {
       const { racks, events } = drawStory(field.random, 7)

@@ -68,8 +68,6 @@ export interface Scenario {
   /** Whether consumers with fetch sessions take part, as they do without a scenario. */
   readonly hasSessions?: boolean
   readonly script: readonly Step[]
-  /** The number of brokers that start and found the cluster; all by default. */
-  readonly founders?: number
   /** For a story that the seed draws. It is called before the brokers start, and its result after the script. */
   readonly direct?: (field: Battlefield) => (client: SimClient) => void
 }
