@@ -116,8 +116,6 @@ export class Session implements ConnectionOwner, Flushable, Waiter {
   /** Whether the client has named its software, and can parse the response fields that point to a new leader. */
   takesHints = false
   isJava = false
-  /** KafkaJS, which names no software, and kafka-python leave a follower only for a redirect without an error. */
-  needsPlainRedirect = false
   isLibrdkafka = false
   /** Whether the client asks another broker by itself when Metadata says `isInDoubt`. */
   comparesBrokers = false
@@ -164,7 +162,6 @@ export class Session implements ConnectionOwner, Flushable, Waiter {
   introduce (software: string): void {
     this.takesHints = software !== '' && software !== softwareWithoutTags
     this.isJava = software === javaSoftware
-    this.needsPlainRedirect = software === '' || software === 'kafka-python'
     this.isLibrdkafka = /rdkafka|^confluent-kafka/.test(software)
   }
 

@@ -22,7 +22,6 @@ export interface MovedSession {
   readonly clientId: string | null
   readonly takesHints: boolean
   readonly isJava: boolean
-  readonly needsPlainRedirect: boolean
   readonly isLibrdkafka: boolean
   readonly promptable: Promptable | undefined
   readonly hasFetchedInternal: boolean
@@ -49,7 +48,6 @@ export function saveSession (session: Session, { security }: Gateway): MovedSess
     clientId: session.clientId,
     takesHints: session.takesHints,
     isJava: session.isJava,
-    needsPlainRedirect: session.needsPlainRedirect,
     isLibrdkafka: session.isLibrdkafka,
     promptable: session.promptable,
     hasFetchedInternal: session.hasFetchedInternal,
@@ -70,7 +68,6 @@ export function restoreSession (session: Session, moved: MovedSession, { securit
   session.clientId = moved.clientId
   session.takesHints = moved.takesHints
   session.isJava = moved.isJava
-  session.needsPlainRedirect = moved.needsPlainRedirect
   session.isLibrdkafka = moved.isLibrdkafka
   session.promptable = moved.promptable
   session.shareSession = moved.shareSession

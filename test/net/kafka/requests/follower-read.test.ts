@@ -133,11 +133,12 @@ t.test('a follower that refuses a client names the leader, in the form that the 
     }
   })
   const refused = { errorCode: ErrorCode.NOT_LEADER_OR_FOLLOWER, preferredReadReplica: 2 }
-  for (const [clientSoftwareName, isPlain] of [['librdkafka', false], ['', true], ['kafka-python', true]] as const) {
+  for (const [clientSoftwareName, isPlain] of [['librdkafka', false], ['', true]] as const) {
     const client = await kit.connect(t)
     await client.call(apiVersions, 3, { clientSoftwareName, clientSoftwareVersion: '2' })
     t.match(await read(client, 'a'), refused, 'a replica that is in sync may only be waiting for an election')
-    t.match(await read(client, 'a', { index: 1 }), isPlain ? { ...refused, errorCode: ErrorCode.NONE } : refused)
+    const result = await read(client, 'a', { index: 1, version: 11 })
+    t.match(result, isPlain ? { ...refused, errorCode: ErrorCode.NONE } : refused)
     t.match(await read(client, '', { index: 1 }), { ...refused, preferredReadReplica: -1 })
   }
 })

@@ -274,14 +274,15 @@ class FetchRequest implements Requester, SessionFetch, TimeWaiter, Work {
   /** Redirects a client that this follower has refused to the leader. */
   #sendBack (part: FetchPart): void {
     const { metadata } = this.#context
-    const { session } = this.#exchange
+    const { session, version } = this.#exchange
     const partition = metadata.find(part.topic.name, part.topic.topicId)?.partitions[part.index]
     if (partition === undefined) return
     const leader = leaderInstead(partition, part.leaderEpoch, metadata)
     if (onListener(metadata.broker(leader), session.listener) === undefined) return
     part.readReplica = leader
-    // KafkaJS keeps to a redirect even if that broker dies, so it must not be sent to a leader that is being replaced.
-    if (session.needsPlainRedirect && isRuledOut(partition, metadata)) part.errorCode = ErrorCode.NONE
+    // KafkaJS, which names no software, reads no redirect beside an error. It keeps to a redirect even if that broker
+    // dies, so it must not be sent to a leader that is being replaced.
+    if (version === 11 && !session.takesHints && isRuledOut(partition, metadata)) part.errorCode = ErrorCode.NONE
   }
 
   /**
