@@ -55,13 +55,16 @@ export function clocksShapeOf (world: World): Shape {
   const pick = pickerOf(random)
   const brokers = pick(3, 3, 3, 3, 5)
   const drawErrorMs = (): number => pick(monthMs, -monthMs)
+  const drawFault = (): string => pick('kill', 'crash', 'stop', 'pause', 'isolated', 'split', 'blackout')
+  const faults = Array.from({ length: pick(0, 2, 3) }, drawFault)
   const isShared = random.next() < 0.15
   const clocks: WrongClocksShape = isShared
-    ? { errorsMs: Array<number>(brokers).fill(drawErrorMs()), begins: 'jump', lastsMs: pick(40_000, Infinity) }
+    ? { errorsMs: Array<number>(brokers).fill(drawErrorMs()), begins: 'jump', lastsMs: pick(40_000, Infinity), faults }
     : {
       errorsMs: Array.from({ length: brokers >> 1 }, drawErrorMs),
       begins: pick('founding', 'restart', 'jump'),
-      lastsMs: pick(60_000, Infinity)
+      lastsMs: pick(60_000, Infinity),
+      faults
     }
   const endless = { faults: [], afterMs: 1000 * random.next(), watchMs: briefWatchMs, clocks }
   // The general shape's workers would take the jobs that wait for their time.

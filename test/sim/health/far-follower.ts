@@ -4,6 +4,7 @@
  */
 import { alterPartitionReassignments } from '../../../src/protocol/apis/alter-partition-reassignments.ts'
 import { createTopics } from '../../../src/protocol/apis/create-topics.ts'
+import type { Planned } from '../event-queue.ts'
 import { faultKindOf } from '../nemesis.ts'
 import type { SimBroker } from '../sim-broker.ts'
 import { connect } from './cluster.ts'
@@ -27,13 +28,13 @@ export async function followFromAfar (siege: Siege, far: SimBroker): Promise<voi
       topics: [{ name: topic, partitions: [{ index: 1, replicas }] }]
     })
   await moveTo(near)
-  let isOver = false
-  const loads = [0, 1].map(async index => {
-    const writes = []
-    // A writer that waited for each response would leave gaps in which the follower catches up.
-    for (; !isOver; await sleep(siege, writePauseMs)) writes.push(writer.write(index, 'steady'))
-    await Promise.all(writes)
-  })
+  // A writer that waited for each response would leave gaps in which the follower catches up.
+  let next: Planned
+  const write = (): void => {
+    for (const index of [0, 1]) siege.world.spawn(() => writer.write(index, 'steady'))
+    next = writer.client.later(writePauseMs, write)
+  }
+  write()
   await sleep(siege, 2000)
   const restart = siege.nemesis.strike(siege, faultKindOf('kill'), far, 1)
   await sleep(siege, 1000)
@@ -43,6 +44,5 @@ export async function followFromAfar (siege: Siege, far: SimBroker): Promise<voi
     const own = (await survey(siege, admin)).filter(one => one.topic === topic)
     return describe(own.filter(one => !isWhole(one) || !one.target.includes(far.number)))
   })
-  isOver = true
-  await Promise.all(loads)
+  next!.work = undefined
 }

@@ -52,7 +52,7 @@ export class Keepsakes {
   constructor (siege: Siege) {
     this.#siege = siege
     this.#kept = connect(siege, 'keeper', 'kept')
-    this.#later = connect(siege, 'keeper-delays', 'later')
+    this.#later = connect(siege, 'keeper-delays', 'postponed')
     this.#jobs = connect(siege, 'keeper-jobs', jobsTopic.name)
   }
 
@@ -79,7 +79,7 @@ export class Keepsakes {
           delayMs,
           text => this.#later.write(round % indexes.length, text, [{ key: 'ringmq-delay-ms', value: String(delayMs) }])
         ),
-        this.#delay(`job ${round} after ${delayMs} ms`, delayMs, text => this.#put('later', text, { delayMs }))
+        this.#delay(`job ${round} after ${delayMs} ms`, delayMs, text => this.#put('postponed', text, { delayMs }))
       ]),
       this.#commit(connect(this.#siege, `keeper-${round}`, 'kept')),
       this.#storeResult(`results-${round}`)
@@ -89,7 +89,7 @@ export class Keepsakes {
   /** Takes the messages and jobs that the brokers have delivered. */
   async collect (): Promise<void> {
     const beganMs = this.#nowMs
-    const texts = (await Promise.all([...indexes.map(index => this.#read(index)), this.#work('later')])).flat()
+    const texts = (await Promise.all([...indexes.map(index => this.#read(index)), this.#work('postponed')])).flat()
     for (const text of texts) {
       const delayed = this.#delayed.get(text)!
       const earlyMs = Math.round(delayed.earliestMs - this.#nowMs)
@@ -173,7 +173,7 @@ export class Keepsakes {
 
   async #read (index: number): Promise<readonly string[]> {
     const fetchOffset = this.#positions[index]!
-    const topics = [{ name: 'later', partitions: [{ index, fetchOffset, partitionMaxBytes: maxBytes }] }]
+    const topics = [{ name: 'postponed', partitions: [{ index, fetchOffset, partitionMaxBytes: maxBytes }] }]
     const response = await this.#later.insist(index, fetch, 12, { maxWaitMs: 0, minBytes: 0, maxBytes, topics })
     const { texts, next } = readTexts(
       this.#later.client,

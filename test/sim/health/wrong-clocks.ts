@@ -16,6 +16,8 @@ export interface WrongClocksShape {
   readonly begins: 'founding' | 'restart' | 'jump'
   /** How long they stay wrong after the ordinary faults. */
   readonly lastsMs: number
+  /** The brief faults, of any broker, that begin with the wrong clocks. */
+  readonly faults: readonly string[]
 }
 
 export const monthMs = 30 * 86_400_000
@@ -50,7 +52,7 @@ export class WrongClocks implements Sideline {
     const siege = this.#siege
     const { world } = siege
     const keepsakes = this.#keepsakes
-    const { errorsMs, begins, lastsMs } = this.#shape
+    const { errorsMs, begins, lastsMs, faults } = this.#shape
     const isShared = errorsMs.length === siege.brokers.length
     // The other clients stop first, because the brokers would refuse timestamps that are a month ahead of them.
     if (isShared) await sleep(siege, clientsMs)
@@ -58,10 +60,21 @@ export class WrongClocks implements Sideline {
     if (begins !== 'founding') this.#begin()
     const beganMs = world.nowMs
     if (lastsMs < Infinity) world.plan(lastsMs, 'clocks-corrected', undefined, () => this.#jump(-1))
+    const kinds = faults.map(faultKindOf)
+    siege.nemesis.unleash({
+      ...siege,
+      kinds,
+      count: kinds.length,
+      withinMs: 8000,
+      faultMsMax: 4000,
+      lossesMax: Infinity
+    })
     if (isShared) {
       keepsakes.excuseLateness()
-      if (errorsMs[0]! > 0 && lastsMs >= jumpWaitMs) {
-        world.plan(jumpWaitMs - 2 * stepMs, 'jump-believed', undefined, () => (keepsakes.believedMs = errorsMs[0]!))
+      // A broker that restarts cannot tell the jump from a long downtime, after which deliveries do not wait.
+      const waitMs = faults.length > 0 ? 0 : jumpWaitMs - 2 * stepMs
+      if (errorsMs[0]! > 0 && lastsMs > waitMs) {
+        world.plan(waitMs, 'jump-believed', undefined, () => (keepsakes.believedMs = errorsMs[0]!))
       }
     } else if (lastsMs >= alertMsMax) world.plan(alertMsMax, 'alerts-checked', undefined, () => this.#checkAlerts())
     const endMs = beganMs + Math.max(watchMs, lastsMs < Infinity ? lastsMs + 15_000 : 0)
