@@ -151,6 +151,12 @@ export const twoBrokersLevel = 16
 /** From this level on, brokers compare their clocks, and each stores the date up to which it has run. */
 export const clockLevel = 16
 
+/**
+ * From this level on, the metadata stores reassignments that wait for a place, and a throttle that outlasts a plan.
+ * Brokers report full disks and stalled moves, and the controller says why a move waits.
+ */
+export const pacedMovesLevel = 16
+
 /** The feature level of a cluster whose metadata log records none. */
 export const firstFeatureLevel = 1
 
@@ -180,5 +186,6 @@ export const featureLevels: Readonly<Record<number, string>> = {
     'parked keys and skips in share groups; a note of the last backup in each store; ' +
     'the longest `offsets.retention_minutes` of any broker applies',
   16: 'brokers compare their clocks; ' +
+    'reassignments that wait for a place, reasons for waiting moves, and a throttle for drains; ' +
     'restores that follow racks; one replica by default in new clusters of two brokers'
 }

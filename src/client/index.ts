@@ -32,6 +32,7 @@ export type {
   RebalancePlan,
   RebalanceProgress
 } from './admin/rebalancer.ts'
+export type { MoveWait, WaitingMoves } from '../domain/placement/move-waits.ts'
 export type { ExposedPartition } from '../domain/placement/risks.ts'
 export type { UserOptions, UserSummary } from './admin/security-admin.ts'
 export type { Consumer, EachOptions } from './consumer/consumer.ts'

@@ -71,7 +71,8 @@ export class Announcements {
       inSync,
       voters,
       joint,
-      generation
+      generation,
+      ...joint && { behind: replica.progress().filter(({ inSync }) => !inSync) }
     })
   }
 }

@@ -100,6 +100,8 @@ export interface LeaderElected extends Message {
   readonly joint?: boolean
   /** The generation of the newest {@link PartitionAssigned} that the leader had received. */
   readonly generation?: number
+  /** While `joint` is true: the members that are not in sync, and how much of the log they hold. */
+  readonly behind?: ReadonlyArray<{ readonly member: MemberId, readonly endOffset: number }>
 }
 
 /** From a replica that no longer leads to its broker's controller. */

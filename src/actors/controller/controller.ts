@@ -407,6 +407,7 @@ export class Controller implements Actor<ControllerMessage> {
       leaders: this.#leaders,
       host: this.#host,
       unfitCause: this.#fitness.causeOf,
+      isFull: this.#fitness.isFull,
       isShaky: this.#fitness.isShaky,
       peers: () => this.#peers.all(),
       publish: () => this.#publish(),
@@ -604,7 +605,8 @@ export class Controller implements Actor<ControllerMessage> {
 
   #mayLead (member: MemberId): boolean {
     const broker = this.#state.brokers.get(this.#state.nodeOf(member)!)
-    return broker?.member === member && !broker.fenced && this.#present.has(member) && !this.#fitness.causeOf(member)
+    return broker?.member === member && !broker.fenced && this.#present.has(member) && !this.#fitness.causeOf(member) &&
+      !this.#fitness.isFull(member)
   }
 
   #subscribePeers ({ actor }: SubscribePeers): void {
@@ -671,6 +673,7 @@ export class Controller implements Actor<ControllerMessage> {
     this.#shutdownHandover.resign(cause, this.#out, this.#now)
     if (this.#options.capacities?.tick() === true) this.#tellCapacity(this.#others())
     this.#gossip.refresh(this.#out)
+    this.#claims.watchMoves(this.#replicas, this.#out)
     if (this.#lag.check(this.#fitness.isLost(this.#leader))) this.#publisher.cluster(this.#out)
     this.#spareIds.tick(this.#out, this.#now)
     if (this.#publisher.begun) this.#replicasNotice.check(this.#state)

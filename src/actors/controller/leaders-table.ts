@@ -22,6 +22,8 @@ export interface Leadership {
   readonly saidAt: number
   /** The leader's thread, if clients can connect to that thread directly. */
   readonly thread?: number | undefined
+  /** The replica that holds up a move which has stalled. Since feature level 16. */
+  readonly stalledOn?: MemberId
   /** Set once `leader` has stepped down. The other fields then describe the end of its term. */
   readonly isWithdrawn?: true
 }
@@ -49,15 +51,25 @@ export class LeadersTable {
   /** Stores a leader's report, unless a newer one is known. Returns whether the partition's leadership changed. */
   learn ({ topicId, partition, ...report }: LeaderReport): boolean {
     if (!Number.isInteger(partition) || partition < 0 || partition >= this.#partitionsMax) return false
-    const { term, leader, inSync, voters, joint, generation, saidAt, thread, isWithdrawn } = report
+    const { term, leader, inSync, voters, joint, generation, saidAt, thread, stalledOn, isWithdrawn } = report
     const partitions = this.#partitionsOf(topicId)
     const known = partitions[partition]
     if (known !== undefined && (term < known.term || (term === known.term && saidAt < known.saidAt))) return false
-    const leadership = { term, leader, inSync, voters, joint, generation, saidAt, thread }
+    const leadership = {
+      term,
+      leader,
+      inSync,
+      voters,
+      joint,
+      generation,
+      saidAt,
+      thread,
+      ...stalledOn && { stalledOn }
+    }
     partitions[partition] = isWithdrawn === true ? { ...leadership, isWithdrawn } : leadership
     return known === undefined || term !== known.term || leader !== known.leader || joint !== known.joint ||
       generation !== known.generation || thread !== known.thread || isWithdrawn !== known.isWithdrawn ||
-      !sameMembers(inSync, known.inSync) || !sameMembers(voters, known.voters)
+      stalledOn !== known.stalledOn || !sameMembers(inSync, known.inSync) || !sameMembers(voters, known.voters)
   }
 
   get (topicId: TopicId, partition: number): Leadership | undefined {

@@ -1,4 +1,5 @@
 /** The controller's requests and replies, and the image of the cluster's metadata that every thread holds. */
+import type { MoveWait, WaitingMoves } from '../../domain/placement/move-waits.ts'
 import type { UnfitCause } from '../../domain/unfitness.ts'
 import type { Message, Reply, Request } from '../../runtime/actor.ts'
 import type { PeerAddress } from '../../replica/link-messages.ts'
@@ -264,6 +265,7 @@ export interface Reassignment {
   readonly replicas: readonly NodeId[]
   readonly adding: readonly NodeId[]
   readonly removing: readonly NodeId[]
+  readonly waitsFor?: MoveWait
 }
 
 export interface ReassignmentsListed extends Reply, Outcome {
@@ -375,6 +377,7 @@ export interface BrokerStatus extends BrokerImage {
   readonly draining: boolean
   /** Whether the broker is shutting down. */
   readonly leaving: boolean
+  readonly isFull?: boolean
   readonly replicas: number
   readonly leaders: number
   /** The number of the broker's replicas that are out of sync. */
@@ -398,6 +401,7 @@ export interface QuorumDescribed extends Reply, Outcome {
   /** The number of partitions with fewer in-sync replicas than assigned replicas. */
   readonly underReplicated: number
   readonly reassigning: number
+  readonly waitingMoves?: readonly WaitingMoves[]
 }
 
 /** The range of feature levels that a broker's version supports. Both ends are inclusive. */

@@ -16,6 +16,10 @@ const recentChecks = 3
 const calmChecks = 10
 /** Only leaders notice that space is short, so the last need is watched for this many checks after they have left. */
 const needChecks = 15 * 60
+/** The free space is measured this often, because an idle broker has no write that would fail. */
+const measureEveryChecks = 3
+/** With less free space than a log preallocates at a time, a new replica would hardly get beyond its first write. */
+const fullBelowBytes = 2 ** 20
 const probeBytes = new Uint8Array(1)
 
 export interface DiskWatchOptions {
@@ -39,6 +43,7 @@ export class DiskWatch implements DiskHealth {
   #probing: Promise<void> | undefined
   #probedAt = -Infinity
   #isMeasuring = false
+  #lacksSpace = false
   #space = { freeBytes: 0, measuredAt: 0 }
   #lastNeed = { bytes: 0, seenAt: 0 }
 
@@ -81,12 +86,17 @@ export class DiskWatch implements DiskHealth {
     return this.#checks - this.#space.measuredAt < recentChecks ? this.#space.freeBytes : 0
   }
 
+  get isFull (): boolean {
+    return this.#lacksSpace || this.#options.rows.some(row => row.at(metrics.refusingPartitions) > 0)
+  }
+
   measureSpace (): void {
     if (this.#isMeasuring) return
     this.#isMeasuring = true
-    this.#options.disk.freeBytes(this.#options.dataDir).catch(() => 0).then(freeBytes => {
+    this.#options.disk.freeBytes(this.#options.dataDir).catch(() => undefined).then(freeBytes => {
       this.#isMeasuring = false
-      this.#space = { freeBytes, measuredAt: this.#checks }
+      this.#lacksSpace = freeBytes !== undefined && freeBytes < fullBelowBytes
+      this.#space = { freeBytes: freeBytes ?? 0, measuredAt: this.#checks }
     })
   }
 
@@ -121,7 +131,7 @@ export class DiskWatch implements DiskHealth {
   #checkSpace (): void {
     const bytes = Math.max(...this.#options.rows.map(row => row.at(metrics.diskNeededBytes)))
     if (bytes > 0 || this.#checks - this.#lastNeed.seenAt > needChecks) this.#lastNeed = { bytes, seenAt: this.#checks }
-    if (this.#lastNeed.bytes > 0) this.measureSpace()
+    if (this.#lastNeed.bytes > 0 || this.#checks % measureEveryChecks === 1) this.measureSpace()
   }
 
   async #writeProbe (): Promise<void> {

@@ -8,9 +8,17 @@ import { leadingBroker } from '../../domain/thread-node.ts'
 import { retrying } from '../../client/deadlines.ts'
 import { BrokerError } from '../../client/errors/broker-error.ts'
 import type { ClientFlags, Session } from '../client-session.ts'
-import { type Move, nameOf, placementLines, planAsText, statusAsJson, statusAsText } from './cluster-view.ts'
+import {
+  type Move,
+  nameOf,
+  placementLines,
+  planAsText,
+  reasonText,
+  statusAsJson,
+  statusAsText
+} from './cluster-view.ts'
 import { CliError, exitCode } from '../failure.ts'
-import { printLine, printResult } from '../terminal/output.ts'
+import { printLine, printNote, printResult } from '../terminal/output.ts'
 import { type Coverage, Rebalancer } from '../../client/admin/rebalancer.ts'
 import { plural } from '../terminal/table.ts'
 import { commandLine } from '../command-line.ts'
@@ -171,7 +179,12 @@ export async function movePartition (
   if (flags.dryRun === true) return
   await admin.place(now, to)
   if (moves.length === 0 && !now.isMoving) return
-  if (flags.wait !== true) return reportStart(session, flags)
+  const { waitsFor } = (await admin.moving()).find(move => move.topic === topic && move.partition === partition) ?? {}
+  if (waitsFor !== undefined) {
+    const cancel = commandLine(`cluster move ${topic} ${partition} --cancel`, session.config)
+    printNote(`note: the move waits for ${reasonText(waitsFor, status)}; to take it back, run: ${cancel}`)
+  }
+  if (flags.wait !== true) return waitsFor === undefined ? reportStart(session, flags) : undefined
   await awaitMove(wait, goalsOf([{ topic, partition, to }], before))
   printResult(flags, 'moved 1 partition')
 }

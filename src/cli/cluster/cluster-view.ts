@@ -11,6 +11,7 @@ import {
   type PlacementStatus,
   type RebalanceProgress
 } from '../../client/admin/rebalancer.ts'
+import { type MoveWait, waitText } from '../../domain/placement/move-waits.ts'
 import { commandLine, type TargetFlags } from '../command-line.ts'
 import { plural, Table } from '../terminal/table.ts'
 
@@ -102,14 +103,24 @@ export function statusAsText (
     lines.push(`${kind} partitions`, table.toString(), ...more(list.length))
   }
   if (moving.length > 0) {
-    const table = new Table(['topic', 'partition', 'will be on', 'come', 'go'])
-    for (const { topic, partition, target, adding, removing } of moving.slice(0, rowsMax)) {
-      table.push([topic, partition, target.join(' '), adding.join(' '), removing.join(' ')])
+    const table = new Table(['topic', 'partition', 'will be on', 'come', 'go', 'waits for'])
+    for (const { topic, partition, target, adding, removing, waitsFor } of moving.slice(0, rowsMax)) {
+      const reason = waitsFor === undefined ? '' : waitText(waitsFor)
+      table.push([topic, partition, target.join(' '), adding.join(' '), removing.join(' '), reason])
     }
     lines.push('moving partitions', table.toString(), ...more(moving.length))
   }
-  return lines.join('\n')
+  return [...lines, ...waitLines(status)].join('\n')
 }
+
+export const reasonText = (wait: MoveWait, { brokers }: ClusterStatus): string =>
+  waitText(wait, id => nameOf(id, brokers))
+
+/** Says why moves do not advance, including repairs and those that have not started. */
+export const waitLines = (status: ClusterStatus): string[] =>
+  status.waitingMoves.map(({ count, ...wait }) =>
+    `${plural(count, 'move')} ${count === 1 ? 'waits' : 'wait'} for ${reasonText(wait, status)}`
+  )
 
 function countsAsText (whose: string, { placed, moving }: Partitions): string {
   return `${plural(placed.length, 'partition')}${whose}: ${leaderless(placed).length} without a leader, ${
@@ -145,7 +156,7 @@ function brokerTable (brokers: readonly BrokerStatus[]): string {
       formatAddress({ host, port }),
       raftPort === 0 ? '' : formatAddress({ host: raftHost, port: raftPort }),
       rack ?? '',
-      stateOf(broker) + (broker.unfit ? `, unfit (${broker.unfit})` : ''),
+      stateOf(broker) + (broker.unfit ? `, unfit (${broker.unfit})` : broker.isFull ? ', full' : ''),
       replicas,
       leaders,
       behind,
@@ -161,6 +172,11 @@ export function placementLines (placement: PlacementStatus, target: TargetFlags)
   const lines = progressLines(placement.rebalance)
   if (placement.hiddenPartitions !== undefined) lines.push(hiddenText('this status', placement.hiddenPartitions))
   const command = (flags = ''): string => commandLine(`cluster rebalance${flags}`, target)
+  if (placement.hasTwoVoters === true) {
+    lines.push(
+      'the loss of either of the two voters would leave no controller; add a third broker, or drain one of them'
+    )
+  }
   if (voters !== null) {
     lines.push(printable(
       `the loss of rack ${voters.rack} would leave no controller, because it has the voters ` +
@@ -187,7 +203,8 @@ export function placementLines (placement: PlacementStatus, target: TargetFlags)
 
 export function progressLines ({ total, left, bytesPerSecond }: RebalanceProgress): string[] {
   const throttle = bytesPerSecond === 0 ? '' : `, throttled to ${formatBytes(bytesPerSecond)} per second`
-  return left === 0 ? [] : [`a rebalance is running: ${left} of ${plural(total, 'move')} left${throttle}`]
+  if (left === 0) return throttle === '' ? [] : [`partitions are moving${throttle}`]
+  return [`a rebalance is running: ${left} of ${plural(total, 'move')} left${throttle}`]
 }
 
 /** A move that an operator has named has no size. */

@@ -1,14 +1,14 @@
 /** Implements `ringmq cluster rebalance`. */
 import { formatBytes, parseSize } from '../../base/text/units.ts'
-import { ClusterAdmin, keyOf } from '../../client/admin/cluster-admin.ts'
+import { ClusterAdmin, type ClusterStatus, keyOf } from '../../client/admin/cluster-admin.ts'
 import { goalsOf, plannedIn, runningIn } from '../../client/admin/move-outcomes.ts'
 import { type RebalancePlan, Rebalancer, replicasMax } from '../../client/admin/rebalancer.ts'
 import type { ClientFlags, Session } from '../client-session.ts'
 import { commandLine } from '../command-line.ts'
 import { CliError, exitCode } from '../failure.ts'
-import { printResult } from '../terminal/output.ts'
+import { printNote, printResult } from '../terminal/output.ts'
 import { plural } from '../terminal/table.ts'
-import { planAsText, progressLines } from './cluster-view.ts'
+import { planAsText, progressLines, waitLines } from './cluster-view.ts'
 import { reportCoverage, Wait, type WaitFlags } from './wait.ts'
 
 export interface RebalanceFlags extends ClientFlags, WaitFlags {
@@ -26,14 +26,20 @@ export async function rebalance (session: Session, flags: RebalanceFlags): Promi
   const [rebalancer, wait] = [new Rebalancer(cluster, status), new Wait(session, flags, status)]
   if (flags.cancel === true) return await cancel(rebalancer, wait, flags)
   const executed = flags.execute === true && flags.dryRun !== true
-  const plan = await rebalancer.plan(replicas)
+  let plan = await rebalancer.plan(replicas)
   const before = flags.wait === true ? await wait.reader.read() : undefined
-  if (executed) await rebalancer.execute(plan, bytesPerSecond)
+  if (executed) plan = await rebalancer.execute(plan, bytesPerSecond)
+  if (plan.ignoredThrottle !== undefined) printNote(`warning: ${plan.ignoredThrottle}`)
   const progress = await rebalancer.progress()
   console.log(
     flags.json === true
       ? JSON.stringify({ executed, ...plan })
-      : [...planLines(plan, progress.left > 0), ...progressLines(progress)].join('\n')
+      : [
+        ...planLines(plan, progress.left > 0),
+        ...fullLines(status),
+        ...progressLines(progress),
+        ...executed ? [] : waitLines(status)
+      ].join('\n')
   )
   if (!executed && plan.moves.length + plan.surplusVoters > 0) {
     printResult(flags, 'nothing has changed; to run this plan, repeat the command with --execute')
@@ -70,6 +76,9 @@ function planLines (plan: RebalancePlan, isRunning: boolean): string[] {
     ...absentBrokers.map(id => `broker ${id} is unavailable, and neither gets nor loses replicas`)
   ]
 }
+
+const fullLines = ({ brokers }: ClusterStatus): string[] =>
+  brokers.filter(({ isFull }) => isFull).map(({ nodeId }) => `broker ${nodeId} is full, and gets new replicas last`)
 
 function parse (flags: RebalanceFlags): { replicas: number | undefined, bytesPerSecond: number | undefined } {
   const invalid = (flag: 'replicas' | 'throttle', allowed: string): CliError =>

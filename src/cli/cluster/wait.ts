@@ -11,14 +11,18 @@ import { PlacementReader, type PlacementView } from '../../client/admin/placemen
 import { type Coverage, hiddenText } from '../../client/admin/rebalancer.ts'
 import { isRetriable } from '../../client/deadlines.ts'
 import { ConnectionError } from '../../client/errors/connection-error.ts'
+import type { MoveWait } from '../../domain/placement/move-waits.ts'
 import type { Session } from '../client-session.ts'
 import { CliError, exitCode } from '../failure.ts'
 import { printNote } from '../terminal/output.ts'
 import { type Progress, showProgress, warnOverProgress } from '../terminal/progress.ts'
 import { plural } from '../terminal/table.ts'
 import { commandLine } from '../command-line.ts'
+import { reasonText } from './cluster-view.ts'
 
 const pollMs = 500
+/** A reason to wait is shown once it has lasted for this many polls, so that an election passes without a word. */
+const reasonPolls = 4
 /** The most partitions or topics that a message names. */
 const namedMax = 3
 
@@ -34,6 +38,8 @@ interface Remainder {
   readonly count: number
   /** What else the command waits for once they have. */
   readonly obstacle?: string | undefined
+  /** Why moves do not advance; by default those of the whole cluster. */
+  readonly waits?: readonly MoveWait[] | undefined
 }
 
 /**
@@ -76,7 +82,11 @@ export class Wait {
   async forMoves (goals: readonly Goal[], awaitsPlan = false): Promise<number> {
     const byOutcome = (view: PlacementView) => Object.groupBy(goals, goal => outcomeOf(goal, view))
     const view = await this.#poll(goals.length === 1 ? [goals[0]!.topic] : null, goals.length, view => ({
-      count: Math.max(byOutcome(view).open?.length ?? 0, awaitsPlan ? view.plannedCount : 0)
+      count: Math.max(byOutcome(view).open?.length ?? 0, awaitsPlan ? view.plannedCount : 0),
+      // The list of moves has no reason for one that is only planned.
+      waits: goals.every(goal => view.partitions.get(keyOf(goal))?.isMoving)
+        ? goals.flatMap(goal => view.partitions.get(keyOf(goal))!.waitsFor ?? [])
+        : undefined
     }))
     const { arrived = [], missed = [], deleted = [] } = byOutcome(view)
     const topics = [...new Set(deleted.map(({ topic }) => topic))]
@@ -128,6 +138,7 @@ export class Wait {
     const isLate = (): boolean => systemClock.monotonicMs() > deadlineMs
     let bar: Progress | undefined
     let hasWarned = false
+    let reasons = new Map<string, number>()
     try {
       for (;; await setTimeout(pollMs)) {
         const view = await this.reader.read(topics).catch((error: Error) => {
@@ -137,16 +148,24 @@ export class Wait {
           hasWarned = true
         })
         if (view === undefined) continue
-        const { count, obstacle } = remainderOf(view)
+        const { count, obstacle, waits = view.status.waitingMoves } = remainderOf(view)
         total = Math.max(total, count)
         bar ??= await showProgress('{bar} {value}/{total} partitions', total)
         bar?.update(total - count)
         if (count === 0 && obstacle === undefined) return view
+        reasons = new Map(
+          waits.map(wait => reasonText(wait, view.status)).map(text => [text, (reasons.get(text) ?? 0) + 1])
+        )
+        for (const [text, polls] of reasons) if (polls === reasonPolls) warnOverProgress(`moves wait for ${text}`)
         if (!isLate()) continue
+        const why = Array.from(reasons.keys(), text => `; moves wait for ${text}`).join('')
         const state = count === 0
           ? `${obstacle} after ${this.#timeout}`
           : `${count} of ${total} are still moving after ${this.#timeout}; the cluster continues to move them`
-        throw new CliError(`${state}; see ${commandLine('cluster status', this.#session.config)}`, exitCode.timedOut)
+        throw new CliError(
+          `${state}${why}; see ${commandLine('cluster status', this.#session.config)}`,
+          exitCode.timedOut
+        )
       }
     } finally {
       bar?.stop()

@@ -475,6 +475,7 @@ export class Admin {
       const { hiddenText, rebalance } = await import('./rebalancer.ts')
       const plan = await rebalance(router.cluster, options)
       if (plan.hiddenPartitions !== undefined) warnOnce(hiddenText('the plan', plan.hiddenPartitions))
+      if (plan.ignoredThrottle !== undefined) warnOnce(plan.ignoredThrottle)
       return plan
     })
   }
@@ -485,7 +486,7 @@ export class Admin {
   }
 
   /**
-   * Returns what the loss of one rack or broker would stop, and the progress of a rebalance.
+   * Returns what the loss of one rack or broker would stop, the progress of a rebalance, and why moves wait.
    * @example const { exposedPartitions, rebalance } = await admin.getPlacement()
    */
   async getPlacement (): Promise<PlacementStatus> {

@@ -1,6 +1,7 @@
 /** The requests behind the `cluster` commands: cluster status, replica placement and reassignments. */
 import type { BackupNote, NotedStore } from '../../domain/backup-note.ts'
 import { ErrorCode } from '../../domain/error-code.ts'
+import type { MoveWait } from '../../domain/placement/move-waits.ts'
 import { leadingBroker } from '../../domain/thread-node.ts'
 import { levelFeature, securityLevel } from '../../base/versions.ts'
 import type { AnyApi, RequestToWrite, ResponseToRead } from '../../protocol/api.ts'
@@ -32,6 +33,8 @@ export interface Moving {
   readonly target: readonly number[]
   readonly adding: readonly number[]
   readonly removing: readonly number[]
+  /** Why the reassignment does not advance, if it does not. */
+  readonly waitsFor?: MoveWait
 }
 
 /** A partition and the brokers that hold it. */
@@ -83,15 +86,17 @@ export class ClusterAdmin {
   async moving (): Promise<Moving[]> {
     const { topics } = await this.#request(listPartitionReassignments, 0, {
       timeoutMs: this.#cluster.timeoutMs,
-      topics: null
+      topics: null,
+      withReasons: true
     }, 'Describe')
     return topics.flatMap(({ name, partitions }) =>
-      partitions.map(({ index, replicas, addingReplicas, removingReplicas }) => ({
+      partitions.map(({ index, replicas, addingReplicas, removingReplicas, waitsFor }) => ({
         topic: name,
         partition: index,
         target: replicas.filter(node => !removingReplicas.includes(node)),
         adding: addingReplicas,
-        removing: removingReplicas
+        removing: removingReplicas,
+        ...waitsFor && { waitsFor }
       }))
     )
   }

@@ -23,6 +23,7 @@ export interface PartitionView extends PartitionInfo, Course {
   readonly isMoving: boolean
   /** Those of the replicas that the running move is adding. */
   readonly adding: readonly number[]
+  readonly waitsFor: Moving['waitsFor']
 }
 
 export interface PlacementView {
@@ -77,11 +78,16 @@ export class PlacementReader {
     const status = await admin.status()
     if (metadata.isInDoubt || (asksController && status.controllerId !== controllerId)) throw behind
     const planned = new Map(plan.moves.map(move => [keyOf(move), move.replicas]))
+    const partitions = partitionViews(topicsOf(metadata.topics, cluster.username), [...earlier, ...later], planned)
+    // A reassignment is listed from its request on, but counted only once it has a place.
+    const started = later.filter(move =>
+      move.adding.every(id => partitions.get(keyOf(move))?.replicas.includes(id) ?? true)
+    )
     return {
       status,
-      partitions: partitionViews(topicsOf(metadata.topics, cluster.username), [...earlier, ...later], planned),
+      partitions,
       plannedCount: plan.left,
-      unlistedCount: Math.max(0, status.reassigning - later.length)
+      unlistedCount: Math.max(0, status.reassigning - started.length)
     }
   }
 }
@@ -95,8 +101,8 @@ function partitionViews (
   return new Map(topics.flatMap(({ name: topic, id: topicId, internal, partitions }) =>
     partitions.map(info => {
       const key = keyOf({ topic, partition: info.index })
-      const { target = info.replicas, adding = [] } = moves.get(key) ?? {}
-      const move = { target, adding, isMoving: moves.has(key), planned: planned.get(key) }
+      const { target = info.replicas, adding = [], waitsFor } = moves.get(key) ?? {}
+      const move = { target, adding, waitsFor, isMoving: moves.has(key), planned: planned.get(key) }
       return [key, { ...info, topic, partition: info.index, topicId, internal, ...move }] as const
     })
   ))

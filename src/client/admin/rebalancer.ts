@@ -2,11 +2,12 @@
  * Plans rebalances, additions and drains, and hands the moves to the controller, which paces them. The client does the
  * planning, because it can collect the partitions' sizes, and can compute for a second without holding up a broker.
  */
-import { rebalanceLevel } from '../../base/versions.ts'
+import { pacedMovesLevel, rebalanceLevel } from '../../base/versions.ts'
 import { ErrorCode } from '../../domain/error-code.ts'
 import { internalReplicas } from '../../domain/internal-topics.ts'
 import { brokersToKeep, shrunk } from '../../domain/placement/drain.ts'
 import type { PlanBroker, PlanInput } from '../../domain/placement/layout.ts'
+import type { WaitingMoves } from '../../domain/placement/move-waits.ts'
 import { placeEvenly, placeMissing, placeOn, type Plan } from '../../domain/placement/planner.ts'
 import { placementRisks, type PlacementRisks } from '../../domain/placement/risks.ts'
 import { describeLogDirs } from '../../protocol/apis/describe-log-dirs.ts'
@@ -61,21 +62,27 @@ export interface RebalancePlan extends Coverage {
   readonly surplusVoters: number
   /** The brokers that are down or have a stalled disk. They neither get nor lose replicas. */
   readonly absentBrokers: readonly number[]
+  /** Says why the `throttle` that was asked for does not apply. Unset if it does. */
+  readonly ignoredThrottle?: string
 }
 
-/** The progress of a rebalance. All numbers are 0 if none is running. */
+/** The progress of a rebalance. `total` and `left` are 0 if none is running. */
 export interface RebalanceProgress {
   /** The number of moves that the rebalance has had in all. */
   readonly total: number
   /** The number of moves that are waiting or running. */
   readonly left: number
-  /** The throttle, or 0 if there is none. */
+  /** The throttle, which also holds for drains and single moves, or 0 if there is none. */
   readonly bytesPerSecond: number
 }
 
 /** The result of `admin.getPlacement`. */
 export interface PlacementStatus extends PlacementRisks, Coverage {
   readonly rebalance: RebalanceProgress
+  /** The moves that do not advance, counted by their reason. Unset if there are none. */
+  readonly waitingMoves?: readonly WaitingMoves[]
+  /** Set if two brokers vote on the metadata, so that the loss of either would leave no controller. */
+  readonly hasTwoVoters?: boolean
 }
 
 export const replicasMax = 7
@@ -85,8 +92,10 @@ export const hiddenText = (subject: string, count: number): string =>
   'it needs Describe on the topic *'
 
 const idle = { total: 0, left: 0, bytesPerSecond: 0, surplusVoters: 0, moves: [] }
-const stateOf = ({ draining, fenced, leaving, unfit }: BrokerStatus): PlanBroker['state'] =>
-  draining ? 'draining' : fenced || leaving || unfit === 'disk' ? 'absent' : 'live'
+const stateOf = ({ draining, fenced, leaving, unfit, isFull }: BrokerStatus): PlanBroker['state'] =>
+  draining ? 'draining' : fenced || leaving || unfit === 'disk' ? 'absent' : isFull ? 'full' : 'live'
+/** A full broker counts, because its moves only wait until it has space. */
+const canReceive = (broker: BrokerStatus): boolean => ['live', 'full'].includes(stateOf(broker))
 
 export class Rebalancer {
   readonly #cluster: Cluster
@@ -109,13 +118,19 @@ export class Rebalancer {
   }
 
   async placement (placed?: readonly Placed[]): Promise<PlacementStatus> {
-    const { brokers, voters } = this.#status
+    const { brokers, voters, waitingMoves } = this.#status
     const risks = placementRisks(
       brokers.map(({ nodeId, rack, draining }) => ({ id: nodeId, rack, isDraining: draining })),
       voters.map(({ nodeId }) => nodeId),
       placed ?? await this.#placed()
     )
-    return { ...risks, rebalance: await this.progress(), ...await this.coverage() }
+    return {
+      ...risks,
+      rebalance: await this.progress(),
+      ...waitingMoves.length > 0 && { waitingMoves },
+      ...voters.length === 2 && { hasTwoVoters: true },
+      ...await this.coverage()
+    }
   }
 
   async coverage (): Promise<Coverage> {
@@ -131,7 +146,7 @@ export class Rebalancer {
   /** @throws BrokerError  INVALID_REPLICATION_FACTOR if fewer than `replicas` brokers are up */
   async plan (replicas = 0): Promise<RebalancePlan> {
     const { brokers } = this.#status
-    const { length } = brokers.filter(broker => stateOf(broker) === 'live')
+    const { length } = brokers.filter(canReceive)
     if (replicas > length) {
       throw new BrokerError(
         ErrorCode.INVALID_REPLICATION_FACTOR,
@@ -159,7 +174,7 @@ export class Rebalancer {
   async planDrain (id: number): Promise<PartitionMove[]> {
     const placed = await this.#placed()
     const { brokers } = this.#status
-    const others = brokers.filter(broker => broker.nodeId !== id && stateOf(broker) === 'live')
+    const others = brokers.filter(broker => broker.nodeId !== id && canReceive(broker))
     const held = placed.filter(({ replicas }) => replicas.includes(id))
     const stuck = held.find(({ replicas, internal }) =>
       brokersToKeep(replicas.length, internal) > others.length &&
@@ -184,13 +199,18 @@ export class Rebalancer {
   }
 
   /** @throws BrokerError  UNSUPPORTED_VERSION until all brokers are upgraded */
-  async execute ({ moves }: RebalancePlan, bytesPerSecond = -1): Promise<void> {
+  async execute (plan: RebalancePlan, bytesPerSecond = -1): Promise<RebalancePlan> {
     if (!this.#isPaced) {
       const message = `a rebalance needs feature level ${rebalanceLevel}: upgrade all brokers`
       throw new BrokerError(ErrorCode.UNSUPPORTED_VERSION, message)
     }
     await this.#ask({ limitsVoters: true, bytesPerSecond })
-    await this.start(moves, bytesPerSecond)
+    await this.start(plan.moves, bytesPerSecond)
+    if (bytesPerSecond <= 0 || plan.moves.length > 0 || (await this.progress()).bytesPerSecond > 0) return plan
+    const reason = this.#status.featureLevel < pacedMovesLevel
+      ? `no rebalance is running, and other moves can be throttled only from feature level ${pacedMovesLevel} on`
+      : 'no partition is moving to another broker'
+    return { ...plan, ignoredThrottle: `there is nothing to throttle: ${reason}` }
   }
 
   /** Adds moves to the controller's plan. In a cluster with older brokers, they all start at once. */
@@ -293,6 +313,5 @@ export async function rebalance (cluster: Cluster, options: RebalanceOptions): P
   }
   const rebalancer = await Rebalancer.open(cluster)
   const plan = await rebalancer.plan(replicas)
-  if (execute) await rebalancer.execute(plan, bytesPerSecond)
-  return plan
+  return execute ? await rebalancer.execute(plan, bytesPerSecond) : plan
 }

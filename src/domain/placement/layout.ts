@@ -5,8 +5,11 @@ import { Racks } from './racks.ts'
 export interface PlanBroker {
   readonly id: number
   readonly rack: string | null
-  /** An absent broker keeps its replicas, and a draining one gives them up. An unlisted broker keeps them too. */
-  readonly state: 'live' | 'absent' | 'draining'
+  /**
+   * An absent broker keeps its replicas, and a draining one gives them up. An unlisted broker keeps them too. A full
+   * one may lose replicas like a live one, but gets only those that no other can take.
+   */
+  readonly state: 'live' | 'full' | 'absent' | 'draining'
   readonly bytes: number
 }
 
@@ -43,7 +46,9 @@ export interface Partition {
 
 export class Layout {
   readonly racks: Racks
+  /** The running brokers, including the full ones. */
   readonly live: readonly number[]
+  readonly full: readonly number[]
   readonly absent: readonly number[]
   readonly draining: readonly number[]
   readonly total: Loads
@@ -51,10 +56,11 @@ export class Layout {
   readonly #bytes: Map<number, number>
 
   constructor ({ brokers, topics, loads }: PlanInput) {
-    const inState = (wanted: PlanBroker['state']): number[] =>
-      brokers.filter(({ state }) => state === wanted).map(({ id }) => id).sort((a, b) => a - b)
+    const inState = (...wanted: Array<PlanBroker['state']>): number[] =>
+      brokers.filter(({ state }) => wanted.includes(state)).map(({ id }) => id).sort((a, b) => a - b)
     this.racks = new Racks(brokers)
-    this.live = inState('live')
+    this.live = inState('live', 'full')
+    this.full = inState('full')
     this.absent = inState('absent')
     this.draining = inState('draining')
     this.#bytes = new Map(brokers.map(({ id, bytes }) => [id, bytes]))

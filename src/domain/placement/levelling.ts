@@ -96,7 +96,7 @@ class Round {
   #find (from: number, to: number): Partition | undefined {
     const donor = this.#donors.get(from)!
     const { held, closed } = donor
-    if (closed.has(to)) return undefined
+    if (closed.has(to) || this.#layout.full.includes(to)) return undefined
     const found: Partition[] = []
     for (let seen = 0; seen < held.length && (seen < sampleSize || found.length === 0); seen++) {
       const partition = held[donor.next++ % held.length]!

@@ -79,14 +79,14 @@ function spreadOverRacks (layout: Layout, partition: Partition): boolean {
   )
   if (from === undefined) return false
   const to = receiver(layout, partition, replicas.filter(id => id !== from))
-  if (to === undefined || racks.gain(replicas, from, to) <= 0) return false
+  if (to === undefined || layout.full.includes(to) || racks.gain(replicas, from, to) <= 0) return false
   layout.replace(partition, from, to)
   return true
 }
 
 /** Chooses the broker for one more replica beside `others`. */
 function receiver (layout: Layout, partition: Partition, others: readonly number[]): number | undefined {
-  const { racks, live, absent, total } = layout
+  const { racks, live, full, absent, total } = layout
   const { origin, replicas, size, topic } = partition
   // A move to an absent broker would wait for it. A new partition works at once if a majority of it is live.
   const brokers = origin.length === 0 ? [...live, ...absent] : live
@@ -94,6 +94,7 @@ function receiver (layout: Layout, partition: Partition, others: readonly number
   return lowest(
     brokers.filter(id => !replicas.includes(id)),
     id => Number(needsLive && absent.includes(id)),
+    id => Number(full.includes(id)),
     id => racks.neighbours(id, others),
     id => Number(absent.includes(id)),
     id => topic.replicas(id),

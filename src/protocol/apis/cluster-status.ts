@@ -3,7 +3,8 @@
  * DescribeQuorum. `silentMs` is the time since the last contact with a broker or member, or -1 if there was none.
  * `behind` counts a broker's replicas that are not in sync. If there is no controller, the response has an error
  * code, but still gives the brokers and the last backup as the responding broker knows them. `unfit` says why a
- * broker is unfit to lead: `disk`, `space`, `clock`, `cut` or `flapping`.
+ * broker is unfit to lead: `disk`, `space`, `clock`, `cut` or `flapping`. `isFull` says that its disk refuses writes.
+ * `waitingMoves` counts the moves that do not advance, by their cause and the broker that they wait for, or -1.
  */
 import { defineApi } from '../api.ts'
 import { array, bool, int16, int32, int64, string, struct, uuid } from '../schema.ts'
@@ -53,8 +54,10 @@ export const clusterStatus = defineApi({
       leaders: int32(),
       behind: int32(),
       silentMs: int64(),
-      unfit: string().nullable().tagged(0)
+      unfit: string().nullable().tagged(0),
+      isFull: bool().tagged(1)
     }).or([]),
-    lastBackup: struct({ id: string(), createdMs: int64(), bytes: int64() }).nullable().tagged(0)
+    lastBackup: struct({ id: string(), createdMs: int64(), bytes: int64() }).nullable().tagged(0),
+    waitingMoves: array({ cause: string(), broker: int32(), count: int32() }).tagged(1)
   }
 })

@@ -1,6 +1,9 @@
-/** Lists the reassignments in progress. A null `topics` requests all of them. */
+/**
+ * Lists the reassignments in progress. A null `topics` requests all of them. RingMQ's own field `waitsFor` says why one
+ * does not advance. It is sent only if the request has `withReasons`, because tagged fields break some clients.
+ */
 import { defineApi } from '../api.ts'
-import { array, int16, int32, string } from '../schema.ts'
+import { array, bool, int16, int32, string, struct } from '../schema.ts'
 
 export const listPartitionReassignments = defineApi({
   key: 46,
@@ -12,7 +15,8 @@ export const listPartitionReassignments = defineApi({
     topics: array({
       name: string(),
       partitionIndexes: array(int32())
-    }).nullable()
+    }).nullable(),
+    withReasons: bool().tagged(10000)
   },
   response: {
     throttleTimeMs: int32().or(0),
@@ -24,7 +28,8 @@ export const listPartitionReassignments = defineApi({
         index: int32(),
         replicas: array(int32()),
         addingReplicas: array(int32()),
-        removingReplicas: array(int32())
+        removingReplicas: array(int32()),
+        waitsFor: struct({ cause: string(), broker: int32() }).nullable().tagged(10000)
       })
     })
   }

@@ -59,8 +59,16 @@ export class BrokerNode {
   readonly topics = new Map<TopicId, TopicImage>()
   image: ClusterImage | undefined
   notes: string[] = []
+  readonly disk = {
+    isFull: false,
+    slowestMs: 0,
+    isQuick: true,
+    neededBytes: 0,
+    freeBytes: 0,
+    measureSpace: () => {},
+    probe: () => {}
+  }
   /** The size of the broker's partitions. */
-  readonly disk = { slowestMs: 0, isQuick: true, neededBytes: 0, freeBytes: 0, measureSpace: () => {}, probe: () => {} }
   usedBytes = 0
   change: Parameters<typeof registration>[1]
   /** Those that it knows of when it looks for the others, besides its peers: `discovery.endpoints`. */

@@ -18,6 +18,8 @@ export interface FakeGroup {
   transferTo: MemberId
   /** Stays where it is, whatever is meant. */
   frozen: boolean
+  /** How much the new replicas of a frozen group hold, if a test lets them copy. */
+  copied?: number
 }
 
 export interface FakePartition {
@@ -115,7 +117,9 @@ export class FakeGroups {
       inSync: group.voters.filter(voter => running.includes(voter)),
       voters: group.voters,
       joint: told.generation >= 0 && (group.target?.generation ?? -1) < told.generation,
-      generation: told.generation
+      generation: told.generation,
+      behind: told.voters.filter(voter => !group.voters.includes(voter))
+        .map(member => ({ member, endOffset: group.copied ?? 0 }))
     }))
   }
 

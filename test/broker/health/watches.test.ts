@@ -71,7 +71,8 @@ t.test('a disk is quick only after a probe, and a stall on any thread is logged 
 
 t.test('another thread sees an operation that blocks its own', async t => {
   const folder = t.testdir()
-  const { watch, other: { disk, row } } = twoThreads(folder)
+  const { watch, disk: own, other: { disk, row } } = twoThreads(folder)
+  own.freeBytes = async () => Infinity
   const file = await disk.open(join(folder, 'file'), 'write')
   file.writeNow([new Uint8Array(1)], 0)
   file.readNow(new Uint8Array(1), 0)
@@ -111,6 +112,21 @@ t.test('an actor counts as crashing from its third crash until it has run for a 
   })
   t.same(counts, [0, 0, 1, 1])
   t.same(times(recoveryChecks, () => watch.check()).slice(-2), [1, 0])
+})
+
+t.test('a broker is full while it has next to no space, or a partition refuses writes', async t => {
+  const { watch, disk, other } = twoThreads(t.testdir({ meta: {} }))
+  const isFullWith = async (freeBytes: () => Promise<number>): Promise<boolean> => {
+    disk.freeBytes = freeBytes
+    times(3, () => watch.check())
+    await new Promise(setImmediate)
+    return watch.isFull
+  }
+  t.equal(await isFullWith(async () => 4096), true, 'although no write has failed')
+  t.equal(await isFullWith(async () => 2 ** 30), false)
+  t.equal(await isFullWith(() => Promise.reject(new Error('not supported'))), false)
+  other.row.set(metrics.refusingPartitions, 1)
+  t.equal(watch.isFull, true)
 })
 
 t.test('a lack of space outlasts the leader that reported it, until there is room or it is forgotten', async t => {

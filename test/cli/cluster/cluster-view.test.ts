@@ -11,7 +11,8 @@ const status = {
   lastBackup: null,
   brokers: [],
   voters: [],
-  observers: []
+  observers: [],
+  waitingMoves: []
 } as unknown as ClusterStatus
 const placed = (topic: string, internal: boolean, leader: number): Placed => ({
   topic,

@@ -68,7 +68,17 @@ t.test('a plan is shown, throttled, cancelled and run', async t => {
   t.same(JSON.parse((await run('rebalance --json')).stdout).moves, [])
   await until(async () => await alerts() === '')
 
-  await Promise.all([0, 1].map(async index => await brokers.stop(index)))
+  t.match(await run('rebalance --execute --throttle 1MB'), { code: 0, stderr: /there is nothing to throttle/ })
+
+  await brokers.stop(1)
+  await admin.ensureTopic({ name: 'waiting', replicas: 1 })
+  const reason = /waits? for broker \d \(b1\), which is down/
+  t.match(await run('move waiting 0 --to b1'), { code: 0, stderr: reason })
+  t.match((await run('move waiting 0 --to b1 --wait --wait-timeout 1ms')).stderr.split('still moving')[1], reason)
+  for (const line of ['status', 'rebalance']) t.match((await run(line)).stdout, reason)
+  t.match((await admin.getPlacement()).waitingMoves, [{ cause: 'down', count: 1 }])
+  t.match(await run('move waiting 0 --cancel --wait'), { code: 0 })
+  await brokers.stop(0)
   for (const topic of ['orders', 'single']) await t.resolves(sdk.producer().send({ topic, value: 'without rack a' }))
 
   await brokers.stop(2)

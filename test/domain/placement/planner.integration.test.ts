@@ -222,3 +222,16 @@ t.test('a risk is reported only if the cluster can avoid it', async t => {
   }
   t.same(placementRisks(brokersIn('ab'), [1], partitions.slice(1)).unreplicatedTopics, [])
 })
+
+t.test('a full broker may lose replicas, but gets only those that no other can take', async t => {
+  const withFull = (racks: string, full: number): PlanBroker[] =>
+    brokersIn(racks).map(broker => broker.id === full ? { ...broker, state: 'full' } : broker)
+  const before = create(brokersIn('---'), [12], 3)
+  t.same(copies(before, placeEvenly(inputOf(withFull('aabc', 4), before))), [])
+  t.ok(held(placeEvenly(inputOf(withFull('----', 3), before))[0]!, 3) < 12)
+  const drained = (racks: string): number[] => {
+    const brokers = withFull(racks, 4).map((one): PlanBroker => one.id === 1 ? { ...one, state: 'draining' } : one)
+    return [...new Set(copies(before, placeMissing(inputOf(brokers, before))))]
+  }
+  t.same([drained('-----'), drained('----')], [[5], [4]])
+})

@@ -498,7 +498,7 @@ export const requests: readonly GoldenRequest[] = [
     version: 0,
     correlationId: 14,
     clientId: 'a',
-    message: { timeoutMs: 1000, topics: null },
+    message: { timeoutMs: 1000, topics: null, withReasons: false },
     frame: frame(`
       002e 0000 0000000e 0001 61 00
       000003e8 00 00`)
@@ -1491,7 +1491,10 @@ export const responses: readonly GoldenResponse[] = [
       throttleTimeMs: 0,
       errorCode: 0,
       errorMessage: null,
-      topics: [{ name: 't', partitions: [{ index: 1, replicas: [3, 1], addingReplicas: [3], removingReplicas: [1] }] }]
+      topics: [{
+        name: 't',
+        partitions: [{ index: 1, replicas: [3, 1], addingReplicas: [3], removingReplicas: [1], waitsFor: null }]
+      }]
     },
     frame: frame(`
       0000000e 00 00000000 0000 00
@@ -1614,6 +1617,7 @@ export const responses: readonly GoldenResponse[] = [
       leaderless: 0,
       underReplicated: 2,
       reassigning: 1,
+      waitingMoves: [],
       voters: [{ memberId: 7, nodeId: 1, directoryId: topicId, endOffset: 10, silentMs: 0 }],
       observers: [],
       brokers: [{
@@ -1632,7 +1636,8 @@ export const responses: readonly GoldenResponse[] = [
         leaders: 2,
         behind: 0,
         silentMs: -1,
-        unfit: null
+        unfit: null,
+        isFull: false
       }]
     },
     frame: frame(`

@@ -4,6 +4,8 @@
  * decision is committed. When it loses leadership, the whole object is discarded: each uncommitted decision is either
  * committed by the next leader or lost, and none of them was acknowledged.
  */
+import { pacedMovesLevel } from '../../../base/versions.ts'
+import type { Trouble } from '../../../domain/placement/move-waits.ts'
 import type { UnfitCause } from '../../../domain/unfitness.ts'
 import { ErrorCode } from '../../../domain/error-code.ts'
 import type { MemberId, NodeId, PartitionIndex, TopicId } from '../../../base/ids.ts'
@@ -21,7 +23,6 @@ import {
   decideFeature,
   decideReassignments,
   decideRemoveBroker,
-  listReassignments,
   type Verdict
 } from './cluster-decisions.ts'
 import { describeQuorum } from './cluster-status.ts'
@@ -36,13 +37,15 @@ import { noNode } from '../messages.ts'
 import type { MetadataRecord } from '../metadata/record.ts'
 import type { BrokerState, MetadataState } from '../metadata/state.ts'
 import { metadataGroup } from './metadata-voters.ts'
-import { advancingMoves, movesMax, neededMoves, replicasLeft } from './mover.ts'
+import { listReassignments, waitingMoves } from './move-reports.ts'
+import { neededMoves, type PacedContext, replicasLeft, withoutTroubled } from './mover.ts'
+import { Pace } from './pace.ts'
 import type { ControllerOptions } from '../options.ts'
 import { ProducerIds } from './producer-ids.ts'
 import { decideSilence } from './silence-decisions.ts'
 import { decideSlotRelease, decideSlots } from './slot-decisions.ts'
 import { arrive, hasArrived, type Place } from './reassignment.ts'
-import { decideRebalance, describePlan, plannedMoves } from './rebalance.ts'
+import { decideRebalance, describePlan, endedThrottle, plannedMoves } from './rebalance.ts'
 import { decideJoin, decideRegistration, type RegistrationDecided } from '../registration.ts'
 import { decideSecurity } from './security-decisions.ts'
 import { Sessions } from './sessions.ts'
@@ -64,6 +67,8 @@ export interface ActiveParts {
   readonly host: StateMachineHost<MetadataRecord, Metadata>
   /** Returns why a broker is unfit to lead, if it is. */
   readonly unfitCause: (member: MemberId) => UnfitCause | undefined
+  /** Whether a broker has no space, or refuses writes for another reason. */
+  readonly isFull: (member: MemberId) => boolean
   /** Whether the link to a broker has been too unsteady to return its partitions to it yet. */
   readonly isShaky: (member: MemberId) => boolean
   /** Returns the addresses of all brokers, for the reply to a broker that joins. */
@@ -141,7 +146,10 @@ export class Active {
   handle (request: ActiveRequest, respond: Respond, out: Outbox, now: number): void {
     this.#now = now
     if (request.kind === 'describe-quorum') {
-      return respond(describeQuorum({ ...this.#parts, sessions: this.sessions, state: this.state, now }), out)
+      const { sessions, state } = this
+      const reasons = state.featureLevel >= pacedMovesLevel && { waitingMoves: waitingMoves(this.#pacedContext()) }
+      const isFull = (member: MemberId): boolean => this.#troubleOf(member) === 'full'
+      return respond({ ...describeQuorum({ ...this.#parts, sessions, state, isFull, now }), ...reasons }, out)
     }
     if (!this.#parts.host.canRead) {
       return respond(
@@ -158,7 +166,7 @@ export class Active {
       )
     }
     if (request.kind === 'list-reassignments') {
-      const partitions = listReassignments(request, this.state)
+      const partitions = listReassignments(request, this.#pacedContext())
       return this.#conclude(
         [],
         request,
@@ -242,7 +250,7 @@ export class Active {
         return [records, { kind: 'note-decided', ...verdict }]
       }
       case 'alter-reassignments': {
-        const { records, results } = decideReassignments(request, state)
+        const { records, results } = decideReassignments(request, this.#pacedContext())
         return [records, { kind: 'reassignments-altered', errorCode: ErrorCode.NONE, errorMessage: null, results }]
       }
       case 'rebalance': {
@@ -413,17 +421,23 @@ export class Active {
   readonly #isAlive = ({ nodeId }: BrokerState): boolean =>
     nodeId === this.#options.nodeId || this.sessions.isAlive(nodeId, this.#now)
 
-  /** Returns the brokers that may be assigned partitions: the live ones if `live`, else the unavailable ones. */
+  readonly #troubleOf = (member: MemberId): Trouble | undefined => {
+    const broker = this.state.brokers.get(this.state.nodeOf(member)!)
+    if (this.state.isRetired(member)) return 'lost'
+    if (broker === undefined) return member === this.#options.member ? undefined : 'down'
+    if (broker.fenced || !this.#isAlive(broker) || this.sessions.isLeaving(broker.nodeId)) return 'down'
+    const cause = this.#parts.unfitCause(member)
+    if (cause === 'space' || this.#parts.isFull(member)) return 'full'
+    return cause === 'disk' || cause === 'cut' ? cause : undefined
+  }
+
+  /** Returns the brokers that may be assigned partitions: the running ones if `live`, else the others. */
   #candidates (live: boolean): Candidate[] {
     const candidates: Candidate[] = []
-    const brokers = [...this.state.brokers.values()].filter(({ draining }) => !draining)
-    const running = brokers.filter(one => !one.fenced && this.#isAlive(one) && !this.sessions.isLeaving(one.nodeId))
-    // A new partition with two replicas would get no leader if one of them could not store or receive a vote.
-    const sound = running.filter(({ member }) => !['disk', 'cut'].includes(this.#parts.unfitCause(member) ?? ''))
-    // A broker stays unfit for minutes after its fault. If another stops meanwhile, new topics need it for a majority.
-    const available = 2 * sound.length > brokers.length ? sound : running
-    for (const { nodeId, member, rack } of brokers.filter(broker => available.includes(broker) === live)) {
-      candidates.push({ nodeId, member, rack, bytes: this.sessions.bytesOf(nodeId) })
+    for (const { nodeId, member, rack, draining } of this.state.brokers.values()) {
+      const trouble = this.#troubleOf(member)
+      if (draining || (trouble === 'down') === live) continue
+      candidates.push({ nodeId, member, rack, bytes: this.sessions.bytesOf(nodeId), isTroubled: trouble !== undefined })
     }
     const { nodeId, member, registration: { rack } } = this.#options
     // A standalone broker is a candidate even if its own registration could not be written to the metadata yet.
@@ -440,7 +454,8 @@ export class Active {
   readonly #mayLead = (member: MemberId): boolean => {
     const broker = this.state.brokers.get(this.state.nodeOf(member)!)
     return broker !== undefined && broker.member === member && !broker.fenced && !broker.draining &&
-      this.#isAlive(broker) && !this.sessions.isLeaving(broker.nodeId) && !this.#parts.unfitCause(member)
+      this.#isAlive(broker) && !this.sessions.isLeaving(broker.nodeId) && !this.#parts.unfitCause(member) &&
+      !this.#parts.isFull(member)
   }
 
   // ---- leaders
@@ -575,6 +590,7 @@ export class Active {
       configuration: replica.configuration,
       count: controllerVoters,
       self: this.#options.member,
+      founders: this.#options.founders.map(({ nodeId }) => nodeId),
       // A new active controller presumes that all brokers are alive, so only a beat proves it.
       isAlive: ({ nodeId, member }) => this.#mayLead(member) && this.sessions.isReady(nodeId)
     })
@@ -586,12 +602,18 @@ export class Active {
 
   #move (out: Outbox): void {
     if (!this.#canDecide) return
-    for (const movesOf of [neededMoves, missingReplicas, plannedMoves]) {
-      this.#commitQuietly(
-        movesOf({ state: this.state, candidates: this.#candidates(true) }, movesMax - advancingMoves(this.state)),
-        out
-      )
-    }
+    this.#commitQuietly(neededMoves(this.#pacedContext()), out)
+    this.#commitQuietly(missingReplicas(withoutTroubled(this.#pacedContext())), out)
+    this.#commitQuietly(plannedMoves(this.#pacedContext()), out)
+    this.#commitQuietly(endedThrottle(this.state), out)
+  }
+
+  #pacedContext (): PacedContext {
+    const { state } = this
+    const { leaders, unfitCause } = this.#parts
+    const isUnfit = (member: MemberId): boolean => unfitCause(member) !== undefined
+    const pace = new Pace({ state, leaders, troubleOf: this.#troubleOf, isUnfit })
+    return { state, candidates: this.#candidates(true), pace }
   }
 }
 

@@ -11,6 +11,8 @@ export interface Candidate {
   readonly rack: string | null
   /** The disk usage that the broker last reported. */
   readonly bytes: number
+  /** Whether its disk is full or stalled, or a link is cut. It then gets new replicas last. */
+  readonly isTroubled?: boolean
 }
 
 export function planBrokers (candidates: readonly Candidate[], state: PlanBroker['state']): PlanBroker[] {

@@ -1,24 +1,16 @@
 /** Decides requests about brokers, feature levels, reassignments and backups. These functions change no state. */
 import { notesOf, storeNotesMax } from '../../../domain/backup-note.ts'
 import { ErrorCode } from '../../../domain/error-code.ts'
-import type { NodeId, PartitionIndex } from '../../../base/ids.ts'
+import type { NodeId } from '../../../base/ids.ts'
+import { pacedMovesLevel } from '../../../base/versions.ts'
 import { isClosed, isInternal } from '../../../domain/internal-topics.ts'
-import { nodesOf } from '../image.ts'
 import { electionsOf } from './leader-choice.ts'
-import type {
-  AdmitBroker,
-  AlterReassignments,
-  DrainBroker,
-  FinalizeFeature,
-  ListReassignments,
-  PartitionResult,
-  Reassignment
-} from '../messages.ts'
+import type { AdmitBroker, AlterReassignments, DrainBroker, FinalizeFeature, PartitionResult } from '../messages.ts'
 import type { MetadataRecord } from '../metadata/record.ts'
 import { targetOf, type BrokerState, type MetadataState } from '../metadata/state.ts'
 import type { NoteBackup } from '../monitor-messages.ts'
 import type { Capacities } from '../capacities.ts'
-import { brokersNeeded, loadsAfterDrain, type MoverContext, replicasLeft } from './mover.ts'
+import { brokersNeeded, loadsAfterDrain, type MoverContext, type PacedContext, replicasLeft } from './mover.ts'
 import { moveBack, moveTo } from './reassignment.ts'
 import { membersOfNodes } from './topic-decisions.ts'
 import { insyncProblem } from './config-decisions.ts'
@@ -129,7 +121,7 @@ export function commonLevel (state: MetadataState): number {
 
 export function decideReassignments (
   request: Pick<AlterReassignments, 'partitions' | 'allowReplicationFactorChange'>,
-  state: MetadataState
+  { state, pace }: Pick<PacedContext, 'state' | 'pace'>
 ): { records: MetadataRecord[], results: PartitionResult[] } {
   const records: MetadataRecord[] = []
   const seen = new Set<string>()
@@ -193,30 +185,16 @@ export function decideReassignments (
       continue
     }
     const record = moveTo({ id, partition }, assignment, members)
-    if (record !== undefined) records.push(record)
+    const isCopy = record !== undefined && record.adding.length > 0
+    const isPaced = isCopy && state.featureLevel >= pacedMovesLevel
+    const move = { id, partition, assignment, target: members }
+    const waits = isPaced && assignment.origin === null && !pace.admits(move, true)
+    if (record !== undefined && !waits) records.push(record)
     respond(ErrorCode.NONE, null)
+    // The plan keeps a move that has started too, so that it resumes if it has to give way to a repair.
+    if (isPaced) records.push({ kind: 'move-plan-changed', requested: [[id, partition, replicas]] })
   }
   return { records, results }
-}
-
-export function listReassignments (
-  { partitions }: Pick<ListReassignments, 'partitions'>,
-  state: MetadataState
-): Reassignment[] {
-  const listed: Reassignment[] = []
-  const list = (topic: string, partition: PartitionIndex, assignment: Parameters<typeof nodesOf>[0]): void => {
-    const nodes = nodesOf(assignment, state)
-    // Clients see only broker ids, so a move from a broker's old data folder to its new one is not listed.
-    if (nodes.adding.length + nodes.removing.length > 0) listed.push({ topic, partition, ...nodes })
-  }
-  if (partitions === null) {
-    for (const { topic, partition, assignment } of state.moving()) list(topic.name, partition, assignment)
-  } else {
-    for (const { topic, partition, found } of electionsOf(partitions, state)) {
-      if (found !== undefined) list(topic, partition, found.assignment)
-    }
-  }
-  return listed
 }
 
 /**

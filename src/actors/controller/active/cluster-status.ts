@@ -14,6 +14,7 @@ export interface StatusSources {
   readonly state: MetadataState
   readonly leaders: LeadersTable
   readonly sessions: Sessions
+  readonly isFull: (member: MemberId) => boolean
   readonly now: number
 }
 
@@ -48,7 +49,7 @@ export function describeQuorum (sources: StatusSources): Described {
 }
 
 function partitionsStatus (
-  { state, leaders, sessions, now, options }: StatusSources
+  { state, leaders, sessions, now, options, isFull }: StatusSources
 ): Pick<Described, 'brokers' | 'partitions' | 'leaderless' | 'underReplicated' | 'reassigning'> {
   const leads = new Map<MemberId, number>()
   const behind = new Map<MemberId, number>()
@@ -72,6 +73,7 @@ function partitionsStatus (
     ...brokerImage(broker),
     draining: broker.draining,
     leaving: sessions.isLeaving(broker.nodeId),
+    ...isFull(broker.member) && { isFull: true },
     replicas: state.loadOf(broker.member).replicas,
     leaders: leads.get(broker.member) ?? 0,
     behind: behind.get(broker.member) ?? 0,

@@ -114,8 +114,13 @@ export class Draft {
         `${replicas} replicas need a majority of their brokers to be live; ${live.length} of ${count} brokers are live`
       )
     }
+    // A partition gets no leader unless a majority can store and receive a vote. But a broker stays unfit for minutes
+    // after its fault, so it is worth a try where the others are too few.
+    const sound = live.filter(({ isTroubled }) => isTroubled !== true)
+    const first = sound.length * 2 > replicas ? sound : live
+    const last = [...live.filter(one => !first.includes(one)), ...spare]
     return placeMissing({
-      brokers: [...planBrokers(live, 'live'), ...planBrokers(spare, 'absent')],
+      brokers: [...planBrokers(first, 'live'), ...planBrokers(last, 'absent')],
       loads: this.#loads,
       topics: [{
         partitions: Array.from({ length: partitions }, () => ({ replicas: [], wanted: replicas })),

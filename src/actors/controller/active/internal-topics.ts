@@ -178,16 +178,15 @@ export class LostGroups {
 
 // ---- replicas
 
-/** Returns up to `count` reassignments that add replicas to internal topics created with too few brokers. */
-export function missingReplicas (context: MoverContext, count: number): PartitionReassigned[] {
+/** Returns the reassignments that add replicas to internal topics created with too few brokers. They are few. */
+export function missingReplicas (context: MoverContext): PartitionReassigned[] {
   if (context.candidates.length < internalReplicas) return []
   const chosen: Chosen[] = []
   for (const { name } of internalTopics) {
     const topic = context.state.topicByName(name)
     if (topic === undefined || !isInternal(topic) || isClosed(topic)) continue
     for (const [partition, { replicas, origin }] of topic.partitions.entries()) {
-      const isShort = origin === null && replicas.length < internalReplicas
-      if (isShort && chosen.length < count) chosen.push({ topic, partition })
+      if (origin === null && replicas.length < internalReplicas) chosen.push({ topic, partition, from: replicas })
     }
   }
   return completions(chosen, context, internalReplicas)

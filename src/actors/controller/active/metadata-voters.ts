@@ -2,9 +2,10 @@
  * Chooses the voters of the metadata group. All other brokers are learners. A voter that is merely unreachable stays a
  * voter for however long that lasts, because replacing it after a timeout could produce two groups that each consider
  * the other dead. A voter is replaced when its node returns with a new data folder, is drained, or is unregistered.
- * While all voters are alive, one is also replaced if that spreads them over more racks.
+ * While all voters are alive, one is also replaced if that spreads them over more racks. A majority of two voters is
+ * both, so a single voter gets company only from two brokers at once.
  */
-import type { MemberId } from '../../../base/ids.ts'
+import type { MemberId, NodeId } from '../../../base/ids.ts'
 import { lowest } from '../../../domain/placement/layout.ts'
 import { Racks } from '../../../domain/placement/racks.ts'
 import { isJoint, type Configuration } from '../../../raft/configuration.ts'
@@ -23,13 +24,16 @@ export interface VotersWanted {
   readonly isAlive: (broker: BrokerState) => boolean
   /** The active controller, which keeps its vote if there is a choice. */
   readonly self: MemberId
+  /** The brokers that founded the cluster. */
+  readonly founders: readonly NodeId[]
 }
 
 /**
  * Returns the voters and non-voting members (learners) that the metadata Raft group should have. Returns undefined
  * while an earlier membership change is in progress, because only one may run at a time.
  */
-export function metadataGroup ({ state, configuration, count, isAlive, self }: VotersWanted): Target | undefined {
+export function metadataGroup (wanted: VotersWanted): Target | undefined {
+  const { state, configuration, count, isAlive, self, founders } = wanted
   if (isJoint(configuration)) return undefined
   const brokers = [...state.brokers.values()].sort((a, b) => a.nodeId - b.nodeId)
   const brokerOf = (member: MemberId): BrokerState | undefined => state.brokers.get(state.nodeOf(member)!)
@@ -41,9 +45,9 @@ export function metadataGroup ({ state, configuration, count, isAlive, self }: V
     .map((current, index) => able.includes(current) ? current : configuration.voters[index]!)
   voters = [...new Set(voters)]
   const isLeaving = (voter: MemberId): boolean => brokerOf(voter)?.draining ?? state.isRetired(voter)
+  const staying = (): MemberId[] => voters.filter(voter => !isLeaving(voter))
   const bestSpare = (without?: MemberId): MemberId | undefined => {
-    const staying = voters.filter(voter => !isLeaving(voter))
-    return lowest(able.filter(one => !voters.includes(one)), one => racks.neighbours(one, staying, without))
+    return lowest(able.filter(one => !voters.includes(one)), one => racks.neighbours(one, staying(), without))
   }
   const leastNeeded = (among: readonly MemberId[]): MemberId =>
     lowest(
@@ -59,8 +63,18 @@ export function metadataGroup ({ state, configuration, count, isAlive, self }: V
     if (spare !== undefined) voters = replaced(voters, voter, spare)
     else if (brokerOf(voter) === undefined) voters = voters.filter(other => other !== voter)
   }
+  // A drained voter without a successor keeps its vote, unless the others would have no majority once it is stopped.
+  if (2 * staying().length <= voters.length && hasMajority(staying(), new Set(able))) voters = staying()
+  const before = voters
   for (let spare = bestSpare(); voters.length < count && spare !== undefined; spare = bestSpare()) {
     voters = [...voters, spare]
+  }
+  if (voters.length === 2 && count > 2) {
+    // Earlier versions gave the second broker a vote. It is given up where nothing else depends on that broker.
+    const hasStake = (voter: MemberId): boolean =>
+      founders.includes(state.nodeOf(voter)!) || state.loadOf(voter).replicas > 0 || !able.includes(voter)
+    const needed = before.length === 1 ? before : voters.filter(hasStake)
+    if (before.length === 1 || hasMajority(needed, new Set(able))) voters = needed
   }
   if (state.limitsVoters && hasMajority(voters, new Set(able))) {
     while (voters.length > count) voters = voters.toSpliced(voters.indexOf(leastNeeded(voters)), 1)

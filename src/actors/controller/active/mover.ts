@@ -1,65 +1,142 @@
 /**
  * Finds the partitions that must move because a replica is leaving: its broker is being drained, or its data folder was
- * lost and the node has returned with a new one. Only a few partitions move at a time, because each new replica copies
- * the whole log over the network.
+ * lost and the node has returned with a new one.
  */
 import type { MemberId, NodeId, PartitionIndex } from '../../../base/ids.ts'
 import { isClosed, isInternal } from '../../../domain/internal-topics.ts'
 import { brokersToKeep, shrunk } from '../../../domain/placement/drain.ts'
 import { placeMissing } from '../../../domain/placement/planner.ts'
 import { allPlanBrokers, type Candidate, currentFolders } from './candidates.ts'
-import type { Members, PartitionReassigned } from '../metadata/record.ts'
+import { type Members, type PartitionReassigned, sameMembers } from '../metadata/record.ts'
 import { targetOf, type MetadataState, type TopicState } from '../metadata/state.ts'
-import { moveTo } from './reassignment.ts'
-
-/**
- * The controller starts reassignments of its own (for drains, lost folders and rebalances) only while fewer
- * than this many reassignments are making progress.
- */
-export const movesMax = 100
+import { addedBy, type Move, type MoveKind, originOf, type Pace, type Wait } from './pace.ts'
+import { moveTo, replaced } from './reassignment.ts'
 
 export interface MoverContext {
   readonly state: MetadataState
-  /** The brokers that may be assigned partitions. */
+  /** The running brokers that may be assigned partitions. */
   readonly candidates: readonly Candidate[]
 }
 
-/** Returns up to `count` reassignments that move replicas off drained brokers and lost data folders, if possible. */
-export function neededMoves (context: MoverContext, count: number): PartitionReassigned[] {
-  const { state } = context
-  const leaving = new Set([...state.loadedMembers()].filter(member => mustLeave(member, state)))
-  if (leaving.size === 0) return []
+export interface PacedContext extends MoverContext {
+  readonly pace: Pace
+}
+
+/** A move that a partition needs. For a drain, `target` is only an example, because the planner chooses the brokers. */
+type Change =
+  Move &
+  ({ readonly step: 'repair' } | { readonly step: 'drain', readonly chosen: Chosen } | {
+    readonly step: 'wait'
+    readonly wait: Wait
+  })
+
+/** Returns the reassignments that may start now to move replicas off drained brokers and lost data folders. */
+export function neededMoves (context: PacedContext): PartitionReassigned[] {
+  const { state, pace } = context
   const live = liveMembers(state)
-  const { movingCount } = state
-  const chosen: Chosen[] = []
+  const repairs: PartitionReassigned[] = []
+  const drains: Chosen[] = []
+  for (const change of neededChanges(context, kind => pace.hasPlace(kind))) {
+    const { assignment, target } = change
+    // No other broker can take over a repair, and one that has refused some writes may accept others.
+    if (change.step === 'repair' && pace.admits(change, true)) repairs.push(moveTo(change, assignment, target)!)
+    if (change.step !== 'drain' || pace.isRepairing(change)) continue
+    // A partition without a majority has nothing to lose, and a broker that only the controller misses still copies.
+    if (pace.admits(change, !hasMajority(originOf(assignment), live))) drains.push(change.chosen)
+  }
+  return [...repairs, ...completions(drains, withoutTroubled(context))]
+}
+
+/** Leaves out the brokers that a move would have to wait for. */
+export function withoutTroubled ({ state, candidates, pace }: PacedContext): MoverContext {
+  return { state, candidates: candidates.filter(({ member }) => pace.troubleOf(member) === undefined) }
+}
+
+/**
+ * Yields the moves that repairs and drains need, and that have not started.
+ * @param isWanted  lets a large drain skip the partitions that would find no place anyway
+ */
+export function* neededChanges (
+  context: PacedContext,
+  isWanted: (kind: MoveKind) => boolean = () => true
+): Generator<Change> {
+  const { state } = context
+  const leaving = new Map<MemberId, MoveKind>()
+  for (const member of [...state.loadedMembers(), ...state.moving().flatMap(({ assignment }) => assignment.removing)]) {
+    const broker = state.brokers.get(state.nodeOf(member)!)
+    if (mustLeave(member, state)) leaving.set(member, broker?.draining === true && !broker.fenced ? 'drain' : 'repair')
+  }
+  if (leaving.size === 0) return
   for (const topic of state.topics.values()) {
     // While consumer groups migrate from memory into `__consumer_offsets`, that topic must stay on the broker that
     // holds them.
     if (isClosed(topic)) continue
     for (const [partition, assignment] of topic.partitions.entries()) {
-      if (chosen.length >= count) return completions(chosen, context)
-      const before = targetOf(assignment)
-      if (!before.some(member => leaving.has(member) && canLeave(member, before, topic, context))) continue
-      // If most of a partition's replicas are down, its move must wait until a broker returns. Limit the number of such
-      // waiting moves too, because they would then all start to copy at once.
-      const wouldWait = assignment.origin === null && !hasMajority(before, live)
-      if (!wouldWait || movingCount + chosen.length < movesMax) chosen.push({ topic, partition })
+      const { replicas, origin } = assignment
+      if (!replicas.some(member => leaving.has(member) && (origin !== null || isWanted(leaving.get(member)!)))) continue
+      const move = { id: topic.id, partition: partition as PartitionIndex, assignment, target: targetOf(assignment) }
+      const change = repairOf(move, context) ?? drainOf(move, topic, context)
+      if (change !== undefined) yield change
     }
   }
-  return completions(chosen, context)
+}
+
+/** Replaces lost folders by those that their brokers run on now. A move that waits for another broker gives way. */
+function repairOf (move: Move, context: PacedContext): Change | undefined {
+  const { state, candidates, pace } = context
+  const renewed = (members: Members): Members | undefined => {
+    const current = members.map(old => candidates.find(({ nodeId }) => nodeId === state.nodeOf(old))?.member ?? old)
+    return sameMembers(current, members) ? undefined : current
+  }
+  const origin = originOf(move.assignment)
+  const repaired = renewed(origin)
+  const awaited = pace.waitOf(move)?.member
+  const isHeldUp = awaited !== undefined && addedBy(move).includes(awaited) && !repaired?.includes(awaited)
+  const resumes = state.movePlan.has(move.id, move.partition) || origin.some(member => isDraining(member, state))
+  const target = (isHeldUp && resumes ? repaired : undefined) ?? renewed(move.target)
+  return target && { ...move, target, step: 'repair' }
+}
+
+/** Replaces or drops the replicas on drained brokers. If the new replica's disk has filled up, another one is tried. */
+function drainOf (move: Move, topic: TopicState, context: PacedContext): Change | undefined {
+  const { state, pace } = context
+  const origin = originOf(move.assignment)
+  const isNew = (member: MemberId): boolean => !currentFolders(origin, state).includes(member)
+  const isHeldUp = move.target.some(member => isNew(member) && pace.troubleOf(member) === 'full')
+  const from = isHeldUp && origin.some(member => isDraining(member, state)) ? origin : move.target
+  let target = from
+  let wait: Wait | undefined
+  for (const member of from.filter(member => mustLeave(member, state))) {
+    const own = state.brokers.get(state.nodeOf(member)!)
+    const spare = own?.draining === false ? [own] : [...state.brokers.values()]
+      .filter(({ nodeId, draining }) => !draining && target.every(other => state.nodeOf(other) !== nodeId))
+    const to = spare.find(({ member }) => pace.troubleOf(member) === undefined)
+    if (to !== undefined) target = replaced(target, member, to.member)
+    else if (own?.draining && target.length > brokersToKeep(target.length, isInternal(topic))) {
+      target = target.filter(other => other !== member)
+    } else wait = spare[0] ? { cause: pace.troubleOf(spare[0].member)!, member: spare[0].member } : { cause: 'broker' }
+  }
+  if (target === from) return wait && { ...move, step: 'wait', wait }
+  return { ...move, target, step: 'drain', chosen: { topic, partition: move.partition, from } }
 }
 
 /** Returns the brokers' loads after a drain of this one, as the moves would be planned now. */
 export function loadsAfterDrain (nodeId: NodeId, { state: before, candidates }: MoverContext): MetadataState['loads'] {
   const state = before.clone()
   state.apply({ kind: 'broker-draining', nodeId, draining: true })
-  for (const move of neededMoves({ state, candidates }, Infinity)) state.apply(move)
+  const chosen = [...state.topics.values()].flatMap(topic =>
+    topic.partitions.map((assignment, partition) => ({ topic, partition, from: targetOf(assignment) }))
+      .filter(({ from }) => from.some(member => mustLeave(member, state)))
+  )
+  for (const move of completions(chosen, { state, candidates })) state.apply(move)
   return state.loads
 }
 
 export interface Chosen {
   readonly topic: TopicState
   readonly partition: number
+  /** The replicas that the plan starts from. */
+  readonly from: Members
 }
 
 /** Returns the moves that replace these partitions' leaving replicas, and give each at least `wanted` replicas. */
@@ -71,42 +148,27 @@ export function completions (chosen: readonly Chosen[], context: MoverContext, w
     const all = topic.partitions.map(assignment => currentFolders(targetOf(assignment), state))
     const indexes = new Set(some.map(({ partition }) => partition))
     return {
-      partitions: some.map(({ partition }) => ({ replicas: all[partition]!, wanted })),
+      partitions: some.map(({ from }) => ({ replicas: currentFolders(from, state), wanted })),
       fixed: all.filter((_, partition) => !indexes.has(partition))
     }
   })
   const planned = placeMissing({ brokers: allPlanBrokers(candidates, state), loads: state.loads, topics }).flat()
-  return [...byTopic.values()].flat().flatMap(({ topic, partition }, index) => {
+  return [...byTopic.values()].flat().flatMap(({ topic, partition, from }, index) => {
     const assignment = topic.partitions[partition]!
     // A replica moves from a lost data folder to its broker's new one only once that is live.
-    const replaced = Array.from(
+    const placed = Array.from(
       new Set(planned[index] as Members),
       member =>
         candidates.some(candidate => candidate.member === member)
           ? member
-          : targetOf(assignment).find(old => state.nodeOf(old) === state.nodeOf(member))!
+          : from.find(old => state.nodeOf(old) === state.nodeOf(member))!
     )
-    const target = shrunk(replaced, isInternal(topic), member => isDraining(member, state))
+    const target = shrunk(placed, isInternal(topic), member => isDraining(member, state))
     return moveTo({ id: topic.id, partition: partition as PartitionIndex }, assignment, target) ?? []
   })
 }
 
-/**
- * Returns the number of moves that can advance. A move to a dead broker, or of a partition without a live majority,
- * copies nothing and may never end, so it must not keep others from starting.
- */
-export function advancingMoves (state: MetadataState): number {
-  const live = liveMembers(state)
-  let count = 0
-  for (const { assignment } of state.moving()) {
-    const { adding, origin, replicas } = assignment
-    const hasMajorities = hasMajority(origin ?? replicas, live) && hasMajority(targetOf(assignment), live)
-    if (hasMajorities && adding.every(one => live.has(one))) count++
-  }
-  return count
-}
-
-export function liveMembers ({ brokers }: MetadataState): ReadonlySet<MemberId> {
+function liveMembers ({ brokers }: MetadataState): ReadonlySet<MemberId> {
   return new Set(brokers.values().filter(({ fenced }) => !fenced).map(({ member }) => member))
 }
 
@@ -151,13 +213,4 @@ function mustLeave (member: MemberId, state: MetadataState): boolean {
 
 function isDraining (member: MemberId, state: MetadataState): boolean {
   return state.brokers.get(state.nodeOf(member)!)?.draining === true
-}
-
-/** Whether a leaving replica can be replaced or dropped now. The others must not use up the quota of moves. */
-function canLeave (member: MemberId, all: Members, topic: TopicState, { state, candidates }: MoverContext): boolean {
-  if (all.length > brokersToKeep(all.length, isInternal(topic)) && isDraining(member, state)) return true
-  const node = state.nodeOf(member)!
-  return state.brokers.get(node)?.draining === false
-    ? candidates.some(({ nodeId }) => nodeId === node)
-    : candidates.some(({ nodeId }) => all.every(other => state.nodeOf(other) !== nodeId))
 }

@@ -49,11 +49,19 @@ export function moveTo (
 }
 
 /** Returns the record that cancels a reassignment, or undefined if none is in progress. */
-export function moveBack (place: Place, assignment: Assignment): PartitionReassigned | undefined {
+export function moveBack ({ id, partition }: Place, assignment: Assignment): PartitionReassigned | undefined {
   const { origin, replicas } = assignment
   if (origin === null) return undefined
   const removing = replicas.filter(member => !origin.includes(member))
-  return { kind: 'partition-reassigned', ...place, replicas: [...origin, ...removing], adding: [], removing, origin }
+  return {
+    kind: 'partition-reassigned',
+    id,
+    partition,
+    replicas: [...origin, ...removing],
+    adding: [],
+    removing,
+    origin
+  }
 }
 
 /** Returns the record that ends a reassignment. Call it once the Raft group has switched to the new replicas. */

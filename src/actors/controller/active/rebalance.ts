@@ -1,19 +1,21 @@
 /**
- * Stores the plan of a rebalance, and starts its moves as earlier ones end. A planned move only names the brokers that
- * a partition should end up on. Its progress is read from the partition's assignment, so a repeated request and a new
- * active controller both find nothing to do twice. These functions change no state.
+ * Stores the plan of a rebalance, and starts planned and requested moves as earlier ones end. Such a move only names
+ * the brokers that a partition should end up on. Its progress is read from the partition's assignment, so a repeated
+ * request and a new active controller both find nothing to do twice. These functions change no state.
  */
-import type { MemberId, PartitionIndex } from '../../../base/ids.ts'
-import { rebalanceLevel } from '../../../base/versions.ts'
+import type { PartitionIndex } from '../../../base/ids.ts'
+import { pacedMovesLevel, rebalanceLevel } from '../../../base/versions.ts'
 import { ErrorCode } from '../../../domain/error-code.ts'
-import { isClosed } from '../../../domain/internal-topics.ts'
+import { isClosed, isInternal } from '../../../domain/internal-topics.ts'
+import { nodesOf } from '../image.ts'
 import { MovePlan } from '../metadata/move-plan.ts'
-import { type Members, type MetadataRecord, type PlannedMove, sameMembers } from '../metadata/record.ts'
+import { type MetadataRecord, type PlannedMove, sameMembers } from '../metadata/record.ts'
 import { type MetadataState, targetOf } from '../metadata/state.ts'
 import type { Rebalance, RebalanceDescribed } from '../rebalance-messages.ts'
 import type { Capacities } from '../capacities.ts'
 import { allowed, denied, type Verdict } from './cluster-decisions.ts'
-import { hasMajority, liveMembers, type MoverContext } from './mover.ts'
+import type { PacedContext } from './mover.ts'
+import type { Move } from './pace.ts'
 import { moveBack, moveTo } from './reassignment.ts'
 import { membersOfNodes } from './topic-decisions.ts'
 
@@ -44,10 +46,27 @@ export function decideRebalance (
   const shortage = added.length === 0 ? undefined : capacities && shortageOf(added, state, capacities)
   if (shortage !== undefined) return denied(ErrorCode.INVALID_REPLICA_ASSIGNMENT, shortage)
   const records: MetadataRecord[] = limitsVoters && !state.limitsVoters ? [{ kind: 'voters-limited' }] : []
-  if (added.length > 0 || (bytesPerSecond >= 0 && state.movePlan.size > 0)) {
-    records.push({ kind: 'move-plan-changed', added, ...bytesPerSecond >= 0 && { bytesPerSecond } })
+  const outlastsPlan = state.featureLevel >= pacedMovesLevel
+  if (
+    added.length > 0 || (bytesPerSecond >= 0 && (outlastsPlan ? hasWorkToThrottle(state) : state.movePlan.size > 0))
+  ) {
+    const throttle = bytesPerSecond >= 0 && { bytesPerSecond, ...outlastsPlan && { outlastsPlan } }
+    records.push({ kind: 'move-plan-changed', added, ...throttle })
   }
   return allowed(...records)
+}
+
+/** The copy into a broker's new data folder is never throttled, because the partition lacks a replica until then. */
+function hasWorkToThrottle (state: MetadataState): boolean {
+  return state.movePlan.hasMoves ||
+    state.moving().some(({ assignment }) => nodesOf(assignment, state).adding.length > 0) ||
+    [...state.loadedMembers()].some(member => state.brokers.get(state.nodeOf(member)!)?.draining)
+}
+
+/** Ends the throttle with the last move, so that it does not surprise whoever moves partitions next. */
+export function endedThrottle (state: MetadataState): MetadataRecord[] {
+  if (state.movePlan.bytesPerSecond === 0 || hasWorkToThrottle(state)) return []
+  return [{ kind: 'move-plan-changed', bytesPerSecond: 0 }]
 }
 
 /** Returns why a broker lacks the files or memory for what it would hold after the plan with these further moves. */
@@ -58,19 +77,17 @@ function shortageOf (added: readonly PlannedMove[], state: MetadataState, capaci
   for (const move of plan.moves()) {
     const present = targetOf(state.topics.get(move[0])!.partitions[move[1]]!)
     after.count(present, -1)
-    after.count(validTarget(move, state) ?? present, 1)
+    after.count(moveOf(move, state)?.target ?? present, 1)
   }
   return capacities.shortageAfter(after, state)
 }
 
 function cancellation (state: MetadataState): MetadataRecord[] {
   const records: MetadataRecord[] = state.movePlan.size === 0 ? [] : [{ kind: 'move-plan-cancelled' }]
-  for (const move of state.movePlan.moves()) {
-    const [id, partition] = move
-    const target = validTarget(move, state)
-    if (target === undefined) continue
-    const assignment = state.topics.get(id)!.partitions[partition]!
-    const record = sameMembers(target, targetOf(assignment)) ? moveBack({ id, partition }, assignment) : undefined
+  for (const planned of state.movePlan.moves()) {
+    const move = moveOf(planned, state)
+    const isRunning = move !== undefined && sameMembers(move.target, targetOf(move.assignment))
+    const record = isRunning ? moveBack(move, move.assignment) : undefined
     if (record !== undefined) records.push(record)
   }
   return records
@@ -86,41 +103,46 @@ export function describePlan (
   return { total: plan.total, left: plan.size, bytesPerSecond: plan.bytesPerSecond, moves }
 }
 
-/** Starts up to `count` planned moves, and removes from the plan those that are complete or obsolete. */
-export function plannedMoves ({ state, candidates }: MoverContext, count: number): MetadataRecord[] {
+/** Starts the stored moves that may start, an operator's own first, and drops those that are complete or obsolete. */
+export function plannedMoves ({ state, pace }: PacedContext): MetadataRecord[] {
   const records: MetadataRecord[] = []
   const ended: PlannedMove[] = []
-  const live = liveMembers(state)
-  const canReceive = (member: MemberId): boolean => candidates.some(candidate => candidate.member === member)
-  for (const move of state.movePlan.moves()) {
-    if (ended.length === recordMovesMax) break
-    const [id, partition] = move
-    const target = validTarget(move, state)
-    if (target === undefined) {
-      ended.push(move)
-      continue
+  for (const [moves, mayShrink] of [[state.movePlan.requested(), true], [state.movePlan.moves(), false]] as const) {
+    for (const planned of moves) {
+      if (ended.length === recordMovesMax) break
+      const move = moveOf(planned, state, mayShrink)
+      const record = move && moveTo(move, move.assignment, move.target)
+      if (move === undefined || record === undefined) {
+        if (!move?.assignment.origin) ended.push(planned)
+      } else if (record.origin === undefined) {
+        ended.push(planned)
+        records.push(record)
+      } else if (!pace.isRepairing(move)) {
+        if (!pace.hasPlace('other')) break
+        if (pace.admits(move)) records.push(record)
+      }
     }
-    const assignment = state.topics.get(id)!.partitions[partition]!
-    const record = moveTo({ id, partition }, assignment, target)
-    if (record === undefined) {
-      if (assignment.origin === null) ended.push(move)
-      continue
-    }
-    if (records.length >= count) break
-    // A move that cannot advance stays in the plan, or all such moves would copy at once when a broker returns.
-    const hasMajorities = hasMajority(assignment.origin ?? assignment.replicas, live) && hasMajority(target, live)
-    if (record.origin === undefined) ended.push(move)
-    if (record.origin === undefined || (hasMajorities && record.adding.every(canReceive))) records.push(record)
   }
   if (ended.length > 0) records.push({ kind: 'move-plan-changed', ended: ended.map(([id, index]) => [id, index]) })
   return records
 }
 
-/** Returns undefined if the move would undo a drain or a removal, or leave the partition with fewer replicas. */
-function validTarget ([id, partition, nodes]: PlannedMove, state: MetadataState): Members | undefined {
+/** Returns those of these stored moves whose partitions are not on their way yet. */
+export function unstartedMoves (moves: Iterable<PlannedMove>, state: MetadataState): Move[] {
+  return [...moves].flatMap(planned => {
+    const move = moveOf(planned, state, true)
+    return move === undefined || sameMembers(move.target, targetOf(move.assignment)) ? [] : move
+  })
+}
+
+/**
+ * Returns undefined if the move would undo a drain or a removal, or take away replicas that the partition has gained.
+ * @param mayShrink  whether an operator may have asked for fewer replicas
+ */
+function moveOf ([id, partition, nodes]: PlannedMove, state: MetadataState, mayShrink = false): Move | undefined {
   const topic = state.topics.get(id)!
+  const assignment = topic.partitions[partition]!
   if (isClosed(topic) || nodes.some(node => state.brokers.get(node)?.draining !== false)) return undefined
-  return nodes.length < targetOf(topic.partitions[partition]!).length
-    ? undefined
-    : nodes.map(node => state.memberOf(node)!)
+  if (nodes.length < targetOf(assignment).length && (!mayShrink || isInternal(topic))) return undefined
+  return { id, partition, assignment, target: nodes.map(node => state.memberOf(node)!) }
 }

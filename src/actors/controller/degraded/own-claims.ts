@@ -5,11 +5,19 @@
 import type { Message } from '../../../base/effect.ts'
 import type { ActorId, PartitionIndex, Term, TopicId } from '../../../base/ids.ts'
 import { healthLevel } from '../../../base/versions.ts'
-import type { LeaderElected, LeaderResigned, PartitionStarted } from '../../../replica/placement-messages.ts'
+import {
+  announceLeader,
+  type LeaderElected,
+  type LeaderResigned,
+  type PartitionStarted
+} from '../../../replica/placement-messages.ts'
 import type { Outbox } from '../../../runtime/actor.ts'
 import type { Gossip } from '../gossip.ts'
 import type { LeaderReport, LeadersTable } from '../leaders-table.ts'
+import type { LocalReplicas } from '../local-replicas.ts'
+import { noActor } from '../messages.ts'
 import type { ControllerOptions } from '../options.ts'
+import { MoveStalls } from './move-stalls.ts'
 
 /** How long a claim outlives the leadership, so that clients see no gap when a successor takes over at once. */
 const graceMs = 250
@@ -31,9 +39,11 @@ interface Parts {
 
 export class OwnClaims {
   readonly #parts: Parts
+  readonly #stalls: MoveStalls
 
   constructor (parts: Parts) {
     this.#parts = parts
+    this.#stalls = new MoveStalls(parts.options.entries.machine.state)
   }
 
   elected (message: LeaderElected, actor: ActorId, out: Outbox, now: number): void {
@@ -41,8 +51,19 @@ export class OwnClaims {
     const { topicId, partition, term, leader = self, inSync = [self], voters = [self] } = message
     const { joint = false, generation = -1 } = message
     const thread = threads?.threadOf(actor)
-    const report = { topicId, partition, term, leader, inSync, voters, joint, generation, saidAt: now, thread }
+    const stalledOn = this.#stalls.check(message, now)
+    const claim = { topicId, partition, term, leader, inSync, voters, joint, generation, saidAt: now, thread }
+    const report = stalledOn === undefined ? claim : { ...claim, stalledOn }
     if (learn(report)) gossip.add(report, out)
+  }
+
+  /** Asks the leaders of moving partitions how far they have come. Call it with every beat. */
+  watchMoves (replicas: Pick<LocalReplicas, 'actorOf'>, out: Outbox): void {
+    const { options: { member: self }, leaders } = this.#parts
+    for (const place of this.#stalls.watch((...place) => leaders.get(...place)?.leader === self)) {
+      const actor = replicas.actorOf(...place)
+      if (actor !== noActor) out.tell(actor, announceLeader)
+    }
   }
 
   /** Handles a replica that has stepped down, or whose actor has started anew and therefore follows. */

@@ -6,7 +6,7 @@
  * what late, duplicate and lost reports do.
  */
 import type { MemberId } from '../../../base/ids.ts'
-import { healthLevel } from '../../../base/versions.ts'
+import { healthLevel, pacedMovesLevel } from '../../../base/versions.ts'
 import { type UnfitCause, unfitReasons } from '../../../domain/unfitness.ts'
 import type { ClusterImage } from '../messages.ts'
 import type { MetadataState } from '../metadata/state.ts'
@@ -58,6 +58,12 @@ export class Fitness {
 
   readonly causeOf = (member: MemberId): UnfitCause | undefined => this.#causes.get(member)
   readonly isLost = (member: MemberId): boolean => this.#links.isLost(member)
+  /** Unlike unfitness, this needs no verdict, because any number of brokers can be full. */
+  readonly isFull = (member: MemberId): boolean => {
+    const { options: { member: self, disk }, state } = this.#parts
+    return state.featureLevel >= pacedMovesLevel &&
+      (member === self ? disk : this.#reports.get(member))?.isFull === true
+  }
   readonly isShaky = (member: MemberId): boolean =>
     this.#parts.state.featureLevel >= healthLevel && this.#links.isShaky(member, this.#now)
 
@@ -132,6 +138,7 @@ export class Fitness {
       isQuick,
       neededBytes,
       freeBytes,
+      ...this.isFull(this.#parts.options.member) && { isFull: true },
       isStarting: this.#isStarting,
       ...this.#parts.options.clock.isWrong && { isClockWrong: true },
       down: peers.filter(peer => !this.#links.isUp(peer)),
@@ -147,7 +154,8 @@ export class Fitness {
     const peers = others()
     const own = this.#observe(peers)
     const isTroubled = own.isStarting || own.slowestMs > 0 || own.down.length + own.flapping.length > 0 ||
-      own.neededBytes > 0 || own.isClockWrong === true || replica.leader === 0 || this.#causes.size > 0
+      own.neededBytes > 0 || own.isFull === true || own.isClockWrong === true || replica.leader === 0 ||
+      this.#causes.size > 0
     if (!isTroubled && !this.#reports.values().some(report => report.isTroubled)) return
     this.#sentAt = this.#now
     for (const peer of peers) send(peer, { kind: 'fitness-report', ...own, isTroubled, verdict: this.#verdict })

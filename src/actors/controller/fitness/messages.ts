@@ -12,6 +12,8 @@ export interface DiskHealth {
   readonly neededBytes: number
   /** The result of a recent {@link measureSpace}, or else 0. */
   readonly freeBytes: number
+  /** Whether the disk has next to no space, or refuses writes for another reason. Reported since feature level 16. */
+  readonly isFull?: boolean
   measureSpace(): void
   /** Starts a small synced write, unless one is in flight. */
   probe(): void

@@ -77,8 +77,12 @@ export type PlannedMove = readonly [id: TopicId, partition: PartitionIndex, node
 export interface MovePlanChanged {
   readonly kind: 'move-plan-changed'
   readonly added?: readonly PlannedMove[]
+  /** Reassignments that an operator has asked for one by one, and that are no part of a rebalance. Since level 16. */
+  readonly requested?: readonly PlannedMove[]
   readonly ended?: ReadonlyArray<readonly [TopicId, number]>
   readonly bytesPerSecond?: number
+  /** Keeps `bytesPerSecond` in force when the rebalance has no moves, until a record changes it. Since level 16. */
+  readonly outlastsPlan?: boolean
 }
 
 /** Empties the plan of a rebalance. Since feature level 15. */

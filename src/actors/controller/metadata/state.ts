@@ -98,7 +98,7 @@ export interface MetadataTables {
   readonly lastBackup?: BackupNote
   /** Omitted until a backup has named its store. */
   readonly storeNotes?: readonly StoreNote[] | undefined
-  /** Omitted unless a rebalance is running. */
+  /** Omitted unless moves are planned or throttled. */
   readonly movePlan?: PackedMovePlan | undefined
   /** These three are omitted if false, as in the snapshots of earlier versions. */
   readonly replicatesByDefault?: true
@@ -185,7 +185,7 @@ export class MetadataState {
       ...this.silences.length === 0 ? {} : { silences: this.silences },
       ...this.lastBackup && { lastBackup: this.lastBackup },
       ...this.storeNotes && { storeNotes: this.storeNotes },
-      ...this.movePlan.size > 0 && { movePlan: this.movePlan.pack() },
+      ...(this.movePlan.hasMoves || this.movePlan.bytesPerSecond > 0) && { movePlan: this.movePlan.pack() },
       ...this.replicatesByDefault && { replicatesByDefault: true },
       ...this.avoidsTwoReplicas && { avoidsTwoReplicas: true },
       ...this.#wereVotersLimited && { wereVotersLimited: true },
@@ -360,11 +360,13 @@ export class MetadataState {
         return this.#configure(record.id, record.config)
       case 'partition-reassigned':
         return this.#reassign(record)
-      case 'move-plan-changed':
+      case 'move-plan-changed': {
+        const { bytesPerSecond } = this.movePlan
         this.movePlan.apply(record)
-        return record.bytesPerSecond !== undefined || this.movePlan.size === 0 ? { brokers: true } : {}
+        return bytesPerSecond === this.movePlan.bytesPerSecond ? {} : { brokers: true }
+      }
       case 'move-plan-cancelled':
-        this.movePlan = new MovePlan()
+        this.movePlan.cancel()
         return { brokers: true }
       case 'voters-limited':
         this.#wereVotersLimited = true
@@ -435,7 +437,7 @@ export class MetadataState {
     this.#moving.delete(id)
     for (const assignment of topic.partitions) this.#count(assignment, -1)
     this.partitionCount -= topic.partitions.length
-    if (this.movePlan.size === 0) return { deleted: topic }
+    if (!this.movePlan.hasMoves) return { deleted: topic }
     this.movePlan.apply({ ended: topic.partitions.map((_, partition) => [id, partition]) })
     return { deleted: topic, brokers: true }
   }

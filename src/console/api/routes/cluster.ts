@@ -1,5 +1,6 @@
 /** The routes for the cluster, its brokers, and the placement of replicas. */
 import { admissionLevel } from '../../../base/versions.ts'
+import { type MoveWait, waitText } from '../../../domain/placement/move-waits.ts'
 import { ErrorCode } from '../../../domain/error-code.ts'
 import { type BrokerStatus, ClusterAdmin, type ClusterStatus, keyOf } from '../../../client/admin/cluster-admin.ts'
 import { type PartitionView, PlacementReader } from '../../../client/admin/placement-view.ts'
@@ -93,7 +94,7 @@ export const clusterRoutes = [
       survey.note('TOPIC_AUTHORIZATION_FAILED', hiddenText('the placement', placement.hiddenPartitions))
     }
     const unknown = { exposedPartitions: [], exposedVoters: null, unreplicatedTopics: [], rebalance: null }
-    return { ...placement ?? unknown, incomplete: survey.gaps }
+    return { ...placement ?? unknown, waitingMoves: placement?.waitingMoves?.map(withText), incomplete: survey.gaps }
   }),
 
   route(schemas.rebalance, async ({ cluster }, { body: { dryRun, ...options } }) => ({
@@ -110,11 +111,12 @@ export const clusterRoutes = [
     await members(survey)
     const list = async () => await new ClusterAdmin(context.cluster).moving()
     const moving = survey.gaps.length > 0 ? [] : await survey.attempt('the moves', list) ?? []
-    const moves = moving.map(({ topic, partition, target, adding, removing }) => ({
+    const moves = moving.map(({ topic, partition, target, adding, removing, waitsFor }) => ({
       topic,
       partition,
       from: [...target.filter(id => !adding.includes(id)), ...removing],
-      to: target
+      to: target,
+      waitsFor: waitsFor && withText(waitsFor)
     }))
     return {
       ...pageOf(moves, ({ topic, partition }) => `${topic} ${padded(partition)}`, query),
@@ -245,6 +247,8 @@ async function describe (
     settings: own?.settings.map(({ fallback, ...setting }) => ({ ...setting, default: fallback })) ?? []
   }
 }
+
+const withText = <Wait extends MoveWait>(wait: Wait): Wait & { text: string } => ({ ...wait, text: waitText(wait) })
 
 const unknownBroker = (id: number): Error => notFound(`there is no broker ${id}`, 'BROKER_ID_NOT_REGISTERED')
 

@@ -133,6 +133,12 @@ export const fillBroker = endpoint({
   response: clusterPlan
 })
 
+const moveWait = v.object({
+  cause: doc(v.string(), 'One of down, lost, full, disk, cut, unfit, stalled, leader, broker and place.'),
+  broker: doc(v.number(), 'The broker that the move waits for, or -1.'),
+  text: doc(v.string(), 'The same in words.')
+})
+
 export const getPlacement = endpoint({
   method: 'GET',
   path: '/cluster/placement',
@@ -151,8 +157,13 @@ export const getPlacement = endpoint({
     unreplicatedTopics: doc(v.array(v.string()), 'The topics with one replica, if there are brokers for three.'),
     rebalance: doc(
       v.nullable(v.object({ total: v.number(), left: v.number(), bytesPerSecond: v.number() })),
-      'The moves of the running rebalance and its throttle, all 0 if there is none. Null without a controller.'
+      'The moves of the running rebalance, and the throttle of all moves; 0 for none. Null without a controller.'
     ),
+    waitingMoves: doc(
+      v.optional(v.array(v.object({ ...moveWait.entries, count: v.number() }))),
+      'The moves that do not advance, counted by their reason.'
+    ),
+    hasTwoVoters: doc(v.optional(v.boolean()), 'Whether the loss of either of two voters would leave no controller.'),
     hiddenPartitions,
     incomplete
   })
@@ -176,7 +187,8 @@ export const rebalance = endpoint({
     ...clusterPlan.entries,
     bytes: v.number(),
     surplusVoters: doc(v.number(), 'The number of brokers that stop voting on the metadata.'),
-    absentBrokers: doc(v.array(v.number()), 'The unavailable brokers, which neither get nor lose replicas.')
+    absentBrokers: doc(v.array(v.number()), 'The unavailable brokers, which neither get nor lose replicas.'),
+    ignoredThrottle: doc(v.optional(v.string()), 'Why the throttle does not apply, if it does not.')
   })
 })
 
@@ -187,13 +199,19 @@ export const cancelRebalance = endpoint({
   right: 'Alter on the cluster'
 })
 
+const listedMove = v.object({
+  ...move.entries,
+  waitsFor: doc(v.optional(moveWait), 'Why the move does not advance, if it does not.')
+})
+export type ListedMove = Shape<typeof listedMove>
+
 export const listMoves = endpoint({
   method: 'GET',
   path: '/moves',
   summary: 'List the partitions that are moving',
   right: 'Describe on the cluster',
   query: paging(),
-  response: page(move, { total: v.number() })
+  response: page(listedMove, { total: v.number() })
 })
 
 export const movePartition = endpoint({

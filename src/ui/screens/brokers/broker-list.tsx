@@ -1,6 +1,6 @@
 /** The brokers of the cluster, and the partitions that are moving between them. */
 import type { VNode } from 'preact'
-import type { Broker, Move } from '../../../console/api/schemas/cluster.ts'
+import type { Broker, ListedMove } from '../../../console/api/schemas/cluster.ts'
 import { Action, onCluster, Opener } from '../../components/action.tsx'
 import { Badge, Card, Empty, Meter, Stat, Stats } from '../../components/basics.tsx'
 import { Loaded, Page } from '../../components/page.tsx'
@@ -102,7 +102,7 @@ function Moves (): VNode {
   return <Card title='Moving partitions'>
     <Loaded from={moves}>
       {({ items }) =>
-        <Table<Move>
+        <Table<ListedMove>
           label='Moving partitions'
           rows={items}
           keyOf={move => `${move.topic} ${move.partition}`}
@@ -113,6 +113,7 @@ function Moves (): VNode {
           }
           columns={[
             ...moveColumns,
+            { title: 'Waits for', value: move => move.waitsFor?.text ?? '' },
             actionsColumn(
               96,
               ({ topic, partition }) =>

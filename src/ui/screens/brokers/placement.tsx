@@ -32,6 +32,15 @@ export function Placement (): VNode | null {
         It has {count(rebalance.left)} of {plural(rebalance.total, 'move')} left
         {rebalance.bytesPerSecond > 0 && `, at up to ${bytes(rebalance.bytesPerSecond)} per second`}.
       </Notice>}
+    {data.waitingMoves?.map(({ cause, count, text }) =>
+      <Notice key={text} tone={cause === 'place' ? 'info' : 'warning'} title={`${plural(count, 'move')} waiting.`}>
+        The cluster waits for {text}.
+      </Notice>
+    )}
+    {data.hasTwoVoters === true &&
+      <Notice tone='warning' title='The loss of either of the two voters would leave no controller.'>
+        Add a third broker, or drain one of them.
+      </Notice>}
     <HiddenPartitions hiddenPartitions={data.hiddenPartitions} />
     {voters !== null && <Notice tone='warning' title={`The loss of rack ${voters.rack} would leave no controller.`}>
       It has the voters {voters.brokers.join(', ')}. They are spread once all brokers are up.
@@ -66,7 +75,8 @@ export function Rebalance ({ replicas }: { replicas?: number }): VNode {
         {absentBrokers.length > 0 && <p>Unavailable brokers keep their replicas: {absentBrokers.join(', ')}.</p>}
         <PlannedMoves {...plan} />
       </>}
-    done={movesText}>
+    done={plan =>
+      plan.ignoredThrottle === undefined ? movesText(plan) : `${movesText(plan)} There is nothing to throttle.`}>
     <p>Each topic is spread evenly over the racks and brokers. Clients keep working meanwhile.</p>
     <Row>
       <Input

@@ -7,6 +7,9 @@ import { nodesOf } from '../../../../src/actors/controller/image.ts'
 import type { BrokerRegistered } from '../../../../src/actors/controller/metadata/record.ts'
 import { MetadataState, targetOf, type BrokerState } from '../../../../src/actors/controller/metadata/state.ts'
 import { metadataGroup } from '../../../../src/actors/controller/active/metadata-voters.ts'
+import { Pace } from '../../../../src/actors/controller/active/pace.ts'
+import type { Leadership } from '../../../../src/actors/controller/leaders-table.ts'
+import type { MemberId } from '../../../../src/base/ids.ts'
 import { brokersNeeded, neededMoves, replicasLeft } from '../../../../src/actors/controller/active/mover.ts'
 import { decideJoin, decideRegistration, isCurrent } from '../../../../src/actors/controller/registration.ts'
 import type { TopicContext } from '../../../../src/actors/controller/active/draft.ts'
@@ -419,6 +422,7 @@ t.test('who votes for the metadata', async t => {
     configuration: { voters: members(...voters), outgoing: members(...outgoing), learners: [] },
     count: 3,
     self: member(1),
+    founders: [node(1), node(2), node(3)],
     isAlive: ({ nodeId }: BrokerState) => !away.has(nodeId)
   })
   t.same(group([1]), { voters: [1, 2, 3], learners: [4, 5] }, 'another rack first')
@@ -442,32 +446,37 @@ t.test('who votes for the metadata', async t => {
   t.same(group([1, 9, 3]), { voters: [1, 9], learners: [4, 5] })
 })
 
-t.test('moves that are needed: a few at a time, over racks, back to the same node where it has come back', async t => {
+/** @param away  the brokers that are down */
+function needed (state: MetadataState, away: number[] = []) {
+  const troubleOf = (id: MemberId) =>
+    state.isRetired(id) ? 'lost' : away.includes(state.nodeOf(id)!) ? 'down' : undefined
+  const pace = new Pace({ state, leaders: { get: () => ({}) as Leadership }, troubleOf, isUnfit: () => false })
+  return neededMoves({ state, candidates: candidatesOf(state, away), pace })
+}
+
+t.test('moves that are needed: over racks, back to the same node where it has come back', async t => {
   const state = cluster(5, id => ({ rack: id <= 2 ? 'a' : id <= 4 ? 'b' : 'c' }))
   state.apply(created(1, [[1, 3, 5], [3, 5], [1], [2, 4]]))
-  t.same(neededMoves({ state, candidates: candidatesOf(state) }, 10), [])
+  t.same(needed(state), [])
   state.apply({ kind: 'broker-draining', nodeId: node(1), draining: true })
-  const context = () => ({ state, candidates: candidatesOf(state) })
-  t.match(neededMoves(context(), 10), [
+  t.match(needed(state), [
     { partition: 0, replicas: [5, 2, 3, 1], removing: [1], adding: [2] },
     { partition: 2, removing: [1] }
   ])
-  t.equal(neededMoves(context(), 10).length, 2)
-  t.equal(neededMoves(context(), 1).length, 1)
-  t.same(neededMoves(context(), 0), [])
+  t.equal(needed(state).length, 2)
   t.equal(replicasLeft(node(1), state), 2)
   t.equal(brokersNeeded(node(1), state), 3)
   t.same(
-    neededMoves({ state, candidates: candidatesOf(state, [2, 4]) }, 10).map(({ partition }) => partition),
+    needed(state, [2, 4]).map(({ partition }) => partition),
     [2],
     'one that nobody can take stays'
   )
-  for (const record of neededMoves(context(), 10)) state.apply(record)
-  t.same(neededMoves(context(), 10), [], 'they are on their way')
+  for (const record of needed(state)) state.apply(record)
+  t.same(needed(state), [], 'they are on their way')
   t.equal(replicasLeft(node(1), state), 2, 'and not there yet')
   state.apply(registered(3, { member: member(8), directoryId: 'new', rack: 'b' }))
-  t.same(neededMoves({ state, candidates: candidatesOf(state, [3]) }, 10), [], 'it is awaited')
-  const moves = neededMoves(context(), 10)
+  t.same(needed(state, [3]), [], 'it is awaited')
+  const moves = needed(state)
   t.same(moves.map(({ partition, replicas }) => [partition, replicas]), [[0, [5, 2, 8, 3, 1]], [1, [8, 5, 3]]])
   for (const record of moves) state.apply(record)
   t.same(state.topics.get(topicId(1))!.partitions.map(targetOf).slice(0, 2), [[5, 2, 8], [8, 5]], 'in the same order')
@@ -489,8 +498,10 @@ t.test('a node never holds a partition twice, by whichever of its folders', asyn
   // Node 2 has another folder; node 1, which is drained, must not be replaced by it.
   state.apply(registered(2, { member: member(9), directoryId: 'new' }))
   state.apply({ kind: 'broker-draining', nodeId: node(1), draining: true })
-  const [move] = neededMoves({ state, candidates: candidatesOf(state) }, 10)
-  t.match(move, { replicas: [3, 9, 1, 2] })
+  const [repair] = needed(state)
+  t.match(repair, { replicas: [1, 9, 2] }, 'the repair comes first')
+  state.apply(repair!)
+  t.match(needed(state), [{ replicas: [3, 9, 1, 2] }])
 })
 
 t.test('a founder that has not come yet counts where a level is asked for, as where one is found', async t => {

@@ -317,7 +317,7 @@ t.test('ListPartitionReassignments', async t => {
   const all = await client.call(listPartitionReassignments, 0, { topics: null })
   t.strictSame(all.topics, [{
     name: 'a',
-    partitions: [{ index: 1, replicas: [3, 1], addingReplicas: [3], removingReplicas: [1] }]
+    partitions: [{ index: 1, replicas: [3, 1], addingReplicas: [3], removingReplicas: [1], waitsFor: null }]
   }])
   await client.call(listPartitionReassignments, 0, { topics: [{ name: 'a', partitionIndexes: [1, 2] }] })
   t.strictSame(requested, [
@@ -463,6 +463,7 @@ t.test('ClusterStatus', async t => {
   }])
   t.strictSame(result.brokers[1], {
     unfit: null,
+    isFull: false,
     nodeId: 2,
     memberId: 102,
     name: 'broker-2',

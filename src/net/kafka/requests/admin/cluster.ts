@@ -228,6 +228,7 @@ export function handleClusterStatus (
       leaderless: quorum.leaderless,
       underReplicated: quorum.underReplicated,
       reassigning: quorum.reassigning,
+      waitingMoves: quorum.waitingMoves ?? [],
       lastBackup: context.metadata.cluster.lastBackup ?? null,
       voters: quorum.voters.map(member),
       observers: quorum.observers.map(member),

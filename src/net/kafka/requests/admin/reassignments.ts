@@ -65,11 +65,12 @@ export function handleListPartitionReassignments (
     ({ errorCode, errorMessage, partitions }: ReassignmentsListed): Response => ({
       errorCode,
       errorMessage,
-      topics: byTopic(partitions, ({ partition, replicas, adding, removing }) => ({
+      topics: byTopic(partitions, ({ partition, replicas, adding, removing, waitsFor = null }) => ({
         index: partition,
         replicas,
         addingReplicas: adding,
-        removingReplicas: removing
+        removingReplicas: removing,
+        waitsFor: request.withReasons ? waitsFor : null
       }))
     })
   )

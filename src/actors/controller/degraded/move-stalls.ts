@@ -1,0 +1,56 @@
+/**
+ * Notices the moves that copy nothing, whatever the cause, among the partitions that this broker leads. Moves to one
+ * broker take turns on a slow or throttled link, so one has stalled only if none of them has advanced for a while.
+ */
+import type { MemberId, PartitionIndex, TopicId } from '../../../base/ids.ts'
+import { pacedMovesLevel } from '../../../base/versions.ts'
+import type { LeaderElected } from '../../../replica/placement-messages.ts'
+import { type MetadataState, targetOf } from '../metadata/state.ts'
+
+export const stallMs = 15_000
+
+/** How far a move had come when it was last seen to advance. */
+interface Mark {
+  readonly position: string
+  readonly at: number
+}
+
+export class MoveStalls {
+  readonly #state: MetadataState
+  #marks = new Map<string, Mark>()
+  /** When a replica on each broker last advanced. */
+  readonly #advancedAt = new Map<MemberId, number>()
+
+  constructor (state: MetadataState) {
+    this.#state = state
+  }
+
+  /** Returns the moving partitions that this broker leads, whose leaders must now report. It forgets all others. */
+  watch (leads: (id: TopicId, partition: number) => boolean): Array<readonly [TopicId, PartitionIndex]> {
+    const moving = this.#state.featureLevel < pacedMovesLevel ? [] : this.#state.moving()
+    const led = Array.from(moving, ({ topic, partition }) => [topic.id, partition] as const).filter(one =>
+      leads(...one)
+    )
+    const keys = new Set(led.map(String))
+    this.#marks = new Map(this.#marks.entries().filter(([key]) => keys.has(key)))
+    return led
+  }
+
+  /** Takes note of a leader's report. If its move has stalled, this returns the replica that holds it up. */
+  check ({ topicId, partition, term, leader, behind }: LeaderElected, now: number): MemberId | undefined {
+    const assignment = this.#state.topics.get(topicId)?.partitions[partition]
+    if (behind === undefined || !assignment?.origin || this.#state.featureLevel < pacedMovesLevel) return undefined
+    const late = targetOf(assignment).flatMap(member => behind.find(one => one.member === member) ?? [])
+    const { adding, generation } = assignment
+    const member = late.find(({ member }) => adding.includes(member))?.member ?? late[0]?.member ?? adding[0] ?? leader!
+    const key = String([topicId, partition])
+    const position = JSON.stringify([term, generation, late])
+    const mark = this.#marks.get(key)
+    if (mark?.position === position) {
+      return now - Math.max(mark.at, this.#advancedAt.get(member) ?? 0) >= stallMs ? member : undefined
+    }
+    this.#marks.set(key, { position, at: now })
+    if (mark !== undefined) this.#advancedAt.set(member, now)
+    return undefined
+  }
+}
