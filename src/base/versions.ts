@@ -157,6 +157,8 @@ export const clockLevel = 16
  */
 export const pacedMovesLevel = 16
 
+/** From this level on, a broker with a full disk learns of metadata and deletions that its logs cannot store. */
+export const fullDisksLevel = 16
 /** The feature level of a cluster whose metadata log records none. */
 export const firstFeatureLevel = 1
 
@@ -187,5 +189,6 @@ export const featureLevels: Readonly<Record<number, string>> = {
     'the longest `offsets.retention_minutes` of any broker applies',
   16: 'brokers compare their clocks; ' +
     'reassignments that wait for a place, reasons for waiting moves, and a throttle for drains; ' +
+    'deletions that reach a broker whose logs are full; ' +
     'restores that follow racks; one replica by default in new clusters of two brokers'
 }

@@ -19,6 +19,7 @@ export class Announcements {
   #inSyncVersion = -1
   /** The assignment that the group had fully adopted at the last report, if it had. */
   #settledGeneration: number | undefined
+  #deletedEnd = 0
   /** The number of in-sync voters at the last check, the leader included. */
   inSyncCount = 0
   /** The newest term that was reported; 0 if none was. */
@@ -35,6 +36,12 @@ export class Announcements {
     const { replica } = this.#options
     return replica.term !== this.term || replica.state.configurations.version !== this.#version ||
       replica.inSyncSet.version !== this.#inSyncVersion
+  }
+
+  /** Notes a committed deletion, which a follower with a full disk cannot learn from its log. */
+  deleted (end: number): void {
+    if (end !== this.#deletedEnd) this.#inSyncVersion = -1
+    this.#deletedEnd = end
   }
 
   resign (out: Outbox): void {
@@ -59,7 +66,8 @@ export class Announcements {
     const { voters } = replica.committedConfiguration
     const joint = !replica.settled
     this.#settledGeneration = joint ? undefined : generation
-    const summary = `${term} ${inSync.join()} ${voters.join()} ${joint} ${generation}`
+    const deletedEnd = inSync.length < voters.length ? this.#deletedEnd : 0
+    const summary = `${term} ${inSync.join()} ${voters.join()} ${joint} ${generation} ${deletedEnd}`
     if (!again && summary === this.#lastSent) return
     this.#lastSent = summary
     out.tell<LeaderElected>(controller, {
@@ -72,7 +80,8 @@ export class Announcements {
       voters,
       joint,
       generation,
-      ...joint && { behind: replica.progress().filter(({ inSync }) => !inSync) }
+      ...joint && { behind: replica.progress().filter(({ inSync }) => !inSync) },
+      ...deletedEnd > 0 && { deletedEnd }
     })
   }
 }

@@ -173,6 +173,13 @@ export class LogEntries<Entry, Machine extends StateMachine<Entry>> implements D
     this.restoredBytes = bytes.length
   }
 
+  /** Adopts another replica's snapshot of the committed entries below `end`, without changing the log. */
+  skipTo (end: Offset, snapshot: Uint8Array): void {
+    this.#uncommitted = this.#uncommitted.slice(this.#head).filter(({ endOffset }) => endOffset > end)
+    this.#head = 0
+    this.restore(this.adopt(snapshot))
+  }
+
   #read (bytes: Uint8Array): Snapshot {
     const snapshot = decode<Snapshot>(bytes)
     const { form, forms = [form] } = this.machine

@@ -49,6 +49,8 @@ export interface PlacedOwner extends Actor {
    * @param isRoutine  whether they have not. The log may still have grown, and a disk or a follower may have responded.
    */
   advanced(out: Outbox, now: number, isRoutine: boolean): void
+  /** Called when the leader has announced that the records below `end` are deleted. The log may not say so yet. */
+  leaderDeleted?(end: number, out: Outbox): void
   /** Whether any request in flight cannot be retried by its client. If so, a leadership transfer waits up to 1 s. */
   hasUnrepeatable?(): boolean
   /** Whether clients hold records that they can acknowledge only here. If so, a planned change begins with a drain. */
@@ -164,6 +166,7 @@ export class PlacedReplica {
         return true
       case 'in-sync-announced':
         this.#replica.inSyncSet.announced = placement.inSync
+        if (placement.deletedEnd !== undefined) this.#options.owner.leaderDeleted?.(placement.deletedEnd, out)
         if (!this.#leads) this.follow(out, now)
         return true
       case 'announce-leader':
@@ -219,6 +222,11 @@ export class PlacedReplica {
       !(checksInSync && !leads && this.#replica.isUnfit)
     this.#commitStamp = stamp
     this.#options.owner.advanced(out, now, isRoutine)
+  }
+
+  /** Has the leader announce that the records below `end` are deleted, if a follower may not learn it from the log. */
+  deleted (end: number): void {
+    this.#announcements.deleted(end)
   }
 
   crashed (out: Outbox): void {

@@ -73,6 +73,7 @@ export interface TakeLead extends Message {
 export interface InSyncAnnounced extends Message {
   readonly kind: 'in-sync-announced'
   readonly inSync: readonly MemberId[]
+  readonly deletedEnd?: number | undefined
 }
 
 /** Asks a replica to send {@link LeaderElected} again if it leads. */
@@ -102,6 +103,8 @@ export interface LeaderElected extends Message {
   readonly generation?: number
   /** While `joint` is true: the members that are not in sync, and how much of the log they hold. */
   readonly behind?: ReadonlyArray<{ readonly member: MemberId, readonly endOffset: number }>
+  /** The offset of the newest committed deletion of records. Given only while a voter is out of sync. */
+  readonly deletedEnd?: number
 }
 
 /** From a replica that no longer leads to its broker's controller. */

@@ -30,6 +30,7 @@ import { awaitLeaders, Creations } from './creations.ts'
 import { CurrentMetadata } from './current-metadata.ts'
 import { tellDeleted, tellNames } from './group-topics.ts'
 import { ShutdownHandover } from './shutdown-handover.ts'
+import { MetadataCopies } from './degraded/metadata-copies.ts'
 import { MetadataLag } from './degraded/metadata-lag.ts'
 import { SpareProducerIds } from './degraded/spare-producer-ids.ts'
 import { OwnClaims } from './degraded/own-claims.ts'
@@ -70,6 +71,7 @@ export class Controller implements Actor<ControllerMessage> {
   readonly #gossip: Gossip
   readonly #claims: OwnClaims
   readonly #lag: MetadataLag
+  readonly #copies: MetadataCopies
   readonly #spareIds: SpareProducerIds
   readonly #replicasNotice: ReplicasNotice
   readonly #groupHandover: GroupHandover
@@ -102,20 +104,8 @@ export class Controller implements Actor<ControllerMessage> {
   #reportedReady = false
 
   constructor (options: ControllerOptions) {
-    const {
-      nodeId,
-      member: self,
-      threads,
-      peers,
-      knownPeers,
-      partitionsMax,
-      placer,
-      gateways,
-      registration,
-      replica,
-      entries,
-      compaction
-    } = options
+    const { nodeId, member: self, threads, peers, knownPeers, partitionsMax, placer, gateways } = options
+    const { registration, replica, entries, compaction } = options
     const state = this.#state = entries.machine.state
     if (threads !== undefined) this.#threadPorts.set(self, threads.ports)
     const leaders = this.#leaders = new LeadersTable({ partitionsMax, isKnown: id => state.topics.has(id) })
@@ -130,6 +120,7 @@ export class Controller implements Actor<ControllerMessage> {
       readMetadata: done => this.#metadata.read(done)
     })
     const lag = this.#lag = new MetadataLag(options)
+    this.#copies = new MetadataCopies(options, (to, message) => this.#send(to, message))
     this.#security = new SecurityFeed(entries, this.#metadata)
     this.#publisher = new Publisher({
       gateways,
@@ -540,6 +531,9 @@ export class Controller implements Actor<ControllerMessage> {
         return this.#clocks.receive(from, body)
       case 'capacity-report':
         return this.#options.capacities?.learn(from, body)
+      case 'metadata-wanted':
+      case 'metadata-copy':
+        return this.#copies.receive(from, body)
       case 'hand-over':
       case 'take-over':
         passOnOrder(body, this.#replicas, this.#out)
@@ -675,6 +669,7 @@ export class Controller implements Actor<ControllerMessage> {
     this.#gossip.refresh(this.#out)
     this.#claims.watchMoves(this.#replicas, this.#out)
     if (this.#lag.check(this.#fitness.isLost(this.#leader))) this.#publisher.cluster(this.#out)
+    this.#copies.tick()
     this.#spareIds.tick(this.#out, this.#now)
     if (this.#publisher.begun) this.#replicasNotice.check(this.#state)
     this.#groupHandover.check(this.#out, this.#now)

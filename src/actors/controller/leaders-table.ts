@@ -24,6 +24,8 @@ export interface Leadership {
   readonly thread?: number | undefined
   /** The replica that holds up a move which has stalled. Since feature level 16. */
   readonly stalledOn?: MemberId
+  /** The offset of the newest committed deletion of records, for the followers that are out of sync. */
+  readonly deletedEnd?: number
   /** Set once `leader` has stepped down. The other fields then describe the end of its term. */
   readonly isWithdrawn?: true
 }
@@ -51,7 +53,7 @@ export class LeadersTable {
   /** Stores a leader's report, unless a newer one is known. Returns whether the partition's leadership changed. */
   learn ({ topicId, partition, ...report }: LeaderReport): boolean {
     if (!Number.isInteger(partition) || partition < 0 || partition >= this.#partitionsMax) return false
-    const { term, leader, inSync, voters, joint, generation, saidAt, thread, stalledOn, isWithdrawn } = report
+    const { term, leader, inSync, voters, joint, generation, saidAt, thread, stalledOn, deletedEnd, isWithdrawn } = report
     const partitions = this.#partitionsOf(topicId)
     const known = partitions[partition]
     if (known !== undefined && (term < known.term || (term === known.term && saidAt < known.saidAt))) return false
@@ -64,12 +66,14 @@ export class LeadersTable {
       generation,
       saidAt,
       thread,
-      ...stalledOn && { stalledOn }
+      ...stalledOn && { stalledOn },
+      ...deletedEnd && { deletedEnd }
     }
     partitions[partition] = isWithdrawn === true ? { ...leadership, isWithdrawn } : leadership
     return known === undefined || term !== known.term || leader !== known.leader || joint !== known.joint ||
       generation !== known.generation || thread !== known.thread || isWithdrawn !== known.isWithdrawn ||
-      stalledOn !== known.stalledOn || !sameMembers(inSync, known.inSync) || !sameMembers(voters, known.voters)
+      stalledOn !== known.stalledOn || deletedEnd !== known.deletedEnd ||
+      !sameMembers(inSync, known.inSync) || !sameMembers(voters, known.voters)
   }
 
   get (topicId: TopicId, partition: number): Leadership | undefined {

@@ -312,7 +312,8 @@ export class LocalReplicas {
     const actor = this.actorOf(topicId, partition)
     const leadership = this.#options.leaders?.get(topicId, partition)
     if (actor === noActor || leadership === undefined || leadership.voters.length === 1) return
-    out.tell<InSyncAnnounced>(actor, { kind: 'in-sync-announced', inSync: leadership.inSync })
+    const { inSync, deletedEnd } = leadership
+    out.tell<InSyncAnnounced>(actor, { kind: 'in-sync-announced', inSync, ...deletedEnd && { deletedEnd } })
   }
 
   /** Returns all Raft groups that run here, for a newly started actor that routes messages between brokers. */

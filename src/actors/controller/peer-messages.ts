@@ -77,6 +77,19 @@ export interface CapacityReport extends Message {
   readonly remedy: string
 }
 
+/** Asks the active controller for a {@link MetadataCopy}, because the sender's metadata log is full. */
+export interface MetadataWanted extends Message {
+  readonly kind: 'metadata-wanted'
+  /** The sender has applied the metadata up to this offset. */
+  readonly appliedEnd: Offset
+}
+
+export interface MetadataCopy extends Message {
+  readonly kind: 'metadata-copy'
+  readonly appliedEnd: Offset
+  readonly snapshot: Uint8Array
+}
+
 export type BetweenMessage =
   CapacityReport |
   ClockMessage |
@@ -86,4 +99,6 @@ export type BetweenMessage =
   BrokerBeat |
   FitnessReport |
   HandOver |
+  MetadataWanted |
+  MetadataCopy |
   TakeOverRequest

@@ -4,7 +4,7 @@
  */
 import type { Message } from '../../../base/effect.ts'
 import type { ActorId, PartitionIndex, Term, TopicId } from '../../../base/ids.ts'
-import { healthLevel } from '../../../base/versions.ts'
+import { fullDisksLevel, healthLevel } from '../../../base/versions.ts'
 import {
   announceLeader,
   type LeaderElected,
@@ -47,13 +47,14 @@ export class OwnClaims {
   }
 
   elected (message: LeaderElected, actor: ActorId, out: Outbox, now: number): void {
-    const { options: { member: self, threads }, gossip, learn } = this.#parts
+    const { options: { member: self, threads, entries }, gossip, learn } = this.#parts
     const { topicId, partition, term, leader = self, inSync = [self], voters = [self] } = message
-    const { joint = false, generation = -1 } = message
+    const { joint = false, generation = -1, deletedEnd } = message
     const thread = threads?.threadOf(actor)
     const stalledOn = this.#stalls.check(message, now)
     const claim = { topicId, partition, term, leader, inSync, voters, joint, generation, saidAt: now, thread }
-    const report = stalledOn === undefined ? claim : { ...claim, stalledOn }
+    const deletion = deletedEnd !== undefined && entries.machine.state.featureLevel >= fullDisksLevel && { deletedEnd }
+    const report = { ...claim, ...stalledOn !== undefined && { stalledOn }, ...deletion }
     if (learn(report)) gossip.add(report, out)
   }
 

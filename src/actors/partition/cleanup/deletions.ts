@@ -41,7 +41,7 @@ export class Deletions {
   #waiting: Deletion[] = []
   /** How far records were deleted while this was the only replica. Such deletions are not recorded in the log. */
   #localStart = 0 as Offset
-  /** How far whole segments are deleted without a control batch, which a full disk cannot store. */
+  /** How far a full disk may delete whole segments, without the control batch that it cannot store. */
   #freedEnd = 0
 
   constructor (replica: Replica, starts: LogStarts, offsets: ClientOffsets) {
@@ -61,7 +61,7 @@ export class Deletions {
     let problem = request.onlyFreesSpace === true ? ErrorCode.NONE : this.#problem(errorCode)
     if (problem === ErrorCode.NONE && policy.isEnabled && !policy.deletes) problem = ErrorCode.POLICY_VIOLATION
     if (problem === ErrorCode.NONE && request.onlyFreesSpace === true) {
-      this.freeSpace(request.offset, out)
+      if (log.rejection === 'full') this.freeSpace(Math.min(request.offset, highWatermark), out)
       return this.#respond(request, ErrorCode.NONE, out)
     }
     // A new leader may not know yet how much of the log is committed, so an offset that seems too high may be valid.
@@ -98,13 +98,11 @@ export class Deletions {
   }
 
   /**
-   * Makes room on a full disk for the control batch of a deletion. Only whole segments of committed records are
+   * Follows a deletion whose control batch a full disk cannot store. Only whole segments of committed records are
    * removed. Each replica's retention does the same by itself, so the replicas need not agree on it.
    */
-  freeSpace (offset: number, out: Outbox): void {
-    const { log, highWatermark } = this.#replica
-    if (log.rejection !== 'full') return
-    this.#freedEnd = Math.max(this.#freedEnd, Math.min(offset, highWatermark))
+  freeSpace (end: number, out: Outbox): void {
+    this.#freedEnd = Math.max(this.#freedEnd, end)
     this.move(out)
   }
 
@@ -132,7 +130,7 @@ export class Deletions {
     const { log, highWatermark } = this.#replica
     this.#starts.commit(highWatermark)
     const start = Math.max(this.#localStart, this.#starts.committed) as Offset
-    const end = Math.max(start, this.#freedEnd) as Offset
+    const end = Math.max(start, log.rejection === 'full' ? Math.min(this.#freedEnd, highWatermark) : 0) as Offset
     // Clients cannot ask to delete internal batches. Delete those that directly follow the deleted messages too, so
     // that they do not keep files on disk.
     const hiddenEnd = end === 0 ? 0 : log.skipHidden(end)
