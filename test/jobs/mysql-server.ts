@@ -177,9 +177,12 @@ export class Detour {
   }
 
   /** Waits for the next statement with this word, and ends its connection when the server has answered. */
-  async loseResponseTo (word: string): Promise<void> {
+  async loseResponseTo (word: string, { resets = false } = {}): Promise<void> {
     const { bytes, near, far } = await this.#catch(word)
-    far.removeAllListeners('data').once('data', () => near.destroy())
+    far.removeAllListeners('data').once('data', () => {
+      if (resets && far.remotePort !== undefined) far.resetAndDestroy()
+      near.destroy()
+    })
     far.write(bytes)
     await once(near, 'close')
   }

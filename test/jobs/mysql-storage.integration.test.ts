@@ -6,6 +6,8 @@ import t, { type Test } from 'tap'
 import type { RingMQError } from '../../src/client/errors/error.ts'
 import { JobQueue } from '../../src/jobs/job-queue.ts'
 import { MySQLConnection } from '../../src/jobs/mysql/connection.ts'
+import { MySQLDatabase } from '../../src/jobs/mysql/database.ts'
+import { MySQLReceipts } from '../../src/jobs/mysql/receipts.ts'
 import { MySQLStorage } from '../../src/jobs/mysql/storage.ts'
 import type { StoredJob } from '../../src/jobs/storage/storage.ts'
 import { OutageProxy } from '../client/outage-kit.ts'
@@ -59,6 +61,20 @@ t.test(usualProduct, options, async t => {
     await server.database.run('UPDATE receipts_receipts SET expires_ms = 0')
     await open(t, server.url, 'receipts')
     t.same(await server.database.rows('SELECT name FROM receipts_receipts'), [], 'old receipts are removed')
+  })
+
+  t.test('the server fails to send the result of a change, and so forgets its count: it is done once', async t => {
+    const detour = await Detour.open(t, server)
+    const database = new MySQLDatabase({ url: detour.url, ssl: undefined, timeoutMs: 60_000 })
+    await database.open()
+    t.teardown(async () => await database.close())
+    await new MySQLReceipts(database, 'reset', 60_000).prepare()
+    await server.database.run('CREATE TABLE counter AS SELECT 0 AS count')
+    t.capture(MySQLConnection.prototype, 'endSessionOf', async () => {})
+    const lost = detour.loseResponseTo('; COMMIT', { resets: true })
+    t.match(await database.run('UPDATE counter SET count = count + 1 + SLEEP(0.2)'), { affectedRows: 1 })
+    await lost
+    t.same(await database.rows('SELECT count FROM counter'), [{ count: 1 }])
   })
 
   t.test('a put that arrives after its repetition stores nothing', async t => {

@@ -8,6 +8,7 @@
  * | the server is still committing | it waits for the row's lock |
  * | the server dies before the commit, or a replica without it takes over | it finds an older number, and repeats |
  * | the request arrives after its repetition | it has closed the row, so the request fails before its COMMIT |
+ * | the server cannot send a statement's result, which turns its count into -1 | it repeats: the receipt has failed |
  * | the database has no room for a receipt | it repeats the work without one, so that workers can free space |
  */
 import { type BackOff, backOffMs } from '../../base/back-off.ts'
@@ -71,10 +72,10 @@ export class MySQLReceipts implements Receipts {
       return { insertId: Number(row!['insert_id']), affectedRows: Number(row!['affected_rows']) }
     }
     return {
-      // `~0` is the largest integer, so the sum overflows for a closed row. That is an error in every SQL mode.
+      // `~0` is the largest integer, so a sum with it overflows. That is an error in every SQL mode.
       commit: `INSERT INTO ${this.#table} (name, number, insert_id, affected_rows, expires_ms)
-        SELECT '${name}', ${number}, LAST_INSERT_ID(), ROW_COUNT(), ${this.#expiry}
-        ${isAlone ? 'FROM DUAL WHERE ROW_COUNT() > 0' : ''}
+        SELECT '${name}', ${number} + ${isAlone ? '(ROW_COUNT() < 0)' : 0} * ~0, LAST_INSERT_ID(), ROW_COUNT(),
+        ${this.#expiry} ${isAlone ? 'FROM DUAL WHERE ROW_COUNT() <> 0' : ''}
         ON DUPLICATE KEY UPDATE number = ${number} + is_closed * ~0, insert_id = VALUES(insert_id),
           affected_rows = VALUES(affected_rows), expires_ms = VALUES(expires_ms); COMMIT`,
       find: async session => await read(session) ?? await session.run(this.#closing(name)).then(() => read(session))
