@@ -25,8 +25,8 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: A broker is unfit to lead, because of its disk or its links to other brokers
-          description: Repair the disk or the network. For a link, the log names both ends.
+          summary: A broker is unfit to lead, because of its disk, its clock or its links to other brokers
+          description: Repair the disk, the clock or the network. For a link, the log names both ends.
       - alert: RingMQDiskStalled
         expr: ringmq_disk_wait_seconds >= 10
         labels:
@@ -34,6 +34,14 @@ groups:
         annotations:
           summary: A disk operation has not finished for 10 s
           description: Check the volume of the data folder, and the kernel's log. A restart of the broker does not help.
+      - alert: RingMQClockWrong
+        expr: ringmq_clock_difference_seconds != 0
+        labels:
+          severity: critical
+        annotations:
+          summary: A broker's clock differs from those of other brokers by more than 60 s
+          description: Compare the machines' clocks with the true time, and repair the synchronization of the wrong one. The
+            broker needs no restart.
       - alert: RingMQActorsCrashing
         expr: ringmq_crashing_actors > 0
         for: 1m

@@ -6,6 +6,7 @@
  * data_dir/meta/lock         an empty file that the same process has locked
  * data_dir/meta/identity     cluster id, directory UUID, node, member, founders: a checked file of MessagePack
  * data_dir/meta/running      boot id of the present run; removed by a clean stop
+ * data_dir/meta/clock        the date, and the jumps that deletions wait for
  * data_dir/meta/disk-probe   one byte, rewritten to test the disk
  * data_dir/meta/hard-state   Raft terms and votes
  * data_dir/meta/journal-*    the journals of the threads; removed by a clean stop
