@@ -111,6 +111,10 @@ const trial: Choices = {
     about: 'compares the SDK with earlier ones on slow and dead links, and runs 200 spells of such trouble',
     command: 'test/late-network/run.ts'
   },
+  clocks: {
+    about: 'gives one or all of three brokers a clock that is wrong by a month',
+    command: 'test/cluster/clocks/run.ts'
+  },
   racks: {
     about: 'grows a cluster to nine brokers in three racks, rebalances it, and kills each rack',
     command: 'test/cluster/racks/run.ts'

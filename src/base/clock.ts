@@ -18,8 +18,15 @@ export interface Clock {
 /** `performance.now()` counts from the start of each thread. This offset gives all threads the same origin. */
 const startedMs = Number(unfaked(process, 'hrtime').bigint()) / 1e6 - performance.now()
 
+let correctionMs = 0
+
+/** Shifts the dates of this thread. Only the console's process does so, to follow its broker's corrected clock. */
+export function correctSystemClock (ms: number): void {
+  correctionMs = ms
+}
+
 export const systemClock: Clock = {
-  wallMs: () => Date.now(),
+  wallMs: () => Date.now() + correctionMs,
   monotonicMs: () => startedMs + performance.now()
 }
 

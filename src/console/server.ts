@@ -4,6 +4,7 @@ import type { Socket } from 'node:net'
 import { getRequestListener } from '@hono/node-server'
 import type { Hono } from 'hono'
 import { isSameKey } from '../sasl/scram-keys.ts'
+import { correctSystemClock } from '../base/clock.ts'
 import { delegationHeader, keyHeader, readDelegation } from '../security/delegation.ts'
 import { ClientCache } from './client-cache.ts'
 import type { RouteContext, RouteEnv } from './route-context.ts'
@@ -68,6 +69,7 @@ export class ConsoleServer {
     if (signal.aborted) return
     if (body === undefined) return refuse(response, refusal ?? 'too many large requests are open on this broker; retry')
     if (delegation !== undefined) {
+      correctSystemClock(delegation.clockCorrectionMs ?? 0)
       const { caller, hasCookie, pathPrefix, broker: { nodeId, clusterId } } = delegation
       this.#contexts.set(request, {
         ...this.#clients.lend(delegation, signal),

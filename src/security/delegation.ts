@@ -31,6 +31,8 @@ export interface Delegation {
   readonly broker: HostPort & { readonly nodeId: number, readonly clusterId: string }
   /** The path of `http.public_url`. */
   readonly pathPrefix?: string
+  /** How far the broker's date is ahead of its machine's clock, if other brokers contradict that. */
+  readonly clockCorrectionMs?: number | undefined
   /** The socket to which the console sends a {@link DialRequest} to get a Kafka connection as this caller. */
   readonly dialAt: LocalSocket
 }

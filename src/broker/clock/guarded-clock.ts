@@ -47,6 +47,12 @@ export class GuardedClock implements Clock {
     return this.#machine instanceof ManualClock
   }
 
+  /** How far {@link wallMs} is ahead of the machine's clock. */
+  get correctionMs (): number {
+    const ownMs = this.#machine.wallMs()
+    return this.#wallMs(ownMs, this.#machine.monotonicMs()) - ownMs
+  }
+
   monotonicMs (): number {
     return this.#machine.monotonicMs()
   }

@@ -8,11 +8,11 @@ import { FrameKey, helloFrame, Purpose } from '../../net/peers/frames.ts'
 import type { Caller } from '../../security/caller.ts'
 import type { DialResponse, LinkRoute } from '../../security/delegation.ts'
 import type { ReactorInit } from '../actor-specs.ts'
-import type { ReactorPorts } from './reactor-ports.ts'
+import type { GuardedPorts } from './reactor-ports.ts'
 
 export interface ConsoleParts extends Pick<DialTargets, 'accept'> {
   readonly init: ReactorInit
-  readonly ports: Pick<ReactorPorts, 'clock' | 'securityFiles'>
+  readonly ports: Pick<GuardedPorts, 'clock' | 'securityFiles'>
   readonly gateway: Gateway
 }
 
@@ -25,6 +25,7 @@ export async function openConsole (parts: ConsoleParts): Promise<ConsoleGate> {
     socket: init.consoleSocket!,
     dialAt: dialPort.socket,
     broker: init.broker,
+    clockCorrectionMs: () => parts.ports.clock.correctionMs,
     hosts: init.config.httpHosts,
     metadata: gateway.metadata,
     publicUrl: init.config.httpPublicUrl,

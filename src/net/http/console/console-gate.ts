@@ -26,6 +26,7 @@ const logoutPath = '/api/v1/logout'
 export interface ConsoleGateParts extends Pick<Delegation, 'broker' | 'dialAt'> {
   /** The socket that leads to the console's process. */
   readonly socket: LocalSocket
+  readonly clockCorrectionMs?: () => number
   /** The setting `http.hosts`. */
   readonly hosts: readonly string[]
   /** The setting `http.public_url`. */
@@ -138,7 +139,13 @@ export class ConsoleGate {
     if (stream.client.isSurplus === true && caller.principal !== adminPrincipal) return tooManyConnections
     stream.client.admit!(caller)
     if (!this.#mayKeep(exchange, caller.principal)) response.setHeader('connection', 'close')
-    const fail = this.#forwarder.forward(exchange, { caller, hasCookie, broker, dialAt, pathPrefix: this.#pathPrefix })
+    const ofBroker = {
+      broker,
+      dialAt,
+      pathPrefix: this.#pathPrefix,
+      clockCorrectionMs: this.#parts.clockCorrectionMs?.()
+    }
+    const fail = this.#forwarder.forward(exchange, { caller, hasCookie, ...ofBroker })
     if (logins !== undefined) {
       response.once('close', logins.watch(login, () => fail({ status: 401, detail: 'the login has ended' })))
     }
