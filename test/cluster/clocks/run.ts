@@ -86,7 +86,7 @@ async function dueAfterStartMs (folder: string, roots: string[], pauses: boolean
   const beganMs = Date.now()
   await Promise.all([0, 1].map(async index => await cluster.start(index)))
   const messages = client.reader({ topic: 'later', onError: () => {} })[Symbol.asyncIterator]()
-  const { timestamp } = (await messages.next()).value
+  const { timestamp } = (await messages.next()).value!
   await messages.return?.()
   if (pauses) cluster.resume(2)
   await sleep(20_000)
