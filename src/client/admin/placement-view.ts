@@ -63,8 +63,9 @@ export class PlacementReader {
 
   async #read (names: readonly string[] | null, asksController: boolean): Promise<PlacementView> {
     const cluster = this.#cluster
-    const { controllerId } = asksController ? await cluster.lookups.metadata([], false) : {}
-    const connection = await (controllerId === undefined ? cluster.any() : cluster.to(controllerId))
+    // This also renews the list of brokers, so that the next read can do without the one that has responded so far.
+    const { controllerId } = await cluster.lookups.metadata([], false)
+    const connection = await (asksController ? cluster.to(controllerId) : cluster.any())
     const admin = new ClusterAdmin(cluster, connection)
     const behind = new BrokerError(ErrorCode.REQUEST_TIMED_OUT, "the broker's metadata is behind the controller's")
     const promptly = async <T>(step: Promise<T>): Promise<T> =>

@@ -16,7 +16,7 @@ t.test('a wait ends with what has happened', async t => {
   const brokers = await Brokers.three(t, { logFlush: 'os', brokerSessionMs: 3000, httpConsole: 'on' })
   brokers.raftPorts.push(await freePort())
   await brokers.start(3)
-  const { address } = brokers.running.get(0)!
+  const { address } = brokers.running.get(2)!
   const run = async (line: string) =>
     await runHere(t, ['cluster', ...line.split(' '), '--broker', address, '--timeout', '1m'])
   const sdk = new RingMQ({ brokers: address, timeoutMs: '1m' })
@@ -45,7 +45,7 @@ t.test('a wait ends with what has happened', async t => {
     await interfere()
     return await waiting
   }
-  const move = `move orders 0 --to ${a},${b},${down} --wait`
+  const move = `move orders 0 --to ${a},${b},${down} --wait --wait-timeout 2m`
   const plan = async () => await other.rebalance({ moves: [{ ...orders, replicas: [a, b, down] }] })
 
   await reset()
@@ -70,7 +70,7 @@ t.test('a wait ends with what has happened', async t => {
 
   await reset()
   await other.reassign([{ ...orders, replicas: [a, b, down] }], true)
-  t.match(await run(`${move} --wait-timeout 1ms`), { code: 6, stdout: /is moving to .* already/ }, 'a repeated move')
+  t.match(await run(move.replace('2m', '1ms')), { code: 6, stdout: /is moving to .* already/ }, 'a repeated move')
   t.match(await run('move orders 0 --cancel --wait'), { code: 0, stdout: new RegExp(`is on ${a} ${b}\n$`) })
   t.notOk(await isMoving())
 
@@ -112,4 +112,15 @@ t.test('a wait ends with what has happened', async t => {
     { code: 7, stderr: /the drain of broker .* was undone/ }
   )
   t.notOk(await isDraining())
+
+  await reset()
+  await cluster.brokers()
+  t.match(
+    await during(move, async () => {
+      await brokers.stop(2)
+      await brokers.start(3)
+    }),
+    { code: 0, stdout: /moved 1 partition\n$/ },
+    'the broker that the command was given has stopped'
+  )
 })
