@@ -16,18 +16,6 @@ function others ({ brokers }: Battlefield, number: number): number[] {
 
 const farRoundTripMs = 250
 
-export const farLinks: FaultKind = {
-  name: 'far',
-  multi: true,
-  lastsMs: 15_000,
-  begin: ({ peers: { distancesMs } }, { number }) => {
-    distancesMs[number]! += farRoundTripMs / 2
-    return () => {
-      distancesMs[number]! -= farRoundTripMs / 2
-    }
-  }
-}
-
 export const networkFaults: readonly FaultKind[] = [
   {
     name: 'isolated',
@@ -92,6 +80,17 @@ export const networkFaults: readonly FaultKind[] = [
       // Not quite what it was: the sums of fractions are not exact.
       return () => {
         for (const name of names) weather[name] = Math.max(0, weather[name] - change[name])
+      }
+    }
+  },
+  {
+    name: 'far',
+    multi: true,
+    lastsMs: 15_000,
+    begin: ({ peers: { distancesMs } }, { number }) => {
+      distancesMs[number]! += farRoundTripMs / 2
+      return () => {
+        distancesMs[number]! -= farRoundTripMs / 2
       }
     }
   },

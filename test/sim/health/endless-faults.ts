@@ -1,6 +1,5 @@
 /** The faults that a broker outside the healthy core may keep for ever. */
 import type { Battlefield } from '../faults/fault-kind.ts'
-import { farLinks } from '../faults/network-faults.ts'
 import { faultKindOf } from '../nemesis.ts'
 import type { SimBroker } from '../sim-broker.ts'
 
@@ -80,7 +79,7 @@ export const endlessFaults = {
   'only-beats': ({ peers }, { number }) => peers.withoutBulk.add(number),
   // The breaks are long enough for a preferred leader to return.
   'relapsing-disk': flapping(slowSyncs, [5000, 25_000]),
-  far: (field, broker) => farLinks.begin(field, broker, 1)
+  far: ordinary('far')
 } as const satisfies Record<string, Begin>
 
 export type EndlessFault = keyof typeof endlessFaults

@@ -29,18 +29,23 @@ export const shortWatchMs = 45_000
 const longWatchMs = 150_000
 const longShare = 0.1
 const groupProtocolsShare = 0.15
+const clocksShare = 0.2
+const movesShare = 0.2
 /** Long enough for an errand that a fault has stopped to be noticed. The work beside the errands takes longer. */
 export const briefWatchMs = 20_000
-const names = (Object.keys(endlessFaults) as EndlessFault[]).filter(name => name !== 'far')
+const names = Object.keys(endlessFaults) as EndlessFault[]
 
 const pickerOf = (random: RandomSource) => <const T>(...items: readonly T[]): T =>
   items[Math.floor(random.next() * items.length)]!
 
 export function endlessShapeOf (world: World): Shape {
+  const kind = world.random('endless-kind').next()
+  if (kind < clocksShare) return clocksShapeOf(world)
+  if (kind < clocksShare + movesShare) return movesShapeOf(world)
   const random = world.random('endless-shape')
   const pick = pickerOf(random)
   const endless = {
-    // Consecutive seeds try every fault.
+    // Consecutive seeds take the faults in turn.
     faults: [names[world.seed % names.length]!, pick(...names)],
     afterMs: pick(0, 1000, 4000) * random.next(),
     watchMs: random.next() < longShare ? longWatchMs : shortWatchMs

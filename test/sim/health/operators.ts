@@ -1,6 +1,6 @@
 /**
- * Operators move, plan, drain, cancel and undo during the endless faults. The errands use the partitions that they move,
- * so CoreServes requires that no move stops a working partition.
+ * Operators move, plan, drain, cancel and undo during the endless faults. The errands use the partitions that they
+ * move, so CoreServes requires that no move stops a working partition.
  *
  * MovesEnd: when the operators have stopped, every move ends whose target has only working brokers.
  * CancelsEnd: the others end when they are cancelled.

@@ -2,8 +2,8 @@
  * Two brokers join three founders, and a rebalance moves partitions to the faulty one. Then a
  * founder loses its disk, and another may be drained.
  *
- * RepairsEnd: the partitions that do not wait for the faulty broker become whole, and leave the drained one. So do those
- * of the rebalance, once it is cancelled.
+ * RepairsEnd: the partitions that do not wait for the faulty broker become whole, and leave the drained one. So do
+ * those of the rebalance, once it is cancelled.
  *
  * The invariants know a member by its broker's number, so a further simulated broker, with the founder's name and an
  * empty disk, takes the founder's place.

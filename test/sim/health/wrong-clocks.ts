@@ -1,6 +1,6 @@
 /**
- * Sets the wall clocks of a minority of the brokers, or of all at once, wrong by a month, while {@link Keepsakes} judges
- * what they delete and deliver.
+ * Sets the wall clocks of a minority of the brokers, or of all at once, wrong by a month, while {@link Keepsakes}
+ * judges what they delete and deliver.
  *
  * ClockAlerts: a broker whose clock the majority contradicts raises an alert within a minute.
  */

@@ -1,15 +1,19 @@
 /** Bugs in the handling of brokers that half fail, return with old data, or are busy. */
 import { LeaderBalance } from '../../../src/actors/controller/active/leader-balance.ts'
+import { Pace } from '../../../src/actors/controller/active/pace.ts'
 import { Judge } from '../../../src/actors/controller/fitness/judge.ts'
 import { Publisher } from '../../../src/actors/controller/publisher.ts'
+import { ClockKeeper } from '../../../src/broker/clock/clock-keeper.ts'
+import { DeletionWaits } from '../../../src/broker/clock/deletion-waits.ts'
 import { MetadataCache } from '../../../src/net/gateway/metadata-cache.ts'
 import { Standing } from '../../../src/raft/in-sync.ts'
+import { Membership } from '../../../src/raft/membership.ts'
 import { Raft } from '../../../src/raft/raft.ts'
 import { Announcements } from '../../../src/replica/announcements.ts'
 import { ThreadLinks } from '../../../src/replica/pacing/thread-links.ts'
 import { Replica } from '../../../src/replica/replica.ts'
 import { undoAll } from '../undo.ts'
-import { type Mutation, override, overrideGetter } from './mutation.ts'
+import { type Mutation, override, overrideGetter, overrideWithin } from './mutation.ts'
 
 export const health: readonly Mutation[] = [
   {
@@ -66,6 +70,42 @@ export const health: readonly Mutation[] = [
       function (this: Standing, end) {
         truth.call(this, Infinity as typeof end, true)
       })
+  },
+  {
+    name: 'believe-own-clock',
+    bug: "a broker deletes by its own clock, whatever its peers' clocks show",
+    scenario: 'clock-ahead',
+    inject: () => override(ClockKeeper.prototype, 'heard', () => () => {})
+  },
+  {
+    name: 'delete-after-jump',
+    bug: 'deletions follow a jump of all clocks as soon as deliveries do',
+    scenario: 'clocks-jump-together',
+    inject: () => override(DeletionWaits.prototype, 'moved', () => () => {})
+  },
+  {
+    name: 'stuck-moves-hold-places',
+    bug: 'moves that cannot advance keep their places, and repairs need the same ones',
+    scenario: 'repair-beside-stuck-moves',
+    inject: () =>
+      undoAll(
+        override(Pace.prototype, 'waitOf', () => () => undefined),
+        override(Pace.prototype, 'kindOf', () => () => 'other')
+      )
+  },
+  {
+    name: 'shrink-onto-dead-voter',
+    bug: 'a leader enters joint consensus although most of the new voters are down, and never turns back',
+    scenario: 'moves-beside-outage',
+    inject: () =>
+      undoAll(
+        overrideWithin(Membership.prototype, 'converge', () =>
+          undoAll(
+            overrideGetter(Standing.prototype, 'isCaughtUp', () => () => true),
+            overrideGetter(Standing.prototype, 'isDependable', () => () => true)
+          )),
+        override(Membership.prototype, 'turnBack', () => () => false)
+      )
   },
   {
     name: 'keep-short-timers',

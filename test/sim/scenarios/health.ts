@@ -1,6 +1,8 @@
 /** Brokers that half fail for ever, return with old data, or have more work than time. */
 import type { EndlessFault } from '../health/endless-faults.ts'
-import { shortWatchMs } from '../health/endless-shape.ts'
+import { briefWatchMs, type EndlessShape, shortWatchMs } from '../health/endless-shape.ts'
+import { founderCount, manyMoves } from '../health/replacement.ts'
+import { monthMs } from '../health/wrong-clocks.ts'
 import type { Shape } from '../swarm.ts'
 import { producers, quiet } from './clients.ts'
 import type { Scenario, Step } from './scenario.ts'
@@ -11,6 +13,13 @@ const forEver = (fault: EndlessFault, watchMs = shortWatchMs): Partial<Shape> =>
   insyncMin: 2,
   config: { logSegmentBytes: 32_768 },
   endless: { faults: [fault], afterMs: 0, watchMs }
+})
+
+const besieged = (endless: Partial<EndlessShape>, more: Partial<Shape> = {}): Partial<Shape> => ({
+  ...quiet,
+  config: { logSegmentBytes: 32_768, controllerVoters: 3 },
+  endless: { faults: [], afterMs: 0, watchMs: briefWatchMs, ...endless },
+  ...more
 })
 
 const burst = (hasKill: boolean): Partial<Shape> => ({
@@ -43,6 +52,41 @@ export const health = {
     script: []
   },
   'cut-between-two': { story: 'two brokers never reach each other again', shape: forEver('cut-from-peer'), script: [] },
+  'full-leader': {
+    story: "a leader's disk stays full for longer than its broker would be distrusted otherwise",
+    shape: { ...forEver('full-disk', 100_000), pingMs: 250 },
+    script: []
+  },
+  'clock-ahead': {
+    story: 'one of three founders is a month ahead for a minute',
+    shape: besieged({ clocks: { errorsMs: [monthMs], begins: 'founding', lastsMs: 60_000, faults: [] } }),
+    script: []
+  },
+  'clocks-jump-together': {
+    story: 'all clocks jump a month ahead, and stay there',
+    shape: besieged({
+      clocks: { errorsMs: [monthMs, monthMs, monthMs], begins: 'jump', lastsMs: Infinity, faults: [] }
+    }),
+    script: []
+  },
+  'far-follower': {
+    story: 'a broker that is 250 ms away restarts, and gets a new replica, under steady writes',
+    shape: besieged({ faults: ['far'] }),
+    script: []
+  },
+  'moves-beside-outage': {
+    story: 'operators move, shrink, cancel and drain while one of three brokers is down',
+    shape: besieged({ faults: ['crash'], hasOperators: true }),
+    script: []
+  },
+  'repair-beside-stuck-moves': {
+    story: 'a broker loses its disk while a hundred moves wait for another whose disk is full',
+    shape: besieged(
+      { faults: ['full-disk'], replacement: { moves: manyMoves, drains: false } },
+      { brokers: 5, founders: founderCount }
+    ),
+    script: []
+  },
   'return-behind': {
     story: 'a follower misses a few writes to a partition that mostly sleeps, and returns with a slow disk',
     shape: { ...quiet, producers: producers(1, 500) },
