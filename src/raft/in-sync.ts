@@ -131,11 +131,14 @@ export class Standing {
 
   /**
    * Takes note that the follower's log matches at most up to `end`. Under load, an election finds most followers a few
-   * batches short, so one that lacks committed entries has two heartbeat intervals to get them.
+   * batches short, so one that lacks committed entries has two heartbeat intervals to get them. A distant one also
+   * has two round trips, each as long as it took to say so.
    */
   endsAt (end: Offset): void {
     if (end >= this.#raft.highWatermark) return
-    this.#inheritedTicks = Math.min(this.#inheritedTicks, 2 * this.#raft.timing.heartbeatTicks)
+    const { electionTicks, heartbeatTicks } = this.#raft.timing
+    const roundTripTicks = electionTicks - this.#inheritedTicks
+    this.#inheritedTicks = Math.min(this.#inheritedTicks, 2 * (heartbeatTicks + roundTripTicks))
   }
 
   /** Takes note that the follower has acknowledged more of the log. */
