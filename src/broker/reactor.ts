@@ -593,6 +593,7 @@ class Reactor {
       context: this.#context,
       ports: this.#ports,
       threadLinks: this.#replicas.links,
+      onBeat: this.#replicas.onBeat,
       metrics: this.#metrics,
       logger: this.#logger
     }

@@ -41,6 +41,9 @@ for (
     { rate: 20e6, syncMs: 200, shareMin: 0.6 },
     { rate: 20e6, leaders: 1, partitions: 1, roundTripMs: 40 },
     { rate: 100e6, leaders: 1, threads: 4, roundTripMs: 100 },
+    // The smallest window would use 6 % of these links. A message has half the window, which limits them to about half.
+    { rate: 2e6, leaders: 1, roundTripMs: 250, syncMs: 300, warmUpMs: 20_000, shareMin: 0.2 },
+    { rate: 1e6, leaders: 1, roundTripMs: 1000, warmUpMs: 20_000, shareMin: 0.35, queueMsMax: 1000 },
     { rate: 500e6, leaders: 1, threads: 16 },
     { rate: 1e6, leaders: 1, threads: 16, batchBytes: 1e6, queueMsMax: 1000 }
   ]
@@ -65,9 +68,10 @@ for (
     })))
     for (let leader = 0; leader < leaders; leader++) {
       const links = threadsOf(scheduler, threads)
+      links[0]!.window.beatReturned(links[0]!.now - roundTripMs, links[0]!.now)
       for (let message = 0; message < 2 * partitions; message++) copy(links[(message >> 1) % threads]!)
     }
-    await scheduler.advance(2500)
+    await scheduler.advance(shape.warmUpMs ?? 2500)
     arrivedBytes = 0
     await scheduler.advance(3000)
     t.ok(

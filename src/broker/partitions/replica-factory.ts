@@ -74,6 +74,9 @@ export class ReplicaFactory {
     this.quotas = new ReplicationQuotas(buckets, options.metadata)
   }
 
+  readonly onBeat = (member: MemberId, sentAt: number): void =>
+    this.#creditTo(member).window.beatReturned(sentAt, this.#options.clock.monotonicMs())
+
   /** @param initial  the voters that the group was created with */
   state (initial: readonly MemberId[], owner: DerivedState): ReplicaState {
     return new ReplicaState({ voters: initial, outgoing: [], learners: [] }, owner)

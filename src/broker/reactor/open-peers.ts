@@ -14,7 +14,7 @@ import { remoteKinds } from './remote-kinds.ts'
 import { peerIdleBytes, usualRequestBytes } from './thread-budgets.ts'
 
 export async function openPeers (
-  { context, ports, metrics, logger, threadLinks }: ReactorParts,
+  { context, ports, metrics, logger, threadLinks, onBeat }: ReactorParts,
   listen: ListenAt | undefined,
   self: ActorId,
   acceptClient: (handle: PreparedHandle) => void
@@ -42,6 +42,7 @@ export async function openPeers (
     self,
     runtime: system,
     shared: threadLinks,
+    onBeat,
     transport: ports.transport,
     acceptClient,
     random: ports.random,

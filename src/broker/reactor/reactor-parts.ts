@@ -6,6 +6,7 @@ import type { PeerCalls } from '../../discovery/peer-calls.ts'
 import type { Descriptors } from '../../disk/descriptors.ts'
 import type { Disk } from '../../disk/disk.ts'
 import type { Transport } from '../../net/peers/transport.ts'
+import type { MemberId } from '../../base/ids.ts'
 import type { ThreadLinks } from '../../replica/pacing/thread-links.ts'
 import type { ThreadContext } from '../../runtime/program.ts'
 import type { ReactorInit } from '../actor-specs.ts'
@@ -23,6 +24,7 @@ export interface ReactorParts {
     readonly calls: PeerCalls
   }
   readonly threadLinks: ThreadLinks
+  readonly onBeat: (member: MemberId, sentAt: number) => void
   readonly metrics: MetricRow
   readonly logger: Logger
 }

@@ -184,17 +184,22 @@ export const beatBytes = prefixBytes + 8
  * Writes a heartbeat with the `incarnation` of the sending process, which changes on each restart. The side that opened
  * the connection sends heartbeats, and the other side responds to each with its own incarnation.
  */
-export function writeBeat (view: DataView, offset: number, version: number, incarnation: number): void {
+export function writeBeat (
+  view: DataView,
+  offset: number,
+  version: number,
+  incarnation: number,
+  correlation = 0
+): void {
   writePrefix(view, offset, beatBytes, FrameKey.beat, version)
+  view.setInt32(offset + prefixBytes - 4, correlation)
   view.setBigInt64(offset + prefixBytes, BigInt(incarnation))
 }
 
 /** Builds the response to a heartbeat, with that heartbeat's correlation id. */
 export function beatFrame (version: number, correlation: number, incarnation: number): Uint8Array {
   const bytes = new Uint8Array(beatBytes)
-  const view = new DataView(bytes.buffer)
-  writeBeat(view, 0, version, incarnation)
-  view.setInt32(prefixBytes - 4, correlation)
+  writeBeat(new DataView(bytes.buffer), 0, version, incarnation, correlation)
   return bytes
 }
 

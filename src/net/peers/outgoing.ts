@@ -73,7 +73,7 @@ export interface OutgoingHost {
    * Handles a frame from the peer on an open connection. `body` is positioned after the header.
    * @throws ProtocolError  if the frame is malformed
    */
-  onResponse(link: Outgoing, key: number, body: Reader): void
+  onResponse(link: Outgoing, key: number, body: Reader, correlation: number): void
 }
 
 export class Outgoing {
@@ -214,7 +214,7 @@ class Attempt implements FrameHandler {
     this.#link = link
     this.#host = host
     this.#queue = new SendQueue(host.pool, host.sendLimits, chunkBytes)
-    const msMax = Math.max(openMsMax[link.purpose], host.silentMsMax / 2)
+    const msMax = Math.max(openMsMax[link.purpose], host.silentMsMax)
     this.#deadline = host.later(msMax, () => {
       if (!this.isOpen) this.#connection.destroy(`not open after ${msMax} ms`)
     })
@@ -270,14 +270,14 @@ class Attempt implements FrameHandler {
     if (this.#isAbandoned) return
     try {
       const reader = this.#reader.reset(bytes, start, end)
-      const { key, version } = readHeader(reader)
+      const { key, version, correlation } = readHeader(reader)
       if (!this.isOpen) {
         this.#onHelloResponse(key, reader)
       } else if (key === FrameKey.welcome) {
         this.#unacknowledgedHellos = this.#silentChecks = 0
       } else {
         if (version !== this.version) throw new ProtocolError(`a frame of version ${version}`)
-        this.#host.onResponse(this.#link, key, reader)
+        this.#host.onResponse(this.#link, key, reader, correlation)
       }
     } catch (error) {
       if (!(error instanceof ProtocolError)) throw error

@@ -229,7 +229,8 @@ export class Peers implements OutgoingHost {
   #sendBeat (link: Outgoing): void {
     const chunk = link.add(beatBytes)
     if (chunk === undefined) return // the link is closed or its queue is full; only silence marks a peer as down
-    writeBeat(chunk.view, chunk.filled - beatBytes, link.version, this.#options.identity.incarnation)
+    // The peer returns the correlation id, so it carries the low 32 bits of the time.
+    writeBeat(chunk.view, chunk.filled - beatBytes, link.version, this.#options.identity.incarnation, this.now | 0)
     link.flush()
   }
 
@@ -331,10 +332,12 @@ export class Peers implements OutgoingHost {
     }, `${wasOpen ? 'link to a peer ended' : 'a peer cannot be reached'}: ${reason}`)
   }
 
-  onResponse ({ peer, purpose }: Outgoing, key: number, body: Reader): void {
+  onResponse ({ peer, purpose }: Outgoing, key: number, body: Reader, correlation: number): void {
     if (purpose !== Purpose.beat || key !== FrameKey.beat) throw new ProtocolError(`a response with key ${key}`)
     const incarnation = body.int64()
     body.expectEnd()
     this.#liveness?.heard(peer.member, incarnation)
+    // A response that a busy peer repeats by itself has no correlation id.
+    if (correlation !== 0) this.#parts.onBeat?.(peer.member, this.now - ((this.now - correlation) | 0))
   }
 }

@@ -1,7 +1,7 @@
 /**
  * How many bytes of catching up a broker may have on their way to one peer. All of its threads share the link, so the
  * numbers are in shared memory. The window is what the link carries in its shortest round trip plus {@link queueMs}.
- * That fills a fast or distant link, and keeps the queue short on a slow one.
+ * That fills a fast link, and keeps the queue short on a slow one.
  *
  * There is no lock. A thread writes only its own row and the estimates, where a lost update costs one sample.
  */
@@ -13,14 +13,14 @@ export const linkCount = 256
 const queueMs = 75
 const windowBytesMin = 64 * 1024
 const windowBytesMax = 32 * 1024 * 1024
-/** A longer round trip is put down to the size of the message or to a queue, and not to distance. */
+/** Unless the beats take as long, a longer round trip is put down to the size of the message or to a queue. */
 const roundTripMsMax = 250
 /** The estimates of a link that was unused for this long are forgotten. */
 const idleMs = 5000
 /** A thread that has not renewed its row for this long has stalled or died, and no longer holds up the others. */
 const silentMsMax = 1000
 
-const Estimate = { windowBytes: 0, roundTripMs: 1, excessBytes: 2, usedAt: 3 } as const
+const Estimate = { windowBytes: 0, roundTripMs: 1, excessBytes: 2, usedAt: 3, beatMs: 4 } as const
 /** `rank`, `since` and `wantedBytes` describe the first claim that waits on the thread. */
 const Row = { lentBytes: 0, carriedBytes: 1, renewedAt: 2, rank: 3, since: 4, wantedBytes: 5 } as const
 const rowWords = 6
@@ -70,7 +70,28 @@ export class LinkWindow {
   }
   /** A running total of the batches that the link has carried for all threads, current writes included. */
   get carriedBytes (): number {
-    return this.#rows.reduce((sum, row) => sum + row[Row.carriedBytes]!, 0)
+    return this.#sum(Row.carriedBytes)
+  }
+
+  #sum (word: number): number {
+    return this.#rows.reduce((sum, row) => sum + row[word]!, 0)
+  }
+
+  get #roundTripMsMax (): number {
+    return Math.max(roundTripMsMax, this.#estimates[Estimate.beatMs]!)
+  }
+
+  /** Takes note of a beat's round trip. A beat may wait behind the catching up, so only the shortest counts then. */
+  beatReturned (sentAt: number, now: number): void {
+    const estimates = this.#estimates
+    const tookMs = now - sentAt
+    if (this.#isIdle(now) || tookMs < estimates[Estimate.beatMs]!) {
+      estimates[Estimate.beatMs] = tookMs
+    }
+  }
+
+  #isIdle (now: number): boolean {
+    return this.bytes === 0 || now - this.#estimates[Estimate.usedAt]! > idleMs
   }
 
   carried (bytes: number): void {
@@ -79,9 +100,9 @@ export class LinkWindow {
 
   renew (now: number): void {
     const estimates = this.#estimates
-    if (this.bytes === 0 || now - estimates[Estimate.usedAt]! > idleMs) {
+    if (this.#isIdle(now)) {
       estimates[Estimate.windowBytes] = windowBytesMin
-      estimates[Estimate.roundTripMs] = roundTripMsMax
+      estimates[Estimate.roundTripMs] = this.#roundTripMsMax
       this.excessBytes = windowBytesMin
     }
     estimates[Estimate.usedAt] = this.#own[Row.renewedAt] = now
@@ -111,10 +132,14 @@ export class LinkWindow {
     this.carried(bytes)
     let roundTripMs = Math.min(this.#estimates[Estimate.roundTripMs]!, tookMs)
     // A delay that the smallest window does not cure has another cause, such as a longer route or a busy peer.
-    if (this.bytes === windowBytesMin) roundTripMs += (Math.min(tookMs, roundTripMsMax) - roundTripMs) / 16
+    if (this.bytes === windowBytesMin) roundTripMs += (Math.min(tookMs, this.#roundTripMsMax) - roundTripMs) / 16
     this.#estimates[Estimate.roundTripMs] = roundTripMs
-    const goalMs = roundTripMs + queueMs
-    const change = (this.carriedBytes - carriedBefore) * goalMs / Math.max(1, tookMs) - this.bytes
+    // The window grows by the share of the queue in each round trip, so a distant link needs a longer one.
+    const goalMs = roundTripMs + Math.max(queueMs, roundTripMs / 4)
+    // Credit that waits for the follower's disk is not on the link, and must not keep the window from growing.
+    const isLinkFree = tookMs < this.#estimates[Estimate.beatMs]! + queueMs / 3
+    const usedBytes = Math.max(this.carriedBytes - carriedBefore, isLinkFree ? this.#sum(Row.lentBytes) : 0)
+    const change = usedBytes * goalMs / Math.max(1, tookMs) - this.bytes
     // A low rate without a delay shows only that there was little to send.
     if (change > 0 || tookMs > goalMs) this.resize(Math.max(-bytes, Math.min(bytes, change)))
   }

@@ -50,6 +50,7 @@ export interface BrokerOptions {
   readonly port?: number
   readonly limits?: Partial<PeerLinksOptions['limits']>
   readonly transport?: Transport
+  readonly electionTimeoutMs?: number
   readonly scheduler?: Scheduler
   readonly readJoin?: (body: object) => object
   /** What the controller does with what it is told, besides writing it down. */
@@ -66,6 +67,8 @@ export class Broker {
   /** Of the present lives, by thread. */
   readonly links: PeerLinks[] = []
   readonly transports: Transport[] = []
+  /** The round trips of its beats, in virtual time. */
+  readonly beatsMs: number[] = []
   /** All that groups and controller were told, in order; bytes are copies. */
   readonly received: Received[] = []
   readonly shared = { down: new Set<MemberId>(), outages: new Map<MemberId, Outage>(), allRely: false }
@@ -135,7 +138,7 @@ export class Broker {
           discovered: () => ({ nodeName: `node-${this.member}` }),
           ...this.#options.readJoin === undefined ? {} : { readJoin: this.#options.readJoin },
           remoteKinds: remoteJobKinds,
-          electionTimeoutMs: 500,
+          electionTimeoutMs: this.#options.electionTimeoutMs ?? 500,
           limits: { ...peerLimits(1 << 20, 4 << 20), ...this.#options.limits }
         },
         {
@@ -143,6 +146,8 @@ export class Broker {
           runtime: this.system,
           shared: this.shared,
           transport,
+          onBeat: (_member, sentAt) =>
+            this.beatsMs.push((this.#options.scheduler?.clock.monotonicMs() ?? NaN) - sentAt),
           random: seededRandom(this.member + 100 * this.#incarnations++),
           metrics: this.metrics,
           logger: this.#logger()

@@ -51,6 +51,28 @@ t.test('all groups and the controller are told who is up', async t => {
   t.equal(a.count(metrics.peerConnections), 2)
 })
 
+t.test('a peer whose handshake takes most of the election timeout stays up, and beats measure its distance', async t => {
+  const scheduler = new VirtualScheduler()
+  const network = new MemoryNetwork(scheduler)
+  network.delayMs = 400
+  const [a, b] = await Promise.all(
+    [1, 2].map(async member =>
+      await Broker.open(t, {
+        member,
+        port: member,
+        scheduler,
+        transport: network.transport(member),
+        electionTimeoutMs: 2000
+      })
+    )
+  )
+  a!.know(b!)
+  b!.know(a!)
+  await scheduler.advance(20_000)
+  t.equal(statuses(a!).at(-1), '2 up')
+  t.equal(Math.round(Math.min(...a!.beatsMs) / 10), 80)
+})
+
 t.test('silence is down, also where only one way is cut; when it is over links that were there before are made anew', async t => {
   for (const way of ['1>2', '2>1', 'both'] as const) {
     const { scheduler, network, a, b } = await setUp(t)
