@@ -127,6 +127,14 @@ const trial: Choices = {
     about: "cuts a file system's power, fails its writes and fills it; needs root",
     command: 'test/disk/trial/run.ts'
   },
+  'full-disk': {
+    about: 'fills the disk of one broker, while a second is replaced and a third is drained; needs root',
+    command: 'test/cluster/full-disk/run.ts'
+  },
+  'rolling-upgrade': {
+    about: 'upgrades three brokers of the last version under load, with a way back before the last one',
+    command: 'test/compat/rolling/run.ts'
+  },
   upgrade: {
     about: 'upgrades three brokers of the last version while consumers of six clients wait',
     command: 'test/clients/upgrade/run.ts'

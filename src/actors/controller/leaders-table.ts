@@ -53,7 +53,8 @@ export class LeadersTable {
   /** Stores a leader's report, unless a newer one is known. Returns whether the partition's leadership changed. */
   learn ({ topicId, partition, ...report }: LeaderReport): boolean {
     if (!Number.isInteger(partition) || partition < 0 || partition >= this.#partitionsMax) return false
-    const { term, leader, inSync, voters, joint, generation, saidAt, thread, stalledOn, deletedEnd, isWithdrawn } = report
+    const { term, leader, inSync, voters, joint, generation, saidAt, thread, stalledOn, deletedEnd, isWithdrawn } =
+      report
     const partitions = this.#partitionsOf(topicId)
     const known = partitions[partition]
     if (known !== undefined && (term < known.term || (term === known.term && saidAt < known.saidAt))) return false
