@@ -1,5 +1,5 @@
 import t from 'tap'
-import { statusAsJson, statusAsText } from '../../../src/cli/cluster/cluster-view.ts'
+import { placementLines, statusAsJson, statusAsText } from '../../../src/cli/cluster/cluster-view.ts'
 import type { ClusterStatus, Placed } from '../../../src/client/admin/cluster-admin.ts'
 
 const status = {
@@ -44,4 +44,12 @@ t.test('a leaderless partition is named, although its only replica counts as in 
   t.match(statusAsText(status, [offline], []), /leaderless partitions\n[\s\S]*│ orders +│ 0 +│ none +│ 1 +│/)
   t.match(statusAsJson(status, [offline], []), { leaderlessPartitions: [offline] })
   t.notMatch(statusAsText(status, [placed('orders', false, 1)], []), /leaderless/)
+})
+
+t.test('the status warns of two voters, and shows the throttle of a drain', async t => {
+  const risks = { exposedPartitions: [], exposedVoters: null, unreplicatedTopics: [], hasTwoVoters: true }
+  t.match(placementLines({ ...risks, rebalance: { total: 0, left: 0, bytesPerSecond: 1024 } }, {}), [
+    /partitions are moving, throttled to 1/,
+    /either of the two voters would leave no controller/
+  ])
 })

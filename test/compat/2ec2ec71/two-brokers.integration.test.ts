@@ -26,6 +26,14 @@ t.test('a cluster with a founder of the release keeps two, and warns', { skip: w
   const brokers = await install(t, 2)
   await brokers.start({ roots: [openRelease().root] })
   t.equal(await replicasOfNew(brokers, 'before'), 2)
+  {
+    await using clients = await brokers.connect()
+    const admin = clients.sdk.admin()
+    t.match(await admin.getPlacement(), { hasTwoVoters: true, waitingMoves: undefined })
+    // The new cluster reaches the release's feature level a moment after its start.
+    const throttle = async () => await admin.rebalance({ execute: true, throttle: '1MB' }).catch(() => undefined)
+    await until(async () => /feature level 16/.test((await throttle())?.ignoredThrottle ?? ''))
+  }
   await brokers.cluster.stop(0)
   await brokers.start({})
   t.equal(await replicasOfNew(brokers, 'after'), 2)
