@@ -1,6 +1,7 @@
 /**
  * The file `meta/clock`, which tells a starting broker how far the date has moved since its last run. It is overwritten
- * in place, which works on a full disk, and never synced, because older content only makes the broker wait longer.
+ * in place, which works on a full disk. Older content only makes the broker wait longer, so only a run's first write is
+ * synced. Without any content, the next start would rely on file times, which a wrong clock may have written.
  *
  * ```
  *  0 crc32c of the rest u32 | 4 format version u32 | 8 date f64 | 16 eight waits: jump f64, time left f64, or zeros
@@ -26,6 +27,7 @@ export class ClockFile {
   readonly #disk: Disk
   readonly #folder: string
   #exists = false
+  #isDurable = false
   #writing: Promise<void> | undefined
 
   constructor (disk: Disk, dataDir: string) {
@@ -54,7 +56,9 @@ export class ClockFile {
   async #write (bytes: Uint8Array): Promise<void> {
     const file = await this.#disk.open(join(this.#folder, 'clock'), 'write', briefly)
     this.#exists = true
-    await writeAt(file, [bytes], 0, false).finally(async () => await file.close())
+    await writeAt(file, [bytes], 0, !this.#isDurable).finally(async () => await file.close())
+    if (!this.#isDurable) await this.#disk.syncFolder(this.#folder)
+    this.#isDurable = true
   }
 
   /** Without a valid file, the times of two files that earlier versions write too say when the last run ended. */

@@ -1,7 +1,9 @@
 import t from 'tap'
+import { seededRandom } from '../../../src/base/prng.ts'
 import { ClockFile } from '../../../src/broker/clock/clock-file.ts'
 import { readWhole, replaceWhole } from '../../../src/disk/checked-file.ts'
 import { MemoryDisk } from '../../../src/disk/memory-disk.ts'
+import { FaultyDisk } from '../../disk/faulty-disk.ts'
 
 const run = {
   dateMs: 1_700_000_000_000,
@@ -22,6 +24,14 @@ t.test('a start finds what the last run has stored, and nothing in a new folder'
   t.same(await new ClockFile(disk, '/d').read(), run)
   await file.write({ ...run, waits: [] })
   t.same(await new ClockFile(disk, '/d').read(), { ...run, waits: [] })
+})
+
+t.test('a power loss just after the first write does not take the file', async t => {
+  const disk = new FaultyDisk({ random: seededRandom(1) })
+  await disk.makeFolder('/d/meta')
+  for (const folder of ['/', '/d']) await disk.syncFolder(folder)
+  await new ClockFile(disk, '/d').write(run)
+  t.same(await new ClockFile(disk.crash(), '/d').read(), run)
 })
 
 t.test("if the file is missing, cut or damaged, the time of an earlier version's file stands in", async t => {
