@@ -94,6 +94,8 @@ export interface Invariant {
   reset?(group: GroupView, broker: number, state: Uint8Array): void
   /** A broker called a term and a vote saved. */
   voteSaved?(broker: number, group: string, state: HardState): void
+  /** A broker drops the vote of a group whose topic may have been deleted. */
+  voteDropped?(broker: number, group: string): void
   /** A run of a broker has read its terms and votes. */
   votesFound?(broker: number, found: (group: string) => HardState | undefined): void
   /** `entry` is the end of the log now. Told of those that were there when it was opened, too. */

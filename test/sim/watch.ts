@@ -275,12 +275,14 @@ export class Watch {
       watch.#lost(this, path)
       await removeFolder.call(this, path)
     }
-    const { save } = HardStateStore.prototype
+    const { forget, save } = HardStateStore.prototype
     const openStore = HardStateStore.open
     const brokerOf = new WeakMap<HardStateStore, number>()
     HardStateStore.open = async (disk, folder) => {
+      // The store gets a wrapper of its broker's disk.
+      const { incarnation } = this.#world
       const store = await openStore.call(HardStateStore, disk, folder)
-      const broker = this.#brokers.find(broker => broker.disk === disk)?.number
+      const broker = incarnation && this.#brokers.find(broker => broker.incarnation === incarnation)?.number
       if (broker === undefined) return store
       brokerOf.set(store, broker)
       for (const invariant of this.#observed.votesFound) invariant.votesFound(broker, group => store.get(group))
@@ -294,6 +296,13 @@ export class Watch {
         }
         saved(error)
       })
+    }
+    HardStateStore.prototype.forget = function (groups) {
+      const [broker, all] = [brokerOf.get(this), [...groups]]
+      forget.call(this, all)
+      for (const group of broker === undefined ? [] : all.filter(group => !watch.#isKept(group))) {
+        for (const invariant of watch.#observed.voteDropped) invariant.voteDropped(broker!, group)
+      }
     }
     const { push } = Mailbox.prototype
     const { queued } = this.#observed
@@ -330,7 +339,7 @@ export class Watch {
       Log.open = open
       Editions.prototype.judge = judge
       HardStateStore.open = openStore
-      HardStateStore.prototype.save = save
+      Object.assign(HardStateStore.prototype, { forget, save })
       Object.assign(Log.prototype, { append, applyRetention, truncate, restart })
       Object.assign(Replica.prototype, { inSync, receive, start, takeLead })
     }
@@ -388,10 +397,14 @@ export class Watch {
     this.#world.note('removed', broker.number, () => path)
     const group = this.#groups.get(this.#nameOf(broker, path))
     if (group === undefined) return
-    if (!this.#apart && this.#kept.has(path.slice(path.lastIndexOf('/') + 1, path.lastIndexOf('-')))) {
+    if (!this.#apart && this.#isKept(basename(path))) {
       for (const invariant of this.#observed.removed) invariant.removed(group, broker.number)
     }
     group.replicas.delete(broker.number)
+  }
+
+  #isKept (folder: string): boolean {
+    return this.#kept.has(folder.slice(0, folder.lastIndexOf('-')))
   }
 
   /** While its broker does not run, it is not the broker that removes a folder. */

@@ -1,4 +1,7 @@
-/** A term and a vote that were called saved are found by the broker's next start, unless something newer is. */
+/**
+ * A term and a vote that were called saved are found by the broker's next start, unless something newer is. Those of a
+ * deleted topic may be dropped, because its id is never used again.
+ */
 import type { HardState } from '../../../src/disk/hard-state-store.ts'
 import { noMember } from '../../../src/raft/configuration.ts'
 import type { Invariant, Violate } from '../invariant.ts'
@@ -14,6 +17,10 @@ export class VotesKept implements Invariant {
 
   voteSaved (broker: number, group: string, state: HardState): void {
     this.#saved.set(`${broker} ${group}`, state)
+  }
+
+  voteDropped (broker: number, group: string): void {
+    this.#saved.delete(`${broker} ${group}`)
   }
 
   votesFound (broker: number, found: (group: string) => HardState | undefined): void {

@@ -5,6 +5,7 @@ import { Judge } from '../../../src/actors/controller/fitness/judge.ts'
 import { Publisher } from '../../../src/actors/controller/publisher.ts'
 import { ClockKeeper } from '../../../src/broker/clock/clock-keeper.ts'
 import { DeletionWaits } from '../../../src/broker/clock/deletion-waits.ts'
+import { HardStateStore } from '../../../src/disk/hard-state-store.ts'
 import { MetadataCache } from '../../../src/net/gateway/metadata-cache.ts'
 import { Standing } from '../../../src/raft/in-sync.ts'
 import { Membership } from '../../../src/raft/membership.ts'
@@ -106,6 +107,15 @@ export const health: readonly Mutation[] = [
           )),
         override(Membership.prototype, 'turnBack', () => () => false)
       )
+  },
+  {
+    name: 'drop-all-votes',
+    bug: 'a broker drops the votes of all topics when one is deleted',
+    scenario: 'votes-of-deleted-topic',
+    inject: () => override(HardStateStore.prototype, 'forget', truth =>
+      function (this: HardStateStore) {
+        truth.call(this, [...this.groups()])
+      })
   },
   {
     name: 'keep-short-timers',

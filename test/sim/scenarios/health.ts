@@ -1,4 +1,7 @@
 /** Brokers that half fail for ever, return with old data, or have more work than time. */
+import { createTopics } from '../../../src/protocol/apis/create-topics.ts'
+import { deleteTopics } from '../../../src/protocol/apis/delete-topics.ts'
+import { Caller } from '../clients/caller.ts'
 import type { EndlessFault } from '../health/endless-faults.ts'
 import { briefWatchMs, type EndlessShape, shortWatchMs } from '../health/endless-shape.ts'
 import { founderCount, manyMoves } from '../health/replacement.ts'
@@ -98,6 +101,26 @@ export const health = {
         fault
       ): Step[] => [{ fault, on: 'second', forMs: 3000 }, { waitMs: 4000 }])
     }]
+  },
+  'votes-of-deleted-topic': {
+    story: 'a broker restarts after it has dropped the votes of a deleted topic from its file',
+    shape: { producers: producers(1, 3000) },
+    script: [],
+    direct: ({ world, brokers }) => client => {
+      const [broker, caller] = [brokers[0]!, new Caller(client, 'deleter')]
+      world.complete('a topic has come and gone', 10_000, async () => {
+        const topics = [{ name: 'brief', numPartitions: 40, replicationFactor: 3 }]
+        await caller.send(broker, createTopics, 7, { topics, timeoutMs: 900 })
+        await caller.pause(1000)
+        await caller.send(broker, deleteTopics, 6, { topics, timeoutMs: 900 })
+      })
+      // The broker looks for such votes once a minute.
+      world.run(62_000)
+      world.complete('the broker restarts', 1000, async () => {
+        broker.kill()
+        broker.start()
+      })
+    }
   },
   burst: { story: 'all partitions wake at once, and messages cost time', shape: burst(false), script: [] },
   'burst-and-kill': { story: 'a broker is killed while all partitions wake at once', shape: burst(true), script: [] }
