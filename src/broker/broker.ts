@@ -23,7 +23,7 @@ import { cryptoRandom } from '../base/prng.ts'
 import { createTopicMetrics } from '../base/metrics/topic-metrics.ts'
 import { featureRange } from '../base/versions.ts'
 import { type BrokerClock, brokerClock, openClock } from './broker-clock.ts'
-import { createClockWords } from './clock/guarded-clock.ts'
+import { createClockWords, GuardedClock } from './clock/guarded-clock.ts'
 import type { BrokerOptions } from './broker-options.ts'
 import { entryUrl } from '../base/package-files.ts'
 import { version } from '../base/package-version.ts'
@@ -165,7 +165,7 @@ export async function startBroker (options: BrokerOptions = {}, hooks: BrokerHoo
   const log = openLog(logging, { node: config.nodeId })
   const startMs = systemClock.monotonicMs()
   const inMemory = config.dataDir === 'memory'
-  const words = createMetrics(1 + threads)
+  const [words, clockWords] = [createMetrics(1 + threads), createClockWords()]
   const logEvent = logRuntimeEvents(log.logger, new MetricRow(words, 0))
   const onEvent: OnRuntimeEvent = event => {
     logEvent(event)
@@ -197,7 +197,7 @@ export async function startBroker (options: BrokerOptions = {}, hooks: BrokerHoo
   const mainMetrics = new MetricRow(words, 0)
   const watchParts = { logger: log.logger, metrics: mainMetrics, signal: stopped.signal }
   const securityFiles = watchSecurityFiles(config, watchParts).then(async files => {
-    await watchTokenKeys(config, files, words, place, watchParts)
+    await watchTokenKeys(config, files, words, place, { ...watchParts, clock: new GuardedClock(clock, clockWords) })
     await watchLogins(config, files, mainMetrics)
     await watchSignIn(config, files, watchParts)
     return files
@@ -228,6 +228,7 @@ export async function startBroker (options: BrokerOptions = {}, hooks: BrokerHoo
   const consoleListens = consoleProcess?.listen()
   const init = Promise.all([place, consoleListens]).then(async ([found]) => ({
     ...reactorInit(sizing, words, logging, found),
+    clockWords,
     consoleSocket,
     choosesReplicas: !isGiven('defaultReplicationFactor'),
     ownsProcess: hooks.ownsProcess === true,
@@ -450,7 +451,7 @@ function reactorInit (
   words: SharedArrayBuffer,
   logger: LoggerOptions,
   { directory, listeners, membership }: Place
-): ReactorInit {
+): Omit<ReactorInit, 'clockWords'> {
   const [first, ...others] = listeners.filter(({ config }) => config.protocol === 'kafka').map(advertisedAddresses)
   const { host, port, threadPorts } = first!
   return {
@@ -460,7 +461,6 @@ function reactorInit (
     metrics: words,
     topicMetrics: createTopicMetrics(threads, config.metricsTopics),
     loadBoard: createLoadBoard(threads),
-    clockWords: createClockWords(),
     cleanerSlots: createSharedSlots(cleanerRoundsMax),
     loginSlots: createSharedSlots(Math.max(1, Math.floor(poolSize() / 4))),
     connectionCounts: createConnectionCounts(config.securityMode === 'off' ? 0 : threads),

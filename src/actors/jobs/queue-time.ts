@@ -6,18 +6,19 @@ export class QueueTime {
   now = 0
   /** The date. It ignores a forward jump of the clock until that has lasted, so that no job is due early. */
   dateMs = 0
-  #wallMs = 0
+  /** The date for timestamps. */
+  wallMs = 0
   #jump: UnconfirmedJump | undefined
 
   set (now: number, wallMs: number, jump: UnconfirmedJump | undefined): void {
     this.now = now
     this.dateMs = jump?.dateMs ?? wallMs
-    this.#wallMs = wallMs
+    this.wallMs = wallMs
     this.#jump = jump
   }
 
   /** Returns the date at which a delay that begins now ends. */
   after (delayMs: number): number {
-    return dueAfter(delayMs, this.#wallMs, this.#jump)
+    return dueAfter(delayMs, this.wallMs, this.#jump)
   }
 }

@@ -2,7 +2,7 @@
  * Decides which dates the {@link GuardedClock} shows, from the machine's clock and those of the other brokers. Each
  * broker has one, on thread 0. Every date here is an offset from the monotonic time, which only a jump changes.
  */
-import type { ComparedClock } from '../../actors/controller/fitness/clock-exchange.ts'
+import type { ClockResponse, ComparedClock } from '../../actors/controller/fitness/clock-exchange.ts'
 import { assert } from '../../base/assert.ts'
 import type { Clock } from '../../base/clock.ts'
 import type { MemberId } from '../../base/ids.ts'
@@ -42,6 +42,10 @@ export class ClockKeeper implements ComparedClock {
   #agreement: Agreement | undefined
   /** The machine's clock at the last decision. */
   #own: number
+  /** The date that a majority has last agreed on. */
+  #confirmed: number | undefined
+  /** The date by which the last run deleted, in milliseconds since 1970. */
+  readonly #passedMs: number
   #wall: number
   #due: number
   /** The monotonic time at which deliveries follow a forward jump, or Infinity if there is none. */
@@ -64,12 +68,18 @@ export class ClockKeeper implements ComparedClock {
     this.#peers = isClustered ? undefined : []
     this.#own = machine.wallMs() - now
     this.#wall = this.#due = lastRun === undefined ? this.#own : lastRun.dateMs - now
+    this.#passedMs = (lastRun?.dateMs ?? -Infinity) - this.#waits.lagMs
     this.#decide()
   }
 
   /** What the next start must know. */
   get lastRun (): LastRun {
     return { dateMs: this.#machine.monotonicMs() + this.#due, waits: this.#waits.all }
+  }
+
+  /** Whether deliveries or deletions wait for a jump. */
+  get isWaiting (): boolean {
+    return this.#jumpEndsAt !== Infinity || this.#waits.lagMs > 0
   }
 
   /** How far the machine's clock is ahead of the clocks that contradict it, or 0 if none has done so for long. */
@@ -91,15 +101,16 @@ export class ClockKeeper implements ComparedClock {
   }
 
   get isInDoubt (): boolean {
-    return !this.#hasMajority || this.#isCorrected || !agrees(this.ownMs() - this.#machine.monotonicMs(), this.#own)
+    return !this.#hasMajority || this.#isCorrected || !this.read().isConfirmed
   }
 
   get #hasMajority (): boolean {
     return this.#agreement !== undefined && this.#agreement.dispute === undefined
   }
 
-  ownMs (): number {
-    return this.#machine.wallMs()
+  read (): Pick<ClockResponse, 'wallMs' | 'isConfirmed'> {
+    const [wallMs, now] = [this.#machine.wallMs(), this.#machine.monotonicMs()]
+    return { wallMs, isConfirmed: agrees(wallMs - now, this.#confirmed ?? Infinity) }
   }
 
   compareWith (peers: readonly MemberId[]): void {
@@ -108,9 +119,9 @@ export class ClockKeeper implements ComparedClock {
     this.#decide()
   }
 
-  heard (member: MemberId, wallMs: number, askedAt: number): void {
+  heard (member: MemberId, response: ClockResponse): void {
     if (this.#peers?.includes(member) !== true) return
-    this.#peerClocks.record(member, wallMs, askedAt, this.#machine.monotonicMs())
+    this.#peerClocks.record(member, response, this.#machine.monotonicMs())
     this.#decide()
   }
 
@@ -128,27 +139,32 @@ export class ClockKeeper implements ComparedClock {
   checkInvariants (): void {
     const [wall, due, expiry] = this.#words.subarray(ClockWord.wallOffset, ClockWord.expiryOffset + 1)
     assert(expiry! <= due! && due! <= wall!, 'deletions follow deliveries, and those follow timestamps')
-    assert((wall! - due! > clockToleranceMs) === (this.#jumpEndsAt !== Infinity), 'deliveries wait only for a jump')
+    const mayWait = this.#jumpEndsAt !== Infinity || this.#agreement?.dispute !== undefined
+    assert(wall === due || mayWait, 'deliveries wait only for a jump, or while clocks disagree')
   }
 
   #decide (): void {
     const now = this.#machine.monotonicMs()
     this.#readOwn(now)
     const brokers = 1 + (this.#peers?.length ?? Infinity)
-    const peers = this.#peerClocks.offsets
-    const [own, present, isCorrected] = [this.#own, this.#due, this.#isCorrected]
-    const agreement = this.#agreement = agreementOf({ own, peers, brokers, present, isCorrected })
+    const [own, peers, passed] = [this.#own, this.#peerClocks.all, this.#passedMs - now]
+    const known = { confirmed: this.#confirmed, passed, isCorrected: this.#isCorrected }
+    const agreement = this.#agreement = agreementOf({ own, peers, brokers, ...known })
     if (agreement !== undefined) this.#isCorrected = agreement.chosen !== own
     const stays = this.#isCorrected || (this.#patienceLeft > 0 && !agrees(own, this.#wall))
-    this.#wall = agreement?.chosen ?? (stays ? this.#wall : own)
+    const wall = agreement?.chosen ?? (stays ? this.#wall : own)
+    // A further jump gets a wait of its own.
+    if (!agrees(wall, this.#wall)) this.#jumpEndsAt = Infinity
+    this.#wall = wall
+    if (this.#hasMajority || agrees(wall, this.#confirmed ?? Infinity)) this.#confirmed = wall
     // The jump from a test's fake date back to the real one counts at once too.
     const isTrusted = isControlledByTest(this.#machine)
     if (isTrusted || this.#wasTrusted) this.#due = this.#wall
     this.#wasTrusted = isTrusted
     // After a start, a later date usually means that the broker was down, so due messages must not wait.
-    const isConfirmed = this.#isStarting && 2 * (1 + peers.length) > brokers
-    if (isConfirmed && (this.#hasMajority || this.#patienceLeft <= 0)) this.#isStarting = false
-    this.#moveDue(now, isConfirmed)
+    const isDowntime = this.#isStarting && 2 * (1 + peers.length) > brokers
+    if (isDowntime && (this.#hasMajority || this.#patienceLeft <= 0)) this.#isStarting = false
+    this.#moveDue(agreement?.dispute?.forDeliveries ?? wall, now, isDowntime)
     this.#share(isTrusted, brokers)
   }
 
@@ -162,18 +178,18 @@ export class ClockKeeper implements ComparedClock {
     this.#own = own
   }
 
-  /** Lets the date of deliveries follow that of timestamps, unless a forward jump must wait. */
-  #moveDue (now: number, isConfirmed: boolean): void {
-    const ms = this.#wall - this.#due
+  /** Lets the date of deliveries move to `target`, unless a forward jump must wait. */
+  #moveDue (target: number, now: number, isDowntime: boolean): void {
+    const ms = target - this.#due
     if (ms < -clockToleranceMs) this.#beforeBackwardJump = { due: this.#due, at: now }
     const isReturn = now - this.#beforeBackwardJump.at <= returnMsMax &&
-      agrees(this.#wall, this.#beforeBackwardJump.due)
-    if (ms > clockToleranceMs && !isConfirmed && !isReturn && now < this.#jumpEndsAt) {
+      agrees(target, this.#beforeBackwardJump.due)
+    if (ms > clockToleranceMs && !isDowntime && !isReturn && now < this.#jumpEndsAt) {
       this.#jumpEndsAt = Math.min(this.#jumpEndsAt, now + deliveryWaitMs)
       return
     }
     this.#jumpEndsAt = Infinity
-    this.#due = this.#wall
+    this.#due = target
     this.#waits.moved(ms)
   }
 
@@ -181,7 +197,7 @@ export class ClockKeeper implements ComparedClock {
     const words = this.#words
     words[ClockWord.expiryOffset] = Math.min(
       this.#due - this.#waits.lagMs,
-      this.#agreement?.dispute?.earliest ?? Infinity
+      this.#agreement?.dispute?.forDeletions ?? Infinity
     )
     words[ClockWord.jumpEndsAt] = this.#jumpEndsAt
     words[ClockWord.dueOffset] = this.#due

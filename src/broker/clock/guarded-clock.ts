@@ -61,6 +61,9 @@ export class GuardedClock implements Clock {
     return this.#wallMs(this.#machine.wallMs(), this.#machine.monotonicMs())
   }
 
+  /** Returns what the machine's own clock shows. */
+  readonly machineMs = (): number => this.#machine.wallMs()
+
   /** Returns the date up to which delayed messages, jobs and schedules are due. */
   readonly dueMs = (): number => this.#notAfter(ClockWord.dueOffset)
 
@@ -73,7 +76,7 @@ export class GuardedClock implements Clock {
     const now = this.#machine.monotonicMs()
     const dateMs = this.#dateOf(ClockWord.dueOffset, ownMs, now)
     if (this.#wallMs(ownMs, now) - dateMs <= clockToleranceMs) return undefined
-    // Without an end, the keeper has not seen the jump yet.
+    // Without an end, the keeper has not seen the jump yet, or the brokers disagree.
     const endsAt = this.#words[ClockWord.jumpEndsAt]!
     return { dateMs, leftMs: endsAt === Infinity ? deliveryWaitMs : Math.max(0, endsAt - now) }
   }

@@ -29,8 +29,7 @@ export async function openClockKeeper (init: ReactorInit, ports: ReactorPorts): 
 
   // Earlier versions ignore the file. Below its level it is created only for a wait, which a restart must not end.
   const save = async (featureLevel: number): Promise<void> => {
-    const { lastRun } = keeper
-    if (featureLevel >= clockLevel || file?.exists === true || lastRun.waits.length > 0) await file?.write(lastRun)
+    if (featureLevel >= clockLevel || file?.exists === true || keeper.isWaiting) await file?.write(keeper.lastRun)
   }
   const report = (): void => {
     const [aheadSeconds, lagSeconds] = [Math.round(keeper.differenceMs / 1000), deletionLagSeconds(clock)]

@@ -381,6 +381,7 @@ export class PartitionFactory {
         featureLevel: () => Math.max(spec.featureLevel, this.#options.featureLevel()),
         move: thread => ({ run: () => balancer.follow(id, thread) }),
         wheel: wheelId(context.threads, context.thread),
+        machineMs: clock.machineMs,
         clockJump: clock.unconfirmedJump,
         schedules: this.#scheduleSupportOf(spec),
         reads: readsOf(this.#options.reader, logs.directory(topicId, partition)),

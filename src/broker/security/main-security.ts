@@ -1,4 +1,5 @@
 /** The main thread's part in TLS. It loads the modules that do the work only if the broker has a `security.dir`. */
+import type { Clock } from '../../base/clock.ts'
 import type { BrokerConfig } from '../../config/config.ts'
 import { listenersOf } from '../../config/listeners.ts'
 import type { Logger } from '../../base/logging/logger.ts'
@@ -40,7 +41,7 @@ export async function watchTokenKeys (
   files: SecurityFiles,
   words: SharedArrayBuffer,
   folderOpened: Promise<unknown>,
-  parts: WatchParts
+  parts: WatchParts & { readonly clock: Clock }
 ): Promise<void> {
   if (config.securityMode === 'off' || config.oauthJwksUrl === '') return
   const { TokenKeysWatch } = await import('./token-keys-watch.ts')

@@ -101,6 +101,13 @@ t.test('a clock that is briefly ahead removes no result, and prolongs none', asy
   cluster.aheadMs = 24 * hourMs
   await cluster.run(120_000)
   t.equal(countsOf(jobs).done, 1, 'results wait longer than deliveries')
+  t.same(await statuses(jobs, ids[0]!), ['completed before!'])
+  const put = async (): Promise<number> => (await putTree(jobs, { name: 'new', keepMs: 2000, ownId: 'key' })).new
+  const first = await put()
+  await complete(jobs, 'new')
+  await cluster.run(3000)
+  t.same(await statuses(jobs, first), ['unknown'], 'a result from after the jump does not wait')
+  t.not(await put(), first, 'and its key is free')
   await cluster.run(deletionWaitMs)
   t.equal(countsOf(jobs).done, 0, 'a jump that lasts counts')
   await jobs.done()

@@ -82,6 +82,8 @@ t.test("records too far from the broker's clock are refused, on both sides", asy
     const check = new BatchCheck(wallMs => wallMs)
     t.equal(taken(check, of(now + hour)), now + hour)
     t.equal(taken(check, of(now + hour + 1)), 'INVALID_TIMESTAMP')
+    const awoken = new BatchCheck(wallMs => wallMs - week, wallMs => wallMs)
+    t.equal(taken(awoken, of(now)), now, "the broker has yet to follow its machine's clock")
     t.equal(taken(check, of(now * 1000)), 'INVALID_TIMESTAMP', 'microseconds')
     t.equal(taken(check, of(now * 1000), { timestampAfterMaxMs: Infinity }), now * 1000)
     t.equal(taken(check, of(now - 9), { timestampBeforeMaxMs: 10 }), now - 9)

@@ -82,6 +82,7 @@ t.test('a message that is older than the TTL by either clock is stored again', a
   }
   dedup.take(batchOf([withId('a')]), 0, nowMs)
   t.equal(take(hourMs, hourMs), true)
+  t.equal(take(0, -25 * hourMs), true, 'expiry is behind after a downtime')
   t.equal(take(hourMs + 1, hourMs + 1), false)
   t.equal(take(0, hourMs + 1), false, 'the producer gives the same time each time')
   t.equal(take(25 * hourMs, 0), false, "the broker's clock was put back")

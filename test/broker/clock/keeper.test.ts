@@ -109,6 +109,61 @@ t.test('a broker starts a month ahead, half a minute before the others', async t
   wasNeverEarly(t, all)
 })
 
+for (const isNew of [false, true]) {
+  t.test(`the third is down, and one runs alone a month ahead for long${isNew ? ', on a new folder' : ''}`, async t => {
+    const all = Machines.started(3)
+    const [a, b] = three(all)
+    for (const machine of all.list) machine.stop()
+    if (isNew) b.lastRun = undefined
+    b.aheadMs = month
+    b.start()
+    all.run(5 * minute)
+    a.start()
+    all.run(1000)
+    t.same([a.errors.slice(0, 2), b.errors.slice(1, 2)], [[0, 0], [0]])
+    t.ok(b.errors[2] <= 0)
+  })
+}
+
+t.test('the third is down, and one jumps while it is cut off', async t => {
+  const all = Machines.started(3)
+  const [a, b, c] = three(all)
+  c.stop()
+  b.isCut = true
+  b.aheadMs = month
+  all.run(5 * minute)
+  b.isCut = false
+  all.run(2000)
+  t.same([a.errors, b.errors], [right, right])
+})
+
+t.test('the third is down, and after a day one clock goes on from the stop: the right one keeps its date', async t => {
+  const all = Machines.started(3)
+  const [a, b, c] = three(all)
+  for (const machine of all.list) machine.stop()
+  all.skip(day)
+  b.aheadMs = -12 * hour
+  a.start()
+  b.start()
+  all.run(10_000)
+  t.same([a.errors[0], a.keeper.isWrong, a.hasAlerted], [0, false, true])
+  c.start()
+  all.run(2 * minute)
+  t.same([a.errors.slice(0, 2), b.errors.slice(0, 2)], [[0, 0], [0, 0]])
+  wasNeverEarly(t, all)
+})
+
+t.test('a second jump gets its own minute, and the state of a wait is worth saving at once', async t => {
+  const all = Machines.started(1)
+  const [a] = three(all)
+  a.aheadMs = 2 * minute
+  all.run(58_000)
+  t.ok(a.keeper.isWaiting)
+  a.aheadMs = month
+  all.run(58_000)
+  wasNeverEarly(t, all)
+})
+
 t.test('two of five are wrong alike', async t => {
   const all = Machines.started(5)
   for (const machine of all.list.slice(3)) machine.aheadMs = month

@@ -21,6 +21,8 @@ export interface ClockResponse extends Message {
   readonly kind: 'clock-response'
   readonly askedAt: number
   readonly wallMs: number
+  /** Whether a majority has agreed with the sender's clock, and it has not jumped since. */
+  readonly isConfirmed: boolean
 }
 
 export type ClockMessage = ClockRequest | ClockResponse
@@ -33,9 +35,9 @@ export interface ComparedClock {
   readonly isCompared: boolean
   readonly isInDoubt: boolean
   /** Returns what the machine's own clock shows. */
-  ownMs(): number
+  read(): Pick<ClockResponse, 'wallMs' | 'isConfirmed'>
   compareWith(peers: readonly MemberId[]): void
-  heard(member: MemberId, wallMs: number, askedAt: number): void
+  heard(member: MemberId, response: ClockResponse): void
 }
 
 export interface ClockExchangeParts {
@@ -78,8 +80,8 @@ export class ClockExchange {
   receive (from: MemberId, message: ClockMessage): void {
     const { clock, send } = this.#parts
     const { askedAt } = message
-    if (message.kind === 'clock-request') send(from, { kind: 'clock-response', askedAt, wallMs: clock.ownMs() })
-    else if (Number.isFinite(message.wallMs + askedAt)) clock.heard(from, message.wallMs, askedAt)
+    if (message.kind === 'clock-request') send(from, { kind: 'clock-response', askedAt, ...clock.read() })
+    else if (Number.isFinite(message.wallMs + askedAt)) clock.heard(from, message)
   }
 
   #askAll (now: number): void {

@@ -156,11 +156,19 @@ export class Results {
     return this.#newest.get(this.#cacheNumbers.get(row))
   }
 
-  /** Whether this is a finished job whose retention time has passed, but which has not been removed yet. */
-  isExpired (row: number): boolean {
-    const { tables } = this.#options
-    return tables.rows.state(row) === RowState.done && tables.rows.due(row) <= this.#expiryMs &&
+  /** Whether this is a finished job whose retention time has passed, so that a new job may take its key. */
+  isOver (row: number): boolean {
+    const { tables, time } = this.#options
+    return tables.rows.state(row) === RowState.done && tables.rows.due(row) <= time.dateMs &&
       !tables.flows.isNeeded(row)
+  }
+
+  /** Like {@link isOver}, but false for a job from before a jump of the date that deletions still wait for. */
+  isExpired (row: number): boolean {
+    if (!this.isOver(row)) return false
+    const { rows } = this.#options.tables
+    const aheadMs = rows.due(row) - this.#expiryMs
+    return aheadMs <= 0 || aheadMs > rows.optional.number(row, 'keepMs')
   }
 
   /** Lets a finished job expire, unless its parent or a child still needs it. Call again when that need changes. */

@@ -72,7 +72,7 @@ export class JobChanges {
     const { id, token, to, delayMs, priority, postpone } = request
     const { tables, histories, time } = this.#options
     const change: Change = to === 'buried'
-      ? { state: RowState.buried, due: time.dateMs }
+      ? { state: RowState.buried, due: time.wallMs }
       : { state: RowState.job, due: delayMs > 0 ? time.after(delayMs) : atOnce }
     if (priority !== -1) change.priority = priority
     const count = to === 'buried' ? 'buries' : tables.rows.state(row) === RowState.reserved ? 'releases' : 'kicks'
@@ -113,7 +113,7 @@ export class JobChanges {
     const isPostponed = abandoned === 'postponed' || abandoned === 'interrupted'
     const isExhausted = !isPostponed && tables.tubes.isExhausted(row)
     const change: Change = isExhausted
-      ? { state: RowState.buried, due: time.dateMs, token: 0 }
+      ? { state: RowState.buried, due: time.wallMs, token: 0 }
       : { state: RowState.job, due: atOnce, token: 0 }
     if (abandoned === 'interrupted' && this.#options.featureLevel() >= jobControlLevel) change.token = interruptedToken
     const uncounted = isPostponed ? this.#postpone(row, change) : 0

@@ -179,7 +179,11 @@ export class NewJobs {
     bodies.keep(id, noBody)
     bodies.forget(id)
     if (keepMs === undefined) return
-    const done = { due: dateMs + keepMs, state: RowState.done, optional: { keepMs, outcome: StoredOutcome.cancelled } }
+    const done = {
+      due: this.#options.time.after(keepMs),
+      state: RowState.done,
+      optional: { keepMs, outcome: StoredOutcome.cancelled }
+    }
     entries.put(id, { ...done, priority, attempts: 0, token: 0, idempotencyKey: '', ttrMs, tube }, noBody, dateMs)
   }
 
@@ -305,7 +309,7 @@ export class NewJobs {
       }
       const row = tables.rows.jobs!.findByKey(tube, ownId)
       // If a finished job with this idempotency key has expired, remove it now, so that the key can be reused.
-      if (row !== -1 && !busy.has(row) && results.isExpired(row)) {
+      if (row !== -1 && !busy.has(row) && results.isOver(row)) {
         results.remove(row)
         out.turnEnd()
       }

@@ -63,6 +63,7 @@ type Limits = Pick<PartitionConfig, 'checkRecords' | 'compaction' | 'timestampAf
 
 export class BatchCheck {
   readonly #wallMs: (now: number) => number
+  readonly #machineMs: (now: number) => number
   readonly #scan = new RecordScan()
   /**
    * The last reading of the wall clock. The clock is read again only where that could change the result, because for
@@ -76,8 +77,12 @@ export class BatchCheck {
   #unopened = 0
   #unopenedNext = 0
 
-  /** @param wallMs  returns the wall-clock time at the monotonic time `now` */
-  constructor (wallMs: (now: number) => number) {
+  /**
+   * @param wallMs     returns the wall-clock time at the monotonic time `now`
+   * @param machineMs  returns the machine's own time, which may be right although the broker does not follow it yet
+   */
+  constructor (wallMs: (now: number) => number, machineMs = wallMs) {
+    this.#machineMs = machineMs
     this.#wallMs = wallMs
   }
 
@@ -184,13 +189,17 @@ export class BatchCheck {
     const { oldest, youngest, hasUntimed } = this.#scan
     if (hasUntimed || youngest > this.#clockMs + timestampAfterMaxMs || timestampBeforeMaxMs < this.#clockMs) {
       this.readClock(now)
-      if (youngest > this.#clockMs + timestampAfterMaxMs || oldest < this.#clockMs - timestampBeforeMaxMs) {
+      if (this.#isFuture(youngest - timestampAfterMaxMs, now) || oldest < this.#clockMs - timestampBeforeMaxMs) {
         return ErrorCode.INVALID_TIMESTAMP
       }
     }
     const maxTimestamp = hasUntimed ? Math.max(youngest, this.#clockMs) : youngest
     if (maxTimestamp !== maxTimestampOf(batch, 0)) setMaxTimestamp(batch, 0, maxTimestamp)
     return ErrorCode.NONE
+  }
+
+  #isFuture (ms: number, now: number): boolean {
+    return ms > this.#clockMs && ms > this.#machineMs(now)
   }
 
   /**
@@ -200,7 +209,7 @@ export class BatchCheck {
   #checkUnopened (batch: Uint8Array, count: number, { timestampAfterMaxMs }: Limits, now: number): ErrorCode {
     this.readClock(now)
     if (count * recordBytesMin > unpackedBytesMax) return ErrorCode.INVALID_RECORD
-    if (maxTimestampOf(batch, 0) > this.#clockMs + timestampAfterMaxMs) return ErrorCode.INVALID_TIMESTAMP
+    if (this.#isFuture(maxTimestampOf(batch, 0) - timestampAfterMaxMs, now)) return ErrorCode.INVALID_TIMESTAMP
     if (maxTimestampOf(batch, 0) < this.#clockMs) setMaxTimestamp(batch, 0, this.#clockMs)
     return ErrorCode.NONE
   }

@@ -17,8 +17,8 @@
  * - The log is truncated. The table is truncated at the same offset, and an older message with the same id becomes the
  *   original again.
  * - The broker restarts between two snapshots. The table is restored, and the batches after the snapshot are replayed.
- * - A clock is wrong. A message is a duplicate only if the original is within the TTL by both the broker's clock and
- *   the messages' timestamps. One wrong clock can therefore store a message twice, but cannot lose it.
+ * - A clock is wrong. A message is a duplicate only if the original has not expired by the broker's clock, and
+ *   their timestamps are within the TTL. One wrong clock can therefore store a message twice, but cannot lose it.
  * - The table is full. The oldest messages are evicted, and their duplicates are stored again.
  * - An idempotent producer repeats messages in a new batch. An internal batch consumes the sequence numbers (see
  *   `repeatedBatch`), so the producer's next batch is in order on every replica.
@@ -204,7 +204,9 @@ export class Deduplication {
       at = parts.end
       const isKnown = this.#hashRecord(payload)
       const place = isKnown && nowMs !== undefined ? table.find(this.#hash) : -1
-      if (place >= 0 && this.#isWithin(table.timeAt(place), timeMs) && this.#isWithin(table.timeAt(place), nowMs!)) {
+      if (
+        place >= 0 && this.#isWithin(table.timeAt(place), timeMs) && nowMs! - table.timeAt(place) <= this.#config.ttlMs
+      ) {
         const original = table.offsetAt(place)
         if (i === 0) this.#firstOffset = original
         this.#lastOffset = Math.max(this.#lastOffset, original)
