@@ -133,7 +133,7 @@ const trial: Choices = {
   },
   'rolling-upgrade': {
     about: 'upgrades three brokers of the last version under load, with a way back before the last one',
-    command: 'test/compat/rolling/run.ts'
+    command: 'test/cluster/rolling-upgrade/run.ts'
   },
   upgrade: {
     about: 'upgrades three brokers of the last version while consumers of six clients wait',

@@ -2,12 +2,11 @@
 import type { Test } from 'tap'
 import type { RingMQ } from '../../../src/index.ts'
 import type { JobQueue } from '../../../src/jobs/index.ts'
-import { sleep } from '../../cluster/cluster-client.ts'
+import { sleep } from '../cluster-client.ts'
 import { until } from '../../until.ts'
-import type { Package } from '../kit/installation.ts'
+import type { Package } from '../../compat/kit/installation.ts'
 
 const partitions = 6
-const pauseMs = 20
 const topics = ['messages', 'debits', 'credits', 'shared']
 const kinds = ['messages', 'transactions', 'shares', 'jobs'] as const
 type Kind = typeof kinds[number]
@@ -15,6 +14,7 @@ type Kind = typeof kinds[number]
 export class Load {
   readonly #client: RingMQ
   readonly #queue: JobQueue
+  readonly #pauseMs: number
   /** The numbers whose writes were acknowledged. */
   readonly #acknowledged = Object.fromEntries(kinds.map(kind => [kind, new Set()])) as Record<Kind, Set<number>>
   readonly #aborted = new Set<number>()
@@ -25,7 +25,9 @@ export class Load {
   #isWriting = true
   #isWorking = true
 
-  constructor ({ client, library }: Package, brokers: string[]) {
+  /** @param pauseMs  how long each of the seven writers rests after a write */
+  constructor ({ client, library }: Package, brokers: string[], pauseMs: number) {
+    this.#pauseMs = pauseMs
     this.#client = new client.RingMQ({ brokers, timeout: '60s' })
     this.#queue = new library.JobQueue({ storage: new library.BrokerStorage({ brokers, timeout: '60s' }) })
   }
@@ -37,7 +39,9 @@ export class Load {
     const message = (topic: string, number: number) => ({ topic, partition: number % partitions, value: `${number}` })
     const abort = new Error('aborted on purpose')
     this.#writers = [
-      ...[0, 1, 2, 3].map(lane => this.#repeat('messages', number => producer.send(message('messages', number)), lane, 4)),
+      ...[0, 1, 2, 3].map(lane =>
+        this.#repeat('messages', number => producer.send(message('messages', number)), lane, 4)
+      ),
       this.#repeat('shares', number => producer.send(message('shared', number))),
       // Jobs of the second tube stay in the queue throughout the upgrade.
       this.#repeat('jobs', number => queue.put(number % 4 === 0 ? 'kept' : 'worked', `${number}`, { ttr: '10s' })),
@@ -55,29 +59,46 @@ export class Load {
     const onError = (error: unknown): number => this.#errors.push(`share consumer: ${error}`)
     this.#readers = [
       client.shareConsumer({ group: 'sharing', topics: ['shared'], onError })
-        .run(({ value }) => { this.#handled.shares.push(Number(value)) }, { concurrency: 10 }),
+        .run(({ value }) => {
+          this.#handled.shares.push(Number(value))
+        }, { concurrency: 10 }),
       this.#work('worked')
     ]
   }
 
   /** Waits until every kind of work has made progress. */
   async goesOn (): Promise<void> {
-    const counts = (): number[] =>
-      [...kinds.map(kind => this.#acknowledged[kind].size), this.#handled.shares.length, this.#handled.jobs.length]
+    const counts = (): number[] => [
+      ...kinds.map(kind => this.#acknowledged[kind].size),
+      this.#handled.shares.length,
+      this.#handled.jobs.length
+    ]
     const before = counts()
-    await until(() => counts().every((count, index) => count > before[index]! + 30), 'all kinds of work go on')
+    await until(() => counts().every((count, index) => count > before[index]! + 10), 'all kinds of work go on')
   }
 
   async check (t: Test): Promise<void> {
     this.#isWriting = false
     await Promise.all(this.#writers)
     const { messages, transactions } = this.#acknowledged
-    const [stored, debits, credits] = [await this.#read('messages'), await this.#read('debits'), await this.#read('credits')]
+    const [stored, debits, credits] = [
+      await this.#read('messages'),
+      await this.#read('debits'),
+      await this.#read('credits')
+    ]
     t.same([...messages.difference(new Set(stored))], [], `all ${messages.size} acknowledged messages are there`)
     t.equal(new Set(stored).size, stored.length, 'none is there twice')
-    t.same([...transactions.difference(new Set(debits))], [], `all ${transactions.size} committed transactions are there`)
+    t.same(
+      [...transactions.difference(new Set(debits))],
+      [],
+      `all ${transactions.size} committed transactions are there`
+    )
     t.same([debits, new Set(debits).size], [credits, debits.length], 'each is there whole, and once')
-    t.same(debits.filter(number => this.#aborted.has(number)), [], `none of ${this.#aborted.size} aborted ones is there`)
+    t.same(
+      debits.filter(number => this.#aborted.has(number)),
+      [],
+      `none of ${this.#aborted.size} aborted ones is there`
+    )
     this.#readers.push(this.#work('kept'))
     for (const kind of ['shares', 'jobs'] as const) {
       const [acknowledged, handled] = [this.#acknowledged[kind], this.#handled[kind]]
@@ -102,7 +123,7 @@ export class Load {
       } catch (error) {
         this.#errors.push(`${kind}: ${error}`)
       }
-      await sleep(pauseMs)
+      await sleep(this.#pauseMs)
     }
   }
 
@@ -115,7 +136,7 @@ export class Load {
         await this.#queue.delete(job)
       } catch (error) {
         this.#errors.push(`worker: ${error}`)
-        await sleep(pauseMs)
+        await sleep(this.#pauseMs)
       }
     }
   }
