@@ -134,7 +134,8 @@ export class Deletions {
     // Clients cannot ask to delete internal batches. Delete those that directly follow the deleted messages too, so
     // that they do not keep files on disk.
     const hiddenEnd = end === 0 ? 0 : log.skipHidden(end)
-    if (hiddenEnd === log.logEndOffset && log.openBytes >= closedBytesMin) log.endSegment(out)
+    // Only the segment that the deletion reaches into is closed. Later ones may hold nothing but pending messages.
+    if (hiddenEnd === log.logEndOffset && end > log.closedEnd && log.openBytes >= closedBytesMin) log.endSegment(out)
     if (hiddenEnd > log.wantedStartOffset) {
       const wanted = Math.max(start, this.#fileStart(hiddenEnd)) as Offset
       if (wanted > log.wantedStartOffset && wanted <= highWatermark) log.deleteBefore(wanted, out)
