@@ -48,7 +48,7 @@ t.test('a leaderless partition is named, although its only replica counts as in 
 
 t.test('the status warns of two voters, and shows the throttle of a drain', async t => {
   const risks = { exposedPartitions: [], exposedVoters: null, unreplicatedTopics: [], hasTwoVoters: true }
-  t.match(placementLines({ ...risks, rebalance: { total: 0, left: 0, bytesPerSecond: 1024 } }, {}), [
+  t.match(placementLines({ ...risks, rebalance: { total: 0, left: 0, bytesPerSecond: 1024 } }, { targetFlags: '' }), [
     /partitions are moving, throttled to 1/,
     /either of the two voters would leave no controller/
   ])

@@ -117,7 +117,8 @@ export async function checkCopies<Handles> (
 ): Promise<void> {
   const start = async (t: Test, ageMs: number, roots: string[] | undefined): Promise<Clients> => {
     // With the usual timeout, a busy machine spends most of the test in elections.
-    await brokers.start({ env: { ...setDate(holds.writtenAtMs + ageMs), RINGMQ_RAFT_ELECTION_RTT: '30' }, roots })
+    const settings = { RINGMQ_RAFT_ELECTION_RTT: '30', RINGMQ_LOG_CLOCK_JUMP_WAIT: '0' }
+    await brokers.start({ env: { ...setDate(holds.writtenAtMs + ageMs), ...settings }, roots })
     const clients = await brokers.connect()
     t.teardown(clients[Symbol.asyncDispose])
     return clients
