@@ -109,7 +109,7 @@ export class Endless {
     world.complete('all brokers were asked who leads', resumeMsMax, () => this.#checkClaims())
     world.await('the last errands have ended', 2 * resumeMsMax, () => this.#open.size === 0)
     for (const [{ name, leaders }, before] of this.#leadersBefore) {
-      const later = [...leaders].slice(before).map(([term, broker]) => `${broker} in term ${term}`)
+      const later = this.#changesIn([...leaders], before).map(([term, broker]) => `${broker} in term ${term}`)
       if (later.length <= this.#changesMax) continue
       this.#violate('LeadersRest', `${name} still changes its leader, to ${later.join(', ')}`)
     }
@@ -118,6 +118,13 @@ export class Endless {
       this.#violate('NoFalseClockAlert', `broker ${alarmed.number} has raised an alert about clocks`)
     }
     world.run(world.nowMs)
+  }
+
+  /** A killed leader may be back before its followers campaign. It then succeeds itself, which is no change. */
+  #changesIn (elections: ReadonlyArray<[term: number, broker: number]>, first: number): Array<[number, number]> {
+    const isKilled = (broker: number): boolean =>
+      this.#victims.get(this.#cluster.brokers[broker - 1]!) === 'repeated-kills'
+    return elections.filter(([, broker], at) => at >= first && !(isKilled(broker) && broker === elections[at - 1]?.[1]))
   }
 
   /** The changes of leader that a group may have once work has resumed. */
