@@ -46,10 +46,11 @@ export async function rebalance (session: Session, flags: RebalanceFlags): Promi
   }
   // The plan may be empty by now because its moves were dropped, so the goals decide whether to wait.
   const goals = before === undefined ? [] : goalsOf([...plannedIn(before), ...executed ? plan.moves : []], before)
-  if (progress.left + goals.length === 0) return reportCoverage(plan, executed && flags.wait)
+  const awaitsVoters = executed && flags.wait === true && plan.surplusVoters > 0
+  if (progress.left + goals.length === 0 && !awaitsVoters) return reportCoverage(plan, executed && flags.wait)
   reportCoverage(plan)
   if (flags.wait !== true) return printResult(flags, `to follow it, see ${commandLine('cluster status', config)}`)
-  await wait.forMoves(goals, true)
+  await wait.forMoves(goals, true, awaitsVoters)
   if (executed) reportCoverage(plan, true)
   printResult(flags, 'the rebalance has ended')
 }

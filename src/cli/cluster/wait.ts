@@ -76,13 +76,15 @@ export class Wait {
   /**
    * Waits until none of these moves is waiting or running.
    * @param awaitsPlan  whether to wait for all other moves of the controller's plan too
+   * @param awaitsVoters  whether to wait until the surplus voters have given up their votes
    * @returns the number that have arrived; the topics of the others were deleted
    * @throws CliError  a partition is not where it should be
    */
-  async forMoves (goals: readonly Goal[], awaitsPlan = false): Promise<number> {
+  async forMoves (goals: readonly Goal[], awaitsPlan = false, awaitsVoters = false): Promise<number> {
     const byOutcome = (view: PlacementView) => Object.groupBy(goals, goal => outcomeOf(goal, view))
     const view = await this.#poll(goals.length === 1 ? [goals[0]!.topic] : null, goals.length, view => ({
       count: Math.max(byOutcome(view).open?.length ?? 0, awaitsPlan ? view.plannedCount : 0),
+      obstacle: awaitsVoters && view.surplusVoters > 0 ? 'the metadata group still has surplus voters' : undefined,
       // The list of moves has no reason for one that is only planned.
       waits: goals.every(goal => view.partitions.get(keyOf(goal))?.isMoving)
         ? goals.flatMap(goal => view.partitions.get(keyOf(goal))!.waitsFor ?? [])

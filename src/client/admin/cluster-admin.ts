@@ -68,6 +68,9 @@ export const keyOf = ({ topic, partition }: InTopic): string => `${topic}/${part
 /** The maximum number of reassignments in one request. The controller commits those of one request together. */
 export const movesAtOnce = 1000
 
+/** How long a broker's metadata may take to show a new leader. */
+const newLeaderMsMax = 5000
+
 export class ClusterAdmin {
   readonly #cluster: Cluster
   readonly #connection: Connection | undefined
@@ -161,10 +164,22 @@ export class ClusterAdmin {
     await this.reassign([{ topic, partition, replicas }], resizes)
   }
 
-  /** Elects a replica. It is first made the preferred leader, or automatic balancing would undo the change. */
+  /**
+   * Elects a replica. It is first made the preferred leader, or automatic balancing would undo the change.
+   * @throws BrokerError  PREFERRED_LEADER_NOT_AVAILABLE if the broker does not lead in the end
+   */
   async transferLeader (now: Course, brokerId: number): Promise<void> {
     await this.place(now, [...new Set([brokerId, ...now.target])], false)
     await this.electPreferred(now)
+    // The election succeeds with another broker if this one gets its replica from a move that has yet to start.
+    const missed = new BrokerError(
+      ErrorCode.PREFERRED_LEADER_NOT_AVAILABLE,
+      `${keyOf(now)}: broker ${brokerId} has not become the leader`
+    )
+    await retrying(Math.min(this.#cluster.timeoutMs, newLeaderMsMax), async () => {
+      const [topic] = await this.#cluster.existingTopics([now.topic])
+      if (!topic?.partitions.some(one => one.index === now.partition && leadingBroker(one) === brokerId)) throw missed
+    }, error => error === missed)
   }
 
   /**

@@ -32,6 +32,8 @@ export interface PlacementView {
   readonly partitions: ReadonlyMap<string, PartitionView>
   /** The number of moves in the controller's plan, including those of hidden topics. */
   readonly plannedCount: number
+  /** The voters of the metadata beyond `controller_voters`. */
+  readonly surplusVoters: number
   /** The running moves that are not listed: those of hidden topics, and those between one broker's data folders. */
   readonly unlistedCount: number
 }
@@ -71,7 +73,9 @@ export class PlacementReader {
     const promptly = async <T>(step: Promise<T>): Promise<T> =>
       asksController ? await step : await beforeDeadline(step, systemClock.monotonicMs() + catchUpMsMax, behind)
     // A move passes from the plan to the running moves to the replicas, so reading in this order misses none.
-    const plan = this.#hasPlan ? await promptly(admin.rebalance({ listsMoves: true })) : { moves: [], left: 0 }
+    const plan = this.#hasPlan
+      ? await promptly(admin.rebalance({ listsMoves: true }))
+      : { moves: [], left: 0, surplusVoters: 0 }
     const earlier = await promptly(admin.moving())
     const metadata = await metadataRequest(names, false)(connection)
     // The replicas include those that a move is only adding, and a move may have begun since the first list.
@@ -88,6 +92,7 @@ export class PlacementReader {
       status,
       partitions,
       plannedCount: plan.left,
+      surplusVoters: plan.surplusVoters,
       unlistedCount: Math.max(0, status.reassigning - started.length)
     }
   }

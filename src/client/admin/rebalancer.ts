@@ -170,7 +170,10 @@ export class Rebalancer {
     return this.#withoutGrowing(await this.#moves(input => placeOn(id, input), placed, state), placed, state)
   }
 
-  /** @throws BrokerError  INVALID_REPLICA_ASSIGNMENT if a partition can neither go to another broker nor shrink */
+  /**
+   * @throws BrokerError  INVALID_REPLICA_ASSIGNMENT if a partition can neither go to another broker nor shrink, and
+   *   INVALID_REPLICATION_FACTOR if too few brokers are up for the controller to begin the drain
+   */
   async planDrain (id: number): Promise<PartitionMove[]> {
     const placed = await this.#placed()
     const { brokers } = this.#status
@@ -187,13 +190,22 @@ export class Rebalancer {
           'and no other broker is left to take one; add one first'
       )
     }
+    const staying = brokers.filter(({ nodeId, draining }) => nodeId !== id && !draining)
+    const { length: up } = staying.filter(({ fenced, leaving }) => !fenced && !leaving)
+    const wide = held.find(({ replicas, internal }) => brokersToKeep(replicas.length, internal) > up)
+    if (wide !== undefined && brokers.some(({ nodeId, draining }) => nodeId === id && !draining)) {
+      throw new BrokerError(
+        ErrorCode.INVALID_REPLICATION_FACTOR,
+        `${keyOf(wide)} has ${wide.replicas.length} replicas, and only ${up} other brokers are up to hold them`
+      )
+    }
     const moves = await this.#moves(placeMissing, placed, one => one.nodeId === id ? 'draining' : stateOf(one))
     const byKey = new Map(moves.map(move => [keyOf(move), move]))
     const isDraining = (one: number): boolean =>
       one === id || brokers.some(({ nodeId, draining }) => nodeId === one && draining)
     return held.flatMap(({ topic, partition, internal, replicas: from }) => {
       const move = byKey.get(keyOf({ topic, partition })) ?? { topic, partition, from, to: from, bytes: 0 }
-      const to = shrunk(move.to, internal, isDraining)
+      const to = shrunk(move.to, internal && staying.every(({ nodeId }) => move.to.includes(nodeId)), isDraining)
       return to === from ? [] : [{ ...move, to }]
     })
   }

@@ -130,6 +130,11 @@ async function play (
           }
           break
         case 'elect-leaders':
+          if (elections === fine) {
+            const { partition, replicas } = requested.at(-2)!.partitions[0]
+            present = present.with(partition, partitionImage({ ...present[partition], leader: replicas[0] }))
+            place(before => before)
+          }
           respond({
             kind: 'elections-held',
             ...fine,

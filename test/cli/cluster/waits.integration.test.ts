@@ -1,5 +1,6 @@
 /** Commands that wait, on real brokers, while another operator changes what they wait for. */
 import t from 'tap'
+import { movesMax } from '../../../src/actors/controller/active/pace.ts'
 import { ClusterAdmin } from '../../../src/client/admin/cluster-admin.ts'
 import { Cluster } from '../../../src/client/cluster/cluster.ts'
 import { parseAddress } from '../../../src/base/address.ts'
@@ -71,8 +72,17 @@ t.test('a wait ends with what has happened', async t => {
   await reset()
   await other.reassign([{ ...orders, replicas: [a, b, down] }], true)
   t.match(await run(move.replace('2m', '1ms')), { code: 6, stdout: /is moving to .* already/ }, 'a repeated move')
+  t.match(await run(`drain ${a} --dry-run`), { code: 7, stderr: /only 2 other brokers are up/ })
   t.match(await run('move orders 0 --cancel --wait'), { code: 0, stdout: new RegExp(`is on ${a} ${b}\n$`) })
   t.notOk(await isMoving())
+
+  // So many moves wait for the broker that is down that the last one does not start.
+  await sdk.admin().createTopic({ name: 'wide', partitions: movesMax + 1, replicas: 1 })
+  await other.reassign(
+    Array.from({ length: movesMax + 1 }, (_, partition) => ({ topic: 'wide', partition, replicas: [down] }))
+  )
+  t.match(await run(`transfer-leader wide ${movesMax} --to ${down}`), { code: 7, stderr: /cannot lead/ })
+  await sdk.admin().deleteTopic('wide')
 
   for (const line of [`move orders 0 --to ${a},${b}`, `transfer-leader orders 0 --to ${a}`]) {
     await plan()
