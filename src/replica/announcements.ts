@@ -80,7 +80,8 @@ export class Announcements {
       voters,
       joint,
       generation,
-      ...joint && { behind: replica.progress().filter(({ inSync }) => !inSync) },
+      ...joint &&
+        { behind: replica.progress().filter(({ inSync }) => !inSync), endOffset: replica.log.durableEndOffset },
       ...deletedEnd > 0 && { deletedEnd }
     })
   }

@@ -103,6 +103,8 @@ export interface LeaderElected extends Message {
   readonly generation?: number
   /** While `joint` is true: the members that are not in sync, and how much of the log they hold. */
   readonly behind?: ReadonlyArray<{ readonly member: MemberId, readonly endOffset: number }>
+  /** While `joint` is true: the end of the leader's log. */
+  readonly endOffset?: number
   /** The offset of the newest committed deletion of records. Given only while a voter is out of sync. */
   readonly deletedEnd?: number
 }

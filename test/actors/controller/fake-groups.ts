@@ -20,6 +20,8 @@ export interface FakeGroup {
   frozen: boolean
   /** How much the new replicas of a frozen group hold, if a test lets them copy. */
   copied?: number
+  /** The end of the leader's log, if a test lets it grow. */
+  written?: number
 }
 
 export interface FakePartition {
@@ -118,6 +120,7 @@ export class FakeGroups {
       voters: group.voters,
       joint: told.generation >= 0 && (group.target?.generation ?? -1) < told.generation,
       generation: told.generation,
+      endOffset: group.written ?? 0,
       behind: told.voters.filter(voter => !group.voters.includes(voter))
         .map(member => ({ member, endOffset: group.copied ?? 0 }))
     }))

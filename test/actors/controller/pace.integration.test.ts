@@ -1,7 +1,7 @@
 /** Every move ends or says why: the places for moves, brokers that refuse writes, and the throttle of a drain. */
 import t from 'tap'
 import { movesMax } from '../../../src/actors/controller/active/pace.ts'
-import { stallMs } from '../../../src/actors/controller/degraded/move-stalls.ts'
+import { outrunMs, stallMs } from '../../../src/actors/controller/degraded/move-stalls.ts'
 import { MetadataState } from '../../../src/actors/controller/metadata/state.ts'
 import { decode, encode } from '../../../src/base/encoding/msgpack.ts'
 import { pacedMovesLevel } from '../../../src/base/versions.ts'
@@ -151,6 +151,91 @@ t.test('a drain avoids a broker that fills up, and waits for one that alone can 
   hold(small)
   setFull(small, 4, false)
   t.same(listsOf(small, 'orders'), ['124'])
+})
+
+t.test('a drain avoids an unfit broker, unless no other can take the replica', async t => {
+  const cluster = clusterWith(5, { one: [3], two: [1, 3], wide: [1, 3, 4, 5] }, 6)
+  cluster.carries = (from, _to, body) => {
+    if (from.id === 2 && body.kind === 'fitness-report') Object.assign(body, { isClockWrong: true, isTroubled: true })
+    return true
+  }
+  cluster.node(1).disk.slowestMs = 1
+  cluster.advance(10_000)
+  drain(cluster, 3)
+  hold(cluster)
+  t.notMatch([...listsOf(cluster, 'one'), ...listsOf(cluster, 'two')].join(), /[23]/)
+  t.same([listsOf(cluster, 'wide'), waits(cluster)], [['1245'], []])
+})
+
+t.test('a drain turns to another broker when its new one has died', async t => {
+  const cluster = clusterWith(5, { orders: [1, 2, 3] }, 6)
+  drain(cluster, 3)
+  t.same(listsOf(cluster, 'orders'), ['1234', '1235'])
+  cluster.stop(4)
+  hold(cluster)
+  cluster.advance(8000)
+  t.same([listsOf(cluster, 'orders'), waits(cluster)], [['125'], []])
+})
+
+t.test('an internal topic waits for a full broker instead of shrinking', async t => {
+  const cluster = clusterWith(4, {})
+  setFull(cluster, 4)
+  ask(cluster, { kind: 'create-internal-topic', name: '__jobs' })
+  drain(cluster, 3)
+  t.same([listsOf(cluster, '__jobs'), waits(cluster)], [['123'], ['1 full 4']])
+  setFull(cluster, 4, false)
+  t.same(listsOf(cluster, '__jobs'), ['124'])
+})
+
+t.test('reassignments that wait for a place outlast the drain of one of their brokers', async t => {
+  for (const when of ['undone', 'after', 'before']) {
+    const cluster = clusterWith(5, { orders: [1, 2] })
+    if (when === 'before') drain(cluster, 5)
+    reassign(cluster, movesOf('orders', [3, 4, 5]))
+    drain(cluster, 5)
+    if (when === 'undone') ask(cluster, { kind: 'drain-broker', nodeId: 5, drain: false })
+    t.equal(listed(cluster).length, many, when)
+    hold(cluster)
+    cluster.advance(3000)
+    t.match(listsOf(cluster, 'orders').join(), when === 'undone' ? /^345$/ : /^([12]34,?)+$/)
+    t.notOk(stateOf(cluster).movePlan.hasMoves)
+  }
+})
+
+t.test('the stuck move of a drain that was undone gives way to a repair', async t => {
+  const cluster = clusterWith(5, { orders: [1, 2, 3, 5] }, 3)
+  drain(cluster, 5)
+  cluster.stop(4)
+  ask(cluster, { kind: 'drain-broker', nodeId: 5, drain: false })
+  hold(cluster)
+  replaceDisk(cluster, 2)
+  t.same([listsOf(cluster, 'orders'), waits(cluster)], [['1356'], []])
+})
+
+t.test('the leader of a partition can change while its reassignment waits for a place', async t => {
+  const cluster = clusterWith(4, { orders: [1, 2, 3] })
+  reassign(cluster, movesOf('orders', [1, 2, 4]))
+  reassign(cluster, [{ topic: 'orders', partition: many - 1, replicas: [2, 1, 4] }])
+  t.match(partitionsOf(cluster, 'orders').at(-1), { replicas: [2, 1, 3], origin: null })
+  hold(cluster)
+  t.same(partitionsOf(cluster, 'orders').at(-1)!.replicas, [2, 1, 4])
+})
+
+t.test('a move that producers outrun says so, and one that catches up after a burst does not', async t => {
+  const cluster = clusterWith(4, { orders: [1, 2, 3] }, 1)
+  reassign(cluster, movesOf('orders', [1, 2, 4], 1))
+  const [group] = cluster.groups.all()
+  const run = (ms: number, copied: number, written: number): string[] => {
+    for (let at = 0; at < ms; at += 5000) {
+      Object.assign(group!, { copied: (group!.copied ?? 0) + copied, written: (group!.written ?? 0) + written })
+      cluster.advance(5000)
+    }
+    return waits(cluster)
+  }
+  run(5000, 10, 100_000)
+  t.same(run(outrunMs + 10_000, 10, 9), [])
+  t.same(run(outrunMs + 10_000, 10, 11), ['1 stalled 4'])
+  t.same(run(outrunMs / 2, 10, 0), [])
 })
 
 t.test('a move that would leave no live majority says for which broker it waits, and can be cancelled', async t => {

@@ -5,7 +5,7 @@
  * committed by the next leader or lost, and none of them was acknowledged.
  */
 import { pacedMovesLevel } from '../../../base/versions.ts'
-import type { Trouble } from '../../../domain/placement/move-waits.ts'
+import type { Trouble, WaitingMoves } from '../../../domain/placement/move-waits.ts'
 import type { UnfitCause } from '../../../domain/unfitness.ts'
 import { ErrorCode } from '../../../domain/error-code.ts'
 import type { MemberId, NodeId, PartitionIndex, TopicId } from '../../../base/ids.ts'
@@ -45,7 +45,7 @@ import { ProducerIds } from './producer-ids.ts'
 import { decideSilence } from './silence-decisions.ts'
 import { decideSlotRelease, decideSlots } from './slot-decisions.ts'
 import { arrive, hasArrived, type Place } from './reassignment.ts'
-import { decideRebalance, describePlan, endedThrottle, plannedMoves } from './rebalance.ts'
+import { decideRebalance, describePlan, endedThrottle, plannedMoves, startsBeforeDrain } from './rebalance.ts'
 import { decideJoin, decideRegistration, type RegistrationDecided } from '../registration.ts'
 import { decideSecurity } from './security-decisions.ts'
 import { Sessions } from './sessions.ts'
@@ -100,6 +100,8 @@ export class Active {
   readonly #reassigned = new Map<string, Place>()
   /** The last membership (voters and learners) that this controller requested for the metadata Raft group, in JSON. */
   #wanted = ''
+  /** Kept until the next beat or decision, because it takes a pass over all partitions. */
+  #waitingMoves: WaitingMoves[] | undefined
   #now: number
 
   /**
@@ -147,7 +149,8 @@ export class Active {
     this.#now = now
     if (request.kind === 'describe-quorum') {
       const { sessions, state } = this
-      const reasons = state.featureLevel >= pacedMovesLevel && { waitingMoves: waitingMoves(this.#pacedContext()) }
+      const reasons = state.featureLevel >= pacedMovesLevel &&
+        { waitingMoves: this.#waitingMoves ??= waitingMoves(this.#pacedContext()) }
       const isFull = (member: MemberId): boolean => this.#troubleOf(member) === 'full'
       return respond({ ...describeQuorum({ ...this.#parts, sessions, state, isFull, now }), ...reasons }, out)
     }
@@ -275,7 +278,9 @@ export class Active {
       case 'drain-broker': {
         const context = { state, candidates: this.#candidates(true) }
         const [records, verdict] = splitVerdict(decideDrain(request, context, this.#options.capacities))
-        return [records, { kind: 'broker-drained', ...verdict, partitionsLeft: replicasLeft(request.nodeId, state) }]
+        const starts = request.drain && records.length > 0 ? startsBeforeDrain(request.nodeId, state) : []
+        const partitionsLeft = replicasLeft(request.nodeId, state)
+        return [[...starts, ...records], { kind: 'broker-drained', ...verdict, partitionsLeft }]
       }
       case 'remove-broker': {
         const [records, verdict] = splitVerdict(decideRemoveBroker(request.nodeId, state, this.#isReachable))
@@ -378,6 +383,7 @@ export class Active {
 
   #commit (records: readonly MetadataRecord[], decided: Decided, out: Outbox): void {
     for (const record of records) this.state.apply(record)
+    if (records.length > 0) this.#waitingMoves = undefined
     this.#parts.host.decide(records, decided, out)
   }
 
@@ -522,6 +528,7 @@ export class Active {
 
   tick (out: Outbox, now: number): void {
     this.#now = now
+    this.#waitingMoves = undefined
     this.#elections.expire(now, out)
     if (!this.#canDecide) return
     this.#fence(out)

@@ -188,8 +188,14 @@ export function decideReassignments (
     const isCopy = record !== undefined && record.adding.length > 0
     const isPaced = isCopy && state.featureLevel >= pacedMovesLevel
     const move = { id, partition, assignment, target: members }
-    const waits = isPaced && assignment.origin === null && !pace.admits(move, true)
+    // A drain corrects only running moves.
+    const namesDrained = replicas.some(node => state.brokers.get(node)!.draining)
+    const waits = isPaced && assignment.origin === null && !namesDrained && !pace.admits(move, true)
     if (record !== undefined && !waits) records.push(record)
+    // A new preferred leader for a waiting move needs no copy, and so no place.
+    if (waits && isPlanned && assignment.replicas.indexOf(members[0]!) > 0) {
+      records.push(moveTo(move, assignment, [...new Set([members[0]!, ...assignment.replicas])])!)
+    }
     respond(ErrorCode.NONE, null)
     // The plan keeps a move that has started too, so that it resumes if it has to give way to a repair.
     if (isPaced) records.push({ kind: 'move-plan-changed', requested: [[id, partition, replicas]] })

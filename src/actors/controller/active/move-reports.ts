@@ -42,7 +42,9 @@ export function waitingMoves (context: PacedContext): WaitingMoves[] {
   const { movePlan: plan } = state
   const waitOf = (move: Move): Wait => pace.waitOf(move) ?? { cause: 'place' }
   for (const move of unstartedMoves([...plan.moves(), ...plan.requested()], state)) waits.set(keyOf(move), waitOf(move))
-  for (const move of neededChanges(context)) waits.set(keyOf(move), move.step === 'wait' ? move.wait : waitOf(move))
+  for (const move of neededChanges(context)) {
+    waits.set(keyOf(move), move.need.step === 'wait' ? move.need.wait : waitOf(move))
+  }
   for (const move of runningMoves(state)) waits.set(keyOf(move), pace.waitOf(move))
   const reasons = [...waits.values()].flatMap(wait => wait === undefined ? [] : named(wait, state))
   return Array.from(

@@ -8,7 +8,7 @@ import { brokersToKeep, shrunk } from '../../../domain/placement/drain.ts'
 import { placeMissing } from '../../../domain/placement/planner.ts'
 import { allPlanBrokers, type Candidate, currentFolders } from './candidates.ts'
 import { type Members, type PartitionReassigned, sameMembers } from '../metadata/record.ts'
-import { targetOf, type MetadataState, type TopicState } from '../metadata/state.ts'
+import { targetOf, type BrokerState, type MetadataState, type TopicState } from '../metadata/state.ts'
 import { addedBy, type Move, type MoveKind, originOf, type Pace, type Wait } from './pace.ts'
 import { moveTo, replaced } from './reassignment.ts'
 
@@ -22,29 +22,36 @@ export interface PacedContext extends MoverContext {
   readonly pace: Pace
 }
 
-/** A move that a partition needs. For a drain, `target` is only an example, because the planner chooses the brokers. */
-type Change =
-  Move &
-  ({ readonly step: 'repair' } | { readonly step: 'drain', readonly chosen: Chosen } | {
-    readonly step: 'wait'
-    readonly wait: Wait
-  })
+/** What a partition needs. For a drain, `target` is only an example, because the planner chooses the brokers. */
+type Need =
+  { readonly step: 'repair', readonly target: Members } |
+  { readonly step: 'drain', readonly target: Members, readonly from: Members } |
+  { readonly step: 'wait', readonly target: Members, readonly wait: Wait }
+
+interface Change extends Move {
+  readonly topic: TopicState
+  readonly need: Need
+}
 
 /** Returns the reassignments that may start now to move replicas off drained brokers and lost data folders. */
 export function neededMoves (context: PacedContext): PartitionReassigned[] {
   const { state, pace } = context
   const live = liveMembers(state)
   const repairs: PartitionReassigned[] = []
-  const drains: Chosen[] = []
+  const [toFit, toAny]: [Chosen[], Chosen[]] = [[], []]
   for (const change of neededChanges(context, kind => pace.hasPlace(kind))) {
-    const { assignment, target } = change
+    const { topic, partition, assignment, target, need } = change
     // No other broker can take over a repair, and one that has refused some writes may accept others.
-    if (change.step === 'repair' && pace.admits(change, true)) repairs.push(moveTo(change, assignment, target)!)
-    if (change.step !== 'drain' || pace.isRepairing(change)) continue
+    if (need.step === 'repair' && pace.admits(change, true)) repairs.push(moveTo(change, assignment, target)!)
+    if (need.step !== 'drain' || pace.isRepairing(change)) continue
     // A partition without a majority has nothing to lose, and a broker that only the controller misses still copies.
-    if (pace.admits(change, !hasMajority(originOf(assignment), live))) drains.push(change.chosen)
+    if (!pace.admits(change, !hasMajority(originOf(assignment), live))) continue
+    const drains = target.some(member => !need.from.includes(member) && pace.isUnfit(member)) ? toAny : toFit
+    drains.push({ topic, partition, from: need.from })
   }
-  return [...repairs, ...completions(drains, withoutTroubled(context))]
+  const able = withoutTroubled(context)
+  const fit = { state, candidates: able.candidates.filter(({ member }) => !pace.isUnfit(member)) }
+  return [...repairs, ...completions(toFit, fit), ...completions(toAny, able)]
 }
 
 /** Leaves out the brokers that a move would have to wait for. */
@@ -67,6 +74,8 @@ export function* neededChanges (
     if (mustLeave(member, state)) leaving.set(member, broker?.draining === true && !broker.fenced ? 'drain' : 'repair')
   }
   if (leaving.size === 0) return
+  // Partitions at rest on the same replicas need the same, and thousands of them may wait for hours.
+  const needs = new Map<string, Need | undefined>()
   for (const topic of state.topics.values()) {
     // While consumer groups migrate from memory into `__consumer_offsets`, that topic must stay on the broker that
     // holds them.
@@ -74,50 +83,61 @@ export function* neededChanges (
     for (const [partition, assignment] of topic.partitions.entries()) {
       const { replicas, origin } = assignment
       if (!replicas.some(member => leaving.has(member) && (origin !== null || isWanted(leaving.get(member)!)))) continue
-      const move = { id: topic.id, partition: partition as PartitionIndex, assignment, target: targetOf(assignment) }
-      const change = repairOf(move, context) ?? drainOf(move, topic, context)
-      if (change !== undefined) yield change
+      const [id, index] = [topic.id, partition as PartitionIndex]
+      const key = origin === null ? `${isInternal(topic)} ${replicas.join()}` : `${id}-${partition}`
+      if (!needs.has(key)) {
+        const move = { id, partition: index, assignment, target: targetOf(assignment) }
+        needs.set(key, repairOf(move, context) ?? drainOf(move, topic, context))
+      }
+      const need = needs.get(key)
+      if (need !== undefined) yield { id, partition: index, assignment, target: need.target, topic, need }
     }
   }
 }
 
 /** Replaces lost folders by those that their brokers run on now. A move that waits for another broker gives way. */
-function repairOf (move: Move, context: PacedContext): Change | undefined {
-  const { state, candidates, pace } = context
+function repairOf (move: Move, { state, candidates, pace }: PacedContext): Need | undefined {
   const renewed = (members: Members): Members | undefined => {
     const current = members.map(old => candidates.find(({ nodeId }) => nodeId === state.nodeOf(old))?.member ?? old)
     return sameMembers(current, members) ? undefined : current
   }
-  const origin = originOf(move.assignment)
-  const repaired = renewed(origin)
-  const awaited = pace.waitOf(move)?.member
-  const isHeldUp = awaited !== undefined && addedBy(move).includes(awaited) && !repaired?.includes(awaited)
-  const resumes = state.movePlan.has(move.id, move.partition) || origin.some(member => isDraining(member, state))
-  const target = (isHeldUp && resumes ? repaired : undefined) ?? renewed(move.target)
-  return target && { ...move, target, step: 'repair' }
+  const repaired = renewed(originOf(move.assignment))
+  const awaited = repaired && pace.waitOf(move)?.member
+  const isHeldUp = awaited !== undefined && addedBy(move).includes(awaited) && !repaired!.includes(awaited)
+  const target = isHeldUp ? repaired : renewed(move.target)
+  return target && { step: 'repair', target }
 }
 
-/** Replaces or drops the replicas on drained brokers. If the new replica's disk has filled up, another one is tried. */
-function drainOf (move: Move, topic: TopicState, context: PacedContext): Change | undefined {
-  const { state, pace } = context
+/** Replaces or drops the replicas on drained brokers. If a new replica's broker fails, another one is tried. */
+function drainOf (move: Move, topic: TopicState, { state, pace }: PacedContext): Need | undefined {
   const origin = originOf(move.assignment)
-  const isNew = (member: MemberId): boolean => !currentFolders(origin, state).includes(member)
-  const isHeldUp = move.target.some(member => isNew(member) && pace.troubleOf(member) === 'full')
+  const held = pace.waitOf(move)
+  // A change of the broker discards what has been copied, so a brief absence or a stall is no reason for one.
+  const hasFailed = (member: MemberId): boolean =>
+    state.brokers.get(state.nodeOf(member)!)?.fenced === true ||
+    (held?.member === member && held.cause === 'unfit') || ['full', 'disk', 'cut'].includes(pace.troubleOf(member)!)
+  const isHeldUp = move.target.some(member => !currentFolders(origin, state).includes(member) && hasFailed(member))
   const from = isHeldUp && origin.some(member => isDraining(member, state)) ? origin : move.target
   let target = from
   let wait: Wait | undefined
   for (const member of from.filter(member => mustLeave(member, state))) {
     const own = state.brokers.get(state.nodeOf(member)!)
-    const spare = own?.draining === false ? [own] : [...state.brokers.values()]
-      .filter(({ nodeId, draining }) => !draining && target.every(other => state.nodeOf(other) !== nodeId))
-    const to = spare.find(({ member }) => pace.troubleOf(member) === undefined)
-    if (to !== undefined) target = replaced(target, member, to.member)
+    const spare = (own?.draining === false ? [own] : spareBrokers(target, state)).map(({ member }) => member)
+    const able = spare.filter(one => pace.troubleOf(one) === undefined)
+    const to = able.find(one => !pace.isUnfit(one)) ?? able[0]
+    if (to !== undefined) target = replaced(target, member, to)
+    else if (spare[0] !== undefined) wait = { cause: pace.troubleOf(spare[0])!, member: spare[0] }
     else if (own?.draining && target.length > brokersToKeep(target.length, isInternal(topic))) {
       target = target.filter(other => other !== member)
-    } else wait = spare[0] ? { cause: pace.troubleOf(spare[0].member)!, member: spare[0].member } : { cause: 'broker' }
+    } else wait = { cause: 'broker' }
   }
-  if (target === from) return wait && { ...move, step: 'wait', wait }
-  return { ...move, target, step: 'drain', chosen: { topic, partition: move.partition, from } }
+  return target === from ? wait && { step: 'wait', target: move.target, wait } : { step: 'drain', target, from }
+}
+
+/** Returns the brokers that could take a further replica of a partition, now or once they have recovered. */
+function spareBrokers (members: Members, state: MetadataState): BrokerState[] {
+  return [...state.brokers.values()]
+    .filter(({ nodeId, draining }) => !draining && members.every(member => state.nodeOf(member) !== nodeId))
 }
 
 /** Returns the brokers' loads after a drain of this one, as the moves would be planned now. */
@@ -163,7 +183,8 @@ export function completions (chosen: readonly Chosen[], context: MoverContext, w
           ? member
           : from.find(old => state.nodeOf(old) === state.nodeOf(member))!
     )
-    const target = shrunk(placed, isInternal(topic), member => isDraining(member, state))
+    const mayShrink = isInternal(topic) && spareBrokers(placed, state).length === 0
+    const target = shrunk(placed, mayShrink, member => isDraining(member, state))
     return moveTo({ id: topic.id, partition: partition as PartitionIndex }, assignment, target) ?? []
   })
 }

@@ -57,6 +57,8 @@ export class Pace {
   readonly troubleOf = (member: MemberId): Trouble | undefined =>
     this.#sources.troubleOf(member) ?? (this.#stalled.has(member) ? 'stalled' : undefined)
 
+  readonly isUnfit = (member: MemberId): boolean => this.#sources.isUnfit(member)
+
   hasPlace (kind: MoveKind): boolean {
     return this.#advancing[kind] < movesMax
   }

@@ -3,7 +3,7 @@
  * the brokers that a partition should end up on. Its progress is read from the partition's assignment, so a repeated
  * request and a new active controller both find nothing to do twice. These functions change no state.
  */
-import type { PartitionIndex } from '../../../base/ids.ts'
+import type { NodeId, PartitionIndex } from '../../../base/ids.ts'
 import { pacedMovesLevel, rebalanceLevel } from '../../../base/versions.ts'
 import { ErrorCode } from '../../../domain/error-code.ts'
 import { isClosed, isInternal } from '../../../domain/internal-topics.ts'
@@ -107,13 +107,15 @@ export function describePlan (
 export function plannedMoves ({ state, pace }: PacedContext): MetadataRecord[] {
   const records: MetadataRecord[] = []
   const ended: PlannedMove[] = []
-  for (const [moves, mayShrink] of [[state.movePlan.requested(), true], [state.movePlan.moves(), false]] as const) {
+  for (const [moves, isRequested] of [[state.movePlan.requested(), true], [state.movePlan.moves(), false]] as const) {
     for (const planned of moves) {
       if (ended.length === recordMovesMax) break
-      const move = moveOf(planned, state, mayShrink)
+      const move = moveOf(planned, state, isRequested)
       const record = move && moveTo(move, move.assignment, move.target)
       if (move === undefined || record === undefined) {
-        if (!move?.assignment.origin) ended.push(planned)
+        // A request that a drain has redirected applies again if the drain is undone before the partition arrives.
+        const isKept = isRequested || move !== undefined
+        if (!isKept || state.topics.get(planned[0])!.partitions[planned[1]]!.origin === null) ended.push(planned)
       } else if (record.origin === undefined) {
         ended.push(planned)
         records.push(record)
@@ -125,6 +127,12 @@ export function plannedMoves ({ state, pace }: PacedContext): MetadataRecord[] {
   }
   if (ended.length > 0) records.push({ kind: 'move-plan-changed', ended: ended.map(([id, index]) => [id, index]) })
   return records
+}
+
+/** Starts the waiting reassignments that name a broker before its drain, which corrects only running moves. */
+export function startsBeforeDrain (nodeId: NodeId, state: MetadataState): MetadataRecord[] {
+  return unstartedMoves(state.movePlan.requested().filter(([, , nodes]) => nodes.includes(nodeId)), state)
+    .map(move => moveTo(move, move.assignment, move.target)!)
 }
 
 /** Returns those of these stored moves whose partitions are not on their way yet. */

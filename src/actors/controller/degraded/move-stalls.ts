@@ -1,6 +1,6 @@
 /**
- * Notices the moves that copy nothing, whatever the cause, among the partitions that this broker leads. Moves to one
- * broker take turns on a slow or throttled link, so one has stalled only if none of them has advanced for a while.
+ * Notices the moves that copy nothing, or less than producers write, among the partitions that this broker leads. Moves
+ * to one broker take turns on a slow or throttled link, so one has stalled only if none of them gets on for a while.
  */
 import type { MemberId, PartitionIndex, TopicId } from '../../../base/ids.ts'
 import { pacedMovesLevel } from '../../../base/versions.ts'
@@ -8,10 +8,21 @@ import type { LeaderElected } from '../../../replica/placement-messages.ts'
 import { type MetadataState, targetOf } from '../metadata/state.ts'
 
 export const stallMs = 15_000
+/** How long replicas may copy without coming closer to the end of the log. */
+export const outrunMs = 120_000
+/** Gaps are compared over this time, because both writes and copies come in bursts. */
+const gapSampleMs = 30_000
 
 /** How far a move had come when it was last seen to advance. */
 interface Mark {
   readonly position: string
+  readonly at: number
+}
+
+/** How many offsets a move had left to copy. */
+interface Gap {
+  readonly member: MemberId
+  readonly size: number
   readonly at: number
 }
 
@@ -20,6 +31,9 @@ export class MoveStalls {
   #marks = new Map<string, Mark>()
   /** When a replica on each broker last advanced. */
   readonly #advancedAt = new Map<MemberId, number>()
+  #gaps = new Map<string, Gap>()
+  /** When a move to each broker last began, or was found to have narrowed its gap. */
+  readonly #gainedAt = new Map<MemberId, number>()
 
   constructor (state: MetadataState) {
     this.#state = state
@@ -33,24 +47,41 @@ export class MoveStalls {
     )
     const keys = new Set(led.map(String))
     this.#marks = new Map(this.#marks.entries().filter(([key]) => keys.has(key)))
+    this.#gaps = new Map(this.#gaps.entries().filter(([key]) => keys.has(key)))
     return led
   }
 
   /** Takes note of a leader's report. If its move has stalled, this returns the replica that holds it up. */
-  check ({ topicId, partition, term, leader, behind }: LeaderElected, now: number): MemberId | undefined {
+  check (
+    { topicId, partition, term, leader, behind, endOffset = 0 }: LeaderElected,
+    now: number
+  ): MemberId | undefined {
     const assignment = this.#state.topics.get(topicId)?.partitions[partition]
     if (behind === undefined || !assignment?.origin || this.#state.featureLevel < pacedMovesLevel) return undefined
     const late = targetOf(assignment).flatMap(member => behind.find(one => one.member === member) ?? [])
     const { adding, generation } = assignment
     const member = late.find(({ member }) => adding.includes(member))?.member ?? late[0]?.member ?? adding[0] ?? leader!
     const key = String([topicId, partition])
-    const position = JSON.stringify([term, generation, late])
+    const size = late.reduce((sum, one) => sum + endOffset - one.endOffset, 0)
+    const isOutrun = this.#isOutrun(key, { member, size, at: now })
+    return this.#isIdle(key, member, JSON.stringify([term, generation, late]), now) || isOutrun ? member : undefined
+  }
+
+  #isIdle (key: string, member: MemberId, position: string, now: number): boolean {
     const mark = this.#marks.get(key)
-    if (mark?.position === position) {
-      return now - Math.max(mark.at, this.#advancedAt.get(member) ?? 0) >= stallMs ? member : undefined
-    }
+    if (mark?.position === position) return now - Math.max(mark.at, this.#advancedAt.get(member) ?? 0) >= stallMs
     this.#marks.set(key, { position, at: now })
     if (mark !== undefined) this.#advancedAt.set(member, now)
-    return undefined
+    return false
+  }
+
+  #isOutrun (key: string, gap: Gap): boolean {
+    const before = this.#gaps.get(key)
+    const isNew = before?.member !== gap.member
+    if (isNew || gap.at - before.at >= gapSampleMs) {
+      this.#gaps.set(key, gap)
+      if (isNew || gap.size < before.size) this.#gainedAt.set(gap.member, gap.at)
+    }
+    return gap.at - this.#gainedAt.get(gap.member)! >= outrunMs
   }
 }
