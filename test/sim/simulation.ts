@@ -137,7 +137,8 @@ export class Simulation {
     const peers = this.#peers = new PeerNetwork(world, { ...shape.weather })
     const numbers = Array.from({ length: shape.brokers }, (_, i) => i + 1)
     const founders = shape.apart ? [] : numbers.slice(0, shape.founders)
-    const hasDate = shape.ages ||
+    // Otherwise the clocks differ by minutes, which is a fault, and a scenario has only those that it names.
+    const hasDate = scenario !== undefined || shape.ages ||
       (shape.sparse ?? shape.backups ?? shape.groupProtocols ?? shape.endless) !== undefined ||
       (shape.delays ?? shape.jobs ?? shape.transactions ?? shape.compaction ?? shape.workflows) !== undefined
     this.brokers = numbers.map(number => new SimBroker({

@@ -36,7 +36,7 @@ export const health: readonly Mutation[] = [
     name: 'overlook-restarts',
     bug: "a preferred leader's grace period outlasts a quick restart",
     scenario: 'restarting-leader',
-    seed: 4,
+    seed: 6,
     inject: () => override(LeaderBalance.prototype, 'wentDown', () => () => {})
   },
   {
