@@ -48,13 +48,18 @@ await t.test('a full broker', { skip: typeof disk === 'string' && `no mount name
     await until(() => topicsBytes() < before - mib, 'the files are removed')
     disk.fill()
   }
-  /** Writes more metadata than its log has preallocated. */
-  const changeMetadata = async (): Promise<void> => {
-    for (let round = 0; round < 10; round++) {
-      const change = (index: number) => admin.alterTopic('late', { 'retention.ms': `${9e8 + 100 * round + index}` })
-      await Promise.all(Array.from({ length: 100 }, (_, index) => change(index)))
-    }
-  }
+  /** Repeats `work` until `holds`. The broker frees a little space now and then, so each round fills the disk again. */
+  const repeatWhileFull = (work: () => Promise<unknown>, holds: () => boolean): Promise<void> =>
+    until(async () => {
+      disk.fill()
+      await work()
+      return holds()
+    }, String(holds))
+  let count = 0
+  let newest = ''
+  const changeMetadata = () =>
+    Promise.all(Array.from({ length: 100 }, () => admin.alterTopic('late', { 'retention.ms': `${9e8 + count++}` })))
+  const hasLogged = (text: string) => () => full.process!.output.includes(text)
 
   for (const name of names) {
     await admin.ensureTopic({ name, partitions: 1, replicas: 3 })
@@ -69,8 +74,7 @@ await t.test('a full broker', { skip: typeof disk === 'string' && `no mount name
 
   await t.test('follows the metadata by its reserve, and removes a deleted topic', async t => {
     const reserveBytes = statSync(reserve).size
-    await changeMetadata()
-    await until(() => statSync(reserve).size < reserveBytes, 'the reserve is used')
+    await repeatWhileFull(changeMetadata, () => statSync(reserve).size < reserveBytes)
     await frees(() => admin.deleteTopic('deleted'))
     t.notMatch(await page('/cluster/status'), '"deleted"')
   })
@@ -83,23 +87,24 @@ await t.test('a full broker', { skip: typeof disk === 'string' && `no mount name
   await t.test('waits with a partition that it cannot create, and starts again', async t => {
     await cluster.stop(2)
     disk.fill()
-    await cluster.start(2)
-    disk.fill()
-    await admin.createTopic({ name: 'new', partitions: 1, replicas: 3 })
-    await until(() => full.process!.output.includes('it waits for free disk space'))
+    await cluster.start(2, ['--logging-level', 'info'])
+    const create = () => admin.createTopic({ name: newest = `new-${count++}`, partitions: 1, replicas: 3 })
+    await repeatWhileFull(create, hasLogged('it waits for free disk space'))
     t.notMatch(full.process!.output, 'actor crashed')
   })
 
   await t.test('removes a deleted topic when its reserve is used up', async () => {
-    truncateSync(reserve)
-    disk.fill()
-    await changeMetadata()
+    await repeatWhileFull(async () => {
+      truncateSync(reserve)
+      disk.fill()
+      await changeMetadata()
+    }, hasLogged('the metadata log rejects writes'))
     await frees(() => admin.deleteTopic('late'))
   })
 
   await t.test('recovers by itself when space returns', async () => {
     disk.empty()
-    await cluster.isHealthy('new', 120_000)
+    await cluster.isHealthy(newest, 120_000)
     await cluster.isHealthy('emptied', 120_000)
     await until(async () => JSON.parse(await page('/health')).status === 'ok')
   })
