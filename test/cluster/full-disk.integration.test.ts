@@ -56,7 +56,7 @@ await t.test('a full broker', { skip: typeof disk === 'string' && `no mount name
       return holds()
     }, String(holds))
   let count = 0
-  let newest = ''
+  let created = 0
   const changeMetadata = () =>
     Promise.all(Array.from({ length: 100 }, () => admin.alterTopic('late', { 'retention.ms': `${9e8 + count++}` })))
   const hasLogged = (text: string) => () => full.process!.output.includes(text)
@@ -88,7 +88,7 @@ await t.test('a full broker', { skip: typeof disk === 'string' && `no mount name
     await cluster.stop(2)
     disk.fill()
     await cluster.start(2, ['--logging-level', 'info'])
-    const create = () => admin.createTopic({ name: newest = `new-${count++}`, partitions: 1, replicas: 3 })
+    const create = () => admin.createTopic({ name: `new-${++created}`, partitions: 1, replicas: 3 })
     await repeatWhileFull(create, hasLogged('it waits for free disk space'))
     t.notMatch(full.process!.output, 'actor crashed')
   })
@@ -104,7 +104,7 @@ await t.test('a full broker', { skip: typeof disk === 'string' && `no mount name
 
   await t.test('recovers by itself when space returns', async () => {
     disk.empty()
-    await cluster.isHealthy(newest, 120_000)
+    await cluster.isHealthy(`new-${created}`, 120_000)
     await cluster.isHealthy('emptied', 120_000)
     await until(async () => JSON.parse(await page('/health')).status === 'ok')
   })
