@@ -75,7 +75,7 @@ const topics: Readonly<Record<string, Topic>> = {
   admin: {
     title: 'Administration',
     about: '`client.admin()` manages topics, consumer groups, users, ACLs, quotas, alerts and rebalances.',
-    types: ['Admin', 'Alert']
+    types: ['Admin', 'MoveWait', 'Alert']
   },
   diagnostics: {
     title: 'Diagnostics',

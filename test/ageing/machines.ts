@@ -10,7 +10,7 @@ import type { Trace } from '../sim/trace.ts'
 import { World } from '../sim/world.ts'
 
 const waitMsMax = 120_000
-/** Enough for a broker to accept a new date, which takes a minute, and then to apply retention and expiry. */
+/** Enough for a broker to accept a new date, which takes a minute here, and then to apply retention and expiry. */
 const settleMs = 130_000
 
 export interface StartCost {
@@ -33,7 +33,16 @@ export class Machines {
     const numbers = Array.from({ length: count }, (_, i) => i + 1)
     const founders = count === 1 ? [] : numbers
     this.brokers = numbers.map(number => {
-      return new SimBroker({ number, world, clients, peers, founders, config, diskMs: 0.1, hasDate: true })
+      return new SimBroker({
+        number,
+        world,
+        clients,
+        peers,
+        founders,
+        config: { logClockJumpWaitMs: 0, ...config },
+        diskMs: 0.1,
+        hasDate: true
+      })
     })
     for (const broker of this.brokers) broker.start()
     this.until('the brokers listen', () => this.brokers.every(({ accept }) => accept !== undefined))

@@ -39,7 +39,8 @@ export function agreementOf ({ own, peers, brokers, confirmed, passed, isCorrect
   const all = [own, ...peers.map(({ offsetMs }) => offsetMs)].sort((a, b) => a - b)
   const isMajority = ({ length }: readonly number[]): boolean => 2 * length > brokers
   const isLikeOwn = (clock: number): boolean => agrees(clock, own, clockToleranceMs / (isCorrected ? 2 : 1))
-  if (isMajority(all.filter(isLikeOwn))) return { chosen: own }
+  // A broker that is left alone must not outvote those that have corrected it.
+  if (isMajority(all.filter(isLikeOwn)) && !(isCorrected && brokers === 1)) return { chosen: own }
   const majority = peers.map(({ offsetMs }) => all.filter(clock => agrees(clock, offsetMs))).find(isMajority)
   if (majority !== undefined) return { chosen: majority[(majority.length - 1) >> 1]! }
   if (all.every(isLikeOwn)) return undefined

@@ -170,6 +170,7 @@ export class ClockKeeper implements ComparedClock {
 
   #readOwn (now: number): void {
     const own = this.#machine.wallMs() - now
+    if (agrees(own, this.#wall, clockToleranceMs / 2)) this.#isCorrected = false
     if (!agrees(own, this.#own)) {
       this.#peerClocks.reset(now)
       this.#isCorrected = false

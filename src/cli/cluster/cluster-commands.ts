@@ -233,7 +233,7 @@ export async function transferLeader (
   } catch (error) {
     if (!(error instanceof BrokerError) || error.code !== 'PREFERRED_LEADER_NOT_AVAILABLE') throw error
     throw new CliError(
-      `broker ${label} cannot lead ${topic}/${partition} now: it is down, or not in sync; it will lead when it is`,
+      `broker ${label} cannot lead ${topic}/${partition} now: it is down, unfit or behind; it will lead when it can`,
       exitCode.rejected
     )
   }

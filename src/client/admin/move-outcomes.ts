@@ -64,7 +64,7 @@ export function drainOutcome (id: number, { status, partitions, unlistedCount }:
   if (broker === undefined) return { kind: 'removed' }
   if (!broker.draining) return { kind: 'undone' }
   const visible = [...partitions.values()].filter(({ replicas }) => replicas.includes(id)).length
-  // The controller's count includes hidden topics, but not the replicas that are on their way out.
+  // The controller's count includes hidden topics. Before 0.5.0 it lacks the replicas that are on their way out.
   const hidden = partitions.size < status.partitions ? unlistedCount : 0
   const isUp = (voter: number): boolean => status.brokers.some(({ nodeId, fenced }) => nodeId === voter && !fenced)
   const voters = status.voters.map(({ nodeId }) => nodeId)

@@ -164,6 +164,23 @@ t.test('a second jump gets its own minute, and the state of a wait is worth savi
   wasNeverEarly(t, all)
 })
 
+t.test('a corrected broker becomes the only one, and its clock is then slowly put right', async t => {
+  const all = Machines.started(3)
+  const [a, b, c] = three(all)
+  a.aheadMs = 200_000
+  all.run(10_000)
+  b.stop()
+  c.stop()
+  all.list.length = 1
+  Object.assign(all.state.brokers, { size: 1 })
+  a.exchange.follow(a.monotonicMs())
+  all.run(2 * minute)
+  t.same([a.errors, a.keeper.isWrong], [right, true])
+  while ((a.aheadMs -= 10_000) > 0) all.run(1000)
+  all.run(1000)
+  t.same([a.errors, a.keeper.isWrong], [right, false])
+})
+
 t.test('two of five are wrong alike', async t => {
   const all = Machines.started(5)
   for (const machine of all.list.slice(3)) machine.aheadMs = month

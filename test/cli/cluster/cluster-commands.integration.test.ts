@@ -373,7 +373,7 @@ t.test('transfer-leader: the new leader becomes the preferred one, so that it st
   t.match(await behind.run('transfer-leader', topic, '4', '--to', '3'), {
     code: 7,
     stderr:
-      /^ringmq: broker 3 \(broker-3\) cannot lead t\/4 now: it is down, or not in sync; it will lead when it is\n$/
+      /^ringmq: broker 3 \(broker-3\) cannot lead t\/4 now: it is down, unfit or behind; it will lead when it can\n$/
   })
 })
 

@@ -60,8 +60,11 @@ export function decideRemoveBroker (
   if (broker === undefined) return denied(ErrorCode.BROKER_ID_NOT_REGISTERED, `there is no broker ${nodeId}`)
   if (isReachable(broker)) return denied(ErrorCode.INVALID_REQUEST, `broker ${nodeId} is running: stop it first`)
   const left = replicasLeft(nodeId, state)
-  if (left > 0) return denied(ErrorCode.INVALID_REQUEST, `broker ${nodeId} holds ${left} replicas: drain it first`)
-  return allowed({ kind: 'broker-struck-off', nodeId })
+  if (left === 0) return allowed({ kind: 'broker-struck-off', nodeId })
+  const advice = broker.draining
+    ? 'its drain has not ended, and its data may be the only copy; see what the moves wait for in the status'
+    : 'drain it first'
+  return denied(ErrorCode.INVALID_REQUEST, `broker ${nodeId} holds ${left} replicas: ${advice}`)
 }
 
 /** Lets a removed broker join again. If it may join already, nothing changes, so the request is safe to repeat. */

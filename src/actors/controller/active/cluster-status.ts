@@ -53,6 +53,8 @@ function partitionsStatus (
 ): Pick<Described, 'brokers' | 'partitions' | 'leaderless' | 'underReplicated' | 'reassigning'> {
   const leads = new Map<MemberId, number>()
   const behind = new Map<MemberId, number>()
+  // A broker still holds the replicas that are moving away, and may have their only copy.
+  const leaving = new Map<MemberId, number>()
   const add = (counts: Map<MemberId, number>, member: MemberId): void => {
     counts.set(member, (counts.get(member) ?? 0) + 1)
   }
@@ -63,6 +65,7 @@ function partitionsStatus (
       const leadership = presentLeadership(topic.id, partition, state, leaders)
       if (liveLeader(leadership, state, options.nodeId) === noNode) leaderless++
       else add(leads, leadership!.leader)
+      for (const member of assignment.removing) add(leaving, member)
       const late = targetOf(assignment).filter(member => leadership?.inSync.includes(member) !== true)
       // A broker gets a new member id with each new data folder. Count its lagging replicas under its current id.
       for (const member of late) add(behind, state.memberOf(state.nodeOf(member)!) ?? member)
@@ -74,7 +77,7 @@ function partitionsStatus (
     draining: broker.draining,
     leaving: sessions.isLeaving(broker.nodeId),
     ...isFull(broker.member) && { isFull: true },
-    replicas: state.loadOf(broker.member).replicas,
+    replicas: state.loadOf(broker.member).replicas + (leaving.get(broker.member) ?? 0),
     leaders: leads.get(broker.member) ?? 0,
     behind: behind.get(broker.member) ?? 0,
     silentMs: broker.nodeId === options.nodeId ? 0 : sessions.silentMs(broker.nodeId, now)

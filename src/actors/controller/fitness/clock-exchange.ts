@@ -9,6 +9,8 @@ import type { MetadataState } from '../metadata/state.ts'
 
 /** While a majority agrees with this broker's clock, it asks only with every so many beats. */
 const calmBeats = 5
+/** A starting broker asks again this soon, because a peer drops its response until its own link is open. */
+const retryMs = 20
 
 /** Since feature level 16. `askedAt` is the sender's monotonic time. */
 export interface ClockRequest extends Message {
@@ -53,17 +55,19 @@ export class ClockExchange {
   /** The number of brokers that compared their clocks at the last update. */
   #brokers = -1
   #beats = 0
+  #askedAt = 0
 
   constructor (parts: ClockExchangeParts) {
     this.#parts = parts
   }
 
-  /** Call it whenever the metadata may have changed. */
+  /** Call it after each of the controller's messages. */
   follow (now: number): void {
     const { featureLevel, brokers, topics } = this.#parts.state
     const count = featureLevel < clockLevel ? 0 : brokers.size
     // Just after a start, the level may not be replayed yet. Without topics there is no need to decide.
-    if (count === this.#brokers || count + topics.size === 0) return
+    if (count + topics.size === 0) return
+    if (count === this.#brokers && (now - this.#askedAt < retryMs || this.#parts.clock.isCompared)) return
     this.#brokers = count
     this.#askAll(now)
   }
@@ -85,6 +89,7 @@ export class ClockExchange {
   }
 
   #askAll (now: number): void {
+    this.#askedAt = now
     this.#peers = this.#brokers > 0 ? this.#parts.others() : []
     this.#parts.clock.compareWith(this.#peers)
     for (const member of this.#peers) this.ask(member, now)

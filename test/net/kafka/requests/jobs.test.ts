@@ -97,7 +97,7 @@ t.test('a request beyond the bounds gets an error that names the cause', async t
 
 t.test('a request that finds the queue still being created is known to have had no effect', async t => {
   const { LEADER_NOT_AVAILABLE, REQUEST_TIMED_OUT, NOT_CONTROLLER, INVALID_PARTITIONS } = ErrorCode
-  const outcomes = [REQUEST_TIMED_OUT, NOT_CONTROLLER, INVALID_PARTITIONS]
+  const outcomes = [REQUEST_TIMED_OUT, NOT_CONTROLLER, ErrorCode.INVALID_REPLICATION_FACTOR, INVALID_PARTITIONS]
   const kit = await NetworkKit.open(t, {
     controller: ({ replyTo, correlation }, out) => {
       const results = [{ errorCode: outcomes.shift(), errorMessage: 'why' }]
@@ -105,7 +105,7 @@ t.test('a request that finds the queue still being created is known to have had 
     }
   })
   const client = await kit.connect(t)
-  for (const errorCode of [LEADER_NOT_AVAILABLE, LEADER_NOT_AVAILABLE, INVALID_PARTITIONS]) {
+  for (const errorCode of [LEADER_NOT_AVAILABLE, LEADER_NOT_AVAILABLE, LEADER_NOT_AVAILABLE, INVALID_PARTITIONS]) {
     t.match(await client.call(jobPut, 0, { jobs: [job] }), { errorCode, errorMessage: 'why' })
   }
 })

@@ -94,13 +94,17 @@ export function leaderOf ({ metadata }: RequestContext): ActorId | undefined {
   return leader === metadata.cluster.self ? actor : noActor
 }
 
+/** The controller chooses the number of replicas, so it lacks brokers for them only while some are down or joining. */
+const isTemporary = (errorCode: number): boolean =>
+  errorCode === ErrorCode.NONE || errorCode === ErrorCode.INVALID_REPLICATION_FACTOR || isRetriable(errorCode)
+
 /**
  * Creates the topic. Unless that is refused for good, the client gets LEADER_NOT_AVAILABLE, so that it retries at the
  * new leader. A timeout would tell it that its own request may have taken effect.
  */
 function makeTopic (exchange: Exchange, context: RequestContext): void {
   const response = (errorCode: number, errorMessage: string | null) => ({
-    errorCode: errorCode === ErrorCode.NONE || isRetriable(errorCode) ? ErrorCode.LEADER_NOT_AVAILABLE : errorCode,
+    errorCode: isTemporary(errorCode) ? ErrorCode.LEADER_NOT_AVAILABLE : errorCode,
     errorMessage
   })
   askController(
