@@ -39,11 +39,11 @@ export class ClockFile {
     return this.#exists
   }
 
-  /** Returns undefined for a new data folder. */
-  async read (): Promise<LastRun | undefined> {
+  /** Returns undefined for a new data folder. @param wallMs  what the machine's clock shows */
+  async read (wallMs = Infinity): Promise<LastRun | undefined> {
     const bytes = await readWhole(this.#disk, join(this.#folder, 'clock')).catch(() => undefined)
     this.#exists = bytes !== undefined
-    return (bytes && parse(bytes)) ?? await this.#estimate()
+    return (bytes && parse(bytes)) ?? await this.#estimate(wallMs)
   }
 
   /** Never rejects, because the disk logs its own failures. While a write is in flight, it only waits for that. */
@@ -61,15 +61,18 @@ export class ClockFile {
     this.#isDurable = true
   }
 
-  /** Without a valid file, the times of two files that earlier versions write too say when the last run ended. */
-  async #estimate (): Promise<LastRun | undefined> {
+  /**
+   * Without a valid file, the times of two files that earlier versions write too say when the last run ended. A wrong
+   * clock may have written those, so they can only put the date back.
+   */
+  async #estimate (wallMs: number): Promise<LastRun | undefined> {
     const found = await Promise.all(
       ['disk-probe', 'hard-state'].map(async name =>
         await this.#disk.stat(join(this.#folder, name)).catch(() => undefined)
       )
     )
     const dateMs = Math.max(...found.map(stat => stat?.modifiedMs ?? -Infinity))
-    return dateMs === -Infinity ? undefined : { dateMs, waits: [] }
+    return dateMs === -Infinity ? undefined : { dateMs: Math.min(dateMs, wallMs), waits: [] }
   }
 }
 

@@ -22,7 +22,8 @@ export async function openClockKeeper (init: ReactorInit, ports: ReactorPorts): 
   const { clock: machine, disk, log: { logger } } = ports
   const file = dataDir === 'memory' ? undefined : new ClockFile(disk, dataDir)
   const isClustered = init.raftAddress !== undefined
-  const keeper = new ClockKeeper({ machine, words, deletionWaitMs, isClustered, lastRun: await file?.read() })
+  const lastRun = await file?.read(machine.wallMs())
+  const keeper = new ClockKeeper({ machine, words, deletionWaitMs, isClustered, lastRun })
   const clock = new GuardedClock(machine, words)
   const row = new MetricRow(init.metrics, 1)
   let ticks = 0

@@ -39,6 +39,7 @@ t.test("if the file is missing, cut or damaged, the time of an earlier version's
   await replaceWhole(disk, '/d/meta/hard-state', [new Uint8Array(1)])
   const estimate = { dateMs: 1234, waits: [] }
   t.same(await new ClockFile(disk, '/d').read(), estimate)
+  t.same(await new ClockFile(disk, '/d').read(1000), { ...estimate, dateMs: 1000 }, 'but never lies in the future')
   await new ClockFile(disk, '/d').write(run)
   const bytes = (await readWhole(disk, '/d/meta/clock'))!
   for (const damaged of [bytes.subarray(0, 0), bytes.subarray(0, 20), bytes.with(9, 0)]) {

@@ -134,7 +134,9 @@ export async function checkCopies<Handles> (
     await until(async () => {
       contents = await readContents(clients, holds.handles)
       return Object.entries(holds.contents.groups).every(([name, { state }]) => contents.groups[name]?.state === state)
-    }, 'all groups are listed in their stored states')
+    }, 'all groups are listed in their stored states').catch((error: unknown) => {
+      throw brokers.cluster.withLogs(error)
+    })
     t.strictSame(contents, holds.contents, 'all is as the release saw it')
     await first?.(t, clients)
     check(t, atOnce, clients)

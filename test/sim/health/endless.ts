@@ -33,6 +33,7 @@ const spaceHoldMs = 60_000
 
 export class Endless {
   readonly #core: Set<SimBroker>
+  readonly #farEnds = new Set<number>()
   readonly #victims = new Map<SimBroker, EndlessFault>()
   readonly #cluster: Siege
   readonly #sidelines: readonly Sideline[]
@@ -49,7 +50,13 @@ export class Endless {
   constructor (cluster: Cluster) {
     const { clocks, hasOperators, replacement } = this.#shape = cluster.shape.endless!
     const core = this.#core = new Set(cluster.brokers.slice(0, cluster.shape.founders))
-    const siege = this.#cluster = { ...cluster, core, victims: this.#victims, violate: this.#violate.bind(this) }
+    const siege = this.#cluster = {
+      ...cluster,
+      core,
+      victims: this.#victims,
+      farEnds: this.#farEnds,
+      violate: this.#violate.bind(this)
+    }
     this.#sidelines = [
       clocks && new WrongClocks(siege, clocks),
       hasOperators && new Operators(siege),
@@ -181,6 +188,7 @@ export class Endless {
       return () => {}
     }
     this.#victims.set(victim, fault)
+    if (/-peer$|^flapping-link$|^dead-bulk/.test(fault)) this.#farEnds.add(field.peer)
     this.#struck.push(`${fault} of broker ${victim.number} (peer ${field.peer})`)
     // The invariants know ordinary faults by their notes.
     field.world.note(fault, victim.number, () => 'without end')

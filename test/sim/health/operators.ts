@@ -24,7 +24,8 @@ const subjects: readonly Subject[] = [
 ]
 const workMs = 12_000
 const pauseMs = 400
-const endMsMax = 30_000
+/** A move waits for a broker that is unfit, which it stays for a minute after an earlier fault has passed. */
+const endMsMax = 90_000
 
 export class Operators implements Sideline {
   readonly #siege: Siege
@@ -113,7 +114,7 @@ export class Operators implements Sideline {
     const { topics } = await askCore(this.#siege, this.#caller, metadata, 12, { topics: [{ name: topic }] })
     const group = this.#siege.watch.groupIn(`${topics[0]!.topicId}-${index}`)!
     const voters: readonly number[] = group.newestConfiguration()!.configuration.voters
-    return target.some(id => this.#faulty.includes(id) && !voters.includes(id))
+    return target.some(id => (this.#faulty.includes(id) || this.#siege.farEnds.has(id)) && !voters.includes(id))
   }
 
   async #reassign ({ topic, index }: Subject, replicas: number[] | null): Promise<void> {

@@ -12,6 +12,8 @@ export interface Siege extends Cluster {
   /** The healthy brokers. */
   readonly core: Set<SimBroker>
   readonly victims: ReadonlyMap<SimBroker, EndlessFault>
+  /** The brokers of the core that the cluster may blame instead, because a victim's faulty link ends at them. */
+  readonly farEnds: ReadonlySet<number>
   /** Ends the run, and adds the faults to the message. */
   violate(invariant: string, what: string): void
 }
