@@ -136,7 +136,8 @@ export class Endless {
 
   /** The changes of leader that a group may have once work has resumed. */
   get #changesMax (): number {
-    if (this.#movesReplicas) return Infinity
+    // The brief faults beside wrong clocks may stop any leader, also after the count has begun.
+    if (this.#movesReplicas || (this.#shape.clocks?.faults.length ?? 0) > 0) return Infinity
     // A disk that has had space for a minute is rightly trusted, and may then fill again.
     const mayRelapse = this.#victims.values().some(fault => fault === 'filled-disk')
     return 1 + (mayRelapse ? 2 * Math.floor(this.#shape.watchMs / spaceHoldMs) : 0)
