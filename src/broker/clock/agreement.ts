@@ -3,7 +3,7 @@ import { clockToleranceMs } from '../../base/timing/dates.ts'
 
 export interface PeerClock {
   readonly offsetMs: number
-  /** Whether a majority has agreed with this clock, and it has not jumped since. */
+  /** Whether a majority has agreed with this clock, it has not jumped since, and its deliveries follow it. */
   readonly isConfirmed: boolean
 }
 
@@ -47,7 +47,7 @@ export function agreementOf ({ own, peers, brokers, confirmed, passed, isCorrect
 
   const [earliest, latest] = [all[0]!, all.at(-1)!]
   const known = all.find(clock => confirmed !== undefined && agrees(clock, confirmed)) ??
-    peers.find(({ isConfirmed }) => isConfirmed)?.offsetMs
+    peers.find(({ isConfirmed }) => isConfirmed)?.offsetMs ?? confirmed
   // If no clock is known to be right, each that is not in the past may be. The earliest of those delivers nothing too
   // soon, and a broker whose own clock is right still writes the right timestamps.
   const safe = known ?? all.find(clock => clock >= passed - clockToleranceMs) ?? latest

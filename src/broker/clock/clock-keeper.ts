@@ -109,8 +109,9 @@ export class ClockKeeper implements ComparedClock {
   }
 
   read (): Pick<ClockResponse, 'wallMs' | 'isConfirmed'> {
-    const [wallMs, now] = [this.#machine.wallMs(), this.#machine.monotonicMs()]
-    return { wallMs, isConfirmed: agrees(wallMs - now, this.#confirmed ?? Infinity) }
+    const wallMs = this.#machine.wallMs()
+    const own = wallMs - this.#machine.monotonicMs()
+    return { wallMs, isConfirmed: agrees(own, this.#confirmed ?? Infinity) && agrees(own, this.#due) }
   }
 
   compareWith (peers: readonly MemberId[]): void {
@@ -164,7 +165,11 @@ export class ClockKeeper implements ComparedClock {
     // After a start, a later date usually means that the broker was down, so due messages must not wait.
     const isDowntime = this.#isStarting && 2 * (1 + peers.length) > brokers
     if (isDowntime && (this.#hasMajority || this.#patienceLeft <= 0)) this.#isStarting = false
-    this.#moveDue(agreement?.dispute?.forDeliveries ?? wall, now, isDowntime)
+    // A dispute holds deliveries back without putting their date back, or its end would count as a jump.
+    const target = Math.max(agreement?.dispute?.forDeliveries ?? wall, Math.min(this.#due, wall))
+    // They need not wait for a date that the peers deliver by. A successor would find this broker's due times overdue.
+    const alike = peers.filter(({ offsetMs }) => agrees(offsetMs, target))
+    this.#moveDue(target, now, isDowntime || (alike.length > 0 && alike.every(({ isConfirmed }) => isConfirmed)))
     this.#share(isTrusted, brokers)
   }
 
@@ -180,12 +185,12 @@ export class ClockKeeper implements ComparedClock {
   }
 
   /** Lets the date of deliveries move to `target`, unless a forward jump must wait. */
-  #moveDue (target: number, now: number, isDowntime: boolean): void {
+  #moveDue (target: number, now: number, isCertain: boolean): void {
     const ms = target - this.#due
     if (ms < -clockToleranceMs) this.#beforeBackwardJump = { due: this.#due, at: now }
     const isReturn = now - this.#beforeBackwardJump.at <= returnMsMax &&
       agrees(target, this.#beforeBackwardJump.due)
-    if (ms > clockToleranceMs && !isDowntime && !isReturn && now < this.#jumpEndsAt) {
+    if (ms > clockToleranceMs && !isCertain && !isReturn && now < this.#jumpEndsAt) {
       this.#jumpEndsAt = Math.min(this.#jumpEndsAt, now + deliveryWaitMs)
       return
     }
@@ -200,8 +205,10 @@ export class ClockKeeper implements ComparedClock {
       this.#due - this.#waits.lagMs,
       this.#agreement?.dispute?.forDeletions ?? Infinity
     )
-    words[ClockWord.jumpEndsAt] = this.#jumpEndsAt
-    words[ClockWord.dueOffset] = this.#due
+    const dispute = this.#agreement?.dispute
+    // A dispute can end at any moment, so a new delay must count from the later date.
+    words[ClockWord.jumpEndsAt] = dispute === undefined ? this.#jumpEndsAt : -Infinity
+    words[ClockWord.dueOffset] = Math.min(this.#due, dispute?.forDeliveries ?? Infinity)
     words[ClockWord.wallOffset] = this.#wall
     const mode = this.#isCorrected ? ClockMode.corrected : brokers === 1 ? ClockMode.alone : ClockMode.compared
     words[ClockWord.mode] = isTrusted ? ClockMode.trusted : mode

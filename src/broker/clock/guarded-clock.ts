@@ -76,7 +76,7 @@ export class GuardedClock implements Clock {
     const now = this.#machine.monotonicMs()
     const dateMs = this.#dateOf(ClockWord.dueOffset, ownMs, now)
     if (this.#wallMs(ownMs, now) - dateMs <= clockToleranceMs) return undefined
-    // Without an end, the keeper has not seen the jump yet, or the brokers disagree.
+    // Without an end, the keeper has not seen the jump yet.
     const endsAt = this.#words[ClockWord.jumpEndsAt]!
     return { dateMs, leftMs: endsAt === Infinity ? deliveryWaitMs : Math.max(0, endsAt - now) }
   }

@@ -147,6 +147,7 @@ t.test('the third is down, and after a day one clock goes on from the stop: the 
   b.start()
   all.run(10_000)
   t.same([a.errors[0], a.keeper.isWrong, a.hasAlerted], [0, false, true])
+  t.equal(a.clock.unconfirmedJump()?.leftMs, 0, 'new delays count from its own date')
   c.start()
   all.run(2 * minute)
   t.same([a.errors.slice(0, 2), b.errors.slice(0, 2)], [[0, 0], [0, 0]])
@@ -179,6 +180,26 @@ t.test('a corrected broker becomes the only one, and its clock is then slowly pu
   while ((a.aheadMs -= 10_000) > 0) all.run(1000)
   all.run(1000)
   t.same([a.errors, a.keeper.isWrong], [right, false])
+})
+
+t.test('a broker has believed a clock that is behind: its deliveries follow the others at once', async t => {
+  const all = Machines.started(3)
+  const [, b] = three(all)
+  b.isCut = true
+  b.aheadMs = -month
+  all.run(2 * hour)
+  b.isCut = false
+  all.run(2000)
+  t.same(b.errors.slice(0, 2), [0, 0])
+})
+
+t.test('two of five jump apart, and hear only each other at first', async t => {
+  const all = Machines.started(5)
+  for (const machine of all.list.slice(0, 3)) machine.isCut = true
+  all.list[3]!.aheadMs = -month
+  all.list[4]!.aheadMs = month
+  all.run(3000)
+  for (const { errors } of all.list) t.same(errors.slice(0, 2), [0, 0])
 })
 
 t.test('two of five are wrong alike', async t => {

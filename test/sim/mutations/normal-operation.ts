@@ -17,7 +17,7 @@ import type { Offset } from '../../../src/base/ids.ts'
 import { Log } from '../../../src/log/log.ts'
 import { ReadableLog } from '../../../src/log/readable-log.ts'
 import { LogEntries } from '../../../src/replica/log-entries.ts'
-import { BrokerClock } from '../broker-clock.ts'
+import { beginningMs, BrokerClock } from '../broker-clock.ts'
 import { undoAll } from '../undo.ts'
 import { type Mutation, override, overrideGetter, overrideWithin } from './mutation.ts'
 
@@ -111,7 +111,7 @@ export const normalOperation: readonly Mutation[] = [
       overrideWithin(
         TransactionCoordinator.prototype,
         'led',
-        () => override(BrokerClock.prototype, 'wallMs', () => () => 0)
+        () => override(BrokerClock.prototype, 'monotonicMs', () => () => -2 * beginningMs)
       )
   },
   {

@@ -23,7 +23,7 @@ export interface ClockResponse extends Message {
   readonly kind: 'clock-response'
   readonly askedAt: number
   readonly wallMs: number
-  /** Whether a majority has agreed with the sender's clock, and it has not jumped since. */
+  /** Whether a majority has agreed with the sender's clock, it has not jumped since, and deliveries follow it. */
   readonly isConfirmed: boolean
 }
 
