@@ -36,6 +36,11 @@ const mayImport: Readonly<Record<string, readonly string[]>> = {
   client: ['base', 'domain', 'config', 'record', 'protocol', 'sasl'],
   jobs: ['base', 'domain', 'config', 'client'],
   backup: ['base', 'domain', 'config', 'record', 'protocol', 'disk', 'client', 'security'],
+  // It works on the files of stopped brokers, so it knows the formats of everything that they store.
+  recovery: [
+    ...['base', 'domain', 'config', 'record', 'protocol', 'disk', 'log', 'raft', 'replica', 'pending', 'security'],
+    ...['actors', 'backup', 'discovery']
+  ],
   schemas: ['base', 'config', 'record', 'client'],
   // The page runs in a browser. Of the rest it knows only `pageMayImport`.
   ui: [],
@@ -58,6 +63,9 @@ const remoteOffsets = {
 /** `client.jobs()` is the only place where the client knows the job library. */
 const clientJobs = { path: 'src/client/ringmq.ts', imports: ['src/jobs/client-queue.ts', 'src/jobs/job-queue.ts'] }
 
+/** Recovery opens logs and state machines with the same settings as a running broker. */
+const wiringForRecovery = ['src/broker/partitions/coordinator-shards.ts', 'src/broker/partitions/partition-config.ts']
+
 /** The declarations of the HTTP API. The page imports only their types, and the encoding of names in paths. */
 const pageMayImport = (path: string, isType: boolean): boolean =>
   path === 'src/console/api/schemas/endpoint.ts' ||
@@ -75,19 +83,24 @@ const runtimeForProtocols = [
   'Mailbox'
 ]
 
+const wiring = ['src/broker/', 'src/recovery/']
+/** The partition's files, without the three parts that have folders of their own below. */
+const partitionCore = globSync('src/actors/partition/**/*.ts').map(path => path.replaceAll('\\', '/'))
+  .filter(path => !/^src\/actors\/partition\/(jobs|pending|share)\//.test(path))
+
 /** Rooms of their own: only these places may import their files, messages apart. */
 const visitors: Readonly<Record<string, readonly string[]>> = {
   'src/actors/controller/active/': ['src/actors/controller/controller.ts'],
-  'src/actors/partition/': ['src/broker/'],
-  'src/actors/groups/': ['src/broker/'],
-  'src/actors/shard/': ['src/broker/'],
-  'src/actors/transactions/': ['src/broker/'],
+  // Jobs build on the pending store, which knows nothing of them. The first folder that contains a file counts.
+  'src/actors/partition/jobs/': [...partitionCore, ...wiring],
+  'src/actors/partition/pending/': [...partitionCore, 'src/actors/partition/jobs/', ...wiring],
+  'src/actors/partition/share/': [...partitionCore, ...wiring],
+  'src/actors/partition/': wiring,
+  'src/actors/coordinator/groups/': wiring,
+  'src/actors/coordinator/transactions/': wiring,
+  'src/actors/coordinator/': wiring,
   // What all kinds of partitions that take part in transactions have in common.
-  'src/actors/participants/': ['src/actors/partition/', 'src/actors/groups/'],
-  // Both are parts of the partition's actor. Jobs build on the pending store, which knows nothing of them.
-  'src/actors/jobs/': ['src/actors/partition/', 'src/broker/'],
-  'src/actors/pending/': ['src/actors/partition/', 'src/actors/jobs/', 'src/broker/'],
-  'src/actors/share/': ['src/actors/partition/', 'src/broker/'],
+  'src/actors/common/participants/': [...partitionCore, 'src/actors/coordinator/groups/'],
   // Handlers of requests use what src/net/kafka/request-context.ts offers.
   'src/net/kafka/kafka-server.ts': ['src/broker/'],
   // So the protocols import neither each other nor the peers, and the gateway imports none of them.
@@ -309,6 +322,7 @@ t.test('every import follows the table', async t => {
         (folder === 'net' && (messageFile.test(found) || raftMessageFile.test(found))) ||
         (folder === 'ui' && pageMayImport(found, isType)) ||
         (folder === 'discovery' && messageFile.test(found)) ||
+        (folder === 'recovery' && wiringForRecovery.includes(found)) ||
         (path === clientJobs.path && clientJobs.imports.includes(found)) ||
         (path === remoteOffsets.path && remoteOffsets.imports.includes(found))
       if (!allowed) {

@@ -9,7 +9,7 @@
  */
 import assert from 'node:assert/strict'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { shareLimits } from '../../src/actors/share/limits.ts'
+import { shareLimits } from '../../src/actors/partition/share/limits.ts'
 import { RingMQ, type ShareConsumer } from '../../src/client/index.ts'
 import { groupsTopic } from '../../src/domain/internal-topics.ts'
 import { ClusterClient } from '../../test/cluster/cluster-client.ts'

@@ -36,7 +36,7 @@ const declaredIn = (path: string): Declared[] =>
     meaning: proseOf(comment)
   }))
 
-const jobMessages = 'src/actors/jobs/messages.ts'
+const jobMessages = 'src/actors/partition/jobs/messages.ts'
 const tableEntry = /(?:\/\*\*((?:(?!\*\/)[^])*)\*\/)?\n {2}'([a-z-]+)': (?:request\('([a-z-]+)')?/g
 
 /** The job queue declares its messages as entries of tables, and names each type after its kind. */

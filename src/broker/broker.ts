@@ -429,7 +429,7 @@ async function findPlace (
       features: featureRange
     }
     const membership = directory !== undefined && (config.restoreFrom !== '' || await directory.isRestoring())
-      ? await (await import('./restore/open-restore.ts')).openRestore(
+      ? await (await import('../recovery/restore/open-restore.ts')).openRestore(
         { ...options, directory, lowerSecurity },
         poolSize()
       ).findMembership()

@@ -48,7 +48,7 @@ const numberTags = {
   wasDebounced: 44,
   /** 1 if a tube's rate limit is enforced over a sliding window. */
   isStrict: 33,
-  /** How much of its time to run a reserved job has used; see actors/jobs/queue/inherited-reservations.ts. */
+  /** How much of its time to run a reserved job has used; see partition/jobs/queue/inherited-reservations.ts. */
   usedTtrMs: 39
 } as const
 
@@ -67,11 +67,11 @@ const textTags = {
   /** The trace context of a job's producer. */
   trace: 35,
   debounceId: 36,
-  /** How much of its rate limit a tube has used, see actors/jobs/limits/limiter.ts. */
+  /** How much of its rate limit a tube has used, see partition/jobs/limits/limiter.ts. */
   usage: 37,
-  /** A put's sender, tube and debounce id, kept to detect outdated puts; see actors/jobs/queue/receipts.ts. */
+  /** A put's sender, tube and debounce id, kept to detect outdated puts; see partition/jobs/queue/receipts.ts. */
   mark: 38,
-  /** The client that has set a schedule, see actors/pending/schedules/owners.ts. */
+  /** The client that has set a schedule, see partition/pending/schedules/owners.ts. */
   owner: 45
 } as const
 

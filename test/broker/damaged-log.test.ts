@@ -4,8 +4,8 @@
 import t, { type Test } from 'tap'
 import { type DerivedState, ReplicaState } from '../../src/replica/replica-state.ts'
 import type { ActorId, MemberId, Offset, Term } from '../../src/base/ids.ts'
-import type { GroupEntry } from '../../src/actors/groups/group-entry.ts'
-import { GroupTable } from '../../src/actors/groups/group-table.ts'
+import type { GroupEntry } from '../../src/actors/coordinator/groups/group-entry.ts'
+import { GroupTable } from '../../src/actors/coordinator/groups/group-table.ts'
 import { PartitionState } from '../../src/actors/partition/partition-state.ts'
 import { groupsTopic, internalConfig } from '../../src/domain/internal-topics.ts'
 import { encode } from '../../src/base/encoding/msgpack.ts'
@@ -80,7 +80,7 @@ async function made (
     },
     clock: { monotonicMs: () => 0, wallMs: () => 0 },
     logs,
-    schedules: async () => (await import('../../src/actors/pending/schedules/schedules.ts')).Schedules,
+    schedules: async () => (await import('../../src/actors/partition/pending/schedules/schedules.ts')).Schedules,
     coordinators: async () => await import('../../src/broker/partitions/coordinator-shards.ts'),
     metrics: { add: () => {}, set: () => {} },
     logger: { ...quiet, error: (_fields: unknown, text: string) => told.push(text) },

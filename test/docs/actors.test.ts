@@ -7,7 +7,9 @@ process.chdir(join(import.meta.dirname, '../..'))
 
 /** A message is declared as an interface, or as a key in one of the job queue's tables. */
 function kindsIn (path: string): string[] {
-  const declaration = path === 'src/actors/jobs/messages.ts' ? /^ {2}'([a-z-]+)':/gm : /readonly kind: '([a-z-]+)'/g
+  const declaration = path === 'src/actors/partition/jobs/messages.ts'
+    ? /^ {2}'([a-z-]+)':/gm
+    : /readonly kind: '([a-z-]+)'/g
   return Array.from(readFileSync(path, 'utf8').matchAll(declaration), match => match[1]!)
 }
 
@@ -18,7 +20,7 @@ const documented = new Set(
 )
 
 t.test('every message of an actor has its row', async t => {
-  const files = globSync(['src/actors/*/messages.ts', 'src/replica/*-messages.ts']).sort()
+  const files = globSync(['src/actors/{*,*/*}/messages.ts', 'src/replica/*-messages.ts']).sort()
   t.ok(files.length >= 4)
   for (const file of [...files, 'src/runtime/actor.ts']) {
     const kinds = kindsIn(file)

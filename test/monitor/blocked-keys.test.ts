@@ -1,6 +1,6 @@
 /** When KeyBlocked fires and resolves at its default thresholds, and the lag and rate of a blocked share group. */
 import t from 'tap'
-import type { BlockedKey } from '../../src/actors/share/messages.ts'
+import type { BlockedKey } from '../../src/actors/partition/share/messages.ts'
 import { brokerConfig } from '../../src/config/config.ts'
 import { type KeyReading, KeyWatch } from '../../src/monitor/blocked-keys.ts'
 import { Evaluator } from '../../src/monitor/evaluator.ts'

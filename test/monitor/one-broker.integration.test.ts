@@ -2,7 +2,7 @@
 import { readdir, readFile, truncate, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import t, { type Test } from 'tap'
-import { hangingPace } from '../../src/actors/participants/outcomes.ts'
+import { hangingPace } from '../../src/actors/common/participants/outcomes.ts'
 import { retentionPace } from '../../src/actors/partition/maintenance.ts'
 import { MonitorAdmin } from '../../src/client/admin/monitor-admin.ts'
 import { Cluster } from '../../src/client/cluster/cluster.ts'

@@ -1,6 +1,6 @@
 /** Rows that are jobs: what only they have is there again after a start from the file of rows. */
 import t from 'tap'
-import { ttrMsMax } from '../../src/actors/jobs/messages.ts'
+import { ttrMsMax } from '../../src/actors/partition/jobs/messages.ts'
 import { PendingStatus } from '../../src/domain/pending-status.ts'
 import { Changed, crashesMax, EntryWriter, type JobColumns } from '../../src/pending/entries.ts'
 import { RowState } from '../../src/pending/rows.ts'

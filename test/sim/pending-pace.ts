@@ -1,8 +1,8 @@
 /** How fast partitions with pending messages live: a run lasts a minute, and has a few hundred messages. */
-import { replayLimits } from '../../src/actors/pending/log-replay.ts'
-import { spaceLimits } from '../../src/actors/pending/disk-space.ts'
-import { slackLimits } from '../../src/actors/pending/relocation-plan.ts'
-import { windowLimits } from '../../src/actors/pending/write-window.ts'
+import { replayLimits } from '../../src/actors/partition/pending/log-replay.ts'
+import { spaceLimits } from '../../src/actors/partition/pending/disk-space.ts'
+import { slackLimits } from '../../src/actors/partition/pending/relocation-plan.ts'
+import { windowLimits } from '../../src/actors/partition/pending/write-window.ts'
 import { jobLimits } from '../../src/broker/partitions/partition-factory.ts'
 import { Log } from '../../src/log/log.ts'
 import { SegmentReader } from '../../src/log/reading/segment-reader.ts'

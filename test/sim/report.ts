@@ -136,14 +136,13 @@ export function problemOf ({ seed, shape, outcome, error, tookMs }: SeedResult):
 const replicatedCode = [
   'actors',
   'backup',
-  'broker/restore',
-  'broker/salvage',
   'disk',
   'log',
   'net/peers',
   'pending',
   'raft',
   'record',
+  'recovery',
   'replica',
   'runtime'
 ]

@@ -1,7 +1,7 @@
 /** What transactions come to once in years, or with thousands of producers, happens in a run of a minute. */
 import { filingPace } from '../../src/actors/partition/transactions/aborted-filing.ts'
-import { endingLimits } from '../../src/actors/transactions/endings.ts'
-import { transactionConfigDefaults } from '../../src/actors/transactions/transaction-config.ts'
+import { endingLimits } from '../../src/actors/coordinator/transactions/endings.ts'
+import { transactionConfigDefaults } from '../../src/actors/coordinator/transactions/transaction-config.ts'
 import type { TransactionsShape } from './swarm.ts'
 import { adjust, undoAll } from './undo.ts'
 

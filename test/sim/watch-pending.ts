@@ -3,7 +3,7 @@
  * time of a run.
  */
 import { Partition } from '../../src/actors/partition/partition.ts'
-import { Pending } from '../../src/actors/pending/pending.ts'
+import { Pending } from '../../src/actors/partition/pending/pending.ts'
 import { Log } from '../../src/log/log.ts'
 import type { PendingStore } from '../../src/pending/store.ts'
 import { Replica } from '../../src/replica/replica.ts'

@@ -1,6 +1,6 @@
 /** The invariants of schedules, conditions and flows accept a right history, and name what is wrong with another. */
 import t from 'tap'
-import { StoredOutcome } from '../../src/actors/jobs/job-rows.ts'
+import { StoredOutcome } from '../../src/actors/partition/jobs/job-rows.ts'
 import { ruleOf } from '../../src/base/timing/timing.ts'
 import { Changed, EntryWriter, type JobColumns } from '../../src/pending/entries.ts'
 import { RowState } from '../../src/pending/rows.ts'

@@ -1,7 +1,7 @@
 /** The messages that a controller receives. */
 import type { Message } from '../../base/effect.ts'
-import type { BackupMessage } from '../backup/messages.ts'
-import type { CheckTopics, GroupsHandedOver, NameTopics } from '../groups/messages.ts'
+import type { BackupMessage } from '../common/backup/messages.ts'
+import type { CheckTopics, GroupsHandedOver, NameTopics } from '../coordinator/groups/messages.ts'
 import type {
   LeaderElected,
   LeaderResigned,

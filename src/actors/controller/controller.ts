@@ -54,7 +54,7 @@ import { SelfRegistration } from './self-registration.ts'
 import { PeerList } from './peer-list.ts'
 import { Publisher } from './publisher.ts'
 import { assertFit, assertLevel, isReplaced, memberWith } from './registration.ts'
-import type { ForgetTopic } from '../groups/messages.ts'
+import type { ForgetTopic } from '../coordinator/groups/messages.ts'
 
 export type { ControllerOptions, Placer } from './options.ts'
 

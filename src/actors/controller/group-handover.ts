@@ -18,7 +18,7 @@
 import type { ActorId, MemberId } from '../../base/ids.ts'
 import { groupsTopic, isClosed } from '../../domain/internal-topics.ts'
 import type { Outbox } from '../../runtime/actor.ts'
-import type { HandOverGroups } from '../groups/messages.ts'
+import type { HandOverGroups } from '../coordinator/groups/messages.ts'
 import type { LeadersTable } from './leaders-table.ts'
 import type { LocalReplicas } from './local-replicas.ts'
 import type { MetadataState, TopicState } from './metadata/state.ts'

@@ -3,7 +3,7 @@
  * id.
  */
 import type { Outbox } from '../../runtime/actor.ts'
-import type { CheckTopics, ForgetTopic, NameTopics, TopicsNamed } from '../groups/messages.ts'
+import type { CheckTopics, ForgetTopic, NameTopics, TopicsNamed } from '../coordinator/groups/messages.ts'
 import type { MetadataState } from './metadata/state.ts'
 import { metadataTopicId } from './options.ts'
 

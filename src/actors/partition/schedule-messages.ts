@@ -2,7 +2,7 @@
 import type { Owner } from '../../domain/owner.ts'
 import type { Timing } from '../../base/timing/timing.ts'
 import type { Reply, Request } from '../../runtime/actor.ts'
-import type { FromClient, NewJob } from '../jobs/messages.ts'
+import type { FromClient, NewJob } from './jobs/messages.ts'
 
 /**
  * The message or job that a schedule creates each time it runs. A message has no `tube`, and a job has no `key` or

@@ -1,9 +1,9 @@
 /** Gives the share groups of a thread's partitions their code, memory, files, metrics and log lines. */
 import { Partition } from '../../actors/partition/partition.ts'
 import type { LoadShareGroups } from '../../actors/partition/reading/share-loader.ts'
-import { ShareMemory } from '../../actors/share/memory.ts'
-import type { ShareEvents } from '../../actors/share/ports.ts'
-import type { ShareGroups } from '../../actors/share/share-groups.ts'
+import { ShareMemory } from '../../actors/partition/share/memory.ts'
+import type { ShareEvents } from '../../actors/partition/share/ports.ts'
+import type { ShareGroups } from '../../actors/partition/share/share-groups.ts'
 import type { Clock } from '../../base/clock.ts'
 import type { Logger } from '../../base/logging/logger.ts'
 import { type MetricRow, metrics } from '../../base/metrics/metrics.ts'

@@ -1,6 +1,6 @@
 /** Lets the group coordinators read their thread's copies of the metadata and the ACLs. */
-import type { TopicCatalog } from '../../actors/groups/assigned/topic-index.ts'
-import { groupConfigDefaults } from '../../actors/groups/group-config.ts'
+import type { TopicCatalog } from '../../actors/coordinator/groups/assigned/topic-index.ts'
+import { groupConfigDefaults } from '../../actors/coordinator/groups/group-config.ts'
 import { Operation, ResourceType } from '../../domain/acl.ts'
 import { isInternal } from '../../domain/internal-topics.ts'
 import type { Gateway } from '../../net/gateway/gateway.ts'

@@ -3,9 +3,9 @@
  * logging. The production ports are created here. A simulator passes its own and runs the same code on them.
  */
 import { performance } from 'node:perf_hooks'
-import type { PendingJobs } from '../../actors/jobs/pending-jobs.ts'
-import type { ShareGroups } from '../../actors/share/share-groups.ts'
-import type { Schedules } from '../../actors/pending/schedules/schedules.ts'
+import type { PendingJobs } from '../../actors/partition/jobs/pending-jobs.ts'
+import type { ShareGroups } from '../../actors/partition/share/share-groups.ts'
+import type { Schedules } from '../../actors/partition/pending/schedules/schedules.ts'
 import { type Clock, systemClock } from '../../base/clock.ts'
 import { openLog, type LogOutput } from '../../base/logging/logger.ts'
 import { MetricRow } from '../../base/metrics/metrics.ts'
@@ -169,9 +169,9 @@ export function nodePorts (
     openPeers: async () => (await import('./open-peers.ts')).openPeers,
     controlActors: async () => await import('./control-actors.ts'),
     coordinators: loadLate(async () => await import('../partitions/coordinator-shards.ts')),
-    pendingJobs: loadLate(async () => (await import('../../actors/jobs/pending-jobs.ts')).PendingJobs),
-    shareGroups: loadLate(async () => (await import('../../actors/share/share-groups.ts')).ShareGroups),
-    schedules: loadLate(async () => (await import('../../actors/pending/schedules/schedules.ts')).Schedules),
+    pendingJobs: loadLate(async () => (await import('../../actors/partition/jobs/pending-jobs.ts')).PendingJobs),
+    shareGroups: loadLate(async () => (await import('../../actors/partition/share/share-groups.ts')).ShareGroups),
+    schedules: loadLate(async () => (await import('../../actors/partition/pending/schedules/schedules.ts')).Schedules),
     every: (periodMs, callback) => {
       const timer = realTimers.setInterval(callback, periodMs).unref()
       return () => realTimers.clearInterval(timer)

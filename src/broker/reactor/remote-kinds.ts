@@ -1,9 +1,9 @@
 /** All kinds of messages that a broker may send to the partitions of another broker. */
-import { remoteGroupKinds } from '../../actors/groups/share/remote-kinds.ts'
-import { remoteJobKinds } from '../../actors/jobs/remote-kinds.ts'
+import { remoteGroupKinds } from '../../actors/coordinator/groups/share/remote-kinds.ts'
+import { remoteJobKinds } from '../../actors/partition/jobs/remote-kinds.ts'
 import { remotePartitionKinds } from '../../actors/partition/remote-kinds.ts'
-import { remoteShareKinds } from '../../actors/share/remote-kinds.ts'
-import { remoteTransactionKinds } from '../../actors/transactions/remote-kinds.ts'
+import { remoteShareKinds } from '../../actors/partition/share/remote-kinds.ts'
+import { remoteTransactionKinds } from '../../actors/coordinator/transactions/remote-kinds.ts'
 import type { RemoteKinds } from '../../replica/link-messages.ts'
 
 export const remoteKinds: RemoteKinds = new Map([

@@ -1,7 +1,7 @@
 /** Takes the samples for history and alerts on thread 0, from the shared counters, the metadata and the actors. */
 import { unfitCauses } from '../../domain/unfitness.ts'
 import { noNode, type TopicImage } from '../../actors/controller/messages.ts'
-import type { TubeCounts } from '../../actors/jobs/messages.ts'
+import type { TubeCounts } from '../../actors/partition/jobs/messages.ts'
 import type { Clock } from '../../base/clock.ts'
 import type { TopicId } from '../../base/ids.ts'
 import { suspendsExpiry } from '../../config/suspended-expiry.ts'

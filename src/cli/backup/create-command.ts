@@ -148,7 +148,7 @@ async function kafkaOrigin ({ cluster, given }: Session, signal: AbortSignal, se
   const [{ KafkaPort }, { Leaders }, { KafkaSource }] = await Promise.all([
     import('../../backup/kafka/kafka-port.ts'),
     import('../../backup/kafka/leaders.ts'),
-    import('../../broker/import/kafka-source.ts')
+    import('../../recovery/import/kafka-source.ts')
   ])
   const waitMs = given.has('timeoutMs') ? cluster.timeoutMs : undefined
   const leaders = new Leaders(new KafkaPort(cluster, { signal, waitMs, onWait: warn }))

@@ -52,12 +52,12 @@ async function replayInto (
   if ((await cluster.existingTopics([target])).length > 0) {
     throw new BackupError('rejected', `topic ${target} exists already; choose another name with --as`)
   }
-  const { backupOfPredecessor, newestBackupWith, storedTopic } = await import('../../broker/salvage/stored-topic.ts')
+  const { backupOfPredecessor, newestBackupWith, storedTopic } = await import('../../recovery/salvage/stored-topic.ts')
   const { clusterId } = await (await cluster.any()).request(metadata, 12, { topics: [], allowAutoTopicCreation: false })
   const stored = id === undefined
     ? await newestBackupWith(store, name, clusterId ?? '')
     : await readManifest(store, id)
-  const { withOutcomes } = await import('../../broker/doubt/decide-outcomes.ts')
+  const { withOutcomes } = await import('../../recovery/outcomes/decide-outcomes.ts')
   const manifest = await withOutcomes(store, stored)
   const topic = await storedTopic(store, manifest, name)
   if (manifest.clusterId !== clusterId) printNote(`note: the backup is of another cluster, ${manifest.clusterId}`)

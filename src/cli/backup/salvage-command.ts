@@ -4,9 +4,9 @@ import { asRanges, describeLosses } from '../../backup/losses.ts'
 import { bytesOf } from '../../backup/objects.ts'
 import { openStore } from '../../backup/stores/open-store.ts'
 import { formatBytes } from '../../base/text/units.ts'
-import type { Choice, Finished } from '../../broker/salvage/finish.ts'
-import { damageOf } from '../../broker/salvage/inventory.ts'
-import type { Survivor } from '../../broker/salvage/survivor.ts'
+import type { Choice, Finished } from '../../recovery/salvage/finish.ts'
+import { damageOf } from '../../recovery/salvage/inventory.ts'
+import type { Survivor } from '../../recovery/salvage/survivor.ts'
 import { expandHome } from '../../config/home-path.ts'
 import { commandLine, shellWord } from '../command-line.ts'
 import { CliError, exitCode } from '../failure.ts'
@@ -27,7 +27,7 @@ const warn = (text: string): void => printNote(`warning: ${text}`)
 export async function salvage (flags: SalvageFlags): Promise<void> {
   if (flags.finish === true && flags.dataDir === undefined) return await finish(flags)
   if (flags.dataDir !== undefined && flags.finish !== true) {
-    const { Survivor } = await import('../../broker/salvage/survivor.ts')
+    const { Survivor } = await import('../../recovery/salvage/survivor.ts')
     const survivor = await Survivor.open(expandHome(flags.dataDir))
     return await upload(survivor, flags).finally(() => survivor.close())
   }
@@ -38,7 +38,7 @@ export async function salvage (flags: SalvageFlags): Promise<void> {
 }
 
 async function upload (survivor: Survivor, flags: SalvageFlags): Promise<void> {
-  const { uploadSurvivor } = await import('../../broker/salvage/upload.ts')
+  const { uploadSurvivor } = await import('../../recovery/salvage/upload.ts')
   survivor.clusterId ??= flags.cluster
   if (flags.cluster !== undefined && (flags.cluster !== survivor.clusterId || !/^[0-9a-f]{32}$/.test(flags.cluster))) {
     throw new CliError(`${flags.cluster} is not the id of this folder's cluster`, exitCode.usage)
@@ -71,7 +71,7 @@ async function upload (survivor: Survivor, flags: SalvageFlags): Promise<void> {
 }
 
 async function finish (flags: SalvageFlags): Promise<void> {
-  const { finishSalvage } = await import('../../broker/salvage/finish.ts')
+  const { finishSalvage } = await import('../../recovery/salvage/finish.ts')
   const store = await openStore(flags.store)
   const finished = await finishSalvage(store, flags.cluster, warn, undefined, flags.skipInterrupted)
     .finally(() => store.close())

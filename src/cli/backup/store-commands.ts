@@ -9,7 +9,7 @@ import { openStore } from '../../backup/stores/open-store.ts'
 import type { Store } from '../../backup/stores/store.ts'
 import { countDamaged, listSizes, verifyBackup } from '../../backup/verify.ts'
 import { formatBytes } from '../../base/text/units.ts'
-import { readInventories } from '../../broker/salvage/inventory.ts'
+import { readInventories } from '../../recovery/salvage/inventory.ts'
 import { internalTopic } from '../../domain/internal-topics.ts'
 import { CliError, exitCode } from '../failure.ts'
 import { printJson, printLine, printNote } from '../terminal/output.ts'
@@ -144,14 +144,14 @@ export async function verify (wanted: string | undefined, flags: StoreFlags): Pr
 
 /** Loads the metadata as a restore does, because an altered snapshot can have the right checksum. */
 async function metadataProblems (store: Store, { metadata }: Manifest): Promise<string[]> {
-  const { metadataEntries } = await import('../../broker/salvage/stored-states.ts')
+  const { metadataEntries } = await import('../../recovery/salvage/stored-states.ts')
   return await getObject(store, metadata).then(metadataEntries).then(() => [], ifDamaged(({ message }) => [message]))
 }
 
 export async function repair (wanted: string | undefined, flags: StoreFlags): Promise<void> {
   const store = await openStore(flags.store)
   try {
-    const { repairBackup } = await import('../../broker/salvage/repair.ts')
+    const { repairBackup } = await import('../../recovery/salvage/repair.ts')
     const backup = await findRecoverable(store, wanted)
     if (wanted === undefined) await noteOtherClusters(store, backup.clusterId, 'repairing')
     const bytes = await readManifest(store, backup).then(bytesOf, ifDamaged(() => 0))

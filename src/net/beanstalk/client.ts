@@ -6,7 +6,7 @@
  * difference: puts, deletes of jobs that the client has reserved, and a reserve that follows such deletes. Any other
  * command waits for the responses to the commands before it.
  */
-import type { ClaimedJob, JobDone, JobsClaimed, RetryToken } from '../../actors/jobs/messages.ts'
+import type { ClaimedJob, JobDone, JobsClaimed, RetryToken } from '../../actors/partition/jobs/messages.ts'
 import { ErrorCode } from '../../domain/error-code.ts'
 import { metrics } from '../../base/metrics/metrics.ts'
 import type { Reply } from '../../runtime/actor.ts'

@@ -5,7 +5,7 @@
 import { clusterResource, Operation, resourceText, ResourceType, tubeResource } from '../../domain/acl.ts'
 import { ErrorCode, errorName } from '../../domain/error-code.ts'
 import type { Reply } from '../../runtime/actor.ts'
-import { type JobDone, jobRequests } from '../../actors/jobs/messages.ts'
+import { type JobDone, jobRequests } from '../../actors/partition/jobs/messages.ts'
 import type { Audit } from '../../security/audit.ts'
 import type { Caller } from '../../security/caller.ts'
 import type { Rights } from '../gateway/rights.ts'

@@ -1,5 +1,5 @@
 /** Declares each beanstalkd command: its text, its arguments, its request to the leader and its response. */
-import type * as Leader from '../../actors/jobs/messages.ts'
+import type * as Leader from '../../actors/partition/jobs/messages.ts'
 import { assert } from '../../base/assert.ts'
 import { metrics } from '../../base/metrics/metrics.ts'
 import { Operation } from '../../domain/acl.ts'

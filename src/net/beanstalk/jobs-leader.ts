@@ -9,7 +9,7 @@
  *
  * A leader that loses power cannot reject requests, so those sent to it count as undelivered soon after a failover.
  */
-import { isRepeatable, type JobDone, type UseTubes } from '../../actors/jobs/messages.ts'
+import { isRepeatable, type JobDone, type UseTubes } from '../../actors/partition/jobs/messages.ts'
 import type { TopicsCreated } from '../../actors/controller/messages.ts'
 import { ErrorCode } from '../../domain/error-code.ts'
 import type { ActorId } from '../../base/ids.ts'

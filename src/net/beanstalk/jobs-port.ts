@@ -1,6 +1,6 @@
 /** The interface through which beanstalkd sessions use the rest of the broker. */
 import type { ActorId } from '../../base/ids.ts'
-import type { JobMessage, JobRequest } from '../../actors/jobs/messages.ts'
+import type { JobMessage, JobRequest } from '../../actors/partition/jobs/messages.ts'
 import type { RequestBody, Reply } from '../../runtime/actor.ts'
 import type { Flushable } from '../gateway/gateway.ts'
 

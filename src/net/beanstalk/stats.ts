@@ -1,5 +1,5 @@
 /** The YAML texts of beanstalkd's statistics. The keys and their order are part of the protocol. */
-import { earlierState, type SeenJob, type TubeCounts } from '../../actors/jobs/messages.ts'
+import { earlierState, type SeenJob, type TubeCounts } from '../../actors/partition/jobs/messages.ts'
 
 const seconds = (ms: number): number => Math.floor(ms / 1000)
 

@@ -2,7 +2,7 @@
  * Before a partition takes part in a transaction, it registers with the transaction's coordinator. One produce request
  * can make many partitions do so at once. Merging their requests saves the coordinator a log write per partition.
  */
-import type { JoinTransaction } from '../../actors/transactions/messages.ts'
+import type { JoinTransaction } from '../../actors/coordinator/transactions/messages.ts'
 import type { TopicId } from '../../base/ids.ts'
 import type { AskLeader } from '../../replica/link-messages.ts'
 import { forward, type Router } from './leader-requests.ts'

@@ -1,6 +1,6 @@
 /** Corrects a share group's progress where the log start has passed it, as happens while the group is stopped. */
 import { noActor, type PartitionImage, type TopicImage } from '../../actors/controller/messages.ts'
-import type { ShareFinishedCounted } from '../../actors/groups/share/messages.ts'
+import type { ShareFinishedCounted } from '../../actors/coordinator/groups/share/messages.ts'
 import type { Gateway } from './gateway.ts'
 import type { PartitionRange } from './partition-ranges.ts'
 

@@ -7,7 +7,7 @@
  */
 import { nextTurn } from '../../base/host/real-timers.ts'
 import type { PartitionImage, TopicImage } from '../../actors/controller/messages.ts'
-import type { CommittedGroup, CommittedListed } from '../../actors/groups/messages.ts'
+import type { CommittedGroup, CommittedListed } from '../../actors/coordinator/groups/messages.ts'
 import { isInternal } from '../../domain/internal-topics.ts'
 import type { GroupLag, GroupLags, TopicLag } from './group-lines.ts'
 import type { Gateway } from '../gateway/gateway.ts'

@@ -1,5 +1,5 @@
 /** Reads the tube counts for the metrics page, on the broker that leads the job queue. */
-import type { TubesListed } from '../../actors/jobs/messages.ts'
+import type { TubesListed } from '../../actors/partition/jobs/messages.ts'
 import { jobsTopic } from '../../domain/internal-topics.ts'
 import type { ShownTubes } from './tube-lines.ts'
 import type { Gateway } from '../gateway/gateway.ts'

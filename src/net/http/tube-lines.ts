@@ -1,5 +1,5 @@
 /** The lines of the job queue's tubes on the metrics page. */
-import type { TubeCounts } from '../../actors/jobs/messages.ts'
+import type { TubeCounts } from '../../actors/partition/jobs/messages.ts'
 import { escapedLabel, metricHead } from './metric-text.ts'
 
 export interface TubeMetric {

@@ -3,7 +3,7 @@
  * connection after 30 idle seconds, even if a response waits in its buffer, and continues the session on a new one. If
  * the session were gone, it would drop the acknowledgements of those records.
  */
-import { lockDurationsMax } from '../../actors/share/messages.ts'
+import { lockDurationsMax } from '../../actors/partition/share/messages.ts'
 import type { Message } from '../../base/effect.ts'
 import { openShareSession, type SessionPartition, type ShareSession } from './share-session.ts'
 

@@ -10,7 +10,7 @@ import { ReplicasNotice } from '../../../src/actors/controller/replicas-notice.t
 import type { Manifest } from '../../../src/backup/manifest.ts'
 import { decode, encode } from '../../../src/base/encoding/msgpack.ts'
 import { rebalanceLevel, twoBrokersLevel } from '../../../src/base/versions.ts'
-import { restoredMetadata } from '../../../src/broker/restore/restored-metadata.ts'
+import { restoredMetadata } from '../../../src/recovery/restore/restored-metadata.ts'
 import { ErrorCode } from '../../../src/domain/error-code.ts'
 import { type AnyMessage, Cluster } from './cluster-kit.ts'
 import { created, founders, member, node, registered } from './records.ts'

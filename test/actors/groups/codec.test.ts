@@ -1,7 +1,12 @@
 /** Commits of offsets and heartbeats come out of a ring, which is shared memory, as they went in. */
 import t from 'tap'
-import { groupCodecs } from '../../../src/actors/groups/codec.ts'
-import type { Heartbeat, HeartbeatTaken, OffsetCommit, OffsetsCommitted } from '../../../src/actors/groups/messages.ts'
+import { groupCodecs } from '../../../src/actors/coordinator/groups/codec.ts'
+import type {
+  Heartbeat,
+  HeartbeatTaken,
+  OffsetCommit,
+  OffsetsCommitted
+} from '../../../src/actors/coordinator/groups/messages.ts'
 import type { ActorId, TopicId } from '../../../src/base/ids.ts'
 import { memoryOf } from '../../../src/runtime/rings/ring.ts'
 

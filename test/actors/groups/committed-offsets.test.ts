@@ -1,7 +1,7 @@
 import t from 'tap'
 import { ErrorCode } from '../../../src/domain/error-code.ts'
 import type { TopicId } from '../../../src/base/ids.ts'
-import { objectBytes } from '../../../src/actors/groups/member.ts'
+import { objectBytes } from '../../../src/actors/coordinator/groups/member.ts'
 import { encode } from '../../../src/base/encoding/msgpack.ts'
 import { GroupKit } from './group-kit.ts'
 import { LogKit } from './log-kit.ts'

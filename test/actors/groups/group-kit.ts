@@ -2,9 +2,9 @@
 import type { ActorId, PartitionIndex, TopicId } from '../../../src/base/ids.ts'
 import { decode, encode } from '../../../src/base/encoding/msgpack.ts'
 import { seededRandom } from '../../../src/base/prng.ts'
-import type { GroupConfig } from '../../../src/actors/groups/group-config.ts'
-import type { GroupCoordinator } from '../../../src/actors/groups/group-coordinator.ts'
-import { groupsInMemory } from '../../../src/actors/groups/groups-in-memory.ts'
+import type { GroupConfig } from '../../../src/actors/coordinator/groups/group-config.ts'
+import type { GroupCoordinator } from '../../../src/actors/coordinator/groups/group-coordinator.ts'
+import { groupsInMemory } from '../../../src/actors/coordinator/groups/groups-in-memory.ts'
 import type {
   CheckTopics,
   GroupMessage,
@@ -13,9 +13,9 @@ import type {
   Joined,
   JoinGroup,
   NameTopics
-} from '../../../src/actors/groups/messages.ts'
+} from '../../../src/actors/coordinator/groups/messages.ts'
 import type { AskLeader } from '../../../src/replica/link-messages.ts'
-import type { JoinTransaction, TransactionJoined } from '../../../src/actors/transactions/messages.ts'
+import type { JoinTransaction, TransactionJoined } from '../../../src/actors/coordinator/transactions/messages.ts'
 import type { Message, Outbox, RequestBody, Reply } from '../../../src/runtime/actor.ts'
 
 const requester = 7 as ActorId

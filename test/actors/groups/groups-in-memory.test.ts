@@ -1,7 +1,7 @@
 /** The migration of in-memory groups into the partitions of `__consumer_offsets`. */
 import t from 'tap'
-import { GroupsInMemory, groupsInMemory } from '../../../src/actors/groups/groups-in-memory.ts'
-import type { Joined, OffsetCommit, OffsetsFetched } from '../../../src/actors/groups/messages.ts'
+import { GroupsInMemory, groupsInMemory } from '../../../src/actors/coordinator/groups/groups-in-memory.ts'
+import type { Joined, OffsetCommit, OffsetsFetched } from '../../../src/actors/coordinator/groups/messages.ts'
 import { groupPartition } from '../../../src/domain/group-partition.ts'
 import type { ActorId, TopicId } from '../../../src/base/ids.ts'
 import { seededRandom } from '../../../src/base/prng.ts'

@@ -4,7 +4,7 @@
  */
 import t from 'tap'
 import fc from '../../properties.ts'
-import type { GroupReply, Joined, Synced } from '../../../src/actors/groups/messages.ts'
+import type { GroupReply, Joined, Synced } from '../../../src/actors/coordinator/groups/messages.ts'
 import type { TopicId } from '../../../src/base/ids.ts'
 import { bytes, GroupKit, text } from './group-kit.ts'
 import { LogKit } from './log-kit.ts'

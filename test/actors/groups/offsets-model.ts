@@ -1,5 +1,5 @@
 /** A simple model of committed offsets, which keeps the whole history of each partition in log order. */
-import type { GroupEntry, SavedOffset } from '../../../src/actors/groups/group-entry.ts'
+import type { GroupEntry, SavedOffset } from '../../../src/actors/coordinator/groups/group-entry.ts'
 
 interface Said {
   /** Group, topic and partition. */

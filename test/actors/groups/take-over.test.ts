@@ -2,8 +2,8 @@
 import t from 'tap'
 import { ErrorCode } from '../../../src/domain/error-code.ts'
 import type { TopicId } from '../../../src/base/ids.ts'
-import { noCatalog } from '../../../src/actors/groups/assigned/topic-index.ts'
-import type { Joined } from '../../../src/actors/groups/messages.ts'
+import { noCatalog } from '../../../src/actors/coordinator/groups/assigned/topic-index.ts'
+import type { Joined } from '../../../src/actors/coordinator/groups/messages.ts'
 import { joinFields, text } from './group-kit.ts'
 import { LogKit } from './log-kit.ts'
 

@@ -5,7 +5,7 @@
  */
 import t from 'tap'
 import fc from '../../properties.ts'
-import type { GroupReply } from '../../../src/actors/groups/messages.ts'
+import type { GroupReply } from '../../../src/actors/coordinator/groups/messages.ts'
 import { ErrorCode } from '../../../src/domain/error-code.ts'
 import type { TopicId } from '../../../src/base/ids.ts'
 import { LogKit } from './log-kit.ts'

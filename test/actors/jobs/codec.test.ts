@@ -1,6 +1,6 @@
 /** Hot messages about jobs come out of a ring, which is shared memory, as they went in. */
 import t from 'tap'
-import { jobCodecs } from '../../../src/actors/jobs/codec.ts'
+import { jobCodecs } from '../../../src/actors/partition/jobs/codec.ts'
 import type {
   ChildrenListed,
   JobStatuses,
@@ -10,7 +10,7 @@ import type {
   JobsClaimed,
   JobsPut,
   PutJobs
-} from '../../../src/actors/jobs/messages.ts'
+} from '../../../src/actors/partition/jobs/messages.ts'
 import type { ActorId } from '../../../src/base/ids.ts'
 import { memoryOf } from '../../../src/runtime/rings/ring.ts'
 

@@ -1,8 +1,8 @@
 /** The sequences of events in docs/internals/job-control.md, and the other means of controlling jobs. */
 import t, { type Test } from 'tap'
-import { type JobLimits, jobLimitsOf } from '../../../src/actors/jobs/job-limits.ts'
-import type { JobSettings } from '../../../src/actors/jobs/job-queue.ts'
-import type { NewJob, RetryToken } from '../../../src/actors/jobs/messages.ts'
+import { type JobLimits, jobLimitsOf } from '../../../src/actors/partition/jobs/job-limits.ts'
+import type { JobSettings } from '../../../src/actors/partition/jobs/job-queue.ts'
+import type { NewJob, RetryToken } from '../../../src/actors/partition/jobs/messages.ts'
 import { Operation } from '../../../src/domain/acl.ts'
 import { ErrorCode } from '../../../src/domain/error-code.ts'
 import { endlessPauseMs } from '../../../src/domain/job-bounds.ts'

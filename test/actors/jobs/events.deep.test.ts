@@ -1,10 +1,10 @@
 /** Sequences of events that jobs must survive: leader changes, entries in flight, and disk failures. */
 import t from 'tap'
 import { ErrorCode } from '../../../src/domain/error-code.ts'
-import { spaceLimits } from '../../../src/actors/pending/disk-space.ts'
+import { spaceLimits } from '../../../src/actors/partition/pending/disk-space.ts'
 import { Changed, EntryCursor, EntryWriter } from '../../../src/pending/entries.ts'
 import { Rows, RowState } from '../../../src/pending/rows.ts'
-import { Tubes } from '../../../src/actors/jobs/queue/tubes.ts'
+import { Tubes } from '../../../src/actors/partition/jobs/queue/tubes.ts'
 import { ControlType } from '../../../src/record/control-types.ts'
 import { hiddenValueAt } from '../../../src/record/hidden-batch.ts'
 import { segmentPath } from '../../../src/log/segments/segment.ts'

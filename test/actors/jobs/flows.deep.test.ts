@@ -3,8 +3,8 @@
  * that make the leader relocate and renumber the rows of flows.
  */
 import t from 'tap'
-import { Flows } from '../../../src/actors/jobs/flows/flows.ts'
-import { replayLimits } from '../../../src/actors/pending/log-replay.ts'
+import { Flows } from '../../../src/actors/partition/jobs/flows/flows.ts'
+import { replayLimits } from '../../../src/actors/partition/pending/log-replay.ts'
 import { type RandomSource, seededRandom } from '../../../src/base/prng.ts'
 import { EntryWriter } from '../../../src/pending/entries.ts'
 import { Rows, shrinkLimits } from '../../../src/pending/rows.ts'

@@ -1,7 +1,7 @@
 /** The leader treats the jobs of a tube as absent for a client that lacks the right. */
 import t, { type Test } from 'tap'
-import type { TubeRights } from '../../../src/actors/jobs/job-access.ts'
-import type { JobCaller } from '../../../src/actors/jobs/messages.ts'
+import type { TubeRights } from '../../../src/actors/partition/jobs/job-access.ts'
+import type { JobCaller } from '../../../src/actors/partition/jobs/messages.ts'
 import { nameIn, Operation } from '../../../src/domain/acl.ts'
 import { ErrorCode } from '../../../src/domain/error-code.ts'
 import { setUp, textsOf } from './kit.ts'

@@ -1,7 +1,7 @@
 /** The order in which a tube hands out jobs with keys, against a model that searches all jobs. */
 import t from 'tap'
-import { Limiter } from '../../../src/actors/jobs/limits/limiter.ts'
-import { Tubes } from '../../../src/actors/jobs/queue/tubes.ts'
+import { Limiter } from '../../../src/actors/partition/jobs/limits/limiter.ts'
+import { Tubes } from '../../../src/actors/partition/jobs/queue/tubes.ts'
 import { Rows, RowState, shrinkLimits } from '../../../src/pending/rows.ts'
 import fc from '../../properties.ts'
 

@@ -1,8 +1,8 @@
 /** The leader's state besides the jobs is bounded, and shrinks when jobs end. */
 import t from 'tap'
-import { JobHistories } from '../../../src/actors/jobs/queue/job-histories.ts'
-import { type JobLimits, jobLimitsOf } from '../../../src/actors/jobs/job-limits.ts'
-import type { TubeCounts } from '../../../src/actors/jobs/messages.ts'
+import { JobHistories } from '../../../src/actors/partition/jobs/queue/job-histories.ts'
+import { type JobLimits, jobLimitsOf } from '../../../src/actors/partition/jobs/job-limits.ts'
+import type { TubeCounts } from '../../../src/actors/partition/jobs/messages.ts'
 import { ErrorCode } from '../../../src/domain/error-code.ts'
 import { type Jobs, setUp } from './kit.ts'
 

@@ -1,5 +1,5 @@
 import t from 'tap'
-import { NewestBodies } from '../../../src/actors/jobs/queue/newest-bodies.ts'
+import { NewestBodies } from '../../../src/actors/partition/jobs/queue/newest-bodies.ts'
 
 const bodyOf = (id: number, bytes = 10): Uint8Array => new Uint8Array(bytes).fill(id)
 

@@ -1,5 +1,5 @@
 /** Results, waits and flows on top of the jobs' kit. */
-import type { JobStatus } from '../../../src/actors/jobs/messages.ts'
+import type { JobStatus } from '../../../src/actors/partition/jobs/messages.ts'
 import type { Jobs } from './kit.ts'
 
 export interface Tree {

@@ -1,8 +1,8 @@
 /** The limits of a tube: concurrency, rates and attempts, also under a new leader. */
 import t from 'tap'
-import { jobLimitsOf } from '../../../src/actors/jobs/job-limits.ts'
-import type { TubeLimits } from '../../../src/actors/jobs/messages.ts'
-import { Tubes } from '../../../src/actors/jobs/queue/tubes.ts'
+import { jobLimitsOf } from '../../../src/actors/partition/jobs/job-limits.ts'
+import type { TubeLimits } from '../../../src/actors/partition/jobs/messages.ts'
+import { Tubes } from '../../../src/actors/partition/jobs/queue/tubes.ts'
 import { ErrorCode } from '../../../src/domain/error-code.ts'
 import { schedulesLevel } from '../../../src/base/versions.ts'
 import { shrinkLimits } from '../../../src/pending/rows.ts'

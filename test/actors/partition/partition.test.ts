@@ -1,7 +1,7 @@
 /** A partition on its own: what comes before it leads, and what a disk that fails leaves of it. */
 import t, { type Test } from 'tap'
 import { partitionCodecs } from '../../../src/actors/partition/codec.ts'
-import { TurnShare } from '../../../src/actors/pending/turn-share.ts'
+import { TurnShare } from '../../../src/actors/partition/pending/turn-share.ts'
 import { JoinCapacity } from '../../../src/actors/partition/transactions/join-capacity.ts'
 import { Partition } from '../../../src/actors/partition/partition.ts'
 import { ReplicaState } from '../../../src/replica/replica-state.ts'

@@ -1,5 +1,9 @@
 /** A partition's leader with transactions: their producers, coordinators and markers are what a test says. */
-import type { MarkersWritten, OutcomeKnown, TransactionJoined } from '../../../src/actors/transactions/messages.ts'
+import type {
+  MarkersWritten,
+  OutcomeKnown,
+  TransactionJoined
+} from '../../../src/actors/coordinator/transactions/messages.ts'
 import { ErrorCode } from '../../../src/domain/error-code.ts'
 import { transactionsTopic } from '../../../src/domain/internal-topics.ts'
 import type { AskLeader } from '../../../src/replica/link-messages.ts'

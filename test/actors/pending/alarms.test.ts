@@ -1,6 +1,6 @@
 /** Registering rows with the timing wheel: each row fires once it is due, whatever happens to rows and the clock. */
 import t from 'tap'
-import { Alarms } from '../../../src/actors/pending/alarms.ts'
+import { Alarms } from '../../../src/actors/partition/pending/alarms.ts'
 import { TimingWheelActor } from '../../../src/actors/timing-wheel/timing-wheel.ts'
 import type { ActorId } from '../../../src/base/ids.ts'
 import { Rows, RowState } from '../../../src/pending/rows.ts'

@@ -1,9 +1,9 @@
 /** Many messages are due at once: they fill neither the disk nor memory, and memory returns afterwards. */
 import t from 'tap'
-import { deliveryLimits } from '../../../src/actors/pending/deliveries.ts'
-import { Pending } from '../../../src/actors/pending/pending.ts'
-import { spaceLimits } from '../../../src/actors/pending/disk-space.ts'
-import { windowLimits } from '../../../src/actors/pending/write-window.ts'
+import { deliveryLimits } from '../../../src/actors/partition/pending/deliveries.ts'
+import { Pending } from '../../../src/actors/partition/pending/pending.ts'
+import { spaceLimits } from '../../../src/actors/partition/pending/disk-space.ts'
+import { windowLimits } from '../../../src/actors/partition/pending/write-window.ts'
 import { ErrorCode } from '../../../src/domain/error-code.ts'
 import { PendingStatus } from '../../../src/domain/pending-status.ts'
 import { SegmentReader } from '../../../src/log/reading/segment-reader.ts'

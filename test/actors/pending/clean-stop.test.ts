@@ -1,8 +1,8 @@
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import t from 'tap'
-import { replayLimits } from '../../../src/actors/pending/log-replay.ts'
-import { PendingMessages } from '../../../src/actors/pending/pending-messages.ts'
-import { TurnShare } from '../../../src/actors/pending/turn-share.ts'
+import { replayLimits } from '../../../src/actors/partition/pending/log-replay.ts'
+import { PendingMessages } from '../../../src/actors/partition/pending/pending-messages.ts'
+import { TurnShare } from '../../../src/actors/partition/pending/turn-share.ts'
 import type { Term } from '../../../src/base/ids.ts'
 import { Site } from './model/site.ts'
 

@@ -1,6 +1,6 @@
 /** The memory of retried calls, and its bound. */
 import t from 'tap'
-import { LateCopies } from '../../../src/actors/pending/late-copies.ts'
+import { LateCopies } from '../../../src/actors/partition/pending/late-copies.ts'
 
 t.test('an attempt is late after a later one, until 10,000 other calls have been retried', async t => {
   const copies = new LateCopies()

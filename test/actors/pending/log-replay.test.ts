@@ -1,7 +1,7 @@
 import t from 'tap'
 import type { Term } from '../../../src/base/ids.ts'
-import { replayLimits } from '../../../src/actors/pending/log-replay.ts'
-import { PendingMessages } from '../../../src/actors/pending/pending-messages.ts'
+import { replayLimits } from '../../../src/actors/partition/pending/log-replay.ts'
+import { PendingMessages } from '../../../src/actors/partition/pending/pending-messages.ts'
 import { Site } from './model/site.ts'
 
 t.test('a file of rows that was read before the log was cut is not taken: bodies may stand elsewhere since', async t => {

@@ -1,6 +1,6 @@
 /** Schedules in a partition with three replicas: changes of leader, wrong clocks, and files that must go. */
 import t from 'tap'
-import { spaceLimits } from '../../../src/actors/pending/disk-space.ts'
+import { spaceLimits } from '../../../src/actors/partition/pending/disk-space.ts'
 import { ErrorCode } from '../../../src/domain/error-code.ts'
 import { type JobScheduleTiming, timingOf } from '../../../src/client/schedule-timing.ts'
 import { batchHeaderBytes, isControl, recordCountOf } from '../../../src/record/record-batch.ts'

@@ -1,7 +1,7 @@
 /** Cancels, releases and replacements by header, holds, chains and priorities, on a partition's leader. */
 import t from 'tap'
 import type { PendingCommand } from '../../../src/actors/partition/messages.ts'
-import { signalLimits } from '../../../src/actors/pending/signals.ts'
+import { signalLimits } from '../../../src/actors/partition/pending/signals.ts'
 import { AppendProblem } from '../../../src/domain/append-problem.ts'
 import { ErrorCode } from '../../../src/domain/error-code.ts'
 import { PendingStatus } from '../../../src/domain/pending-status.ts'

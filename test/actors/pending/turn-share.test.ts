@@ -1,6 +1,6 @@
 /** How many messages a turn delivers, with and without other clients. */
 import t from 'tap'
-import { TurnShare, yieldingBudget } from '../../../src/actors/pending/turn-share.ts'
+import { TurnShare, yieldingBudget } from '../../../src/actors/partition/pending/turn-share.ts'
 
 class Thread {
   readonly load = { brokerRequests: 7, threadRequests: 7, threadBytes: 7000 }

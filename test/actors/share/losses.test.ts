@@ -1,7 +1,7 @@
 /** Which deleted offsets a share group counts as lost, and which finished ones still lower its lag. */
 import t from 'tap'
-import type { SaveShareState } from '../../../src/actors/groups/share/messages.ts'
-import { countFinished } from '../../../src/actors/share/saved-state.ts'
+import type { SaveShareState } from '../../../src/actors/coordinator/groups/share/messages.ts'
+import { countFinished } from '../../../src/actors/partition/share/saved-state.ts'
 import { Leader, lowerLimits } from './kit.ts'
 
 function deleteBelow (leader: Leader, logStart: number, visibleStart = logStart): void {

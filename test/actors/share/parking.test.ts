@@ -1,7 +1,7 @@
 /** Plays the sequences of events in docs/internals/parked-keys.md. */
 import assert from 'node:assert/strict'
 import t, { type Test } from 'tap'
-import { clippedState, decodeState } from '../../../src/actors/share/saved-state.ts'
+import { clippedState, decodeState } from '../../../src/actors/partition/share/saved-state.ts'
 import { seededRandom } from '../../../src/base/prng.ts'
 import { Codec } from '../../../src/record/compression.ts'
 import { frameBatch } from '../../../src/record/records.ts'

@@ -1,10 +1,10 @@
 /** Compares the window and its saves with a plain list of records, under random changes. */
 import assert from 'node:assert/strict'
 import t from 'tap'
-import { noKey } from '../../../src/actors/share/key-chains.ts'
-import { finished, type RecordState, undelivered } from '../../../src/actors/share/record-state.ts'
-import { clippedState, decodeState, encodeState, windowOf } from '../../../src/actors/share/saved-state.ts'
-import { Window } from '../../../src/actors/share/window.ts'
+import { noKey } from '../../../src/actors/partition/share/key-chains.ts'
+import { finished, type RecordState, undelivered } from '../../../src/actors/partition/share/record-state.ts'
+import { clippedState, decodeState, encodeState, windowOf } from '../../../src/actors/partition/share/saved-state.ts'
+import { Window } from '../../../src/actors/partition/share/window.ts'
 import { seededRandom } from '../../../src/base/prng.ts'
 
 interface Plain {

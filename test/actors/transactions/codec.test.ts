@@ -1,6 +1,6 @@
 /** The messages of a transaction come out of a ring, which is shared memory, as they went in. */
 import t from 'tap'
-import { transactionCodecs } from '../../../src/actors/transactions/codec.ts'
+import { transactionCodecs } from '../../../src/actors/coordinator/transactions/codec.ts'
 import { memoryOf } from '../../../src/runtime/rings/ring.ts'
 
 const request = { replyTo: 7, correlation: 0xfffffffe }

@@ -7,7 +7,7 @@ import {
   type Owners,
   type Previous,
   ownershipOf
-} from '../../../src/actors/transactions/identities.ts'
+} from '../../../src/actors/coordinator/transactions/identities.ts'
 
 const previous: Previous = { producerId: 5, epoch: 3, by: 'asked', isCommit: true }
 const owners: Owners = { identity: { producerId: 5, epoch: 4 }, previous }

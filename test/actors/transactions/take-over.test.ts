@@ -4,7 +4,7 @@
  */
 import t from 'tap'
 import { ErrorCode } from '../../../src/domain/error-code.ts'
-import type { Identity } from '../../../src/actors/transactions/transaction-entry.ts'
+import type { Identity } from '../../../src/actors/coordinator/transactions/transaction-entry.ts'
 import { parts, TransactionKit } from './transaction-kit.ts'
 
 const { NONE } = ErrorCode

@@ -1,7 +1,7 @@
 /** Tests producers' requests: in order, repeated, late, and while others of the same id are in flight. */
 import t from 'tap'
 import { ErrorCode } from '../../../src/domain/error-code.ts'
-import type { Identity } from '../../../src/actors/transactions/transaction-entry.ts'
+import type { Identity } from '../../../src/actors/coordinator/transactions/transaction-entry.ts'
 import { parts, TransactionKit } from './transaction-kit.ts'
 
 const {

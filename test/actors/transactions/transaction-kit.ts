@@ -6,7 +6,7 @@ import type { ActorId, TopicId } from '../../../src/base/ids.ts'
 import {
   TransactionCoordinator,
   type TransactionCoordinatorOptions
-} from '../../../src/actors/transactions/transaction-coordinator.ts'
+} from '../../../src/actors/coordinator/transactions/transaction-coordinator.ts'
 import type {
   EndTransaction,
   InitProducer,
@@ -16,9 +16,13 @@ import type {
   TransactionReply,
   TransactionRequest,
   WriteMarkers
-} from '../../../src/actors/transactions/messages.ts'
-import type { Identity, Participants, TransactionEntry } from '../../../src/actors/transactions/transaction-entry.ts'
-import { TransactionTable } from '../../../src/actors/transactions/transaction-table.ts'
+} from '../../../src/actors/coordinator/transactions/messages.ts'
+import type {
+  Identity,
+  Participants,
+  TransactionEntry
+} from '../../../src/actors/coordinator/transactions/transaction-entry.ts'
+import { TransactionTable } from '../../../src/actors/coordinator/transactions/transaction-table.ts'
 import type { AskLeader } from '../../../src/replica/link-messages.ts'
 import type { Message, Outbox, Reply } from '../../../src/runtime/actor.ts'
 import { TestLog } from '../../replica/test-log.ts'

@@ -1,7 +1,7 @@
 /** Tests the state that the log's entries produce, which is the same on every replica. */
 import t from 'tap'
-import type { Identity, TransactionEntry } from '../../../src/actors/transactions/transaction-entry.ts'
-import { TransactionTable } from '../../../src/actors/transactions/transaction-table.ts'
+import type { Identity, TransactionEntry } from '../../../src/actors/coordinator/transactions/transaction-entry.ts'
+import { TransactionTable } from '../../../src/actors/coordinator/transactions/transaction-table.ts'
 import { decode, encode } from '../../../src/base/encoding/msgpack.ts'
 import { parts } from './transaction-kit.ts'
 

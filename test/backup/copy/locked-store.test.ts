@@ -8,7 +8,7 @@ import { copyTuning } from '../../../src/backup/copy/tuning.ts'
 import { checkPresent, objectsOf, putDocument } from '../../../src/backup/objects.ts'
 import type { Store } from '../../../src/backup/stores/store.ts'
 import { verifyBackup } from '../../../src/backup/verify.ts'
-import { type Inventory, readInventories, writeInventory } from '../../../src/broker/salvage/inventory.ts'
+import { type Inventory, readInventories, writeInventory } from '../../../src/recovery/salvage/inventory.ts'
 import { describeAll } from '../../../src/cli/backup/store-commands.ts'
 import { batchBytes, dayMs, intercepted, metadataBytes, shrinkChunks, World } from './kit.ts'
 

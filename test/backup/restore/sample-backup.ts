@@ -1,8 +1,8 @@
 /** Builds a small backup with the disagreements that a salvage can leave between partitions and their coordinators. */
 import { Metadata } from '../../../src/actors/controller/metadata/metadata.ts'
-import { GroupTable } from '../../../src/actors/groups/group-table.ts'
+import { GroupTable } from '../../../src/actors/coordinator/groups/group-table.ts'
 import { PartitionState } from '../../../src/actors/partition/partition-state.ts'
-import { TransactionTable } from '../../../src/actors/transactions/transaction-table.ts'
+import { TransactionTable } from '../../../src/actors/coordinator/transactions/transaction-table.ts'
 import { writeManifest } from '../../../src/backup/catalog.ts'
 import type { Manifest, PartitionCopy } from '../../../src/backup/manifest.ts'
 import { dataFolder } from '../../../src/backup/names.ts'

@@ -1,7 +1,7 @@
 /** The sequences of docs/internals/lost-outcomes.md for transactions, and random ones against the true outcomes. */
 import assert from 'node:assert/strict'
 import t from 'tap'
-import { Inquiry, outcomesMax } from '../../../src/broker/doubt/inquiry.ts'
+import { Inquiry, outcomesMax } from '../../../src/recovery/outcomes/inquiry.ts'
 import fc from '../../properties.ts'
 import { type Damage, History } from './history.ts'
 

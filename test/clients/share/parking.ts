@@ -1,6 +1,6 @@
 /** Third-party consumers work through the backlog of parked keys, while the partition's leader is killed twice. */
 import assert from 'node:assert/strict'
-import { shareLimits } from '../../../src/actors/share/limits.ts'
+import { shareLimits } from '../../../src/actors/partition/share/limits.ts'
 import type { Rig } from '../../ecosystem/rig.ts'
 import { killLeader } from '../groups/steps.ts'
 import type { Task } from './history.ts'

@@ -1,6 +1,6 @@
 /** Reads a share group's saves from its coordinator's log, because no request returns them. */
 import { join } from 'node:path'
-import type { ShareEntry, ShareSaved } from '../../../src/actors/groups/share/entries.ts'
+import type { ShareEntry, ShareSaved } from '../../../src/actors/coordinator/groups/share/entries.ts'
 import { decode } from '../../../src/base/encoding/msgpack.ts'
 import { groupPartition } from '../../../src/domain/group-partition.ts'
 import { groupsTopic } from '../../../src/domain/internal-topics.ts'

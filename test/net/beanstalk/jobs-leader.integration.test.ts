@@ -3,7 +3,7 @@
  * not.
  */
 import t, { type Test } from 'tap'
-import type { JobRequest } from '../../../src/actors/jobs/messages.ts'
+import type { JobRequest } from '../../../src/actors/partition/jobs/messages.ts'
 import type { TopicImage } from '../../../src/actors/controller/messages.ts'
 import { plainJobsListener } from '../../listeners.ts'
 import { ErrorCode } from '../../../src/domain/error-code.ts'

@@ -1,4 +1,4 @@
-/** A simple in-memory job queue leader that follows src/actors/jobs/messages.ts, for tests of the beanstalkd server. */
+/** A simple in-memory job queue leader that follows src/actors/partition/jobs/messages.ts, for tests of the beanstalkd server. */
 import type {
   ClaimedJob,
   ClaimJobs,
@@ -8,7 +8,7 @@ import type {
   NewJob,
   SeenJob,
   TubeCounts
-} from '../../../src/actors/jobs/messages.ts'
+} from '../../../src/actors/partition/jobs/messages.ts'
 import { ErrorCode } from '../../../src/domain/error-code.ts'
 import type { RequestBody, Reply } from '../../../src/runtime/actor.ts'
 

@@ -1,6 +1,6 @@
 import t from 'tap'
 import { parse } from 'yaml'
-import type { SeenJob, TubeCounts } from '../../../src/actors/jobs/messages.ts'
+import type { SeenJob, TubeCounts } from '../../../src/actors/partition/jobs/messages.ts'
 import { jobStats, tubeStats, yamlTubes } from '../../../src/net/beanstalk/stats.ts'
 
 t.test('tubes of Kafka clients, which may have any name, do not change the meaning of the lines', t => {

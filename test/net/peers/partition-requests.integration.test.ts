@@ -1,6 +1,6 @@
 /** Requests to partitions on other brokers, in virtual time, over a network that the test controls. */
 import t, { type Test } from 'tap'
-import type { ClaimJobs, FinishJob, JobsClaimed, PutJobs } from '../../../src/actors/jobs/messages.ts'
+import type { ClaimJobs, FinishJob, JobsClaimed, PutJobs } from '../../../src/actors/partition/jobs/messages.ts'
 import type { Message } from '../../../src/base/effect.ts'
 import type { MemberId, RaftGroupKey } from '../../../src/base/ids.ts'
 import { seededRandom } from '../../../src/base/prng.ts'

@@ -3,7 +3,7 @@
  * told.
  */
 import type { Test } from 'tap'
-import { remoteJobKinds } from '../../../src/actors/jobs/remote-kinds.ts'
+import { remoteJobKinds } from '../../../src/actors/partition/jobs/remote-kinds.ts'
 import { peersCodecs } from '../../../src/replica/link-codec.ts'
 import type { PeerAddress, RaftIn } from '../../../src/replica/link-messages.ts'
 import type { Outage } from '../../../src/replica/link-messages.ts'

@@ -1,6 +1,6 @@
 /** The memory bounds at both ends of requests between brokers, without a network. */
 import t from 'tap'
-import { remoteJobKinds } from '../../../src/actors/jobs/remote-kinds.ts'
+import { remoteJobKinds } from '../../../src/actors/partition/jobs/remote-kinds.ts'
 import type { ActorId, MemberId, RaftGroupKey, ThreadIndex } from '../../../src/base/ids.ts'
 import { seededRandom } from '../../../src/base/prng.ts'
 import { RemoteRequests, remoteRequestsMax, incarnationsMax } from '../../../src/net/peers/remote-requests.ts'

@@ -1,5 +1,5 @@
 /** Lowers the sizes and waits of backups, so that a few seconds hold several runs with several chunks for each log. */
-import { shareLimits } from '../../../src/actors/share/limits.ts'
+import { shareLimits } from '../../../src/actors/partition/share/limits.ts'
 import { clusterWaits } from '../../../src/backup/cluster/brokers.ts'
 import { copyTuning } from '../../../src/backup/copy/tuning.ts'
 import { cutLimits } from '../../../src/domain/cut-steps.ts'

@@ -6,9 +6,9 @@
  */
 import type { LogEnd, Manifest } from '../../../src/backup/manifest.ts'
 import type { Store } from '../../../src/backup/stores/store.ts'
-import { finishSalvage } from '../../../src/broker/salvage/finish.ts'
-import { Survivor } from '../../../src/broker/salvage/survivor.ts'
-import { uploadSurvivor } from '../../../src/broker/salvage/upload.ts'
+import { finishSalvage } from '../../../src/recovery/salvage/finish.ts'
+import { Survivor } from '../../../src/recovery/salvage/survivor.ts'
+import { uploadSurvivor } from '../../../src/recovery/salvage/upload.ts'
 import { BrokerClock } from '../broker-clock.ts'
 import { entryAt, type GroupView, indexAt, type ReplicaView } from '../group-view.ts'
 import { dataDir, type SimBroker } from '../sim-broker.ts'

@@ -1,5 +1,5 @@
 /** A short shape with a consumer group of the KIP-848 protocol, a share group, or both. */
-import type { shareLimits } from '../../../src/actors/share/limits.ts'
+import type { shareLimits } from '../../../src/actors/partition/share/limits.ts'
 import { faultKindOf } from '../nemesis.ts'
 import { shapeOfScenario } from '../scenarios/scenario.ts'
 import type { Shape } from '../swarm.ts'

@@ -1,5 +1,5 @@
 /** A share group's consumers, which come and go, and its operator. */
-import { shareLimits } from '../../../src/actors/share/limits.ts'
+import { shareLimits } from '../../../src/actors/partition/share/limits.ts'
 import { alterShareGroupOffsets } from '../../../src/protocol/apis/alter-share-group-offsets.ts'
 import { deleteShareGroupOffsets } from '../../../src/protocol/apis/delete-share-group-offsets.ts'
 import { offsetFetch } from '../../../src/protocol/apis/offset-fetch.ts'

@@ -3,7 +3,7 @@
  * was restarted passes once more through times at which messages were pending that have ended since, and whose files
  * are gone: it is looked at from its log's end on.
  */
-import { placeToRead } from '../../../src/actors/pending/row-bodies.ts'
+import { placeToRead } from '../../../src/actors/partition/pending/row-bodies.ts'
 import { isBody } from '../../../src/pending/body.ts'
 import { unpack } from '../../../src/pending/packs.ts'
 import type { PendingStore } from '../../../src/pending/store.ts'

@@ -3,8 +3,8 @@
  * doubled, and whose participants are plain lists. Two producers may share a transactional id, so that each is a zombie
  * now and then.
  */
-import type { TransactionMarker, TransactionReply } from '../../../src/actors/transactions/messages.ts'
-import type { Identity } from '../../../src/actors/transactions/transaction-entry.ts'
+import type { TransactionMarker, TransactionReply } from '../../../src/actors/coordinator/transactions/messages.ts'
+import type { Identity } from '../../../src/actors/coordinator/transactions/transaction-entry.ts'
 import { ErrorCode } from '../../../src/domain/error-code.ts'
 import type { Reply } from '../../../src/runtime/actor.ts'
 import { parts, TransactionKit } from '../../actors/transactions/transaction-kit.ts'

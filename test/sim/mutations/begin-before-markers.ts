@@ -1,4 +1,4 @@
-import { Endings } from '../../../src/actors/transactions/endings.ts'
+import { Endings } from '../../../src/actors/coordinator/transactions/endings.ts'
 import { override, type Mutation } from './mutation.ts'
 
 export const beginBeforeMarkers: Mutation = {

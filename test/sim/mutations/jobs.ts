@@ -1,5 +1,5 @@
 /** Two workers have one job, or two jobs one number. */
-import { Reservations } from '../../../src/actors/jobs/queue/reservations.ts'
+import { Reservations } from '../../../src/actors/partition/jobs/queue/reservations.ts'
 import { PartitionState } from '../../../src/actors/partition/partition-state.ts'
 import { type Mutation, override } from './mutation.ts'
 

@@ -1,8 +1,8 @@
 /** Messages are delivered too early, twice, or though they were cancelled. */
-import { BusyRows } from '../../../src/actors/pending/busy-rows.ts'
-import { Deliveries } from '../../../src/actors/pending/deliveries.ts'
-import { LogReplay } from '../../../src/actors/pending/log-replay.ts'
-import { Pending } from '../../../src/actors/pending/pending.ts'
+import { BusyRows } from '../../../src/actors/partition/pending/busy-rows.ts'
+import { Deliveries } from '../../../src/actors/partition/pending/deliveries.ts'
+import { LogReplay } from '../../../src/actors/partition/pending/log-replay.ts'
+import { Pending } from '../../../src/actors/partition/pending/pending.ts'
 import type { Offset } from '../../../src/base/ids.ts'
 import { Log } from '../../../src/log/log.ts'
 import { TimingWheel } from '../../../src/runtime/timing-wheel.ts'

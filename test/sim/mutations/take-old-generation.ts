@@ -1,4 +1,4 @@
-import { Group } from '../../../src/actors/groups/group.ts'
+import { Group } from '../../../src/actors/coordinator/groups/group.ts'
 import { override, type Mutation } from './mutation.ts'
 
 export const takeOldGeneration: Mutation = {

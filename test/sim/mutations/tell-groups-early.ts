@@ -1,7 +1,7 @@
 /** Whoever waits for the log of groups is told something before that is certain. */
 import type { Offset } from '../../../src/base/ids.ts'
-import type { GroupEntry } from '../../../src/actors/groups/group-entry.ts'
-import type { TransactionEntry } from '../../../src/actors/transactions/transaction-entry.ts'
+import type { GroupEntry } from '../../../src/actors/coordinator/groups/group-entry.ts'
+import type { TransactionEntry } from '../../../src/actors/coordinator/transactions/transaction-entry.ts'
 import { type Decided, LogEntries } from '../../../src/replica/log-entries.ts'
 import { StateMachineHost } from '../../../src/replica/state-machine.ts'
 import { override, type Mutation } from './mutation.ts'

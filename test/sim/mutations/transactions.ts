@@ -1,8 +1,8 @@
 /** Transactions come apart, or their ends go wrong. */
-import { Group } from '../../../src/actors/groups/group.ts'
-import { StagedOffsets } from '../../../src/actors/groups/staged-offsets.ts'
-import { Endings } from '../../../src/actors/transactions/endings.ts'
-import { TransactionCoordinator } from '../../../src/actors/transactions/transaction-coordinator.ts'
+import { Group } from '../../../src/actors/coordinator/groups/group.ts'
+import { StagedOffsets } from '../../../src/actors/coordinator/groups/staged-offsets.ts'
+import { Endings } from '../../../src/actors/coordinator/transactions/endings.ts'
+import { TransactionCoordinator } from '../../../src/actors/coordinator/transactions/transaction-coordinator.ts'
 import { Joins } from '../../../src/actors/partition/transactions/joins.ts'
 import { PartitionState } from '../../../src/actors/partition/partition-state.ts'
 import { ProducerState } from '../../../src/actors/partition/writing/producer-state.ts'

@@ -1,10 +1,10 @@
 /** Loads the code of share groups for a partition's first share request, and holds the requests meanwhile. */
 import { ErrorCode } from '../../../domain/error-code.ts'
 import type { Message, Outbox } from '../../../runtime/actor.ts'
-import { shareLimits } from '../../share/limits.ts'
-import type { ShareFailed, ShareRequest, ShareUnwatch } from '../../share/messages.ts'
-import type { SharePorts, ShareServices } from '../../share/ports.ts'
-import type { ShareGroups } from '../../share/share-groups.ts'
+import { shareLimits } from '../share/limits.ts'
+import type { ShareFailed, ShareRequest, ShareUnwatch } from '../share/messages.ts'
+import type { SharePorts, ShareServices } from '../share/ports.ts'
+import type { ShareGroups } from '../share/share-groups.ts'
 import { expectsReply, rejection } from '../messages.ts'
 
 type PartitionPorts = Omit<SharePorts, keyof ShareServices>

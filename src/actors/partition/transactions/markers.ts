@@ -9,8 +9,13 @@ import type { ActorId } from '../../../base/ids.ts'
 import { type Marker, markerBatch, markerBytes } from '../../../record/transaction-marker.ts'
 import type { Replica } from '../../../replica/replica.ts'
 import type { Outbox, Reply } from '../../../runtime/actor.ts'
-import { hangingPace, Outcomes } from '../../participants/outcomes.ts'
-import type { MarkersWritten, OutcomeKnown, TransactionMarker, WriteMarkers } from '../../transactions/messages.ts'
+import { hangingPace, Outcomes } from '../../common/participants/outcomes.ts'
+import type {
+  MarkersWritten,
+  OutcomeKnown,
+  TransactionMarker,
+  WriteMarkers
+} from '../../coordinator/transactions/messages.ts'
 import type { AbortTransaction, TransactionAborted } from '../messages.ts'
 import type { PartitionState } from '../partition-state.ts'
 

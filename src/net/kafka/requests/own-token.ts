@@ -2,7 +2,7 @@
  * Scopes retry tokens, by which the broker recognises a repeated request, to each principal. Clients choose the tokens,
  * so a user could otherwise read the stored outcome of another user's call, or make that call look like a retry.
  */
-import type { RetryToken } from '../../../actors/jobs/messages.ts'
+import type { RetryToken } from '../../../actors/partition/jobs/messages.ts'
 import { anonymousPrincipal, type Caller } from '../../../security/caller.ts'
 import type { Exchange } from '../session.ts'
 

@@ -2,7 +2,7 @@
  * The rules for the job APIs, and for the APIs that report on security. Only the job queue's leader knows the tube of a
  * job, so it authorizes the requests that name a job by id or token, and it filters the list of tubes.
  */
-import { type JobRequestKind, jobRequests } from '../../../actors/jobs/messages.ts'
+import { type JobRequestKind, jobRequests } from '../../../actors/partition/jobs/messages.ts'
 import { assert } from '../../../base/assert.ts'
 import { Operation, tubeResource } from '../../../domain/acl.ts'
 import { cancellations } from '../../../protocol/jobs.ts'

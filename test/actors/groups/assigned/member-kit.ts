@@ -1,7 +1,10 @@
 /** A coordinator with topics and ACLs, and members of its consumer groups and share groups. */
-import type { MemberHeartbeat, MemberHeartbeatTaken } from '../../../../src/actors/groups/assigned/messages.ts'
-import type { Partitions } from '../../../../src/actors/groups/assigned/partitions.ts'
-import type { GroupConfig } from '../../../../src/actors/groups/group-config.ts'
+import type {
+  MemberHeartbeat,
+  MemberHeartbeatTaken
+} from '../../../../src/actors/coordinator/groups/assigned/messages.ts'
+import type { Partitions } from '../../../../src/actors/coordinator/groups/assigned/partitions.ts'
+import type { GroupConfig } from '../../../../src/actors/coordinator/groups/group-config.ts'
 import type { TopicId } from '../../../../src/base/ids.ts'
 import { LogKit } from '../log-kit.ts'
 

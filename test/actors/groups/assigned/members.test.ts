@@ -1,5 +1,5 @@
 import t from 'tap'
-import { subscribedTopics } from '../../../../src/actors/groups/subscription.ts'
+import { subscribedTopics } from '../../../../src/actors/coordinator/groups/subscription.ts'
 import type { TopicId } from '../../../../src/base/ids.ts'
 import { ErrorCode } from '../../../../src/domain/error-code.ts'
 import { joinFields } from '../group-kit.ts'

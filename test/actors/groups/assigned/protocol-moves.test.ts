@@ -1,6 +1,6 @@
 /** Static members that restart with the other group protocol. */
 import t from 'tap'
-import { ReplacedMembers } from '../../../../src/actors/groups/replaced-members.ts'
+import { ReplacedMembers } from '../../../../src/actors/coordinator/groups/replaced-members.ts'
 import { ErrorCode } from '../../../../src/domain/error-code.ts'
 import { joinFields } from '../group-kit.ts'
 import { MemberKit } from './member-kit.ts'

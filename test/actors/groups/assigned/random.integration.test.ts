@@ -1,8 +1,8 @@
 /** Checks the assignors and the reconciliation against their invariants, on random groups. */
 import assert from 'node:assert/strict'
 import t from 'tap'
-import { assign, type AssignorName } from '../../../../src/actors/groups/assigned/assignors.ts'
-import type { Grant } from '../../../../src/actors/groups/assigned/entries.ts'
+import { assign, type AssignorName } from '../../../../src/actors/coordinator/groups/assigned/assignors.ts'
+import type { Grant } from '../../../../src/actors/coordinator/groups/assigned/entries.ts'
 import type { TopicId } from '../../../../src/base/ids.ts'
 import { seededRandom } from '../../../../src/base/prng.ts'
 import { labels, MemberKit, TestMember } from './member-kit.ts'

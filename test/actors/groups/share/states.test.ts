@@ -1,8 +1,8 @@
 /** The coordinator stores share states and settings, whatever the order in which requests and commits happen. */
 import t from 'tap'
-import { noCatalog } from '../../../../src/actors/groups/assigned/topic-index.ts'
-import type { GroupConfig } from '../../../../src/actors/groups/group-config.ts'
-import { remoteGroupKinds } from '../../../../src/actors/groups/share/remote-kinds.ts'
+import { noCatalog } from '../../../../src/actors/coordinator/groups/assigned/topic-index.ts'
+import type { GroupConfig } from '../../../../src/actors/coordinator/groups/group-config.ts'
+import { remoteGroupKinds } from '../../../../src/actors/coordinator/groups/share/remote-kinds.ts'
 import type { TopicId } from '../../../../src/base/ids.ts'
 import { ErrorCode } from '../../../../src/domain/error-code.ts'
 import { LogKit } from '../log-kit.ts'

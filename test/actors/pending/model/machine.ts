@@ -14,7 +14,7 @@ const smallBounds: readonly Change[] = [
 ]
 
 /** The model sees the private state of these alone. */
-const modules = ['pending', 'actors/pending', 'base/collections/heap.ts', 'replica/read-index-queue.ts']
+const modules = ['pending', 'actors/partition/pending', 'base/collections/heap.ts', 'replica/read-index-queue.ts']
 
 let plain: PendingClass | undefined
 
@@ -22,7 +22,7 @@ export async function loadPending (changes: readonly Change[] = []): Promise<Pen
   if (changes.length === 0 && plain !== undefined) return plain
   const load = makeVariant(modules, [...smallBounds, ...changes])
   const { PendingMessages } = await load<{ readonly PendingMessages: PendingClass }>(
-    'actors/pending/pending-messages.ts'
+    'actors/partition/pending/pending-messages.ts'
   )
   if (changes.length === 0) plain = PendingMessages
   return PendingMessages

@@ -13,9 +13,9 @@ import type {
   PendingEvent,
   PendingMessages,
   PendingMessagesOptions
-} from '../../../../src/actors/pending/pending-messages.ts'
-import { TurnShare } from '../../../../src/actors/pending/turn-share.ts'
-import type { PendingReplica } from '../../../../src/actors/pending/ports.ts'
+} from '../../../../src/actors/partition/pending/pending-messages.ts'
+import { TurnShare } from '../../../../src/actors/partition/pending/turn-share.ts'
+import type { PendingReplica } from '../../../../src/actors/partition/pending/ports.ts'
 import type { WheelAdd } from '../../../../src/actors/timing-wheel/messages.ts'
 import { isBody } from '../../../../src/pending/body.ts'
 import { leaderChangeBatch } from '../../../../src/record/control-record.ts'

@@ -1,10 +1,10 @@
 /** What Kafka's state becomes, and what the user is told about it. */
 import t, { type Test } from 'tap'
-import { GroupTable } from '../../../../src/actors/groups/group-table.ts'
+import { GroupTable } from '../../../../src/actors/coordinator/groups/group-table.ts'
 import { type MovedState, movedState } from '../../../../src/backup/kafka/state/moved-state.ts'
 import type { KafkaState } from '../../../../src/backup/kafka/state/state.ts'
-import { snapshotsOf } from '../../../../src/broker/import/snapshots.ts'
-import { metadataEntries, replicaState } from '../../../../src/broker/salvage/stored-states.ts'
+import { snapshotsOf } from '../../../../src/recovery/import/snapshots.ts'
+import { metadataEntries, replicaState } from '../../../../src/recovery/salvage/stored-states.ts'
 import { Operation, PatternType, ResourceType } from '../../../../src/domain/acl.ts'
 import { groupPartition } from '../../../../src/domain/group-partition.ts'
 import { LogEntries } from '../../../../src/replica/log-entries.ts'

@@ -1,6 +1,6 @@
 /** A network actor in front of three partitions that hand out as many records as a test gives them. */
 import type { Test } from 'tap'
-import { emptyShareReplies, type ShareRequest } from '../../../../src/actors/share/messages.ts'
+import { emptyShareReplies, type ShareRequest } from '../../../../src/actors/partition/share/messages.ts'
 import type { ActorId } from '../../../../src/base/ids.ts'
 import { groupProtocolsLevel } from '../../../../src/base/versions.ts'
 import type { RequestToWrite, ResponseToRead } from '../../../../src/protocol/api.ts'

@@ -1,5 +1,5 @@
 /** BackupStep passes a step of a cut to this broker's replicas. BackupRead sends their batches as Fetch does. */
-import type { BackupFound, BackupStepped } from '../../../../actors/backup/messages.ts'
+import type { BackupFound, BackupStepped } from '../../../../actors/common/backup/messages.ts'
 import { noActor } from '../../../../actors/controller/messages.ts'
 import type { ActorId, TopicId } from '../../../../base/ids.ts'
 import { backupLevel } from '../../../../base/versions.ts'

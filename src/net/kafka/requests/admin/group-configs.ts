@@ -8,7 +8,7 @@ import type {
   GroupAltered,
   GroupSettingsDescribed,
   GroupSettingsListed
-} from '../../../../actors/groups/share/messages.ts'
+} from '../../../../actors/coordinator/groups/share/messages.ts'
 import { ErrorCode } from '../../../../domain/error-code.ts'
 import { groupPartition } from '../../../../domain/group-partition.ts'
 import { readValue } from '../../../../config/setting-value.ts'

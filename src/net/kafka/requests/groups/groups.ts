@@ -13,7 +13,7 @@ import type {
   OffsetsDeleted,
   OffsetsFetched,
   Synced
-} from '../../../../actors/groups/messages.ts'
+} from '../../../../actors/coordinator/groups/messages.ts'
 import { ErrorCode } from '../../../../domain/error-code.ts'
 import type { TopicId } from '../../../../base/ids.ts'
 import type { RequestOf, ResponseOf } from '../../../../protocol/api.ts'

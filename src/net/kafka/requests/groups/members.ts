@@ -5,7 +5,7 @@ import type {
   MemberHeartbeatTaken,
   MembersDescribed,
   Rejection
-} from '../../../../actors/groups/assigned/messages.ts'
+} from '../../../../actors/coordinator/groups/assigned/messages.ts'
 import type { TopicId } from '../../../../base/ids.ts'
 import { groupProtocolsLevel } from '../../../../base/versions.ts'
 import { ErrorCode } from '../../../../domain/error-code.ts'

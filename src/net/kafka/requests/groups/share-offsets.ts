@@ -1,6 +1,10 @@
 /** DescribeShareGroupOffsets, AlterShareGroupOffsets and DeleteShareGroupOffsets. */
 import { noActor, type TopicImage } from '../../../../actors/controller/messages.ts'
-import type { GroupAltered, ShareOffsetsDescribed, ShareProgress } from '../../../../actors/groups/share/messages.ts'
+import type {
+  GroupAltered,
+  ShareOffsetsDescribed,
+  ShareProgress
+} from '../../../../actors/coordinator/groups/share/messages.ts'
 import { groupProtocolsLevel } from '../../../../base/versions.ts'
 import { ErrorCode } from '../../../../domain/error-code.ts'
 import { groupsTopic, isClosed } from '../../../../domain/internal-topics.ts'

@@ -3,7 +3,7 @@
  * it has not sent. Jobs that it has already sent stay reserved: the client may have received them by retrying with the
  * same token on another connection, and releasing them would give them to a second worker.
  */
-import type { ClaimJob, ClaimJobs, EndClaim, JobsClaimed } from '../../../../actors/jobs/messages.ts'
+import type { ClaimJob, ClaimJobs, EndClaim, JobsClaimed } from '../../../../actors/partition/jobs/messages.ts'
 import { tubeResource } from '../../../../domain/acl.ts'
 import type { ActorId } from '../../../../base/ids.ts'
 import type { RequestBody, Reply, Undeliverable } from '../../../../runtime/actor.ts'

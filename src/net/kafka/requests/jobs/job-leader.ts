@@ -6,7 +6,7 @@ import {
   type JobCaller,
   type JobRequestKind,
   type RetryToken
-} from '../../../../actors/jobs/messages.ts'
+} from '../../../../actors/partition/jobs/messages.ts'
 import { ErrorCode, isRetriable } from '../../../../domain/error-code.ts'
 import type { ActorId } from '../../../../base/ids.ts'
 import { isInternal, jobsTopic } from '../../../../domain/internal-topics.ts'

@@ -14,7 +14,7 @@ import {
   type NewJob,
   type SeenJob,
   type TubesListed
-} from '../../../../actors/jobs/messages.ts'
+} from '../../../../actors/partition/jobs/messages.ts'
 import { ErrorCode } from '../../../../domain/error-code.ts'
 import { isTubeName, jobBounds } from '../../../../domain/job-bounds.ts'
 import { hasControlOptions, problemOfJobs } from '../../../../domain/job-options.ts'

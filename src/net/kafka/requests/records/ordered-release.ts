@@ -3,7 +3,7 @@
  * for one step at a time, and each is passed to the controller, to a partition or to the group coordinators.
  */
 import { noActor, type SlotsReleased, type TopicImage } from '../../../../actors/controller/messages.ts'
-import type { GroupsListed } from '../../../../actors/groups/messages.ts'
+import type { GroupsListed } from '../../../../actors/coordinator/groups/messages.ts'
 import type { SlotsFenced } from '../../../../actors/partition/messages.ts'
 import { ErrorCode } from '../../../../domain/error-code.ts'
 import { groupsTopic, isInternal } from '../../../../domain/internal-topics.ts'

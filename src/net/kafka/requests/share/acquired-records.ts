@@ -1,5 +1,5 @@
 /** Holds the records that one ShareFetch has acquired until they are sent, and gives back those that will not be. */
-import type { OffsetRanges, ShareAcquired } from '../../../../actors/share/messages.ts'
+import type { OffsetRanges, ShareAcquired } from '../../../../actors/partition/share/messages.ts'
 import type { TopicId } from '../../../../base/ids.ts'
 import { metrics } from '../../../../base/metrics/metrics.ts'
 import { topicMetrics } from '../../../../base/metrics/topic-metrics.ts'

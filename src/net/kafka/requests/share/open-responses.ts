@@ -2,7 +2,7 @@
  * Tracks the responses of a share session that its client has not fully acknowledged. A client that fetches ahead works
  * through those first, so the locks of the next response must last longer.
  */
-import { lockDurationsMax, type OffsetRanges } from '../../../../actors/share/messages.ts'
+import { lockDurationsMax, type OffsetRanges } from '../../../../actors/partition/share/messages.ts'
 import { AcknowledgeType } from '../../../../protocol/group-fields.ts'
 import type { DeliveredRecords, ShareSession } from '../../share-session.ts'
 

@@ -2,7 +2,7 @@
  * ShareAcknowledge, and the acknowledgements of a ShareFetch. They need no share session, because the partitions know
  * which member holds each lock. A client can therefore acknowledge on one connection while it fetches on another.
  */
-import type { OffsetRanges, ShareAcknowledged } from '../../../../actors/share/messages.ts'
+import type { OffsetRanges, ShareAcknowledged } from '../../../../actors/partition/share/messages.ts'
 import { ErrorCode } from '../../../../domain/error-code.ts'
 import { AcknowledgeType, ShareSessionEpoch } from '../../../../protocol/group-fields.ts'
 import type { Reply, Undeliverable } from '../../../../runtime/actor.ts'

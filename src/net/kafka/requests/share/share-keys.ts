@@ -1,5 +1,5 @@
 /** DescribeShareKeys: asks partition leaders which keys hold up a share group. Consumers tell them why. */
-import type { BlockedKey, ShareFailed, ShareKeysDescribed } from '../../../../actors/share/messages.ts'
+import type { BlockedKey, ShareFailed, ShareKeysDescribed } from '../../../../actors/partition/share/messages.ts'
 import { cutText } from '../../../../base/text/cut.ts'
 import { ErrorCode } from '../../../../domain/error-code.ts'
 import { shareErrorBytesMax } from '../../../../domain/share-skip.ts'

@@ -10,7 +10,7 @@
  * The first acquisitions leave with the acknowledgements, so that a partition saves both at once. While they find
  * records, the idle partitions of the session get no message, except for a check every {@link recheckMs}.
  */
-import type { ShareAcquired, ShareReady, ShareUnwatch } from '../../../../actors/share/messages.ts'
+import type { ShareAcquired, ShareReady, ShareUnwatch } from '../../../../actors/partition/share/messages.ts'
 import { metrics } from '../../../../base/metrics/metrics.ts'
 import { ErrorCode } from '../../../../domain/error-code.ts'
 import type { RequestOf } from '../../../../protocol/api.ts'

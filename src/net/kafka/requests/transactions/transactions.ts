@@ -11,7 +11,7 @@ import type {
   TransactionDecided,
   TransactionJoined,
   TransactionsDescribed
-} from '../../../../actors/transactions/messages.ts'
+} from '../../../../actors/coordinator/transactions/messages.ts'
 import { ErrorCode } from '../../../../domain/error-code.ts'
 import { groupPartition } from '../../../../domain/group-partition.ts'
 import type { ActorId } from '../../../../base/ids.ts'

@@ -1,0 +1,83 @@
+/** The part of the group and transaction coordinators in backups. Each contributes a snapshot of its table. */
+import { cutLimits } from '../../../domain/cut-steps.ts'
+import { ErrorCode } from '../../../domain/error-code.ts'
+import type { Replica } from '../../../replica/replica.ts'
+import type { Outbox } from '../../../runtime/actor.ts'
+import { Cuts, type Hold, reply } from './cuts.ts'
+import type { BackupCheck, BackupMessage, BackupStep } from './messages.ts'
+
+export class CoordinatorCuts extends Cuts {
+  mark (hold: Hold): boolean {
+    hold.bounds = this.appliedBounds()
+    hold.snapshot = this.replica.snapshot()
+    return true
+  }
+}
+
+export interface CoordinatorParts {
+  readonly host: { deferWrites(defers: boolean, out: Outbox): void }
+  readonly entries: { readonly uncommittedCount: number }
+}
+
+/**
+ * A transaction coordinator's table must not change while the partitions mark their ends, so its writes are paused from
+ * `mark` to `resume`. The coordinator acts only on committed entries, and sees the pause as a slow disk.
+ */
+export class TransactionCuts extends CoordinatorCuts {
+  readonly #parts: CoordinatorParts
+  /** Overlapping cuts share one pause and its time limit. */
+  #pause: { readonly sinceMs: number, readonly cutIds: Set<number> } | undefined
+  /** After a pause, the next one must wait equally long, so that the requests which queued up can finish. */
+  #nextPauseAtMs = -Infinity
+
+  constructor (replica: Replica, parts: CoordinatorParts) {
+    super(replica)
+    this.#parts = parts
+  }
+
+  override receive (message: BackupMessage, out: Outbox, now: number): void {
+    super.receive(message, out, now)
+    const pause = this.#pause
+    if (pause !== undefined && (pause.cutIds.size === 0 || now >= pause.sinceMs + cutLimits.pauseMsMax)) {
+      this.#nextPauseAtMs = now + Math.min(now - pause.sinceMs, cutLimits.pauseMsMax)
+      this.#pause = undefined
+    }
+    this.#parts.host.deferWrites(this.isPaused(), out)
+  }
+
+  isPaused (): boolean {
+    return this.#pause !== undefined
+  }
+
+  override mark (hold: Hold): boolean {
+    return (this.#parts.entries.uncommittedCount === 0 || !this.isPaused()) && super.mark(hold)
+  }
+
+  /** Whether the table is still as in the snapshot. If so, it does not matter whether the pause has ended early. */
+  isUnchanged ({ bounds }: Hold): boolean {
+    return bounds?.end === this.replica.state.appliedEnd
+  }
+
+  protected override step (request: BackupStep, out: Outbox, now: number): void {
+    const { cutId, step } = request
+    const hold = this.holds.get(cutId)
+    if (hold !== undefined && step === 'resume') {
+      this.#pause?.cutIds.delete(cutId)
+      return reply(request, this.isUnchanged(hold) ? ErrorCode.NONE : ErrorCode.INVALID_TXN_STATE, out)
+    }
+    if (hold !== undefined && step === 'mark' && hold.term === undefined && this.leads) {
+      if (now < this.#nextPauseAtMs) return reply(request, ErrorCode.CONCURRENT_TRANSACTIONS, out)
+      if (this.#pause === undefined) {
+        this.#pause = { sinceMs: now, cutIds: new Set() }
+        out.timer<BackupCheck>(cutLimits.pauseMsMax, { kind: 'backup-check', cause: 'pause-due' })
+      }
+      this.#pause.cutIds.add(cutId)
+    }
+    super.step(request, out, now)
+  }
+
+  protected override release (cutId: number, out: Outbox): void {
+    this.#pause?.cutIds.delete(cutId)
+    super.release(cutId, out)
+  }
+}

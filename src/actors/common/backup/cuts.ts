@@ -1,0 +1,213 @@
+/**
+ * One replica's part in the cuts of backups. It keeps a *hold* for each cut, only in memory. See
+ * docs/internals/backup.md.
+ *
+ * ```
+ *  hold --> mark: note the end --> confirm: still the leader? --> reads, renew --> release, or expiry
+ * ```
+ */
+import type { Offset } from '../../../base/ids.ts'
+import { cutLimits } from '../../../domain/cut-steps.ts'
+import { ErrorCode } from '../../../domain/error-code.ts'
+import type { Replica } from '../../../replica/replica.ts'
+import type { Outbox } from '../../../runtime/actor.ts'
+import type {
+  BackupCheck,
+  BackupFound,
+  BackupMessage,
+  BackupRead,
+  BackupStep,
+  BackupStepped,
+  CutBounds
+} from './messages.ts'
+
+export interface Hold {
+  /** The log's first offset, and how far tombstones may have been removed, when the hold was taken. */
+  readonly firstOffset: Offset
+  readonly purgeEnd: number
+  expiresAtMs: number
+  /** The term in which the replica led when it was asked to mark. */
+  term?: number
+  bounds?: CutBounds
+  snapshot?: Uint8Array
+  /** The step that awaits its reply. `attempt` tries to complete it, and returns whether it did. */
+  waiting?: { readonly request: BackupStep, readonly attempt: () => boolean } | undefined
+}
+
+export type Found = Omit<BackupFound, 'kind' | 'correlation'>
+
+const tickMs = 1000
+
+export abstract class Cuts {
+  protected readonly replica: Replica
+  /** The holds by cut id, with the least recently renewed one first. */
+  protected readonly holds = new Map<number, Hold>()
+  #isTicking = false
+
+  constructor (replica: Replica) {
+    this.replica = replica
+  }
+
+  get isHolding (): boolean {
+    return this.holds.size > 0
+  }
+
+  receive (message: BackupMessage, out: Outbox, now: number): void {
+    if (message.kind === 'backup-step') this.step(message, out, now)
+    else if (message.kind === 'backup-check') this.check(message, out, now)
+    else {
+      const found = message.isSnapshot ? this.#readSnapshot(message) : this.readLog(message)
+      out.tell<BackupFound>(message.replyTo, { kind: 'backup-found', correlation: message.correlation, ...found })
+    }
+    this.advanced(out)
+  }
+
+  /** Replies to the steps that can complete. Call it when the role or the high watermark may have changed. */
+  advanced (out: Outbox): void {
+    if (!this.isHolding) return
+    for (const hold of this.holds.values()) {
+      if (hold.waiting === undefined) continue
+      if (!this.leads || this.replica.term !== hold.term) endWait(hold, ErrorCode.NOT_LEADER_OR_FOLLOWER, out)
+      else if (hold.waiting.attempt()) {
+        endWait(hold, ErrorCode.NONE, out)
+        this.evict(out)
+      }
+    }
+  }
+
+  /** Sets the hold's bounds. Returns false if it must be called again after the next commit. */
+  abstract mark (hold: Hold): boolean
+
+  /** Starts a round of ReadIndex. The result tells whether a majority has since confirmed this leader. */
+  confirm (out: Outbox): () => boolean {
+    const { replica } = this
+    // A group's only voter stops leading while its disk is full, but no other replica can have replaced it.
+    if (replica.role !== 'leader') return () => true
+    const round = replica.readIndex(out)
+    return () => replica.role !== 'leader' || replica.confirmedRound >= round
+  }
+
+  /** Whether the replica believes that it leads, and knows all that earlier leaders have committed. */
+  protected get leads (): boolean {
+    const { role, established, readable } = this.replica
+    return role === 'leader' ? established : readable
+  }
+
+  /** Compaction removes tombstones only where the leader allows it and an earlier round has removed the values. */
+  protected get purgeEnd (): number {
+    return Math.min(this.replica.state.purgeTo, this.replica.log.compaction.cleaned.cleanEnd)
+  }
+
+  protected step (request: BackupStep, out: Outbox, now: number): void {
+    const { cutId, step } = request
+    const hold = this.holds.get(cutId)
+    if (step === 'release') this.release(cutId, out)
+    else if (step === 'hold' && !this.leads) return reply(request, ErrorCode.NOT_LEADER_OR_FOLLOWER, out)
+    else if (step !== 'hold' && hold === undefined) return reply(request, ErrorCode.RESOURCE_NOT_FOUND, out)
+    else if (step === 'hold' || step === 'renew') this.hold(cutId, out, now)
+    else return this.#beginWait(hold!, request, out)
+    reply(request, ErrorCode.NONE, out)
+  }
+
+  /** Takes a hold, or renews it. */
+  protected hold (cutId: number, out: Outbox, now: number): Hold {
+    const hold = this.holds.get(cutId) ?? this.newHold()
+    hold.expiresAtMs = now + cutLimits.holdMs
+    this.holds.delete(cutId)
+    this.holds.set(cutId, hold)
+    this.evict(out)
+    this.#tick(out)
+    return hold
+  }
+
+  protected newHold (): Hold {
+    return { firstOffset: this.replica.log.firstOffset, purgeEnd: this.purgeEnd, expiresAtMs: 0 }
+  }
+
+  protected release (cutId: number, out: Outbox): void {
+    const hold = this.holds.get(cutId)
+    if (hold !== undefined) endWait(hold, ErrorCode.RESOURCE_NOT_FOUND, out)
+    this.holds.delete(cutId)
+  }
+
+  /** Ends the oldest holds beyond the limits. Rejecting new ones instead would let dead clients block all backups. */
+  protected evict (out: Outbox): void {
+    let bytes = this.holds.values().reduce((sum, { snapshot }) => sum + (snapshot?.length ?? 0), 0)
+    for (const [cutId, { snapshot }] of this.holds) {
+      if (this.holds.size <= (bytes > cutLimits.snapshotBytesMax ? 1 : cutLimits.holdsMax)) return
+      bytes -= snapshot?.length ?? 0
+      this.release(cutId, out)
+    }
+  }
+
+  protected check ({ cause }: BackupCheck, out: Outbox, now: number): void {
+    for (const [cutId, { expiresAtMs }] of this.holds) {
+      if (now >= expiresAtMs || cause === 'disk-short') this.release(cutId, out)
+    }
+    if (cause === 'tick') this.#isTicking = false
+    this.#tick(out)
+  }
+
+  /** Describes the log of a state machine, which has no batches to copy. */
+  protected readLog ({ cutId, offset }: BackupRead): Found {
+    const bounds = this.holds.get(cutId)?.bounds
+    if (bounds === undefined) return { errorCode: ErrorCode.RESOURCE_NOT_FOUND }
+    const { end, lastTerm } = bounds
+    return { errorCode: ErrorCode.NONE, firstOffset: end, end, previousTerm: offset === end ? lastTerm : -1 }
+  }
+
+  protected termBefore (offset: number): number | undefined {
+    return this.replica.log.termAt(offset - 1 as Offset)
+  }
+
+  /** Returns the bounds of a state machine's log, which a snapshot replaces entirely. */
+  protected appliedBounds (): CutBounds {
+    const end = this.replica.state.appliedEnd!
+    const lastTerm = this.termBefore(end) ?? 0
+    return {
+      firstOffset: end,
+      previousTerm: lastTerm,
+      logStart: end,
+      visibleStart: end,
+      visibleEnd: end,
+      end,
+      lastTerm
+    }
+  }
+
+  #beginWait (hold: Hold, request: BackupStep, out: Outbox): void {
+    const isMark = request.step === 'mark'
+    const isInOrder = isMark || (request.step === 'confirm' && hold.bounds !== undefined)
+    if (!isInOrder || hold.waiting !== undefined) return reply(request, ErrorCode.INVALID_REQUEST, out)
+    if (!this.leads) return reply(request, ErrorCode.NOT_LEADER_OR_FOLLOWER, out)
+    hold.term ??= this.replica.term
+    hold.waiting = { request, attempt: isMark ? () => hold.bounds !== undefined || this.mark(hold) : this.confirm(out) }
+  }
+
+  #readSnapshot ({ cutId, offset, bytesMax }: BackupRead): Found {
+    const snapshot = this.holds.get(cutId)?.snapshot
+    if (snapshot === undefined) return { errorCode: ErrorCode.RESOURCE_NOT_FOUND }
+    const data = snapshot.subarray(offset, offset + Math.min(bytesMax, cutLimits.pieceBytesMax))
+    return { errorCode: ErrorCode.NONE, bytes: snapshot.length, data }
+  }
+
+  #tick (out: Outbox): void {
+    if (this.#isTicking || !this.isHolding) return
+    this.#isTicking = true
+    out.tick<BackupCheck>(tickMs, { kind: 'backup-check', cause: 'tick' })
+  }
+}
+
+export function reply (
+  { replyTo, correlation }: BackupStep,
+  errorCode: number,
+  out: Outbox,
+  fields?: Pick<BackupStepped, 'bounds' | 'metadata'>
+): void {
+  out.tell<BackupStepped>(replyTo, { kind: 'backup-stepped', correlation, errorCode, ...fields })
+}
+
+function endWait (hold: Hold, errorCode: number, out: Outbox): void {
+  if (hold.waiting !== undefined) reply(hold.waiting.request, errorCode, out, { bounds: hold.bounds })
+  hold.waiting = undefined
+}

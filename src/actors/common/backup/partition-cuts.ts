@@ -1,0 +1,99 @@
+/** A partition's part in backups: its holds keep the log's files as they are, and it says where batches are stored. */
+import type { Offset } from '../../../base/ids.ts'
+import { cutLimits, noCut } from '../../../domain/cut-steps.ts'
+import { ErrorCode } from '../../../domain/error-code.ts'
+import type { Replica } from '../../../replica/replica.ts'
+import type { Outbox } from '../../../runtime/actor.ts'
+import { Cuts, type Found, type Hold } from './cuts.ts'
+import type { BackupCheck, BackupMessage, BackupRead } from './messages.ts'
+
+export interface PartitionParts {
+  readonly offsets: { visibleEnd(end: Offset): Offset }
+  /** `floorBytes` is the free disk space below which the partition rejects new jobs or delayed messages. */
+  readonly pending: { readonly floorBytes: number, readonly scheduleCount: number | undefined }
+  readonly state: { readonly compactions: { readonly last: { readonly cleanTo: number } } }
+}
+
+export class PartitionCuts extends Cuts {
+  readonly #parts: PartitionParts
+
+  constructor (replica: Replica, parts: PartitionParts) {
+    super(replica)
+    this.#parts = parts
+  }
+
+  override receive (message: BackupMessage, out: Outbox, now: number): void {
+    for (const [cutId, hold] of this.holds) if (!this.isIntact(hold)) this.release(cutId, out)
+    super.receive(message, out, now)
+    this.replica.state.heldFrom = this.keptFrom()
+  }
+
+  /** Returns the offset from which files may be neither deleted nor compacted. */
+  keptFrom (): number {
+    return this.isHolding ? this.replica.log.firstOffset : Infinity
+  }
+
+  /** Whether the log still has all that is held. A reset by a new leader or a disk failure can remove it. */
+  isIntact ({ firstOffset, bounds }: Hold): boolean {
+    return firstOffset === this.replica.log.firstOffset &&
+      (bounds === undefined || bounds.lastTerm === (this.termBefore(bounds.end) ?? 0))
+  }
+
+  mark (hold: Hold): boolean {
+    const { log, highWatermark: end } = this.replica
+    hold.bounds = {
+      firstOffset: hold.firstOffset,
+      previousTerm: this.termBefore(hold.firstOffset) ?? 0,
+      logStart: log.logStartOffset,
+      visibleStart: log.visibleStart,
+      visibleEnd: this.#parts.offsets.visibleEnd(end),
+      end,
+      lastTerm: this.termBefore(end) ?? 0
+    }
+    return true
+  }
+
+  protected override newHold (): Hold {
+    const { state, log: { firstOffset, visibleStart } } = this.replica
+    return { ...super.newHold(), snapshot: state.snapshot(firstOffset, Math.min(firstOffset, visibleStart) as Offset) }
+  }
+
+  protected override check (message: BackupCheck, out: Outbox, now: number): void {
+    super.check(message, out, now)
+    const { log } = this.replica
+    // A hold that keeps no expired segment costs no space, so a broker with a full disk can still be backed up.
+    if (!this.isHolding || log.readableSegments.length === log.segments.length) return
+    const freeBytesMin = cutLimits.freeBytesMin + this.#parts.pending.floorBytes
+    out.effect({
+      run: post => {
+        log.freeBytes().then(freeBytes => {
+          if (freeBytes < freeBytesMin) post<BackupCheck>({ kind: 'backup-check', cause: 'disk-short' })
+        }, () => {})
+      }
+    })
+  }
+
+  protected override readLog ({ cutId, fromFollower, offset, end: wantedEnd, bytesMax }: BackupRead): Found {
+    const { log, highWatermark } = this.replica
+    const hold = this.holds.get(cutId)
+    if (cutId === noCut && fromFollower !== true && !this.leads) return { errorCode: ErrorCode.NOT_LEADER_OR_FOLLOWER }
+    if (cutId !== noCut && hold?.bounds === undefined) return { errorCode: ErrorCode.RESOURCE_NOT_FOUND }
+    const end = hold?.bounds?.end ?? highWatermark
+    const readEnd = Math.min(wantedEnd, end)
+    // Followers can commit a batch before the leader has written it.
+    if (offset < readEnd && offset >= log.durableEndOffset) return { errorCode: ErrorCode.OFFSET_NOT_AVAILABLE }
+    const plan = log.readStored(offset as Offset, bytesMax, Math.min(readEnd, log.durableEndOffset) as Offset)
+    return {
+      errorCode: ErrorCode.NONE,
+      firstOffset: log.firstOffset,
+      end,
+      bytes: log.bytes,
+      cleanEnd: log.compaction.cleaned.cleanEnd,
+      cleanTo: this.#parts.state.compactions.last.cleanTo,
+      schedules: this.#parts.pending.scheduleCount ?? -1,
+      purgeEnd: hold?.purgeEnd ?? this.purgeEnd,
+      previousTerm: offset < log.firstOffset || offset > end ? -1 : this.termBefore(offset) ?? -1,
+      plan: plan && { ...plan, memory: undefined }
+    }
+  }
+}

@@ -1,0 +1,198 @@
+/**
+ * The committed offsets of one group. A coordinator keeps up to a million offsets, so each topic stores them in one
+ * array of numbers: three per partition, by ascending partition. Offset metadata, which few clients use, is stored
+ * separately.
+ */
+import type { TopicId } from '../../../base/ids.ts'
+import type { SavedOffset } from './group-entry.ts'
+import type { CommittedGroup, FetchedGroup, OffsetFetch } from './messages.ts'
+import type { Usage } from './budget.ts'
+
+/** The estimated memory cost of an offset, excluding its metadata. */
+export const offsetBytes = 32
+/** The estimated memory cost of a topic in a group, excluding its offsets. */
+const topicBytes = 256
+/** How many array elements one committed offset takes: the partition, the offset and the leader epoch. */
+const width = 3
+
+interface TopicOffsets {
+  /** The time of the last commit to any partition of the topic. */
+  at: number
+  readonly rows: number[]
+  /** The offset metadata by partition. Empty metadata is not stored. */
+  notes: Map<number, string> | undefined
+}
+
+export type SavedTopic = readonly [
+  id: TopicId,
+  at: number,
+  rows: readonly number[],
+  notes: ReadonlyArray<readonly [partition: number, metadata: string]>
+]
+
+export class CommittedOffsets {
+  readonly #topics = new Map<TopicId, TopicOffsets>()
+  readonly #usage: Usage
+
+  constructor (usage: Usage) {
+    this.#usage = usage
+  }
+
+  get isEmpty (): boolean {
+    return this.#topics.size === 0
+  }
+  /** The estimated memory that these offsets use. It counts against the coordinator's limit. */
+  get bytes (): number {
+    let bytes = 0
+    for (const { rows, notes } of this.#topics.values()) {
+      bytes += topicBytes + rows.length / width * offsetBytes
+      for (const metadata of notes?.values() ?? []) bytes += bytesOf(metadata)
+    }
+    return bytes
+  }
+
+  get topics (): Iterable<TopicId> {
+    return this.#topics.keys()
+  }
+
+  /** Returns the size of the metadata committed for a partition, or undefined if the partition has no offset. */
+  metadataBytes (id: TopicId, partition: number): number | undefined {
+    const topic = this.#topics.get(id)
+    if (topic?.rows[find(topic.rows, partition)] !== partition) return undefined
+    return bytesOf(topic.notes?.get(partition))
+  }
+
+  /** Returns a partition's offset, or -1 if it has none. */
+  offsetOf (id: TopicId, partition: number): number {
+    return this.#get(this.#topics.get(id), partition).offset
+  }
+
+  commit (id: TopicId, offsets: readonly SavedOffset[], at: number): void {
+    if (offsets.length === 0) return
+    let topic = this.#topics.get(id)
+    if (topic === undefined) {
+      this.#topics.set(id, topic = { at, rows: [], notes: undefined })
+      this.#usage.bytes += topicBytes
+    }
+    topic.at = at
+    const { rows } = topic
+    for (const [partition, offset, leaderEpoch, metadata] of offsets) {
+      const row = find(rows, partition)
+      if (rows[row] === partition) {
+        rows[row + 1] = offset
+        rows[row + 2] = leaderEpoch
+      } else {
+        rows.splice(row, 0, partition, offset, leaderEpoch)
+        this.#count(1)
+      }
+      this.#note(topic, partition, metadata)
+    }
+  }
+
+  delete (id: TopicId, partitions: readonly number[]): void {
+    const topic = this.#topics.get(id)
+    if (topic === undefined) return
+    for (const partition of partitions) {
+      const at = find(topic.rows, partition)
+      if (topic.rows[at] !== partition) continue
+      topic.rows.splice(at, width)
+      this.#note(topic, partition, '')
+      this.#count(-1)
+    }
+    if (topic.rows.length === 0) this.deleteTopic(id)
+  }
+
+  deleteTopic (id: TopicId): void {
+    const topic = this.#topics.get(id)
+    if (topic === undefined) return
+    for (const metadata of topic.notes?.values() ?? []) this.#usage.bytes -= bytesOf(metadata)
+    this.#count(-topic.rows.length / width)
+    this.#usage.bytes -= topicBytes
+    this.#topics.delete(id)
+  }
+
+  /** Returns the topics whose last commit was at this moment or earlier, each with the time of that commit. */
+  idleSince (moment: number): Array<readonly [id: TopicId, at: number]> {
+    const idle: Array<readonly [TopicId, number]> = []
+    for (const [id, { at }] of this.#topics) if (at <= moment) idle.push([id, at])
+    return idle
+  }
+
+  /** Deletes the topic's offsets, unless there has been another commit since the one at `at`. */
+  expire (id: TopicId, at: number): void {
+    if (this.#topics.get(id)?.at === at) this.deleteTopic(id)
+  }
+
+  clear (): void {
+    for (const id of [...this.#topics.keys()]) this.deleteTopic(id)
+  }
+
+  /** Returns the offsets of the requested partitions, or all offsets if `requested` is null. */
+  fetch (requested: OffsetFetch['groups'][number]['topics']): FetchedGroup['topics'] {
+    const topics = requested ??
+      Array.from(this.#topics, ([id, { rows }]) => ({ id, partitions: rows.filter((_, index) => index % width === 0) }))
+    return topics.map(({ id, partitions }) => ({
+      id,
+      partitions: partitions.map(partition => this.#get(this.#topics.get(id), partition))
+    }))
+  }
+
+  #get (topic: TopicOffsets | undefined, partition: number): FetchedGroup['topics'][number]['partitions'][number] {
+    const at = topic === undefined ? 0 : find(topic.rows, partition)
+    if (topic?.rows[at] !== partition) return { partition, offset: -1, leaderEpoch: -1, metadata: '', errorCode: 0 }
+    return {
+      partition,
+      offset: topic.rows[at + 1]!,
+      leaderEpoch: topic.rows[at + 2]!,
+      metadata: topic.notes?.get(partition) ?? '',
+      errorCode: 0
+    }
+  }
+
+  list (): CommittedGroup['topics'] {
+    return Array.from(this.#topics, ([id, { rows }]) => {
+      const offsets: Array<readonly [number, number]> = []
+      for (let at = 0; at < rows.length; at += width) offsets.push([rows[at]!, rows[at + 1]!])
+      return { id, offsets }
+    })
+  }
+
+  save (): SavedTopic[] {
+    return Array.from(this.#topics, ([id, { at, rows, notes }]) => [id, at, rows, [...notes ?? []]])
+  }
+
+  restore (topics: readonly SavedTopic[]): void {
+    for (const [id, at, rows, notes] of topics) {
+      const topic = { at, rows: [...rows], notes: undefined }
+      this.#topics.set(id, topic)
+      this.#usage.bytes += topicBytes
+      this.#count(rows.length / width)
+      for (const [partition, metadata] of notes) this.#note(topic, partition, metadata)
+    }
+  }
+
+  #note (topic: TopicOffsets, partition: number, metadata: string): void {
+    this.#usage.bytes += bytesOf(metadata) - bytesOf(topic.notes?.get(partition))
+    if (metadata !== '') (topic.notes ??= new Map()).set(partition, metadata)
+    else if (topic.notes?.delete(partition) && topic.notes.size === 0) topic.notes = undefined
+  }
+
+  #count (partitions: number): void {
+    this.#usage.committedPartitions += partitions
+    this.#usage.bytes += partitions * offsetBytes
+  }
+}
+
+const bytesOf = (metadata = ''): number => Buffer.byteLength(metadata)
+
+/** Binary-searches (partition, offset, epoch) triples for the index where a partition is, or would be inserted. */
+function find (rows: readonly number[], partition: number): number {
+  let start = 0
+  let end = rows.length / width
+  while (start < end) {
+    const middle = (start + end) >> 1
+    if (rows[middle * width]! < partition) start = middle + 1
+    else end = middle
+  }
+  return start * width
+}

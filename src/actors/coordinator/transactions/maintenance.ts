@@ -1,0 +1,135 @@
+/**
+ * Keeps the transaction table small: records which transactions have ended in all participants, and removes unused
+ * transactional ids.
+ */
+import { type Dates, expiryMsOf } from '../../../base/timing/dates.ts'
+import type { BusyKeys } from '../../../replica/busy-keys.ts'
+import type { Decisions } from '../../../replica/state-machine.ts'
+import type { Outbox } from '../../../runtime/actor.ts'
+import { Deadline, type Deadlines } from '../../../runtime/deadlines.ts'
+import type { TransactionConfig } from './transaction-config.ts'
+import type { ProducerGone, TransactionEnded, TransactionEntry } from './transaction-entry.ts'
+import type { TransactionRow, TransactionTable } from './transaction-table.ts'
+
+/**
+ * How long to wait before recording in the log that a transaction has ended. If its producer begins the next
+ * transaction meanwhile, the write is saved, because the new transaction proves that the old one has ended.
+ */
+const endedAfterMs = 1000
+const expiryCheckMs = 60_000
+/** How long an id must have been idle before a full table evicts it for a new one. */
+const evictableAfterMs = 15 * 60_000
+/**
+ * New transactional ids are accepted only while the table is below this fraction of its byte limit. The rest is
+ * reserved for the partition lists of transactions, so that unused ids cannot keep transactions from beginning.
+ */
+const idsShare = 0.75
+/** The maximum number of log entries written in one event loop turn. The rest follow within a second. */
+const entriesMax = 1000
+
+export interface MaintenanceOptions extends Dates {
+  readonly table: TransactionTable
+  readonly decisions: Decisions<TransactionEntry>
+  readonly busy: BusyKeys<TransactionEntry, unknown>
+  readonly deadlines: Deadlines<Outbox>
+  readonly config: TransactionConfig
+}
+
+export class Maintenance {
+  readonly #options: MaintenanceOptions
+  /** Transactions that are complete in all their partitions, but still need an `ended` log entry; oldest first. */
+  readonly #ended = new Map<string, { readonly number: number, readonly dueMs: number }>()
+  readonly #endedDeadline = new Deadline<Outbox>('', (out, now) => this.#recordEnded(out, now))
+  readonly #expiry = new Deadline<Outbox>('', (out, now) => {
+    this.expire(out, now)
+  })
+  /** The number of new transactional ids that are being written to the log and are not in the table yet. */
+  idsComing = 0
+  /** The number of ids whose removal is proposed but not yet applied to the table. */
+  #leaving = 0
+
+  constructor (options: MaintenanceOptions) {
+    this.#options = options
+  }
+
+  get isRemoving (): boolean {
+    return this.#leaving > 0
+  }
+
+  /** Schedules or cancels the expiry check. Call it after any change. */
+  settle (now: number): void {
+    const { deadlines, table } = this.#options
+    if (table.rows.size === 0) deadlines.clear(this.#expiry)
+    else if (this.#expiry.dueMs === Infinity) deadlines.set(this.#expiry, now + expiryCheckMs)
+  }
+
+  /** Records that every partition of this transaction has stored its commit or abort record. */
+  ended (id: string, number: number, now: number): void {
+    this.#ended.delete(id)
+    this.#ended.set(id, { number, dueMs: now + endedAfterMs })
+    if (this.#endedDeadline.dueMs === Infinity) this.#options.deadlines.set(this.#endedDeadline, now + endedAfterMs)
+  }
+
+  /**
+   * Ensures capacity for a new id, by evicting the oldest idle one if necessary. Returns false if none can be evicted.
+   */
+  ensureCapacity (out: Outbox, now: number): boolean {
+    const { config: { bytesMax, idsMax }, table } = this.#options
+    if (table.rows.size + this.idsComing - this.#leaving < idsMax && table.bytes < idsShare * bytesMax) return true
+    const oldest = this.#idle().reduce<TransactionRow | undefined>(
+      (oldest, row) => oldest === undefined || row.at < oldest.at ? row : oldest,
+      undefined
+    )
+    // Never evict a recently used id: its producer is likely to use it again, and would then get a fatal error.
+    if (oldest === undefined || expiryMsOf(this.#options, now) - oldest.at <= evictableAfterMs) return false
+    this.#remove(oldest, out, now)
+    return true
+  }
+
+  /** Removes expired ids. Returns false if more may be left for the next call. */
+  expire (out: Outbox, now: number): boolean {
+    const { config: { expirationMs }, deadlines } = this.#options
+    const expiryMs = expiryMsOf(this.#options, now)
+    const unused = [...this.#idle().filter(({ at }) => expiryMs - at >= expirationMs).take(entriesMax)]
+    for (const row of unused) this.#remove(row, out, now)
+    const isAll = unused.length < entriesMax
+    deadlines.set(this.#expiry, now + (isAll ? expiryCheckMs : 1000))
+    return isAll
+  }
+
+  /** Returns the state of each transactional id that has no unfinished transaction and no operation in flight. */
+  #idle (): IteratorObject<TransactionRow> {
+    const { busy, table } = this.#options
+    return table.rows.values().filter(({ id, phase }) => (phase === 'none' || phase === 'ended') && !busy.isBusy(id))
+  }
+
+  /** Removes an id. Requests for it wait until the removal is committed, and then find no such id. */
+  #remove ({ id, at }: TransactionRow, out: Outbox, now: number): void {
+    const entry: ProducerGone = { kind: 'gone', id, at }
+    this.#leaving++
+    this.#options.busy.decide(
+      id,
+      [entry],
+      () => {
+        this.#leaving--
+      },
+      out,
+      now
+    )
+  }
+
+  #recordEnded (out: Outbox, now: number): void {
+    const { decisions, deadlines, table, wallMs } = this.#options
+    const entries: TransactionEnded[] = []
+    for (const [id, { number, dueMs }] of this.#ended) {
+      if (dueMs > now || entries.length === entriesMax) {
+        deadlines.set(this.#endedDeadline, Math.max(dueMs, now + endedAfterMs / 10))
+        break
+      }
+      this.#ended.delete(id)
+      const row = table.rows.get(id)
+      if (row?.phase === 'ending' && row.number === number) entries.push({ kind: 'ended', id, number, at: wallMs(now) })
+    }
+    if (entries.length > 0) decisions.decide(entries, () => {}, out)
+  }
+}

@@ -1,0 +1,657 @@
+/**
+ * Coordinates the transactions of one {@link TransactionTable} while its replica leads.
+ *
+ * ```
+ *   request ──▶ checked against committed state ──▶ entry ── committed ──▶ reply
+ *      │                                                          └──▶ Endings: markers to all participants
+ *      └── waits while another step of its id is in flight, or while the last transaction still lacks markers
+ * ```
+ * A producer treats a rejection as fatal, so it must never get one from a coordinator that has been replaced. A reply
+ * that writes no log entry therefore waits until a majority has confirmed the leader. Only a positive reply to a
+ * partition is sent at once, because the partition can tell from the transaction's number whether it is stale.
+ *
+ * Each term of leadership gets a new coordinator, so that no in-memory state carries over from an earlier term.
+ */
+import { type Dates, expiryMsOf } from '../../../base/timing/dates.ts'
+import { unreachable } from '../../../base/assert.ts'
+import { ErrorCode } from '../../../domain/error-code.ts'
+import type { ActorId } from '../../../base/ids.ts'
+import { BusyKeys } from '../../../replica/busy-keys.ts'
+import type { Decisions } from '../../../replica/state-machine.ts'
+import { type Outbox, type Reply, undeliverable } from '../../../runtime/actor.ts'
+import { Deadline, Deadlines } from '../../../runtime/deadlines.ts'
+import { ConnectionFence, type ProducerRequest } from './connection-fence.ts'
+import { describe, list, outcomeOf } from './descriptions.ts'
+import { type EndingLimits, endingLimits, Endings } from './endings.ts'
+import { type Requester, end, initialize, isSame, type Owners, ownershipOf, type Succession } from './identities.ts'
+import type {
+  EndTransaction,
+  JoinTransaction,
+  ProducerReady,
+  TransactionDecided,
+  TransactionJoined,
+  TransactionMessage,
+  TransactionReply,
+  TransactionRequest,
+  TransactionTimer
+} from './messages.ts'
+import { NewProducerIds } from './new-producer-ids.ts'
+import { ParticipantSet } from './participants.ts'
+import { type TransactionConfig, transactionConfigDefaults } from './transaction-config.ts'
+import type { EndCause, Identity, TransactionEntry } from './transaction-entry.ts'
+import { participantBytes, type TransactionRow, type TransactionTable } from './transaction-table.ts'
+import { Maintenance } from './maintenance.ts'
+
+/**
+ * How long a request may wait for earlier requests of the same transactional id. Waiting is better than a retriable
+ * error, on which many clients abandon the transaction.
+ */
+const waitMs = 2000
+/**
+ * Caps the `waitMs` of a request that adds partitions to a transaction. A partition may send such a request itself, and
+ * its producer's batch then has to wait for the reply.
+ */
+const joinWaitMsMax = 4000
+/** If a transaction times out while an operation on its id is in flight, it is checked again after this delay. */
+const busyMs = 100
+/**
+ * A timer that fires at least this late means that the process was stalled. Requests that arrived during the stall are
+ * read only after the timer has fired, so all transaction timeouts are extended by the stall plus this time.
+ */
+const stallMs = 1000
+const timer: TransactionTimer = { kind: 'transaction-timer' }
+
+export interface TransactionCoordinatorOptions extends Dates {
+  readonly table: TransactionTable
+  readonly decisions: Decisions<TransactionEntry>
+  /** The term in which the coordinator's replica leads. */
+  readonly term: number
+  readonly controller: ActorId
+  /** The network actor of this thread. */
+  readonly network: ActorId
+  /**
+   * When this replica last received a log entry from an earlier coordinator, in monotonic time. Requests on connections
+   * opened before then may be stale, because that coordinator may have served the client's retry.
+   */
+  readonly inheritedAtMs?: number
+  readonly config?: Partial<TransactionConfig>
+  readonly limits?: Partial<EndingLimits>
+}
+
+export interface TransactionCounts {
+  readonly open: number
+  /** The start time of the oldest open transaction, or Infinity if none is open. */
+  readonly oldestAt: number
+  readonly committed: number
+  readonly aborted: number
+}
+
+interface HeldRequest<Request extends ProducerRequest = ProducerRequest> {
+  readonly request: Request
+  /** The time until which the request may wait. */
+  readonly dueMs: number
+  /** The timeout that rejects the request if it waits too long. It is set when the request is queued. */
+  deadline?: Deadline<Outbox>
+}
+
+/** Tracks the uncommitted log entries that add partitions to one transaction. `steps` is how many there are. */
+interface Joining {
+  readonly number: number
+  steps: number
+  partitions: number
+}
+
+const noOwners: Owners = { identity: null, previous: null }
+const noParticipants = new ParticipantSet()
+
+export class TransactionCoordinator {
+  readonly #options: TransactionCoordinatorOptions
+  readonly #table: TransactionTable
+  readonly #config: TransactionConfig
+  readonly #deadlines = new Deadlines<Outbox>(timer)
+  readonly #busy: BusyKeys<TransactionEntry, HeldRequest>
+  readonly #endings: Endings
+  readonly #producerIds: NewProducerIds
+  readonly #maintenance: Maintenance
+  /**
+   * Requests that block their transactional id while they wait for a new producer id, or for the partitions to record a
+   * commit or abort. This map and the following ones are keyed by transactional id.
+   */
+  readonly #held = new Map<string, HeldRequest>()
+  readonly #joining = new Map<string, Joining>()
+  /** The timeouts of the open transactions. */
+  readonly #timeouts = new Map<string, { number: number, readonly deadline: Deadline<Outbox> }>()
+  readonly #fence: ConnectionFence
+  #endedCounts = { committed: 0, aborted: 0 }
+  /** How many partitions are being added to transactions, but do not show in the table yet. */
+  #joiningCount = 0
+  /** The wall-clock time that `followDate` has already handled, so that it does not scan for expired ids again. */
+  #followedMs = -1
+
+  constructor (options: TransactionCoordinatorOptions) {
+    const { controller, decisions, limits, network, table, term, wallMs, expiryMs } = options
+    this.#options = options
+    this.#table = table
+    this.#config = { ...transactionConfigDefaults, ...options.config }
+    this.#busy = new BusyKeys(decisions, this.#config.waitingMax)
+    this.#fence = new ConnectionFence(options.inheritedAtMs ?? 0)
+    this.#producerIds = new NewProducerIds(controller)
+    this.#endings = new Endings({
+      network,
+      term,
+      deadlines: this.#deadlines,
+      limits: { ...endingLimits, ...limits },
+      ended: (id, now) => this.#ended(id, now)
+    })
+    this.#maintenance = new Maintenance({
+      table,
+      decisions,
+      busy: this.#busy,
+      deadlines: this.#deadlines,
+      config: this.#config,
+      wallMs,
+      expiryMs
+    })
+  }
+
+  /** Starts coordinating. Call it once, when the replica leads and the table is up to date. */
+  led (out: Outbox, now: number): void {
+    for (const row of this.#table.rows.values()) {
+      if (row.phase === 'ending') this.#endings.begin(row, out)
+      this.#followTransaction(row.id, now, Math.max(0, expiryMsOf(this.#options, now) - row.startedAt))
+    }
+    this.#producerIds.fill(out)
+    this.settle(out, now)
+  }
+
+  /**
+   * Stops coordinating, and tells the senders of queued requests to retry at the new coordinator. Requests that awaited
+   * the commit of a log entry have been answered already. This object must not be used afterwards.
+   */
+  deposed (out: Outbox): void {
+    for (const { request } of this.#busy.waiting()) redirect(request, out)
+    this.#deadlines.disarm(out)
+  }
+
+  receive (message: TransactionMessage, out: Outbox, now: number): void {
+    const { rows } = this.#table
+    const lacksMarkers = (id: string): boolean => this.#endings.has(id)
+    switch (message.kind) {
+      case 'init-producer':
+      case 'join-transaction':
+      case 'end-transaction':
+        this.#arrive(message, out, now)
+        break
+      case 'find-outcome':
+        this.#tellConfirmed(message, {
+          kind: 'outcome-known',
+          correlation: message.correlation,
+          errorCode: ErrorCode.NONE,
+          ...outcomeOf(message, rows)
+        }, out)
+        break
+      case 'describe-transactions':
+        this.#tellConfirmed(message, {
+          kind: 'transactions-described',
+          correlation: message.correlation,
+          transactions: message.transactionalIds.map(id => describe(id, rows, lacksMarkers))
+        }, out)
+        break
+      case 'list-transactions':
+        this.#tellConfirmed(message, {
+          kind: 'transactions-listed',
+          correlation: message.correlation,
+          errorCode: ErrorCode.NONE,
+          transactions: list(message, rows, lacksMarkers, this.#options.wallMs(now))
+        }, out)
+        break
+      case 'transaction-timer':
+        this.#passDeadlines(out, now)
+        break
+      default:
+        unreachable(message)
+    }
+    this.settle(out, now)
+  }
+
+  /** @returns whether the reply belongs to one of the coordinator's own requests */
+  onReply (reply: Reply, out: Outbox, now: number): boolean {
+    const producerIds = this.#producerIds.onReply(reply, out)
+    if (producerIds === undefined && !this.#endings.onReply(reply, out, now)) return false
+    for (const id of producerIds?.waited ?? []) {
+      const held = this.#held.get(id)
+      if (producerIds!.isAllocated) this.#release(id)
+      else if (held !== undefined) this.#giveUp(held, ErrorCode.COORDINATOR_NOT_AVAILABLE, out)
+    }
+    this.settle(out, now)
+    return true
+  }
+
+  /** Returns the number of open transactions, and of those that have ended since the last call. */
+  takeCounts (): TransactionCounts {
+    const oldestAt = this.#timeouts.keys().reduce(
+      (oldest, id) => Math.min(oldest, this.#table.rows.get(id)!.startedAt),
+      Infinity
+    )
+    const counts = { open: this.#timeouts.size, oldestAt, ...this.#endedCounts }
+    this.#endedCounts = { committed: 0, aborted: 0 }
+    return counts
+  }
+
+  /** Sends the commit and abort markers that were queued during this event loop turn. */
+  turnEnd (out: Outbox): void {
+    this.#endings.send(out)
+  }
+
+  /** Removes expired transactional ids after a manual clock was advanced. See {@link Actor.followDate}. */
+  followDate (out: Outbox, now: number): boolean {
+    const wallMs = this.#options.wallMs(now)
+    if (this.#maintenance.isRemoving || wallMs === this.#followedMs) return this.#maintenance.isRemoving
+    if (this.#maintenance.expire(out, now)) this.#followedMs = wallMs
+    this.settle(out, now)
+    return true
+  }
+
+  /** Resumes the requests that were queued behind a write that is now committed. Call it after any possible commit. */
+  settle (out: Outbox, now: number): void {
+    for (let step = this.#busy.next(); step !== undefined; step = this.#busy.next()) this.#resume(step.key, out, now)
+    this.#maintenance.settle(now)
+    this.#deadlines.arm(out, now)
+  }
+
+  // ---- Queueing, so that each transactional id has one operation in flight at a time
+
+  #arrive (request: ProducerRequest, out: Outbox, now: number): void {
+    const problem = this.#problemOf(request)
+    // The rejection waits for earlier writes, so that the SDK can tell a slow disk from a dead connection by it.
+    if (problem !== ErrorCode.NONE) {
+      return this.#options.decisions.decide([], (_, out) => reject(request, problem, out), out)
+    }
+    const { transactionalId: id } = request
+    const held: HeldRequest = {
+      request,
+      dueMs: now + (request.kind === 'join-transaction' ? Math.min(request.waitMs, joinWaitMsMax) : waitMs)
+    }
+    const mayGo = !this.#busy.isBusy(id) || this.#isMember(request) ||
+      (!this.#busy.isAwaited(id) && this.#canRunAlongside(held))
+    if (mayGo) this.#handle(held, out, now)
+    else this.#wait(held, ErrorCode.CONCURRENT_TRANSACTIONS, out)
+  }
+
+  #problemOf (request: ProducerRequest): number {
+    const { idLengthMax, timeoutMsMax } = this.#config
+    if (request.transactionalId === '' || request.transactionalId.length > idLengthMax) return ErrorCode.INVALID_REQUEST
+    const isTimeoutWrong = request.kind === 'init-producer' &&
+      !(request.timeoutMs >= 1 && request.timeoutMs <= timeoutMsMax)
+    return isTimeoutWrong ? ErrorCode.INVALID_TRANSACTION_TIMEOUT : ErrorCode.NONE
+  }
+
+  /**
+   * Returns whether the request merely checks that some partitions are in the open transaction, and they all are. Such
+   * a request need not wait for writes in flight that add partitions or end the transaction.
+   */
+  #isMember (request: ProducerRequest): boolean {
+    if (request.kind !== 'join-transaction' || request.adds) return false
+    const row = this.#table.rows.get(request.transactionalId)
+    return row?.phase === 'open' && isSame(request, row.identity) &&
+      row.participants.without(request.topics).length === 0
+  }
+
+  /**
+   * Returns whether the request adds partitions to a transaction to which other requests are already adding partitions.
+   * Such requests do not wait for each other.
+   */
+  #canRunAlongside ({ request }: HeldRequest): boolean {
+    return request.kind === 'join-transaction' && request.adds && this.#joining.has(request.transactionalId)
+  }
+
+  #resume (id: string, out: Outbox, now: number): void {
+    this.#followTransaction(id, now)
+    const next = (): HeldRequest | undefined => this.#busy.take(id, held => this.#canRunAlongside(held))
+    for (let held = next(); held !== undefined; held = next()) {
+      this.#deadlines.clear(held.deadline!)
+      this.#handle(held, out, now)
+    }
+  }
+
+  /** @param errorCode  the error with which the request is rejected if it waits too long */
+  #wait (held: HeldRequest, errorCode: number, out: Outbox, isFirst = false): void {
+    const { request, dueMs } = held
+    if (this.#busy.isFull) return reject(request, ErrorCode.COORDINATOR_NOT_AVAILABLE, out)
+    held.deadline = new Deadline<Outbox>(request.transactionalId, out => this.#giveUp(held, errorCode, out))
+    this.#deadlines.set(held.deadline, dueMs)
+    this.#busy.wait(request.transactionalId, held, isFirst)
+  }
+
+  /** Makes this request and all others for its transactional id wait for {@link #release}. It then runs first. */
+  #hold (held: HeldRequest, errorCode: number, out: Outbox, now: number): void {
+    const { transactionalId: id } = held.request
+    if (this.#busy.isFull) return reject(held.request, ErrorCode.COORDINATOR_NOT_AVAILABLE, out)
+    this.#busy.pause(id, now)
+    this.#held.set(id, held)
+    this.#wait(held, errorCode, out, true)
+  }
+
+  #release (id: string): void {
+    if (this.#held.delete(id)) this.#busy.resume(id)
+  }
+
+  #giveUp (held: HeldRequest, errorCode: number, out: Outbox): void {
+    const { transactionalId: id } = held.request
+    this.#deadlines.clear(held.deadline!)
+    this.#busy.forget(id, held)
+    reject(held.request, errorCode, out)
+    if (this.#held.get(id) === held) this.#release(id)
+  }
+
+  // ---- Requests of producers
+
+  #handle (held: HeldRequest, out: Outbox, now: number): void {
+    const { request } = held
+    const row = this.#table.rows.get(request.transactionalId)
+    // An unknown or expired id is assigned afresh to any producer that initializes it.
+    const ownership = row === undefined && request.kind === 'init-producer'
+      ? 'new'
+      : ownershipOf(request, row ?? noOwners)
+    if (ownership === 'older') return this.#rejectConfirmed(request, ErrorCode.PRODUCER_FENCED, out)
+    if (ownership === 'unknown' || (ownership === 'new' && request.kind !== 'init-producer')) {
+      return this.#rejectConfirmed(request, ErrorCode.INVALID_PRODUCER_ID_MAPPING, out)
+    }
+    if (row !== undefined && !this.#fence.admit(request, row)) return reject(request, ErrorCode.NETWORK_EXCEPTION, out)
+    switch (request.kind) {
+      case 'init-producer':
+        this.#initialize(held, ownership, row, out, now)
+        break
+      case 'join-transaction':
+        this.#join(held as HeldRequest<JoinTransaction>, ownership, row!, out, now)
+        break
+      case 'end-transaction':
+        this.#end(held as HeldRequest<EndTransaction>, ownership, row!, out, now)
+        break
+      default:
+        unreachable(request)
+    }
+  }
+
+  /**
+   * Gives a starting producer its id and epoch (version number). An open transaction is aborted first, and the request
+   * waits until every partition of the last transaction has stored its commit or abort record.
+   */
+  #initialize (
+    held: HeldRequest,
+    requester: Requester,
+    row: TransactionRow | undefined,
+    out: Outbox,
+    now: number
+  ): void {
+    const { request } = held
+    const { transactionalId: id } = request
+    if (this.#endings.has(id)) return this.#hold(held, ErrorCode.CONCURRENT_TRANSACTIONS, out, now)
+    // A producer that still uses its previous id and epoch has missed an update, so send it the current values.
+    if (requester === 'previous' && row!.identity !== null) {
+      return this.#tellConfirmed(request, identified(request, row!.identity!), out)
+    }
+    if (row?.phase === 'open') {
+      if (this.#busy.isFull) return reject(request, ErrorCode.COORDINATOR_NOT_AVAILABLE, out)
+      const succession = end(
+        requester === 'new' ? 'never' : 'raised',
+        row.identity!,
+        row.previous,
+        this.#config.epochMax
+      )
+      this.#decideEnd(row, { ...succession, isCommit: false, cause: 'replaced' }, () => {}, out, now)
+      return this.#wait(held, ErrorCode.CONCURRENT_TRANSACTIONS, out, true)
+    }
+    const { next, previous } = initialize(requester, row ?? noOwners, this.#config.epochMax)
+    if (row === undefined && !this.#maintenance.ensureCapacity(out, now)) {
+      return reject(request, ErrorCode.COORDINATOR_NOT_AVAILABLE, out)
+    }
+    const identity = next ?? this.#newIdentity(id, out)
+    if (identity === undefined) return this.#hold(held, ErrorCode.COORDINATOR_NOT_AVAILABLE, out, now)
+    if (row === undefined) this.#maintenance.idsComing++
+    const timeoutMs = request.kind === 'init-producer' ? request.timeoutMs : row!.timeoutMs
+    this.#busy.decide(
+      id,
+      [{ kind: 'producer', id, ...identity, previous, timeoutMs, at: this.#options.wallMs(now) }],
+      (committed, out) => {
+        if (row === undefined) this.#maintenance.idsComing--
+        this.#fence.beginEpoch(request)
+        tellDecided(request, identified(request, identity), committed, out)
+      },
+      out,
+      now
+    )
+  }
+
+  /** Returns a new producer id, or undefined if none is available. The waiting request resumes when one arrives. */
+  #newIdentity (id: string, out: Outbox): Identity | undefined {
+    const producerId = this.#producerIds.take(id, out)
+    return producerId === undefined ? undefined : { producerId, epoch: 0 }
+  }
+
+  #join (
+    held: HeldRequest<JoinTransaction>,
+    requester: Requester,
+    row: TransactionRow,
+    out: Outbox,
+    now: number
+  ): void {
+    const { request } = held
+    const { adds, topics, transactionalId: id } = request
+    if (requester === 'previous') {
+      return this.#rejectConfirmed(
+        request,
+        row.previous!.by === 'timeout' ? ErrorCode.TRANSACTION_ABORTABLE : ErrorCode.PRODUCER_FENCED,
+        out
+      )
+    }
+    const isOpen = row.phase === 'open'
+    const participants = isOpen ? row.participants : noParticipants
+    const missing = participants.without(topics)
+    if (missing.length === 0) {
+      const reply = joined(request, { number: row.number })
+      // If this coordinator was deposed without knowing it, the reply may be about an earlier transaction. A partition
+      // (connection 0) can tell from the transaction's number. A client cannot, and would write into the wrong
+      // transaction, so confirm the leadership before replying to a client.
+      return request.connection === 0 ? out.tell(request.replyTo, reply) : this.#tellConfirmed(request, reply, out)
+    }
+    if (!adds) return this.#tellConfirmed(request, joined(request, { number: row.number, missing }), out)
+    const joining = this.#joining.get(id) ?? { number: row.number + (isOpen ? 0 : 1), steps: 0, partitions: 0 }
+    if (!isOpen && joining.steps === 0 && this.#endings.has(id)) {
+      return this.#hold(held, ErrorCode.CONCURRENT_TRANSACTIONS, out, now)
+    }
+    const count = missing.reduce((sum, [, partitions]) => sum + partitions.length, 0)
+    if (participants.count + joining.partitions + count > this.#config.participantsMax) {
+      return reject(request, ErrorCode.TRANSACTION_ABORTABLE, out)
+    }
+    const bytes = this.#table.bytes + (this.#joiningCount + count) * participantBytes
+    if (bytes > this.#config.bytesMax) return reject(request, ErrorCode.COORDINATOR_NOT_AVAILABLE, out)
+    this.#joining.set(id, joining)
+    this.#countJoining(id, joining, 1, count)
+    this.#busy.decide(
+      id,
+      [{ kind: 'joined', id, number: joining.number, topics: missing, at: this.#options.wallMs(now) }],
+      (committed, out) => {
+        this.#countJoining(id, joining, -1, -count)
+        tellDecided(request, joined(request, { number: joining.number }), committed, out)
+      },
+      out,
+      now
+    )
+  }
+
+  #countJoining (id: string, joining: Joining, steps: number, partitions: number): void {
+    joining.steps += steps
+    joining.partitions += partitions
+    this.#joiningCount += partitions
+    if (joining.steps === 0) this.#joining.delete(id)
+  }
+
+  #end (held: HeldRequest<EndTransaction>, requester: Requester, row: TransactionRow, out: Outbox, now: number): void {
+    const { request } = held
+    const { isCommit, raisesEpoch, transactionalId: id } = request
+    if (requester === 'previous') return this.#endAgain(held, row, out, now)
+    if (row.phase !== 'open') {
+      const isRepeated = row.phase !== 'none' && isSame(row.writer, row.identity)
+        ? isCommit === row.isCommit
+        : !isCommit
+      if (!raisesEpoch && isRepeated) return this.#tellConfirmed(request, identified(request, row.identity!), out)
+      if (!raisesEpoch || isCommit) return this.#rejectConfirmed(request, ErrorCode.INVALID_TXN_STATE, out)
+      // No transaction is open, so this abort only gives the producer a new epoch. It must wait until the previous
+      // transaction's commit or abort record has reached all of its partitions.
+      if (this.#endings.has(id)) return this.#hold(held, ErrorCode.CONCURRENT_TRANSACTIONS, out, now)
+    }
+    const succession = end(raisesEpoch ? 'raised' : 'same', row.identity!, row.previous, this.#config.epochMax)
+    const next = succession.next ?? this.#newIdentity(id, out)
+    if (next === undefined) return this.#hold(held, ErrorCode.COORDINATOR_NOT_AVAILABLE, out, now)
+    this.#decideEnd(
+      row,
+      { ...succession, next, isCommit, cause: 'asked' },
+      (committed, out) => {
+        if (raisesEpoch) this.#fence.beginEpoch(request)
+        tellDecided(request, identified(request, next), committed, out)
+      },
+      out,
+      now
+    )
+  }
+
+  /** Handles an end request from a producer that has not learned that its transaction has already ended. */
+  #endAgain (held: HeldRequest<EndTransaction>, row: TransactionRow, out: Outbox, now: number): void {
+    const { request } = held
+    const { by, isCommit } = row.previous!
+    if (by !== 'asked' && by !== 'timeout') return this.#rejectConfirmed(request, ErrorCode.PRODUCER_FENCED, out)
+    if (isCommit !== request.isCommit) {
+      return this.#rejectConfirmed(
+        request,
+        by === 'timeout' ? ErrorCode.TRANSACTION_ABORTABLE : ErrorCode.INVALID_TXN_STATE,
+        out
+      )
+    }
+    if (row.identity === null) return this.#initialize(held, 'previous', row, out, now)
+    this.#tellConfirmed(request, identified(request, row.identity!), out)
+  }
+
+  // ---- Ending transactions
+
+  #decideEnd (
+    row: TransactionRow,
+    ending: Succession & { markerEpoch: number, isCommit: boolean, cause: EndCause },
+    decided: (committed: boolean, out: Outbox) => void,
+    out: Outbox,
+    now: number
+  ): void {
+    const { id, phase } = row
+    const number = phase === 'open' ? row.number : row.number + 1
+    this.#busy.decide(
+      id,
+      [{ kind: 'ending', id, number, ...ending, at: this.#options.wallMs(now) }],
+      (committed, out) => {
+        decided(committed, out)
+        if (!committed || phase !== 'open') return
+        this.#endedCounts[ending.isCommit ? 'committed' : 'aborted']++
+        this.#endings.begin(this.#table.rows.get(id)!, out)
+      },
+      out,
+      now
+    )
+  }
+
+  /** Called when every partition of the transaction has its commit or abort marker. */
+  #ended (id: string, now: number): void {
+    this.#maintenance.ended(id, this.#table.rows.get(id)!.number, now)
+    this.#release(id)
+  }
+
+  /**
+   * Sets or clears the timeout of an id's transaction to match the table.
+   * @param usedMs  how long the transaction was open under earlier coordinators, by the wall clock
+   */
+  #followTransaction (id: string, now: number, usedMs = 0): void {
+    const row = this.#table.rows.get(id)
+    const known = this.#timeouts.get(id)
+    if (row === undefined) this.#fence.forget(id)
+    if (row?.phase === 'open') {
+      if (known?.number === row.number) return
+      const timeout = known ??
+        { number: 0, deadline: new Deadline<Outbox>(id, (out, now) => this.#timeOut(id, out, now)) }
+      timeout.number = row.number
+      this.#timeouts.set(id, timeout)
+      this.#deadlines.set(timeout.deadline, now + Math.max(0, row.timeoutMs - usedMs))
+    } else if (known !== undefined) {
+      this.#deadlines.clear(known.deadline)
+      this.#timeouts.delete(id)
+    }
+  }
+
+  #timeOut (id: string, out: Outbox, now: number): void {
+    const row = this.#table.rows.get(id)!
+    if (this.#busy.isBusy(id)) return this.#deadlines.set(this.#timeouts.get(id)!.deadline, now + busyMs)
+    const succession = end('raised', row.identity!, row.previous, this.#config.epochMax)
+    this.#decideEnd(row, { ...succession, isCommit: false, cause: 'timeout' }, () => {}, out, now)
+  }
+
+  #passDeadlines (out: Outbox, now: number): void {
+    const lateMs = this.#deadlines.fired(now)
+    if (lateMs >= stallMs) {
+      for (const { deadline } of this.#timeouts.values()) {
+        this.#deadlines.set(deadline, deadline.dueMs + lateMs + stallMs)
+      }
+    }
+    // The count is taken up front, so that handlers that set new deadlines cannot keep this loop running forever.
+    for (let left = this.#deadlines.count; left > 0; left--) {
+      const deadline = this.#deadlines.take(now)
+      if (deadline === undefined) return
+      deadline.pass(out, now)
+    }
+  }
+
+  // ---- Replies that need no log entry
+
+  /** Sends a reply based on the committed state, once a majority has confirmed this coordinator's leadership. */
+  #tellConfirmed (request: TransactionRequest, reply: TransactionReply, out: Outbox): void {
+    this.#options.decisions.read((current, out) => tellDecided(request, reply, current, out), out)
+  }
+
+  #rejectConfirmed (request: ProducerRequest, errorCode: number, out: Outbox): void {
+    this.#tellConfirmed(request, rejection(request, errorCode), out)
+  }
+}
+
+function tellDecided (request: TransactionRequest, reply: TransactionReply, isCertain: boolean, out: Outbox): void {
+  if (isCertain) out.tell(request.replyTo, reply)
+  else redirect(request, out)
+}
+
+/** Replies `undeliverable`, so that the requester retries with the next coordinator. */
+function redirect ({ replyTo, correlation }: TransactionRequest, out: Outbox): void {
+  out.tell(replyTo, undeliverable(correlation, 'restarting'))
+}
+
+function reject (request: ProducerRequest, errorCode: number, out: Outbox): void {
+  out.tell(request.replyTo, rejection(request, errorCode))
+}
+
+function rejection (request: ProducerRequest, errorCode: number): TransactionReply {
+  return request.kind === 'join-transaction'
+    ? joined(request, { errorCode, missing: request.topics })
+    : identified(request, { producerId: -1, epoch: -1 }, errorCode)
+}
+
+function identified (
+  { kind, correlation }: ProducerRequest,
+  { producerId, epoch }: Identity,
+  errorCode = 0
+): ProducerReady | TransactionDecided {
+  return {
+    kind: kind === 'init-producer' ? 'producer-ready' : 'transaction-decided',
+    correlation,
+    errorCode,
+    producerId,
+    epoch
+  }
+}
+
+function joined ({ correlation }: JoinTransaction, fields: Partial<TransactionJoined>): TransactionJoined {
+  return { kind: 'transaction-joined', correlation, errorCode: 0, number: 0, missing: [], ...fields }
+}

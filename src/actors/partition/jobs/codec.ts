@@ -1,0 +1,114 @@
+/**
+ * Binary encodings for passing the frequent job messages between threads: those that put, reserve and finish jobs, or
+ * carry their results. The other job messages are rare or only list ids, and use MessagePack.
+ */
+import type { JobOptions } from '../../../domain/job-options.ts'
+import {
+  bytes,
+  codec,
+  flag,
+  float64,
+  int32,
+  list,
+  oneOf,
+  optional,
+  reply,
+  request,
+  sparseStruct,
+  struct,
+  text
+} from '../../../runtime/declared-codec.ts'
+import type {
+  ChildrenListed,
+  ClaimedJob,
+  ClaimJobs,
+  FinishJob,
+  JobCaller,
+  JobDone,
+  JobsClaimed,
+  JobsPut,
+  JobStatus,
+  JobStatuses,
+  NewJob,
+  PutJobs,
+  RetryToken
+} from './messages.ts'
+
+const numberUnlessZero = optional(float64, value => value)
+const bytesUnlessEmpty = optional(bytes, value => `${value}?.length > 0`)
+const caller = optional(struct<JobCaller>({ principal: text, host: text, listener: text }))
+const retry = optional(struct<RetryToken>({ sender: text, sequence: float64, ageMs: float64, timeoutMs: float64 }))
+const job = { tube: text, priority: float64, ttrMs: float64, body: bytes }
+
+const newJob = sparseStruct<NewJob, keyof JobOptions | 'trace'>(
+  { ...job, delayMs: float64, ownId: text },
+  {
+    key: optional(text),
+    trace: optional(text),
+    keepMs: numberUnlessZero,
+    parent: numberUnlessZero,
+    onChildFailure: optional(oneOf('fail', 'run')),
+    keepFailedMs: numberUnlessZero,
+    debounceId: optional(text)
+  }
+)
+
+const claimedJob = struct<ClaimedJob>({
+  ...job,
+  id: float64,
+  attempts: int32,
+  crashes: optional(int32),
+  keepsResult: flag,
+  key: optional(text),
+  trace: optional(text),
+  runKey: optional(text)
+})
+
+const status = struct<JobStatus>({
+  id: float64,
+  state: oneOf('unknown', 'ready', 'delayed', 'reserved', 'buried', 'blocked', 'failed', 'done'),
+  outcome: optional(oneOf('completed', 'failed', 'cancelled')),
+  resultDropped: flag,
+  isGone: flag,
+  tube: text,
+  lastError: optional(text),
+  result: bytesUnlessEmpty,
+  progress: bytesUnlessEmpty
+})
+const statusPage = { ...reply, hasMore: flag, jobs: list(status) }
+
+export const jobCodecs = [
+  codec<PutJobs>('put-jobs', 30, { ...request, jobs: list(newJob), retry, follows: numberUnlessZero }),
+  codec<JobsPut>('jobs-put', 31, { ...reply, ids: list(float64), known: list(int32), errorMessage: optional(text) }),
+  codec<ClaimJobs>('claim-jobs', 32, {
+    ...request,
+    limit: int32,
+    token: float64,
+    waitMs: float64,
+    tubes: list(text),
+    failures: numberUnlessZero,
+    caller
+  }),
+  codec<JobsClaimed>('jobs-claimed', 33, { ...reply, jobs: list(claimedJob) }),
+  codec<FinishJob>('finish-job', 34, {
+    ...request,
+    id: float64,
+    token: float64,
+    delayMs: float64,
+    priority: float64,
+    to: oneOf('deleted', 'ready', 'buried'),
+    postpone: flag,
+    isUnstarted: flag,
+    error: optional(text),
+    stack: optional(text),
+    result: optional(bytes),
+    resultDropped: flag,
+    isLate: flag,
+    mayBeLate: flag,
+    retry,
+    caller
+  }),
+  codec<JobDone>('job-done', 35, { ...reply, errorMessage: optional(text), isDone: flag, isRepeated: flag }),
+  codec<JobStatuses>('job-statuses', 36, statusPage),
+  codec<ChildrenListed>('children-listed', 37, { ...statusPage, counts: list(int32) })
+]

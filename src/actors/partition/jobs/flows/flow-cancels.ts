@@ -1,0 +1,131 @@
+/**
+ * Cancels a job in any state, with the parents and children to which the cancellation spreads. Each job is locked once
+ * it has no uncommitted change, and then all are cancelled together. See docs/internals/job-control.md.
+ */
+import { Operation, tubeResource } from '../../../../domain/acl.ts'
+import { ErrorCode } from '../../../../domain/error-code.ts'
+import { RowState } from '../../../../pending/rows.ts'
+import type { Outbox } from '../../../../runtime/actor.ts'
+import { DueRows } from '../queue/due-rows.ts'
+import type { JobChanges } from '../queue/job-changes.ts'
+import type { JobParts } from '../job-parts.ts'
+import type { CancelJob, JobCancelled } from '../messages.ts'
+import type { Receipts } from '../queue/receipts.ts'
+import type { Statuses } from './statuses.ts'
+
+const expiriesPerTurn = 4096
+/** How long to wait before trying again to expire a buried job, if another change to it or its flow is pending. */
+const busyMs = 100
+
+type Parts = JobParts<'replica' | 'busy' | 'access' | 'tables' | 'time' | 'responses' | 'entries' | 'expiryMs'>
+export interface FlowCancelsOptions extends Parts {
+  readonly changes: JobChanges
+  readonly receipts: Receipts
+  readonly statuses: Statuses
+}
+
+export class FlowCancels {
+  readonly handlers = { 'cancel-job': this.handle.bind(this) }
+  /** The buried jobs that are cancelled automatically once their `keepFailedMs` has passed, by expiry time. */
+  expiring = new DueRows()
+  readonly #options: FlowCancelsOptions
+  /** For each job being cancelled, by id: the job where the cancellation started (its index in the store). */
+  readonly #origins = new Map<number, number>()
+
+  constructor (options: FlowCancelsOptions) {
+    this.#options = options
+  }
+
+  /** The time until {@link processDue} has work to do. */
+  get waitMs (): number {
+    return this.expiring.count === 0 ? Infinity : this.expiring.nextDue - this.#options.expiryMs(this.#options.time.now)
+  }
+
+  handle (request: CancelJob, out: Outbox): void {
+    const { replica, busy, access, tables, statuses, receipts, responses } = this.#options
+    const { id } = request
+    const respond = (found: JobCancelled['found'], tube: string): void =>
+      responses.succeed(request, { found, tube }, out)
+    const row = statuses.rowOf(id)
+    const tube = row === -1 ? '' : tables.rows.jobs!.tube(row)
+    if (row === -1 || !access.allows(request, 'jobCancel', Operation.Delete, tube)) {
+      if (row === -1 || !access.shows(request, Operation.Describe, tube)) {
+        return responses.confirm(out, () => respond('unknown', ''))
+      }
+      const text = `cancelling job ${id} needs Delete on ${tubeResource(tube)}`
+      return responses.reject(request, ErrorCode.TOPIC_AUTHORIZATION_FAILED, out, text)
+    }
+    if (tables.rows.state(row) === RowState.done || tables.debounces.isReplaced(row)) return respond('finished', tube)
+    const reach = this.#reachOf(row)
+    if (typeof reach === 'number') return busy.wait(reach, () => this.handle(request, out))
+    if (!replica.canAppend) return responses.fail(request, out)
+    this.#cancel(reach, out, () => receipts.write(request, { found: 'cancelled', tube }))
+    busy.wait(row, () => respond('cancelled', tube))
+  }
+
+  /** Updates when a changed job expires: `keepFailedMs` after it was buried (stored in `due`), or else never. */
+  placed (row: number): void {
+    const rows = this.#options.tables.rows
+    const keepFailedMs = rows.state(row) === RowState.buried ? rows.optional.number(row, 'keepFailedMs') : 0
+    if (keepFailedMs === 0) this.expiring.delete(row)
+    else this.expiring.set(row, rows.due(row) + keepFailedMs)
+  }
+
+  /** Cancels the jobs that have been buried for too long. */
+  processDue (out: Outbox): void {
+    for (let left = expiriesPerTurn; left > 0 && this.waitMs <= 0; left--) {
+      const row = this.expiring.first
+      this.expiring.set(row, this.#options.expiryMs(this.#options.time.now) + busyMs)
+      const reach = this.#reachOf(row)
+      if (typeof reach === 'number') continue
+      this.#cancel(reach, out)
+      left -= reach.length
+    }
+  }
+
+  stop (): void {
+    this.expiring = new DueRows()
+    this.#origins.clear()
+  }
+
+  /**
+   * Returns an array of all jobs that cancelling this job affects, starting with the job itself. If a change in
+   * progress is in the way, returns just the job being changed, not an array. The caller must then wait for that job.
+   */
+  #reachOf (row: number): number[] | number {
+    const { busy, tables } = this.#options
+    if (busy.has(row)) return row
+    const predecessor = tables.debounces.predecessorOf(row)
+    if (busy.has(predecessor)) return predecessor
+    const reach = tables.flows.reachOf(row)
+    // Wait for any overlapping cancellation. If two of them each locked a part of the flow, they would deadlock.
+    const shared = reach.find(other => this.#origins.has(tables.rows.id(other)))
+    return shared === undefined ? reach : this.#origins.get(tables.rows.id(shared))!
+  }
+
+  #cancel (reach: readonly number[], out: Outbox, writeReceipt?: () => void): void {
+    const { replica, busy, tables, entries, changes, time } = this.#options
+    const ids = reach.map(row => tables.rows.id(row))
+    const held: number[] = []
+    let left = ids.length
+    const hold = (id: number): void => {
+      const row = tables.rows.find(id)
+      if (row !== -1 && tables.rows.state(row) !== RowState.done) {
+        if (busy.has(row)) return busy.wait(row, () => hold(id))
+        busy.add(row)
+        tables.tubes.pick(row)
+        held.push(row)
+      }
+      if (--left > 0) return
+      for (const id of ids) this.#origins.delete(id)
+      entries.together(() => {
+        writeReceipt?.()
+        for (const row of held) changes.cancel(row)
+      })
+      if (entries.isOverdue && replica.canAppend) entries.flush(time.dateMs, out)
+      out.turnEnd()
+    }
+    for (const id of ids) this.#origins.set(id, reach[0]!)
+    ids.forEach(hold)
+  }
+}

@@ -1,0 +1,465 @@
+/**
+ * The job queue that the leader of `__jobs` runs. Each change of a job is a log entry, and the response is sent when
+ * that entry is committed.
+ *
+ * ```
+ *  put, delay > 0 --> delayed --due--> ready <--put
+ *                        ^               |  ^
+ *                        | release       |  +-- release, kick; the TTR expires, the worker is gone
+ *                        |               v  |
+ *                        +---------- reserved --bury--> buried --kick--> ready
+ *                                        +--delete--> removed or done, as from all other states
+ * ```
+ * Reservation deadlines are kept only in memory. docs/internals/job-queue.md explains the rules and their reasons.
+ */
+import { ErrorCode } from '../../../domain/error-code.ts'
+import type { Message } from '../../../base/effect.ts'
+import { featureRange } from '../../../base/versions.ts'
+import type { PendingStore } from '../../../pending/store.ts'
+import type { Outbox, TimerId } from '../../../runtime/actor.ts'
+import type { BusyRows } from '../pending/busy-rows.ts'
+import type { PendingReplica } from '../pending/ports.ts'
+import type { PendingReads } from '../pending/reads.ts'
+import { Cancellations } from './flows/cancellations.ts'
+import { Claims, type ClaimOver, type JobAgain, type RateDue } from './queue/claims.ts'
+import { Debounces } from './limits/debounces.ts'
+import { FlowCancels } from './flows/flow-cancels.ts'
+import { Flows } from './flows/flows.ts'
+import { InheritedReservations } from './queue/inherited-reservations.ts'
+import { JobAccess, type TubeRights } from './job-access.ts'
+import { JobBodies, type JobBodiesRead } from './queue/job-bodies.ts'
+import { JobChanges } from './queue/job-changes.ts'
+import { JobCommands } from './queue/job-commands.ts'
+import { JobEntries } from './queue/job-entries.ts'
+import { JobHistories } from './queue/job-histories.ts'
+import { type JobLimits, jobLimitsOf } from './job-limits.ts'
+import { QueueTime } from './queue-time.ts'
+import type { UnconfirmedJump } from '../../../pending/schedule.ts'
+import type { JobTables, QueueHost } from './job-parts.ts'
+import { JobResponses } from './job-responses.ts'
+import { JobRuns } from './queue/job-runs.ts'
+import { JobViews } from './queue/job-views.ts'
+import { Kicks } from './queue/kicks.ts'
+import { LimitRows } from './limits/limit-rows.ts'
+import { type FromClient, isRepeatable, type JobMessage, type JobRequest, type JobsPut, reject } from './messages.ts'
+import { NewJobs, type NewJobsOptions, type Put } from './queue/new-jobs.ts'
+import { Pauses } from './queue/pauses.ts'
+import { Placement } from './queue/placement.ts'
+import { Progress } from './flows/progress.ts'
+import { Receipts } from './queue/receipts.ts'
+import { Reservations } from './queue/reservations.ts'
+import { Results } from './flows/results.ts'
+import { Statuses } from './flows/statuses.ts'
+import { type JobCounts, Tubes } from './queue/tubes.ts'
+import { Waiters, type WaitOver } from './flows/waiters.ts'
+
+/** The maximum number of expired reservations that are ended in one pass, so that other work is not held up. */
+const overduePerTurn = 8192
+/** The longest time between two checks for due jobs, because the wall clock may jump. */
+const checkIntervalMsMax = 1000
+/** The shortest time between two checks for due jobs and expired reservations. */
+const retryMs = 1
+/** The delay before an expired reservation is checked again, if its job has an uncommitted change. */
+const busyMs = 100
+const openMax = 100_000
+
+export interface JobsTime extends Message {
+  readonly kind: 'jobs-time'
+}
+export interface JobsBegin extends Message {
+  readonly kind: 'jobs-begin'
+}
+export type JobEvent = JobsTime | JobsBegin | JobBodiesRead | ClaimOver | JobAgain | RateDue | WaitOver
+
+/** The queue's figures for the broker's metrics. */
+export interface QueueCounts extends JobCounts {
+  readonly resultBytes: number
+  readonly droppedResults: number
+  readonly evictedResults: number
+  readonly awaited: number
+}
+
+export interface JobSettings {
+  /** Returns the cluster's feature level as this broker knows it. The default is the highest level. */
+  readonly featureLevel?: () => number
+  readonly jobLimits?: JobLimits
+  /** Checks the ACLs on tubes. Undefined if security is off. */
+  readonly tubeRights?: TubeRights | undefined
+  readonly onDebouncedKick?: ((tube: string, count: number) => void) | undefined
+}
+
+export interface JobQueueOptions extends JobSettings, Pick<NewJobsOptions, 'replica' | 'state' | 'limits'> {
+  readonly reads: PendingReads
+}
+
+/** The most frequent requests, which the queue dispatches directly. All others go through the `handlers` table. */
+type Frequent = 'put-jobs' | 'claim-jobs' | 'finish-job' | 'wait-jobs'
+type Handlers = { [R in JobRequest as Exclude<R['kind'], Frequent>]: (request: R, out: Outbox) => void }
+
+export class JobQueue {
+  /** Keeps the tubes and other in-memory indexes up to date. The store reports each change of a job to it. */
+  readonly placement: Placement
+  readonly runs: JobRuns
+  readonly #replica: PendingReplica
+  readonly #busy: BusyRows
+  readonly #access: JobAccess
+  readonly #entries: JobEntries
+  readonly #bodies: JobBodies
+  readonly #reservations = new Reservations()
+  readonly #inherited: InheritedReservations
+  readonly #responses: JobResponses
+  readonly #claims: Claims
+  readonly #views: JobViews
+  readonly #newJobs: NewJobs
+  readonly #histories: JobHistories
+  readonly #changes: JobChanges
+  readonly #commands: JobCommands
+  readonly #handlers: Handlers
+  readonly #pauses: Pauses
+  readonly #limitRows: LimitRows
+  readonly #progress: Progress
+  readonly #results: Results
+  readonly #waiters: Waiters
+  readonly #cancellations: Cancellations
+  readonly #flowCancels: FlowCancels
+  readonly #receipts: Receipts
+  /** The stored jobs and their indexes. The fields are unset until this replica first becomes the leader. */
+  readonly #tables = {} as JobTables
+  readonly #time = new QueueTime()
+  /** The monotonic time at which the {@link JobsTime} timer fires. */
+  #timeAt = Infinity
+  #timer: TimerId | undefined
+
+  constructor (options: JobQueueOptions, busy: BusyRows, { isDiskFull, isDiskLow, expiryMs }: QueueHost) {
+    const { replica, reads, state, limits, featureLevel = () => featureRange.max, jobLimits = jobLimitsOf() } = options
+    const { onDebouncedKick = () => {} } = options
+    this.#replica = replica
+    this.#busy = busy
+    const tables = this.#tables
+    const time = this.#time
+    const deadlineOf = (row: number) => time.now + tables.rows.jobs!.ttrMs(row)
+    const reservations = this.#reservations
+    const access = this.#access = new JobAccess(options.tubeRights)
+    const entries = this.#entries = new JobEntries(replica, busy, () => tables.rows)
+    const bodies = this.#bodies = new JobBodies(replica, reads)
+    const responses = this.#responses = new JobResponses(replica)
+    const histories = this.#histories = new JobHistories(jobLimits.historiesMax)
+    const progress = this.#progress = new Progress(jobLimits.progressBytesMax)
+    const receipts = this.#receipts = new Receipts(
+      { busy, jobLimits, tables, time, featureLevel, responses, entries, bodies, isDiskFull }
+    )
+    const inherited = this.#inherited = new InheritedReservations(
+      { replica, busy, tables, time, deadlineOf, featureLevel, entries, reservations, isDiskLow }
+    )
+    const claims: Claims = this.#claims = new Claims({
+      replica,
+      busy,
+      access,
+      jobLimits,
+      tables,
+      time,
+      deadlineOf,
+      responses,
+      entries,
+      bodies,
+      reservations,
+      inherited,
+      recordUsage: limiter => limitRows.recordUsage(limiter)
+    })
+    const results = this.#results = new Results(
+      { busy, jobLimits, tables, time, entries, isDiskLow, expiryMs, removed: (...job) => waiters.removed(...job) }
+    )
+    const statuses = new Statuses({ replica, access, tables, time, responses, bodies, histories, progress, results })
+    const waiters: Waiters = this.#waiters = new Waiters({ jobLimits, tables, responses, statuses })
+    const views = this.#views = new JobViews({
+      replica,
+      busy,
+      access,
+      jobLimits,
+      tables,
+      time,
+      responses,
+      bodies,
+      reservations,
+      histories,
+      progress,
+      results,
+      statuses
+    })
+    const refund: LimitRows['refund'] = (tube, chargedAt) => limitRows.refund(tube, chargedAt)
+    const changes = this.#changes = new JobChanges(
+      { jobLimits, tables, time, featureLevel, entries, bodies, histories, reservations, results, waiters, refund }
+    )
+    const cancellations = this.#cancellations = new Cancellations({ busy, tables, time, entries, changes })
+    const flowCancels = this.#flowCancels = new FlowCancels(
+      { replica, busy, access, tables, time, responses, entries, expiryMs, changes, receipts, statuses }
+    )
+    const respond = this.#respondToPut.bind(this)
+    const newJobs = this.#newJobs = new NewJobs(
+      { replica, busy, jobLimits, tables, time, responses, entries, bodies, state, limits, results, receipts, respond }
+    )
+    this.runs = new JobRuns({ replica, access, tables, time, bodies, state, newJobs })
+    const pauses = this.#pauses = new Pauses(
+      { replica, busy, jobLimits, tables, time, responses, entries, newJobs, receipts }
+    )
+    const limitRows = this.#limitRows = new LimitRows(
+      { replica, busy, jobLimits, tables, time, featureLevel, responses, entries, claims, newJobs, receipts }
+    )
+    const placement = this.placement = new Placement({
+      busy,
+      tables,
+      time,
+      deadlineOf,
+      reservations,
+      progress,
+      inherited,
+      claims,
+      views,
+      pauses,
+      results,
+      waiters,
+      cancellations,
+      flowCancels,
+      receipts,
+      limitRows
+    })
+    this.#commands = new JobCommands({
+      replica,
+      busy,
+      access,
+      onDebouncedKick,
+      tables,
+      time,
+      deadlineOf,
+      responses,
+      entries,
+      reservations,
+      progress,
+      inherited,
+      claims,
+      changes,
+      receipts,
+      processDue: out => this.#processDue(out)
+    })
+    const kicks = new Kicks({ replica, busy, tables, responses, changes, placement, onDebouncedKick })
+    this.#handlers = {
+      ...this.#commands.handlers,
+      ...flowCancels.handlers,
+      ...kicks.handlers,
+      ...pauses.handlers,
+      ...limitRows.handlers,
+      ...views.handlers,
+      ...statuses.handlers
+    }
+  }
+
+  /** The job counts of all tubes together, or undefined until the queue is ready. */
+  get counts (): QueueCounts | undefined {
+    if (!this.#isReady) return undefined
+    const { bytes: resultBytes, totals: { dropped: droppedResults, evicted: evictedResults } } = this.#results
+    return { ...this.#tables.tubes.counts, resultBytes, droppedResults, evictedResults, awaited: this.#waiters.idCount }
+  }
+
+  /** Whether no request awaits a response, apart from long polls for jobs to reserve or for job results. */
+  get isIdle (): boolean {
+    return this.#responses.open.size === 0
+  }
+  /** Whether a request is in flight that is unsafe to resend after a leader change, such as a put or a kick. */
+  get hasUnrepeatable (): boolean {
+    return !this.#responses.open.all.every(isRepeatable)
+  }
+
+  /**
+   * Updates the queue's clock. Call this before each request and event, and before the store applies committed log
+   * entries, because a job's time to run (TTR) starts when its reservation is committed.
+   */
+  setTime (now: number, wallMs: number, jump: UnconfirmedJump | undefined): void {
+    this.#time.set(now, wallMs, jump)
+  }
+
+  // ---- leadership: begins once a new leader has applied the log entries of all earlier leaders
+
+  begin (store: PendingStore, out: Outbox): void {
+    this.#tables.store = store
+    this.#tables.rows = store.rows
+    this.#forgetRows()
+    this.#views.begin()
+    this.#placeRows(out)
+  }
+
+  get #isReady (): boolean {
+    return this.placement.isComplete
+  }
+
+  /** Resets the in-memory indexes of tubes, flows and debounced jobs, which only a leader maintains. */
+  #forgetRows (): void {
+    const flows = this.#tables.flows = new Flows(this.#tables.rows, row => this.placement.refresh(row))
+    const debounces = this.#tables.debounces = new Debounces(this.#tables.rows, row => this.placement.refresh(row))
+    this.#tables.tubes = new Tubes(this.#tables.rows, { heldAs: row => flows.heldAs(row) ?? debounces.heldAs(row) })
+  }
+
+  #placeRows (out: Outbox): void {
+    this.placement.step(out)
+    if (this.#isReady) this.#processDue(out)
+    else out.timer<JobsBegin>(0, { kind: 'jobs-begin' })
+  }
+
+  /** Rejects all waiting requests, because the leader was deposed or the log was truncated. */
+  stop (out: Outbox): void {
+    this.placement.stop()
+    this.#claims.stop(out)
+    this.#responses.stop(out)
+    this.#inherited.stop()
+    this.#pauses.stop()
+    this.#limitRows.stop()
+    this.#newJobs.stop()
+    this.#entries.clear()
+    this.#bodies.stop()
+    this.#histories.clear()
+    this.#waiters.stop(out)
+    this.#results.stop()
+    this.#progress.clear()
+    this.#cancellations.stop()
+    this.#flowCancels.stop()
+    this.#receipts.stop()
+    this.#forgetRows()
+    if (this.#timer !== undefined) out.cancel(this.#timer)
+    this.#timer = undefined
+    this.#timeAt = Infinity
+    for (let next = this.#reservations.next; next !== undefined; next = this.#reservations.next) {
+      this.#reservations.end(next.row)
+    }
+  }
+
+  // ---- requests
+
+  /** @param hasSpace  whether the disk has space for new jobs */
+  handle (message: JobMessage, hasSpace: boolean, out: Outbox): void {
+    if (!('replyTo' in message)) {
+      if (!this.#isReady) return
+      if (message.kind === 'use-tubes') this.#views.use(message, this.#time.now)
+      else if (message.kind === 'end-claim') this.#claims.endForClient(message, out)
+      else this.#waiters.endForClient(message, out)
+      return
+    }
+    if (!this.#isReady || !this.#access.canDecide(message as FromClient)) {
+      return reject(message, ErrorCode.NOT_LEADER_OR_FOLLOWER, out)
+    }
+    if (message.kind === 'claim-jobs') return this.#claims.take(message, out)
+    if (this.#responses.open.size >= openMax) return reject(message, ErrorCode.THROTTLING_QUOTA_EXCEEDED, out)
+    if (message.kind === 'wait-jobs') return this.#waiters.take(message, out)
+    if (!this.#receipts.admit(message, out)) return
+    if (message.kind === 'put-jobs') this.#newJobs.put(message, hasSpace, this.#time.dateMs, out)
+    else if (message.kind === 'finish-job') this.#commands.finish(message, out)
+    else this.#handlers[message.kind](message as never, out)
+  }
+
+  #respondToPut ({ request, ids, known }: Put, out: Outbox): void {
+    if (request.kind === 'set-limits') return this.#limitRows.stored(request, out)
+    if (request.kind !== 'put-jobs') return this.#pauses.stored(request, out)
+    const reply: JobsPut = { kind: 'jobs-put', correlation: request.correlation, errorCode: ErrorCode.NONE, ids, known }
+    this.#responses.send(request, reply, out)
+  }
+
+  // ---- batched work and timers
+
+  /** Sends the responses that were waiting for a log write to be applied, or for followers to confirm this leader. */
+  advance (out: Outbox): void {
+    if (!this.#isReady) return
+    this.#newJobs.advance(this.#tables.store.end, out)
+    this.#responses.serveConfirmed(this.#tables.store.end)
+    if (this.#waiters.isDue) out.turnEnd()
+    this.#processDue(out)
+  }
+
+  /** Appends the log entries from all requests of this event loop turn, in one batch per entry type. */
+  endTurn (out: Outbox): void {
+    if (!this.#isReady) return
+    // Since the requests arrived, the log may have failed or a leadership transfer may have begun. In that case their
+    // changes are written later, or never.
+    if (this.#replica.canAppend) {
+      this.#claims.advance(out)
+      this.#newJobs.flush(this.#time.dateMs, out)
+      this.#entries.flush(this.#time.dateMs, out)
+    }
+    this.#responses.serveConfirmed(this.#tables.store.end)
+    this.#waiters.advance(out)
+  }
+
+  received (message: JobEvent, out: Outbox): void {
+    switch (message.kind) {
+      case 'jobs-begin':
+        if (this.placement.isRunning) this.#placeRows(out)
+        break
+      case 'job-bodies-read':
+        this.#bodies.received(message)
+        break
+      case 'claim-over':
+        this.#claims.end(message.token, out)
+        break
+      case 'rate-due':
+        this.#claims.rateDue(message.tube, out)
+        break
+      case 'wait-over':
+        this.#waiters.timeOver(message, out)
+        break
+      case 'job-again':
+        if (this.#isReady && this.#tables.rows.find(message.id) === message.row && !this.#busy.has(message.row)) {
+          this.placement.place(message.row, out)
+        }
+        break
+      case 'jobs-time':
+        this.#timeAt = Infinity
+        this.#timer = undefined
+    }
+    if (this.#isReady) this.#processDue(out)
+  }
+
+  /** Processes everything that is due, and sets the timer for the next due time. */
+  #processDue (out: Outbox): void {
+    // The work below writes to the log, so skip it until this leader can append.
+    if (!this.#isReady || !this.#replica.canAppend) return
+    for (const tube of this.#tables.tubes.due(this.#time.dateMs)) {
+      this.#claims.markReady(tube, out)
+      this.#pauses.endIfDue(tube)
+    }
+    let left = overduePerTurn
+    for (
+      let next = this.#reservations.next;
+      next !== undefined && next.rank <= this.#time.now && left-- > 0;
+      next = this.#reservations.next
+    ) {
+      // The expired reservation cannot be ended while the job has an uncommitted change, or its worker awaits the
+      // response. So extend the deadline a little first, which makes this loop try again soon.
+      this.#reservations.extend(next, this.#time.now + busyMs)
+      if (!this.#busy.has(next.row) && !this.#claims.has(next.token)) this.#changes.takeBack(next)
+    }
+    this.#cancellations.processDue(out)
+    this.#flowCancels.processDue(out)
+    this.#inherited.processDue()
+    this.#results.processDue()
+    this.#receipts.processDue()
+    if (this.#claims.isDue || this.#newJobs.isDue || this.#entries.isDue) out.turnEnd()
+    this.#wake(out)
+  }
+
+  #wake (out: Outbox): void {
+    const dueMs = this.#cancellations.isDue
+      ? 0
+      : Math.min(
+        this.#tables.tubes.nextDue - this.#time.dateMs,
+        this.#results.waitMs,
+        this.#flowCancels.waitMs,
+        this.#receipts.waitMs
+      )
+    const deadlineMs = (this.#reservations.next?.rank ?? Infinity) - this.#time.now
+    const waitMs = Math.max(
+      retryMs,
+      Math.min(deadlineMs, this.#inherited.waitMs, dueMs === Infinity ? Infinity : Math.min(dueMs, checkIntervalMsMax))
+    )
+    if (waitMs === Infinity || this.#time.now + waitMs >= this.#timeAt) return
+    if (this.#timer !== undefined) out.cancel(this.#timer)
+    this.#timeAt = this.#time.now + waitMs
+    this.#timer = out.timer<JobsTime>(waitMs, { kind: 'jobs-time' })
+  }
+}

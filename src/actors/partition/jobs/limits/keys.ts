@@ -1,0 +1,289 @@
+/**
+ * Shares a tube's workers fairly among its jobs' fairness keys (tenants). The next job comes from the key with
+ *
+ * 1. the most urgent ready job (the lowest priority number), then
+ * 2. the fewest running jobs, then
+ * 3. the longest time since it was served.
+ *
+ * Plain round-robin would give nearly all worker time to the key with the slowest jobs. Keys at their concurrency limit
+ * wait in a separate heap, so every operation takes logarithmic time however many of them there are.
+ */
+import { Heap, type HeapItem } from '../../../../base/collections/heap.ts'
+import { copied, type IndexHeap } from '../../../../base/collections/index-heap.ts'
+import { Numbered } from '../../../../base/collections/numbered.ts'
+import type { KeyCounts } from '../messages.ts'
+
+/** One fairness key (tenant) of one tube. It exists while it has unfinished jobs, and takes about 650 bytes. */
+class Key implements HeapItem {
+  readonly name: string
+  readonly number: number
+  readonly ready: IndexHeap
+  /** The number of unfinished jobs with this fairness key, in any state. */
+  jobs = 0
+  running = 0
+  /** The fairness key's position in the round-robin order. It moves to the end when one of its jobs starts. */
+  turn = 0
+  /** The heap that holds this fairness key while it has ready jobs. The next three fields are its sort values. */
+  heap: Heap<Key> | undefined = undefined
+  rank = 0
+  subrank = 0
+  id = 0
+  place = 0
+
+  constructor (name: string, number: number, ready: IndexHeap) {
+    this.name = name
+    this.number = number
+    this.ready = ready
+  }
+}
+
+/** Remembers each job's fairness key, because the store has dropped the key by the time it reports a job's removal. */
+export class RowKeys {
+  readonly #keys = new Numbered<Key>()
+  /** For each job, 1 + the index of its fairness key in `#keys`, or 0 if it has no key. Allocated on first use. */
+  #numbers = new Uint32Array(0)
+  #size = 0
+  #count = 0
+
+  /** The number of fairness keys in all tubes together. */
+  get count (): number {
+    return this.#count
+  }
+
+  of (row: number): Key | undefined {
+    const number = this.#numbers[row] ?? 0
+    return number === 0 ? undefined : this.#keys.get(number - 1)
+  }
+
+  set (row: number, key: Key | undefined): void {
+    if (this.#numbers.length === 0) this.#numbers = new Uint32Array(this.#size)
+    this.#numbers[row] = key === undefined ? 0 : key.number + 1
+  }
+
+  move (from: number, to: number): void {
+    if (this.#numbers.length === 0) return
+    this.#numbers[to] = this.#numbers[from]!
+    this.#numbers[from] = 0
+  }
+
+  create (name: string, ready: IndexHeap): Key {
+    this.#count++
+    return this.#keys.add(number => new Key(name, number, ready))
+  }
+
+  delete ({ number }: Key): void {
+    this.#count--
+    this.#keys.delete(number)
+  }
+
+  resize (size: number): void {
+    this.#size = size
+    if (this.#numbers.length > 0) this.#numbers = copied(this.#numbers, new Uint32Array(size))
+  }
+}
+
+export interface KeysOptions {
+  readonly rowKeys: RowKeys
+  readonly priorityOf: (row: number) => number
+  /** Returns an empty heap that orders jobs by priority. */
+  readonly newHeap: () => IndexHeap
+}
+
+/** A tube's ready jobs, grouped by fairness key. It replaces the tube's plain heap, and has the same methods. */
+export class Keys {
+  readonly #options: KeysOptions
+  readonly #byName = new Map<string, Key>()
+  /** The placeholder key that is shared by all jobs without a fairness key. */
+  readonly #keyless: Key
+  /** The fairness keys with ready jobs. A key is in `#full` while at its concurrency limit, otherwise in `#open`. */
+  readonly #open = new Heap<Key>()
+  readonly #full = new Heap<Key>()
+  #runningMax = Infinity
+  #count: number
+  #turns = 0
+  #lastServed: Key
+
+  /** Created when a tube gets its first fairness key. The existing ready and running jobs count as having no key. */
+  constructor (options: KeysOptions, ready: IndexHeap, running: number) {
+    this.#options = options
+    this.#count = ready.count
+    const keyless = this.#lastServed = this.#keyless = new Key('', -1, ready)
+    keyless.running = running
+    this.#sort(keyless)
+  }
+
+  /** The number of ready jobs, including those whose fairness key is at its concurrency limit. */
+  get count (): number {
+    return this.#count
+  }
+  /** The job to run next, or -1 if there is none. Fairness keys at their concurrency limit are skipped. */
+  get first (): number {
+    return this.#open.first?.ready.first ?? -1
+  }
+  get keyCount (): number {
+    return this.#byName.size
+  }
+  /** The number of fairness keys whose ready jobs must wait because the key is at its concurrency limit. */
+  get fullCount (): number {
+    return this.#full.count
+  }
+
+  has (name: string): boolean {
+    return this.#byName.has(name)
+  }
+
+  /** Returns how many running jobs share the given job's fairness key. */
+  runningLike (row: number): number {
+    return this.#of(row).running
+  }
+
+  /** Sets the maximum number of running jobs per fairness key. 0 means unlimited. */
+  limit (keyConcurrency = 0): void {
+    const runningMax = keyConcurrency === 0 ? Infinity : keyConcurrency
+    if (runningMax === this.#runningMax) return
+    this.#runningMax = runningMax
+    for (const key of [this.#keyless, ...this.#byName.values()]) {
+      if (key.heap !== this.#heapFor(key)) this.#sort(key)
+    }
+  }
+
+  /** Records that a job with the fairness key `name` has entered the tube. */
+  enter (row: number, name: string): void {
+    const key = this.#byName.get(name) ?? this.#create(name)
+    key.jobs++
+    this.#options.rowKeys.set(row, key)
+  }
+
+  /** Records that a job, which is neither ready nor running any more, has left the tube. */
+  leave (row: number): void {
+    const { rowKeys } = this.#options
+    const key = rowKeys.of(row)
+    if (key === undefined) return
+    rowKeys.set(row, undefined)
+    if (--key.jobs > 0) return
+    rowKeys.delete(key)
+    this.#byName.delete(key.name)
+  }
+
+  add (row: number): void {
+    const key = this.#of(row)
+    key.ready.add(row)
+    this.#count++
+    if (key.ready.first === row) this.#sort(key)
+  }
+
+  remove (row: number): void {
+    const key = this.#of(row)
+    key.ready.remove(row)
+    this.#count--
+    this.#sort(key)
+  }
+
+  /** Called when the store moves a ready job to another index. Call {@link RowKeys.move} afterwards. */
+  replace (from: number, to: number): void {
+    this.#of(from).ready.replace(from, to)
+  }
+
+  countRunning (row: number, change: 1 | -1): void {
+    const key = this.#of(row)
+    key.running += change
+    this.#sort(key)
+  }
+
+  /** Moves the job's fairness key to the end of the round-robin order, because the job was given to a worker. */
+  served (row: number): void {
+    this.#toEnd(this.#lastServed = this.#of(row))
+  }
+
+  /** Returns an unsorted sample of at most `count` ready jobs, taken from the front of each fairness key's queue. */
+  some (count: number): number[] {
+    const each = Math.ceil(count / (this.#open.count + this.#full.count))
+    return this.#waiting().take(count).flatMap(({ ready }) => ready.some(each)).take(count).toArray()
+  }
+
+  /**
+   * Yields the ready jobs in the order in which they would start if none finished and no further fairness key reached
+   * its concurrency limit. Jobs of keys already at the limit come last. Nothing may change during the iteration.
+   */
+  *inOrder (): Generator<number> {
+    yield* this.#inTurns(this.#open)
+    yield* this.#inTurns(this.#full)
+  }
+
+  /** Scans all fairness keys for the `count` with the most ready jobs. Keys with only reserved jobs come last. */
+  busiest (count: number): KeyCounts[] {
+    const top: Key[] = []
+    for (const key of [this.#keyless, ...this.#byName.values()]) {
+      if (key.ready.count + key.running === 0 || key.ready.count <= (top[count - 1]?.ready.count ?? -1)) continue
+      top.splice(top.findLastIndex(({ ready }) => ready.count >= key.ready.count) + 1, 0, key)
+      if (top.length > count) top.pop()
+    }
+    return top.map(({ name, ready, running }) => ({ key: name, ready: ready.count, reserved: running }))
+  }
+
+  #of (row: number): Key {
+    return this.#options.rowKeys.of(row) ?? this.#keyless
+  }
+
+  /**
+   * Creates a fairness key, second to last in the round-robin order, before the key that was served most recently. If
+   * new keys went to the front, a steady stream of them would starve the older ones.
+   */
+  #create (name: string): Key {
+    const key = this.#options.rowKeys.create(name, this.#options.newHeap())
+    this.#byName.set(name, key)
+    this.#toEnd(key)
+    this.#toEnd(this.#lastServed)
+    return key
+  }
+
+  #toEnd (key: Key): void {
+    key.turn = ++this.#turns
+    this.#sort(key)
+  }
+
+  #heapFor ({ ready, running }: Key): Heap<Key> | undefined {
+    if (ready.count === 0) return undefined
+    return running < this.#runningMax ? this.#open : this.#full
+  }
+
+  #sort (key: Key): void {
+    key.heap?.remove(key)
+    key.heap = this.#heapFor(key)
+    if (key.heap === undefined) return
+    key.rank = this.#options.priorityOf(key.ready.first)
+    key.subrank = key.running
+    key.id = key.turn
+    key.heap.add(key)
+  }
+
+  *#waiting (): Generator<Key> {
+    yield* this.#full.inOrder()
+    yield* this.#open.inOrder()
+  }
+
+  /**
+   * Yields the ready jobs of the fairness keys in `heap`, in the order in which they would be served. To save work, a
+   * key is looked at only once the key before it has yielded a job.
+   */
+  *#inTurns (heap: Heap<Key>): Generator<number> {
+    const keys = heap.inOrder()
+    const fronts = new Heap<HeapItem & { readonly row: number, readonly rest: Iterator<number> }>()
+    const advance = (rest: Iterator<number>, subrank: number, id: number): void => {
+      const { done, value: row } = rest.next()
+      if (done !== true) fronts.add({ rank: this.#options.priorityOf(row), subrank, id, row, rest })
+    }
+    const join = (): void => {
+      const { done, value: key } = keys.next()
+      if (done !== true) advance(key.ready.inOrder(), key.running, key.turn)
+    }
+    let turns = this.#turns
+    join()
+    for (let front = fronts.first; front !== undefined; front = fronts.first) {
+      fronts.remove(front)
+      yield front.row
+      if (front.id <= this.#turns) join()
+      advance(front.rest, front.subrank! + 1, ++turns)
+    }
+  }
+}

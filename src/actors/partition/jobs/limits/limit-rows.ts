@@ -1,0 +1,185 @@
+/**
+ * Stores the concurrency, rate and attempt limits of tubes, and gives each such tube its {@link Limiter}. A tube's
+ * limits are one record in the job store, so they are replicated like a job. A tube with limits exists even if it is
+ * empty. Limits take effect when they are committed.
+ */
+import { ErrorCode } from '../../../../domain/error-code.ts'
+import { jobBounds } from '../../../../domain/job-bounds.ts'
+import { jobControlLevel, schedulesLevelProblem } from '../../../../base/versions.ts'
+import type { OptionalColumns } from '../../../../pending/optional-columns.ts'
+import { RowState } from '../../../../pending/rows.ts'
+import type { Outbox } from '../../../../runtime/actor.ts'
+import type { Claims } from '../queue/claims.ts'
+import type { JobParts } from '../job-parts.ts'
+import { isSlow, Limiter, noUsage } from './limiter.ts'
+import type { SetLimits, TubeLimits } from '../messages.ts'
+import type { NewJobs } from '../queue/new-jobs.ts'
+import type { Receipts } from '../queue/receipts.ts'
+import type { Tube } from '../queue/tubes.ts'
+
+/** Tube limits are stored alongside jobs and pauses, so they need their own range of ids. That range starts here. */
+const firstId = 2 ** 52 + 2 ** 50
+const names = ['concurrency', 'keyConcurrency', 'rate', 'perMs', 'burst', 'attemptsMax'] as const
+const noLimits: TubeLimits = { concurrency: 0, keyConcurrency: 0, rate: 0, perMs: 0, burst: 0, attemptsMax: 0 }
+
+type Parts = JobParts<'replica' | 'busy' | 'jobLimits' | 'tables' | 'time' | 'featureLevel' | 'responses' | 'entries'>
+export interface LimitRowsOptions extends Parts {
+  readonly claims: Claims
+  readonly newJobs: NewJobs
+  readonly receipts: Receipts
+}
+
+export class LimitRows {
+  readonly handlers = { 'set-limits': this.handle.bind(this) }
+  readonly #options: LimitRowsOptions
+  /** Maps the id of each stored limits record to its tube. Unlike the record's index, its id never changes. */
+  readonly #limited = new Map<number, Tube>()
+  /** While a tube's first limits are being committed, further `set-limits` requests wait here under its name. */
+  readonly #waiting = new Map<string, SetLimits[]>()
+  #nextId = firstId
+
+  constructor (options: LimitRowsOptions) {
+    this.#options = options
+  }
+
+  handle (request: SetLimits, out: Outbox): void {
+    const { replica, busy, tables, entries, receipts, responses, featureLevel } = this.#options
+    const { tube: name, limits } = request
+    const levelProblem = schedulesLevelProblem('limits', featureLevel())
+    if (levelProblem !== undefined) return responses.reject(request, ErrorCode.UNSUPPORTED_VERSION, out, levelProblem)
+    const problem = limitsProblem(limits)
+    if (problem !== undefined) return responses.reject(request, ErrorCode.INVALID_REQUEST, out, problem)
+    const waiting = this.#waiting.get(name)
+    if (waiting !== undefined) {
+      waiting.push(request)
+      return
+    }
+    const limiter = tables.tubes.find(name)?.limiter
+    const row = limiter === undefined ? -1 : tables.rows.find(limiter.id)
+    if (busy.has(row)) return busy.wait(row, () => this.handle(request, out))
+    const done = (): void => responses.done(request, true, out)
+    // The limits are already set, so there is nothing to write. Confirm leadership before replying, because a newer
+    // leader may have changed the limits.
+    if (isSame(limits, limiter?.limits ?? noLimits)) return responses.confirm(out, done)
+    if (!replica.canAppend) return responses.fail(request, out)
+    if (row === -1) this.#create(request, out)
+    else if (isSame(limits, noLimits)) receipts.cover(request, () => entries.end(row, 0, done))
+    else receipts.cover(request, () => entries.change(row, { optional: this.#columnsOf(limits, limiter) }, done))
+    out.turnEnd()
+  }
+
+  /**
+   * Stores how much of a slowly refilling rate limit is used up, so that a new leader can continue from there. Call it
+   * before writing a reservation, so that every reservation in the log is counted.
+   * @returns -1 on success. If the limits are being changed, their index in the store, for the caller to wait on.
+   */
+  recordUsage (limiter: Limiter): number {
+    const { tables, busy, entries, time, featureLevel } = this.#options
+    if (!limiter.isCharged || !isSlow(limiter.limits) || featureLevel() < jobControlLevel) return -1
+    const row = tables.rows.find(limiter.id)
+    if (busy.has(row)) return row
+    limiter.isCharged = false
+    entries.change(row, { optional: { usage: limiter.usage(time.dateMs) } }, () => {})
+    return -1
+  }
+
+  /** Refunds the rate of a job that no handler has got, once the end of its reservation is committed. */
+  refund (tube: Tube, chargedAt: number): void {
+    tube.limiter?.refund(chargedAt)
+    this.#recordSoon(tube)
+  }
+
+  #recordSoon (tube: Tube): void {
+    const busyRow = tube.limiter === undefined ? -1 : this.recordUsage(tube.limiter)
+    if (busyRow !== -1) this.#options.busy.wait(busyRow, () => this.#recordSoon(tube))
+  }
+
+  /** Called when a tube's first limits are committed. Responds, then handles the requests that had to wait. */
+  stored (request: SetLimits, out: Outbox): void {
+    const waiting = this.#waiting.get(request.tube)!
+    this.#waiting.delete(request.tube)
+    this.#options.responses.done(request, true, out)
+    for (const next of waiting) this.handle(next, out)
+  }
+
+  /**
+   * Puts a tube's limits into effect after they were added to the store or changed there.
+   * @param isInherited whether this leader is loading limits that were stored before it was elected
+   */
+  place (row: number, isInherited: boolean, out: Outbox): void {
+    const { tables, claims, time } = this.#options
+    const rows = tables.rows
+    const id = rows.id(row)
+    const limits = {
+      ...limitsOf(column => rows.optional.number(row, column)),
+      ...rows.optional.number(row, 'isStrict') === 1 && { isStrict: true }
+    }
+    const tube = tables.tubes.get(rows.jobs!.tube(row))
+    this.#nextId = Math.max(this.#nextId, id + 1)
+    this.#limited.set(id, tube)
+    const limiter = tube.limiter ??
+      new Limiter(limits, { id, now: () => time.now, freed: () => claims.slotFreed(tube) })
+    limiter.change(limits)
+    const usage = rows.optional.text(row, 'usage')
+    if (isInherited && usage !== '') limiter.restore(usage, time.dateMs)
+    else if (isInherited) limiter.drain()
+    tube.limit(limiter)
+    claims.limitsChanged(tube, out)
+  }
+
+  /** Called when any record is removed from the store. If the record held a tube's limits, they are lifted. */
+  ended (id: number, out: Outbox): void {
+    const tube = this.#limited.get(id)
+    if (tube === undefined) return
+    this.#limited.delete(id)
+    tube.limit(undefined)
+    this.#options.claims.limitsChanged(tube, out)
+    this.#options.tables.tubes.drop(tube)
+  }
+
+  stop (): void {
+    this.#limited.clear()
+    this.#waiting.clear()
+  }
+
+  #columnsOf (limits: TubeLimits, limiter: Limiter | undefined): OptionalColumns {
+    const { time, featureLevel } = this.#options
+    const numbers = limitsOf(column => limits[column])
+    if (featureLevel() < jobControlLevel) return numbers
+    const usage = isSlow(limits) ? limiter?.usage(time.dateMs) ?? noUsage : ''
+    return { ...numbers, isStrict: isStrict(limits) ? 1 : 0, usage }
+  }
+
+  #create (request: SetLimits, out: Outbox): void {
+    const { newJobs, responses, time, jobLimits: { limitedTubesMax } } = this.#options
+    if (this.#limited.size + this.#waiting.size >= limitedTubesMax) {
+      const text = `at most ${limitedTubesMax} tubes may have limits: remove those of tubes that are no longer used`
+      return responses.reject(request, ErrorCode.POLICY_VIOLATION, out, text)
+    }
+    const optional = this.#columnsOf(request.limits, undefined)
+    newJobs.putSetting(this.#nextId++, request, { state: RowState.limits, due: 0, optional }, time.dateMs)
+    this.#waiting.set(request.tube, [])
+  }
+}
+
+const isStrict = (limits: TubeLimits): boolean => limits.isStrict === true && limits.rate > 0
+const isSame = (a: TubeLimits, b: TubeLimits): boolean =>
+  names.every(name => a[name] === b[name]) && isStrict(a) === isStrict(b)
+
+function limitsOf (valueOf: (name: typeof names[number]) => number): Omit<TubeLimits, 'isStrict'> {
+  const limits = { ...noLimits }
+  for (const name of names) limits[name] = valueOf(name)
+  return limits
+}
+
+function limitsProblem (limits: TubeLimits): string | undefined {
+  for (const name of names) {
+    const value = limits[name]
+    const max = name === 'perMs' ? jobBounds.ratePeriodMsMax : jobBounds[name === 'attemptsMax' ? name : 'limitMax']
+    if (!Number.isInteger(value) || value < 0 || value > max) {
+      return `${name} must be a whole number up to ${max}, not ${value}`
+    }
+  }
+  if ((limits.rate === 0) !== (limits.perMs === 0)) return 'a rate needs both a number of jobs and a period'
+  return limits.rate === 0 && limits.burst > 0 ? 'a burst needs a rate' : undefined
+}

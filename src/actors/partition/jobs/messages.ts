@@ -1,0 +1,646 @@
+/**
+ * The requests that the leader of `__jobs` serves, and its responses. A write gets its response when it is committed,
+ * and a read once other replicas have confirmed the leader. After an error the outcome is unknown, and the requester
+ * retries with the same token.
+ *
+ * A *token* identifies one reservation of one or more jobs. The requester chooses a new token for each reservation,
+ * unique across all brokers and their restarts. Only a request with that token can finish the reservation.
+ *
+ * Each message is declared once, in `jobRequests`, `jobNotices` or `jobReplies`. Its type, the validation of a message
+ * from another broker, the right that a client needs and the decision to retry are all derived from that declaration.
+ */
+import {
+  type Guard,
+  type Guarded,
+  type Guards,
+  integerOf,
+  isAmount,
+  isBoolean,
+  isBytes,
+  listOf,
+  oneOf,
+  optional,
+  type Shape,
+  shapeOf
+} from '../../../base/encoding/guards.ts'
+import type { ActorId } from '../../../base/ids.ts'
+import { Operation } from '../../../domain/acl.ts'
+import { isTubeName, jobBounds } from '../../../domain/job-bounds.ts'
+import { problemOfJobs } from '../../../domain/job-options.ts'
+import type { Message, Outbox, Reply, Request } from '../../../runtime/actor.ts'
+
+// ---- the values that messages contain
+
+/** The longest time to run (TTR) that a job may have. The limit is the same as beanstalkd's. */
+export const ttrMsMax = 1000 * (2 ** 32 - 1)
+/** The longest idempotency key that a log entry can hold, in bytes of UTF-8. */
+export const idempotencyKeyBytesMax = 255
+
+/** The maximum length of a list in a message. No real request exceeds it, so a longer list counts as malformed. */
+const listMax = 1_000_000
+
+const isCount = integerOf(0)
+const isId = integerOf(1)
+const isUint32 = integerOf(0, 2 ** 32 - 1)
+const isText: Guard<string> = value => typeof value === 'string'
+const textUpTo = (bytesMax: number): Guard<string> => (value): value is string =>
+  isText(value) && Buffer.byteLength(value) <= bytesMax
+const isTube = (value: unknown): value is string => isText(value) && isTubeName(value)
+const isTubeOrNone = (value: unknown): value is string => value === '' || isTube(value)
+const isKey = (value: unknown): value is string =>
+  isText(value) && value !== '' && Buffer.byteLength(value) <= jobBounds.keyBytesMax
+
+/**
+ * A job of a flow is `blocked` while it waits for its children, and `failed` while one of its descendants is buried. A
+ * `done` job has ended, and is kept for its result.
+ */
+export type JobState = Guarded<typeof isState>
+const isState = oneOf('ready', 'delayed', 'reserved', 'buried', 'blocked', 'failed', 'done')
+/** How a `done` job has ended. */
+export type JobOutcome = Guarded<typeof isOutcome>
+const isOutcome = oneOf('completed', 'failed', 'cancelled')
+/** What a child job's failure does to its parent: `fail` blocks it until the child is kicked, `run` does not. */
+export type OnChildFailure = Guarded<typeof isOnChildFailure>
+const isOnChildFailure = oneOf('fail', 'run')
+
+/**
+ * Maps a state for clients that do not know flows: `blocked` and `failed` become `delayed`. Such clients are never
+ * shown done jobs.
+ */
+export const earlierState = (state: JobState): JobState => state === 'blocked' || state === 'failed' ? 'delayed' : state
+
+/** The client on whose behalf a broker sends a request. */
+export type JobCaller = Guarded<typeof isJobCaller>
+const isJobCaller = shapeOf({ principal: isText, host: isText, listener: isText })
+
+/** Identifies a request across its retries, so that it takes effect once. See protocol/jobs.ts for the fields. */
+export type RetryToken = Guarded<typeof hasRetryFields>
+const hasRetryFields = shapeOf({ sender: isText, sequence: isCount, ageMs: isCount, timeoutMs: isCount })
+export const isRetryToken = ({ sender, sequence, ageMs, timeoutMs }: RetryToken): boolean =>
+  /^[\w-]{1,32}$/.test(sender) && sequence >= 0 && ageMs >= 0 && timeoutMs >= 0
+
+export type NewJob = Guarded<typeof isNewJob>
+const isNewJob = shapeOf({
+  tube: isTube,
+  /** The job's priority, a uint32. Jobs with lower values run first. */
+  priority: isUint32,
+  delayMs: isAmount,
+  /** The time to run: how long a worker may hold the job without extending it. From 1 to {@link ttrMsMax}. */
+  ttrMs: integerOf(1, ttrMsMax),
+  /** The idempotency key (up to 255 bytes), or ''. The job is not stored if the tube has one with the same key. */
+  ownId: textUpTo(idempotencyKeyBytesMax),
+  /** The job's payload. The buffer is reused after this event loop turn, so copy the bytes to keep them. */
+  body: isBytes,
+  /** The fairness key, which names the tenant that the job belongs to. It is never empty. */
+  key: optional(isKey),
+  /** How long to keep the job and its result after the job ends. Never 0. */
+  keepMs: optional(isId),
+  /** The index of the job's parent, which must come later in the same request. A child has no idempotency key. */
+  parent: optional(isCount),
+  /** What a failed child does to its parent, `fail` by default. All jobs of a flow must have the same value. */
+  onChildFailure: optional(isOnChildFailure),
+  /** How long the job may stay buried (set aside as failed) before it is cancelled. It is never 0. */
+  keepFailedMs: optional(isId),
+  debounceId: optional(isText),
+  /** The producer's trace context. The leader drops it if the memory for traces is used up. */
+  trace: optional(textUpTo(jobBounds.traceBytesMax))
+})
+
+export type ClaimedJob = Guarded<typeof isClaimedJob>
+const claimedJobFields = {
+  id: isId,
+  tube: isTube,
+  priority: isUint32,
+  ttrMs: isCount,
+  /** How often the job was reserved, including this time, since it was put or last kicked while buried. */
+  attempts: isCount,
+  /** The number of attempts that ended because the TTR expired or the worker was lost. Older leaders omit it. */
+  crashes: optional(isCount),
+  key: optional(isText),
+  /** Whether a result would be stored, because the job has `keepMs` or a parent. Workers send none if not. */
+  keepsResult: optional(isBoolean),
+  /** Set if a schedule created the job: the schedule's name and the time of the run, in the form `NAME@TIME`. */
+  runKey: optional(isText),
+  trace: optional(isText),
+  /** The job's payload. The buffer is reused after this event loop turn, so copy the bytes to keep them. */
+  body: isBytes
+}
+const isClaimedJob = shapeOf(claimedJobFields)
+
+export type SearchStep = Guarded<typeof isSearchStep>
+const isSearchStep = shapeOf({
+  text: isText,
+  inAnyState: isBoolean,
+  /** Where the search continues: the cursor from the previous response, or '' to start from the beginning. */
+  cursor: isText
+})
+
+export type SeenJob = Guarded<typeof isSeenJob>
+const isSeenJob = shapeOf({
+  ...claimedJobFields,
+  state: isState,
+  createdMs: isAmount,
+  /** The delay that the job was put or released with. */
+  delayMs: isAmount,
+  /**
+   * The time until a delayed job is due, or a reservation or a done job expires. It is 0 in other states, and once the
+   * time has passed.
+   */
+  remainingMs: isAmount,
+  /**
+   * The total number of times that the job was reserved. Unlike `attempts`, it includes postponed reservations and
+   * those from before the job was buried and kicked. These extra ones are kept only in memory, so a new leader loses
+   * them.
+   */
+  reserves: isCount,
+  /** How often the job timed out. Like the next three counts, it restarts from 0 when the leader changes. */
+  timeouts: isCount,
+  releases: isCount,
+  buries: isCount,
+  kicks: isCount,
+  /** Why the last attempt has failed. Like the body, it is sent only on request. */
+  lastError: optional(isText),
+  /** The stack trace of `lastError`. It is sent only if the request names the job's id and asks for the body. */
+  stack: optional(isText),
+  debounceId: optional(isText),
+  /** The idempotency key. It is sent only on request. */
+  ownId: optional(isText),
+  wasDebounced: optional(isBoolean),
+  keepFailedMs: optional(isCount),
+  /** The progress that the worker reported, sent only on request. The buffer is reused; copy the bytes to keep them. */
+  progress: optional(isBytes),
+  keepMs: optional(isCount),
+  /** The id of the job's parent. */
+  parent: optional(isCount),
+  /** The number of the job's children that still exist, and of those that are not done. */
+  children: optional(isCount),
+  unfinishedChildren: optional(isCount),
+  /** What a failed child job does to its parent. Present only for the jobs of a flow. */
+  onChildFailure: optional(isOnChildFailure),
+  /** Whether the job completed, failed or was cancelled. Present only for a done job. */
+  outcome: optional(isOutcome),
+  /** Whether a done job's result was not stored, for lack of space or because its worker could not send it. */
+  resultDropped: optional(isBoolean),
+  /** The payload, or a done job's result. Empty unless requested. The buffer is reused; copy the bytes to keep them. */
+  body: isBytes
+})
+
+/** A job's state, progress and result. Unlike a {@link SeenJob}, it needs a read from disk only for a result. */
+export type JobStatus = Guarded<typeof isJobStatus>
+const isJobStatus = shapeOf({
+  id: isCount,
+  /** `unknown` stands for a job that does not exist or that the caller may not read. Its tube is ''. */
+  state: (value): value is JobState | 'unknown' => value === 'unknown' || isState(value),
+  tube: isTubeOrNone,
+  /** Whether the job completed, failed or was cancelled. Present only for a done job. */
+  outcome: optional(isOutcome),
+  /** Set if the job ended while the client was waiting for it and is not retained, so it cannot be read again. */
+  isGone: optional(isBoolean),
+  /** The job's result, absent or empty if there is none. The buffer is reused; copy the bytes to keep them. */
+  result: optional(isBytes),
+  resultDropped: optional(isBoolean),
+  /** The progress that the worker has reported. The buffer is reused; copy the bytes to keep them. */
+  progress: optional(isBytes),
+  /** The job's last error. A `failed` job shows that of a buried descendant, if the caller may read that job. */
+  lastError: optional(isText)
+})
+
+/** The limits of a tube. 0 means unlimited. */
+export type TubeLimits = Guarded<typeof isTubeLimits>
+const isTubeLimits = shapeOf({
+  /** The maximum number of reserved jobs in the tube, and of those with the same fairness key. */
+  concurrency: isCount,
+  keyConcurrency: isCount,
+  /** At most `rate` jobs are reserved per `perMs`, and up to `burst` at once. If `burst` is 0, `rate` is used. */
+  rate: isCount,
+  perMs: isCount,
+  burst: isCount,
+  attemptsMax: isCount,
+  /** Set if no sliding window of `perMs` may have more than `rate` reservations, whatever `burst` is. */
+  isStrict: optional(isBoolean)
+})
+
+export type KeyCounts = Guarded<typeof isKeyCounts>
+const isKeyCounts = shapeOf({ key: isText, ready: isCount, reserved: isCount })
+
+export type TubeCounts = Guarded<typeof isTubeCounts>
+const isTubeCounts = shapeOf({
+  name: isTube,
+  /** The number of ready jobs with a priority below 1024. */
+  urgent: isCount,
+  ready: isCount,
+  delayed: isCount,
+  reserved: isCount,
+  buried: isCount,
+  /** Each job counts in one state only. Older leaders omit `blocked`, `failed` and `done`. */
+  blocked: optional(isCount),
+  failed: optional(isCount),
+  done: optional(isCount),
+  /** Absent if the tube has no limits. */
+  limits: optional(isTubeLimits),
+  /** What keeps the tube's ready jobs from being given to workers. Absent if a job can be reserved now. */
+  heldBy: optional(oneOf('pause', 'concurrency', 'rate', 'keyConcurrency')),
+  /** The number of fairness keys that have jobs in the tube, and of those that have reached `keyConcurrency`. */
+  keys: optional(isCount),
+  keysAtLimit: optional(isCount),
+  /** The 10 busiest fairness keys. They are sent only if the request names the tube. */
+  busiestKeys: optional(listOf(isKeyCounts, listMax)),
+  /**
+   * How long the oldest ready job has been ready under this leader, to the second. In a large tube, only jobs near the
+   * front are examined.
+   */
+  oldestReadyMs: isAmount,
+  /** The number of workers' requests that are waiting to reserve a job from this tube. */
+  waiting: isCount,
+  /** How many connections put jobs into this tube (`using`) and reserve from it (`watching`); see `use-tubes`. */
+  using: isCount,
+  watching: isCount,
+  /** The number of jobs put into the tube. Like the next three counts, it restarts from 0 at a new leader. */
+  put: isCount,
+  deleted: isCount,
+  timeouts: isCount,
+  pauses: isCount,
+  /** How many jobs this leader has buried for reaching the tube's `attemptsMax`. Older leaders omit it. */
+  exhausted: optional(isCount),
+  /** The length of the current pause, or 0 if the tube is not paused. */
+  pauseMs: isAmount,
+  pauseLeftMs: isAmount
+})
+
+// ---- the messages
+
+/**
+ * The right that a client needs on the tube that a request names. The broker that serves the client checks it. A
+ * request that names jobs by id or token is checked `by-leader`, because only the leader knows their tubes; see
+ * job-access.ts. An `internal` request is never sent for a client's command.
+ */
+type Right = Operation | 'by-leader' | 'internal'
+
+/**
+ * Declares a request. A `repeatable` request is safe to resend when its outcome is unknown. Puts and kicks are not
+ * repeatable. A second put would store the jobs twice. A kick makes buried jobs ready, and if none are left, a second
+ * kick would make delayed jobs ready.
+ */
+function request<K extends keyof typeof jobReplies, R extends Right, G extends Guards> (
+  reply: K,
+  right: R,
+  sending: 'repeatable' | 'once',
+  fields: G
+) {
+  return { reply, right, isRepeatable: sending === 'repeatable', fields }
+}
+
+/** The client whose rights the leader checks. Absent if security is off, or if the request is a broker's own. */
+const caller = optional(isJobCaller)
+export type FromClient = Shape<{ caller: typeof caller }>
+/** Makes a retried request take effect only once. Below feature level 14, only `finish-job` may have this field. */
+const retry = optional((value): value is RetryToken => hasRetryFields(value) && isRetryToken(value))
+export type Retried = Shape<{ retry: typeof retry }>
+/** How many earlier requests with a claim's token have failed. Other brokers never send it. */
+const failures = optional(isCount)
+
+const ids = listOf(isCount, listMax)
+const isJobList = listOf(isNewJob, listMax)
+const areNewJobs = (value: unknown): value is readonly NewJob[] =>
+  isJobList(value) && problemOfJobs(value) === undefined
+const bytesUpTo = (bytesMax: number): Guard<Uint8Array> => (value): value is Uint8Array =>
+  isBytes(value) && value.length <= bytesMax
+const isTubeUse = (value: unknown): value is readonly [name: string, using: number, watching: number] =>
+  Array.isArray(value) && value.length === 3 && isTube(value[0]) && isCount(value[1]) && isCount(value[2])
+
+export const idleWaitMsMax = 10_000
+
+export const jobRequests = {
+  /**
+   * Stores either all of the jobs or none. They may include any number of flows. The sender has checked the feature
+   * level, the bounds of the options and the shape of the flows.
+   */
+  'put-jobs': request('jobs-put', Operation.Write, 'once', {
+    jobs: areNewJobs,
+    retry,
+    /** The sequence number of a put by the same sender that must have been accepted. Other brokers never send it. */
+    follows: optional(isCount)
+  }),
+  /**
+   * Reserves ready jobs. The response, {@link JobsClaimed}, is sent as soon as there are jobs, after an
+   * {@link EndClaim}, or when `waitMs` has passed.
+   */
+  'claim-jobs': request('jobs-claimed', Operation.Read, 'repeatable', {
+    tubes: listOf(isTube, listMax),
+    limit: isId,
+    token: isId,
+    /** How long to wait for a job. With 0, the claim does not wait. */
+    waitMs: isAmount,
+    failures,
+    caller
+  }),
+  /** Reserves one specific job, unless it is already reserved. In that case the response has no job. */
+  'claim-job': request('jobs-claimed', 'by-leader', 'repeatable', { id: isCount, token: isId, failures, caller }),
+  /**
+   * Deletes a job, buries it or makes it ready, depending on the field `to`. Any reservation of the job ends.
+   *
+   * | token | the job must be |
+   * |---|---|
+   * | above 0 | reserved with this token |
+   * | 0 | not reserved; to make it ready it must be delayed or buried |
+   */
+  'finish-job': request('job-done', 'by-leader', 'repeatable', {
+    id: isCount,
+    token: isCount,
+    to: oneOf('deleted', 'ready', 'buried'),
+    /** The delay before the job becomes ready. */
+    delayMs: isAmount,
+    /** The new priority, or -1 to keep the current one. */
+    priority: integerOf(-1, 2 ** 32 - 1),
+    /** Whether the released reservation is left out of the job's `attempts`. It applies only if `to` is `ready`. */
+    postpone: optional(isBoolean),
+    /** Set if no handler has got the job, which refunds the tube's rate. Requests from other brokers never set it. */
+    isUnstarted: optional(isBoolean),
+    /** Why the worker releases or buries the job, in at most 256 bytes. Earlier versions ignore it. */
+    error: optional(isText),
+    /** The stack trace of `error`, in at most 4 KiB. */
+    stack: optional(textUpTo(jobBounds.stackBytesMax)),
+    /**
+     * The job's result, sent when a worker completes the job (`deleted` with a token). The result is stored only if the
+     * job is retained after it ends. The buffer is reused; copy the bytes to keep them.
+     */
+    result: optional(bytesUpTo(jobBounds.resultBytesMax)),
+    /** Set if the worker has a result that it cannot send. The job completes, with its result marked as dropped. */
+    resultDropped: optional(isBoolean),
+    /**
+     * Set if a worker finished the job after losing its reservation, and so deletes it without a token. The job then
+     * counts as completed. Without this flag, deleting an unreserved job of a flow cancels it.
+     */
+    isLate: optional(isBoolean),
+    /** Set for beanstalkd clients, which lack `isLate`. It implies `isLate` if the last reservation was revoked. */
+    mayBeLate: optional(isBoolean),
+    retry,
+    caller
+  }),
+  /** Cancels an unfinished job in any state. The rest of its flow is affected as if the job were deleted. */
+  'cancel-job': request('job-cancelled', 'by-leader', 'repeatable', { id: isCount, retry, caller }),
+  /** Extends a reservation by restarting the job's time to run (TTR). */
+  'extend-job': request('job-done', 'by-leader', 'repeatable', {
+    id: isCount,
+    token: isCount,
+    /** The job's new progress, which the leader keeps in memory. The buffer is reused; copy the bytes to keep them. */
+    progress: optional(bytesUpTo(jobBounds.progressBytesMax)),
+    retry,
+    caller
+  }),
+  /**
+   * Reports that a worker is gone. The jobs that are reserved or being reserved with these tokens become ready again.
+   */
+  'abandon-jobs': request('job-done', 'internal', 'repeatable', {
+    tokens: listOf(isId, listMax),
+    /**
+     * Set if the worker never got the jobs or its broker is stopping. The reservation then does not count as an
+     * attempt. Otherwise each job's crash count goes up.
+     */
+    postpone: optional(isBoolean),
+    /** Set if the worker has received the jobs, so that it may still be running them. */
+    wasReceived: optional(isBoolean)
+  }),
+  /** Makes a tube's buried jobs ready, oldest first, or its delayed jobs if none is buried. */
+  'kick-jobs': request('jobs-kicked', Operation.Alter, 'once', {
+    /** If set, only buried jobs are made ready, never delayed ones. Requests from other brokers never set it. */
+    buriedOnly: optional(isBoolean),
+    tube: isTube,
+    limit: isCount
+  }),
+  /**
+   * Finds a job by its id, or lists a tube's jobs in one state, starting with the next to leave that state. Without the
+   * bodies, the right Describe is enough.
+   */
+  'find-job': request('job-found', Operation.Read, 'repeatable', {
+    /** The job's id, or 0 to search by tube and state. */
+    id: isCount,
+    tube: isTubeOrNone,
+    state: isState,
+    /**
+     * The number of jobs to find by tube and state. The response may have fewer to stay small, but at least one if any
+     * exist.
+     */
+    limit: isId,
+    /** Whether the bodies are wanted. */
+    withBody: isBoolean,
+    /** Whether the idempotency keys are wanted. Only the leader's own broker asks for them. */
+    withOwnId: optional(isBoolean),
+    /** Selects the tube's job with this idempotency key, in any state. */
+    ownId: optional(isText),
+    /** Searches the tube's unfinished jobs for a text, one page per request. `limit` is then ignored. */
+    search: optional(isSearchStep),
+    caller
+  }),
+  /** Reads the statuses of jobs without waiting. The response, {@link JobStatuses}, has them in the order of `ids`. */
+  'find-statuses': request('job-statuses', 'by-leader', 'repeatable', { ids, caller }),
+  /**
+   * Lists the children of jobs, parent by parent and then by id. An unknown parent, or one that the caller may not
+   * read, has no children; a child that the caller may not read is `unknown`.
+   */
+  'list-children': request('children-listed', 'by-leader', 'repeatable', {
+    parents: ids,
+    /** The last child id of the previous page. The first parent's children are listed from after this id. */
+    after: isCount,
+    /** The maximum number of children in the response. */
+    limit: isId,
+    caller
+  }),
+  /**
+   * Waits until jobs have *settled*: they are done, buried, failed or unknown. The leader keeps the ids under the token
+   * between requests, so that a client that waits for thousands of jobs sends each id once.
+   *
+   * The response, {@link JobStatuses}, lists the settled jobs that were not reported yet, and the leader stops watching
+   * them. It is sent as soon as there is such a job, when `waitMs` has passed, or when the next request with the token
+   * arrives. A job that ends during the wait is reported as done even if it is not retained.
+   *
+   * The leader forgets a wait that has had no request in flight for {@link idleWaitMsMax}, and then rejects its token
+   * with FETCH_SESSION_ID_NOT_FOUND. After any error or lost response, the client starts over with a new token.
+   */
+  'wait-jobs': request('job-statuses', 'by-leader', 'repeatable', {
+    token: isId,
+    /** Whether this request starts a new wait, rather than continuing the one that `token` identifies. */
+    isNew: isBoolean,
+    /** The ids to stop waiting for. They are removed before those of `add` are added. */
+    remove: ids,
+    add: ids,
+    waitMs: isAmount,
+    caller
+  }),
+  /** Replaces all limits of a tube, which need not exist. {@link ListTubes} reads them. */
+  'set-limits': request('job-done', Operation.Alter, 'repeatable', { tube: isTube, limits: isTubeLimits, retry }),
+  /** Stops handing out the tube's jobs for `pauseMs`. `isDone` is false in the response if the tube is unknown. */
+  'pause-tube': request('job-done', Operation.Alter, 'repeatable', {
+    tube: isTube,
+    pauseMs: isAmount,
+    /** Set to pause the tube until a later request resumes it. The tube then need not exist. */
+    isEndless: optional(isBoolean),
+    retry
+  }),
+  /** Lists one tube, or up to `limit` tubes if `tube` is ''. */
+  'list-tubes': request('tubes-listed', Operation.Describe, 'repeatable', {
+    tube: isTubeOrNone,
+    limit: isCount,
+    caller
+  })
+}
+
+/** The messages to the leader that get no response. */
+export const jobNotices = {
+  /** Makes the waiting `claim-jobs` request with this token return now. Its response may still contain jobs. */
+  'end-claim': {
+    token: isId,
+    /** Set if the client is gone. An unanswered claim then gets no jobs, but jobs already sent stay reserved. */
+    isAbandoned: optional(isBoolean),
+    caller
+  },
+  /** Ends the `wait-jobs` session with this token. The leader answers its open request and forgets its job ids. */
+  'end-wait': { token: isId, caller },
+  /**
+   * Reports which tubes the connections of a gateway (an actor that serves job clients) use and watch, so that an empty
+   * tube exists as long as a connection refers to it. Each report is complete and replaces the previous one. A report
+   * expires after a minute.
+   */
+  'use-tubes': {
+    /** The id of the reporting actor. It changes each time that actor restarts. */
+    from: integerOf<ActorId>(0),
+    tubes: listOf(isTubeUse, listMax)
+  }
+}
+
+/** Declares a response, which also has an error code. After an error, its fields have the values of `empty`. */
+function reply<G extends Guards> (empty: NoInfer<Shape<G>>, fields: G) {
+  return { empty, fields: { errorCode: integerOf(-1, 2 ** 15 - 1), ...fields } }
+}
+
+const statuses = {
+  jobs: listOf(isJobStatus, listMax),
+  /** Whether jobs were left out to keep the response small. */
+  hasMore: isBoolean
+}
+
+export const jobReplies = {
+  'jobs-put': reply(
+    { ids: [], known: [] },
+    {
+      /** The cause of the error, if its code is not specific enough. */
+      errorMessage: optional(isText),
+      /** The job ids. If a flow's root has a known idempotency key, its descendants are not stored and get id 0. */
+      ids,
+      /** The indexes of the jobs whose idempotency keys already existed. */
+      known: listOf(isCount, listMax)
+    }
+  ),
+  'jobs-claimed': reply({ jobs: [] }, { jobs: listOf(isClaimedJob, listMax) }),
+  'job-cancelled': reply(
+    { found: 'unknown', tube: '' },
+    {
+      errorMessage: optional(isText),
+      found: oneOf('cancelled', 'finished', 'unknown'),
+      /** The job's tube, or '' if the job is unknown. */
+      tube: isTubeOrNone
+    }
+  ),
+  'job-done': reply(
+    { isDone: false, isRepeated: false },
+    {
+      /** The cause of the error, if its code is not specific enough. */
+      errorMessage: optional(isText),
+      /** False if the job is gone or not in the required state, in which case nothing has changed. */
+      isDone: isBoolean,
+      /** Whether this request was a retry: an earlier one with the same token had already made the change. */
+      isRepeated: isBoolean
+    }
+  ),
+  'jobs-kicked': reply({ count: 0 }, { count: isCount, debounced: optional(isCount) }),
+  'job-found': reply(
+    { jobs: [] },
+    {
+      jobs: listOf(isSeenJob, listMax),
+      /** Pass this in the next request to continue a text search. Absent when the search is complete. */
+      cursor: optional(isText)
+    }
+  ),
+  /** Lists the statuses of jobs. The list is cut off once their results exceed 1 MiB. */
+  'job-statuses': reply({ jobs: [], hasMore: false }, statuses),
+  'children-listed': reply(
+    { jobs: [], counts: [], hasMore: false },
+    {
+      ...statuses,
+      /** How many children `jobs` lists for each parent. If `hasMore` is set, the last parent's list is incomplete. */
+      counts: listOf(isCount, listMax)
+    }
+  ),
+  'tubes-listed': reply(
+    { tubes: [], omitted: 0 },
+    {
+      /** The tubes, sorted by name. */
+      tubes: listOf(isTubeCounts, listMax),
+      /** The number of tubes that were left out because of the request's `limit`. */
+      omitted: isCount
+    }
+  )
+}
+
+// ---- what is derived from the declarations
+
+export type JobRequestKind = keyof typeof jobRequests
+type Declared<Kind, G extends Guards> = { readonly kind: Kind } & Shape<G>
+export type JobRequestOf<K> = K extends JobRequestKind ? Request & Declared<K, typeof jobRequests[K]['fields']> : never
+type JobReplyOf<K extends keyof typeof jobReplies> = Reply & Declared<K, typeof jobReplies[K]['fields']>
+type JobNoticeOf<K> = K extends keyof typeof jobNotices ? Declared<K, typeof jobNotices[K]> : never
+
+/** The fields that are particular to the response to a request. */
+export type ResultOf<K extends JobRequestKind> = Omit<
+  JobReplyOf<typeof jobRequests[K]['reply']>,
+  keyof Reply | 'errorCode'
+>
+
+export type JobRequest = JobRequestOf<JobRequestKind>
+export type JobMessage = JobRequest | JobNoticeOf<keyof typeof jobNotices>
+
+export type PutJobs = JobRequestOf<'put-jobs'>
+export type ClaimJobs = JobRequestOf<'claim-jobs'>
+export type ClaimJob = JobRequestOf<'claim-job'>
+export type FinishJob = JobRequestOf<'finish-job'>
+export type CancelJob = JobRequestOf<'cancel-job'>
+export type ExtendJob = JobRequestOf<'extend-job'>
+export type AbandonJobs = JobRequestOf<'abandon-jobs'>
+export type KickJobs = JobRequestOf<'kick-jobs'>
+export type FindJob = JobRequestOf<'find-job'>
+export type FindStatuses = JobRequestOf<'find-statuses'>
+export type ListChildren = JobRequestOf<'list-children'>
+export type WaitJobs = JobRequestOf<'wait-jobs'>
+export type SetLimits = JobRequestOf<'set-limits'>
+export type PauseTube = JobRequestOf<'pause-tube'>
+export type ListTubes = JobRequestOf<'list-tubes'>
+export type JobsPut = JobReplyOf<'jobs-put'>
+export type JobsClaimed = JobReplyOf<'jobs-claimed'>
+export type JobCancelled = JobReplyOf<'job-cancelled'>
+export type JobDone = JobReplyOf<'job-done'>
+export type JobsKicked = JobReplyOf<'jobs-kicked'>
+export type JobFound = JobReplyOf<'job-found'>
+export type JobStatuses = JobReplyOf<'job-statuses'>
+export type ChildrenListed = JobReplyOf<'children-listed'>
+export type TubesListed = JobReplyOf<'tubes-listed'>
+export type EndClaim = JobNoticeOf<'end-claim'>
+export type EndWait = JobNoticeOf<'end-wait'>
+export type UseTubes = JobNoticeOf<'use-tubes'>
+
+const kinds: ReadonlySet<string> = new Set(Object.keys({ ...jobRequests, ...jobNotices }))
+export const isJobMessage = (message: Message): message is JobMessage => kinds.has(message.kind)
+
+/** Whether a request is safe to resend. Schedule requests are not in `jobRequests`, and are all safe to resend. */
+export const isRepeatable = ({ kind }: Message): boolean => jobRequests[kind as JobRequestKind]?.isRepeatable ?? true
+
+/** Returns a response to the request that has no results. */
+export function emptyReply ({ kind, correlation }: JobRequest, errorCode: number): Reply & { errorCode: number } {
+  const { reply } = jobRequests[kind]
+  return { kind: reply, ...jobReplies[reply].empty, correlation, errorCode }
+}
+
+/** Responds with an error, unless the message expects no response. */
+export function reject (message: JobMessage, errorCode: number, out: Outbox, errorMessage?: string): void {
+  if (!('replyTo' in message)) return
+  out.tell(message.replyTo, { ...emptyReply(message, errorCode), ...errorMessage !== undefined && { errorMessage } })
+}

@@ -1,0 +1,531 @@
+/**
+ * Hands out jobs to claims, which are workers' requests to reserve jobs. Across all tubes of a claim, the lowest
+ * priority value goes first, then the lowest id. Jobs that a limit holds back count as not ready.
+ *
+ * ```
+ *  claim -> picked: busy -> body loaded -> reservation appended -> committed in this term -> response
+ *    |                          +-- unreadable: freed, and retried a moment later
+ *    +--> no job is ready: waits in its tubes until a job is ready, it times out, or it is ended
+ * ```
+ */
+import { Operation } from '../../../../domain/acl.ts'
+import { ErrorCode } from '../../../../domain/error-code.ts'
+import type { Message } from '../../../../base/effect.ts'
+import { NumberMap } from '../../../../base/collections/number-map.ts'
+import { RowState } from '../../../../pending/rows.ts'
+import type { PendingStore } from '../../../../pending/store.ts'
+import type { Outbox, TimerId } from '../../../../runtime/actor.ts'
+import { LateCopies } from '../../pending/late-copies.ts'
+import { reportUnread } from '../../pending/row-bodies.ts'
+import { type InheritedReservations, unusedTtr } from './inherited-reservations.ts'
+import { isOwnerOf } from '../job-access.ts'
+import { jobBytes } from './job-bodies.ts'
+import { allTubesMax } from '../job-limits.ts'
+import type { JobParts } from '../job-parts.ts'
+import { keepsResult, runOf } from '../job-rows.ts'
+import type { Limiter } from '../limits/limiter.ts'
+import type { ClaimedJob, ClaimJob, ClaimJobs, EndClaim, JobsClaimed } from '../messages.ts'
+import type { Claim, Tube } from './tubes.ts'
+import { OpenRequests } from '../open-requests.ts'
+
+/** The maximum total size of the job bodies in one response. A job with a larger body is returned alone. */
+const claimBytesMax = 1 << 20
+const claimJobsMax = 1000
+/** The longest that a claim waits for jobs. The worker must then ask again, so jobs do not go to dead workers. */
+const waitMsMax = 60_000
+/**
+ * The longest that a worker waits for jobs if the leader denies it one of its tubes. The broker that forwarded the
+ * request allowed that tube, so one of the two has outdated ACLs, and the worker should ask again soon.
+ */
+const deniedWaitMsMax = 1000
+const unreadMs = 1000
+/** How many more times a non-blocking request looks for a job when other workers have just taken the ready ones. */
+const looksMax = 2
+
+export interface ClaimOver extends Message {
+  readonly kind: 'claim-over'
+  readonly token: number
+}
+/** Returns a job to its tube after its body could not be read. */
+export interface JobAgain extends Message {
+  readonly kind: 'job-again'
+  readonly row: number
+  readonly id: number
+}
+
+/** The timer message that fires when a tube's rate limit allows the next job to start. */
+export interface RateDue extends Message {
+  readonly kind: 'rate-due'
+  readonly tube: string
+}
+
+type Parts = JobParts<
+  'replica' |
+  'busy' |
+  'access' |
+  'jobLimits' |
+  'tables' |
+  'time' |
+  'deadlineOf' |
+  'responses' |
+  'entries' |
+  'bodies' |
+  'reservations'
+>
+export interface ClaimsOptions extends Parts {
+  readonly inherited: InheritedReservations
+  /** Saves a rate limit's usage and returns -1. If the limit is being changed, returns its store index to wait on. */
+  readonly recordUsage: (limiter: Limiter) => number
+}
+
+export class Claims {
+  readonly #options: ClaimsOptions
+  readonly #byToken = new NumberMap<Claim>()
+  /** The tubes that may have gained a job to hand out since the last {@link advance}. */
+  #fresh = new Set<Tube>()
+  /** The requests that have no response yet. */
+  readonly #open = new OpenRequests<ClaimJobs | ClaimJob>()
+  readonly #lateCopies = new LateCopies()
+  #picked: Array<{ readonly claim: Claim, readonly row: number }> = []
+  /** A {@link RateDue} timer for each tube in which claims are waiting because of the rate limit. */
+  readonly #rateTimers = new Map<string, TimerId>()
+
+  constructor (options: ClaimsOptions) {
+    this.#options = options
+  }
+
+  get count (): number {
+    return this.#byToken.size
+  }
+  /** Whether {@link advance} has work to do at the end of this event loop turn. */
+  get isDue (): boolean {
+    return this.#fresh.size > 0 || this.#picked.length > 0
+  }
+
+  /** Whether the claim with this token still waits for jobs, or for their commit. */
+  has (token: number): boolean {
+    return this.#byToken.get(token) !== undefined
+  }
+
+  take (request: ClaimJobs, out: Outbox): void {
+    this.#open.add(request)
+    const { token, waitMs } = request
+    if (this.#isRepeated(request, out)) return
+    const names = this.#readableTubes(request)
+    // Reserving a job needs a log write. If the log is not writable, return an error: "no jobs" might be untrue.
+    if (waitMs <= 0 && !this.#options.replica.canAppend) {
+      return this.#respond(request, ErrorCode.NOT_LEADER_OR_FOLLOWER, [], out)
+    }
+    if (this.#isFull(names)) return this.#respond(request, ErrorCode.THROTTLING_QUOTA_EXCEEDED, [], out)
+    const tubes = names.map(name => this.#options.tables.tubes.get(name))
+    const claim: Claim = {
+      request,
+      tubes,
+      limit: Math.min(Math.max(1, request.limit), claimJobsMax),
+      jobs: [],
+      bytes: 0,
+      pickedAt: 0,
+      open: 0,
+      isEnded: waitMs <= 0,
+      isAbandoned: false,
+      timer: undefined
+    }
+    this.#byToken.set(token, claim)
+    if (this.#fill(claim, out)) return
+    if (claim.isEnded) return this.#lookAgain(claim, names, looksMax, out)
+    for (const tube of tubes) tube.waiting.add(claim)
+    const longestMs = names.length < request.tubes.length ? deniedWaitMsMax : waitMsMax
+    claim.timer = out.timer<ClaimOver>(Math.min(waitMs, longestMs), { kind: 'claim-over', token })
+  }
+
+  /**
+   * Reserves one specific job, even out of turn, unless the job is blocked or held back by a limit.
+   * @param row the job's index in the store, or -1 if there is no such unreserved job
+   */
+  takeOne (request: ClaimJob, row: number, out: Outbox): void {
+    this.#open.add(request)
+    if (this.#isRepeated(request, out)) return
+    if (this.#isFull([])) return this.#respond(request, ErrorCode.THROTTLING_QUOTA_EXCEEDED, [], out)
+    const claim: Claim = {
+      request,
+      tubes: [],
+      limit: 1,
+      jobs: [],
+      bytes: 0,
+      pickedAt: 0,
+      open: 0,
+      isEnded: true,
+      isAbandoned: false,
+      timer: undefined
+    }
+    this.#byToken.set(request.token, claim)
+    if (row === -1 || !this.#options.tables.tubes.canTake(row)) return this.#settle(claim, out)
+    this.#pick(claim, row)
+    this.#give(claim, [row], out)
+  }
+
+  /** Ends a claim's wait. Jobs that were already picked for it are still returned. */
+  end (token: number, out: Outbox): void {
+    const claim = this.#byToken.get(token)
+    if (claim === undefined) return
+    claim.isEnded = true
+    if (claim.open === 0) this.#settle(claim, out)
+  }
+
+  /** Like {@link end}, but puts the picked jobs back. No worker has seen them, so no attempt is counted. */
+  abandon (token: number, out: Outbox): void {
+    const claim = this.#byToken.get(token)
+    if (claim === undefined) return
+    claim.isAbandoned = true
+    this.end(token, out)
+  }
+
+  /** Ends or abandons a claim, unless it belongs to another principal. */
+  endForClient (message: EndClaim, out: Outbox): void {
+    const claim = this.#byToken.get(message.token)
+    if (claim === undefined || !isOwnerOf(claim.request, message)) return
+    if (message.isAbandoned === true) this.abandon(message.token, out)
+    else this.end(message.token, out)
+  }
+
+  /** Wakes the tube's waiting claims. Called when one of its jobs has become ready, or its pause has ended. */
+  markReady (tube: Tube, out: Outbox): void {
+    if (tube.waiting.size === 0) return
+    this.#fresh.add(tube)
+    out.turnEnd()
+  }
+
+  /** Call it when a job stops running in a tube with limits. The next {@link advance} then serves waiting workers. */
+  slotFreed (tube: Tube): void {
+    if (tube.waiting.size > 0) this.#fresh.add(tube)
+  }
+
+  /** Cancels the tube's rate timer and wakes waiting workers, because new limits can change when a job may start. */
+  limitsChanged (tube: Tube, out: Outbox): void {
+    const timer = this.#rateTimers.get(tube.name)
+    if (timer !== undefined) out.cancel(timer)
+    this.rateDue(tube.name, out)
+  }
+
+  rateDue (name: string, out: Outbox): void {
+    this.#rateTimers.delete(name)
+    const tube = this.#options.tables.tubes.find(name)
+    if (tube !== undefined) this.markReady(tube, out)
+  }
+
+  /** At the end of an event loop turn, gives newly ready jobs to waiting workers and starts reading the job bodies. */
+  advance (out: Outbox): void {
+    const { tables, bodies } = this.#options
+    const fresh = this.#fresh
+    this.#fresh = new Set()
+    for (const tube of fresh) for (const claim of tube.waiting) if (!this.#fill(claim, out)) break
+    if (this.#picked.length === 0) return
+    const picked = this.#picked
+    this.#picked = []
+    bodies.read(picked.map(({ row }) => row), tables.store, out, read => {
+      for (const [i, { claim, row }] of picked.entries()) this.#bodyRead(claim, row, jobBytes(read[i]), out)
+      out.turnEnd()
+    })
+  }
+
+  /** Rejects all claims after the loss of leadership. */
+  stop (out: Outbox): void {
+    const claims = this.#byToken.values()
+    this.#byToken.clear()
+    this.#fresh.clear()
+    this.#picked = []
+    for (const { timer } of claims) if (timer !== undefined) out.cancel(timer)
+    for (const timer of this.#rateTimers.values()) out.cancel(timer)
+    this.#rateTimers.clear()
+    for (const request of this.#open.takeAll()) respond(request, ErrorCode.NOT_LEADER_OR_FOLLOWER, [], out)
+  }
+
+  #readableTubes (request: ClaimJobs): readonly string[] {
+    if (request.caller === undefined) return request.tubes
+    return request.tubes.filter(tube => this.#options.access.shows(request, Operation.Read, tube))
+  }
+
+  #mayRead (request: ClaimJobs | ClaimJob, jobs: ReadonlyArray<Pick<ClaimedJob, 'tube'>>): boolean {
+    return request.caller === undefined ||
+      jobs.every(({ tube }) => this.#options.access.allows(request, 'jobReserve', Operation.Read, tube))
+  }
+
+  #isFull (names: readonly string[]): boolean {
+    const { reservations, jobLimits } = this.#options
+    if (this.#open.size > jobLimits.claimsMax || reservations.count >= jobLimits.reservationsMax) return true
+    // A claim creates any missing tubes that it names, so it must respect the limit on the number of tubes.
+    const tubes = this.#options.tables.tubes
+    return tubes.count + names.length > allTubesMax(jobLimits) && names.some(name => tubes.find(name) === undefined)
+  }
+
+  /**
+   * Handles a retry. A worker that missed the response retries with the same token, and gets the same jobs with their
+   * full TTR. A request that has no right to them gets none, and changes nothing. Returns false if the token is new.
+   */
+  #isRepeated (request: ClaimJobs | ClaimJob, out: Outbox): boolean {
+    const { token, caller, failures = 0 } = request
+    // The connection of a late copy is dead, so the jobs that it reserved would reach no worker.
+    if (this.#lateCopies.isLate(caller === undefined ? token : `${token} ${caller.principal}`, failures)) {
+      this.#respond(request, ErrorCode.NOT_LEADER_OR_FOLLOWER, [], out)
+      return true
+    }
+    const open = this.#byToken.get(request.token)
+    if (open !== undefined && !isOwnerOf(open.request, request)) {
+      this.#respond(request, ErrorCode.NONE, [], out)
+      return true
+    }
+    if (open !== undefined) {
+      // The replaced request would block its connection until its deadline. Its sender may still want the jobs, if an
+      // older attempt has arrived late, and all senders retry this error with the same token.
+      this.#respond(open.request, ErrorCode.NOT_LEADER_OR_FOLLOWER, [], out)
+      open.request = request
+      open.isAbandoned = false
+      return true
+    }
+    const { reservations, bodies, busy, tables, deadlineOf, responses } = this.#options
+    const again = reservations.with(request.token)
+    if (again.length === 0) return false
+    // If a job has an uncommitted change (for example, its TTR has just expired), wait for it and start over.
+    const inFlight = again.find(({ row }) => busy.has(row))
+    const retake = (): void => request.kind === 'claim-jobs' ? this.take(request, out) : this.takeOne(request, -1, out)
+    if (inFlight !== undefined) {
+      busy.wait(inFlight.row, retake)
+      return true
+    }
+    const rows = again.map(({ row }) => row)
+    const { rows: table } = tables.store
+    const jobs = rows.map(row => describe(row, tables.store))
+    if (!this.#mayRead(request, jobs)) {
+      this.#respond(request, ErrorCode.NONE, [], out)
+      return true
+    }
+    reservations.restart(request.token, deadlineOf)
+    const [unrenewed] = again.filter(reservation => !this.#options.inherited.renew(reservation, out))
+    if (unrenewed !== undefined) {
+      if (busy.has(unrenewed.row)) busy.wait(unrenewed.row, retake)
+      else this.#respond(request, ErrorCode.NOT_LEADER_OR_FOLLOWER, [], out)
+      return true
+    }
+    bodies.read(rows, tables.store, out, read => {
+      // Confirm leadership before responding, because a new leader may have given these jobs to another worker.
+      responses.confirm(out, () => {
+        // The reservations may have expired meanwhile.
+        if (
+          !rows.every((row, i) =>
+            !busy.has(row) && table.id(row) === jobs[i]!.id && reservations.of(row)?.token === request.token
+          )
+        ) return retake()
+        reservations.restart(request.token, deadlineOf)
+        const isRead = rows.every((_, i) => read[i] !== undefined)
+        this.#respond(
+          request,
+          isRead ? ErrorCode.NONE : ErrorCode.KAFKA_STORAGE_ERROR,
+          isRead ? jobs.map((job, i) => ({ ...job, body: jobBytes(read[i])! })) : [],
+          out
+        )
+      })
+    })
+    return true
+  }
+
+  /**
+   * Retries a worker's non-blocking request that found no job. A job that another request is taking counts as ready
+   * until that change commits, so it is too early to report "no jobs". This waits for the commit and searches again.
+   */
+  #lookAgain (claim: Claim, names: readonly string[], looksLeft: number, out: Outbox): void {
+    const { replica, busy, tables } = this.#options
+    const next = tables.tubes.best(claim.tubes)
+    const row = busy.has(next) ? next : looksLeft > 0 ? this.#leavingRow(claim) : undefined
+    if (row === undefined) return this.#settle(claim, out)
+    claim.open++
+    for (const tube of claim.tubes) tables.tubes.drop(tube)
+    busy.wait(row, () => {
+      claim.open--
+      claim.tubes = names.map(name => tables.tubes.get(name))
+      if (claim.isAbandoned) return this.#settle(claim, out)
+      if (this.#fill(claim, out)) return
+      if (replica.canAppend) return this.#lookAgain(claim, names, looksLeft - 1, out)
+      this.#forget(claim)
+      this.#respond(claim.request, ErrorCode.NOT_LEADER_OR_FOLLOWER, [], out)
+    })
+  }
+
+  /** Finds a ready job in the requested tubes that is unavailable because a change to it is not committed yet. */
+  #leavingRow ({ tubes }: Claim): number | undefined {
+    return tubes.map(tube => tube.lastPicked('ready')).find(row => this.#options.busy.has(row))
+  }
+
+  /** Picks ready jobs for a claim. Returns whether it picked any. */
+  #fill (claim: Claim, out: Outbox): boolean {
+    const { replica, tables } = this.#options
+    const { rows } = tables
+    const picked: number[] = []
+    while (replica.canAppend && claim.open < claim.limit) {
+      const row = this.#best(claim, out)
+      if (row === -1 || (claim.open > 0 && claim.bytes + rows.bodyBytes(row) > claimBytesMax)) break
+      this.#pick(claim, row)
+      picked.push(row)
+    }
+    if (picked.length > 0) this.#give(claim, picked, out)
+    else if (!claim.isEnded) this.#awaitRates(claim, out)
+    return picked.length > 0
+  }
+
+  /** If only a tube's rate limit holds its jobs back, sets a timer to wake the workers once a job may start. */
+  #awaitRates ({ tubes }: Claim, out: Outbox): void {
+    for (const tube of tubes) {
+      const { name, limiter } = tube
+      if (limiter === undefined || this.#rateTimers.has(name) || tube.heldBy !== 'rate') continue
+      this.#rateTimers.set(name, out.timer<RateDue>(limiter.waitMs, { kind: 'rate-due', tube: name }))
+    }
+  }
+
+  /**
+   * Returns the next job to give to a worker, or -1 if there is none. Also returns -1 if that job is locked while its
+   * body is copied out of an old log segment. The worker then waits for the job, so that jobs stay in order.
+   */
+  #best (claim: Claim, out: Outbox): number {
+    const { busy, tables } = this.#options
+    const row = tables.tubes.best(claim.tubes)
+    if (!busy.has(row)) return row
+    if (claim.awaitedRow === row) return -1
+    claim.awaitedRow = row
+    busy.wait(row, () => {
+      claim.awaitedRow = -1
+      for (const tube of claim.tubes) this.markReady(tube, out)
+    })
+    return -1
+  }
+
+  #pick (claim: Claim, row: number): void {
+    const { busy, tables } = this.#options
+    const { rows } = tables
+    tables.tubes.take(row)
+    busy.add(row)
+    claim.open++
+    claim.pickedAt = this.#options.time.now
+    claim.bytes += rows.bodyBytes(row)
+  }
+
+  /** Reserves the picked jobs together, so that they keep their order, and share one record of the rate's usage. */
+  #give (claim: Claim, rows: readonly number[], out: Outbox): void {
+    const { tables, bodies } = this.#options
+    const kept = rows.map(row => bodies.kept(tables.rows.id(row)))
+    if (kept.includes(undefined)) { for (const row of rows) this.#picked.push({ claim, row }) }
+    else for (let i = 0; i < rows.length; i++) this.#reserve(claim, rows[i]!, kept[i]!, out)
+    this.#leave(claim)
+    out.turnEnd()
+  }
+
+  #bodyRead (claim: Claim, row: number, body: Uint8Array | undefined, out: Outbox): void {
+    const { replica, tables, busy } = this.#options
+    if (body !== undefined && replica.canAppend) return this.#reserve(claim, row, body, out)
+    const { rows } = tables
+    claim.open--
+    tables.tubes.limiterOf(row)?.refund(claim.pickedAt)
+    // The job cannot be handed out now. Requeue it after a delay, so that it does not block the jobs behind it.
+    out.timer<JobAgain>(unreadMs, { kind: 'job-again', row, id: rows.id(row) })
+    if (body === undefined) reportUnread([row], rows, replica, out)
+    busy.free(row, out)
+    this.#resume(claim, out)
+  }
+
+  #reserve (claim: Claim, row: number, body: Uint8Array, out: Outbox): void {
+    const { entries, tables, busy, inherited, reservations, time, recordUsage } = this.#options
+    const limiter = tables.tubes.limiterOf(row)
+    const busyRow = limiter === undefined ? -1 : recordUsage(limiter)
+    if (busyRow !== -1) return busy.wait(busyRow, () => this.#reserve(claim, row, body, out))
+    const { token } = claim.request
+    const attempts = tables.rows.jobs!.attempts(row) + 1
+    const change = { state: RowState.reserved, token, attempts }
+    entries.change(row, inherited.usedMs(row) === 0 ? change : { ...change, ...unusedTtr }, () => {
+      claim.open--
+      if (limiter !== undefined && limiter.limits.rate > 0) {
+        limiter.started(claim.pickedAt)
+        reservations.of(row)!.chargedAt = time.now
+      }
+      claim.jobs.push({ ...describe(row, tables.store), body })
+      this.#resume(claim, out)
+    })
+  }
+
+  /** Once none of a claim's reservations is in flight, responds to the worker or goes back to waiting for jobs. */
+  #resume (claim: Claim, out: Outbox): void {
+    if (claim.open > 0) return
+    if (claim.jobs.length > 0 || claim.isEnded) return this.#settle(claim, out)
+    // The request got no job and must keep waiting. Look up its tubes again, in case they were recreated meanwhile.
+    if (claim.request.kind === 'claim-jobs') {
+      claim.tubes = this.#readableTubes(claim.request).map(name => this.#options.tables.tubes.get(name))
+    }
+    for (const tube of claim.tubes) {
+      tube.waiting.add(claim)
+      this.markReady(tube, out)
+    }
+  }
+
+  #settle (claim: Claim, out: Outbox): void {
+    const { responses, reservations, deadlineOf, busy } = this.#options
+    const { request } = claim
+    // Leave out any job that was cancelled while the rest of this request's jobs were still being reserved.
+    const held = reservations.with(request.token)
+    const jobs = held.length < claim.jobs.length
+      ? claim.jobs.filter(job => held.some(({ id }) => id === job.id))
+      : claim.jobs
+    if (claim.timer !== undefined) out.cancel(claim.timer)
+    this.#forget(claim)
+    // Check the ACLs again: the client may have lost read access to a tube while the claim waited.
+    if (claim.isAbandoned || !this.#mayRead(request, jobs)) reservations.abandon(request.token, 'postponed')
+    else if (jobs.length > 0) {
+      // Restart the TTR of all jobs, because the first reservations may have been committed long before the last ones.
+      reservations.restart(request.token, deadlineOf)
+      return this.#respond(request, ErrorCode.NONE, jobs, out)
+    }
+    // Before answering "no jobs", wait until other workers' reservations of the last jobs are committed, and confirm
+    // that this replica still leads. Until then, the answer could be wrong.
+    const respondEmpty = (): void => responses.confirm(out, () => this.#respond(request, ErrorCode.NONE, [], out))
+    const row = this.#leavingRow(claim)
+    if (row === undefined) respondEmpty()
+    else busy.wait(row, respondEmpty)
+  }
+
+  #forget (claim: Claim): void {
+    this.#byToken.delete(claim.request.token)
+    this.#leave(claim)
+    for (const tube of claim.tubes) this.#options.tables.tubes.drop(tube)
+  }
+
+  #respond (request: ClaimJobs | ClaimJob, errorCode: number, jobs: readonly ClaimedJob[], out: Outbox): void {
+    if (this.#open.delete(request)) respond(request, errorCode, jobs, out)
+  }
+
+  #leave (claim: Claim): void {
+    for (const tube of claim.tubes) tube.waiting.delete(claim)
+  }
+}
+
+function respond (
+  { replyTo, correlation }: ClaimJobs | ClaimJob,
+  errorCode: number,
+  jobs: readonly ClaimedJob[],
+  out: Outbox
+): void {
+  out.tell<JobsClaimed>(replyTo, { kind: 'jobs-claimed', correlation, errorCode, jobs })
+}
+
+export function describe (row: number, { rows }: PendingStore): Omit<ClaimedJob, 'body'> {
+  const jobs = rows.jobs!
+  const job = {
+    id: rows.id(row),
+    tube: jobs.tube(row),
+    priority: jobs.priority(row),
+    ttrMs: jobs.ttrMs(row),
+    attempts: jobs.attempts(row),
+    crashes: jobs.crashes(row)
+  }
+  if (!rows.optional.has(row)) return job
+  const key = rows.optional.text(row, 'key')
+  const trace = rows.optional.text(row, 'trace')
+  const run = runOf(rows, row)
+  if (trace !== '') Object.assign(job, { trace })
+  return Object.assign(job, key !== '' && { key }, keepsResult(rows, row) && { keepsResult: true }, run)
+}

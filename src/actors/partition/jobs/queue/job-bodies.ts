@@ -1,0 +1,75 @@
+/**
+ * Provides the bodies of jobs. The newest ones come from memory, because most jobs are claimed soon after they are put.
+ * All others are read from the log's files.
+ */
+import type { Message } from '../../../../base/effect.ts'
+import { bodyHeadBytes } from '../../../../pending/body.ts'
+import type { PendingStore } from '../../../../pending/store.ts'
+import type { Outbox } from '../../../../runtime/actor.ts'
+import type { PendingReplica } from '../../pending/ports.ts'
+import type { PendingReads } from '../../pending/reads.ts'
+import { readBodies, type RowBodies } from '../../pending/row-bodies.ts'
+import { NewestBodies } from './newest-bodies.ts'
+
+const newestBytesMax = 16 << 20
+const pieceBytes = 256 * 1024
+
+/** Receives the stored bodies in request order, with headers (see pending/body.ts), or undefined if unreadable. */
+type Read = (bodies: ReadonlyArray<Uint8Array | undefined>) => void
+interface Reading extends RowBodies {
+  readonly done: Read
+}
+
+/** Returns the job's payload: the stored body without its header. */
+export const jobBytes = (body: Uint8Array | undefined): Uint8Array | undefined => body?.subarray(bodyHeadBytes)
+
+/** Reports that job bodies were read from the log. The message never leaves its actor, so it may hold functions. */
+export interface JobBodiesRead extends Message {
+  readonly kind: 'job-bodies-read'
+  readonly reading: Reading
+}
+
+export class JobBodies {
+  readonly #replica: PendingReplica
+  readonly #reads: PendingReads
+  readonly #newest = new NewestBodies(newestBytesMax, pieceBytes)
+  readonly #readings = new Set<Reading>()
+
+  constructor (replica: PendingReplica, reads: PendingReads) {
+    this.#replica = replica
+    this.#reads = reads
+  }
+
+  /** Caches a copy of a new job's body, so the caller may reuse the memory of `body`. */
+  keep (id: number, body: Uint8Array): void {
+    this.#newest.add(id, body)
+  }
+
+  /** Returns the cached body, or undefined if it must be read from the log. */
+  kept (id: number): Uint8Array | undefined {
+    return this.#newest.get(id)
+  }
+
+  forget (id: number): void {
+    this.#newest.remove(id)
+  }
+
+  /** Reads the jobs' bodies from the log and calls `done` once, unless this replica loses leadership first. */
+  read (rows: readonly number[], store: PendingStore, out: Outbox, done: Read): void {
+    const reading: Reading = { rows, bodies: [], done }
+    this.#readings.add(reading)
+    const finished: JobBodiesRead = { kind: 'job-bodies-read', reading }
+    out.effect(readBodies(reading, store, this.#replica, this.#reads, finished))
+  }
+
+  received ({ reading }: JobBodiesRead): void {
+    if (!this.#readings.delete(reading)) return
+    reading.done(reading.bodies)
+  }
+
+  /** Discards the cache and the reads in flight after the loss of leadership. */
+  stop (): void {
+    this.#readings.clear()
+    this.#newest.clear()
+  }
+}

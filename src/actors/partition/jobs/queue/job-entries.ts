@@ -1,0 +1,131 @@
+/**
+ * Collects the log entries that the leader writes about jobs in one event loop turn, and appends one batch per entry
+ * type. A job is marked busy from when its entry is written until the store has applied that entry.
+ */
+import type { Offset } from '../../../../base/ids.ts'
+import { PendingStatus } from '../../../../domain/pending-status.ts'
+import { bodyHeadBytes, finishBody } from '../../../../pending/body.ts'
+import { Changed, EntryWriter, type JobColumns } from '../../../../pending/entries.ts'
+import type { Rows } from '../../../../pending/rows.ts'
+import { ControlType } from '../../../../record/control-types.ts'
+import type { Outbox } from '../../../../runtime/actor.ts'
+import type { BusyRows, RowFree } from '../../pending/busy-rows.ts'
+import type { PendingReplica } from '../../pending/ports.ts'
+
+/** The maximum total size of the bodies in a batch of new jobs. A message between brokers is limited to 32 MiB. */
+export const putBytesMax = 24 << 20
+
+export class JobEntries {
+  readonly #replica: PendingReplica
+  readonly #rows: () => Rows
+  readonly #busy: BusyRows
+  readonly #puts = new EntryWriter(true)
+  readonly #changes = new EntryWriter(true)
+  readonly #overwrites = new EntryWriter(true)
+  readonly #ends = new EntryWriter(true)
+  readonly #steps = new EntryWriter(true)
+  /** While {@link together} runs, all log entries go to this writer, so that they end up in one batch. */
+  #step: EntryWriter | undefined
+
+  constructor (replica: PendingReplica, busy: BusyRows, rows: () => Rows) {
+    this.#replica = replica
+    this.#busy = busy
+    this.#rows = rows
+  }
+
+  /** Whether log entries are waiting to be appended at the end of the event loop turn. */
+  get isDue (): boolean {
+    return this.#changes.count + this.#overwrites.count + this.#ends.count + this.#steps.count > 0
+  }
+
+  /** Whether a new job of this size has to go into the next batch. */
+  isFull (bodyBytes: number): boolean {
+    return this.#puts.count > 0 && this.#puts.size + bodyBytes > putBytesMax
+  }
+
+  /** Whether a full batch of log entries is waiting. If so, call {@link flush} right away. */
+  get isOverdue (): boolean {
+    return this.#changes.size + this.#overwrites.size + this.#steps.size > putBytesMax
+  }
+
+  /** Runs the callback and puts all log entries that it adds into one batch, in order, so they apply atomically. */
+  together (write: () => void): void {
+    this.#step = this.#steps
+    write()
+    this.#step = undefined
+  }
+
+  put (id: number, columns: JobColumns, body: Uint8Array, createdMs: number): void {
+    writeJob(this.#step ?? this.#puts, id, columns, body, createdMs)
+  }
+
+  /** Replaces all columns and the body of an existing job. */
+  overwrite (row: number, columns: JobColumns, body: Uint8Array, createdMs: number, taken: RowFree): void {
+    writeJob(this.#step ?? this.#overwrites, this.#rows().id(row), columns, body, createdMs)
+    this.#busy.wait(row, taken)
+  }
+
+  /** @param taken  called when the change is committed */
+  change (row: number, columns: Partial<JobColumns>, taken: RowFree): void {
+    let which = 0
+    if (columns.due !== undefined) which |= Changed.due
+    if (columns.state !== undefined) which |= Changed.state
+    if (columns.priority !== undefined) which |= Changed.priority
+    if (columns.attempts !== undefined) which |= Changed.attempts
+    if (columns.token !== undefined) which |= Changed.token
+    if (columns.crashes !== undefined) which |= Changed.crashes
+    const changes = this.#step ?? this.#changes
+    changes.change(this.#rows().id(row), which, columns)
+    this.#busy.wait(row, taken)
+  }
+
+  /** @param token the request's reservation token, or 0. It is remembered, so that a retry also reports success. */
+  end (row: number, token: number, taken: RowFree): void {
+    const ends = this.#step ?? this.#ends
+    ends.finish(this.#rows().id(row), PendingStatus.ended, token)
+    this.#busy.wait(row, taken)
+  }
+
+  /** Removes an internal record. Nothing is added to the history of outcomes, whose limited space is for real jobs. */
+  discard (row: number): void {
+    this.#ends.finish(this.#rows().id(row), PendingStatus.unknown, 0)
+    this.#busy.add(row)
+  }
+
+  /** Appends the new jobs. Returns the batch's end offset: the jobs are committed once the store reaches it. */
+  flushPuts (highestJob: number, timestampMs: number, out: Outbox): Offset {
+    return this.#replica.append(
+      this.#puts.frame(0, { type: ControlType.put, offsets: 1, timestampMs }, highestJob),
+      out
+    )
+  }
+
+  flush (timestampMs: number, out: Outbox): void {
+    if (this.#changes.count > 0) this.#append(this.#changes, ControlType.change, timestampMs, out)
+    if (this.#overwrites.count > 0) this.#append(this.#overwrites, ControlType.put, timestampMs, out)
+    if (this.#ends.count > 0) this.#append(this.#ends, ControlType.end, timestampMs, out)
+    if (this.#steps.count > 0) this.#append(this.#steps, this.#steps.type, timestampMs, out)
+  }
+
+  clear (): void {
+    this.#puts.clear()
+    this.#changes.clear()
+    this.#overwrites.clear()
+    this.#ends.clear()
+    this.#steps.clear()
+  }
+
+  #append (entries: EntryWriter, type: number, timestampMs: number, out: Outbox): void {
+    this.#replica.append(entries.frame(0, { type, offsets: 1, timestampMs }), out)
+  }
+}
+
+function writeJob (puts: EntryWriter, id: number, columns: JobColumns, body: Uint8Array, createdMs: number): void {
+  const bytes = bodyHeadBytes + body.length
+  puts.reserve(bytes)
+  // This is the only time that the body is copied between the socket and the log's memory.
+  puts.bytes.set(body, puts.end + bodyHeadBytes)
+  finishBody(puts.bytes, puts.end, puts.end + bytes, createdMs, 0, body.length)
+  puts.end += bytes
+  puts.putJob(id, columns, bytes)
+}

@@ -1,0 +1,156 @@
+/**
+ * Creates the jobs of schedules that are due. Each job is written in the same batch as the update of its schedule. A
+ * schedule stores the job's tube and options, and either the job's body or an encoded tree of jobs.
+ */
+import { ErrorCode } from '../../../../domain/error-code.ts'
+import type { Offset } from '../../../../base/ids.ts'
+import { isTubeName, jobBounds } from '../../../../domain/job-bounds.ts'
+import { problemOfJobs } from '../../../../domain/job-options.ts'
+import { packedProblem, packJobs, type ScheduledJobs, unpackJobs } from '../../../../domain/scheduled-jobs.ts'
+import { runKey } from '../../../../base/timing/timing.ts'
+import type { EntryWriter } from '../../../../pending/entries.ts'
+import { RowState } from '../../../../pending/rows.ts'
+import type { Outbox } from '../../../../runtime/actor.ts'
+import type { RunTemplate, SetSchedule, TemplateJob } from '../../messages.ts'
+import {
+  needsPacking,
+  type Rejection,
+  type Run,
+  type Runs,
+  type StartedRun,
+  writeBody
+} from '../../pending/schedules/runs.ts'
+import type { JobAccess } from '../job-access.ts'
+import type { JobParts } from '../job-parts.ts'
+import { optionalColumnsOf, StoredPolicy } from '../job-rows.ts'
+import { type NewJob, ttrMsMax } from '../messages.ts'
+import { atOnce, type NewJobs } from './new-jobs.ts'
+
+const { tubeBytesMax, priorityMax, bodyBytesMax } = jobBounds
+/** The longest delay of a job equals the longest time to run (TTR), as in beanstalkd. */
+const delayMsMax = ttrMsMax
+
+export interface JobRunsOptions extends JobParts<'replica' | 'access' | 'tables' | 'time' | 'bodies'> {
+  readonly state: { highestJob: number }
+  readonly newJobs: NewJobs
+}
+
+export class JobRuns implements Runs {
+  readonly access: JobAccess
+  readonly #options: JobRunsOptions
+
+  constructor (options: JobRunsOptions) {
+    this.#options = options
+    this.access = options.access
+  }
+
+  get hasCapacity (): boolean {
+    return this.#options.newJobs.hasCapacity
+  }
+
+  check ({ template }: SetSchedule): Rejection | undefined {
+    const problem = problemOf(template)
+    if (problem !== undefined) return [ErrorCode.INVALID_REQUEST, problem]
+    const excess = template.value!.length > bodyBytesMax
+      ? `the job of a schedule has at most ${bodyBytesMax} bytes`
+      : needsPacking(template) && packedProblem(this.payloadOf(template))
+    return excess ? [ErrorCode.MESSAGE_TOO_LARGE, excess] : undefined
+  }
+
+  payloadOf (template: RunTemplate): Uint8Array {
+    return needsPacking(template) ? packJobs(jobsOfTemplate(template)) : new Uint8Array(template.value!)
+  }
+
+  templateOf (row: number, payload: Uint8Array): RunTemplate {
+    const { jobs, onChildFailure } = this.#jobsOf(row, payload)
+    const { tube, priority, ttrMs, body: value, key: jobKey = '', keepMs = 0, keepFailedMs = 0 } = jobs.at(-1)!
+    const flow = onChildFailure && { onChildFailure: StoredPolicy[onChildFailure], descendants: jobs.slice(0, -1) }
+    return { value, key: null, headers: [], tube, priority, ttrMs, jobKey, keepMs, keepFailedMs, ...flow }
+  }
+
+  /**
+   * Whether a job of the schedule's last run can still run. If the schedule has since moved to another tube, that run
+   * is ignored, because the old tube may have no workers left.
+   */
+  isRunning (row: number): boolean {
+    const [rows, flows] = [this.#options.tables.rows, this.#options.tables.flows]
+    const run = rows.find(rows.optional.number(row, 'lastRun'))
+    return run !== -1 && flows.canRun(run) && rows.jobs!.tube(run) === rows.jobs!.tube(row)
+  }
+
+  fits (row: number, payload: Uint8Array): boolean {
+    const { newJobs } = this.#options
+    const scheduled = this.#jobsOf(row, payload)
+    return newJobs.hasCapacity && (scheduled.jobs.length === 1 || newJobs.hasCapacityFor(newJobsOf(scheduled)))
+  }
+
+  countReceipts (count: number): void {
+    this.#options.newJobs.scheduleReceipts = count
+  }
+
+  start ({ row, name, tickMs, payload }: Run, entries: EntryWriter, dateMs: number): StartedRun | undefined {
+    const { state, newJobs, bodies } = this.#options
+    const [jobs, key] = [newJobsOf(this.#jobsOf(row, payload)), runKey(name, tickMs)]
+    const applied = newJobs.admit(jobs.at(-1)!.tube, key, jobs.length)
+    if (applied === undefined) return undefined
+    const firstId = state.highestJob + 1
+    for (const job of jobs) {
+      const { tube, priority, delayMs, ttrMs, body, parent } = job
+      const isRoot = parent === undefined
+      const optional = { ...optionalColumnsOf(job, isRoot ? 0 : firstId + parent, false), isRun: Number(isRoot) }
+      const [id, due] = [++state.highestJob, delayMs > 0 ? this.#options.time.after(delayMs) : atOnce]
+      const columns = { due, state: RowState.job, priority, attempts: 0, token: 0, ttrMs, tube, optional }
+      entries.putJob(id, { ...columns, idempotencyKey: isRoot ? key : '' }, writeBody(entries, body, dateMs))
+      bodies.keep(id, body)
+    }
+    return { id: state.highestJob, applied }
+  }
+
+  append (entries: EntryWriter, dateMs: number, out: Outbox): Offset {
+    const { replica, state } = this.#options
+    const frame = { type: entries.type, offsets: 1, timestampMs: dateMs }
+    return replica.append(entries.frame(0, frame, state.highestJob), out)
+  }
+
+  #jobsOf (row: number, body: Uint8Array): ScheduledJobs<TemplateJob> {
+    const rows = this.#options.tables.rows
+    const { isPacked, key, keepMs } = rows.optional.of(row)!
+    if (isPacked === 1) return unpackJobs(body)
+    const { tube, priority, ttrMs } = rows.jobs!.get(row)
+    return { jobs: [{ tube, priority, delayMs: 0, ttrMs, body, key, keepMs }] }
+  }
+}
+
+function jobsOfTemplate (template: RunTemplate): ScheduledJobs<TemplateJob> {
+  const { tube, priority, ttrMs, value, jobKey, keepMs, keepFailedMs, descendants = [], onChildFailure = 0 } = template
+  const root = { tube, priority, delayMs: 0, ttrMs, body: value!, key: jobKey, keepMs, keepFailedMs }
+  const isFlow = onChildFailure !== 0 || descendants.length > 0
+  return {
+    jobs: [...descendants, root].map(job => ({
+      ...job,
+      key: job.key || undefined,
+      keepMs: job.keepMs || undefined,
+      keepFailedMs: job.keepFailedMs || undefined
+    })),
+    onChildFailure: onChildFailure === StoredPolicy.run ? 'run' : isFlow ? 'fail' : undefined
+  }
+}
+
+const newJobsOf = ({ jobs, onChildFailure }: ScheduledJobs<TemplateJob>): NewJob[] =>
+  jobs.map(job => ({ ...job, ownId: '', onChildFailure }))
+
+function problemOf (template: RunTemplate): string | undefined {
+  const { value, key, headers, onChildFailure = 0 } = template
+  const jobs = newJobsOf(jobsOfTemplate(template))
+  if (!jobs.every(({ tube }) => isTubeName(tube))) {
+    return `a schedule needs a topic, or a tube of 1 to ${tubeBytesMax} bytes`
+  }
+  if (value === null || key !== null || headers.length > 0) return 'a job has a body, and no headers or message key'
+  if (onChildFailure < 0 || onChildFailure > StoredPolicy.run) return 'onChildFailure must be 0, 1 or 2'
+  for (const { priority, ttrMs, delayMs } of jobs) {
+    if (priority < 0 || priority > priorityMax) return `the priority must be from 0 to ${priorityMax}`
+    if (ttrMs < 1 || ttrMs > ttrMsMax) return `the time to run must be from 1 to ${ttrMsMax} ms`
+    if (delayMs < 0 || delayMs > delayMsMax) return `the delay must be from 0 to ${delayMsMax} ms`
+  }
+  return problemOfJobs(jobs)
+}

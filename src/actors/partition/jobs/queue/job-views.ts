@@ -1,0 +1,300 @@
+/** Serves the read-only requests about jobs and tubes. */
+import { Operation } from '../../../../domain/acl.ts'
+import { ErrorCode } from '../../../../domain/error-code.ts'
+import { endlessPauseMs } from '../../../../domain/job-bounds.ts'
+import { jobMatcher } from '../../../../domain/job-search.ts'
+import { createdMsOf } from '../../../../pending/body.ts'
+import type { Outbox } from '../../../../runtime/actor.ts'
+import { describe } from './claims.ts'
+import { jobBytes } from './job-bodies.ts'
+import { noHistory } from './job-histories.ts'
+import { allTubesMax } from '../job-limits.ts'
+import type { JobParts } from '../job-parts.ts'
+import { findJob, isResultDropped, outcomeOf, StoredPolicy, wasDebounced } from '../job-rows.ts'
+import type { FindJob, JobState, ListTubes, SeenJob, TubeCounts, UseTubes } from '../messages.ts'
+import { earlierState, emptyReply } from '../messages.ts'
+import { limitsView } from '../limits/limits-view.ts'
+import { never } from './pauses.ts'
+import type { Results } from '../flows/results.ts'
+import { searchStep, type Selection } from './search-step.ts'
+import type { Statuses } from '../flows/statuses.ts'
+import type { Tube } from './tubes.ts'
+
+/** An actor that serves job clients (a gateway) is considered gone if it sends no {@link UseTubes} for this long. */
+const gatewayMsMax = 60_000
+/** The maximum number of jobs in one response, and (below) the maximum total size of their bodies. */
+const foundMax = 1000
+const foundBytesMax = 1 << 20
+/**
+ * The maximum number of reservations that one request scans. All tubes share one heap, so finding the reservations of
+ * one tube could otherwise take long.
+ */
+const reservationsMax = 100_000
+
+/** The maximum number of ready jobs examined to find each tube's oldest one: per response, and (below) per tube. */
+const agesMax = 65_536
+const tubeAgesMax = 4096
+
+type Parts = JobParts<
+  'replica' |
+  'busy' |
+  'access' |
+  'jobLimits' |
+  'tables' |
+  'time' |
+  'responses' |
+  'bodies' |
+  'reservations' |
+  'histories' |
+  'progress'
+>
+export interface JobViewsOptions extends Parts {
+  readonly results: Results
+  readonly statuses: Statuses
+}
+
+export class JobViews {
+  readonly handlers = { 'find-job': this.handle.bind(this), 'list-tubes': this.handle.bind(this) }
+  readonly #options: JobViewsOptions
+  /** The last report of the tubes in use from each actor that serves job clients, and when it arrived. */
+  readonly #gateways = new Map<number, { readonly tubes: UseTubes['tubes'], readonly at: number }>()
+  #readings = 0
+
+  constructor (options: JobViewsOptions) {
+    this.#options = options
+  }
+
+  /** Whether job bodies are being read. Reads refer to jobs by index, so the store must not move jobs meanwhile. */
+  get isReading (): boolean {
+    return this.#readings > 0
+  }
+
+  /** Resets the state on becoming the leader. The network actors then report again which tubes their clients use. */
+  begin (): void {
+    this.#gateways.clear()
+    this.#readings = 0
+  }
+
+  /**
+   * Records which tubes the clients of one network thread use. Each thread limits only its own tubes, and a cluster may
+   * have hundreds of threads, so new tubes beyond the cluster-wide limit are ignored here.
+   */
+  use ({ from, tubes: reported }: UseTubes, now: number): void {
+    const known = this.#options.tables.tubes
+    let room = allTubesMax(this.#options.jobLimits) - known.count
+    const tubes = reported.filter(([name]) => known.find(name) !== undefined || --room >= 0)
+    this.#count(tubes, 1)
+    this.#forget(from)
+    if (tubes.length > 0) this.#gateways.set(from, { tubes, at: now })
+    this.#expire(now)
+  }
+
+  #expire (now: number): void {
+    for (const [gateway, { at }] of this.#gateways) if (now - at > gatewayMsMax) this.#forget(gateway)
+  }
+
+  #forget (gateway: number): void {
+    this.#count(this.#gateways.get(gateway)?.tubes ?? [], -1)
+    this.#gateways.delete(gateway)
+  }
+
+  #count (used: UseTubes['tubes'], times: number): void {
+    const tubes = this.#options.tables.tubes
+    for (const [name, using, watching] of used) {
+      const tube = tubes.get(name)
+      tube.using += times * using
+      tube.watching += times * watching
+      tubes.drop(tube)
+    }
+  }
+
+  handle (request: FindJob | ListTubes, out: Outbox): void {
+    const { busy, tables, responses, time } = this.#options
+    const respond = (): void =>
+      request.kind === 'find-job' ? this.#find(request, time.now, time.dateMs, out) : this.#list(request, out)
+    const read = (): void => responses.confirm(out, respond)
+    // A job is taken out of its tube's queue as soon as a change to it is written, before the change is committed. Wait
+    // for that commit, so that the response does not reveal an uncommitted change.
+    const state = request.kind === 'find-job' && request.id === 0 ? request.state : undefined
+    const isInHeap = state === 'ready' || state === 'delayed' || state === 'buried'
+    const row = isInHeap ? tables.tubes.find(request.tube)?.lastPicked(state) ?? -1 : -1
+    if (busy.has(row)) busy.wait(row, read)
+    else read()
+  }
+
+  #list (request: ListTubes, out: Outbox): void {
+    const { tables: { tubes }, access, time, responses } = this.#options
+    this.#expire(time.now)
+    const { tube: name, limit } = request
+    const all = name === '' ? [...tubes.all] : [tubes.find(name)].filter(tube => tube !== undefined)
+    const found = all.filter(tube => access.shows(request, Operation.Describe, tube.name))
+    const shown = firstByName(found, limit)
+    const ages = Math.min(tubeAgesMax, Math.ceil(agesMax / shown.length))
+    const counts = shown.map(tube => this.#countsOf(tube, ages, name !== '', time.dateMs))
+    responses.succeed(request, { tubes: counts, omitted: found.length - shown.length }, out)
+  }
+
+  #find (request: FindJob, now: number, dateMs: number, out: Outbox): void {
+    const { id, withBody, search } = request
+    const { tables, bodies, histories, responses } = this.#options
+    const { rows } = tables
+    const { found, ...next } = this.#select(request)
+    if (found.length === 0) return responses.succeed(request, { jobs: [], ...next }, out)
+    const stack = id === 0 ? '' : rows.optional.text(found[0]!, 'stack')
+    const jobs = found.map(row => ({
+      ...this.#describe(row, now, dateMs),
+      ...request.withOwnId === true && { ownId: rows.jobs!.idempotencyKey(row) },
+      dueMs: rows.due(row)
+    }))
+    const segments = found.map(row => rows.place(row).segment)
+    this.#readings++
+    // Read the bodies even if the client did not ask for them, because they hold the jobs' creation times.
+    bodies.read(found, tables.store, out, read => {
+      this.#readings--
+      const isRead = found.every((_, index) => read[index] !== undefined)
+      // A file may have been deleted because its jobs have ended or were relocated meanwhile.
+      const hasLeft = (row: number, index: number): boolean =>
+        rows.find(jobs[index]!.id) !== row || rows.place(row).segment !== segments[index]
+      if (!isRead && found.some(hasLeft)) return this.#find(request, now, dateMs, out)
+      const seen = (isRead ? jobs : []).map(({ dueMs, lastError, progress, trace, ...job }, index) => {
+        const whole = read[index]!
+        const createdMs = createdMsOf(whole)
+        const delayMs = job.state === 'done' ? 0 : histories.find(job.id)?.delayMs ?? Math.max(0, dueMs - createdMs)
+        // Errors and progress reports may quote the job's body, so only clients that may read the body get them.
+        const quotes = withBody &&
+          {
+            ...lastError !== undefined && { lastError },
+            ...progress !== undefined && { progress },
+            ...stack !== '' && { stack }
+          }
+        return { ...job, ...quotes, delayMs, createdMs, body: withBody ? jobBytes(whole)! : noBody }
+      })
+      const matches = search && jobMatcher(search.text)
+      const shown = matches === undefined ? seen : seen.filter(({ body, lastError }) => matches(body, lastError))
+      const errorCode = isRead ? ErrorCode.NONE : ErrorCode.KAFKA_STORAGE_ERROR
+      responses.send(request, { ...emptyReply(request, errorCode), jobs: shown, ...next }, out)
+    })
+  }
+
+  #select (request: FindJob): Selection {
+    const { id, tube, state, limit, withBody, ownId, search } = request
+    const { replica, tables, access, results, statuses } = this.#options
+    const rows = tables.rows
+    if (id !== 0 || ownId !== undefined) {
+      const row = id === 0 ? rows.jobs!.findByKey(tube, ownId!) : findJob(rows, id)
+      const isShown = row !== -1 && !results.isExpired(row) && !tables.debounces.isReplaced(row) &&
+        access.allows(request, 'jobFind', withBody ? Operation.Read : Operation.Describe, rows.jobs!.tube(row))
+      return { found: isShown ? [row] : [] }
+    }
+    if (search === undefined || tables.tubes.find(tube) === undefined) return { found: this.#first(tube, state, limit) }
+    return searchStep(rows, replica.term, search.cursor, row => {
+      if (rows.jobs!.tube(row) !== tube) return false
+      const actual = statuses.stateOf(row)
+      return actual !== 'done' && (search.inAnyState || state === actual || state === earlierState(actual))
+    })
+  }
+
+  /** Returns a tube's jobs in the given state, starting with the next in line, until one response is full. */
+  #first (name: string, state: JobState, limit: number): number[] {
+    const { rows } = this.#options.tables
+    const tube = this.#options.tables.tubes.find(name)
+    const found: number[] = []
+    if (tube === undefined) return found
+    let bytes = 0
+    for (const row of state === 'reserved' ? this.#reservedIn(name) : tube[state].inOrder()) {
+      bytes += rows.bodyBytes(row)
+      if (found.length > 0 && bytes > foundBytesMax) break
+      found.push(row)
+      if (found.length >= Math.min(limit, foundMax)) break
+    }
+    return found
+  }
+
+  *#reservedIn (tube: string): Generator<number> {
+    const jobs = this.#options.tables.rows.jobs!
+    let left = reservationsMax
+    for (const { row } of this.#options.reservations.inOrder()) {
+      if (jobs.tube(row) === tube) yield row
+      if (--left === 0) return
+    }
+  }
+
+  #describe (row: number, now: number, dateMs: number): Omit<SeenJob, 'createdMs' | 'body'> {
+    const { tables, reservations, histories, progress, statuses } = this.#options
+    const { rows } = tables
+    const job = describe(row, tables.store)
+    const state = statuses.stateOf(row)
+    const leftMs = state === 'delayed' || state === 'done'
+      ? rows.due(row) - dateMs
+      : state === 'reserved'
+      ? (reservations.of(row)?.rank ?? now) - now
+      : 0
+    const { earlierAttempts, ...history } = histories.find(job.id) ?? noHistory
+    return {
+      ...job,
+      reserves: job.attempts + earlierAttempts,
+      state,
+      remainingMs: Math.max(0, leftMs),
+      ...history,
+      ...this.#optionsOf(row),
+      lastError: statuses.lastErrorOf(row),
+      progress: progress.of(row)
+    }
+  }
+
+  /** Describes the job's optional fields: retention, debounce id, parent and children, and outcome. */
+  #optionsOf (row: number): Partial<SeenJob> {
+    const rows = this.#options.tables.rows
+    const flows = this.#options.tables.flows
+    const { keepMs, keepFailedMs, debounceId, parent, onChildFailure } = rows.optional.of(row) ?? {}
+    const outcome = outcomeOf(rows, row)
+    return {
+      ...keepMs !== undefined && { keepMs },
+      ...keepFailedMs !== undefined && { keepFailedMs },
+      ...debounceId !== undefined && { debounceId },
+      ...wasDebounced(rows, row) && { wasDebounced: true },
+      ...parent !== undefined && { parent },
+      ...onChildFailure !== undefined && {
+        onChildFailure: onChildFailure === StoredPolicy.run ? 'run' : 'fail',
+        children: flows.children(row).length,
+        unfinishedChildren: flows.unfinishedChildren(row)
+      },
+      ...outcome !== undefined && { outcome, resultDropped: isResultDropped(rows, row) }
+    }
+  }
+
+  #countsOf (tube: Tube, ages: number, isAlone: boolean, dateMs: number): TubeCounts {
+    const { tables } = this.#options
+    const { name, counts, waiting, using, watching, totals, pause } = tube
+    const pauseEndMs = pause === -1 ? 0 : tables.rows.due(pause)
+    const pauseLeftMs = pauseEndMs === never ? endlessPauseMs : Math.max(0, pauseEndMs - dateMs)
+    return {
+      name,
+      ...counts,
+      oldestReadyMs: tables.tubes.oldestReadyMs(tube, ages, dateMs),
+      ...limitsView(tube, isAlone),
+      waiting: waiting.size,
+      using,
+      watching,
+      ...totals,
+      pauseMs: Math.max(tube.pauseMs, pauseLeftMs),
+      pauseLeftMs
+    }
+  }
+}
+
+const noBody = new Uint8Array(0)
+
+/** Returns the first `limit` tubes by name. It avoids a full sort, because every metrics scrape asks for a few. */
+function firstByName<T extends { readonly name: string }> (tubes: readonly T[], limit: number): T[] {
+  const cut = (some: T[]): T[] => some.sort((a, b) => a.name < b.name ? -1 : 1).slice(0, limit)
+  let first: T[] = []
+  let last: T | undefined
+  for (const tube of tubes) {
+    if (last !== undefined && tube.name > last.name) continue
+    if (first.push(tube) <= 2 * limit) continue
+    first = cut(first)
+    last = first.at(-1)
+  }
+  return cut(first)
+}

@@ -1,0 +1,353 @@
+/**
+ * Stores new jobs, in one batch per event loop turn. While a tube has a job with an idempotency key, in any state, no
+ * second job with that key is stored.
+ *
+ * Before a put is reported as a duplicate, any change to the existing job must be committed, and this broker must
+ * confirm that it still leads, because the job may have ended under a newer leader.
+ */
+import { ErrorCode } from '../../../../domain/error-code.ts'
+import type { Offset } from '../../../../base/ids.ts'
+import type { Columns } from '../../../../pending/entries.ts'
+import { RowState } from '../../../../pending/rows.ts'
+import type { Outbox } from '../../../../runtime/actor.ts'
+import { putBytesMax } from './job-entries.ts'
+import { type JobNumbers, numberJobs, scopedKey } from './job-numbers.ts'
+import type { JobParts } from '../job-parts.ts'
+import { optionalColumnsOf, StoredOutcome } from '../job-rows.ts'
+import type { NewJob, PauseTube, PutJobs, RetryToken, SetLimits } from '../messages.ts'
+import { type Receipts, wasDone } from './receipts.ts'
+import type { Results } from '../flows/results.ts'
+
+/** The due time of a job without a delay. Using 0 means that setting the clock back cannot delay the job. */
+export const atOnce = 0
+/** The approximate size of a job in the log, not counting its body, tube name and idempotency key. */
+const entryBytes = 64
+/** The most bytes of trace context per put. Traces and job bodies must fit into one message between brokers. */
+const putTracesBytesMax = 1 << 20
+const nothing: readonly never[] = []
+const noBody = new Uint8Array(0)
+/** A dummy job for checking whether a scheduled job fits. All that matters is that it has an idempotency key. */
+const anyRun: NewJob = { tube: '', priority: 0, delayMs: 0, ttrMs: 0, ownId: 'any', body: noBody }
+
+/** Returns the bytes a debounce id adds to a batch. It is stored twice: in the job and in a record of the last put. */
+const debounceBytes = ({ tube, debounceId }: NewJob): number =>
+  debounceId === undefined ? 0 : 2 * (entryBytes + Buffer.byteLength(debounceId)) + Buffer.byteLength(tube)
+
+type Setting = Pick<Columns, 'state' | 'due' | 'optional'>
+
+export interface Put {
+  readonly request: PutJobs | PauseTube | SetLimits
+  readonly ids: readonly number[]
+  /** The indexes of the jobs that already existed. */
+  readonly known: readonly number[]
+}
+interface PutInFlight extends Put {
+  readonly newJobs: number
+  readonly newTubes: number
+  readonly newKeys: number
+  readonly bytes: number
+  /** The log offset just after these jobs. They are committed once the job store has applied the log up to here. */
+  end: number
+  /** The idempotency keys of the new jobs, see {@link scopedKey}. */
+  readonly keys: readonly string[]
+}
+
+type Parts = JobParts<'replica' | 'busy' | 'jobLimits' | 'tables' | 'time' | 'responses' | 'entries' | 'bodies'>
+export interface NewJobsOptions extends Parts {
+  /** The partition's state, which every replica derives from the log. `highestJob` is the highest job id so far. */
+  readonly state: { highestJob: number, pendingFrom: Offset | undefined }
+  readonly limits: () => { readonly pendingRowsMax: number }
+  readonly results: Results
+  readonly receipts: Receipts
+  readonly respond: (put: Put, out: Outbox) => void
+}
+
+export class NewJobs {
+  /** The number of records kept only to detect retried schedule changes. They do not count toward the job limit. */
+  scheduleReceipts = 0
+  readonly #options: NewJobsOptions
+  #ofTurn: PutInFlight[] = []
+  #inFlight: PutInFlight[] = []
+  /** The number of new jobs that the store has not applied yet. */
+  #count = 0
+  /** An upper bound on the number of tubes that will be created by jobs which are written but not yet applied. */
+  #tubes = 0
+  /** An upper bound on the number of fairness keys that will be added by jobs which are written but not yet applied. */
+  #keys = 0
+  /** The size of all uncommitted puts, including those queued behind a write with the same idempotency key. */
+  #bytes = 0
+  /** For each idempotency key of a new job in flight, the waiting requests that put the same key. */
+  readonly #waiting = new Map<string, Array<() => void>>()
+
+  constructor (options: NewJobsOptions) {
+    this.#options = options
+  }
+
+  /** Whether new jobs are waiting to be appended at the end of the event loop turn. */
+  get isDue (): boolean {
+    return this.#ofTurn.length > 0
+  }
+
+  /**
+   * @param hasSpace  whether the disk has space for new jobs
+   * @param jobs the request's jobs; a put that had to wait passes copies of them
+   */
+  put (request: PutJobs, hasSpace: boolean, dateMs: number, out: Outbox, jobs = request.jobs): void {
+    const { replica, tables, entries, responses, state, respond, receipts } = this.#options
+    const { rows } = tables
+    const bytes = jobs.reduce((sum, job) => sum + job.body.length + debounceBytes(job), 0)
+    if (bytes > putBytesMax) return responses.reject(request, ErrorCode.MESSAGE_TOO_LARGE, out)
+    const newTubes = this.#newTubesOf(jobs)
+    const problem = !hasSpace
+      ? ErrorCode.KAFKA_STORAGE_ERROR
+      : !replica.canAppend
+      ? ErrorCode.NOT_LEADER_OR_FOLLOWER
+      : this.#limitError(jobs, newTubes)
+    const newKeys = this.#newKeysOf(jobs)
+    const excess = this.#excessOf(jobs, newKeys)
+    // If all jobs are duplicates of existing ones, nothing needs to be stored, so these errors do not apply.
+    if (
+      (problem !== ErrorCode.NONE || excess !== undefined) &&
+      jobs.some(job => job.parent === undefined && !this.#exists(job))
+    ) {
+      if (problem !== ErrorCode.NONE) return responses.reject(request, problem, out)
+      return responses.reject(request, ErrorCode.POLICY_VIOLATION, out, excess)
+    }
+    const allBytes = jobs.reduce(
+      (sum, { tube, ownId, trace = '' }) => sum + entryBytes + tube.length + ownId.length + trace.length,
+      bytes
+    )
+    const waiting = this.#waitingFor(jobs, out)
+    if (waiting !== undefined) {
+      // Copy the bodies before waiting, because the request's buffer is valid only during this event loop turn.
+      const own = jobs.map(job => ({ ...job, body: new Uint8Array(job.body) }))
+      this.#bytes += allBytes
+      return waiting(() => {
+        this.#bytes -= allBytes
+        this.put(request, hasSpace, dateMs, out, own)
+      })
+    }
+    if (entries.isFull(allBytes)) this.flush(dateMs, out)
+    const numbers = numberJobs(jobs, rows, state.highestJob)
+    const { ids, known, keys } = numbers
+    const newJobs = this.#write(jobs, numbers, request.retry, dateMs)
+    for (const key of keys) this.#waiting.set(key, [])
+    const put = { request, ids, known, newJobs, newTubes, newKeys, bytes: allBytes, keys, end: 0 }
+    const hasReceipt = request.retry !== undefined && hasSpace && replica.canAppend
+    if (hasReceipt) receipts.write(request, { ids, known })
+    else if (newJobs === 0) return responses.confirm(out, () => respond(put, out))
+    this.#add(put, 1)
+    this.#ofTurn.push(put)
+    out.turnEnd()
+  }
+
+  /** Writes the new jobs and returns how many there are. They share one batch, so a flow is never partly stored. */
+  #write (jobs: readonly NewJob[], { ids, roots }: JobNumbers, retry: RetryToken | undefined, dateMs: number): number {
+    const { entries, bodies, state, receipts } = this.#options
+    const before = state.highestJob
+    let bytesLeft = putTracesBytesMax
+    for (let index = 0; index < jobs.length; index++) {
+      const id = ids[index]!
+      if (id <= state.highestJob) continue
+      const job = jobs[index]!
+      const { tube, priority, delayMs, ttrMs, ownId, body, parent, debounceId, trace } = job
+      const due = delayMs > 0 ? this.#options.time.after(delayMs) : atOnce
+      let optional = optionalColumnsOf(job, parent === undefined ? 0 : ids[parent]!, roots?.[index] !== undefined)
+      if (trace !== undefined && this.#storesTrace(bytesLeft -= Buffer.byteLength(trace))) {
+        optional = { ...optional, trace }
+      }
+      state.highestJob = id
+      if (debounceId !== undefined && retry !== undefined && !receipts.markNewest(retry, scopedKey(tube, debounceId))) {
+        this.#writeReplaced(id, job, dateMs)
+        continue
+      }
+      entries.put(
+        id,
+        { due, state: RowState.job, priority, attempts: 0, token: 0, idempotencyKey: ownId, ttrMs, tube, optional },
+        body,
+        dateMs
+      )
+      bodies.keep(id, body)
+    }
+    return state.highestJob - before
+  }
+
+  /** Cancels a debounced job that arrived after a newer one. The cancelled job is stored only if it has `keepMs`. */
+  #writeReplaced (id: number, { tube, priority, ttrMs, keepMs }: NewJob, dateMs: number): void {
+    const { entries, bodies } = this.#options
+    // The body cache starts a new buffer at each gap in the job ids. Add and remove this id to avoid a gap.
+    bodies.keep(id, noBody)
+    bodies.forget(id)
+    if (keepMs === undefined) return
+    const done = {
+      due: this.#options.time.after(keepMs),
+      state: RowState.done,
+      optional: { keepMs, outcome: StoredOutcome.cancelled }
+    }
+    entries.put(id, { ...done, priority, attempts: 0, token: 0, idempotencyKey: '', ttrMs, tube }, noBody, dateMs)
+  }
+
+  #storesTrace (bytesLeft: number): boolean {
+    const { tables, jobLimits } = this.#options
+    return bytesLeft >= 0 && tables.rows.optional.textMemory('trace') < jobLimits.tracesBytesMax
+  }
+
+  /** Explains why there is no capacity for the jobs' fairness keys or debounce ids, or returns undefined. */
+  #excessOf (jobs: readonly NewJob[], newKeys: number): string | undefined {
+    const { tables, jobLimits: { keysMax, debounceIdsMax } } = this.#options
+    if (newKeys > 0 && tables.tubes.keyCount + this.#keys + newKeys > keysMax) {
+      return `at most ${keysMax} keys may have unfinished jobs: let workers catch up, or use fewer keys`
+    }
+    const isFull = tables.debounces.count >= debounceIdsMax &&
+      jobs.some(({ tube, debounceId }) => debounceId !== undefined && !tables.debounces.has(tube, debounceId))
+    return isFull ? `at most ${debounceIdsMax} debounce ids may have unfinished jobs: let workers catch up` : undefined
+  }
+
+  #exists ({ tube, ownId }: NewJob): boolean {
+    return ownId !== '' && this.#options.tables.rows.jobs!.findByKey(tube, ownId) !== -1
+  }
+
+  /** Whether a schedule may put one more job. It assumes that the job's tube and fairness key already exist. */
+  get hasCapacity (): boolean {
+    return this.#limitError([anyRun], 0) === ErrorCode.NONE
+  }
+
+  /** Whether the limits allow the jobs of a scheduled flow. */
+  hasCapacityFor (jobs: readonly NewJob[]): boolean {
+    const { tables, jobLimits: { keysMax } } = this.#options
+    const newKeys = this.#newKeysOf(jobs)
+    return this.#limitError(jobs, this.#newTubesOf(jobs)) === ErrorCode.NONE &&
+      (newKeys === 0 || tables.tubes.keyCount + this.#keys + newKeys <= keysMax)
+  }
+
+  /**
+   * Counts a schedule's new jobs toward the limits, and reserves the root job's idempotency key.
+   * @returns a function to call once the store has applied the jobs, or undefined if the key is already in use
+   */
+  admit (tube: string, idempotencyKey: string, count: number): (() => void) | undefined {
+    const key = scopedKey(tube, idempotencyKey)
+    if (this.#waiting.has(key) || this.#options.tables.rows.jobs!.findByKey(tube, idempotencyKey) !== -1) {
+      return undefined
+    }
+    const waiting: Array<() => void> = []
+    this.#waiting.set(key, waiting)
+    this.#count += count
+    return () => {
+      this.#count -= count
+      this.#waiting.delete(key)
+      for (const again of waiting) again()
+    }
+  }
+
+  /** Counts the tubes that the jobs would create. A tube counts repeatedly if its jobs are not adjacent. */
+  #newTubesOf (jobs: readonly NewJob[]): number {
+    const table = this.#options.tables.rows.jobs!
+    let count = 0
+    for (let i = 0; i < jobs.length; i++) {
+      const { tube } = jobs[i]!
+      if ((i === 0 || tube !== jobs[i - 1]!.tube) && !table.hasTube(tube)) count++
+    }
+    return count
+  }
+
+  #newKeysOf (jobs: readonly NewJob[]): number {
+    const tubes = this.#options.tables.tubes
+    let keys: Set<string> | undefined
+    for (const job of jobs) {
+      const { tube, key } = job
+      if (key === undefined || tubes.find(tube)?.keys?.has(key) === true || this.#exists(job)) continue
+      ;(keys ??= new Set()).add(scopedKey(tube, key))
+    }
+    return keys?.size ?? 0
+  }
+
+  #limitError (jobs: readonly NewJob[], newTubes: number): number {
+    const { tables, limits, results, jobLimits: { tubesMax, idempotencyKeysBytesMax, putsBytesMax } } = this.#options
+    const { rows } = tables
+    const { tubeCount, idempotencyKeysBytes } = rows.jobs!
+    const isFull =
+      rows.count - rows.countIn(RowState.receipt) - this.scheduleReceipts - results.expiringCount + this.#count +
+          jobs.length >
+        limits().pendingRowsMax ||
+      (newTubes > 0 && tubeCount + this.#tubes + newTubes > tubesMax) ||
+      (idempotencyKeysBytes >= idempotencyKeysBytesMax && jobs.some(({ ownId }) => ownId !== ''))
+    if (isFull) return ErrorCode.POLICY_VIOLATION
+    return this.#bytes >= putsBytesMax ? ErrorCode.THROTTLING_QUOTA_EXCEEDED : ErrorCode.NONE
+  }
+
+  #add ({ newJobs, newTubes, newKeys, bytes }: PutInFlight, times: 1 | -1): void {
+    this.#count += times * newJobs
+    this.#tubes += times * newTubes
+    this.#keys += times * newKeys
+    this.#bytes += times * bytes
+  }
+
+  /** Adds a tube's pause or limits to the next batch for the log. They are stored like a job without a body. */
+  putSetting (id: number, request: PauseTube | SetLimits, setting: Setting, dateMs: number): void {
+    const columns = { priority: 0, attempts: 0, token: 0, idempotencyKey: '', ttrMs: 0, tube: request.tube, ...setting }
+    this.#options.entries.put(id, columns, noBody, dateMs)
+    this.#options.receipts.write(request, wasDone)
+    const counts = { newJobs: 0, newTubes: 0, newKeys: 0, bytes: 0 }
+    this.#ofTurn.push({ request, ids: nothing, known: nothing, ...counts, keys: nothing, end: 0 })
+  }
+
+  /**
+   * Checks whether a put must wait because a job with one of its idempotency keys is being written. If so, returns a
+   * function that registers a callback for when that write is applied. Otherwise returns undefined.
+   */
+  #waitingFor (jobs: readonly NewJob[], out: Outbox): ((again: () => void) => void) | undefined {
+    const { busy, tables, results } = this.#options
+    // Start with the last job. Writes are applied in order, so waiting for the last also covers the earlier ones.
+    for (let i = jobs.length - 1; i >= 0; i--) {
+      const { tube, ownId } = jobs[i]!
+      if (ownId === '') continue
+      const waiting = this.#waiting.get(scopedKey(tube, ownId))
+      if (waiting !== undefined) {
+        return again => {
+          waiting.push(again)
+        }
+      }
+      const row = tables.rows.jobs!.findByKey(tube, ownId)
+      // If a finished job with this idempotency key has expired, remove it now, so that the key can be reused.
+      if (row !== -1 && !busy.has(row) && results.isOver(row)) {
+        results.remove(row)
+        out.turnEnd()
+      }
+      if (busy.has(row)) return again => busy.wait(row, again)
+    }
+    return undefined
+  }
+
+  /** Appends the new jobs to the log. It is called at the end of the event loop turn, or when the batch is full. */
+  flush (dateMs: number, out: Outbox): void {
+    if (this.#ofTurn.length === 0) return
+    const { replica, entries, state } = this.#options
+    state.pendingFrom ??= replica.log.logEndOffset
+    const end = entries.flushPuts(state.highestJob, dateMs, out)
+    for (const put of this.#ofTurn) {
+      put.end = end
+      this.#inFlight.push(put)
+    }
+    this.#ofTurn = []
+  }
+
+  /** @param end how far the store has applied the log (an exclusive offset) */
+  advance (end: number, out: Outbox): void {
+    while (this.#inFlight.length > 0 && this.#inFlight[0]!.end <= end) {
+      const put = this.#inFlight.shift()!
+      this.#add(put, -1)
+      this.#options.respond(put, out)
+      const waiting = put.keys.flatMap(key => this.#waiting.get(key)!)
+      for (const key of put.keys) this.#waiting.delete(key)
+      for (const again of waiting) again()
+    }
+  }
+
+  stop (): void {
+    this.#ofTurn = []
+    this.#inFlight = []
+    this.#waiting.clear()
+    this.#count = this.#tubes = this.#keys = 0
+    this.#bytes = 0
+  }
+}

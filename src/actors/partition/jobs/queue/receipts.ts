@@ -1,0 +1,230 @@
+/**
+ * Makes a client's call take effect once, however often it is retried. Each change is written atomically with a
+ * *receipt*, which holds the response for retries. A receipt is stored like a job: the call's id is its idempotency
+ * key, its lifetime the TTR, and the response its body. A debounced put also stores a *mark*, by which older puts are
+ * recognized as outdated even after its job is gone. See docs/internals/job-control.md.
+ */
+import { ErrorCode } from '../../../../domain/error-code.ts'
+import { decode, encodeInPlace } from '../../../../base/encoding/msgpack.ts'
+import { jobControlLevel } from '../../../../base/versions.ts'
+import type { JobColumns } from '../../../../pending/entries.ts'
+import { RowState } from '../../../../pending/rows.ts'
+import type { Outbox } from '../../../../runtime/actor.ts'
+import { LateCopies } from '../../pending/late-copies.ts'
+import { DueRows } from './due-rows.ts'
+import { jobBytes } from './job-bodies.ts'
+import type { JobParts } from '../job-parts.ts'
+import { callOf } from '../job-responses.ts'
+import { type JobRequest, reject, type Retried, type RetryToken } from '../messages.ts'
+
+/** Receipts (responses stored for retries) get ids from here on, apart from the ids of tube pauses and limits. */
+const firstId = 2 ** 52 + 2 ** 49
+/** Responses kept for retries are stored like jobs in this tube. Real jobs cannot use it, so keys never clash. */
+const noTube = ''
+/** How long a delayed request may still arrive after its client has timed out. */
+const lateMsMax = 60_000
+const keepMsMax = 24 * 3_600_000
+/** Expired receipts are removed together at multiples of this time, to save commits. */
+const sweepMs = 1000
+const removalsPerTurn = 8192
+const noBody = new Uint8Array(0)
+
+const clamp = (value: number, min: number, max: number): number => Math.min(max, Math.max(min, value))
+
+/** The success response that is saved for a request without a result, so that a retry is answered the same way. */
+export const wasDone = { isDone: true } as const
+
+export type ReceiptsOptions = JobParts<
+  'busy' | 'jobLimits' | 'tables' | 'time' | 'featureLevel' | 'responses' | 'entries' | 'bodies' | 'isDiskFull'
+>
+
+export class Receipts {
+  /** The receipts (stored responses) by expiry time. It is monotonic, so a clock change cannot expire them early. */
+  #expiring = new DueRows()
+  /**
+   * The stored responses, ordered by monotonic write time. {@link keepMsMax} is added to keep that time positive. They
+   * are evicted by age and not by expiry, so that a client with a long timeout cannot crowd out all other clients.
+   */
+  #byAge = new DueRows()
+  readonly #options: ReceiptsOptions
+  /** The latest debounced put per sender, tube and debounce id, to detect outdated puts. `id` is its record's id. */
+  readonly #newestOfSender = new Map<string, { readonly id: number, readonly sequence: number }>()
+  /** The newest put that this leader saw per tube and debounce id, and the monotonic time when its call began. */
+  readonly #newest = new Map<string, { readonly id: number, readonly sender: string, readonly calledAt: number }>()
+  readonly #lateCopies = new LateCopies()
+  #nextId = firstId
+  /** The monotonic write time of the newest evicted receipt. Retries of calls that old can no longer be detected. */
+  #forgottenAt = -Infinity
+
+  constructor (options: ReceiptsOptions) {
+    this.#options = options
+  }
+
+  /** The time until {@link processDue} has work to do. */
+  get waitMs (): number {
+    const { count, nextDue } = this.#expiring
+    if (count === 0) return Infinity
+    return count > this.#options.jobLimits.receiptsMax
+      ? 0
+      : Math.ceil(nextDue / sweepMs) * sweepMs - this.#options.time.now
+  }
+
+  /** Registers a request and returns whether to execute it. A retry of an earlier request is answered here instead. */
+  admit (request: JobRequest & Retried, out: Outbox): boolean {
+    const { responses, tables, bodies } = this.#options
+    const call = callOf(request)
+    if (call !== undefined && this.#lateCopies.isLate(call, request.retry!.ageMs) && !this.#isAccepted(call)) {
+      reject(request, ErrorCode.REQUEST_TIMED_OUT, out, 'a later attempt of the request has arrived first')
+      return false
+    }
+    if (call !== undefined && responses.calls.has(call)) {
+      reject(request, ErrorCode.REQUEST_TIMED_OUT, out, 'an earlier attempt of the request is not committed yet')
+      return false
+    }
+    responses.open.add(request)
+    if (call === undefined) return true
+    responses.calls.add(call)
+    const row = tables.rows.jobs!.findByKey(noTube, call)
+    if (row === -1) {
+      if (this.#wouldOvertake(request)) {
+        responses.reject(request, ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER, out)
+        return false
+      }
+      const { ageMs } = request.retry!
+      if (ageMs === 0 || this.#options.time.now - ageMs > this.#forgottenAt) return true
+      const text = 'the request may have taken effect; the job queue has had too many others since to tell'
+      responses.reject(request, ErrorCode.REQUEST_TIMED_OUT, out, text)
+      return false
+    }
+    bodies.read([row], tables.store, out, ([body]) => {
+      // The read can fail if the stored response has just moved in the log. Report a timeout, because a storage error
+      // would wrongly tell the client that its request had no effect.
+      if (body === undefined) return responses.reject(request, ErrorCode.REQUEST_TIMED_OUT, out)
+      responses.succeed(request, decode<object>(jobBytes(body)!), out)
+    })
+    return false
+  }
+
+  /** Whether a put was sent behind another that this leader has rejected, and that its client will send again. */
+  #wouldOvertake (request: JobRequest): boolean {
+    if (request.kind !== 'put-jobs' || request.follows === undefined) return false
+    return !this.#isAccepted(callOf(request, request.follows)!)
+  }
+
+  #isAccepted (call: string): boolean {
+    const { responses, tables } = this.#options
+    return responses.calls.has(call) || tables.rows.jobs!.findByKey(noTube, call) !== -1
+  }
+
+  /**
+   * Stores a request's response, so that a retry gets the same one. The response must share a log batch with the
+   * request's change, so call this while new jobs are being written, or inside `entries.together`.
+   * @param result the fields that differ from an error response; their names are written to the log too
+   */
+  write (request: JobRequest & Retried, result: object): void {
+    if (request.retry === undefined || this.#options.isDiskFull()) return
+    this.#put(request.retry, { idempotencyKey: callOf(request)! }, encodeInPlace(result))
+  }
+
+  /** Runs `change`, and stores a success response in the same batch, so that a retry does not repeat the change. */
+  cover (request: JobRequest & Retried, change: () => void): void {
+    if (request.retry === undefined || this.#options.featureLevel() < jobControlLevel) return change()
+    this.#options.entries.together(() => {
+      this.write(request, wasDone)
+      change()
+    })
+  }
+
+  /**
+   * Records a debounced put as the newest for its debounce id. Returns false if a newer put has already arrived.
+   * @param key  the job's tube and debounce id
+   */
+  markNewest (retry: RetryToken, key: string): boolean {
+    const { sender, sequence, ageMs } = retry
+    const mark = `${sender} ${key}`
+    if (sequence < (this.#newestOfSender.get(mark)?.sequence ?? 0)) return false
+    const id = this.#put(retry, { optional: { mark } }, noBody)
+    this.#newestOfSender.set(mark, { id, sequence })
+    const calledAt = this.#options.time.now - ageMs
+    const rival = this.#newest.get(key)
+    if (rival !== undefined && rival.sender !== sender && calledAt < rival.calledAt) return false
+    this.#newest.set(key, { id, sender, calledAt })
+    return true
+  }
+
+  place (row: number): void {
+    if (this.#expiring.has(row)) return
+    const rows = this.#options.tables.rows
+    const [id, mark, sequence] = [rows.id(row), rows.optional.text(row, 'mark'), rows.jobs!.token(row)]
+    this.#nextId = Math.max(this.#nextId, id + 1)
+    const [now, leftMs] = [this.#options.time.now, rows.due(row) - this.#options.time.dateMs]
+    // Clamp the remaining lifetime, because the leader that wrote the expiry time may have had a different clock.
+    this.#expiring.set(row, now + clamp(leftMs, lateMsMax, keepMsMax))
+    this.#byAge.set(row, now + clamp(keepMsMax + leftMs - rows.jobs!.ttrMs(row), 1, keepMsMax))
+    if (this.#byAge.count === this.#options.jobLimits.receiptsMax) this.#forgetOldest()
+    if (mark !== '' && sequence > (this.#newestOfSender.get(mark)?.sequence ?? 0)) {
+      this.#newestOfSender.set(mark, { id, sequence })
+    }
+  }
+
+  processDue (): void {
+    for (let left = removalsPerTurn; left > 0 && this.waitMs <= 0; left--) {
+      this.#remove(this.#expiring.nextDue <= this.#options.time.now ? this.#expiring.first : this.#forgetOldest())
+    }
+  }
+
+  move (from: number, to: number): void {
+    this.#expiring.move(from, to)
+    this.#byAge.move(from, to)
+  }
+
+  shrink (end: number): void {
+    this.#expiring.shrink(end)
+    this.#byAge.shrink(end)
+  }
+
+  stop (): void {
+    this.#expiring = new DueRows()
+    this.#byAge = new DueRows()
+    this.#newestOfSender.clear()
+    this.#newest.clear()
+  }
+
+  /** Returns the oldest stored response for eviction, and records that retries this old are no longer recognized. */
+  #forgetOldest (): number {
+    this.#forgottenAt = Math.max(this.#forgottenAt, this.#byAge.nextDue - keepMsMax)
+    return this.#byAge.first
+  }
+
+  #put ({ sequence, timeoutMs }: RetryToken, columns: Partial<JobColumns>, body: Uint8Array): number {
+    const dateMs = this.#options.time.dateMs
+    const keepMs = Math.min(timeoutMs + lateMsMax, keepMsMax)
+    const { idempotencyKey = '', optional } = columns
+    const state = RowState.receipt
+    const row = {
+      due: dateMs + keepMs,
+      state,
+      priority: 0,
+      attempts: 0,
+      token: sequence,
+      idempotencyKey,
+      ttrMs: keepMs,
+      tube: noTube,
+      optional
+    }
+    this.#options.entries.put(this.#nextId, row, body, dateMs)
+    return this.#nextId++
+  }
+
+  #remove (row: number): void {
+    const { busy, tables, entries } = this.#options
+    this.#expiring.delete(row)
+    this.#byAge.delete(row)
+    if (busy.has(row)) return busy.wait(row, () => this.#remove(row))
+    const [id, mark] = [tables.rows.id(row), tables.rows.optional.text(row, 'mark')]
+    const key = mark.slice(mark.indexOf(' ') + 1)
+    if (this.#newestOfSender.get(mark)?.id === id) this.#newestOfSender.delete(mark)
+    if (this.#newest.get(key)?.id === id) this.#newest.delete(key)
+    entries.discard(row)
+  }
+}

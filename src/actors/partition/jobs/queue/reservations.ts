@@ -1,0 +1,96 @@
+/**
+ * The reserved jobs and their deadlines. Deadlines are kept only in memory, so a new leader restarts each job's time to
+ * run (TTR), minus any time that the log records as already used (inherited-reservations.ts).
+ */
+import { Heap, type HeapItem } from '../../../../base/collections/heap.ts'
+import { NumberMap } from '../../../../base/collections/number-map.ts'
+
+/**
+ * Why a worker no longer holds a job: its connection was `lost`, it never received the job (`postponed`), or its broker
+ * has stopped (`interrupted`). In the last two cases, the attempt is not counted. `postponed` also refunds the rate.
+ */
+export type Abandonment = 'lost' | 'postponed' | 'interrupted'
+
+export interface Reservation extends HeapItem {
+  readonly row: number
+  readonly token: number
+  abandoned: Abandonment | undefined
+  /** When this leader counted the job against its tube's rate limit, if it did. */
+  chargedAt?: number
+}
+
+const none: readonly Reservation[] = []
+
+export class Reservations {
+  readonly #byRow = new NumberMap<Reservation>()
+  readonly #byToken = new NumberMap<Reservation[]>()
+  /** The reservations ordered by deadline, in monotonic milliseconds. */
+  readonly #deadlines = new Heap<Reservation>()
+
+  get count (): number {
+    return this.#byRow.size
+  }
+  get next (): Reservation | undefined {
+    return this.#deadlines.first
+  }
+
+  /** Returns all reservations, earliest deadline first. */
+  inOrder (): Iterable<Reservation> {
+    return this.#deadlines.inOrder()
+  }
+
+  of (row: number): Reservation | undefined {
+    return this.#byRow.get(row)
+  }
+
+  /** Returns the reservations with this token, which all come from one worker's request for jobs. */
+  with (token: number): readonly Reservation[] {
+    return this.#byToken.get(token) ?? none
+  }
+
+  /** Records a reservation. An existing reservation with the same token keeps its deadline. */
+  set (row: number, id: number, token: number, deadlineMs: number): void {
+    const known = this.#byRow.get(row)
+    if (known?.token === token) return
+    if (known !== undefined) this.end(row)
+    const reservation: Reservation = { id, rank: deadlineMs, place: 0, row, token, abandoned: undefined }
+    this.#byRow.set(row, reservation)
+    const same = this.#byToken.get(token)
+    if (same === undefined) this.#byToken.set(token, [reservation])
+    else same.push(reservation)
+    this.#deadlines.add(reservation)
+  }
+
+  extend (reservation: Reservation, deadlineMs: number): void {
+    this.#deadlines.remove(reservation)
+    reservation.rank = deadlineMs
+    this.#deadlines.add(reservation)
+  }
+
+  /** Immediately expires all reservations that were made by the worker's request with this token. */
+  abandon (token: number, how: Abandonment): void {
+    for (const reservation of this.with(token)) {
+      if ((reservation.abandoned ?? 'lost') === 'lost') reservation.abandoned = how
+      this.extend(reservation, -Infinity)
+    }
+  }
+
+  /** Restarts the time to run (TTR) of the jobs reserved with this token, just before their worker receives them. */
+  restart (token: number, deadlineOf: (row: number) => number): void {
+    for (const reservation of this.with(token)) {
+      const deadlineMs = deadlineOf(reservation.row)
+      reservation.abandoned = undefined
+      if (reservation.rank < deadlineMs) this.extend(reservation, deadlineMs)
+    }
+  }
+
+  end (row: number): void {
+    const reservation = this.#byRow.get(row)
+    if (reservation === undefined) return
+    this.#byRow.delete(row)
+    this.#deadlines.remove(reservation)
+    const same = this.#byToken.get(reservation.token)!
+    if (same.length === 1) this.#byToken.delete(reservation.token)
+    else same.splice(same.indexOf(reservation), 1)
+  }
+}

@@ -1,0 +1,503 @@
+/**
+ * The leader's tubes, and the order in which jobs leave each state.
+ *
+ * ```
+ *   ready     by priority, then id      claimed by workers; see keys.ts for jobs with keys
+ *   delayed   by due time               ready when due
+ *   buried    by time of burial         kicked by a client
+ *   blocked   by due time, then id      placed again when its children have finished
+ *   failed    by due time, then id      placed again when its buried descendants are kicked
+ *   done      by expiry                 removed, see results.ts
+ * ```
+ * {@link Tubes.put} adds a job to the heap for its state. A job with an uncommitted change is in no heap, so it cannot
+ * be chosen again. For concurrency limits, a job is *running* from the moment it is picked for a worker until the end
+ * of its reservation commits. Counting it that early stops two workers from both taking the last place.
+ */
+import { Heap, type HeapItem } from '../../../../base/collections/heap.ts'
+import { copied, IndexHeap, type IndexOrder, Places } from '../../../../base/collections/index-heap.ts'
+import { Numbered } from '../../../../base/collections/numbered.ts'
+import type { JobTable } from '../../../../pending/job-table.ts'
+import { type Rows, RowState } from '../../../../pending/rows.ts'
+import type { TimerId } from '../../../../runtime/actor.ts'
+import { Keys, type KeysOptions, RowKeys } from '../limits/keys.ts'
+import type { Limiter } from '../limits/limiter.ts'
+import type { ClaimedJob, ClaimJob, ClaimJobs, JobState, TubeCounts } from '../messages.ts'
+
+/** A worker's request for jobs, while the leader serves it; see claims.ts. */
+export interface Claim {
+  request: ClaimJobs | ClaimJob
+  tubes: readonly Tube[]
+  readonly limit: number
+  readonly jobs: ClaimedJob[]
+  bytes: number
+  /** The monotonic time at which the leader chose the jobs for this request. */
+  pickedAt: number
+  /** How many job changes must commit first: its own reservations, or a change it awaits before searching again. */
+  open: number
+  /** Whether the worker's request has stopped waiting for more jobs. */
+  isEnded: boolean
+  /** Whether the worker is gone, so that any jobs reserved for this claim are released again. */
+  isAbandoned: boolean
+  /** The job that this request is waiting for, because the job's body is being copied out of an old log segment. */
+  awaitedRow?: number
+  timer: TimerId | undefined
+}
+
+/** Jobs with a smaller priority count as urgent, as in beanstalkd. */
+const urgentBelow = 1024
+/** The maximum number of delayed jobs that become ready per event loop turn. */
+const duePerTurn = 8192
+const sizeMin = 64
+
+/** The status of a job in its tube. 0 means that the job is not in a tube yet. */
+const StatusInTube = {
+  pause: 1,
+  ready: 2,
+  urgent: 3,
+  delayed: 4,
+  buried: 5,
+  blocked: 6,
+  failed: 7,
+  done: 8,
+  reserved: 9,
+  /** A job superseded by a newer one with the same debounce id. It is neither queued nor counted. See debounces.ts. */
+  replaced: 10
+} as const
+/** A flag in a job's status: the job was taken out of its tube's queue while a change to it is being committed. */
+const picked = 16
+/** A flag that is added to a job's status, along with `picked`, while its reservation is being written to the log. */
+const taken = 32
+
+/** Whether a status is `ready` or `urgent`, with or without flags. */
+const isReady = (status: number): boolean =>
+  status % picked === StatusInTube.ready || status % picked === StatusInTube.urgent
+
+/** The number of jobs in each state. `ready` includes the `urgent` jobs. */
+export type JobCounts = Readonly<Record<JobState | 'urgent', number>>
+
+/** A count for each {@link StatusInTube}. A typed array would take three times the memory of this plain one. */
+const noCounts = (): number[] => [0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0]
+
+function countsOf (byStatus: readonly number[]): JobCounts {
+  const [, , plain = 0, urgent = 0, delayed = 0, buried = 0, blocked = 0, failed = 0, done = 0, reserved = 0] = byStatus
+  return { urgent, ready: plain + urgent, delayed, buried, blocked, failed, done, reserved }
+}
+
+export class Tube implements HeapItem {
+  /** A number that is unique among the existing tubes. */
+  readonly id: number
+  readonly name: string
+  /** When the next delayed job is due or the pause is over, in milliseconds since 1970. */
+  rank = Infinity
+  place = 0
+  ready: IndexHeap | Keys
+  readonly delayed: IndexHeap
+  readonly buried: IndexHeap
+  readonly blocked: IndexHeap
+  readonly failed: IndexHeap
+  readonly done: IndexHeap
+  /** The tube's job counts by {@link StatusInTube}, including jobs with an uncommitted change. */
+  readonly #counts = noCounts()
+  /** The ready jobs by fairness key. Undefined until a job has such a key, then the same object as {@link ready}. */
+  keys: Keys | undefined = undefined
+  /** Enforces the tube's rate and concurrency limits. Undefined if the tube has no limits. */
+  limiter: Limiter | undefined = undefined
+  running = 0
+  /** For each state, the last job that was taken out of that state's heap to be changed, or -1 if none was. */
+  readonly picks = { ready: -1, delayed: -1, buried: -1 }
+  /** The index of the tube's pause record in the job store, or -1 if the tube is not paused. */
+  pause = -1
+  pauseMs = 0
+  /** The numbers of connections that put jobs into the tube (`using`) and that claim jobs from it (`watching`). */
+  using = 0
+  watching = 0
+  /** The claims that wait for a job of this tube, in order of arrival. */
+  readonly waiting = new Set<Claim>()
+  /** The totals since this replica became the leader. */
+  readonly totals = { put: 0, deleted: 0, timeouts: 0, pauses: 0, exhausted: 0 }
+
+  constructor (id: number, name: string, heap: (order: 'priority' | 'due') => IndexHeap) {
+    this.id = id
+    this.name = name
+    this.ready = heap('priority')
+    this.delayed = heap('due')
+    this.buried = heap('due')
+    this.blocked = heap('due')
+    this.failed = heap('due')
+    this.done = heap('due')
+  }
+
+  count (status: number, change: number): void {
+    this.#counts[status]! += change
+  }
+
+  get isEmpty (): boolean {
+    return this.#counts.every(count => count === 0)
+  }
+
+  get counts (): JobCounts {
+    return countsOf(this.#counts)
+  }
+
+  /** Why none of the tube's ready jobs is handed out. Undefined if one can be, or if there is none. */
+  get heldBy (): TubeCounts['heldBy'] {
+    if (this.ready.count === 0) return undefined
+    return this.pause === -1 ? this.limitOn(this.ready.first) : 'pause'
+  }
+
+  /**
+   * Returns the limit that keeps a job from starting now, if any.
+   * @param row the job, or -1 if all fairness keys with ready jobs are at their concurrency limit
+   */
+  limitOn (row: number): TubeCounts['heldBy'] {
+    const { limiter, keys, running } = this
+    if (limiter === undefined) return undefined
+    const { concurrency, keyConcurrency } = limiter.limits
+    if (concurrency > 0 && running >= concurrency) return 'concurrency'
+    if (row === -1 || (keyConcurrency > 0 && (keys?.runningLike(row) ?? running) >= keyConcurrency)) {
+      return 'keyConcurrency'
+    }
+    return limiter.waitMs > 0 ? 'rate' : undefined
+  }
+
+  limit (limiter: Limiter | undefined): void {
+    this.limiter = limiter
+    this.keys?.limit(limiter?.limits.keyConcurrency)
+  }
+
+  /** Returns the ready jobs grouped by fairness key (tenant). The first call converts the plain `ready` heap. */
+  withKeys (options: KeysOptions): Keys {
+    if (this.ready instanceof Keys) return this.ready
+    const keys = this.ready = this.keys = new Keys(options, this.ready, this.running)
+    this.limit(this.limiter)
+    return keys
+  }
+
+  countRunning (row: number, change: 1 | -1): void {
+    this.running += change
+    this.keys?.countRunning(row, change)
+    if (change === -1) this.limiter?.freed()
+  }
+
+  /**
+   * While a change to a job is being committed, the job is taken out of its state's heap. Returns the last job taken
+   * out of the given state's heap, or -1 if no job is currently out.
+   */
+  lastPicked (state: 'ready' | 'delayed' | 'buried'): number {
+    return this.counts[state] > this[state].count ? this.picks[state] : -1
+  }
+}
+
+export interface TubesOptions {
+  /** Returns a job's status if other jobs keep it from running. When the result changes, call `Tubes.put` again. */
+  readonly heldAs?: (row: number) => 'blocked' | 'failed' | 'replaced' | undefined
+}
+
+export class Tubes {
+  readonly #heldAs: TubesOptions['heldAs']
+  readonly #rows: Rows
+  readonly #jobs: JobTable
+  readonly #places = new Places()
+  /** These two arrays hold each job's {@link StatusInTube} and tube number. They use the same indexes as the store. */
+  #statuses = new Uint8Array(0)
+  #tubeOf = new Uint32Array(0)
+  /** When each row became ready, in seconds since 1970. */
+  #readySince = new Uint32Array(0)
+  readonly #rowKeys = new RowKeys()
+  readonly #keysOptions: KeysOptions
+  readonly #byName = new Map<string, Tube>()
+  readonly #byNumber = new Numbered<Tube>()
+  readonly #counts = noCounts()
+  /** The tubes that have a delayed job or a pause, ordered by their next due time. */
+  readonly #timed = new Heap<Tube>()
+  readonly #byPriority: IndexOrder
+  readonly #byDue: IndexOrder
+
+  constructor (rows: Rows, { heldAs }: TubesOptions = {}) {
+    this.#heldAs = heldAs
+    this.#rows = rows
+    const jobs = this.#jobs = rows.jobs!
+    this.#byPriority = (a, b) => {
+      const [first, second] = [jobs.priority(a), jobs.priority(b)]
+      return first !== second ? first < second : rows.id(a) < rows.id(b)
+    }
+    this.#byDue = (a, b) => rows.due(a) !== rows.due(b) ? rows.due(a) < rows.due(b) : rows.id(a) < rows.id(b)
+    this.#keysOptions = {
+      rowKeys: this.#rowKeys,
+      priorityOf: row => jobs.priority(row),
+      newHeap: () => new IndexHeap(this.#byPriority, this.#places)
+    }
+  }
+
+  /** The job counts of all tubes together. */
+  get counts (): JobCounts {
+    return countsOf(this.#counts)
+  }
+  get count (): number {
+    return this.#byName.size
+  }
+  /** The number of fairness keys with unfinished jobs. A key counts once for each tube that it has jobs in. */
+  get keyCount (): number {
+    return this.#rowKeys.count
+  }
+  get all (): MapIterator<Tube> {
+    return this.#byName.values()
+  }
+  /** The next due time in milliseconds since 1970, or Infinity if there is none. */
+  get nextDue (): number {
+    return this.#timed.first?.rank ?? Infinity
+  }
+
+  find (name: string): Tube | undefined {
+    return this.#byName.get(name)
+  }
+
+  /** Returns the tube with this name, and creates it if necessary. */
+  get (name: string): Tube {
+    const found = this.#byName.get(name)
+    if (found !== undefined) return found
+    const heap = (order: string): IndexHeap =>
+      new IndexHeap(order === 'due' ? this.#byDue : this.#byPriority, this.#places)
+    const tube = this.#byNumber.add(number => new Tube(number, name, heap))
+    this.#byName.set(name, tube)
+    return tube
+  }
+
+  /** Removes a tube if it has no jobs or limits, and no connection or claim refers to it. */
+  drop (tube: Tube): void {
+    if (!tube.isEmpty || tube.limiter !== undefined || tube.using + tube.watching + tube.waiting.size > 0) return
+    if (this.#byNumber.get(tube.id) !== tube) return
+    this.#byName.delete(tube.name)
+    this.#byNumber.delete(tube.id)
+  }
+
+  /** Returns the first ready job across these tubes that no pause or limit holds back, or -1. */
+  best (tubes: readonly Tube[]): number {
+    let best = -1
+    for (const tube of tubes) {
+      const { first } = tube.ready
+      if (first === -1 || tube.pause !== -1 || tube.limitOn(first) !== undefined) continue
+      if (best === -1 || this.#byPriority(first, best)) best = first
+    }
+    return best
+  }
+
+  /** Whether an unreserved job may be reserved by its id. A pause does not prevent that, as in beanstalkd. */
+  canTake (row: number): boolean {
+    return !this.isHeld(row) && this.#tube(row).limitOn(row) === undefined
+  }
+
+  /** Whether an unreserved job has to wait for other jobs, such as its children, before it may run. */
+  isHeld (row: number): boolean {
+    return this.#heldAs?.(row) !== undefined
+  }
+
+  limiterOf (row: number): Limiter | undefined {
+    return this.#tube(row).limiter
+  }
+
+  /** Sets a job aside for a worker that is reserving it. It counts against the tube's limits from now on. */
+  take (row: number): void {
+    const tube = this.pick(row)!
+    tube.limiter?.charge()
+    tube.keys?.served(row)
+    // A job whose body could not be read still counts as running, but a client can reserve it again by its id. Do not
+    // count it a second time.
+    if (this.#statuses[row]! >= taken) return
+    this.#statuses[row]! += taken
+    tube.countRunning(row, 1)
+  }
+
+  /** Whether the job has had as many attempts as its tube allows. */
+  isExhausted (row: number): boolean {
+    const attemptsMax = this.#tube(row).limiter?.limits.attemptsMax ?? 0
+    return attemptsMax > 0 && this.#jobs.attempts(row) >= attemptsMax
+  }
+
+  /** Whether {@link put} has yet to add the job to its tube's heaps and counts. */
+  isNew (row: number): boolean {
+    return (this.#statuses[row] ?? 0) === 0
+  }
+
+  /** Updates a tube's heaps and counters to match the stored state of a job or pause, and returns the tube. */
+  put (row: number, dateMs: number): Tube {
+    const wasReady = isReady(this.#statuses[row]!)
+    const status = this.#statusOf(row, dateMs)
+    const tube = this.#uncount(row) ?? this.#enter(row)
+    this.#statuses[row] = status
+    if (isReady(status) && !wasReady) this.#readySince[row] = dateMs / 1000
+    this.#count(tube, status, 1)
+    this.#heapOf(tube, status)?.add(row)
+    if (status === StatusInTube.reserved) tube.countRunning(row, 1)
+    if (status === StatusInTube.done) tube.keys?.leave(row)
+    if (status === StatusInTube.pause) tube.pause = row
+    if (status === StatusInTube.pause || status === StatusInTube.delayed) this.time(tube)
+    return tube
+  }
+
+  /** Makes a job unavailable while a change commits. Returns the job's tube, or undefined if the job has none yet. */
+  pick (row: number): Tube | undefined {
+    const tube = this.#takeOut(row)
+    if (tube === undefined) return undefined
+    const status = this.#statuses[row]! % picked
+    if (isReady(status)) tube.picks.ready = row
+    else if (status === StatusInTube.delayed) tube.picks.delayed = row
+    else if (status === StatusInTube.buried) tube.picks.buried = row
+    return tube
+  }
+
+  #takeOut (row: number): Tube | undefined {
+    const status = this.#statuses[row] ?? 0
+    if (status === 0) return undefined
+    const tube = this.#tube(row)
+    if (status >= picked) return tube
+    this.#statuses[row] = status + picked
+    this.#heapOf(tube, status)?.remove(row)
+    if (status === StatusInTube.delayed) this.time(tube)
+    return tube
+  }
+
+  /** Removes a job from its tube. Its row number may be reused afterwards. */
+  end (row: number): Tube | undefined {
+    const tube = this.#uncount(row)
+    tube?.keys?.leave(row)
+    return tube
+  }
+
+  #uncount (row: number): Tube | undefined {
+    const tube = this.#takeOut(row)
+    if (tube === undefined) return undefined
+    const status = this.#statuses[row]!
+    this.#count(tube, status % picked, -1)
+    if (status >= taken || status % picked === StatusInTube.reserved) tube.countRunning(row, -1)
+    this.#statuses[row] = 0
+    return tube
+  }
+
+  /** Whether the job is in one of its tube's heaps, which means that it is neither reserved nor being changed. */
+  isInOrder (row: number): boolean {
+    const status = this.#statuses[row] ?? 0
+    return status >= StatusInTube.ready && status <= StatusInTube.done
+  }
+
+  /** Called when the store moves a job to another index. The job must satisfy {@link isInOrder} or be in no tube. */
+  move (from: number, to: number): void {
+    if (this.isNew(from)) return
+    this.#heapOf(this.#tube(from), this.#statuses[from]!)!.replace(from, to)
+    this.#rowKeys.move(from, to)
+    for (const column of [this.#statuses, this.#tubeOf, this.#readySince]) column[to] = column[from]!
+    this.#statuses[from] = 0
+  }
+
+  /** Returns how long the oldest ready job has been ready. Only `rowsMax` jobs near the front are examined. */
+  oldestReadyMs ({ ready }: Tube, rowsMax: number, dateMs: number): number {
+    let since = Infinity
+    for (const row of ready.some(rowsMax)) since = Math.min(since, this.#readySince[row]!)
+    return since === Infinity ? 0 : Math.max(0, dateMs - 1000 * since)
+  }
+
+  isKickable (row: number): boolean {
+    const status = this.#statuses[row]! % picked
+    return status === StatusInTube.delayed || status === StatusInTube.buried
+  }
+
+  /** Whether the job waits for other jobs (blocked), or cannot run because a descendant is buried (failed). */
+  isHeldBack (row: number): boolean {
+    const status = this.#statuses[row]! % picked
+    return status === StatusInTube.blocked || status === StatusInTube.failed
+  }
+
+  /** Recomputes the tube's next due time. */
+  time (tube: Tube): void {
+    const { first } = tube.delayed
+    const due = Math.min(
+      first === -1 ? Infinity : this.#rows.due(first),
+      tube.pause === -1 ? Infinity : this.#rows.due(tube.pause)
+    )
+    if (due === tube.rank) return
+    if (tube.rank !== Infinity) this.#timed.remove(tube)
+    tube.rank = due
+    if (due !== Infinity) this.#timed.add(tube)
+  }
+
+  /** Makes the due jobs ready. Returns the tubes that had such a job, or whose pause has expired. */
+  due (dateMs: number): Tube[] {
+    const tubes: Tube[] = []
+    let left = duePerTurn
+    for (let tube = this.#timed.first; tube !== undefined && tube.rank <= dateMs; tube = this.#timed.first) {
+      tubes.push(tube)
+      for (let row = tube.delayed.first; row !== -1 && this.#rows.due(row) <= dateMs; row = tube.delayed.first) {
+        if (left-- === 0) return tubes
+        this.put(row, dateMs)
+      }
+      // No delayed job is due any more, so if the tube is still due, its pause has expired. Take the tube off the timer
+      // heap, and leave it to the caller to end the pause.
+      if (tube.rank <= dateMs) {
+        this.#timed.remove(tube)
+        tube.rank = Infinity
+      }
+    }
+    return tubes
+  }
+
+  #tube (row: number): Tube {
+    return this.#byNumber.get(this.#tubeOf[row]!)!
+  }
+
+  #count (tube: Tube, status: number, change: number): void {
+    tube.count(status, change)
+    this.#counts[status]! += change
+  }
+
+  #statusOf (row: number, dateMs: number): number {
+    const state = this.#rows.state(row)
+    if (state === RowState.pause) return StatusInTube.pause
+    if (state === RowState.reserved) return StatusInTube.reserved
+    if (state === RowState.buried) return StatusInTube.buried
+    if (state === RowState.done) return StatusInTube.done
+    const held = this.#heldAs?.(row)
+    if (held !== undefined) return StatusInTube[held]
+    if (this.#rows.due(row) > dateMs) return StatusInTube.delayed
+    return this.#jobs.priority(row) < urgentBelow ? StatusInTube.urgent : StatusInTube.ready
+  }
+
+  #heapOf (tube: Tube, status: number): IndexHeap | Keys | undefined {
+    switch (status) {
+      case StatusInTube.ready:
+      case StatusInTube.urgent:
+        return tube.ready
+      case StatusInTube.delayed:
+        return tube.delayed
+      case StatusInTube.buried:
+        return tube.buried
+      case StatusInTube.blocked:
+        return tube.blocked
+      case StatusInTube.failed:
+        return tube.failed
+      case StatusInTube.done:
+        return tube.done
+      default:
+        return undefined
+    }
+  }
+
+  #enter (row: number): Tube {
+    if (row >= this.#statuses.length) this.resize()
+    const tube = this.get(this.#jobs.tube(row))
+    this.#tubeOf[row] = tube.id
+    const key = this.#rows.optional.text(row, 'key')
+    if (key !== '') tube.withKeys(this.#keysOptions).enter(row, key)
+    return tube
+  }
+
+  /** Grows or shrinks the per-job arrays to fit the store's current size. */
+  resize (): void {
+    const size = 2 ** Math.ceil(Math.log2(Math.max(sizeMin, this.#rows.end)))
+    if (size === this.#statuses.length) return
+    this.#statuses = copied(this.#statuses, new Uint8Array(size))
+    this.#tubeOf = copied(this.#tubeOf, new Uint32Array(size))
+    this.#readySince = copied(this.#readySince, new Uint32Array(size))
+    this.#places.resize(size)
+    this.#rowKeys.resize(size)
+  }
+}

@@ -1,0 +1,154 @@
+/**
+ * Sets timers for pending messages in the thread's timing wheel, which notifies the leader when they are due. Only
+ * messages that are due soon get a timer. The others stay in the store, one row each, until a periodic scan finds that
+ * their time is near.
+ *
+ * ```
+ *           now              next scan           until
+ *  time  ----|--------------------|----------------|------------------------->
+ *            |   rows here are in the wheel        |  rows here are only in the store
+ * ```
+ * The scan is started by a timer in the same wheel, so it runs on time even if the wall clock jumps.
+ */
+import type { ActorId } from '../../../base/ids.ts'
+import { RowState, type Rows } from '../../../pending/rows.ts'
+import type { Outbox } from '../../../runtime/actor.ts'
+import type { WheelAdd, WheelForget, WheelWatch } from '../../timing-wheel/messages.ts'
+
+/** Pending messages are registered with the timing wheel only once they are due within this time. */
+const aheadMs = 600_000
+/** The id of the timer that starts the next scan. Every other timer's id is its message's index in the store. */
+const scanItem = 2 ** 32 - 1
+/** All timers are cleared and set again once the obsolete ones outnumber the pending messages by more than this. */
+const staleMax = 65_536
+/** The timeout of the request that is kept open at the timing wheel to detect its crash. It is then sent again. */
+const watchMs = 600_000
+
+/** Whether a stored item in this state needs a timer in the timing wheel. Schedules use a separate timer. */
+const isTimed = (state: number): boolean =>
+  state !== 0 && state !== RowState.inDoubt && state !== RowState.open && state !== RowState.signal &&
+  state !== RowState.schedule
+
+export class Alarms {
+  readonly #wheel: ActorId
+  readonly #rows: () => Rows
+  /** All messages that are due up to this time (inclusive) are registered with the timing wheel. */
+  #until = -Infinity
+  #isScanScheduled = false
+  /** The timers that {@link flush} has yet to send to the wheel: each message's store index and due time. */
+  #items: number[] = []
+  #dueTimes: number[] = []
+  /** Roughly how many timers are obsolete, because their message is gone or was rescheduled. */
+  #stale = 0
+  /** The id of a request that the timing wheel never answers, so that its failure reveals a crash; 0 if none. */
+  #watch = 0
+
+  constructor (wheel: ActorId, rows: () => Rows) {
+    this.#wheel = wheel
+    this.#rows = rows
+  }
+
+  /** Clears all timers, even any left by an earlier term or actor instance, and schedules a scan to set new ones. */
+  begin (out: Outbox): void {
+    if (this.#watch === 0) this.watch(out)
+    this.forget(out)
+    this.#stale = 0
+    this.#scheduleScan(0)
+  }
+
+  /** Registers a message with the timing wheel if it is due soon, and otherwise leaves it to a later scan. */
+  set (row: number): void {
+    if (!isTimed(this.#rows().state(row))) return
+    const due = this.#rows().due(row)
+    if (due <= this.#until) this.#add(row, due)
+    else if (!this.#isScanScheduled) this.#scheduleNextScan()
+  }
+
+  /** Counts a timer whose message has ended or changed. With too many such timers, all are registered anew. */
+  outdated (): void {
+    this.#stale++
+  }
+
+  /**
+   * Called with the timers that have fired. If the scan's timer is among them, looks for messages that are due soon.
+   * @returns false if no scan had run since {@link begin}. The caller must then ignore all timers that have fired so
+   *   far, because the scan sets new timers for those messages.
+   */
+  rang (items: readonly number[], nowMs: number): boolean {
+    const hasScanned = this.#until !== -Infinity
+    if (items.includes(scanItem)) this.#scan(nowMs)
+    return hasScanned
+  }
+
+  /** Sends the due times that were collected since the last call to the timing wheel. */
+  flush (out: Outbox): void {
+    // Entries of cancelled messages stay in the timing wheel. If there are too many, clear and refill it.
+    if (this.#stale > this.#rows().count + staleMax) this.begin(out)
+    if (this.#items.length === 0) return
+    out.tell<WheelAdd>(this.#wheel, {
+      kind: 'wheel-add',
+      owner: out.self,
+      items: this.#items,
+      dueTimes: this.#dueTimes
+    })
+    this.#items = []
+    this.#dueTimes = []
+  }
+
+  forget (out: Outbox): void {
+    out.tell<WheelForget>(this.#wheel, { kind: 'wheel-forget', owner: out.self })
+    this.#items = []
+    this.#dueTimes = []
+    this.#until = -Infinity
+    this.#isScanScheduled = false
+  }
+
+  /** Sends the timing wheel a request that is never answered. If the wheel crashes, the request's failure shows it. */
+  watch (out: Outbox): void {
+    this.#watch = out.ask<WheelWatch>(this.#wheel, { kind: 'wheel-watch' }, watchMs)
+  }
+
+  /** Returns whether the failed request is the one that {@link watch} sent to detect a crash of the timing wheel. */
+  onUndeliverable (correlation: number): boolean {
+    if (correlation !== this.#watch) return false
+    this.#watch = 0
+    return true
+  }
+
+  get isWatching (): boolean {
+    return this.#watch !== 0
+  }
+
+  #add (item: number, due: number): void {
+    this.#items.push(item)
+    this.#dueTimes.push(due)
+  }
+
+  #scheduleScan (dueMs: number): void {
+    this.#isScanScheduled = true
+    this.#add(scanItem, dueMs)
+  }
+
+  /** Scans the store, and registers the messages that are now due within {@link aheadMs} with the timing wheel. */
+  #scan (nowMs: number): void {
+    this.#isScanScheduled = false
+    const rows = this.#rows()
+    const scheduledUntil = this.#until
+    // Messages due by `#until` are already in the wheel. Never lower it, even if the wall clock was set back, or a
+    // later scan would add them again.
+    const until = this.#until = Math.max(scheduledUntil, nowMs + aheadMs)
+    let isMore = false
+    for (let row = 0; row < rows.end; row++) {
+      const due = rows.due(row)
+      if (due <= scheduledUntil || !isTimed(rows.state(row))) continue
+      if (due <= until) this.#add(row, due)
+      else isMore = true
+    }
+    if (isMore) this.#scheduleNextScan()
+  }
+
+  /** Schedules the next scan. Scans are half of {@link aheadMs} apart, because each must read the whole store. */
+  #scheduleNextScan (): void {
+    this.#scheduleScan(Math.max(0, this.#until - aheadMs / 2))
+  }
+}

@@ -1,0 +1,328 @@
+/**
+ * Delivers due messages on the leader. It reads their bodies and appends them as one batch, preceded by the `deliver`
+ * entry that removes their rows from the store of pending messages.
+ *
+ * ```
+ *  due -> picked -> bodies read -> [ deliver | messages ] appended -> committed, applied: the rows are removed
+ *           ^            |                     |
+ *           +--- unreadable body               +--- deposed or truncated: the next leader starts from its own rows
+ * ```
+ * A message is locked (busy) once it is picked. Up to two deliveries are in flight, and are appended in the order of
+ * picking. Some messages wait for another message to release them, and expire otherwise. Expiries share the delivery
+ * queue, so that after an outage a release that was due earlier still comes first.
+ */
+import { Heap, type HeapItem } from '../../../base/collections/heap.ts'
+import type { Message } from '../../../base/effect.ts'
+import { defaultMessagePriority } from '../../../domain/conditions.ts'
+import { PendingStatus } from '../../../domain/pending-status.ts'
+import { createdMsOf, recordBytesMax, writeRecord } from '../../../pending/body.ts'
+import { carriedSignalOf, priorityOf, putSignal } from '../../../pending/conditions.ts'
+import { EntryWriter, joinedFlag } from '../../../pending/entries.ts'
+import { isDelayed } from '../../../pending/listing.ts'
+import { RowState } from '../../../pending/rows.ts'
+import type { PendingStore } from '../../../pending/store.ts'
+import { frameRecords } from '../../../record/frame-records.ts'
+import { batchHeaderBytes, setLogAppendTime } from '../../../record/record-batch.ts'
+import type { PendingReplica, PendingState } from './ports.ts'
+import type { Outbox } from '../../../runtime/actor.ts'
+import type { BusyRows } from './busy-rows.ts'
+import type { PendingReads } from './reads.ts'
+import type { DiskSpace } from './disk-space.ts'
+import { readBodies, reportUnread, retryLater, type RowBodies } from './row-bodies.ts'
+import type { SignalMetrics, Signals } from './signals.ts'
+import type { TurnShare } from './turn-share.ts'
+import { WriteWindow } from './write-window.ts'
+
+const deliveriesMax = 2
+/** The largest message buffer that is kept for reuse. */
+const messagesBytesMax = 2 << 20
+/**
+ * Limits the number of messages whose delivery has begun but is not yet committed and applied. More would only lengthen
+ * the part of the log that is held in memory. Tests lower it.
+ */
+export const deliveryLimits = { busyRowsMax: 65_536 }
+/** How long deliveries pause when they must wait for earlier writes to reach the disk, or for a free space check. */
+const waitMs = 5
+
+/** A queued due message. It is sorted by copies of its priority and due time, because the originals may change. */
+interface DueRow extends HeapItem {
+  readonly row: number
+}
+
+interface Delivery extends RowBodies {
+  bytes: number
+  isRead: boolean
+}
+
+export interface PendingBodiesRead extends Message {
+  readonly kind: 'pending-bodies-read'
+  readonly delivery: Delivery
+}
+/** Resumes deliveries that used up the budget of an event loop turn, or waited for memory or a disk measurement. */
+export interface PendingDeliver extends Message {
+  readonly kind: 'pending-deliver'
+}
+
+export interface PendingMetrics extends SignalMetrics {
+  /** Records that a pending message was delivered `lateMs` milliseconds after it was due. */
+  delivered(lateMs: number): void
+  /** Records that a pending message was cancelled, rolled back or replaced, or has expired. */
+  cancelled(outcome: PendingStatus): void
+  /** Records deliveries that failed and will be retried. */
+  undelivered(count: number): void
+}
+
+export interface DeliverySettings {
+  /** Whether delivered batches get the timestamp type LogAppendTime. Their timestamp is the broker's either way. */
+  readonly usesAppendTime?: boolean
+}
+
+export interface DeliveriesOptions {
+  readonly metrics: PendingMetrics
+  readonly replica: PendingReplica
+  readonly state: PendingState
+  readonly reads: PendingReads
+  readonly share: TurnShare
+  readonly limits: () => DeliverySettings
+}
+
+export class Deliveries {
+  /** How often a message's delivery has failed at reading the body or at appending. Every failure is retried. */
+  failed = 0
+  readonly window: WriteWindow
+  readonly #replica: PendingReplica
+  readonly #state: PendingState
+  readonly #reads: PendingReads
+  readonly #busy: BusyRows
+  readonly #space: DiskSpace
+  readonly #signals: Signals
+  readonly #share: TurnShare
+  readonly #limits: DeliveriesOptions['limits']
+  /** Whether a {@link PendingDeliver} timer is running. */
+  #hasTimer = false
+  readonly #metrics: PendingMetrics
+  readonly #due = new Heap<DueRow>()
+  /** Whether the timing wheel has more due messages to report, which may have to go before those already queued. */
+  #isPartial = false
+  #committed: number[] = []
+  #open: Delivery[] = []
+  readonly #entries = new EntryWriter()
+  #messages = new Uint8Array(0)
+
+  constructor (options: DeliveriesOptions, busy: BusyRows, space: DiskSpace, signals: Signals) {
+    const { replica, state, reads, metrics, share, limits } = options
+    this.#signals = signals
+    this.window = new WriteWindow(replica.log, share)
+    this.#space = space
+    this.#state = state
+    this.#metrics = metrics
+    this.#replica = replica
+    this.#reads = reads
+    this.#share = share
+    this.#limits = limits
+    this.#busy = busy
+  }
+
+  get isBusy (): boolean {
+    return this.#due.count + this.#committed.length + this.#open.length > 0
+  }
+  get hasCommits (): boolean {
+    return this.#committed.length > 0
+  }
+
+  /** Queues the given messages for delivery if they are due. The list may contain stale or repeated store indexes. */
+  due (rows: readonly number[], nowMs: number, { rows: table }: PendingStore): void {
+    for (const row of rows) {
+      const due = table.due(row)
+      const state = table.state(row)
+      if (!isDelayed(state) || due > nowMs) continue
+      // A `held` message waits for a client to release it, so being due means that it expires. Ignore its priority,
+      // which applies only to delivery.
+      const rank = state === RowState.held ? defaultMessagePriority : priorityOf(table, row)
+      this.#due.add({ row, rank, subrank: due, id: table.id(row) })
+    }
+  }
+
+  /** Pass true while the timing wheel has more due messages to report. Delivery then waits, to keep due-time order. */
+  expectMore (isPartial: boolean): void {
+    this.#isPartial = isPartial
+  }
+
+  /** Clears the queue of due messages, because the timing wheel will report all of them again. */
+  forgetDue (): void {
+    this.#due.clear()
+  }
+
+  /**
+   * Queues a message that its producer has just committed, ahead of all due messages. The caller must have locked the
+   * message in {@link BusyRows}. If the delivery fails, the message is unlocked.
+   */
+  commit (row: number): void {
+    this.#committed.push(row)
+  }
+
+  /**
+   * Fails the producers' queued requests to commit messages, because the disk is too full to deliver them. A queued
+   * message cannot be copied out of its old segment, and that may be the only way to free space.
+   */
+  rejectCommits (out: Outbox): void {
+    while (this.hasCommits) this.#release(this.#committed.splice(0), out)
+  }
+
+  /** Starts as many deliveries as the log, memory and disk space allow. */
+  advance (store: PendingStore, out: Outbox): void {
+    if (this.#space.isShortForDeliveries) return
+    while (this.#due.count + this.#committed.length > 0 && this.#open.length < deliveriesMax) {
+      if (!this.#replica.canAppend) return
+      // Limit the number of locked messages, but do not count the ones that a producer has just committed. Only
+      // delivery unlocks those, so counting them could block delivery forever.
+      if (this.#busy.count - this.#committed.length >= deliveryLimits.busyRowsMax) return
+      if (this.#share.isSpent) return this.#wait(0, out)
+      if (!this.window.isOpen || !this.#space.allowsDelivery) return this.#wait(waitMs, out)
+      const delivery = this.#pick(store)
+      if (delivery === undefined) return
+      this.#open.push(delivery)
+      const finished: PendingBodiesRead = { kind: 'pending-bodies-read', delivery }
+      const read = readBodies(delivery, store, this.#replica, this.#reads, finished)
+      delivery.bytes += read.gapsBytes
+      this.window.take(delivery.bytes)
+      out.effect(read)
+    }
+  }
+
+  #wait (delayMs: number, out: Outbox): void {
+    if (!this.#hasTimer) out.timer<PendingDeliver>(delayMs, { kind: 'pending-deliver' })
+    this.#hasTimer = true
+  }
+
+  /** Called when the timer that {@link advance} started has fired. */
+  turned (): void {
+    this.#hasTimer = false
+  }
+
+  bodiesRead ({ delivery }: PendingBodiesRead, store: PendingStore, wallMs: number, out: Outbox): void {
+    // Ignore the read if leadership was lost after it began. The current leader delivers these messages itself.
+    if (!this.#open.includes(delivery)) return
+    delivery.isRead = true
+    while (this.#open[0]?.isRead === true) this.#append(this.#open.shift()!, store, wallMs, out)
+  }
+
+  /** Releases the buffers of earlier deliveries. */
+  shrink (): void {
+    this.#entries.shrink()
+    this.#messages = new Uint8Array(0)
+  }
+
+  /** Discards all deliveries in flight, because the leader was deposed or the log was truncated. */
+  stop (): void {
+    this.#due.clear()
+    this.#committed = []
+    this.#open = []
+    this.window.clear()
+  }
+
+  #pick ({ rows: table }: PendingStore): Delivery | undefined {
+    const rows: number[] = []
+    const take = (row: number): void => {
+      this.#share.spend(table.bodyBytes(row), rows.length > 0 && table.id(row) === table.id(rows.at(-1)!) + 1)
+      rows.push(row)
+    }
+    // Take messages until this event loop turn's byte budget is spent. That budget always fits into one batch.
+    while (!this.#share.isSpent) {
+      const committed = this.#committed.shift()
+      if (committed !== undefined) {
+        take(committed)
+        continue
+      }
+      const due = this.#due.first
+      if (due === undefined || this.#isPartial) break
+      const { row, id } = due
+      // Skip a message that is gone, was rescheduled, or is queued twice. Also skip one that a client has asked to
+      // cancel or release, because that request may wait for a transaction. The message is queued again afterwards.
+      const isStale = !isDelayed(table.state(row)) || table.id(row) !== id || table.due(row) !== due.subrank ||
+        rows.at(-1) === row || this.#signals.blocks(row)
+      // If a change to this message is being written, stop here so that later messages cannot overtake it. It may still
+      // be due afterwards, for example if the change only moves its body.
+      if (!isStale && this.#busy.has(row)) break
+      this.#due.remove(due)
+      if (isStale) continue
+      this.#busy.add(row)
+      take(row)
+    }
+    const bytes = rows.reduce((sum, row) => sum + recordBytesMax(table.bodyBytes(row)), 0)
+    return rows.length === 0 ? undefined : { rows, bodies: [], bytes, isRead: false }
+  }
+
+  #append (delivery: Delivery, store: PendingStore, wallMs: number, out: Outbox): void {
+    const { rows, bodies } = delivery
+    if (!this.#replica.canAppend) return this.#putBack([delivery, ...this.#open.splice(0)], store, out)
+    const unread = rows.filter((_, i) => bodies[i] === undefined)
+    if (unread.length < rows.length) this.#write(delivery, store, wallMs, out)
+    this.window.appended(delivery.bytes)
+    if (unread.length === 0) return
+    this.#release(unread, out)
+    reportUnread(unread, store.rows, this.#replica, out)
+  }
+
+  #write ({ rows, bodies }: Delivery, { rows: table }: PendingStore, wallMs: number, out: Outbox): void {
+    let size = batchHeaderBytes
+    for (const body of bodies) if (body !== undefined) size += recordBytesMax(body.length)
+    if (this.#messages.length < size) this.#messages = new Uint8Array(size)
+    let at = batchHeaderBytes
+    let count = 0
+    const entries = this.#entries
+    for (const [i, row] of rows.entries()) {
+      const body = bodies[i]
+      if (body === undefined) continue
+      if (this.#signals.blocksAppend(row)) {
+        this.#busy.free(row, out)
+        continue
+      }
+      if (table.state(row) === RowState.held) {
+        entries.finish(table.id(row), PendingStatus.expired, 0)
+        continue
+      }
+      entries.deliver(table.id(row))
+      const signal = carriedSignalOf(table, row)
+      if (signal !== undefined) {
+        putSignal(entries, count, signal, wallMs)
+        // This message cancels or releases another one. Register that now, under the offset that this message will get,
+        // because the other message may come later in the same batch and must then be held back.
+        this.#signals.add(this.#replica.log.logEndOffset + 1 + count, signal)
+      }
+      at = writeRecord(body, count++, this.#messages, at)
+      // Record how late the delivery is. For a delayed message, count from its due time, or from its creation if that
+      // is later. A message that waited for its producer's commit is never late.
+      const dueMs = table.state(row) === RowState.waiting ? Math.max(table.due(row), createdMsOf(body)) : wallMs
+      this.#metrics.delivered(Math.max(0, wallMs - dueMs))
+    }
+    if (entries.count === 0) return
+    const flags = count > 0 ? joinedFlag : 0
+    this.#replica.append(entries.frame(flags, { type: entries.type, offsets: 1, timestampMs: wallMs }), out)
+    if (count === 0) return
+    const batch = frameRecords(this.#messages, at, count, wallMs)
+    if (this.#limits().usesAppendTime === true) setLogAppendTime(batch, wallMs)
+    this.#state.remember(batch, this.#replica.append(batch, out) - count)
+    if (this.#messages.length > messagesBytesMax) this.#messages = new Uint8Array(0)
+  }
+
+  /**
+   * Puts due messages back in the queue when the log accepts no appends, for example during a leadership transfer.
+   * Their order is kept, because this replica must still deliver them if the transfer fails.
+   */
+  #putBack (deliveries: readonly Delivery[], store: PendingStore, out: Outbox): void {
+    for (const { rows, bytes } of deliveries) {
+      this.window.appended(bytes)
+      this.due(rows, Infinity, store)
+      this.#release(rows, out)
+    }
+  }
+
+  /** Gives up delivering these messages for now and retries a little later, so that they do not block others. */
+  #release (rows: readonly number[], out: Outbox): void {
+    this.failed += rows.length
+    this.#metrics.undelivered(rows.length)
+    for (const row of rows) this.#busy.free(row, out)
+    retryLater(rows, this.#replica, out)
+  }
+}

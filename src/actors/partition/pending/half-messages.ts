@@ -1,0 +1,239 @@
+/**
+ * On the leader, asks producers to commit or roll back overdue half messages, which are stored but not yet visible. Any
+ * producer of the group may respond, and the first decision wins. {@link Queries} writes all decisions to the log.
+ *
+ * ```
+ *  prepared, due -> a producer polls -> bodies read -> check logged, handed out    due again after `halfCheckMs`
+ *                -> checked `halfChecksMax` times   -> in doubt                    waits for an operator
+ * ```
+ * A check counts toward the limit only when a producer gets it. While no producer polls, the message just waits.
+ */
+import type { Message } from '../../../base/effect.ts'
+import { ErrorCode } from '../../../domain/error-code.ts'
+import { messageBatch } from '../../../pending/body.ts'
+import { Changed, EntryWriter } from '../../../pending/entries.ts'
+import { producerGroupOf } from '../../../pending/half-terms.ts'
+import { RowState } from '../../../pending/rows.ts'
+import type { PendingStore } from '../../../pending/store.ts'
+import { ControlType } from '../../../record/control-types.ts'
+import type { PendingReplica } from './ports.ts'
+import type { Outbox } from '../../../runtime/actor.ts'
+import { rejection, type HalfPoll, type HalfPolled, type HalfPollEnd, type PendingMessage } from '../messages.ts'
+import type { BusyRows } from './busy-rows.ts'
+import { describeRow } from './describe-row.ts'
+import type { PendingReads } from './reads.ts'
+import { readBodies, reportUnread, retryLater, type RowBodies } from './row-bodies.ts'
+
+const pollsMax = 1000
+/** The limits of one poll response. A single message may exceed the byte limit. */
+const checksMax = 100
+const checkedBytesMax = 1 << 20
+
+/** A producer group. `polls` are its waiting requests, and `due` its messages whose commit or rollback is overdue. */
+interface Group {
+  readonly name: string
+  readonly polls: HalfPoll[]
+  readonly due: Set<number>
+}
+interface Check extends RowBodies {
+  readonly poll: HalfPoll
+}
+
+export interface HalfBodiesRead extends Message {
+  readonly kind: 'half-bodies-read'
+  readonly check: Check
+}
+
+export interface HalfLimits {
+  /** How long to wait before asking a producer again whether to commit or roll back a prepared message. */
+  readonly halfCheckMs: number
+  readonly halfChecksMax: number
+}
+
+export interface HalfMessagesOptions {
+  readonly replica: PendingReplica
+  readonly reads: PendingReads
+  readonly limits: () => HalfLimits
+}
+
+export class HalfMessages {
+  readonly #options: HalfMessagesOptions
+  readonly #replica: PendingReplica
+  readonly #busy: BusyRows
+  readonly #groups = new Map<string, Group>()
+  /** The overdue messages that no producer has been asked about yet. Maps each one's store index to its group. */
+  readonly #due = new Map<number, Group>()
+  readonly #checks = new Set<Check>()
+  readonly #changes = new EntryWriter()
+  #polls = 0
+
+  constructor (options: HalfMessagesOptions, busy: BusyRows) {
+    this.#options = options
+    this.#replica = options.replica
+    this.#busy = busy
+  }
+
+  /** Queues a producer's long poll. If the leader is not ready (no `store`), {@link due} serves the poll later. */
+  poll (poll: HalfPoll, store: PendingStore | undefined, out: Outbox): void {
+    if (this.#polls >= pollsMax) return out.tell(poll.replyTo, rejection(poll, ErrorCode.THROTTLING_QUOTA_EXCEEDED))
+    this.#polls++
+    const group = this.#group(poll.group)
+    group.polls.push(poll)
+    if (store !== undefined) this.#serve(group, store, out)
+  }
+
+  /** Ends a long poll with an empty response, unless messages are already being read for it. */
+  endPoll ({ group: name, replyTo, correlation }: HalfPollEnd, out: Outbox): void {
+    const group = this.#groups.get(name)
+    const index = group?.polls.findIndex(poll => poll.correlation === correlation && poll.replyTo === replyTo) ?? -1
+    if (index === -1) return
+    const [poll] = group!.polls.splice(index, 1)
+    this.#respond(poll!, [], noRecords, out)
+    this.#leave(group!)
+  }
+
+  /** Queues overdue messages so that producers are asked about them. Stale or repeated store indexes are harmless. */
+  due (rows: readonly number[], nowMs: number, store: PendingStore, out: Outbox): void {
+    const { rows: table } = store
+    const { halfChecksMax } = this.#options.limits()
+    const late = new Set<number>()
+    const groups = new Set<Group>()
+    for (const row of rows) {
+      // Skip a message while a change to it is being written. If it is still neither committed nor rolled back
+      // afterwards, the timing wheel reports it as due again.
+      if (table.state(row) !== RowState.prepared || table.due(row) > nowMs || this.#busy.has(row)) continue
+      const { attempts, idempotencyKey } = table.rare(row)
+      if (attempts >= halfChecksMax) {
+        this.forget(row)
+        late.add(row)
+        continue
+      }
+      const group = this.#group(producerGroupOf(idempotencyKey))
+      group.due.add(row)
+      this.#due.set(row, group)
+      groups.add(group)
+    }
+    if (late.size > 0) this.#markInDoubt([...late], nowMs, store, out)
+    for (const group of groups) this.#serve(group, store, out)
+  }
+
+  bodiesRead ({ check }: HalfBodiesRead, store: PendingStore, wallMs: number, out: Outbox): void {
+    // If leadership was lost while the bodies were being read, the producer's request has already been rejected.
+    if (!this.#checks.delete(check)) return
+    const { halfCheckMs } = this.#options.limits()
+    const unread: number[] = []
+    const messages: PendingMessage[] = []
+    const bodies: Uint8Array[] = []
+    const takes = this.#replica.canAppend
+    for (const [i, row] of check.rows.entries()) {
+      const body = check.bodies[i]
+      if (body === undefined || !takes) {
+        unread.push(row)
+        continue
+      }
+      const message = describeRow(row, store)
+      const [attempts, dueMs] = [message.attempts + 1, wallMs + halfCheckMs]
+      this.#changes.change(message.offset, Changed.due | Changed.attempts, { due: dueMs, attempts })
+      messages.push({ ...message, attempts, dueMs })
+      bodies.push(body)
+    }
+    if (unread.length > 0) {
+      for (const row of unread) this.#busy.free(row, out)
+      retryLater(unread, this.#replica, out)
+      if (takes) reportUnread(unread, store.rows, this.#replica, out)
+    }
+    // There is nothing to send. Respond anyway instead of waiting for more messages, because the client may have ended
+    // its long poll while the bodies were being read.
+    if (messages.length === 0) return this.#respond(check.poll, [], noRecords, out)
+    this.#append(wallMs, out)
+    // Do not wait for the new `attempts` count to commit. If it is lost, producers are just asked one extra time.
+    this.#respond(check.poll, messages, messageBatch(bodies, wallMs), out)
+  }
+
+  /** Stops asking producers to commit or roll back this message, because it is decided or left to an operator. */
+  forget (row: number): void {
+    const group = this.#due.get(row)
+    if (group === undefined) return
+    this.#due.delete(row)
+    group.due.delete(row)
+    this.#leave(group)
+  }
+
+  /** Rejects all polls, because the leader was deposed or the log was truncated. */
+  stop (out: Outbox): void {
+    const polls = [...this.#groups.values()].flatMap(({ polls }) => polls).concat(
+      Array.from(this.#checks, ({ poll }) => poll)
+    )
+    this.#groups.clear()
+    this.#due.clear()
+    this.#checks.clear()
+    this.#polls = 0
+    for (const poll of polls) out.tell(poll.replyTo, rejection(poll, ErrorCode.NOT_LEADER_OR_FOLLOWER))
+  }
+
+  #group (name: string): Group {
+    let group = this.#groups.get(name)
+    if (group === undefined) this.#groups.set(name, group = { name, polls: [], due: new Set() })
+    return group
+  }
+
+  #leave (group: Group): void {
+    if (group.polls.length + group.due.size === 0) this.#groups.delete(group.name)
+  }
+
+  /** Hands a producer group's overdue, undecided messages to its polling producers, to commit or roll back. */
+  #serve (group: Group, store: PendingStore, out: Outbox): void {
+    while (group.polls.length > 0 && this.#replica.canAppend) {
+      const rows = this.#pick(group, Math.min(group.polls[0]!.limit, checksMax), store)
+      if (rows.length === 0) break
+      const check: Check = { poll: group.polls.shift()!, rows, bodies: [] }
+      this.#checks.add(check)
+      const finished: HalfBodiesRead = { kind: 'half-bodies-read', check }
+      out.effect(readBodies(check, store, this.#replica, this.#options.reads, finished))
+    }
+    this.#leave(group)
+  }
+
+  #pick (group: Group, limit: number, { rows: table }: PendingStore): number[] {
+    const rows: number[] = []
+    let bytes = 0
+    for (const row of group.due) {
+      if (rows.length >= limit || bytes >= checkedBytesMax) break
+      // Skip the message if its commit or rollback is already being written.
+      if (this.#busy.has(row)) continue
+      group.due.delete(row)
+      this.#due.delete(row)
+      this.#busy.add(row)
+      rows.push(row)
+      bytes += table.bodyBytes(row)
+    }
+    return rows
+  }
+
+  /** Stops asking producers about these messages. They become "in doubt": an operator must commit or roll back. */
+  #markInDoubt (rows: readonly number[], nowMs: number, { rows: table }: PendingStore, out: Outbox): void {
+    if (!this.#replica.canAppend) return retryLater(rows, this.#replica, out)
+    for (const row of rows) {
+      this.#busy.add(row)
+      this.#changes.change(table.id(row), Changed.state, { state: RowState.inDoubt })
+    }
+    this.#append(nowMs, out)
+  }
+
+  #append (timestampMs: number, out: Outbox): void {
+    this.#replica.append(this.#changes.frame(0, { type: ControlType.change, offsets: 1, timestampMs }), out)
+  }
+
+  #respond (poll: HalfPoll, messages: readonly PendingMessage[], records: Uint8Array, out: Outbox): void {
+    this.#polls--
+    out.tell<HalfPolled>(poll.replyTo, {
+      kind: 'half-polled',
+      correlation: poll.correlation,
+      errorCode: ErrorCode.NONE,
+      messages,
+      records
+    })
+  }
+}
+
+const noRecords = new Uint8Array(0)

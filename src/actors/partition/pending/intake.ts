@@ -1,0 +1,285 @@
+/**
+ * Accepts delayed messages on the leader. The delayed records of a client's batch go into a `put`, an internal batch
+ * that consumers do not see. The rest of the client's batch follows it.
+ *
+ * ```
+ *  all delayed    [ put, with the client's producer id and offsets ]
+ *  mixed          [ put, joined ] [ the client's batch without them ]     both take effect, or neither
+ * ```
+ * A `put` in a transaction takes effect when the transaction commits.
+ */
+import { appendErrorCode, AppendProblem, type AppendRejection } from '../../../domain/append-problem.ts'
+import { ErrorCode } from '../../../domain/error-code.ts'
+import type { Offset } from '../../../base/ids.ts'
+import { packBodies } from '../../../pending/body-packer.ts'
+import { schedulesLevel } from '../../../base/versions.ts'
+import { DelayedBatch, mayDelay } from '../../../pending/delayed-batch.ts'
+import { EntryWriter, joinedFlag, transactionFlag } from '../../../pending/entries.ts'
+import { HalfTerms } from '../../../pending/half-terms.ts'
+import type { PendingStore } from '../../../pending/store.ts'
+import { Codec, CompressionError, decompress, UnpackedSizeError } from '../../../record/compression.ts'
+import { ControlType } from '../../../record/control-types.ts'
+import type { HiddenFrame } from '../../../record/hidden-batch.ts'
+import {
+  baseSequenceOf,
+  batchHeaderBytes,
+  codecOf,
+  isTransactional,
+  lastOffsetDeltaOf,
+  producerEpochOf,
+  producerIdOf
+} from '../../../record/record-batch.ts'
+import { RecordError } from '../../../record/records.ts'
+import type { PendingReplica, PendingState } from './ports.ts'
+import type { Outbox } from '../../../runtime/actor.ts'
+import type { UnconfirmedJump } from '../../../pending/schedule.ts'
+import type { Signals } from './signals.ts'
+
+const unpackedBytesMax = 32 * 1024 * 1024
+/**
+ * The size limit of each appended batch. Its messages may later be copied to the end of the log together with others,
+ * and the resulting batch must fit the 32 MiB limit of a message between brokers.
+ */
+const writtenBytesMax = 24 * 1024 * 1024
+
+/**
+ * Requests to cancel or release a message are stored too, so they count toward the limit on pending messages. They may
+ * exceed that limit by this many, because carrying them out makes room.
+ */
+const extraSignalsMax = 65_536
+
+export interface IntakeLimits {
+  readonly delayMsMax: number
+  /** The maximum number of pending messages. */
+  readonly pendingRowsMax: number
+  /** How long a prepared message waits by default before producers are asked whether to commit or roll it back. */
+  readonly halfTimeoutMs: number
+  /** The compression codec for storing delayed messages until they are due. The default is that of the producer. */
+  readonly waitingCodec?: Codec | undefined
+}
+
+/** The result of appending a batch with delayed messages. */
+export interface Taken extends AppendRejection {
+  /** The offset of the client's first message. */
+  readonly baseOffset: Offset
+  /** The offset after the appended batch, which is committed once the high watermark reaches it. */
+  readonly endOffset: Offset
+}
+
+/** A batch of delayed messages that is in the log, but not yet in the table of pending messages. */
+interface InFlight {
+  readonly end: number
+  readonly rows: number
+  readonly idempotencyKeys: readonly string[]
+}
+
+const noLimits = { delayMsMax: Infinity }
+
+const rejection = (errorCode: ErrorCode, problem: AppendProblem = AppendProblem.none, badRecord = -1): Taken => ({
+  errorCode,
+  problem,
+  badRecords: badRecord < 0 ? [] : [badRecord],
+  baseOffset: -1 as Offset,
+  endOffset: -1 as Offset
+})
+
+export class Intake {
+  readonly #replica: PendingReplica
+  readonly #state: PendingState
+  readonly #signals: Signals
+  readonly #entries = new EntryWriter()
+  readonly #batch = new DelayedBatch(this.#entries)
+  #inFlight: InFlight[] = []
+  #rows = 0
+  readonly #idempotencyKeys = new Set<string>()
+  /** The cluster's feature level; 0 until this thread knows it. */
+  featureLevel = 0
+
+  constructor (replica: PendingReplica, state: PendingState, signals: Signals) {
+    this.#signals = signals
+    this.#replica = replica
+    this.#state = state
+  }
+
+  /** Reports a jump of the wall clock that may still be corrected. Meanwhile, new delays ignore the jump. */
+  setClockJump (clockJump: UnconfirmedJump | undefined): void {
+    this.#batch.schedule.clockJump = clockJump
+  }
+
+  /**
+   * Appends a client's batch if it contains delayed messages.
+   *
+   * @param prepares whether all messages of the batch must wait for their producer's commit (half messages)
+   * @param store     undefined if the partition has no store yet
+   * @param isReady   whether the store has applied everything that was in the log when this replica became the leader
+   * @returns undefined if no message is delayed, in which case nothing was appended
+   */
+  take (
+    records: Uint8Array,
+    prepares: boolean,
+    limits: IntakeLimits,
+    store: PendingStore | undefined,
+    isReady: boolean,
+    nowMs: number,
+    out: Outbox
+  ): Taken | undefined {
+    try {
+      return this.#take(records, prepares, limits, store, isReady, nowMs, out)
+    } catch (error) {
+      if (error instanceof UnpackedSizeError) return rejection(ErrorCode.MESSAGE_TOO_LARGE, AppendProblem.tooLarge)
+      if (error instanceof RecordError || error instanceof CompressionError) return rejection(ErrorCode.INVALID_RECORD)
+      throw error
+    }
+  }
+
+  #take (
+    records: Uint8Array,
+    prepares: boolean,
+    limits: IntakeLimits,
+    store: PendingStore | undefined,
+    isReady: boolean,
+    nowMs: number,
+    out: Outbox
+  ): Taken | undefined {
+    const codec = codecOf(records, 0)
+    const payload = codec === Codec.none
+      ? records.subarray(batchHeaderBytes)
+      : decompress(codec, records.subarray(batchHeaderBytes), unpackedBytesMax)
+    if (!prepares && !mayDelay(payload)) return undefined
+    const batch = this.#batch
+    const problem = prepares
+      ? batch.split(records, payload, nowMs, noLimits, new HalfTerms(limits.halfTimeoutMs))
+      : batch.split(records, payload, nowMs, limits)
+    if (problem !== AppendProblem.none) return rejection(appendErrorCode(problem), problem, batch.badRecord)
+    if (this.#entries.count === 0) return undefined
+    if (batch.hasConditions && this.featureLevel < schedulesLevel) {
+      return this.featureLevel === 0
+        ? rejection(ErrorCode.LEADER_NOT_AVAILABLE)
+        : rejection(ErrorCode.UNSUPPORTED_VERSION, AppendProblem.conditionsLevel)
+    }
+    if (Math.max(this.#entries.size, batch.rest?.length ?? 0) > writtenBytesMax) {
+      return rejection(ErrorCode.MESSAGE_TOO_LARGE, AppendProblem.tooLarge)
+    }
+    this.#settle(store)
+    const free = limits.pendingRowsMax - (store?.rows.count ?? 0) - this.#rows
+    if (batch.delayed > Math.max(0, free)) return rejection(ErrorCode.POLICY_VIOLATION, AppendProblem.tooMany)
+    if (this.#entries.count > free + extraSignalsMax) {
+      return rejection(ErrorCode.POLICY_VIOLATION, AppendProblem.tooManySignals)
+    }
+    if (batch.idempotencyKeys.length + batch.signals.length > 0) {
+      // A new leader cannot check idempotency keys until it has replayed its log, so make the client retry.
+      if (!isReady) return rejection(ErrorCode.LEADER_NOT_AVAILABLE)
+      const rejected = (prepares ? undefined : this.#checkSignals(records, store)) ??
+        this.#checkKeys(records, prepares, store)
+      if (rejected !== undefined) return rejected
+    }
+    const mayCompress = this.featureLevel >= schedulesLevel && !prepares
+    return this.#append(records, mayCompress ? limits.waitingCodec ?? codec as Codec : Codec.none, nowMs, out)
+  }
+
+  /**
+   * Rejects a batch that reuses the idempotency key of a message that is being cancelled or released, because it is not
+   * known yet whether the key will become free. The client may retry, unless the cancellation or release is in its own
+   * batch or open transaction. Waiting cannot help in that case.
+   */
+  #checkSignals (records: Uint8Array, store: PendingStore | undefined): Taken | undefined {
+    const { idempotencyKeys, idempotencyKeyRecords, signals } = this.#batch
+    const firstSignals = signals.length === 0
+      ? undefined
+      : new Map(signals.map(({ target, index }) => [target, index] as const).reverse())
+    for (const [i, key] of idempotencyKeys.entries()) {
+      const record = idempotencyKeyRecords[i]!
+      const isInBatch = (firstSignals?.get(key) ?? Infinity) < record
+      if (!isInBatch && !this.#signals.names(key)) continue
+      // Check whether the cancel or release comes from this batch or this producer's open transaction. Ask the store
+      // only if it has caught up with the log, or it may take the producer's previous transaction for the open one.
+      const isOwn = isInBatch || (store !== undefined && store.end >= this.#replica.highWatermark &&
+        this.#signals.isNamedBy(key, producerIdOf(records, 0)))
+      return isOwn
+        ? rejection(ErrorCode.DUPLICATE_RESOURCE, AppendProblem.keySignalled, record)
+        : rejection(ErrorCode.LEADER_NOT_AVAILABLE)
+    }
+    return undefined
+  }
+
+  /** Rejects a batch with an idempotency key that another pending message already has. */
+  #checkKeys (records: Uint8Array, prepares: boolean, store: PendingStore | undefined): Taken | undefined {
+    const { idempotencyKeys, idempotencyKeyRecords } = this.#batch
+    const seen = new Set<string>()
+    const taken = idempotencyKeys.findIndex(id =>
+      seen.size === seen.add(id).size || this.#idempotencyKeys.has(id) ||
+      (store !== undefined && (prepares ? store.rows.findHalf(id) : store.rows.findByKey(id)) !== -1)
+    )
+    if (taken === -1) return undefined
+    // The key may belong to an aborted transaction whose abort the store has not applied yet, so let the client retry.
+    if (isTransactional(records, 0) && store !== undefined && store.end < this.#replica.highWatermark) {
+      return rejection(ErrorCode.LEADER_NOT_AVAILABLE)
+    }
+    return rejection(
+      ErrorCode.DUPLICATE_RESOURCE,
+      prepares ? AppendProblem.transactionTaken : AppendProblem.ownIdTaken,
+      idempotencyKeyRecords[taken]
+    )
+  }
+
+  /** Frees the buffer in which log entries are encoded. */
+  shrink (): void {
+    this.#entries.clear()
+    this.#entries.shrink()
+  }
+
+  /** Called on loss of leadership or log truncation. Batches that are still in the log reach the store by replay. */
+  stop (): void {
+    this.#inFlight = []
+    this.#rows = 0
+    this.#idempotencyKeys.clear()
+  }
+
+  #append (records: Uint8Array, codec: Codec, timestampMs: number, out: Outbox): Taken {
+    const { idempotencyKeys, signals, rest } = this.#batch
+    const rows = this.#entries.count
+    const { log } = this.#replica
+    const putOffset = log.logEndOffset
+    const type = ControlType.put
+    const flags = isTransactional(records, 0) ? transactionFlag : 0
+    let endOffset: Offset
+    if (rest === undefined) {
+      const producer = {
+        id: producerIdOf(records, 0),
+        epoch: producerEpochOf(records, 0),
+        baseSequence: baseSequenceOf(records, 0)
+      }
+      endOffset = this.#replica.append(
+        this.#frame(flags, { type, offsets: lastOffsetDeltaOf(records, 0) + 1, timestampMs, producer }, codec),
+        out
+      )
+    } else {
+      this.#replica.append(this.#frame(flags | joinedFlag, { type, offsets: 1, timestampMs }, codec), out)
+      endOffset = this.#replica.append(rest, out)
+      this.#state.remember(rest, putOffset + 1)
+    }
+    const baseOffset = rest === undefined ? putOffset : putOffset + 1 as Offset
+    this.#inFlight.push({ end: endOffset, rows, idempotencyKeys })
+    this.#rows += rows
+    for (const signal of signals) this.#signals.add(baseOffset + signal.index, signal)
+    for (const id of idempotencyKeys) this.#idempotencyKeys.add(id)
+    return { errorCode: ErrorCode.NONE, problem: AppendProblem.none, badRecords: [], baseOffset, endOffset }
+  }
+
+  #frame (flags: number, frame: HiddenFrame, codec: Codec): Uint8Array {
+    const batch = this.#entries.frame(flags, frame)
+    return codec === Codec.none ? batch : packBodies(batch, codec, frame)
+  }
+
+  /** Stops tracking the batches that were applied, because their messages and idempotency keys are in the store now. */
+  #settle (store: PendingStore | undefined): void {
+    if (store === undefined) return
+    let count = 0
+    while (count < this.#inFlight.length && this.#inFlight[count]!.end <= store.end) {
+      const { rows, idempotencyKeys } = this.#inFlight[count++]!
+      this.#rows -= rows
+      for (const id of idempotencyKeys) this.#idempotencyKeys.delete(id)
+    }
+    this.#inFlight.splice(0, count)
+  }
+}

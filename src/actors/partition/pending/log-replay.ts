@@ -1,0 +1,280 @@
+/**
+ * Applies a partition's log to its store of pending messages or jobs, as far as the log is committed and locally
+ * durable. Every replica uses this one path, whether it leads, follows, starts, changes threads or catches up. Appends
+ * and fetches never wait for the replay. A *rows file* is a snapshot of the store.
+ *
+ * ```
+ *  newest rows file -> replay from its start offset -> … -> periodically write a new file, one piece per turn -> …
+ *  no rows file, or the log begins after it: replay from the log's first segment
+ * ```
+ */
+import type { Message } from '../../../base/effect.ts'
+import type { Offset } from '../../../base/ids.ts'
+import { isUint8Array } from '../../../base/host/realms.ts'
+import type { ReadPlan } from '../../../log/reading/read-plan.ts'
+import { FreshEntries } from '../../../pending/fresh-entries.ts'
+import { RowsReader, RowsWriter } from '../../../pending/rows-file.ts'
+import { type RowMover, shrinkLimits } from '../../../pending/rows.ts'
+import { PendingStore } from '../../../pending/store.ts'
+import {
+  baseOffsetOf,
+  batchBytesOf,
+  BatchFault,
+  isControl,
+  nextOffsetOf,
+  validateStoredBatch
+} from '../../../record/record-batch.ts'
+import type { PendingReplica } from './ports.ts'
+import type { Outbox } from '../../../runtime/actor.ts'
+import type { PendingReads } from './reads.ts'
+import type { TurnShare } from './turn-share.ts'
+
+const readBytes = 1 << 20
+/** The delay before a failed read is retried. */
+const retryMs = 1000
+/** Limits how much of the log must be replayed at startup. Simulations have short logs, so they use lower limits. */
+export const replayLimits = {
+  /**
+   * The store is saved to a snapshot each time the log has grown by this many bytes. If `fileTimes` times the previous
+   * snapshot's size is larger, that is the threshold instead.
+   */
+  fileEveryBytes: 256 << 20,
+  fileTimes: 4,
+  /** A clean stop writes a snapshot of the store if the next start would otherwise replay at least this many bytes. */
+  unsavedBytesMax: 1 << 20,
+  /** At shutdown, stores with at most this many items are saved in parallel, so that their fsyncs overlap. */
+  smallRowsMax: 8192
+}
+const stepMs = 1
+
+export interface PendingLogRead extends Message {
+  readonly kind: 'pending-log-read'
+  readonly plan: ReadPlan
+  readonly batches: Uint8Array | undefined
+  readonly position: number
+}
+
+export interface PendingReadAgain extends Message {
+  readonly kind: 'pending-read-again'
+}
+export interface PendingRowsRead extends Message {
+  readonly kind: 'pending-rows-read'
+  /** The store's newest snapshot, if it has one: either the raw bytes, or a reader that is partway through them. */
+  readonly from: Uint8Array | RowsReader | undefined
+  /** The snapshot reflects the log up to this offset (exclusive). */
+  readonly end: number
+}
+export interface PendingRowsStep extends Message {
+  readonly kind: 'pending-rows-step'
+  readonly writer: RowsWriter
+}
+export type ReplayMessage = PendingLogRead | PendingReadAgain | PendingRowsRead | PendingRowsStep
+
+export class LogReplay {
+  store: PendingStore
+  readonly #replica: PendingReplica
+  readonly #reads: PendingReads
+  readonly #fresh: FreshEntries
+  /** The read in flight. The result of any other read is discarded. */
+  #plan: ReadPlan | undefined
+  /** Whether the newest snapshot of the store is still being loaded. It may replace {@link store}. */
+  #isLoading = true
+  /** Whether a failed read is waiting for its retry. */
+  #awaitsRetry = false
+  /** The number of bytes appended to the log since this object was created. */
+  appendedBytes = 0
+  /** How many bytes were appended to the log, or replayed from it, since the last snapshot was written. */
+  #bytes = 0
+  #fileBytes = 0
+  /** Roughly how many messages or jobs the newest snapshot holds. */
+  #fileRows = 0
+  #writer: RowsWriter | undefined
+  /**
+   * The lowest offset that the log was truncated to. If the snapshot being loaded goes beyond this offset, it predates
+   * the truncation and is discarded.
+   */
+  #truncatedTo = Infinity
+  readonly #holdsJobs: boolean
+
+  /**
+   * @param from the offset of the log's first entry about pending messages or jobs
+   * @param holdsJobs  see {@link PendingStore}
+   */
+  constructor (replica: PendingReplica, reads: PendingReads, from: number, holdsJobs: boolean, out: Outbox) {
+    this.#holdsJobs = holdsJobs
+    this.#replica = replica
+    this.#reads = reads
+    this.store = new PendingStore(Math.max(from, replica.log.firstOffset), holdsJobs)
+    this.#fresh = new FreshEntries(replica.log.logEndOffset)
+    replica.log.onAppend = (batch, offset, term, segment, position) => {
+      this.#bytes += batch.length
+      this.appendedBytes += batch.length
+      this.#fresh.add(batch, offset, term, segment, position)
+    }
+    out.effect({
+      run: post => {
+        const done = (from?: Uint8Array, end = 0): void =>
+          post<PendingRowsRead>({ kind: 'pending-rows-read', from, end })
+        replica.log.newestRows().then(rows => done(rows?.bytes, rows?.offset), () => done())
+      }
+    })
+  }
+
+  /** Whether the store has applied everything before `offset`, and will not be replaced by a loading snapshot. */
+  hasReached (offset: number): boolean {
+    return !this.#isLoading && this.store.end >= offset
+  }
+
+  /** Applies as much of the log as possible. */
+  advance (out: Outbox): void {
+    if (this.#isLoading) return
+    const { log, highWatermark } = this.#replica
+    const end = Math.min(highWatermark, log.durableEndOffset) as Offset
+    if (
+      this.#writer === undefined &&
+      this.#bytes >= Math.max(replayLimits.fileEveryBytes, replayLimits.fileTimes * this.#fileBytes)
+    ) this.#write(this.#writer = new RowsWriter(this.store), out)
+    while (this.store.end < end && this.#plan === undefined && !this.#awaitsRetry) {
+      if (this.#fresh.applyTo(this.store, end)) continue
+      const plan = log.readStored(this.store.end as Offset, readBytes, this.#fresh.readEnd(this.store.end, end))
+      if (plan === undefined) return
+      if (plan.memory === undefined) return this.#read(plan, out)
+      this.#apply(plan.memory, plan, plan.position)
+    }
+  }
+
+  received (message: ReplayMessage, out: Outbox): void {
+    switch (message.kind) {
+      case 'pending-read-again':
+        this.#awaitsRetry = false
+        break
+      case 'pending-rows-read':
+        this.#load(message, out)
+        break
+      case 'pending-rows-step':
+        this.#write(message.writer, out)
+        break
+      case 'pending-log-read':
+        if (message.plan === this.#plan) this.#onRead(message, out)
+    }
+    this.advance(out)
+  }
+
+  /**
+   * Called after the log was truncated or reset to another offset.
+   * @returns true if the store had to be reset, because log entries that it has applied or still needs are gone
+   */
+  truncated (end: number, from: number): boolean {
+    const { store } = this
+    const { firstOffset } = this.#replica.log
+    this.#plan = undefined
+    this.#truncatedTo = Math.min(this.#truncatedTo, end)
+    if (end >= store.end && firstOffset <= store.end) return false
+    this.store = new PendingStore(Math.max(from, firstOffset), this.#holdsJobs)
+    this.store.watcher = store.watcher
+    this.#writer = undefined
+    return true
+  }
+
+  /**
+   * Frees memory by moving messages or jobs to the front of the store; see {@link Rows.compact}. If the last snapshot
+   * is much larger than the store is now, a new one is written, so that the next startup has less to load.
+   */
+  compact (mover: RowMover, out: Outbox): number {
+    // Move nothing while a snapshot is in progress. It is written front to back, and would miss the moved items.
+    if (this.#isLoading || this.#writer !== undefined) return 0
+    const { rows } = this.store
+    const moves = rows.compact(mover)
+    const isFileLarge = this.#fileRows > Math.max(shrinkLimits.keptSizeMax, 4 * rows.count)
+    if (moves === 0 && isFileLarge) this.#write(this.#writer = new RowsWriter(this.store), out)
+    return moves
+  }
+
+  /** Writes a final snapshot of the store, so that the next start has little to replay. */
+  async close (share: TurnShare): Promise<void> {
+    if (this.#isLoading || this.#awaitsRetry || this.#bytes < replayLimits.unsavedBytesMax) return
+    const { rows, outcomes } = this.store
+    if (rows.end + outcomes.count <= replayLimits.smallRowsMax) await this.#saveLast()
+    else await share.oneAtATime(async () => await this.#saveLast())
+  }
+
+  async #saveLast (): Promise<void> {
+    const writer = new RowsWriter(this.store)
+    while (!writer.step());
+    await this.#replica.log.saveLastRows({ offset: this.store.end as Offset, bytes: writer.finish() })
+  }
+
+  #load ({ from, end }: PendingRowsRead, out: Outbox): void {
+    try {
+      const reader = isUint8Array(from) ? new RowsReader(from, this.#holdsJobs) : from
+      if (reader?.step() === false) out.timer<PendingRowsRead>(stepMs, { kind: 'pending-rows-read', from: reader, end })
+      else this.#begin(end > this.#truncatedTo ? undefined : reader?.store)
+    } catch {
+      // An unreadable snapshot is ignored, because replaying the log gives the same state.
+      this.#begin(undefined)
+    }
+  }
+
+  /** Finishes loading, and adopts `store`, which was read from the newest snapshot, if it is usable. */
+  #begin (store: PendingStore | undefined): void {
+    this.#isLoading = false
+    const { firstOffset } = this.#replica.log
+    // If there is a gap between the snapshot and the log, ignore the snapshot: it may list messages removed since.
+    if (store === undefined || store.end < firstOffset || store.end < this.store.end) return
+    store.watcher = this.store.watcher
+    this.store = store
+    this.#fileRows = store.rows.count
+  }
+
+  #onRead ({ plan, batches, position }: PendingLogRead, out: Outbox): void {
+    this.#plan = undefined
+    if (batches !== undefined && areIntact(batches)) return this.#apply(batches, plan, position)
+    this.#replica.cannotRead(plan.offset, out, `entries ${plan.offset}`)
+    this.#awaitsRetry = true
+    out.timer<PendingReadAgain>(retryMs, { kind: 'pending-read-again' })
+  }
+
+  #apply (batches: Uint8Array, { segmentBase }: ReadPlan, position: number): void {
+    this.store.apply(batches, segmentBase, position)
+    this.#bytes += batches.length
+  }
+
+  #write (writer: RowsWriter, out: Outbox): void {
+    if (writer !== this.#writer) return
+    if (!writer.step()) {
+      out.timer<PendingRowsStep>(stepMs, { kind: 'pending-rows-step', writer })
+      return
+    }
+    const bytes = writer.finish()
+    this.#writer = undefined
+    this.#fileBytes = bytes.length
+    this.#fileRows = this.store.rows.count
+    this.#bytes = 0
+    this.#replica.log.saveRows({ offset: this.store.end as Offset, bytes }, out)
+  }
+
+  #read (plan: ReadPlan, out: Outbox): void {
+    this.#plan = plan
+    out.effect({
+      run: post =>
+        this.#reads.batches(
+          plan,
+          readBytes,
+          (batches, position) => post<PendingLogRead>({ kind: 'pending-log-read', plan, batches, position })
+        )
+    })
+  }
+}
+
+/** Whether batches read from a file have consecutive offsets, and the control batches among them are undamaged. */
+function areIntact (batches: Uint8Array): boolean {
+  let next = baseOffsetOf(batches, 0)
+  for (let at = 0; at < batches.length; at += batchBytesOf(batches, at)) {
+    if (
+      baseOffsetOf(batches, at) !== next ||
+      (isControl(batches, at) && validateStoredBatch(batches, at, batches.length) !== BatchFault.none)
+    ) return false
+    next = nextOffsetOf(batches, at)
+  }
+  return true
+}

@@ -1,0 +1,361 @@
+/**
+ * The delayed messages and half messages of a partition. The leader accepts them, delivers them when they are due, and
+ * serves requests about them. It writes all of that into the partition's own log.
+ *
+ * ```
+ *  Intake -> log;  wheel -> Deliveries -> log;  Queries -> log;  Signals -> log
+ * ```
+ */
+import type { Message } from '../../../base/effect.ts'
+import type { ActorId } from '../../../base/ids.ts'
+import { ErrorCode } from '../../../domain/error-code.ts'
+import { PendingStatus } from '../../../domain/pending-status.ts'
+import { featureRange } from '../../../base/versions.ts'
+import { nextDue } from '../../../pending/listing.ts'
+import { RowState } from '../../../pending/rows.ts'
+import { dueAfter } from '../../../pending/schedule.ts'
+import type { Outbox, Undeliverable } from '../../../runtime/actor.ts'
+import { rejection, type HalfPoll, type HalfPollEnd, type PendingRequest, type PendingTotals } from '../messages.ts'
+import type { WheelDue } from '../../timing-wheel/messages.ts'
+import { Alarms } from './alarms.ts'
+import { Contents, type ContentsRead } from './contents.ts'
+import {
+  Deliveries,
+  type DeliveriesOptions,
+  type DeliverySettings,
+  type PendingBodiesRead,
+  type PendingDeliver
+} from './deliveries.ts'
+import { HalfMessages, type HalfBodiesRead, type HalfLimits } from './half-messages.ts'
+import { Intake, type IntakeLimits, type Taken } from './intake.ts'
+import { OverdueWatch } from './overdue.ts'
+import { noStore, Pending, type PendingOptions } from './pending.ts'
+import { Queries } from './queries.ts'
+import type { PendingSpaceRead } from './disk-space.ts'
+import type { PendingRetry } from './row-bodies.ts'
+import type { MessageRunsOptions } from './schedules/message-runs.ts'
+import { Signals } from './signals.ts'
+
+/** Resumes work that was postponed because the timing wheel was unreachable or too many requests arrived at once. */
+interface PendingAgain extends Message {
+  readonly kind: 'pending-again'
+}
+export type PendingEvent =
+  PendingBodiesRead |
+  PendingRetry |
+  PendingDeliver |
+  PendingAgain |
+  HalfBodiesRead |
+  ContentsRead |
+  PendingSpaceRead |
+  WheelDue
+
+/** How long to wait after a crash of the timing wheel before setting the messages' timers again. */
+const wheelRestartMs = 1000
+const nextTurnMs = 1
+
+export interface PendingSize {
+  readonly messages: number
+  /** The number of prepared messages that no producer committed or rolled back, so that an operator must decide. */
+  readonly inDoubt: number
+  readonly held: number
+  /** How many requests to cancel or release a message are committed to the log, but not carried out yet. */
+  readonly signals: number
+  readonly bytes: number
+  /** The size of the segments that are kept only for pending messages. */
+  readonly keptBytes: number
+}
+export const nothingPending: PendingSize = { messages: 0, inDoubt: 0, held: 0, signals: 0, bytes: 0, keptBytes: 0 }
+
+export type PendingMessagesOptions = PendingOptions & Omit<DeliveriesOptions, 'limits'> & {
+  /** The thread's timing wheel. */
+  readonly wheel: ActorId
+  /** Returns the cluster's feature level as this broker knows it. The default is the highest level. */
+  readonly featureLevel?: () => number
+  readonly limits: () => HalfLimits & IntakeLimits & DeliverySettings
+}
+
+export class PendingMessages extends Pending {
+  readonly #settings: PendingMessagesOptions
+  readonly #intake: Intake
+  readonly #deliveries: Deliveries
+  readonly #queries: Queries
+  readonly #contents: Contents
+  readonly #halves: HalfMessages
+  readonly #alarms: Alarms
+  readonly #signals: Signals
+  /** Whether the remaining requests must wait for the next event loop turn, because too many arrived at once. */
+  #isPaused = false
+  #overdue: OverdueWatch | undefined
+  #delivered = 0
+  #cancelled = 0
+
+  constructor (options: PendingMessagesOptions) {
+    super(options)
+    this.#settings = options
+    this.#signals = new Signals({
+      replica: options.replica,
+      metrics: options.metrics,
+      busy: this.busy,
+      store: () => this.store!,
+      unblocked: row => this.#alarms.set(row)
+    })
+    this.#intake = new Intake(options.replica, options.state, this.#signals)
+    this.#deliveries = new Deliveries(options, this.busy, this.space, this.#signals)
+    this.#halves = new HalfMessages(options, this.busy)
+    this.#alarms = new Alarms(options.wheel, () => this.store!.rows)
+    this.#contents = new Contents(options.replica, options.reads, () => this.store!)
+    this.#queries = new Queries(options.replica, this.busy, this.#signals, this.#contents, options.limits, row => {
+      // A prepared message is being committed, so the timer for asking its producer about it is no longer needed.
+      this.#alarms.outdated()
+      this.#deliveries.commit(row)
+    })
+  }
+
+  /** The count and size of the pending messages. They are zero except on a leader that has replayed its log. */
+  get size (): PendingSize {
+    const { log } = this.replica
+    if (!this.isReady) return nothingPending
+    const { rows } = this.store!
+    const { count, bytes } = rows
+    return {
+      messages: count - rows.countIn(RowState.schedule),
+      inDoubt: rows.countIn(RowState.inDoubt),
+      held: rows.countIn(RowState.held),
+      signals: rows.countIn(RowState.signal),
+      bytes,
+      keptBytes: log.bytes - log.readableSegments.reduce((sum, { size }) => sum + size, 0)
+    }
+  }
+
+  /** Returns how long a due message has been seen waiting on this leader. Call it once a second. */
+  measureOverdueMs (dateMs: number): number {
+    if (!this.isReady) this.#overdue = undefined
+    else this.#overdue ??= new OverdueWatch()
+    return this.#overdue?.measure(this.store!.rows, dateMs) ?? 0
+  }
+
+  override get isDelivering (): boolean {
+    return this.#deliveries.isBusy || this.#signals.isDue || super.isDelivering
+  }
+  get isIdle (): boolean {
+    return this.#queries.count === 0
+  }
+
+  take (records: Uint8Array, prepares: boolean, now: number, out: Outbox): Taken | undefined {
+    const { state, limits, clockJump, featureLevel } = this.#settings
+    const { logEndOffset } = this.replica.log
+    const isReady = this.isReady || (this.replay === undefined && this.replica.established)
+    this.#intake.setClockJump(clockJump?.(now))
+    this.#intake.featureLevel = featureLevel?.() ?? featureRange.max
+    const taken = this.#intake.take(records, prepares, limits(), this.store, isReady, this.dateMs(now), out)
+    if (taken?.errorCode === ErrorCode.NONE) state.pendingFrom ??= logEndOffset
+    return taken
+  }
+
+  override receive (received: Message, out: Outbox, now: number): boolean {
+    const message = received as PendingRequest | HalfPoll | HalfPollEnd | PendingEvent | Undeliverable
+    const { store } = this
+    this.out = out
+    switch (message.kind) {
+      case 'pending-command':
+      case 'pending-list':
+      case 'find-pending-keys':
+      case 'half-list':
+      case 'half-poll':
+        this.#handle(message, out)
+        return true
+      case 'half-poll-end':
+        this.#halves.endPoll(message, out)
+        return true
+      case 'undeliverable':
+        return this.#onUndeliverable(message, out)
+      case 'wheel-due':
+        if (this.isReady) this.#due(message, out)
+        break
+      case 'pending-bodies-read':
+        if (this.isReady) this.#deliveries.bodiesRead(message, store!, this.dateMs(now), out)
+        break
+      case 'half-bodies-read':
+        if (this.isReady) this.#halves.bodiesRead(message, store!, this.dateMs(now), out)
+        break
+      case 'pending-contents-read':
+        this.#contents.bodiesRead(message, out)
+        break
+      case 'pending-retry':
+        if (this.isReady && message.term === this.term) this.#retry(message.rows)
+        break
+      case 'pending-deliver':
+        this.#deliveries.turned()
+        break
+      case 'pending-again':
+        this.#isPaused = false
+        if (this.isReady && !this.#alarms.isWatching) this.#alarms.begin(out)
+        break
+      case 'pending-space-read':
+        this.space.received(message, store!, now, out)
+        if (this.space.isShortForDeliveries) this.#deliveries.rejectCommits(out)
+        break
+      default:
+        return super.receive(message satisfies never, out, now)
+    }
+    this.resume(out, now)
+    return true
+  }
+
+  endTurn (out: Outbox, now: number): void {
+    if (!this.#mayRespond) return
+    this.out = out
+    const nowMs = this.dateMs(now)
+    const jump = this.#settings.clockJump?.(now)
+    const time = { nowMs, dueAfter: (delayMs: number) => dueAfter(delayMs, nowMs, jump) }
+    // Carry out cancellations and releases first, so that requests that waited for them can be served right below.
+    if (this.#signals.isDue) this.#signals.resolve(time.dueAfter, nowMs, out)
+    this.#queries.respond(this.store ?? noStore, () => this.#totals(), time, out)
+    this.#deliver(out, now)
+    if (this.isReady) this.#alarms.flush(out)
+    if (!this.#mayRespond) return
+    this.#isPaused = true
+    out.timer<PendingAgain>(nextTurnMs, { kind: 'pending-again' })
+  }
+
+  override shrink (out: Outbox): void {
+    if (this.replay === undefined) return
+    this.#intake.shrink()
+    this.#deliveries.shrink()
+    this.#signals.shrink()
+    super.shrink(out)
+  }
+
+  override async close (): Promise<void> {
+    this.#deliveries.stop()
+    // Cancel this partition's timers, because the timing wheel is shared by the thread and keeps running.
+    if (this.isReady) this.#alarms.forget(this.out)
+    await super.close()
+  }
+
+  // ---- callbacks of the store
+
+  set (row: number): void {
+    if (!this.isReady) return
+    this.#signals.changed(row)
+    this.#alarms.set(row)
+    if (!this.busy.has(row)) return
+    this.#alarms.outdated()
+    this.busy.free(row, this.out)
+  }
+
+  ended (row: number, id: number, outcome: PendingStatus): void {
+    if (!this.isReady) return
+    this.#signals.ended(id)
+    if (outcome === PendingStatus.delivered) this.#delivered++
+    else if (outcome !== PendingStatus.unknown) {
+      if (outcome !== PendingStatus.rolledBack) this.#cancelled++
+      this.#settings.metrics.cancelled(outcome)
+      this.#alarms.outdated()
+    }
+    this.#halves.forget(row)
+    this.busy.free(row, this.out, outcome)
+  }
+
+  aborted (row: number): void {
+    // Do not check `isReady` here. A leader that had no pending messages accepts cancels and releases before it is
+    // ready, and their transaction may be aborted in that time.
+    this.#signals.aborted(row)
+  }
+
+  // ---- as leader
+
+  protected begin (out: Outbox): void {
+    this.#alarms.begin(out)
+    this.#signals.begin()
+  }
+
+  protected progress (out: Outbox, now: number): void {
+    this.#deliver(out, now)
+    if (this.#mayRespond) out.turnEnd()
+    if (this.isReady) this.#alarms.flush(out)
+  }
+
+  protected compact (out: Outbox): void {
+    const hasMoved = this.moveRows({ canMove: () => true, moved: from => this.#halves.forget(from) }, out)
+    if (!hasMoved || !this.isReady) return
+    // Messages have moved within the store. Timers and the delivery queue still use the old indexes, so rebuild both.
+    this.#deliveries.forgetDue()
+    this.#alarms.begin(out)
+    this.#alarms.flush(out)
+  }
+
+  protected scheduleRuns (): MessageRunsOptions {
+    return this.#settings
+  }
+
+  protected override stop (out: Outbox): void {
+    if (this.isReady) this.#alarms.forget(out)
+    super.stop(out)
+    this.#intake.stop()
+    this.#deliveries.stop()
+    this.#signals.stop()
+    this.#queries.stop(out)
+    this.#halves.stop(out)
+  }
+
+  #handle (request: PendingRequest | HalfPoll, out: Outbox): void {
+    if (this.replica.role !== 'leader') out.tell(request.replyTo, rejection(request, ErrorCode.NOT_LEADER_OR_FOLLOWER))
+    else if (request.kind === 'half-poll') this.#halves.poll(request, this.isReady ? this.store : undefined, out)
+    else this.#queries.add(request, out)
+  }
+
+  /** Handles a failure of the request that watches the timing wheel for crashes. Returns false for other requests. */
+  #onUndeliverable ({ correlation, reason }: Undeliverable, out: Outbox): boolean {
+    if (!this.#alarms.onUndeliverable(correlation)) return false
+    if (reason !== 'expired') out.timer<PendingAgain>(wheelRestartMs, { kind: 'pending-again' })
+    else if (this.isReady) this.#alarms.watch(out)
+    return true
+  }
+
+  #totals (): PendingTotals {
+    const rows = this.store?.rows
+    return {
+      pending: rows === undefined ? 0 : rows.countIn(RowState.waiting) + rows.countIn(RowState.held),
+      pendingBytes: rows?.bytes ?? 0,
+      delivered: this.#delivered,
+      cancelled: this.#cancelled,
+      failed: this.#deliveries.failed,
+      nextDueMs: rows === undefined ? -1 : nextDue(rows)
+    }
+  }
+
+  #due ({ items: rows, nowMs, isPartial }: WheelDue, out: Outbox): void {
+    if (!this.#alarms.rang(rows, nowMs)) return this.#deliveries.forgetDue()
+    this.#deliveries.expectMore(isPartial)
+    this.#deliveries.due(rows, nowMs, this.store!)
+    this.#halves.due(rows, nowMs, this.store!, out)
+  }
+
+  #deliver (out: Outbox, now: number): void {
+    if (!this.isReady) return
+    const { store, appendedBytes } = this.replay!
+    const isWriting = this.relocation.isRunning || (this.#deliveries.isBusy && !this.space.isShortForDeliveries)
+    this.relocation.window.advance()
+    this.#deliveries.window.advance()
+    // Producers' commits are about to be rejected for lack of disk space, so check that space is still short.
+    if (this.#deliveries.hasCommits && this.space.isShortForDeliveries) this.space.measure(store, now, out)
+    this.space.watch(store, appendedBytes, isWriting, now, out)
+    this.#deliveries.advance(store, out)
+  }
+
+  get #mayRespond (): boolean {
+    // Check the role directly: in a leadership transfer, the replica may step down before this object is notified.
+    return !this.#isPaused && this.replica.role === 'leader' && (this.isReady || this.replay === undefined) &&
+      (this.#queries.isDue(this.store ?? noStore) || this.#signals.isDue)
+  }
+
+  /**
+   * Sets these messages' timers again after a failure. A timer fires immediately, unless its message was rescheduled or
+   * the clock was set back.
+   */
+  #retry (rows: readonly number[]): void {
+    for (const row of rows) this.#alarms.set(row)
+  }
+}

@@ -1,0 +1,375 @@
+/**
+ * The base class for what a partition stores until it is due, one row each: messages (`PendingMessages`) or jobs
+ * (`PendingJobs`). It is the partition's interface to both, and handles log replay, leadership and disk space.
+ *
+ * ```
+ *  every replica   log -> LogReplay -> PendingStore -> set, ended
+ *  the leader      elected -> established, log replayed -> begin -> progress ... -> deposed or log truncated -> stop
+ * ```
+ * A leader changes rows only once it knows what earlier leaders have committed (is *established*) and has replayed the
+ * log up to its election. So it never repeats what an earlier leader has done.
+ */
+import type { Dates } from '../../../base/timing/dates.ts'
+import type { Message } from '../../../base/effect.ts'
+import { ErrorCode } from '../../../domain/error-code.ts'
+import type { Offset } from '../../../base/ids.ts'
+import type { PendingStatus } from '../../../domain/pending-status.ts'
+import { type RowMover, RowState } from '../../../pending/rows.ts'
+import { PendingStore, type RowsWatcher } from '../../../pending/store.ts'
+import type { Outbox } from '../../../runtime/actor.ts'
+import { rejection, type ScheduleRequest } from '../messages.ts'
+import type { UnconfirmedJump } from '../../../pending/schedule.ts'
+import { BusyRows } from './busy-rows.ts'
+import { Relocation, type RelocationMessage, type RelocationOptions } from './relocation.ts'
+import type { Taken } from './intake.ts'
+import { KeptFiles } from './kept-files.ts'
+import { type ReplayMessage, LogReplay } from './log-replay.ts'
+import type { PendingReplica } from './ports.ts'
+import { DiskSpace, type DiskSpaceMessage } from './disk-space.ts'
+import { LateCopies } from './late-copies.ts'
+import type { ScheduleEvent, Schedules, SchedulesOptions, ScheduleStatus } from './schedules/schedules.ts'
+
+/** An empty store, for partitions that never had a pending message, job or schedule. */
+export const noStore = new PendingStore(Infinity)
+
+interface SchedulesLoaded extends Message {
+  readonly kind: 'schedules-loaded' | 'load-schedules-again'
+}
+/** The delay before retrying to import the scheduler's code, which can fail while file descriptors are short. */
+const loadAgainMs = 10_000
+/** Few, because every partition may have schedules. */
+const retriedSchedulesMax = 200
+type ScheduleMessage = ScheduleRequest | ScheduleEvent | SchedulesLoaded
+
+/** A thread's services for schedules. Most threads never have any, so their code is loaded on demand. */
+export interface ScheduleSupport extends Pick<SchedulesOptions, 'zones' | 'events' | 'featureLevel' | 'ownerRights'> {
+  readonly loaded: () => typeof Schedules | undefined
+  /** Imports the scheduler's code, and logs the reason if that fails. */
+  readonly load: () => Promise<void>
+}
+
+export interface PendingOptions extends RelocationOptions, Dates {
+  /** The partition's state on every replica. `pendingFrom` is the offset of its first pending message or job. */
+  readonly state: { pendingFrom: Offset | undefined, bodiesFrom: number }
+  /** If the wall clock has jumped and the new time is not trusted yet, returns that jump. Defaults to no jump. */
+  readonly clockJump?: (now: number) => UnconfirmedJump | undefined
+  readonly schedules?: ScheduleSupport
+}
+
+export abstract class Pending implements RowsWatcher {
+  readonly #options: PendingOptions
+  protected readonly replica: PendingReplica
+  protected readonly busy = new BusyRows()
+  protected readonly space: DiskSpace
+  protected readonly relocation: Relocation
+  readonly #keptFiles: KeptFiles
+  /** Applies the log to the store. Undefined until the log has its first pending message, job or schedule. */
+  protected replay: LogReplay | undefined
+  /** The term in which this replica leads, or 0 if it is not the leader. */
+  protected term = 0
+  /** The log end offset when this replica became the leader. */
+  #ledFrom = 0
+  /**
+   * Whether this replica may change pending messages or jobs. For that, it must be the leader, know everything that
+   * earlier leaders committed, and have replayed the log up to `#ledFrom`.
+   */
+  protected isReady = false
+  /** Whether a log truncation has reset the store, so that all references to its messages or jobs are invalid. */
+  #isReset = false
+  /** Whether the store is being shrunk, and more messages or jobs may have to move to its front. */
+  #isCompacting = false
+  /** The scheduler. Undefined unless this replica leads, and has schedules or requests for them. */
+  #schedules: Schedules | undefined
+  /** The retried calls about schedules. They outlast the scheduler, which a call that finds nothing leaves unused. */
+  #lateCopies: LateCopies | undefined
+  /** Whether the import of the scheduler's code has been requested. The request is repeated only after a failure. */
+  #hasRequestedCode = false
+  /** The outbox that the store's callbacks use. */
+  protected out!: Outbox
+
+  constructor (options: PendingOptions) {
+    const { replica, share, reads, state } = this.#options = options
+    this.replica = replica
+    this.space = new DiskSpace(replica, share)
+    this.relocation = new Relocation(options, this.busy, this.space)
+    this.#keptFiles = new KeptFiles(replica.log, reads, state)
+  }
+
+  // ---- what messages and jobs do differently
+
+  /** Whether no request is waiting for its response. */
+  abstract get isIdle (): boolean
+  /** Appends a client's batch if it has delayed messages. Returns undefined if it has none. */
+  abstract take (records: Uint8Array, prepares: boolean, now: number, out: Outbox): Taken | undefined
+  /** Called at the end of an event loop turn, to write the changes from all of the turn's requests in one batch. */
+  abstract endTurn (out: Outbox, now: number): void
+  abstract set (row: number): void
+  abstract ended (row: number, id: number, outcome: PendingStatus): void
+  /** Called when a new leader has replayed everything that earlier leaders wrote, and so may start writing. */
+  protected abstract begin (out: Outbox): void
+  /** Continues any work that has become possible. Called after each event, on every replica. */
+  protected abstract progress (out: Outbox, now: number): void
+  /** Shrinks the store with {@link moveRows}, and updates all references to the messages or jobs that were moved. */
+  protected abstract compact (out: Outbox): void
+  /** Returns the component that writes a job or message each time a schedule runs, or the options to create it. */
+  protected abstract scheduleRuns (): SchedulesOptions['runs']
+
+  // ---- what messages and jobs share
+
+  get store (): PendingStore | undefined {
+    return this.replay?.store
+  }
+
+  /** The total size of the undelivered messages, not counting segments that retention has closed to consumers. */
+  get hiddenBytes (): number {
+    const rows = this.store?.rows
+    return rows === undefined ? 0 : rows.bytes - rows.bytesBefore(this.replica.log.readableSegments[0]!.base)
+  }
+
+  /** Whether the leader is writing, or is about to write, a change to any pending message, job or schedule. */
+  get isDelivering (): boolean {
+    return this.relocation.isRunning || this.busy.count > 0 || this.#schedules?.isBehind === true
+  }
+  /** Undefined while a new leader is still replaying its log. */
+  get scheduleCount (): number | undefined {
+    if (!this.isReady && this.replay !== undefined) return undefined
+    return this.scheduleStatus?.count ?? this.store?.rows.countIn(RowState.schedule) ?? 0
+  }
+  get scheduleStatus (): ScheduleStatus | undefined {
+    return this.#schedules?.status
+  }
+  /** Whether the log should be fsynced, so that a segment file that was kept for pending messages can be deleted. */
+  get needsSync (): boolean {
+    return this.#keptFiles.needsSync
+  }
+  /** Whether retention must run before its next scheduled check, because the disk is nearly full. */
+  get needsPromptRetention (): boolean {
+    return this.space.isShort
+  }
+  /** Whether {@link releaseFiles} has work to do. */
+  get needsMaintenance (): boolean {
+    const { store } = this
+    return store !== undefined && (this.#keptFiles.isOutdated(store) || this.space.isShort || this.#isCompacting)
+  }
+
+  /** Whether the disk is too full for more messages, because the pending ones need the remaining space. */
+  get isShortOfSpace (): boolean {
+    return this.space.isShort
+  }
+  /** The disk space reserved for delivering the waiting messages. If less is free, new messages are rejected. */
+  get floorBytes (): number {
+    return this.space.floorBytes
+  }
+  /** Whether the partition must stay on its thread, because moving it would delay messages or jobs that fall due. */
+  get mustStay (): boolean {
+    return this.store !== undefined && this.store.rows.count > 0
+  }
+
+  /** Handles a request or an event. Returns false if the message is for another component. */
+  receive (message: Message, out: Outbox, now: number): boolean {
+    const event = message as ReplayMessage | RelocationMessage | DiskSpaceMessage | ScheduleMessage
+    this.out = out
+    switch (event.kind) {
+      case 'pending-relocation-read':
+      case 'pending-relocation-step':
+        if (this.isReady) this.relocation.received(event, this.store!, this.dateMs(now), out)
+        break
+      case 'pending-space-check':
+      case 'pending-space-read':
+        this.space.received(event, this.store!, now, out)
+        break
+      case 'pending-log-read':
+      case 'pending-read-again':
+      case 'pending-rows-read':
+      case 'pending-rows-step':
+        this.replay?.received(event, out)
+        break
+      case 'set-schedule':
+      case 'delete-schedule':
+      case 'control-schedule':
+      case 'list-schedules':
+        this.#requestSchedules(event, out, now)
+        break
+      case 'schedules-time':
+      case 'schedule-bodies-read':
+        this.#schedules?.received(event, this.guardedDateMs(now), out)
+        break
+      case 'schedules-loaded':
+        if (this.#options.schedules!.loaded() !== undefined) break
+        out.timer<SchedulesLoaded>(loadAgainMs, { kind: 'load-schedules-again' })
+        break
+      case 'load-schedules-again':
+        this.#hasRequestedCode = false
+        this.#openSchedules(out)
+        break
+      default:
+        event satisfies never
+        return false
+    }
+    this.resume(out, now)
+    return true
+  }
+
+  /** Continues the log replay and the leader's work. Call it whenever the high watermark, role or term may change. */
+  advance (out: Outbox, now: number): void {
+    const { replayFrom } = this
+    this.out = out
+    if (this.replay === undefined && replayFrom !== undefined) {
+      const { reads, holdsJobs = false } = this.#options
+      this.replay = new LogReplay(this.replica, reads, replayFrom, holdsJobs, out)
+      this.replay.store.watcher = this
+    }
+    if (this.#isReset) this.stop(out)
+    const { role, term, log } = this.replica
+    if (role === 'leader' && term !== this.term) {
+      this.term = term
+      this.#ledFrom = log.logEndOffset
+    }
+    this.resume(out, now)
+  }
+
+  /**
+   * Releases the segment files that no pending message needs. On the leader, it also starts to copy the remaining
+   * messages out of old segments that hold few of them. Call it periodically.
+   * @param isCompacted  see {@link KeptFiles.release}
+   */
+  releaseFiles (out: Outbox, isCompacted = false): void {
+    const { store } = this
+    if (store === undefined) return
+    this.#keptFiles.release(store, isCompacted)
+    if (this.#isCompacting) this.compact(out)
+    if (this.isReady) this.relocation.check(store, out, isCompacted)
+  }
+
+  /** Releases the memory of an earlier burst. Call it periodically. */
+  shrink (out: Outbox): void {
+    if (this.replay === undefined) return
+    this.relocation.shrink()
+    this.compact(out)
+  }
+
+  /** Measures the free disk space. Call it periodically while the partition is being written to. */
+  checkSpace (out: Outbox, now: number): void {
+    if (this.store !== undefined) this.space.check(this.store, now, out)
+  }
+
+  /** Called when this replica loses leadership. Rejects the waiting requests before the actor sends anything else. */
+  deposed (out: Outbox): void {
+    this.term = 0
+    this.stop(out)
+  }
+
+  /** Called after the log was truncated or reset. */
+  truncated (end: Offset): void {
+    const { state } = this.#options
+    if (this.replay?.truncated(end, state.pendingFrom ?? end) !== true) return
+    this.#isReset = true
+    state.bodiesFrom = 0
+  }
+
+  async close (): Promise<void> {
+    // Stop copying messages out of old segments, to free the write budget that the thread's partitions share.
+    this.relocation.stop()
+    this.#schedules?.close()
+    await this.replay?.close(this.#options.share)
+  }
+
+  /** The offset where the log replay starts. Undefined if the log has no pending messages or jobs to rebuild. */
+  protected get replayFrom (): Offset | undefined {
+    return this.#options.state.pendingFrom
+  }
+
+  protected resume (out: Outbox, now: number): void {
+    this.replay?.advance(out)
+    const isEstablished = this.term !== 0 && this.replica.established
+    if (!this.isReady && isEstablished && this.replay?.hasReached(this.#ledFrom) === true) {
+      this.isReady = true
+      this.begin(out)
+    }
+    this.progress(out, now)
+    if (this.#schedules !== undefined || this.store?.rows.countIn(RowState.schedule)) this.#advanceSchedules(out, now)
+  }
+
+  /** Discards all work in flight, because the leader was deposed or the store was reset. */
+  protected stop (out: Outbox): void {
+    this.isReady = this.#isReset = false
+    this.#stopSchedules(out)
+    this.#keptFiles.stop()
+    this.relocation.stop()
+    this.busy.clear()
+  }
+
+  /** Moves unlocked items to the front of a nearly empty store, so that it can shrink. Returns whether any moved. */
+  protected moveRows ({ canMove, moved }: RowMover, out: Outbox): boolean {
+    this.#isCompacting = this.replay!.compact({ canMove: row => !this.busy.has(row) && canMove(row), moved }, out) > 0
+    return this.#isCompacting
+  }
+
+  /** Returns the wall-clock time in whole milliseconds, which is the precision of a batch's timestamps. */
+  protected dateMs (now: number): number {
+    return Math.floor(this.#options.wallMs(now))
+  }
+
+  /** Like {@link dateMs}, but ignores a big forward clock jump until it has lasted. It decides what is due. */
+  protected guardedDateMs (now: number): number {
+    return this.#options.clockJump?.(now)?.dateMs ?? this.dateMs(now)
+  }
+
+  // ---- schedules
+
+  #requestSchedules (request: ScheduleRequest, out: Outbox, now: number): void {
+    const schedules = this.#isLateCopy(request) ? undefined : this.#openSchedules(out)
+    if (schedules === undefined) return out.tell(request.replyTo, rejection(request, ErrorCode.NOT_LEADER_OR_FOLLOWER))
+    if (!schedules.request(request, out) || request.kind !== 'set-schedule') return
+    // A partition's first schedule or delayed message creates its pending store, which reads the log from here on.
+    this.#options.state.pendingFrom ??= this.replica.log.logEndOffset
+    this.advance(out, now)
+  }
+
+  #isLateCopy (request: ScheduleRequest): boolean {
+    if (request.kind === 'list-schedules' || !request.retry) return false
+    const { sender, sequence, ageMs } = request.retry
+    this.#lateCopies ??= new LateCopies(retriedSchedulesMax)
+    return this.#lateCopies.isLate(`${sender.slice(0, 48)} ${sequence}`, ageMs)
+  }
+
+  #advanceSchedules (out: Outbox, now: number): void {
+    const schedules = this.#openSchedules(out)
+    if (schedules === undefined || (!this.isReady && this.replay !== undefined)) return
+    schedules.advance(this.guardedDateMs(now), now, out)
+    if (schedules.isUnused) this.#stopSchedules(out)
+  }
+
+  /**
+   * Returns the scheduler, or undefined until its module is imported and this replica is ready to lead. Followers start
+   * the import too, because an upgrade may replace the program's files before they become the leader.
+   */
+  #openSchedules (out: Outbox): Schedules | undefined {
+    const { replica, busy, space } = this
+    const { schedules: support, reads, share } = this.#options
+    if (support === undefined) return undefined
+    const Loaded = support.loaded()
+    if (Loaded === undefined && !this.#hasRequestedCode) {
+      this.#hasRequestedCode = true
+      out.effect({
+        run: post => {
+          const done = (): void => post<SchedulesLoaded>({ kind: 'schedules-loaded' })
+          support.load().then(done, done)
+        }
+      })
+    }
+    if (Loaded === undefined || this.term === 0 || replica.role !== 'leader' || !replica.established) return undefined
+    this.#schedules ??= new Loaded({
+      ...support,
+      ...{ replica, reads, share, busy, space },
+      store: () => this.store ?? noStore,
+      runs: this.scheduleRuns()
+    })
+    return this.#schedules
+  }
+
+  #stopSchedules (out: Outbox): void {
+    this.#schedules?.stop(out)
+    this.#schedules = undefined
+  }
+}

@@ -1,0 +1,303 @@
+/**
+ * Serves requests about pending messages on the leader. Responses are linearizable (ReadIndex): the store has applied
+ * everything that was committed when the request arrived, and other replicas have since confirmed the leader.
+ *
+ * ```
+ *  request -> ReadIndex -> query, list      respond at once
+ *                       -> cancel, change   one entry per row, one batch per turn -> applied: respond
+ *                       -> commit           deliver at once -> applied: respond
+ * ```
+ * A request about a message waits until earlier committed records that cancel or release it have taken effect. If an
+ * open transaction delays those, a query says so, and a change gets the retriable CONCURRENT_TRANSACTIONS.
+ */
+import {
+  rejection,
+  type FindPendingKeys,
+  type HalfList,
+  type HalfListed,
+  type PendingReply,
+  type PendingCommand,
+  type PendingKeysFound,
+  type PendingList,
+  type PendingListed,
+  type PendingMessage,
+  type PendingRequest,
+  type PendingTotals
+} from '../messages.ts'
+import { ErrorCode } from '../../../domain/error-code.ts'
+import { PendingStatus } from '../../../domain/pending-status.ts'
+import { afterReleaseMsOf, dependsOnKeys } from '../../../pending/conditions.ts'
+import { Changed, EntryWriter } from '../../../pending/entries.ts'
+import { firstDue, firstHalves } from '../../../pending/listing.ts'
+import { type Rows, RowState } from '../../../pending/rows.ts'
+import type { PendingStore } from '../../../pending/store.ts'
+import { ControlType } from '../../../record/control-types.ts'
+import { ReadIndexQueue } from '../../../replica/read-index-queue.ts'
+import type { PendingReplica } from './ports.ts'
+import type { Outbox } from '../../../runtime/actor.ts'
+import type { BusyRows } from './busy-rows.ts'
+import type { Contents } from './contents.ts'
+import type { IntakeLimits } from './intake.ts'
+import { describeGone, describeRow, statusOf } from './describe-row.ts'
+import type { Signals } from './signals.ts'
+
+const queriesMax = 1000
+const listedMax = 1000
+/** Once requests have examined this many pending messages in one event loop turn, the rest wait for the next turn. */
+const rowsPerTurnMax = 16_384
+
+/** Which states a message must be in for each action to work. Otherwise the client just gets its current state. */
+const statesOf: Readonly<Record<PendingCommand['action'], readonly number[]>> = {
+  query: [],
+  cancel: [RowState.waiting, RowState.held],
+  reschedule: [RowState.waiting],
+  release: [RowState.held],
+  commit: [RowState.prepared, RowState.inDoubt],
+  'roll-back': [RowState.prepared, RowState.inDoubt]
+}
+
+/** The wall-clock time that all requests of one event loop turn share. */
+export interface TurnTime {
+  readonly nowMs: number
+  /** Returns the time at which a delay that begins now ends. */
+  readonly dueAfter: (delayMs: number) => number
+}
+
+/** A request that does not have a result for each of its messages yet. */
+interface Open {
+  readonly request: PendingCommand
+  readonly messages: PendingMessage[]
+  left: number
+}
+
+export class Queries {
+  readonly #replica: PendingReplica
+  readonly #busy: BusyRows
+  readonly #limits: () => Pick<IntakeLimits, 'delayMsMax'>
+  readonly #deliver: (row: number) => void
+  readonly #signals: Signals
+  readonly #contents: Contents
+  /** The time at the last call of {@link respond}. Requests that resume after a wait use it too. */
+  #time!: TurnTime
+  readonly #waiting: ReadIndexQueue<PendingRequest>
+  /** The requests that have started, and are waiting for a change to one of their messages to be applied. */
+  readonly #open = new Set<Open>()
+  readonly #ends = new EntryWriter()
+  readonly #changes = new EntryWriter()
+
+  /** @param deliver delivers a message at once, even if it is not due. Lock the message in `busy` first. */
+  constructor (
+    replica: PendingReplica,
+    busy: BusyRows,
+    signals: Signals,
+    contents: Contents,
+    limits: () => Pick<IntakeLimits, 'delayMsMax'>,
+    deliver: (row: number) => void
+  ) {
+    this.#limits = limits
+    this.#replica = replica
+    this.#waiting = new ReadIndexQueue(replica, queriesMax)
+    this.#busy = busy
+    this.#signals = signals
+    this.#contents = contents
+    this.#deliver = deliver
+  }
+
+  get count (): number {
+    return this.#waiting.count + this.#open.size
+  }
+
+  /** Queues a request that reached the leader. */
+  add (request: PendingRequest, out: Outbox): void {
+    // Reject the request while this new leader does not know yet what earlier leaders have committed.
+    if (!this.#replica.established) {
+      return out.tell(request.replyTo, rejection(request, ErrorCode.NOT_LEADER_OR_FOLLOWER))
+    }
+    if (this.#waiting.isFull(this.#open.size)) {
+      return out.tell(request.replyTo, rejection(request, ErrorCode.THROTTLING_QUOTA_EXCEEDED))
+    }
+    this.#waiting.add(request, out)
+    out.turnEnd()
+  }
+
+  /** Whether {@link respond} has work: it can serve the oldest request, or write queued changes to the log. */
+  isDue (store: PendingStore): boolean {
+    return (this.#ends.count + this.#changes.count > 0 && this.#replica.canAppend) || this.#waiting.hasReady(store.end)
+  }
+
+  /**
+   * Serves the requests that are ready. Call it once per event loop turn, so that their log entries share a batch. A
+   * list request scans the whole store, so later requests may have to wait for the next turn.
+   */
+  respond (store: PendingStore, totals: () => PendingTotals, time: TurnTime, out: Outbox): void {
+    const { nowMs } = this.#time = time
+    for (let left = rowsPerTurnMax; left > 0 && this.#waiting.hasReady(store.end);) {
+      const request = this.#waiting.take()
+      left -= request.kind === 'pending-command' ? request.messages.length : store.rows.end
+      if (request.kind === 'pending-list') this.#list(request, store, totals(), out)
+      else if (request.kind === 'half-list') this.#listHalves(request, store, out)
+      else if (request.kind === 'find-pending-keys') this.#findKeys(request, store, out)
+      else this.#begin(request, store, out)
+    }
+    // A leadership transfer blocks appends. Keep the changes queued, because the transfer may fail.
+    if (!this.#replica.canAppend) return
+    if (this.#ends.count > 0) this.#append(this.#ends, ControlType.end, nowMs, out)
+    if (this.#changes.count > 0) this.#append(this.#changes, ControlType.change, nowMs, out)
+  }
+
+  /** Rejects all requests after the loss of leadership. The outcome of those already started is unknown. */
+  stop (out: Outbox): void {
+    const requests = [...this.#waiting.clear(), ...Array.from(this.#open, ({ request }) => request)]
+    this.#open.clear()
+    this.#contents.stop()
+    this.#ends.clear()
+    this.#changes.clear()
+    for (const request of requests) out.tell(request.replyTo, rejection(request, ErrorCode.NOT_LEADER_OR_FOLLOWER))
+  }
+
+  #append (entries: EntryWriter, type: number, timestampMs: number, out: Outbox): void {
+    this.#replica.append(entries.frame(0, { type, offsets: 1, timestampMs }), out)
+  }
+
+  #begin (request: PendingCommand, store: PendingStore, out: Outbox): void {
+    const open: Open = { request, messages: [], left: request.messages.length }
+    this.#open.add(open)
+    for (const index of request.messages.keys()) this.#one(open, index, store.end, store, out)
+    if (request.messages.length === 0) this.#settle(open, out)
+  }
+
+  /** Handles one message of a request, once cancellations and releases logged before `signalsEnd` have applied. */
+  #one (open: Open, index: number, signalsEnd: number, store: PendingStore, out: Outbox): void {
+    const { action, messages } = open.request
+    const { offset, ownId } = messages[index]!
+    const { rows } = store
+    const row = ownId === null ? rows.find(offset) : findByKey(rows, ownId, action)
+    const isGone = statusOf(rows, row) === undefined
+    const describe = (): PendingMessage => isGone ? describeGone(offset, ownId, store) : describeRow(row, store)
+    const key = isHalf(rows, row) ? '' : ownId ?? (isGone ? '' : rows.rare(row).idempotencyKey)
+    // Earlier cancels, releases and replacements for this idempotency key must take effect first. If this message is
+    // itself waiting to replace another, wait for the later ones too.
+    if (this.#signals.names(key, rows.state(row) === RowState.signal ? Infinity : signalsEnd)) {
+      if (this.#signals.awaitsTransaction(key)) {
+        const errorCode = action === 'query' ? ErrorCode.NONE : ErrorCode.CONCURRENT_TRANSACTIONS
+        return this.#respondOne(open, index, { ...describe(), errorCode, awaitsTransaction: true }, out)
+      }
+      return this.#signals.wait(key, out => this.#one(open, index, signalsEnd, store, out))
+    }
+    if (isGone || action === 'query') return this.#respondOne(open, index, describe(), out)
+    // Another change to this message is being written. Wait, because its result decides what this request can do.
+    if (this.#busy.has(row)) {
+      const id = rows.id(row)
+      return this.#busy.wait(row, (outcome, out) => {
+        if (!this.#open.has(open)) return
+        if (outcome === undefined) this.#one(open, index, signalsEnd, store, out)
+        // The message was replaced, so apply the request to the new message with the same idempotency key.
+        else if (outcome === PendingStatus.replaced && ownId !== null) this.#one(open, index, store.end, store, out)
+        else this.#respondOne(open, index, describeGone(id, ownId, store), out)
+      })
+    }
+    if (statesOf[action].includes(rows.state(row))) this.#change(open, index, row, store, out)
+    else this.#respondOne(open, index, describe(), out)
+  }
+
+  /** Performs the requested action on an unlocked message. Responds once the change has reached the store. */
+  #change (open: Open, index: number, row: number, store: PendingStore, out: Outbox): void {
+    const { action, messages } = open.request
+    const { ownId, dueMs = 0 } = messages[index]!
+    const { rows } = store
+    const { nowMs, dueAfter } = this.#time
+    if (action === 'reschedule' && dueMs > nowMs + this.#limits().delayMsMax) {
+      return this.#respondOne(open, index, { ...describeRow(row, store), errorCode: ErrorCode.POLICY_VIOLATION }, out)
+    }
+    if (!this.#replica.canAppend) {
+      return this.#respondOne(
+        open,
+        index,
+        { ...describeRow(row, store), errorCode: ErrorCode.KAFKA_STORAGE_ERROR },
+        out
+      )
+    }
+    const id = rows.id(row)
+    this.#busy.add(row)
+    if (action === 'cancel') this.#ends.finish(id, PendingStatus.cancelled, 0)
+    else if (action === 'roll-back') this.#ends.finish(id, PendingStatus.rolledBack, 0)
+    else if (action === 'commit') this.#deliver(row)
+    // A time in the past means now, so that the message does not count as delivered late.
+    else if (action === 'reschedule') this.#changes.change(id, Changed.due, { due: Math.max(dueMs, nowMs) })
+    else {
+      const due = dueAfter(afterReleaseMsOf(rows, row))
+      this.#changes.change(id, Changed.due | Changed.state, { due, state: RowState.waiting })
+    }
+    this.#busy.wait(row, (outcome, out) => {
+      if (!this.#open.has(open)) return
+      if (outcome !== undefined) return this.#respondOne(open, index, describeGone(id, ownId, store), out)
+      // The message is still pending. After a `commit`, that means its body could not be read or appended.
+      const errorCode = action === 'commit' ? ErrorCode.KAFKA_STORAGE_ERROR : ErrorCode.NONE
+      this.#respondOne(open, index, { ...describeRow(row, store), errorCode }, out)
+    })
+  }
+
+  #respondOne (open: Open, index: number, message: PendingMessage, out: Outbox): void {
+    open.messages[index] = message
+    if (--open.left > 0) return
+    if (open.request.withContent === true) this.#contents.add(open.messages, out => this.#settle(open, out), out)
+    else this.#settle(open, out)
+  }
+
+  #settle (open: Open, out: Outbox): void {
+    this.#open.delete(open)
+    const { replyTo, correlation } = open.request
+    out.tell<PendingReply>(replyTo, {
+      kind: 'pending-reply',
+      correlation,
+      errorCode: ErrorCode.NONE,
+      messages: open.messages
+    })
+  }
+
+  #list (
+    { replyTo, correlation, ...range }: PendingList,
+    store: PendingStore,
+    totals: PendingTotals,
+    out: Outbox
+  ): void {
+    const messages = firstDue(store.rows, range, Math.min(range.limit, listedMax)).map(row => {
+      const message = describeRow(row, store)
+      return this.#signals.awaitsTransaction(message.ownId ?? '') ? { ...message, awaitsTransaction: true } : message
+    })
+    out.tell<PendingListed>(replyTo, {
+      kind: 'pending-listed',
+      correlation,
+      errorCode: ErrorCode.NONE,
+      ...totals,
+      messages
+    })
+  }
+
+  #findKeys ({ replyTo, correlation }: FindPendingKeys, { rows }: PendingStore, out: Outbox): void {
+    const hasKeys = dependsOnKeys(rows)
+    out.tell<PendingKeysFound>(replyTo, { kind: 'pending-keys-found', correlation, errorCode: ErrorCode.NONE, hasKeys })
+  }
+
+  #listHalves ({ replyTo, correlation, ...wanted }: HalfList, store: PendingStore, out: Outbox): void {
+    const { rows } = store
+    const [prepared, inDoubt] = [rows.countIn(RowState.prepared), rows.countIn(RowState.inDoubt)]
+    const messages = firstHalves(rows, wanted, Math.min(wanted.limit, listedMax)).map(row => describeRow(row, store))
+    out.tell<HalfListed>(replyTo, {
+      kind: 'half-listed',
+      correlation,
+      errorCode: ErrorCode.NONE,
+      prepared,
+      inDoubt,
+      messages
+    })
+  }
+}
+
+const isHalf = (rows: Rows, row: number): boolean => statesOf.commit.includes(rows.state(row))
+
+/** Finds a message by idempotency key. Commits and rollbacks prefer a prepared one, other actions a delayed one. */
+function findByKey (rows: Rows, key: string, action: PendingCommand['action']): number {
+  const [message, half] = [rows.findByKey(key), rows.findHalf(key)]
+  return message === -1 || (half !== -1 && (action === 'commit' || action === 'roll-back')) ? half : message
+}

@@ -1,0 +1,216 @@
+/**
+ * Frees the disk space of old segments, on the leader. A segment below the log start offset is kept as long as it holds
+ * undelivered (pending) messages. When those are only a small part of such segments, the leader copies them to the end
+ * of the log, so that the segments can be deleted.
+ *
+ * ```
+ *  kept files  [ m . . . . . ] [ . . m . . m ] [ . m . . . . ] | what readers see       m: pending; the rest is dead
+ *                |                   |     |                                relocated [ m m m ]
+ *                +-------------------+-----+--------------------------------------------^
+ * ```
+ * One pass visits each pending message once, and empties all the files that {@link planRelocation} chose.
+ */
+import type { Message } from '../../../base/effect.ts'
+import { packBodies } from '../../../pending/body-packer.ts'
+import { EntryWriter } from '../../../pending/entries.ts'
+import { packContentBytesMax } from '../../../pending/packs.ts'
+import { RowState } from '../../../pending/rows.ts'
+import type { PendingStore } from '../../../pending/store.ts'
+import { Codec } from '../../../record/compression.ts'
+import { ControlType } from '../../../record/control-types.ts'
+import type { PendingReplica } from './ports.ts'
+import type { Outbox } from '../../../runtime/actor.ts'
+import type { BusyRows } from './busy-rows.ts'
+import { planRelocation } from './relocation-plan.ts'
+import type { PendingReads } from './reads.ts'
+import type { DiskSpace } from './disk-space.ts'
+import { placeToRead, readBodies, reportUnread, retryLater, type RowBodies } from './row-bodies.ts'
+import type { TurnShare } from './turn-share.ts'
+import { WriteWindow } from './write-window.ts'
+
+const batchBytesMax = 1 << 20
+const batchRowsMax = 8192
+/** The maximum number of segment files that one batch reads from. All of them are open during the read. */
+const batchFilesMax = 32
+/** The most compressed blocks that one batch may read. Reading a single body means decompressing its whole block. */
+const batchPacksMax = 2 * batchBytesMax / packContentBytesMax
+/** The scan for messages to copy lets other work run each time it has checked this many slots of the store. */
+const stepRows = 65_536
+const pauseMs = 1
+/** How long copying pauses when it must wait for earlier writes to reach the disk, or for a free space check. */
+const waitMs = 5
+/** How many bytes a copied message or job typically adds to the log besides its body, assuming short names. */
+const typicalEntryBytes = 56
+
+interface Round {
+  /** This pass copies the pending messages out of all segments below this offset. */
+  readonly end: number
+  /** The row of the table of pending messages at which the scan continues. */
+  next: number
+}
+interface Batch extends RowBodies {
+  bytes: number
+  /** How to compress the new batch. If any of the original bodies were compressed, one of their codecs is reused. */
+  readonly codec: Codec
+}
+
+export interface PendingRelocationRead extends Message {
+  readonly kind: 'pending-relocation-read'
+  readonly relocated: Batch
+}
+export interface PendingRelocationStep extends Message {
+  readonly kind: 'pending-relocation-step'
+  readonly round: Round
+}
+export type RelocationMessage = PendingRelocationRead | PendingRelocationStep
+
+export interface RelocationOptions {
+  readonly replica: PendingReplica
+  readonly reads: PendingReads
+  readonly share: TurnShare
+  /** Whether the partition belongs to `__jobs`. Jobs have more fields than messages, in memory and in the log. */
+  readonly holdsJobs?: boolean
+}
+
+export class Relocation {
+  readonly window: WriteWindow
+  readonly #replica: PendingReplica
+  readonly #reads: PendingReads
+  readonly #busy: BusyRows
+  readonly #space: DiskSpace
+  readonly #entries: EntryWriter
+  #round: Round | undefined
+  #reading: Batch | undefined
+  /** The log offset where the last batch of copies ends. The next pass waits until the store has caught up to it. */
+  #appendedEnd = 0
+  /** The base offset of the oldest segment with pending messages when the previous copying pass began. */
+  #oldest = -1
+  /**
+   * The estimated bytes per message in the log besides its body, raised to the highest average of any copied batch. If
+   * the estimate were too low, long idempotency keys would look like wasted space and be copied again and again.
+   */
+  #entryBytes = typicalEntryBytes
+
+  constructor ({ replica, reads, share, holdsJobs }: RelocationOptions, busy: BusyRows, space: DiskSpace) {
+    this.window = new WriteWindow(replica.log, share)
+    this.#entries = new EntryWriter(holdsJobs)
+    this.#replica = replica
+    this.#reads = reads
+    this.#busy = busy
+    this.#space = space
+  }
+
+  get isRunning (): boolean {
+    return this.#round !== undefined
+  }
+
+  /** Starts to copy the pending messages out of old segments, if that frees enough space. Call it periodically. */
+  check (store: PendingStore, out: Outbox, isCompacted = false): void {
+    if (this.isRunning || store.end < this.#appendedEnd || !this.#replica.canAppend) return
+    const ends = planRelocation(this.#replica.log, store.rows, this.#space, this.#entryBytes, isCompacted)
+    if (ends.length === 0) return
+    // If the previous round failed to empty the oldest segment, retry only that one. Segments are deleted oldest first,
+    // so emptying later ones would free nothing.
+    const { oldestSegment } = store.rows
+    this.#round = { end: oldestSegment === this.#oldest ? ends[0]! : ends.at(-1)!, next: 0 }
+    this.#oldest = oldestSegment
+    this.#space.roundBegun(store.rows.bytesBefore(this.#round.end))
+    this.#step(this.#round, store, out)
+  }
+
+  received (message: RelocationMessage, store: PendingStore, dateMs: number, out: Outbox): void {
+    if (message.kind === 'pending-relocation-step') {
+      if (message.round === this.#round && this.#reading === undefined) this.#step(message.round, store, out)
+    } else if (message.relocated === this.#reading) this.#append(message.relocated, store, dateMs, out)
+  }
+
+  /** Frees the buffer that was used to copy pending messages to the end of the log. */
+  shrink (): void {
+    this.#entries.shrink()
+  }
+
+  stop (): void {
+    this.#round = this.#reading = undefined
+    this.#appendedEnd = 0
+    this.#oldest = -1
+    this.window.clear()
+  }
+
+  /**
+   * Picks the next messages to copy, and starts reading their bodies. It skips messages that are being changed or are
+   * in an open transaction, because either they are soon gone or the next pass copies them.
+   */
+  #step (round: Round, store: PendingStore, out: Outbox): void {
+    if (!this.#replica.canAppend || this.#space.relocationBytes <= 0) {
+      this.#round = undefined
+      return
+    }
+    if (!this.window.isOpen || !this.#space.allowsRelocation) return this.#resume(store, waitMs, out)
+    const { rows: table } = store
+    const end = Math.min(table.end, round.next + stepRows)
+    const rows: number[] = []
+    const files = new Set<number>()
+    const packs = new Set<string>()
+    let codec: Codec = Codec.none
+    let bytes = 0
+    while (
+      round.next < end && rows.length < batchRowsMax && bytes < batchBytesMax && files.size < batchFilesMax &&
+      packs.size < batchPacksMax
+    ) {
+      const row = round.next++
+      const state = table.state(row)
+      if (state === 0 || state === RowState.open || table.segment(row) >= round.end || this.#busy.has(row)) continue
+      this.#busy.add(row)
+      rows.push(row)
+      const { segment, position, packed } = placeToRead(table, row)
+      files.add(segment)
+      if (packed !== undefined) packs.add(`${segment}/${position}`)
+      codec = packed?.codec ?? codec
+      bytes += table.bodyBytes(row) + this.#entryBytes
+      // `#entryBytes` may not cover a job's stack trace, so add it to keep the batch small enough to replicate.
+      bytes += table.optional.text(row, 'stack').length
+    }
+    if (rows.length === 0) return this.#resume(store, pauseMs, out)
+    this.#reading = { rows, bodies: [], bytes, codec }
+    const finished: PendingRelocationRead = { kind: 'pending-relocation-read', relocated: this.#reading }
+    const read = readBodies(this.#reading, store, this.#replica, this.#reads, finished)
+    this.#reading.bytes += read.gapsBytes
+    this.window.take(this.#reading.bytes)
+    out.effect(read)
+  }
+
+  #append ({ rows, bodies, bytes, codec }: Batch, store: PendingStore, timestampMs: number, out: Outbox): void {
+    const { rows: table } = store
+    const entries = this.#entries
+    this.#reading = undefined
+    const left: number[] = []
+    for (const [i, row] of rows.entries()) {
+      const body = bodies[i]
+      if (body === undefined || !this.#replica.canAppend) {
+        left.push(row)
+        continue
+      }
+      entries.body(body)
+      entries.relocated(table.id(row), table.columns(row), body.length)
+    }
+    if (entries.count > 0) {
+      this.#entryBytes = Math.max(this.#entryBytes, Math.ceil((entries.size - entries.end) / entries.count))
+      const frame = { type: ControlType.relocated, offsets: 1, timestampMs }
+      const batch = entries.frame(0, frame)
+      this.#appendedEnd = this.#replica.append(codec === Codec.none ? batch : packBodies(batch, codec, frame), out)
+    }
+    this.window.appended(bytes)
+    this.#resume(store, pauseMs, out)
+    if (left.length === 0) return
+    // These messages were not copied. Unlock and requeue them, because they may have become due meanwhile.
+    for (const row of left) this.#busy.free(row, out)
+    retryLater(left, this.#replica, out)
+    if (this.#replica.canAppend) reportUnread(left, table, this.#replica, out)
+  }
+
+  #resume ({ rows }: PendingStore, delayMs: number, out: Outbox): void {
+    const round = this.#round!
+    if (round.next < rows.end) out.timer<PendingRelocationStep>(delayMs, { kind: 'pending-relocation-step', round })
+    else this.#round = undefined
+  }
+}

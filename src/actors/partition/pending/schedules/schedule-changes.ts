@@ -1,0 +1,176 @@
+/**
+ * Writes clients' changes to schedules. The caller has checked the ACLs, and that no other change is in flight. Each
+ * change is written atomically with a record by which a retry is recognized. The reply is sent once both are applied.
+ */
+import { ErrorCode } from '../../../../domain/error-code.ts'
+import { PendingStatus } from '../../../../domain/pending-status.ts'
+import {
+  afterPause,
+  afterRun,
+  afterSet,
+  dropUntil,
+  lossOfChange,
+  planTrigger
+} from '../../../../base/timing/progression.ts'
+import { Timetable } from '../../../../base/timing/timetable.ts'
+import { hasSameTicks, ruleOf, schedulesMax } from '../../../../base/timing/timing.ts'
+import type { JobColumns } from '../../../../pending/entries.ts'
+import { RowState } from '../../../../pending/rows.ts'
+import type { Outbox } from '../../../../runtime/actor.ts'
+import type { ControlSchedule, DeleteSchedule, SchedulesFound, SetSchedule } from '../../messages.ts'
+import { ownerColumn } from './owners.ts'
+import { levelRejection, type ScheduleParts } from './parts.ts'
+import type { Receipts } from './receipts.ts'
+import { needsPacking, type Rejection, writeBody } from './runs.ts'
+import type { Schedule, ScheduleTable } from './schedule-table.ts'
+
+export type NamedRequest = SetSchedule | DeleteSchedule | ControlSchedule
+
+/** A schedule request that is being served, with the current time and the function that responds to it. */
+export interface Call<Request extends NamedRequest = NamedRequest> {
+  readonly request: Request
+  readonly dateMs: number
+  readonly out: Outbox
+  readonly respond: (fields: Partial<SchedulesFound>, out: Outbox) => void
+}
+
+export class ScheduleChanges {
+  readonly #parts: ScheduleParts
+  readonly #table: ScheduleTable
+  readonly #receipts: Receipts
+
+  constructor (parts: ScheduleParts, table: ScheduleTable, receipts: Receipts) {
+    this.#parts = parts
+    this.#table = table
+    this.#receipts = receipts
+  }
+
+  set (call: Call<SetSchedule>, existing: Schedule | undefined, payload: Uint8Array): Rejection | undefined {
+    const { entries, zones } = this.#parts
+    const { request: { name, timing, template, sender }, dateMs } = call
+    const { tube, priority, ttrMs, jobKey: key, keepMs } = template
+    const rejection = this.#setProblem(call.request, existing)
+    if (rejection !== undefined) return rejection
+    if (sender !== undefined) this.#parts.ownerRights?.charge(sender, payload.length)
+    const previous = existing && { table: existing.timetable!, before: this.#table.progressionOf(existing) }
+    const droppedBefore = previous?.before.droppedTicks ?? 0
+    // During a cluster upgrade, older brokers cannot handle overdue runs that remain from a schedule's previous timing.
+    // So if the timing changes then, drop those runs.
+    if (previous !== undefined && !this.#table.hasControl && !hasSameTicks(previous.table.timing, timing)) {
+      previous.before = dropUntil(previous.table, previous.before, dateMs)
+    }
+    const after = afterSet(new Timetable(timing, zones), dateMs, previous)
+    if (existing !== undefined) this.hold(existing)
+    const schedule = existing ?? this.#table.add(name, tube)
+    const packing = needsPacking(template) && { isPacked: 1 }
+    const owning = sender !== undefined && this.#table.hasControl && { owner: ownerColumn(sender, template) }
+    this.#table.owners.forget(schedule)
+    const columns: JobColumns = {
+      due: after.position.dueMs,
+      state: RowState.schedule,
+      priority,
+      attempts: 0,
+      token: 0,
+      idempotencyKey: '',
+      tube,
+      ttrMs,
+      optional: {
+        name,
+        rule: ruleOf(timing),
+        key,
+        keepMs,
+        ...packing,
+        ...owning,
+        ...this.#table.columnsOf(schedule, after)
+      }
+    }
+    // Despite the name, `relocated` moves nothing here. It creates or overwrites the stored schedule with this id.
+    entries.relocated(schedule.id, columns, writeBody(entries, payload, dateMs))
+    return this.#commit(call, schedule, 0, () => this.#dropped(schedule, after.droppedTicks - droppedBefore, dateMs))
+  }
+
+  delete (call: Call, schedule: Schedule): undefined {
+    const schedules = [this.#table.describe(schedule, call.dateMs)]
+    this.hold(schedule)
+    this.#parts.entries.finish(schedule.id, PendingStatus.unknown, 0)
+    return this.#commit({ ...call, respond: (_, out) => call.respond({ schedules }, out) }, schedule, 0, () => {})
+  }
+
+  setPaused (call: Call, schedule: Schedule, isPaused: boolean): undefined {
+    const after = afterPause(schedule.timetable!, this.#table.progressionOf(schedule), call.dateMs, isPaused)
+    this.hold(schedule)
+    const droppedTicks = this.#table.change(schedule, after)
+    return this.#commit(call, schedule, 0, () => this.#dropped(schedule, droppedTicks, call.dateMs))
+  }
+
+  /** Runs a schedule now, at a client's request. The caller has already locked the schedule to read its payload. */
+  trigger (call: Call, schedule: Schedule, payload: Uint8Array): Rejection | undefined {
+    const { runs, space, entries, events } = this.#parts
+    const { dateMs } = call
+    const row = this.#table.rowOf(schedule)
+    if (space.isShort) return [ErrorCode.KAFKA_STORAGE_ERROR, 'the disk is too full to store a run']
+    const problem = runs.fits(row, payload) ? runs.pauseReason : 'the job queue is full'
+    if (problem !== undefined) return [ErrorCode.POLICY_VIOLATION, problem]
+    const rejection = this.#table.owners.admitTrigger(schedule, row, payload, call.request.sender)
+    if (rejection !== undefined) return rejection
+    const [before, isRunning] = [this.#table.progressionOf(schedule), runs.isRunning(row)]
+    // A scheduled job's idempotency key contains its due time. If that key is taken, try again with a later time.
+    for (let notBeforeMs = 0;;) {
+      const plan = planTrigger(schedule.timetable!, before, { nowMs: dateMs, isRunning, notBeforeMs })
+      const run = runs.start({ row, name: schedule.name, tickMs: plan.tickMs, payload }, entries, dateMs)
+      notBeforeMs = plan.tickMs + 1
+      if (run === undefined) continue
+      this.#table.change(schedule, afterRun(plan, run.id))
+      return this.#commit(call, schedule, run.id, () => {
+        run.applied?.()
+        events.ticked(1, 0)
+      })
+    }
+  }
+
+  hold (schedule: Schedule): void {
+    schedule.hasTicked = false
+    this.#table.hold(schedule)
+    this.#parts.busy.add(this.#table.rowOf(schedule))
+  }
+
+  #dropped (schedule: Schedule, ticks: number, dateMs: number): void {
+    this.#parts.events.ticked(0, ticks)
+    const loss = schedule.timetable && lossOfChange(schedule.timetable.timing, ticks)
+    if (loss !== undefined) this.#table.reportLoss(schedule, loss, dateMs)
+  }
+
+  #setProblem ({ name }: SetSchedule, existing: Schedule | undefined): Rejection | undefined {
+    const { space } = this.#parts
+    // Updating a schedule requires less free disk space than creating one. Workers set their schedules at startup, and
+    // must be able to start on a nearly full disk to clear the backlog.
+    const isShort = existing === undefined ? space.isShort : space.isShortForClaims
+    if (isShort) return [ErrorCode.KAFKA_STORAGE_ERROR, 'the disk is too full to store a schedule']
+    if (existing !== undefined) return undefined
+    if (this.#table.count >= schedulesMax) {
+      return [
+        ErrorCode.POLICY_VIOLATION,
+        `a partition or job queue has at most ${schedulesMax} schedules: delete some, or use delays for single events`
+      ]
+    }
+    if (this.#table.named(name).size === 0) return undefined
+    return levelRejection(this.#parts, 'schedules with the same name in several tubes')
+  }
+
+  #commit (
+    { request: { retry }, dateMs, out, respond }: Call,
+    schedule: Schedule,
+    run: number,
+    applied: () => void
+  ): undefined {
+    const { runs, entries, whenApplied } = this.#parts
+    const table = this.#table
+    if (retry && table.hasControl) this.#receipts.write(retry, { id: table.takeId(), tube: schedule.tube, run }, dateMs)
+    whenApplied(runs.append(entries, dateMs, out), out => {
+      table.release(schedule)
+      applied()
+      respond({ run, schedules: table.rowOf(schedule) === -1 ? [] : [table.describe(schedule, dateMs)] }, out)
+    })
+    return undefined
+  }
+}

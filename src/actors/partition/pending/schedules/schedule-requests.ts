@@ -1,0 +1,321 @@
+/**
+ * Serves the requests for schedules: it validates and authorizes each, finds its schedule, and waits until no other
+ * operation is using that schedule.
+ *
+ * ```
+ *  request -> checked -> ReadIndex -> list                          respond at once
+ *                                  -> set, delete, pause, resume    ScheduleChanges
+ *                                  -> show, trigger                 body read -> respond, or ScheduleChanges
+ * ```
+ */
+import { nameIn, Operation } from '../../../../domain/acl.ts'
+import { ErrorCode } from '../../../../domain/error-code.ts'
+import { normalCron } from '../../../../base/timing/cron.ts'
+import { afterSet } from '../../../../base/timing/progression.ts'
+import { Timetable } from '../../../../base/timing/timetable.ts'
+import { ambiguityText, scheduleNameProblem, timingProblem } from '../../../../base/timing/timing.ts'
+import { waitingRunsLevel } from '../../../../base/versions.ts'
+import { bodyHeadBytes } from '../../../../pending/body.ts'
+import { ReadIndexQueue } from '../../../../replica/read-index-queue.ts'
+import type { Outbox } from '../../../../runtime/actor.ts'
+import type {
+  ControlSchedule,
+  ListSchedules,
+  RunTemplate,
+  ScheduleRequest,
+  SchedulesFound,
+  SeenSchedule
+} from '../../messages.ts'
+import { readBodies, type RowBodies } from '../row-bodies.ts'
+import { cronTickWork, levelRejection, type ScheduleParts } from './parts.ts'
+import type { Receipts } from './receipts.ts'
+import { flowTubesOf, needsPacking, type Rejection } from './runs.ts'
+import { type Call, type NamedRequest, ScheduleChanges } from './schedule-changes.ts'
+import { describeTicks, type Schedule, type ScheduleTable } from './schedule-table.ts'
+import type { ScheduleBodiesRead } from './ticks.ts'
+
+const openMax = 1000
+const openBytesMax = 32 << 20
+const pageMax = 200
+const readsMax = 4
+const noBytes = new Uint8Array(0)
+const notLeader: Rejection = [ErrorCode.NOT_LEADER_OR_FOLLOWER]
+const forgotten: Rejection = [ErrorCode.REQUEST_TIMED_OUT, 'an earlier attempt of this call may have taken effect']
+const apis = {
+  'set-schedule': 'scheduleSet',
+  'delete-schedule': 'scheduleDelete',
+  'control-schedule': 'scheduleControl'
+}
+const operations = {
+  'set-schedule': Operation.Write,
+  'delete-schedule': Operation.Delete,
+  show: Operation.Read,
+  pause: Operation.Alter,
+  resume: Operation.Alter,
+  trigger: Operation.Write
+}
+
+const operationOf = (request: NamedRequest): Operation =>
+  operations[request.kind === 'control-schedule' ? request.action : request.kind]
+
+export class ScheduleRequests {
+  readonly #parts: ScheduleParts
+  readonly #table: ScheduleTable
+  readonly #receipts: Receipts
+  readonly #changes: ScheduleChanges
+  readonly #reads = new Map<RowBodies, { readonly request: ControlSchedule, readonly schedule: Schedule }>()
+  /** Maps each unanswered request to the payload that it wants to store. */
+  readonly #open = new Map<ScheduleRequest, Uint8Array>()
+  #openBytes = 0
+  readonly #unconfirmed: ReadIndexQueue<ScheduleRequest>
+  /** Requests for which leadership is confirmed, oldest first. They await a locked schedule or the event loop. */
+  #waiting: ScheduleRequest[] = []
+
+  constructor (parts: ScheduleParts, table: ScheduleTable, receipts: Receipts) {
+    this.#parts = parts
+    this.#table = table
+    this.#receipts = receipts
+    this.#changes = new ScheduleChanges(parts, table, receipts)
+    this.#unconfirmed = new ReadIndexQueue(parts.replica)
+  }
+
+  get count (): number {
+    return this.#open.size
+  }
+
+  /** Queues a request, or rejects it and returns false. The leader must have committed a log entry in its own term. */
+  add (received: ScheduleRequest, out: Outbox): boolean {
+    const isSet = received.kind === 'set-schedule'
+    const request = isSet
+      ? { ...received, timing: { ...received.timing, cron: normalCron(received.timing.cron) } }
+      : received
+    const rejection = this.#problem(request)
+    if (rejection !== undefined) {
+      this.#reject(request, rejection, out)
+      return false
+    }
+    const payload = isSet ? this.#parts.runs.payloadOf(received.template) : noBytes
+    this.#open.set(request, payload)
+    this.#openBytes += payload.length
+    this.#unconfirmed.add(request, out)
+    out.turnEnd()
+    return true
+  }
+
+  /**
+   * Serves the requests that are ready. Returns whether some must wait for the next event loop turn.
+   * @param yields whether a request for a schedule that is due must wait until the schedule has run
+   */
+  advance (dateMs: number, out: Outbox, yields: boolean): boolean {
+    const { store, share } = this.#parts
+    while (this.#unconfirmed.hasReady(store().end)) this.#waiting.push(this.#unconfirmed.take())
+    if (this.#waiting.length === 0) return false
+    this.#waiting = this.#waiting.filter(request => !this.#serve(request, dateMs, out, yields))
+    return this.#waiting.length > 0 && share.isSpent
+  }
+
+  /** Resumes a request once its schedule's payload has been read from disk. Returns false if none was waiting. */
+  bodyRead (round: RowBodies, dateMs: number, out: Outbox): boolean {
+    const read = this.#reads.get(round)
+    if (read === undefined) return false
+    this.#reads.delete(round)
+    const { request, schedule } = read
+    const rejection = this.#useBody(this.#callOf(request, dateMs, out), schedule, round.bodies[0])
+    if (rejection !== undefined) this.#reject(request, rejection, out)
+    // A request that is still unanswered has written a change. Keep the schedule locked until that change is applied.
+    if (this.#open.has(request)) return true
+    this.#parts.busy.free(round.rows[0]!, out)
+    this.#table.release(schedule)
+    return true
+  }
+
+  /** Rejects all requests after the loss of leadership. Those already written may still take effect. */
+  stop (out: Outbox): void {
+    for (const request of this.#open.keys()) this.#reject(request, notLeader, out)
+  }
+
+  #problem (request: ScheduleRequest): Rejection | undefined {
+    const { runs, zones } = this.#parts
+    if (runs.access?.canDecide(request) === false) return notLeader
+    if (this.#open.size >= openMax || this.#openBytes >= openBytesMax) return [ErrorCode.THROTTLING_QUOTA_EXCEEDED]
+    if (request.kind === 'control-schedule' && request.action !== 'show') {
+      return levelRejection(this.#parts, 'pauses and triggers of schedules')
+    }
+    if (request.kind !== 'set-schedule') return undefined
+    const { name, timing, template } = request
+    const problem = scheduleNameProblem(name) ?? timingProblem(timing, zones)
+    if (problem !== undefined) return [ErrorCode.INVALID_REQUEST, problem]
+    return runs.check(request) ?? this.#flowDenial(request, template) ??
+      (timing.overlap === 'wait' ? levelRejection(this.#parts, 'runs that wait', waitingRunsLevel) : undefined) ??
+      (needsPacking(template) ? levelRejection(this.#parts, 'schedules with flows or keepFailed') : undefined)
+  }
+
+  /** Serves a request, or returns false if it has to wait. */
+  #serve (request: ScheduleRequest, dateMs: number, out: Outbox, yields: boolean): boolean {
+    const { busy, share } = this.#parts
+    if (request.kind === 'list-schedules') {
+      if (share.isSpent) return false
+      this.#list(request, dateMs, out)
+      return true
+    }
+    const earlier = request.retry ? this.#receipts.find(request.retry, dateMs) : 'new'
+    const [schedule, other] = this.#meant(request)
+    if (earlier === 'in-flight' || this.#reads.size === readsMax) return false
+    if (schedule !== undefined) {
+      // A write in flight may record that the schedule has run. Wait, because overwriting it would repeat that run.
+      if (schedule.isHeld || busy.has(this.#table.rowOf(schedule))) return false
+      if (yields && !schedule.hasTicked && schedule.rank <= dateMs) return false
+    }
+    const call = this.#callOf(request, dateMs, out)
+    if (typeof earlier === 'number') this.#repeat(call, schedule, earlier)
+    else {
+      const rejection = earlier === 'forgotten' ? forgotten : this.#start(call, schedule, other)
+      if (rejection !== undefined) this.#reject(request, rejection, out)
+    }
+    return true
+  }
+
+  #callOf<Request extends NamedRequest> (request: Request, dateMs: number, out: Outbox): Call<Request> {
+    return { request, dateMs, out, respond: (fields, out) => this.#respond(request, fields, out) }
+  }
+
+  /** Finds the requested schedule. A second result means that the client has access to several with that name. */
+  #meant (request: NamedRequest): Array<Schedule | undefined> {
+    const named = this.#table.named(request.name)
+    const { tube } = request.kind === 'set-schedule' ? request.template : request
+    if (tube !== '') return [named.get(tube)]
+    const own = named.values().filter(one =>
+      this.#shows(request, one) || this.#shows(request, one, operationOf(request)) || this.#deletesOwn(request, one)
+    )
+    // An "access denied" error reveals that the schedule exists. So it goes only to a client that has Describe and
+    // tries to change the schedule. Any other client without access is told that there is no such schedule.
+    const denied = operationOf(request) === Operation.Read
+      ? undefined
+      : named.values().find(one => this.#shows(request, one, Operation.Describe))
+    const [first = denied, second] = own
+    return [first, second]
+  }
+
+  /** Whether the owner is deleting its own schedule. That needs only Write, the same right as creating it. */
+  #deletesOwn (request: NamedRequest, schedule: Schedule): boolean {
+    return request.kind === 'delete-schedule' && schedule.ownership?.owner.principal === request.caller?.principal &&
+      this.#shows(request, schedule, Operation.Write)
+  }
+
+  #start (call: Call, schedule: Schedule | undefined, other: Schedule | undefined): Rejection | undefined {
+    const { request, out } = call
+    if (!this.#parts.replica.canAppend) return notLeader
+    if (request.kind === 'set-schedule') {
+      const namesake = schedule
+        ? undefined
+        : this.#table.named(request.name).values().find(one => this.#shows(request, one))
+      const respond: Call['respond'] = (fields, out) =>
+        call.respond({ ...fields, otherTube: namesake?.tube ?? '' }, out)
+      return this.#changes.set({ ...call, request, respond }, schedule, this.#open.get(request)!)
+    }
+    if (schedule === undefined) return [ErrorCode.NONE]
+    if (other !== undefined) {
+      return [ErrorCode.INVALID_REQUEST, ambiguityText(request.name, [schedule.tube, other.tube].sort())]
+    }
+    const denial = this.#deletesOwn(request, schedule)
+      ? undefined
+      : this.#denial(request, [schedule.tube], 'the tube of the schedule that has this name')
+    if (denial !== undefined) return denial
+    if (request.kind === 'delete-schedule') return this.#changes.delete(call, schedule)
+    const { action } = request
+    if (action === 'pause' || action === 'resume') return this.#changes.setPaused(call, schedule, action === 'pause')
+    const { store, replica, reads } = this.#parts
+    const round = { rows: [this.#table.rowOf(schedule)], bodies: [] }
+    const finished: ScheduleBodiesRead = { kind: 'schedule-bodies-read', round }
+    this.#changes.hold(schedule)
+    this.#reads.set(round, { request, schedule })
+    out.effect(readBodies(round, store(), replica, reads, finished))
+    return undefined
+  }
+
+  #useBody (call: Call<ControlSchedule>, schedule: Schedule, body: Uint8Array | undefined): Rejection | undefined {
+    const { runs, replica } = this.#parts
+    const { request, dateMs, out } = call
+    if (body === undefined) return [ErrorCode.KAFKA_STORAGE_ERROR, 'the body of the schedule cannot be read']
+    const payload = body.subarray(bodyHeadBytes)
+    const template = runs.templateOf(this.#table.rowOf(schedule), payload)
+    const rejection = replica.canAppend ? this.#flowDenial(request, template) : notLeader
+    if (rejection !== undefined) return rejection
+    if (request.action === 'trigger') return this.#changes.trigger(call, schedule, payload)
+    call.respond({ schedules: [this.#table.describe(schedule, dateMs)], template }, out)
+    return undefined
+  }
+
+  /** Answers a retry of a call that already took effect. A retried `set` returns its schedule even after a deletion. */
+  #repeat ({ request, dateMs, out, respond }: Call, schedule: Schedule | undefined, run: number): void {
+    const schedules: SeenSchedule[] = []
+    if (schedule !== undefined && this.#shows(request, schedule, operationOf(request))) {
+      schedules.push(this.#table.describe(schedule, dateMs))
+    } else if (request.kind === 'set-schedule') {
+      const table = new Timetable(request.timing, this.#parts.zones)
+      const ticks = describeTicks(table, afterSet(table, dateMs, undefined), dateMs)
+      schedules.push({
+        name: request.name,
+        tube: request.template.tube,
+        bytes: this.#open.get(request)!.length,
+        ...ticks
+      })
+    }
+    respond({ schedules, run, isRepeated: true }, out)
+  }
+
+  #list (request: ListSchedules, dateMs: number, out: Outbox): void {
+    const { after, afterTube = null } = request
+    const schedules: SeenSchedule[] = []
+    for (const schedule of this.#table.sorted) {
+      const { name, tube } = schedule
+      if (name < after || (name === after && tube <= (afterTube ?? tube))) continue
+      // A new schedule is listed once it is committed.
+      if (schedule.timetable === undefined || tube !== (request.tube || tube) || !this.#shows(request, schedule)) {
+        continue
+      }
+      if (schedules.length >= pageMax && (afterTube !== null || name !== schedules.at(-1)!.name)) {
+        return this.#respond(request, { schedules, hasMore: true }, out)
+      }
+      this.#parts.share.spend(2 * cronTickWork, true)
+      schedules.push(this.#table.describe(schedule, dateMs))
+    }
+    this.#respond(request, { schedules }, out)
+  }
+
+  #shows (request: ScheduleRequest, { tube }: Schedule, operation: Operation = Operation.Read): boolean {
+    return this.#parts.runs.access?.shows(request, operation, tube) !== false
+  }
+
+  #flowDenial (request: NamedRequest, template: RunTemplate): Rejection | undefined {
+    return this.#denial(request, flowTubesOf(template), "each tube of the schedule's flow")
+  }
+
+  /** Returns an error unless the ACLs allow the request on all `tubes`. The error reveals no tube names. */
+  #denial (request: NamedRequest, tubes: readonly string[], which: string): Rejection | undefined {
+    const [{ access }, operation] = [this.#parts.runs, operationOf(request)]
+    if (tubes.every(tube => access?.allows(request, apis[request.kind], operation, tube) !== false)) return undefined
+    return [
+      ErrorCode.TOPIC_AUTHORIZATION_FAILED,
+      `denied: an ACL must allow ${nameIn(Operation, operation)} on ${which}`
+    ]
+  }
+
+  #reject (request: ScheduleRequest, [errorCode, errorMessage]: Rejection, out: Outbox): void {
+    this.#respond(request, { errorCode, errorMessage: errorMessage ?? null }, out)
+  }
+
+  #respond (request: ScheduleRequest, fields: Partial<SchedulesFound>, out: Outbox): void {
+    this.#openBytes -= this.#open.get(request)?.length ?? 0
+    this.#open.delete(request)
+    out.tell<SchedulesFound>(request.replyTo, {
+      kind: 'schedules-found',
+      correlation: request.correlation,
+      errorCode: ErrorCode.NONE,
+      errorMessage: null,
+      schedules: [],
+      hasMore: false,
+      ...fields
+    })
+  }
+}

@@ -1,0 +1,249 @@
+/**
+ * The leader's index of the schedules, by name and tube, and by the time of their next run (tick). Their state is kept
+ * in the store. The index refers to schedules by id, so the store is free to move them.
+ *
+ * While the leader works on a schedule, the schedule is locked (*held*) and cannot become due. Only the leader changes
+ * schedules, so rereading each one when it is unlocked keeps the index current.
+ */
+import { Heap, type HeapItem } from '../../../../base/collections/heap.ts'
+import { clockProblem, type Loss, type Progression, upcoming } from '../../../../base/timing/progression.ts'
+import { isAhead, type Position, Timetable } from '../../../../base/timing/timetable.ts'
+import { timingOfRule } from '../../../../base/timing/timing.ts'
+import { jobControlLevel } from '../../../../base/versions.ts'
+import { bodyHeadBytes } from '../../../../pending/body.ts'
+import { Changed } from '../../../../pending/entries.ts'
+import type { NumberColumn, OptionalColumns } from '../../../../pending/optional-columns.ts'
+import { type Rows, RowState } from '../../../../pending/rows.ts'
+import type { SeenSchedule } from '../../messages.ts'
+import { Owners, type Ownership, ownershipOf } from './owners.ts'
+import type { ScheduleParts } from './parts.ts'
+
+/** The lowest schedule id. Lower ids in the same store belong to messages, jobs, and tubes' pauses and limits. */
+const firstId = 2 ** 52 + 2 ** 51
+const warningPauseMs = 600_000
+const noSchedules: ReadonlyMap<string, Schedule> = new Map()
+
+type Trouble = 'clock' | 'missed' | 'overlap' | 'key' | 'capacity' | 'quota'
+
+export interface Schedule extends HeapItem {
+  readonly name: string
+  /** The tube that gets the schedule's jobs. Empty if the schedule writes messages to a topic. */
+  readonly tube: string
+  /** The stored timing rule that `timetable` was parsed from. Both are absent until the schedule is committed. */
+  rule?: string
+  timetable?: Timetable
+  ownership?: Ownership | undefined
+  isHeld: boolean
+  /** Whether the schedule was last processed because it was due, rather than because of a client's request. */
+  hasTicked: boolean
+  /** The backlog of overdue runs, kept in memory while the cluster's feature level is too low to store it. */
+  unstored?: Pick<Progression, 'backlogMs' | 'freshMs'> | undefined
+  warnedMs?: Partial<Record<Trouble, number>>
+}
+
+const positionOf = (rows: Rows, row: number): Position => ({
+  dueMs: rows.due(row),
+  utcOffsetMs: rows.optional.number(row, 'utcOffsetMs'),
+  sinceMs: rows.optional.number(row, 'sinceMs')
+})
+
+export class ScheduleTable {
+  readonly owners: Owners
+  readonly #parts: ScheduleParts
+  readonly #byName = new Map<string, Map<string, Schedule>>()
+  readonly #byDue = new Heap<Schedule>()
+  #sorted: Schedule[] | undefined
+  #count = 0
+  #nextId = firstId
+
+  constructor (parts: ScheduleParts) {
+    this.owners = new Owners(parts)
+    this.#parts = parts
+  }
+
+  get count (): number {
+    return this.#count
+  }
+  get hasControl (): boolean {
+    return this.#parts.featureLevel() >= jobControlLevel
+  }
+  /** The schedule that is due first, except those that the leader is working on. Its `rank` is the due time. */
+  get first (): Schedule | undefined {
+    return this.#byDue.first
+  }
+  /** All schedules, sorted by name and then by tube. */
+  get sorted (): readonly Schedule[] {
+    this.#sorted ??= [...this.#byName.values()].flatMap(byTube => [...byTube.values()])
+      .sort((a, b) => (a.name === b.name ? a.tube < b.tube : a.name < b.name) ? -1 : 1)
+    return this.#sorted
+  }
+
+  /** Indexes the stored schedules. Returns the store indexes of the receipts, which serve to detect retried calls. */
+  load (): number[] {
+    const { rows } = this.#parts.store()
+    const receipts: number[] = []
+    for (let row = 0; row < rows.end && this.count + receipts.length < rows.countIn(RowState.schedule); row++) {
+      if (rows.state(row) !== RowState.schedule) continue
+      this.#nextId = Math.max(this.#nextId, rows.id(row) + 1)
+      if (rows.optional.text(row, 'rule') === '') receipts.push(row)
+      else this.release(this.add(rows.optional.text(row, 'name'), rows.jobs?.tube(row) ?? '', rows.id(row)))
+    }
+    return receipts
+  }
+
+  takeId (): number {
+    return this.#nextId++
+  }
+
+  /** Returns the schedules with a name, by tube. */
+  named (name: string): ReadonlyMap<string, Schedule> {
+    return this.#byName.get(name) ?? noSchedules
+  }
+  /** Returns the schedule's index in the store, or -1 if the schedule is not committed yet or was deleted. */
+  rowOf ({ id }: Schedule): number {
+    return this.#parts.store().rows.find(id)
+  }
+
+  /** Adds a schedule to the index. It cannot become due until {@link release} is called. */
+  add (name: string, tube: string, id = this.takeId()): Schedule {
+    const schedule = { id, name, tube, rank: 0, place: 0, isHeld: true, hasTicked: false }
+    this.#byName.set(name, (this.#byName.get(name) ?? new Map<string, Schedule>()).set(tube, schedule))
+    this.#count++
+    this.#sorted = undefined
+    return schedule
+  }
+
+  hold (schedule: Schedule): void {
+    schedule.isHeld = true
+    this.#byDue.remove(schedule)
+  }
+
+  /** Unlocks a schedule and queues its next run. A schedule that is missing from the store is dropped instead. */
+  release (schedule: Schedule, notBeforeMs = 0): void {
+    const { rows } = this.#parts.store()
+    const row = this.rowOf(schedule)
+    if (row === -1 || rows.optional.number(row, 'isPaused') === 1) this.owners.forget(schedule)
+    if (row === -1) {
+      const byTube = this.#byName.get(schedule.name)!
+      byTube.delete(schedule.tube)
+      if (byTube.size === 0) this.#byName.delete(schedule.name)
+      this.#count--
+      this.#sorted = undefined
+      return
+    }
+    const rule = rows.optional.text(row, 'rule')
+    if (rule !== schedule.rule) this.#follow(schedule, rule)
+    const owner = rows.optional.text(row, 'owner')
+    if (owner !== schedule.ownership?.text) schedule.ownership = ownershipOf(owner)
+    this.#queue(schedule, rows.optional.number(row, 'isPaused') === 1 ? Infinity : Math.max(rows.due(row), notBeforeMs))
+  }
+
+  progressionOf (schedule: Schedule): Progression {
+    const [{ rows }, row] = [this.#parts.store(), this.rowOf(schedule)]
+    const { lastRun = 0, lastTickMs = 0, droppedTicks = 0, isPaused, backlogMs = 0, freshMs = 0 } = rows.optional.of(
+      row
+    )!
+    const backlog = schedule.unstored ?? { backlogMs, freshMs }
+    return { position: positionOf(rows, row), lastRun, lastTickMs, droppedTicks, isPaused: isPaused === 1, ...backlog }
+  }
+
+  /**
+   * Returns the schedule's fields that have changed and must be written to the log. If the cluster's feature level is
+   * too low to store the backlog of overdue runs, the backlog is kept in memory instead.
+   */
+  columnsOf (schedule: Schedule, after: Progression, before: OptionalColumns = {}): OptionalColumns {
+    const { position: { utcOffsetMs, sinceMs }, isPaused, backlogMs, freshMs, ...history } = after
+    schedule.unstored = this.hasControl ? undefined : { backlogMs, freshMs }
+    const columns = {
+      utcOffsetMs,
+      sinceMs,
+      ...history,
+      isPaused: Number(isPaused),
+      ...this.hasControl && { backlogMs, freshMs }
+    }
+    return Object.fromEntries(
+      Object.entries(columns).filter(([name, value]) => value !== (before[name as NumberColumn] ?? 0))
+    )
+  }
+
+  /** Adds the schedule's new state to the batch of log entries. Returns how many runs this change skips. */
+  change (schedule: Schedule, after: Progression): number {
+    const { store, entries } = this.#parts
+    const before = store().rows.optional.of(this.rowOf(schedule))!
+    entries.change(schedule.id, Changed.due, {
+      due: after.position.dueMs,
+      optional: this.columnsOf(schedule, after, before)
+    })
+    return after.droppedTicks - (before.droppedTicks ?? 0)
+  }
+
+  describe (schedule: Schedule, dateMs: number): SeenSchedule {
+    const { name, tube, timetable } = schedule
+    const bytes = this.#parts.store().rows.bodyBytes(this.rowOf(schedule)) - bodyHeadBytes
+    const [owner, suspension] = [schedule.ownership?.owner.principal ?? '', this.owners.suspensionOf(schedule) ?? '']
+    return { name, tube, bytes, owner, suspension, ...describeTicks(timetable!, this.progressionOf(schedule), dateMs) }
+  }
+
+  /** Logs a problem of a schedule, at most once per `warningPauseMs` for each kind of problem. */
+  warn (schedule: Schedule, trouble: Trouble, problem: string, dateMs: number): void {
+    const warnedMs = schedule.warnedMs ??= {}
+    if (Math.abs(dateMs - (warnedMs[trouble] ?? Infinity)) < warningPauseMs) return
+    warnedMs[trouble] = dateMs
+    this.#parts.events.warn(schedule, problem)
+  }
+
+  /** Raises the alert for lost runs, and logs the schedule's name. */
+  reportLoss (schedule: Schedule, { ticks, problem }: Loss, dateMs: number): void {
+    this.#parts.events.missed(ticks)
+    this.warn(schedule, 'missed', problem, dateMs)
+  }
+
+  /** Warns of schedules whose stored times are ahead of this broker's clock. Those far ahead become due now. */
+  checkClock (dateMs: number): void {
+    const { rows } = this.#parts.store()
+    for (const schedule of this.sorted) {
+      if (schedule.isHeld || schedule.rank === Infinity) continue
+      const position = positionOf(rows, this.rowOf(schedule))
+      const problem = clockProblem(position, dateMs)
+      if (problem !== undefined) this.warn(schedule, 'clock', `${problem}: check the brokers' clocks`, dateMs)
+      if (!isAhead(position, dateMs)) continue
+      this.hold(schedule)
+      this.#queue(schedule, dateMs)
+    }
+  }
+
+  #queue (schedule: Schedule, dueMs: number): void {
+    schedule.isHeld = false
+    schedule.rank = dueMs
+    this.#byDue.add(schedule)
+  }
+
+  #follow (schedule: Schedule, rule: string): void {
+    const { zones, events } = this.#parts
+    const { lacksZone, timing } = schedule.timetable = new Timetable(timingOfRule(rule), zones)
+    schedule.rule = rule
+    if (!lacksZone) return
+    events.warn(
+      schedule,
+      `this broker does not know the time zone ${timing.timeZone}, and keeps the last UTC offset; update Node.js`
+    )
+  }
+}
+
+export function describeTicks (
+  table: Timetable,
+  progression: Progression,
+  dateMs: number
+): Omit<SeenSchedule, 'name' | 'tube' | 'bytes'> {
+  const { lastRun, lastTickMs, droppedTicks, isPaused } = progression
+  const first = upcoming(table, progression, dateMs)
+  const second = table.next(first)
+  return {
+    timing: table.timing,
+    nextTicks: [first, second, table.next(second)].map(({ dueMs, utcOffsetMs }) => ({ atMs: dueMs, utcOffsetMs })),
+    lastTick: { atMs: lastTickMs || -1, utcOffsetMs: table.utcOffsetAt(lastTickMs || first.dueMs, first) },
+    lastRun: lastTickMs === 0 ? -1 : lastRun,
+    droppedTicks,
+    isPaused
+  }
+}

@@ -1,0 +1,156 @@
+/**
+ * Manages the schedules of a partition or of the job queue, on the leader. Each schedule is kept in the replicated
+ * store with the time of its next run (tick), so followers need nothing else. This object exists only while the replica
+ * leads and has schedules or requests for them.
+ *
+ * ```
+ *  ScheduleRequests --+                         +--> MessageRuns: [ change, joined ] [ messages ]
+ *                     +-- ScheduleTable, Runs --+
+ *  timer --> Ticks ---+                         +--> JobRuns:     [ put, change ]
+ * ```
+ */
+import type { Message } from '../../../../base/effect.ts'
+import type { Offset } from '../../../../base/ids.ts'
+import { skewMsMax } from '../../../../base/timing/timetable.ts'
+import { systemZones, type ZoneTable } from '../../../../base/timing/zones.ts'
+import { EntryWriter } from '../../../../pending/entries.ts'
+import type { Outbox, TimerId } from '../../../../runtime/actor.ts'
+import type { ScheduleRequest } from '../../messages.ts'
+import { MessageRuns, type MessageRunsOptions } from './message-runs.ts'
+import type { ScheduleParts } from './parts.ts'
+import { Receipts } from './receipts.ts'
+import type { Runs } from './runs.ts'
+import { ScheduleRequests } from './schedule-requests.ts'
+import { ScheduleTable } from './schedule-table.ts'
+import { type ScheduleBodiesRead, Ticks } from './ticks.ts'
+
+/** The timer fires at least this often, even if nothing is due, because the wall clock may be changed meanwhile. */
+const sleepMsMax = 5000
+const clockCheckMs = 60_000
+
+interface SchedulesTime extends Message {
+  readonly kind: 'schedules-time'
+}
+export type ScheduleEvent = SchedulesTime | ScheduleBodiesRead
+
+export interface SchedulesOptions extends Omit<ScheduleParts, 'zones' | 'runs' | 'entries' | 'whenApplied'> {
+  readonly zones?: ZoneTable | undefined
+  /** Writes each run's job or message. The job queue passes a writer. Topics pass options for `MessageRuns`. */
+  readonly runs: Runs | MessageRunsOptions
+}
+
+export interface ScheduleStatus {
+  readonly count: number
+  /** The number of schedules that are due but cannot run, because their owner lacks the permission. */
+  readonly suspended: number
+  /** The time of the earliest scheduled run that is not being written already, or Infinity if there is none. */
+  readonly nextTickMs: number
+  /** Yields a sentence for each schedule that has no owner or is suspended. */
+  readonly ownerWarnings: (topic: string) => Iterable<string>
+}
+
+export class Schedules {
+  readonly #parts: ScheduleParts
+  readonly #table: ScheduleTable
+  readonly #receipts: Receipts
+  readonly #requests: ScheduleRequests
+  readonly #ticks: Ticks
+  readonly #inFlight: Array<{ readonly end: Offset, readonly applied: (out: Outbox) => void }> = []
+  /** The monotonic time of the next check of the clock; undefined until the table is loaded. */
+  #checkAt: number | undefined
+  #lastDateMs = 0
+  #timer: { readonly id: TimerId, readonly at: number } | undefined
+
+  constructor (options: SchedulesOptions) {
+    const { runs, zones = systemZones } = options
+    const holdsJobs = 'start' in runs
+    const parts = this.#parts = {
+      ...options,
+      zones,
+      runs: holdsJobs ? runs : new MessageRuns(runs),
+      entries: new EntryWriter(holdsJobs),
+      whenApplied: (end, applied) => this.#inFlight.push({ end, applied })
+    }
+    this.#table = new ScheduleTable(parts)
+    this.#receipts = new Receipts(parts)
+    this.#requests = new ScheduleRequests(parts, this.#table, this.#receipts)
+    this.#ticks = new Ticks(parts, this.#table)
+  }
+
+  get isUnused (): boolean {
+    return this.#table.count + this.#requests.count + this.#receipts.count + this.#inFlight.length === 0
+  }
+  /** Whether schedules are due, and wait only for the next event loop turn or for memory. */
+  get isBehind (): boolean {
+    return this.#ticks.isBehind
+  }
+  get status (): ScheduleStatus {
+    return {
+      count: this.#table.count,
+      suspended: this.#table.owners.suspendedCount,
+      nextTickMs: this.#table.first?.rank ?? Infinity,
+      ownerWarnings: topic => this.#ownerWarnings(topic)
+    }
+  }
+
+  /** Queues a client's request, even if the leader's store is not up to date yet. Returns false if rejected. */
+  request (request: ScheduleRequest, out: Outbox): boolean {
+    return this.#requests.add(request, out)
+  }
+
+  /** Handles an event. The caller then calls {@link advance}. */
+  received (event: ScheduleEvent, dateMs: number, out: Outbox): void {
+    if (event.kind === 'schedules-time') this.#timer = undefined
+    else if (!this.#requests.bodyRead(event.round, dateMs, out)) this.#ticks.bodiesRead(event, dateMs, out)
+  }
+
+  /** Serves waiting requests and runs due schedules. The store must have applied all log entries of earlier leaders. */
+  advance (dateMs: number, now: number, out: Outbox): void {
+    if (this.#checkAt === undefined) this.#receipts.load(this.#table.load())
+    const { end } = this.#parts.store()
+    while (this.#inFlight.length > 0 && this.#inFlight[0]!.end <= end) this.#inFlight.shift()!.applied(out)
+    if (now >= (this.#checkAt ?? now) || dateMs < this.#lastDateMs - skewMsMax) {
+      this.#checkAt = now + clockCheckMs
+      this.#table.checkClock(dateMs)
+      this.#receipts.expire(dateMs, out)
+      this.#parts.entries.shrink()
+    }
+    this.#lastDateMs = dateMs
+    // A due schedule takes turns between running and serving clients' requests, so that neither starves the other.
+    this.#requests.advance(dateMs, out, true)
+    const waitMs = this.#ticks.advance(dateMs, out)
+    const hasRequests = this.#requests.advance(dateMs, out, false)
+    this.#parts.runs.countReceipts?.(this.#receipts.count)
+    if (!this.isUnused) this.#wake(hasRequests ? 0 : Math.min(waitMs, sleepMsMax), now, out)
+  }
+
+  stop (out: Outbox): void {
+    this.#requests.stop(out)
+    this.#parts.runs.countReceipts?.(0)
+    this.close()
+    if (this.#timer !== undefined) out.cancel(this.#timer.id)
+  }
+
+  /** Releases the bytes that scheduled runs have reserved in the thread's limit on writes in flight. */
+  close (): void {
+    this.#ticks.stop()
+  }
+
+  *#ownerWarnings (topic: string): Generator<string> {
+    for (const schedule of this.#table.sorted) {
+      const { name, tube, ownership, timetable } = schedule
+      if (timetable === undefined) continue // it is not committed yet
+      const subject = `the schedule ${name} of ${tube === '' ? `topic ${topic}` : `tube ${tube}`}`
+      const suspension = this.#table.owners.suspensionOf(schedule)
+      if (suspension !== undefined) yield `${subject} is suspended, because ${suspension}`
+      if (ownership === undefined) yield `${subject} has no owner, so no ACL or quota limits it; set it again to own it`
+    }
+  }
+
+  #wake (waitMs: number, now: number, out: Outbox): void {
+    // Keep the timer unless the new one is at least 1 ms earlier. Smaller differences come from rounding the date.
+    if (this.#timer !== undefined && this.#timer.at - (now + waitMs) < 1) return
+    if (this.#timer !== undefined) out.cancel(this.#timer.id)
+    this.#timer = { id: out.timer<SchedulesTime>(waitMs, { kind: 'schedules-time' }), at: now + waitMs }
+  }
+}

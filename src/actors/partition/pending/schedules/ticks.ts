@@ -1,0 +1,222 @@
+/**
+ * Runs the schedules that are due; each due time is called a tick. One atomic write advances a schedule and stores the
+ * resulting message or job (the run), so a new leader has both or neither.
+ *
+ * ```
+ *  due -> picked, step computed -> bodies read -> [ change | run ] appended -> applied: due again, or later
+ * ```
+ * A due schedule is locked in both the index and the store once it is picked, so it advances only once per commit.
+ */
+import type { Message } from '../../../../base/effect.ts'
+import { afterRun, lossOfStep, type Plan, planStep } from '../../../../base/timing/progression.ts'
+import { bodyHeadBytes } from '../../../../pending/body.ts'
+import type { Outbox } from '../../../../runtime/actor.ts'
+import { readBodies, reportUnread, type RowBodies } from '../row-bodies.ts'
+import { WriteWindow } from '../write-window.ts'
+import { cronTickWork, type ScheduleParts } from './parts.ts'
+import type { Schedule, ScheduleTable } from './schedule-table.ts'
+
+/** How long due schedules wait before trying again when too many earlier writes have not reached the disk yet. */
+const windowMs = 5
+/** The retry delay after a failed read, while the disk or the queue is full, or while schedules may not run. */
+const retryMs = 1000
+/** How many schedules that wait for their previous job to end are checked at once. The rest are checked later. */
+const turnChecksMax = 4
+/** Counting missed runs takes at most about as long as this many cron lookups, so the CPU budget is charged no more. */
+const countingTicksMax = 32
+
+interface Picked {
+  readonly schedule: Schedule
+  readonly row: number
+  readonly plan: Plan
+}
+
+interface Round extends RowBodies {
+  readonly picked: readonly Picked[]
+  bytes: number
+}
+
+export interface ScheduleBodiesRead extends Message {
+  readonly kind: 'schedule-bodies-read'
+  readonly round: RowBodies
+}
+
+export class Ticks {
+  /** Whether schedules are due, and wait only for the next event loop turn or for memory. */
+  isBehind = false
+  readonly #parts: ScheduleParts
+  readonly #table: ScheduleTable
+  readonly #window: WriteWindow
+  /** The schedules that are due, but must wait until the job of their previous run has ended. */
+  readonly #awaitingTurn = new Set<Schedule>()
+  #reading: Round | undefined
+  #isPaused = false
+  /** The time since which this leader could run schedules without a break. It is reset whenever it cannot write. */
+  #ableFromMs = Infinity
+
+  constructor (parts: ScheduleParts, table: ScheduleTable) {
+    this.#parts = parts
+    this.#table = table
+    this.#window = new WriteWindow(parts.replica.log, parts.share)
+  }
+
+  /** Starts to run the due schedules. Returns the longest time in milliseconds until it must be called again. */
+  advance (dateMs: number, out: Outbox): number {
+    const { replica, share, space, runs } = this.#parts
+    this.#window.advance()
+    this.isBehind = false
+    this.#ableFromMs = Math.min(this.#ableFromMs, dateMs)
+    if (this.#awaitingTurn.size > 0) this.#checkTurns()
+    while (this.#reading === undefined) {
+      const waitMs = (this.#table.first?.rank ?? Infinity) - dateMs
+      if (waitMs > 0) return waitMs
+      if (!replica.canAppend || space.isShort || !runs.hasCapacity || this.#checkPaused()) {
+        this.#ableFromMs = dateMs
+        return retryMs
+      }
+      this.isBehind = share.isSpent || !this.#window.isOpen
+      if (this.isBehind) return share.isSpent ? 0 : windowMs
+      this.#read(this.#pick(dateMs), out)
+    }
+    return Infinity
+  }
+
+  bodiesRead (event: ScheduleBodiesRead, dateMs: number, out: Outbox): void {
+    const round = this.#reading
+    if (round !== event.round) return
+    this.#reading = undefined
+    const { replica, runs, entries, store, whenApplied } = this.#parts
+    const written: Array<() => void> = []
+    const unread: number[] = []
+    for (const [index, picked] of round.picked.entries()) {
+      const payload = round.bodies[index]?.subarray(bodyHeadBytes)
+      if (payload === undefined) {
+        unread.push(picked.row)
+        this.#putBack(picked, dateMs + retryMs, out)
+      } else if (!replica.canAppend || !runs.hasCapacity) this.#putBack(picked, 0, out)
+      else if (!this.#table.owners.allows(picked.schedule, picked.row, payload)) {
+        this.#putBack(picked, dateMs + retryMs, out)
+      } else if (runs.fits(picked.row, payload)) written.push(this.#write(picked, payload, dateMs))
+      else {
+        this.#table.warn(picked.schedule, 'capacity', 'its flow waits until the job queue has capacity for it', dateMs)
+        this.#putBack(picked, dateMs + retryMs, out)
+      }
+    }
+    if (written.length > 0) whenApplied(runs.append(entries, dateMs, out), () => written.forEach(applied => applied()))
+    this.#window.appended(round.bytes)
+    if (replica.canAppend) reportUnread(unread, store().rows, replica, out)
+  }
+
+  stop (): void {
+    this.#window.clear()
+  }
+
+  /** Returns whether the running of all schedules is paused, and logs a warning when a pause begins. */
+  #checkPaused (): boolean {
+    const { runs: { pauseReason }, events } = this.#parts
+    if (pauseReason !== undefined && !this.#isPaused) events.warn(this.#table.first!, pauseReason)
+    this.#isPaused = pauseReason !== undefined
+    return this.#isPaused
+  }
+
+  /** Requeues the schedules that were waiting for their previous job, if that job has now finished. */
+  #checkTurns (): void {
+    const table = this.#table
+    for (let left = Math.min(turnChecksMax, this.#awaitingTurn.size); left > 0; left--) {
+      const schedule = this.#awaitingTurn.values().next().value!
+      this.#awaitingTurn.delete(schedule)
+      if (schedule.isHeld) continue
+      if (this.#parts.runs.isRunning(table.rowOf(schedule))) this.#awaitingTurn.add(schedule)
+      else {
+        table.hold(schedule)
+        table.release(schedule)
+      }
+    }
+  }
+
+  #pick (dateMs: number): Picked[] {
+    const { busy, share, runs } = this.#parts
+    const { rows } = this.#parts.store()
+    const table = this.#table
+    const picked: Picked[] = []
+    while (table.first !== undefined && table.first.rank <= dateMs && !share.isSpent) {
+      const schedule = table.first
+      const row = table.rowOf(schedule)
+      table.hold(schedule)
+      // The schedule is locked while its payload is copied out of an old log segment, so retry when that is done.
+      if (busy.has(row)) {
+        busy.wait(row, () => table.release(schedule))
+        continue
+      }
+      if (!table.owners.allows(schedule, row)) {
+        this.#postpone(schedule, dateMs + retryMs)
+        continue
+      }
+      const nowMs = table.owners.judgedAt(schedule, row, dateMs)
+      const [timetable, before] = [schedule.timetable!, table.progressionOf(schedule)]
+      const situation = { nowMs, isRunning: runs.isRunning(row), ableFromMs: this.#ableFromMs }
+      const plan = planStep(timetable, before, situation)
+      if (plan === undefined) {
+        table.release(schedule, Math.max(dateMs + 1, Math.min(dateMs + retryMs, before.freshMs)))
+        this.#awaitingTurn.add(schedule)
+        continue
+      }
+      const work = timetable.timing.cron === '' ? 0 : cronTickWork * Math.min(1 + plan.missedTicks, countingTicksMax)
+      const quotaMs = plan.tickMs === undefined ? 0 : table.owners.payTick(schedule, row, dateMs)
+      if (quotaMs > 0) {
+        if (quotaMs > retryMs) table.warn(schedule, 'quota', "its ticks wait for its owner's produce quota", dateMs)
+        this.#postpone(schedule, dateMs + Math.min(quotaMs, retryMs), work)
+        continue
+      }
+      share.spend(rows.bodyBytes(row) + work, false)
+      busy.add(row)
+      schedule.hasTicked = true
+      picked.push({ schedule, row, plan })
+    }
+    return picked
+  }
+
+  /** Retries a schedule later. Charges the CPU budget, because thousands of schedules may wait for one user's quota. */
+  #postpone (schedule: Schedule, untilMs: number, work = 0): void {
+    this.#parts.share.spend(work, false)
+    this.#table.release(schedule, untilMs)
+  }
+
+  #read (picked: readonly Picked[], out: Outbox): void {
+    if (picked.length === 0) return
+    const { replica, reads } = this.#parts
+    const store = this.#parts.store()
+    const rows = picked.map(({ row }) => row)
+    const round: Round = this.#reading = { picked, rows, bodies: [], bytes: 0 }
+    const finished: ScheduleBodiesRead = { kind: 'schedule-bodies-read', round }
+    const read = readBodies(round, store, replica, reads, finished)
+    round.bytes = rows.reduce((sum, row) => sum + store.rows.bodyBytes(row), read.gapsBytes)
+    this.#window.take(round.bytes)
+    out.effect(read)
+  }
+
+  /** Adds a schedule's run and new state to the batch. Returns a function to call once the batch is applied. */
+  #write ({ schedule, row, plan }: Picked, payload: Uint8Array, dateMs: number): () => void {
+    const { runs, entries, events } = this.#parts
+    const [table, { tickMs }] = [this.#table, plan]
+    const loss = lossOfStep(schedule.timetable!.timing, table.progressionOf(schedule), plan)
+    const run = tickMs === undefined
+      ? undefined
+      : runs.start({ row, name: schedule.name, tickMs, payload }, entries, dateMs)
+    const droppedTicks = table.change(schedule, afterRun(plan, run?.id))
+    return () => {
+      table.release(schedule)
+      run?.applied?.()
+      events.ticked(run === undefined ? 0 : 1, droppedTicks)
+      if (loss !== undefined) table.reportLoss(schedule, loss, dateMs)
+      else if (tickMs !== undefined && run === undefined) {
+        table.warn(schedule, 'key', 'a tick was dropped, because another job has its idempotency key', dateMs)
+      } else if (droppedTicks > 0) table.warn(schedule, 'overlap', 'a tick fell due while a run was unfinished', dateMs)
+    }
+  }
+
+  #putBack ({ schedule, row }: Picked, notBeforeMs: number, out: Outbox): void {
+    this.#parts.busy.free(row, out)
+    this.#table.release(schedule, notBeforeMs)
+  }
+}

@@ -1,0 +1,78 @@
+/**
+ * Indexes the signals (cancels, releases and replacements of pending messages) that the leader has yet to carry out, by
+ * the idempotency key of their target. A signal is indexed once it is appended, before it reaches the store.
+ */
+import { SignalAction } from '../../../domain/conditions.ts'
+import type { Signal } from '../../../pending/conditions.ts'
+import { RowState } from '../../../pending/rows.ts'
+import type { Outbox } from '../../../runtime/actor.ts'
+
+export class SignalQueue {
+  readonly target: string
+  /** The waiting requests to cancel, release or replace the target message, keyed by id and in log order. */
+  readonly actions = new Map<number, SignalAction>()
+  /** How many of `actions` are cancels or replacements, both of which remove the target message. */
+  endings = 0
+  /** Whether `actions` must wait for another operation on the stored data. They are retried when it ends. */
+  isWaiting = false
+  /** Whether these requests held up the target message when it was due. If so, it must be queued again afterwards. */
+  hasBlocked = false
+  /** Callbacks that retry blocked requests. They run the next time that the leader tries to carry out `actions`. */
+  waiters: Array<(out: Outbox) => void> = []
+
+  constructor (target: string) {
+    this.target = target
+  }
+
+  /** The id of the oldest queued cancel, release or replacement, or Infinity if there is none. */
+  get firstId (): number {
+    return this.actions.keys().next().value ?? Infinity
+  }
+
+  /** Whether the target message, in `state`, must await these requests before it is delivered or expires. */
+  blocks (state: number): boolean {
+    return state === RowState.held ? this.actions.size > 0 : state === RowState.waiting && this.endings > 0
+  }
+}
+
+export class SignalQueues {
+  readonly #byTarget = new Map<string, SignalQueue>()
+  readonly #byId = new Map<number, SignalQueue>()
+  /** The queues that have changed since the leader last tried to apply their cancels, releases and replacements. */
+  readonly changed = new Set<SignalQueue>()
+
+  get isEmpty (): boolean {
+    return this.#byTarget.size === 0
+  }
+
+  of (target: string): SignalQueue | undefined {
+    return this.#byTarget.get(target)
+  }
+
+  holding (id: number): SignalQueue | undefined {
+    return this.#byId.get(id)
+  }
+
+  /** Signals must be added in offset order. */
+  add (id: number, { action, target }: Signal): void {
+    let queue = this.#byTarget.get(target)
+    if (queue === undefined) this.#byTarget.set(target, queue = new SignalQueue(target))
+    queue.actions.set(id, action)
+    if (action !== SignalAction.release) queue.endings++
+    this.#byId.set(id, queue)
+  }
+
+  /** Removes the cancellation, release or replacement with this id, if any. Its queue stays until {@link drop}. */
+  remove (id: number): void {
+    const queue = this.#byId.get(id)
+    if (queue === undefined) return
+    if (queue.actions.get(id) !== SignalAction.release) queue.endings--
+    queue.actions.delete(id)
+    this.#byId.delete(id)
+    this.changed.add(queue)
+  }
+
+  drop (queue: SignalQueue): void {
+    if (this.#byTarget.get(queue.target) === queue) this.#byTarget.delete(queue.target)
+  }
+}

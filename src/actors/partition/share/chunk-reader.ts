@@ -1,0 +1,153 @@
+/** Reads the log for one share state, one read at a time, and caches the chunks that its window still needs. */
+import { backOffMs } from '../../../base/back-off.ts'
+import type { Offset } from '../../../base/ids.ts'
+import type { ShareSettings } from '../../../domain/group-settings.ts'
+import { stalePosition } from '../../../log/reading/stale-plans.ts'
+import type { Message, Outbox } from '../../../runtime/actor.ts'
+import { Chunk } from './chunk.ts'
+import type { SharePorts } from './ports.ts'
+
+const retry = { firstMs: 10, msMax: 1000 }
+/** Reads from the page cache end at once, so a long scan would block the thread without this limit. */
+const readsPerTurnMax = 32
+
+interface Found {
+  /** Undefined if the read failed, and empty if it found only hidden and aborted batches up to `end`. */
+  readonly batches: Uint8Array | undefined
+  readonly offset: number
+  readonly end: number
+  /** Whether the log has changed under the read, so that a failure is no sign of damage. */
+  readonly isStale: boolean
+}
+
+export interface ChunkRead extends Message, Found {
+  readonly kind: 'share-read'
+  readonly reader: ChunkReader
+}
+
+export class ChunkReader {
+  /** The number of reads that have ended. */
+  readCount = 0
+  /** After a failed read, no other starts before this time. */
+  retryAt = 0
+  /** When to continue after the reads of one event loop turn are used up. */
+  resumeAt = 0
+  hashesKeys: boolean
+  readonly #ports: SharePorts
+  readonly #settings: Pick<ShareSettings, 'committedOnly'>
+  /** Ascending by offset. */
+  readonly #chunks: Chunk[] = []
+  #failures = 0
+  #turnAt = 0
+  #turnReads = 0
+  #status: 'idle' | 'reading' | 'closed' = 'idle'
+
+  constructor (ports: SharePorts, settings: ShareSettings) {
+    this.#ports = ports
+    this.#settings = settings
+    this.hashesKeys = settings.isOrdered
+  }
+
+  get isReading (): boolean {
+    return this.#status === 'reading'
+  }
+
+  /** Returns the end of what the group may read. */
+  readableEnd (): number {
+    const { visible } = this.#ports
+    return this.#settings.committedOnly ? visible.visibleLastStableOffset : visible.visibleEnd
+  }
+
+  /** Returns the cached chunk that covers `offset`. */
+  find (offset: number): Chunk | undefined {
+    const chunk = this.#chunks[this.#indexFrom(offset)]
+    if (chunk === undefined || chunk.start > offset) return undefined
+    this.#ports.memory.use(chunk, this)
+    return chunk
+  }
+
+  /** Starts to read an uncached offset below {@link readableEnd}. Returns its chunk if no file is needed. */
+  load (offset: number, bytesMax: number, out: Outbox, now: number): Chunk | undefined {
+    if (this.#status !== 'idle' || now < this.retryAt || !this.#fitsTurn(now)) return undefined
+    const { replica, visible, read, memory: { buffers } } = this.#ports
+    const readableEnd = this.readableEnd()
+    const end = Math.min(readableEnd, this.#chunks[this.#indexFrom(offset)]?.start ?? Infinity)
+    const first = replica.log.skipHidden(Math.max(offset, visible.logStart))
+    if (first > offset) return new Chunk(offset, Math.min(first, end), buffers)
+    const plan = visible.plan({ offset, bytesMax, committedOnly: this.#settings.committedOnly }, readableEnd)
+    // Both kinds of read copy their bytes, because the log and the segment reader reuse their buffers.
+    if (plan === undefined || plan.memory !== undefined) {
+      return this.receive({ offset, end, batches: plan && buffers.copy(plan.memory!), isStale: true }, out, now)
+    }
+    this.#status = 'reading'
+    out.effect({
+      run: post => read(plan, bytesMax, (_error, lease, position) => {
+        const batches = lease && (lease.passed === undefined ? buffers.copy(lease.bytes) : new Uint8Array(0))
+        const found = { offset, end: Math.min(end, lease?.passed?.end ?? end), batches }
+        lease?.release()
+        post<ChunkRead>({ kind: 'share-read', reader: this, ...found, isStale: position === stalePosition })
+      })
+    })
+    return undefined
+  }
+
+  /** Caches what a read has found. A read that found nothing proves no gap, and is repeated later. */
+  receive ({ offset, end, batches, isStale }: Found, out: Outbox, now: number): Chunk | undefined {
+    if (this.#status === 'closed') return undefined
+    this.#status = 'idle'
+    this.readCount++
+    const chunk = batches && this.#open(offset, end, batches)
+    if (chunk === undefined || chunk.end <= offset) {
+      this.retryAt = now + backOffMs(retry, ++this.#failures)
+      if (!isStale) this.#ports.replica.cannotRead(offset as Offset, out, `record ${offset}`)
+      return undefined
+    }
+    this.#failures = 0
+    this.#chunks.splice(this.#indexFrom(offset), 0, chunk)
+    this.#ports.memory.use(chunk, this)
+    return chunk
+  }
+
+  evict (chunk: Chunk): void {
+    this.#chunks.splice(this.#chunks.indexOf(chunk), 1)
+    this.#ports.memory.forget(chunk)
+  }
+
+  evictBelow (offset: number): void {
+    const count = this.#indexFrom(offset)
+    if (count > 0) { for (const chunk of this.#chunks.splice(0, count)) this.#ports.memory.forget(chunk) }
+  }
+
+  close (): void {
+    this.#status = 'closed'
+    this.evictBelow(Infinity)
+  }
+
+  #fitsTurn (now: number): boolean {
+    this.#turnReads = now === this.#turnAt ? this.#turnReads + 1 : 1
+    this.#turnAt = now
+    if (this.#turnReads <= readsPerTurnMax) return true
+    this.resumeAt = now + 1
+    return false
+  }
+
+  #open (offset: number, end: number, batches: Uint8Array): Chunk | undefined {
+    try {
+      return new Chunk(offset, end, this.#ports.memory.buffers, batches, this.hashesKeys)
+    } catch {
+      // Memory is short, or a codec's package is missing. That must not restart the partition under its other clients.
+      return undefined
+    }
+  }
+
+  /** Returns the index of the first chunk that ends after `offset`. */
+  #indexFrom (offset: number): number {
+    let low = 0
+    for (let high = this.#chunks.length; low < high;) {
+      const middle = (low + high) >>> 1
+      if (this.#chunks[middle]!.end <= offset) low = middle + 1
+      else high = middle
+    }
+    return low
+  }
+}

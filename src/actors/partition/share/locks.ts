@@ -1,0 +1,390 @@
+/** Grants, renews and ends the locks on a window's records, and decides what becomes of a record that has failed. */
+import { backOffMs } from '../../../base/back-off.ts'
+import { AcknowledgeType, renews } from '../../../record/acknowledge-type.ts'
+import { ErrorCode } from '../../../domain/error-code.ts'
+import type { ShareSettings } from '../../../domain/group-settings.ts'
+import { isSkipHolder } from '../../../domain/share-skip.ts'
+import type { HolderNews } from './holder-news.ts'
+import { shareLimits } from './limits.ts'
+import { LockDurations } from './lock-durations.ts'
+import { lockDurationsMax, type OffsetRanges, type ShareAcquired } from './messages.ts'
+import { TakenLocks } from './operator/taken-locks.ts'
+import type { ShareEvents } from './ports.ts'
+import {
+  barredMemberOf,
+  deliveryCountMax,
+  lastHolderOf,
+  unbarred,
+  finished,
+  givenBack,
+  type RecordState,
+  shared,
+  type Transition,
+  unlocked
+} from './record-state.ts'
+import { noRow } from './rows.ts'
+import { accompanied, isolated, lapsed, survived } from './turns/suspects.ts'
+import type { Window } from './window.ts'
+
+/** Ending locks and back-offs takes a walk over the window, which happens at most this often. */
+const sweepMs = 10
+/** From this many lapses on, a refused accept shows that the work takes longer than a lock for any member. */
+const slowLapses = 2
+
+/** Whether a member may acknowledge a range, may have lost a lock in it, or asks for something it never could. */
+const Validity = { valid: 0, lost: 1, wrong: 2 } as const
+
+const finishes = (type: number): boolean =>
+  type === AcknowledgeType.accept || type === AcknowledgeType.reject || type === AcknowledgeType.gap
+
+/** What the coordinator last said about the group. */
+export interface GroupFacts {
+  readonly groupId: string
+  readonly settings: ShareSettings
+  readonly members: number
+  readonly holders: HolderNews
+}
+
+export class Locks {
+  /** The locks that this leader has granted. Inherited ones do not count, because clients may have dropped them. */
+  count = 0
+  /** When {@link expire} has work next, or earlier. */
+  dueAt = 0
+  /** Whether no record may be locked, because the leader is about to change. */
+  isDraining = false
+  /** The highest offset that has become the head of its key because the record before it failed for good. */
+  afterFailureOffset = -1
+  readonly #window: Window
+  readonly #group: GroupFacts
+  readonly #events: ShareEvents
+  readonly #countByMember = new Map<string, number>()
+  readonly #durations = new LockDurations()
+  readonly #taken = new TakenLocks()
+  /** The members that were barred from a record at the last sweep. */
+  readonly #barred = new Set<string>()
+  #holderCheckAt = 0
+
+  constructor (window: Window, group: GroupFacts, events: ShareEvents) {
+    this.#window = window
+    this.#group = group
+    this.#events = events
+  }
+
+  /** How many more records may be locked. */
+  get freeCount (): number {
+    return this.isDraining ? 0 : Math.max(0, this.#group.settings.locksMax - this.count)
+  }
+
+  countOf (memberId: string): number {
+    return this.#countByMember.get(memberId) ?? 0
+  }
+
+  /** Counts the available records that the member must not get. */
+  barredCount (memberId: string): number {
+    if (this.#barred.size === 0 || !this.#barred.has(memberId)) return 0
+    const { available, firstRow, touchedEnd, states } = this.#window
+    let count = 0
+    for (let row = available.next(firstRow); row !== noRow && row < touchedEnd; row = available.next(row + 1)) {
+      if (barredMemberOf(states[row]!) === memberId) count++
+    }
+    return count
+  }
+
+  /** Locks available rows, which must ascend. */
+  grant (
+    memberId: string,
+    rows: readonly number[],
+    now: number,
+    openResponses?: number
+  ): Pick<ShareAcquired, 'ranges' | 'lapses'> {
+    const window = this.#window
+    const { lockMs, isOrdered } = this.#group.settings
+    let until = this.#deadline(now + lockMs)
+    let firmUntil = 0
+    if (isOrdered && openResponses !== undefined) {
+      firmUntil = until
+      // A client that has reconnected still works on the records of its earlier session.
+      until = now + lockMs * this.#durations.countFor(openResponses || Math.sign(this.countOf(memberId)))
+    }
+    const lock = shared(state => ({
+      ...state,
+      deliveryCount: Math.min(deliveryCountMax, state.deliveryCount + 1),
+      memberId,
+      firmUntil,
+      until
+    }))
+    const ranges: number[] = []
+    const lapses: number[] = []
+    let previous = finished
+    for (const row of rows) {
+      const offset = window.offsets[row]!
+      const state = lock(window.stateAt(row))
+      window.set(row, state)
+      const isAlike = state.deliveryCount === previous.deliveryCount && state.lapses === previous.lapses
+      if (isAlike && ranges[ranges.length - 2] === offset - 1) ranges[ranges.length - 2] = offset
+      else {
+        ranges.push(offset, offset, state.deliveryCount)
+        lapses.push(state.lapses)
+      }
+      previous = state
+    }
+    this.#add(memberId, rows.length)
+    this.#events.acquired(rows.length)
+    return { ranges, lapses }
+  }
+
+  /**
+   * Applies a member's acknowledgements, and returns the error code. If it has lost a lock, only those that finish a
+   * record apply: the SDK repeats the others to find the failed one, and a repeated release could end a newer lock.
+   * As in Kafka, nothing applies if the member names a record that it never had.
+   */
+  acknowledge (memberId: string, requested: OffsetRanges, now: number): number {
+    const ranges = this.#taken.omitFrom(requested, memberId, this.#window)
+    const rowsByType: number[][] = []
+    let worst: number = Validity.valid
+    for (let at = 0; at < ranges.length; at += 3) {
+      const type = ranges[at + 2] as AcknowledgeType
+      worst = Math.max(worst, this.collect(memberId, ranges[at]!, ranges[at + 1]!, type, rowsByType[type] ??= [], now))
+    }
+    rowsByType.forEach((rows, type) => {
+      if (worst > (finishes(type) ? Validity.lost : Validity.valid)) return
+      this.#apply(memberId, rows, type as AcknowledgeType, shared(this.#transitionOf(type as AcknowledgeType, now)))
+      if (type === AcknowledgeType.renew && this.#window.stateAt(rows[0]!).firmUntil !== 0) {
+        this.#group.holders.renewing.add(memberId)
+      }
+      this.#events.acknowledged(type as AcknowledgeType, rows.length)
+    })
+    return worst === Validity.valid ? ErrorCode.NONE : ErrorCode.INVALID_RECORD_STATE
+  }
+
+  /** Adds the rows that the member may acknowledge in a range behind `rows`, and returns its {@link Validity}. */
+  collect (memberId: string, first: number, last: number, type: AcknowledgeType, rows: number[], now: number): number {
+    const window = this.#window
+    const before = rows.length
+    let worst: number = last < window.end ? Validity.valid : Validity.wrong
+    let held: RecordState | undefined
+    let late: Transition | undefined
+    let row = before === 0 ? window.rowFrom(first) : window.rowAfter(rows[before - 1]!, first)
+    for (; row < window.rowEnd && window.offsets[row]! <= last; row++) {
+      const state = window.stateAt(row)
+      // Comparing the states first saves a comparison of strings for most records.
+      if (state === held || state.memberId === memberId) {
+        held = state
+        rows.push(row)
+      } else if (state === finished) continue
+      else if (isSkipHolder(state.memberId)) worst ||= Validity.lost
+      else if (state.expired === null && state.lapses === 0) worst = Validity.wrong
+      else if (!renews(type)) {
+        if (lastHolderOf(state) === memberId) rows.push(row)
+        else worst ||= Validity.lost
+        late ??= this.#lateTransition(memberId, type, now)
+        if (late(state) !== state) window.set(row, late(state))
+      }
+    }
+    if (type === AcknowledgeType.giveBack) return Validity.valid
+    if (renews(type) && !this.#group.settings.canRenew) return Validity.wrong
+    // A finished record may be finished again, because clients repeat requests. A parked one passes, and stays parked.
+    return finishes(type) || rows.length - before > last - first ? worst : Math.max(worst, Validity.lost)
+  }
+
+  /** Returns the effect that an acknowledgement of an expired lock has even if it is refused. */
+  #lateTransition (memberId: string, type: AcknowledgeType, now: number): Transition {
+    return shared(before => {
+      const state = barredMemberOf(before) === memberId ? unbarred(before) : before
+      if (!finishes(type) || state.lapses < slowLapses || (state.memberId ?? lastHolderOf(state)) === null) return state
+      // Slow members would take the record from each other forever, so the latest one gets the time to finish it.
+      const until = now + Math.min(lockDurationsMax, state.deliveryCount) * this.#group.settings.lockMs
+      return until > state.until ? { ...state, until: this.#deadline(until) } : state
+    })
+  }
+
+  /** Lifts a member's bars, also those that its present locks would cause. */
+  sessionOpened (memberId: string): void {
+    this.#changeAll(state => {
+      if (barredMemberOf(state) === memberId) return unbarred(state)
+      return state.memberId === memberId && !state.isOfOldSession ? { ...state, isOfOldSession: true } : state
+    })
+  }
+
+  /** Ends all locks of a member that has closed its session. */
+  releaseAll (memberId: string, now: number): void {
+    const window = this.#window
+    const rows: number[] = []
+    for (let row = window.firstRow; row < window.touchedEnd; row++) {
+      if (window.stateAt(row).memberId === memberId) rows.push(row)
+    }
+    this.#apply(memberId, rows, AcknowledgeType.release, shared(state => this.#failed(state, true, now)))
+  }
+
+  /** Sets a record's state for an operator, whichever member holds it. */
+  replace (row: number, state: RecordState): void {
+    const before = this.#window.stateAt(row)
+    if (before.memberId !== null && !before.isInherited) this.#add(before.memberId, -1)
+    if (state.memberId !== null && !state.isInherited) this.#add(state.memberId, 1)
+    if (before.firmUntil !== 0) this.#taken.add(this.#window.offsetAt(row), before.memberId!)
+    // A skip's lock counts no delivery, so the window could take it for a first attempt and keep offering the retry.
+    this.#window.retries.put(row, false)
+    this.dueAt = 0
+    this.#window.set(row, state)
+  }
+
+  /** Ends the locks, back-offs and bars whose time is over. */
+  expire (now: number): void {
+    this.#followGroup(now)
+    if (now < this.dueAt) return
+    const window = this.#window
+    const expired = new Map<string, number[]>()
+    const overdue = new Set<string>()
+    const age = shared(before => {
+      const state = barredMemberOf(before) !== null && before.expired!.barredUntil <= now ? unbarred(before) : before
+      return state.memberId === null && state.until !== 0 && state.until <= now ? unlocked(state) : state
+    })
+    this.dueAt = Infinity
+    this.#barred.clear()
+    for (let row = window.firstRow; row < window.touchedEnd; row++) {
+      const before = window.stateAt(row)
+      if (before.until === 0 && before.expired === null) continue
+      const state = age(before)
+      const { memberId, until, firmUntil } = state
+      if (state !== before) window.set(row, state)
+      if (barredMemberOf(state) !== null) this.#bar(state.expired!.memberId, state.expired!.barredUntil)
+      if (until > now) {
+        this.#deadline(firmUntil > now ? firmUntil : until)
+        if (firmUntil !== 0 && firmUntil <= now) overdue.add(memberId!)
+      } else if (memberId === null) continue
+      else if (expired.has(memberId)) expired.get(memberId)!.push(row)
+      else expired.set(memberId, [row])
+    }
+    for (const [memberId, rows] of expired) {
+      this.#apply(memberId, rows, AcknowledgeType.release, shared(state => this.#expired(state, memberId, now)))
+      this.#events.expired(rows.length)
+    }
+    if (overdue.size > 0) this.#checkHolders(overdue, now)
+    this.dueAt = Math.max(this.dueAt, now + sweepMs)
+  }
+
+  /** Adapts the locks of buffering clients to what the coordinator has reported. */
+  #followGroup (now: number): void {
+    const { holders, settings: { lockMs } } = this.#group
+    // The news of a larger assignment may arrive only with the reply to the save that has granted a lock.
+    const addedMs = lockMs * this.#durations.update(holders.leaders, lockMs, now)
+    if (addedMs === 0 && holders.unread === undefined) return
+    const [gone, renewing] = [new Set(holders.unread?.gone), new Set(holders.unread?.renewing)]
+    holders.unread = undefined
+    this.#changeAll(state => {
+      const { memberId, until, firmUntil } = state
+      if (firmUntil === 0) return state
+      if (firmUntil <= now && gone.has(memberId!)) return { ...state, until: this.#deadline(now) }
+      // A client cannot renew the records in its buffer, so their time stands still while it renews others.
+      const waits = renewing.has(memberId!) && !state.isRenewed && !state.isInherited && !state.isOfOldSession
+      const end = waits
+        ? Math.max(until + shareLimits.holderCheckMs, now + this.#durations.countFor(1) * lockMs)
+        : until
+      const longer = Math.min(end + addedMs, firmUntil + (lockDurationsMax - 1) * lockMs)
+      return longer > until ? { ...state, until: longer } : state
+    })
+  }
+
+  /** Asks with a save, because a deposed coordinator, which may not know a new member, cannot commit one. */
+  #checkHolders (overdue: ReadonlySet<string>, now: number): void {
+    if (now >= this.#holderCheckAt) {
+      for (const memberId of overdue) this.#group.holders.overdue.add(memberId)
+      this.#window.isUnsaved = true
+      this.#holderCheckAt = now + shareLimits.holderCheckMs
+    }
+    this.#deadline(this.#holderCheckAt)
+  }
+
+  #expired (state: RecordState, memberId: string, now: number): RecordState {
+    const { isOrdered, lockMs } = this.#group.settings
+    const failed = this.#failed(state, true, now)
+    if (failed === finished) return finished
+    const barredUntil = isOrdered && !state.isOfOldSession ? this.#bar(memberId, now + lockMs) : 0
+    return { ...failed, expired: { memberId, deliveryCount: state.deliveryCount, barredUntil } }
+  }
+
+  #bar (memberId: string, until: number): number {
+    this.#barred.add(memberId)
+    return this.#deadline(until)
+  }
+
+  /** Applies a transition that ends no lock, and that returns its argument for the records that it does not concern. */
+  #changeAll (transition: Transition): void {
+    const window = this.#window
+    const change = shared(transition)
+    for (let row = window.firstRow; row < window.touchedEnd; row++) {
+      const state = window.stateAt(row)
+      if (state !== finished && change(state) !== state) window.set(row, change(state))
+    }
+  }
+
+  #transitionOf (type: AcknowledgeType, now: number): Transition {
+    switch (type) {
+      case AcknowledgeType.release:
+        return state => this.#failed(state.memberId === null ? { ...state, expired: null } : state, false, now)
+      case AcknowledgeType.renew: {
+        const end = now + this.#group.settings.lockMs
+        return state => ({
+          ...state,
+          until: Math.max(state.until, end),
+          firmUntil: state.firmUntil && Math.max(state.firmUntil, end),
+          isRenewed: true
+        })
+      }
+      case AcknowledgeType.isolate:
+        return state => isolated(this.#transitionOf(AcknowledgeType.renew, now)(state))
+      case AcknowledgeType.accompany:
+        return state => accompanied(this.#transitionOf(AcknowledgeType.renew, now)(state))
+      case AcknowledgeType.giveBack:
+        // An expired lock stays counted, or a record that always outlasts its lock would never reach a limit.
+        return state => state.memberId === null ? { ...unlocked(state), expired: null } : givenBack(state)
+      case AcknowledgeType.accept:
+      case AcknowledgeType.reject:
+      case AcknowledgeType.gap:
+        return () => finished
+    }
+  }
+
+  /** @param hasLapsed  whether the lock ended without an acknowledgement. Another member may then try at once */
+  #failed (state: RecordState, hasLapsed: boolean, now: number): RecordState {
+    const { deliveryLimit, backoffMs } = this.#group.settings
+    if (deliveryLimit > 0 && state.deliveryCount >= deliveryLimit) return finished
+    const failed = { ...unlocked(state), failedAt: Math.min(state.failedAt, now) }
+    if (hasLapsed) return lapsed(failed)
+    const waitMs = backOffMs({ firstMs: backoffMs, msMax: shareLimits.backoffMsMax }, state.deliveryCount)
+    return survived(waitMs === 0 ? failed : { ...failed, until: this.#deadline(now + waitMs) })
+  }
+
+  #apply (memberId: string, rows: readonly number[], type: AcknowledgeType, transition: Transition): void {
+    const window = this.#window
+    const reason = type === AcknowledgeType.reject ? 'rejected' : type === AcknowledgeType.release ? 'exhausted' : null
+    let ended = 0
+    for (const row of rows) {
+      const before = window.stateAt(row)
+      const after = transition(before)
+      if (reason !== null && after === finished) this.#noteLastFailure(row, reason)
+      window.set(row, after)
+      if (before.memberId !== null && after.memberId === null && !before.isInherited) ended++
+    }
+    this.#add(memberId, -ended)
+  }
+
+  #noteLastFailure (row: number, reason: 'rejected' | 'exhausted'): void {
+    const window = this.#window
+    const next = window.isHead(row) ? window.chains.rowBehind(row, 1) : noRow
+    if (next !== noRow) this.afterFailureOffset = Math.max(this.afterFailureOffset, window.offsetAt(next))
+    this.#events.skipped(this.#group.groupId, window.offsetAt(row), reason)
+  }
+
+  #add (memberId: string, change: number): void {
+    const count = this.countOf(memberId) + change
+    this.count += change
+    if (count === 0) this.#countByMember.delete(memberId)
+    else this.#countByMember.set(memberId, count)
+  }
+
+  #deadline (until: number): number {
+    this.dueAt = Math.min(this.dueAt, until)
+    return until
+  }
+}

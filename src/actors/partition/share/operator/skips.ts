@@ -1,0 +1,106 @@
+/** Serves the steps with which an operator skips a key's first record. See docs/internals/share-skips.md. */
+import { ErrorCode } from '../../../../domain/error-code.ts'
+import { isSkipHolder, skipHoldMs, type SkipRefusal } from '../../../../domain/share-skip.ts'
+import type { Outbox } from '../../../../runtime/actor.ts'
+import type { Dispatcher } from '../dispatcher.ts'
+import { shareLimits } from '../limits.ts'
+import { emptyShareReplies, type ShareSkip, type ShareSkipped } from '../messages.ts'
+import type { ShareEvents } from '../ports.ts'
+import { finished, type RecordState, unlocked } from '../record-state.ts'
+import type { LastErrors } from './last-errors.ts'
+
+interface Hold {
+  /** The state that cancelling restores. It is unknown if an earlier leader granted the hold. */
+  readonly before?: RecordState | undefined
+  readonly renewedAt: number
+}
+
+type Outcome = Partial<Pick<ShareSkipped, 'refusal' | 'headOffset' | 'deliveryCount' | 'hasLapsed' | 'lastError'>>
+
+const refused = (refusal: SkipRefusal): Outcome => ({ refusal })
+
+export class Skips {
+  readonly #events: ShareEvents
+  readonly #errors: LastErrors
+  /** By the state of the held record. */
+  readonly #holds = new WeakMap<RecordState, Hold>()
+
+  constructor (events: ShareEvents, errors: LastErrors) {
+    this.#events = events
+    this.#errors = errors
+  }
+
+  /** Returns the reply, which must wait for a save, or undefined if the log has to be read first. */
+  serve (request: ShareSkip, dispatcher: Dispatcher, out: Outbox, now: number): ShareSkipped | undefined {
+    const found = findHead(request.offset, dispatcher, out, now)
+    if (found === undefined) return undefined
+    const outcome = typeof found === 'number' ? this.#apply(request, found, dispatcher, now) : found
+    // Even a refusal is true only if this state is still the group's, which a save proves.
+    dispatcher.window.isUnsaved = true
+    const { kind, correlation } = request
+    return { ...emptyShareReplies[kind], correlation, errorCode: ErrorCode.NONE, ...outcome }
+  }
+
+  #apply (request: ShareSkip, row: number, { window, locks }: Dispatcher, now: number): Outcome {
+    const { groupId, memberId, offset, step } = request
+    const state = window.stateAt(row)
+    const hold = this.#holdOf(state, now)
+    const isOwn = state.memberId === memberId
+    const isForeign = hold !== undefined && !isOwn
+    if (isForeign && now < hold.renewedAt + skipHoldMs) return refused('busy')
+    if (step === 'finish') {
+      locks.replace(row, finished)
+      this.#events.skipped(groupId, offset, 'operator')
+    } else if (step === 'hold') {
+      const until = Math.max(now + skipHoldMs, state.until, state.expired?.barredUntil ?? 0)
+      const held = { ...unlocked(state), memberId, until, expired: null }
+      this.#holds.set(held, { before: isOwn ? hold!.before : state, renewedAt: now })
+      // Only the latest of several abandoned holds is kept.
+      if (isForeign) this.#holds.set(state, { renewedAt: hold.renewedAt })
+      locks.replace(row, held)
+    } else if (isOwn && hold!.before !== undefined) locks.replace(row, hold!.before)
+    const { deliveryCount, lapses } = state
+    return { deliveryCount, hasLapsed: isForeign || lapses > 0, lastError: this.#errors.of(offset) ?? null }
+  }
+
+  #holdOf (state: RecordState, now: number): Hold | undefined {
+    if (isSkipHolder(state.memberId) && !this.#holds.has(state)) this.#holds.set(state, { renewedAt: now })
+    return this.#holds.get(state)
+  }
+}
+
+/** Returns the offset's row if it is the first of its key, or else a refusal, or undefined until a read has ended. */
+function findHead (offset: number, dispatcher: Dispatcher, out: Outbox, now: number): number | Outcome | undefined {
+  const { window, scan, reader } = dispatcher
+  if (offset >= Math.max(window.end, reader.readableEnd())) return refused('beyond-end')
+  while (window.scanOffset <= offset && !scan.isFull && scan.canContinue) if (!scan.step(out, now)) return undefined
+  if (offset >= window.end) return refused('not-reached')
+  if (window.stateOf(offset) === finished) return findParked(offset, dispatcher, out, now)
+  const row = window.rowFrom(offset)
+  if (window.isHead(row) || (offset === window.scanOffset && scan.awaitsMissingLock)) return row
+  return offset < window.scanOffset ? behindHead(window.chains.keyAt(row), dispatcher) : refused('not-reached')
+}
+
+/** Only its key tells whether an offset without a row is parked or finished. */
+function findParked (offset: number, dispatcher: Dispatcher, out: Outbox, now: number): Outcome | undefined {
+  const { window, window: { parked }, scan, reader } = dispatcher
+  if (!parked.mayHold(offset)) return refused('finished')
+  if (offset >= reader.readableEnd()) return refused('not-reached')
+  const chunk = reader.find(offset) ?? reader.load(offset, shareLimits.rereadBytes, out, now)
+  if (chunk === undefined) return undefined
+  const index = chunk.indexFrom(offset)
+  const exists = index < chunk.count && chunk.offsetAt(index) === offset
+  if (!exists || !parked.holds(offset, chunk.keyAt(index))) return refused('finished')
+  if (!scan.isOrdered) return refused('not-reached')
+  // A parked key without rows is about to get its head, once the rows of a saved state are scanned.
+  while (window.scanOffset < window.end && scan.canContinue) if (!scan.step(out, now)) break
+  return behindHead(chunk.keyAt(index), dispatcher)
+}
+
+function behindHead (hash: number, { window }: Dispatcher): Outcome | undefined {
+  for (let row = window.firstRow; row < window.rowEnd; row++) {
+    if (!window.isHead(row) || window.chains.keyAt(row) !== hash) continue
+    return { refusal: 'not-first', headOffset: window.offsetAt(row) }
+  }
+  return undefined
+}

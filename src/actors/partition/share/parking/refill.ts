@@ -1,0 +1,152 @@
+/**
+ * The second scan, which gives parked keys new rows. It reads where one key needs them, and serves every key whose
+ * range starts in that chunk, so keys that advance together share their reads.
+ */
+import type { Outbox } from '../../../../runtime/actor.ts'
+import type { ChunkReader } from '../chunk-reader.ts'
+import type { Chunk } from '../chunk.ts'
+import { noKey } from '../key-chains.ts'
+import { shareLimits } from '../limits.ts'
+import type { Window } from '../window.ts'
+import type { Pace } from './pace.ts'
+import { lowRows, type ParkedKey, rowsPerKey, uncount } from './parked-keys.ts'
+
+/** The chunks of one round, of which at most the first is read. */
+const chunksMax = 16
+/** Inserting rows renumbers the window, so the pause after a round grows by a millisecond for this many rows. */
+const rowsPerMs = 4000
+/** After a failed read, other reads come first for this long. */
+const yieldMs = 100
+
+export class Refill {
+  readonly #window: Window
+  readonly #reader: ChunkReader
+  readonly #pace: Pace
+  readonly #isOrdered: boolean
+  /** The hash of the key for which a chunk is being read. */
+  #awaited = noKey
+  #turn = 0
+  /** The rows that this round may add, and that one key may have. */
+  #room = 0
+  #rowsMax = 0
+  /** The hashes of this round's new rows, by offset. */
+  readonly #found = new Map<number, number>()
+
+  constructor (window: Window, reader: ChunkReader, pace: Pace, isOrdered: boolean) {
+    this.#window = window
+    this.#reader = reader
+    this.#pace = pace
+    this.#isOrdered = isOrdered
+  }
+
+  /** Returns when {@link advance} has work next, apart from the end of a read. */
+  dueAt (now: number): number {
+    return this.#mayHaveWork && !this.#reader.isReading ? Math.max(this.#pace.resumeAt, now + 1) : Infinity
+  }
+
+  /** A key's earlier records could be among the rows that a new leader has not scanned yet. */
+  get #mayHaveWork (): boolean {
+    const { parked, count, scannedCount } = this.#window
+    return parked.size > 0 && parked.mayNeedRows && scannedCount === count
+  }
+
+  advance (windowMax: number, out: Outbox, now: number): void {
+    const window = this.#window
+    const { parked } = window
+    // Without order, rows have no keys, so any finished record makes room for any key.
+    if (!this.#isOrdered || window.end > this.#reader.readableEnd()) parked.mayNeedRows = true
+    if (!this.#mayHaveWork || now < this.#pace.resumeAt) return
+    this.#room = windowMax - window.count
+    this.#rowsMax = this.#isOrdered ? rowsPerKey(windowMax, parked.size) : Infinity
+    const key = parked.get(this.#awaited) ?? this.#nextKey()
+    if (key !== undefined) this.#runRound(key, out, now)
+    else if (window.end > this.#reader.readableEnd()) this.#pace.pauseUntil(now + yieldMs)
+    else parked.mayNeedRows = false
+  }
+
+  #runRound (key: ParkedKey, out: Outbox, now: number): void {
+    const reader = this.#reader
+    const cached = reader.find(key.first)
+    const chunk = cached ?? reader.load(key.first, shareLimits.scanBytes, out, now)
+    const wasRead = cached === undefined || this.#awaited === key.hash
+    this.#awaited = noKey
+    if (chunk === undefined) {
+      if (now < reader.retryAt) this.#pace.pauseUntil(reader.retryAt + yieldMs)
+      else this.#awaited = key.hash
+      return
+    }
+    const found = this.#found
+    this.#collect(chunk)
+    if (wasRead) this.#pace.pass(chunk.bytes * (1 - found.size / Math.max(1, chunk.count)), now)
+    this.#collectCached()
+    this.#window.unpark(found)
+    this.#pace.pauseUntil(now + 1 + (found.size > 0 ? this.#window.count / rowsPerMs : 0))
+    found.clear()
+  }
+
+  #collectCached (): void {
+    let left = chunksMax - 1
+    for (const key of this.#window.parked.values()) {
+      for (let chunk; this.#needsRows(key) && (chunk = this.#reader.find(key.first)) !== undefined;) {
+        this.#collect(chunk)
+        if (--left === 0) return
+      }
+    }
+  }
+
+  /**
+   * Every other turn goes to the key that is furthest behind, which decides when the backlog ends. The rest go to the
+   * key that has waited longest.
+   */
+  #nextKey (): ParkedKey | undefined {
+    const by = this.#turn % 2 === 0 ? 'first' : 'turn'
+    const readableEnd = this.#reader.readableEnd()
+    let next: ParkedKey | undefined
+    for (const key of this.#window.parked.values()) {
+      if (this.#needsRows(key) && key.first < readableEnd && (next === undefined || key[by] < next[by])) next = key
+    }
+    if (next !== undefined) next.turn = ++this.#turn
+    return next
+  }
+
+  #needsRows (key: ParkedKey): boolean {
+    return key.first < key.end && key.rows <= Math.min(lowRows, this.#rowsMax / 2) && this.#takesRow(key)
+  }
+
+  /** A key gets its head even in a full window, whose other rows may never finish. */
+  #takesRow ({ rows, isFailing }: ParkedKey): boolean {
+    return (rows === 0 && this.#isOrdered) || (this.#room > 0 && rows < this.#rowsMax && !isFailing)
+  }
+
+  /** Moves each range that starts in the chunk up to the first record that gets no row. */
+  #collect (chunk: Chunk): void {
+    const served = new Map<number, ParkedKey>()
+    let first = chunk.end
+    for (const key of this.#window.parked.values()) {
+      if (key.first < chunk.start || key.first >= chunk.end || !this.#takesRow(key)) continue
+      served.set(key.hash, key)
+      first = Math.min(first, key.first)
+      key.isChanged = true
+    }
+    // The first scan parks nothing beyond an opaque batch, unless it passed over that batch as aborted.
+    const count = chunk.isOpaque ? 0 : chunk.count
+    for (let index = chunk.indexFrom(first); index < count && served.size > 0; index++) {
+      const key = served.get(chunk.keyAt(index))
+      const offset = chunk.offsetAt(index)
+      if (key === undefined || offset < key.first) continue
+      if (offset < key.end && this.#takesRow(key)) this.#take(key, offset)
+      else {
+        key.first = offset
+        served.delete(key.hash)
+      }
+    }
+    for (const key of served.values()) key.first = chunk.end
+  }
+
+  #take (key: ParkedKey, offset: number): void {
+    this.#found.set(offset, this.#isOrdered ? key.hash : noKey)
+    this.#room--
+    key.rows++
+    uncount(key, 1)
+  }
+}

@@ -1,0 +1,138 @@
+/**
+ * The share groups that read one partition, while this replica leads it. A group's state opens with its first request,
+ * and closes when it is idle or fenced. See docs/internals/share-groups.md.
+ */
+import { ErrorCode } from '../../../domain/error-code.ts'
+import type { Message, Outbox, TimerId } from '../../../runtime/actor.ts'
+import type { ChunkRead } from './chunk-reader.ts'
+import {
+  type DescribeShareKeys,
+  emptyShareReplies,
+  type ShareFailed,
+  type ShareKeysDescribed,
+  type ShareRequest,
+  type ShareUnwatch
+} from './messages.ts'
+import type { Blockage } from './operator/blocked-keys.ts'
+import type { SharePorts } from './ports.ts'
+import { isFetch, replyEmpty } from './replies.ts'
+import { ShareState } from './share-state.ts'
+import type { CoordinatorReply } from './state-store.ts'
+
+interface ShareDue extends Message {
+  readonly kind: 'share-due'
+}
+
+export type ShareEvent = ShareDue | ChunkRead | CoordinatorReply
+
+export class ShareGroups {
+  readonly #ports: SharePorts
+  readonly #states = new Map<string, ShareState>()
+  #timer: TimerId | undefined
+  #dueAt = Infinity
+
+  constructor (ports: SharePorts) {
+    this.#ports = ports
+  }
+
+  get count (): number {
+    return this.#states.size
+  }
+
+  /** Whether a reply waits for the coordinator or the disk. */
+  get isBusy (): boolean {
+    return this.#states.values().some(state => state.isBusy)
+  }
+
+  get awaitsAcknowledgements (): boolean {
+    return this.#states.values().some(state => state.awaitsAcknowledgements)
+  }
+
+  *measure (now: number): Generator<Blockage> {
+    for (const { dispatcher, blockedKeys } of this.#states.values()) {
+      if (dispatcher !== undefined) yield blockedKeys.measure(dispatcher, now)
+    }
+  }
+
+  request (request: ShareRequest | ShareUnwatch | ShareFailed, out: Outbox, now: number): void {
+    const { groupId } = request
+    let state = this.#states.get(groupId)
+    if (request.kind === 'share-unwatch') return state?.watchers.remove(request)
+    if (request.kind === 'share-failed') return state?.noteFailures(request)
+    if (this.#ports.replica.role !== 'leader') return replyEmpty(request, ErrorCode.NOT_LEADER_OR_FOLLOWER, out)
+    if (request.kind === 'share-describe-keys') {
+      this.#describe(request, state, out, now)
+      if (request.isMonitor !== true) return
+    }
+    if (state === undefined) this.#states.set(groupId, state = new ShareState(groupId, this.#ports))
+    state.receive(request, out, now)
+    this.#advance(state, out, now)
+  }
+
+  /** Returns false for a reply that no state waits for. */
+  handle (event: ShareEvent, out: Outbox, now: number): boolean {
+    if (event.kind === 'share-due') this.#dueAt = Infinity
+    else if (event.kind === 'share-read') event.reader.receive(event, out, now)
+    else return this.#onReply(event, out, now)
+    this.advance(out, now)
+    return true
+  }
+
+  /** Call it whenever the log or the leadership may have changed. */
+  advance (out: Outbox, now: number): void {
+    for (const state of this.#states.values()) this.#advance(state, out, now)
+  }
+
+  endTurn (out: Outbox, now: number): void {
+    for (const state of this.#states.values()) state.endTurn(out, now)
+  }
+
+  deposed (out: Outbox): void {
+    for (const state of this.#states.values()) this.#close(state, ErrorCode.NOT_LEADER_OR_FOLLOWER, out)
+  }
+
+  close (): void {
+    for (const state of this.#states.values()) state.close()
+    this.#states.clear()
+  }
+
+  #onReply (reply: CoordinatorReply, out: Outbox, now: number): boolean {
+    for (const state of this.#states.values()) {
+      if (state.store.correlation !== reply.correlation) continue
+      state.store.receive(reply, out, now)
+      // Fetches end empty, and the next one opens the state again.
+      if (state.store.errorCode === ErrorCode.FENCED_STATE_EPOCH) this.#close(state, ErrorCode.NONE, out)
+      else this.#advance(state, out, now)
+      return true
+    }
+    return false
+  }
+
+  #advance (state: ShareState, out: Outbox, now: number): void {
+    state.advance(out, now)
+    if (state.idleAt <= now) return this.#close(state, ErrorCode.NONE, out)
+    const dueAt = state.dueAt(now)
+    if (dueAt >= this.#dueAt) return
+    if (this.#timer !== undefined) out.cancel(this.#timer)
+    this.#dueAt = dueAt
+    this.#timer = out.timer<ShareDue>(Math.ceil(dueAt - now), { kind: 'share-due' })
+  }
+
+  #close (state: ShareState, fetchErrorCode: number, out: Outbox): void {
+    this.#states.delete(state.store.groupId)
+    for (const request of state.close()) {
+      replyEmpty(request, isFetch(request) ? fetchErrorCode : ErrorCode.NOT_LEADER_OR_FOLLOWER, out)
+    }
+  }
+
+  #describe (request: DescribeShareKeys, state: ShareState | undefined, out: Outbox, now: number): void {
+    const errors = request.isMonitor === true ? undefined : state?.errors
+    out.tell<ShareKeysDescribed>(request.replyTo, {
+      ...emptyShareReplies[request.kind],
+      correlation: request.correlation,
+      errorCode: ErrorCode.NONE,
+      waitReason: state?.waitReason(now) ?? null,
+      ...state?.dispatcher && state.blockedKeys.describe(state.dispatcher, request.keysMax, errors, now)
+    })
+  }
+}

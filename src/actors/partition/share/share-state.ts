@@ -1,0 +1,324 @@
+/**
+ * Serves the requests of one share group at one partition's leader, for one state epoch.
+ *
+ * ```
+ *  acknowledge --> Locks -------------+
+ *  acquire ------> Dispatcher, Locks -+--> HeldReplies --> sent once the StateStore has saved the Window
+ *  watch --------> Watchers
+ * ```
+ * Every event only queues its input. {@link ShareState.advance} then does whatever has become possible.
+ */
+import { parkedKeysLevel } from '../../../base/versions.ts'
+import { ErrorCode } from '../../../domain/error-code.ts'
+import type { Outbox } from '../../../runtime/actor.ts'
+import { Dispatcher } from './dispatcher.ts'
+import { shareLimits } from './limits.ts'
+import type {
+  ShareAcknowledge,
+  ShareAcquire,
+  ShareAcquired,
+  ShareFailed,
+  ShareRequest,
+  ShareSkip,
+  WaitReason
+} from './messages.ts'
+import { BlockedKeys } from './operator/blocked-keys.ts'
+import { LastErrors } from './operator/last-errors.ts'
+import { Skips } from './operator/skips.ts'
+import type { SharePorts } from './ports.ts'
+import { HeldReplies, replyEmpty, replyLate } from './replies.ts'
+import { StateStore } from './state-store.ts'
+import { Watchers } from './watchers.ts'
+
+/** An estimate of the memory that an open state needs besides its window. */
+const stateBytes = 4096
+
+interface Queued<Request> {
+  readonly request: Request
+  readonly deadline: number
+}
+
+export class ShareState {
+  readonly store: StateStore
+  readonly watchers = new Watchers()
+  readonly blockedKeys = new BlockedKeys()
+  readonly errors = new LastErrors()
+  /** Set once the state is open. */
+  dispatcher: Dispatcher | undefined
+  readonly #ports: SharePorts
+  readonly #held = new HeldReplies()
+  /** Acknowledgements wait here only for the open, and acquisitions also for reads. */
+  readonly #acknowledging: Array<Queued<ShareAcknowledge>> = []
+  #acquiring: Array<Queued<ShareAcquire> & { readEnd?: number }> = []
+  readonly #skipping: Array<Queued<ShareSkip>> = []
+  readonly #skips: Skips
+  #usedAt = 0
+  #shrinkAt = 0
+  #bytes = 0
+  /** The lost offsets of which no member has been told. */
+  #lostCount = 0
+
+  constructor (groupId: string, ports: SharePorts) {
+    this.store = new StateStore(groupId, ports)
+    this.#ports = ports
+    this.#skips = new Skips(ports.events, this.errors)
+  }
+
+  /** Whether a reply waits for the coordinator or the disk. */
+  get isBusy (): boolean {
+    return this.#requestCount > this.watchers.count
+  }
+
+  /** Whether a lock that this leader granted has yet to end, or an acknowledgement has yet to be saved. */
+  get awaitsAcknowledgements (): boolean {
+    const { dispatcher, store } = this
+    if (dispatcher === undefined) return this.#acknowledging.length > 0
+    return dispatcher.locks.count > 0 || store.savedSequence < store.sequenceFor(dispatcher.window)
+  }
+
+  get #requestCount (): number {
+    return this.#held.count + this.#acknowledging.length + this.#acquiring.length + this.#skipping.length +
+      this.watchers.count
+  }
+
+  /** When the state may be closed, unless a request arrives first. */
+  get idleAt (): number {
+    if (this.#requestCount > 0 || this.store.isOpening) return Infinity
+    if (this.dispatcher === undefined) return this.store.sendAt
+    if (this.dispatcher.locks.count > 0) return Infinity
+    return this.#usedAt + (this.#ports.memory.isShort ? shareLimits.checkMs : shareLimits.idleMs)
+  }
+
+  waitReason (now: number): WaitReason | null {
+    const { dispatcher, store } = this
+    if (dispatcher === undefined) return this.#ports.memory.isFull ? 'memory' : 'coordinator'
+    if (this.blockedKeys.measure(dispatcher, now).isWindowFull) return 'window-full'
+    if (store.errorCode !== ErrorCode.NONE) return 'coordinator'
+    if (now < dispatcher.reader.retryAt) return 'unreadable'
+    if (dispatcher.scan.awaitsMissingLock) return 'inherited-lock'
+    if (dispatcher.locks.freeCount === 0 && !dispatcher.locks.isDraining) return 'lock-limit'
+    return dispatcher.scan.isFull && dispatcher.scan.windowMax < shareLimits.windowMax ? 'memory' : null
+  }
+
+  /** Returns when {@link advance} must be called next. */
+  dueAt (now: number): number {
+    const { store, watchers, dispatcher } = this
+    let dueAt = now + shareLimits.checkMs
+    const consider = (at = 0): void => {
+      if (at > now && at < dueAt) dueAt = at
+    }
+    consider(store.sendAt)
+    consider(this.#held.dueAt)
+    consider(this.#acknowledging[0]?.deadline)
+    consider(this.#acquiring[0]?.deadline)
+    consider(dispatcher?.locks.dueAt)
+    consider(dispatcher?.reader.resumeAt)
+    consider(dispatcher?.scan.dueAt(now))
+    consider(this.#skipping[0]?.deadline)
+    if (watchers.count === 0) return dueAt
+    consider(store.checkAt)
+    consider(watchers.dueAt)
+    consider(watchers.wokenUntil)
+    consider(dispatcher?.reservedUntil)
+    consider(dispatcher?.reader.retryAt)
+    return dueAt
+  }
+
+  receive (request: ShareRequest, out: Outbox, now: number): void {
+    const deadline = now + shareLimits.replyMs
+    this.#usedAt = now
+    if (request.kind === 'share-describe-keys') this.blockedKeys.noteMonitor(this.dispatcher)
+    else if (this.#requestCount >= shareLimits.requestsMax) replyLate(request, out)
+    else if (request.kind === 'share-acknowledge') this.#acknowledging.push({ request, deadline })
+    else if (request.kind === 'share-skip') this.#skipping.push({ request, deadline })
+    else {
+      if (request.kind === 'share-acquire') this.#acquiring.push({ request, deadline })
+      else this.watchers.add(request, now)
+      this.store.noteMember(request.memberId)
+      this.store.reports.noteFetch(request.memberId, now)
+    }
+  }
+
+  noteFailures (message: ShareFailed): void {
+    if (this.dispatcher !== undefined && !this.#ports.memory.isShort) this.errors.add(message, this.dispatcher.window)
+  }
+
+  advance (out: Outbox, now: number): void {
+    const { store, watchers } = this
+    if (this.#requestCount > 0) this.#usedAt = now
+    const dispatcher = this.dispatcher ??= this.#open(out, now)
+    this.#timeOut(out, now)
+    if (dispatcher !== undefined) {
+      const isFetched = watchers.count + this.#acquiring.length > 0
+      this.#serve(dispatcher, out, now)
+      if (isFetched) this.blockedKeys.noteFetch(dispatcher, store.settings.lockMs, now)
+      this.#account(dispatcher, now)
+      if (store.canSave(dispatcher.window, now)) out.turnEnd()
+      else if (isFetched) store.maybeCheck(out, now)
+    }
+    watchers.endWaits(dispatcher, out, now)
+  }
+
+  /** Saves the changes of all requests of this event loop turn together. */
+  endTurn (out: Outbox, now: number): void {
+    const window = this.dispatcher?.window
+    if (window !== undefined && this.store.canSave(window, now)) this.store.save(window, out, now)
+  }
+
+  /** Frees the state's memory, and returns the requests that have no reply yet. */
+  close (): ShareRequest[] {
+    this.dispatcher?.reader.close()
+    const { memory } = this.#ports
+    memory.windowBytes -= this.#bytes
+    if (memory.windowBytes === 0) memory.buffers.clear()
+    const waiting = [...this.#held.take(() => true), ...this.#acknowledging, ...this.#acquiring, ...this.#skipping]
+    return [...waiting.map(({ request }) => request), ...this.watchers.takeAll()]
+  }
+
+  #open (out: Outbox, now: number): Dispatcher | undefined {
+    const { store } = this
+    const { replica, memory } = this.#ports
+    if (replica.role !== 'leader' || !replica.established) return undefined
+    const window = store.takeWindow()
+    if (window !== undefined) return new Dispatcher(window, store, this.#ports)
+    const isMonitored = this.blockedKeys.looksAhead && store.errorCode === ErrorCode.NONE
+    if ((this.#requestCount > 0 || isMonitored) && !memory.isFull) store.maybeOpen(out, now, this.#needsNoMember)
+    if (store.errorCode === ErrorCode.GROUP_ID_NOT_FOUND && !store.isOpening) {
+      const skips = store.needsNoMember ? this.#skipping.splice(0) : []
+      for (const { request } of skips) replyEmpty(request, store.errorCode, out)
+      if (this.#needsNoMember && !store.needsNoMember) return undefined
+      for (const { request } of this.#acknowledging.splice(0)) {
+        replyEmpty(request, request.ranges.length > 0 ? ErrorCode.INVALID_RECORD_STATE : ErrorCode.NONE, out)
+      }
+    }
+    return undefined
+  }
+
+  /** A handler that blocks its process also loses its membership, so its late accept may find the group empty. */
+  get #needsNoMember (): boolean {
+    const acknowledges = this.#acknowledging.some(({ request }) => request.ranges.length > 0)
+    return this.#skipping.length > 0 || (acknowledges && this.#ports.featureLevel() >= parkedKeysLevel)
+  }
+
+  /** Whether an acquisition could be saved soon. If not, it would only delay the other partitions of its fetch. */
+  get #canAcquire (): boolean {
+    return this.store.errorCode === ErrorCode.NONE && this.#held.bytes < shareLimits.unsavedBytesMax &&
+      (this.dispatcher !== undefined || !this.#ports.memory.isFull)
+  }
+
+  #timeOut (out: Outbox, now: number): void {
+    while (this.#acknowledging.length > 0 && this.#acknowledging[0]!.deadline <= now) {
+      replyLate(this.#acknowledging.shift()!.request, out)
+    }
+    while (this.#acquiring.length > 0 && (this.#acquiring[0]!.deadline <= now || !this.#canAcquire)) {
+      replyLate(this.#acquiring.shift()!.request, out)
+    }
+    while (this.#skipping.length > 0 && this.#skipping[0]!.deadline <= now) {
+      replyLate(this.#skipping.shift()!.request, out)
+    }
+    if (this.#held.dueAt <= now) this.#held.cancel(held => held.deadline <= now, this.dispatcher!.locks, out, now)
+  }
+
+  #serve (dispatcher: Dispatcher, out: Outbox, now: number): void {
+    const { scan, locks } = dispatcher
+    const { memory, visible } = this.#ports
+    memory.buffers.beginTurn(now)
+    locks.isDraining = this.#ports.isDraining()
+    const { windowMax, smallWindowMax } = shareLimits
+    scan.windowMax = memory.isShort || this.store.isCoordinatorFull ? Math.min(smallWindowMax, windowMax) : windowMax
+    while (this.#acknowledging.length > 0) this.#acknowledge(this.#acknowledging.shift()!, dispatcher, out, now)
+    locks.expire(now)
+    if (dispatcher.window.start < visible.logStart) this.#dropDeleted(dispatcher)
+    scan.advance(out, now)
+    while (this.#skipping.length > 0) if (!this.#skipNext(dispatcher, out, now)) break
+    while (this.#acquiring.length > 0 && this.#canAcquire) if (!this.#acquireNext(dispatcher, out, now)) break
+    if (this.blockedKeys.looksAhead) this.blockedKeys.lookAhead(dispatcher, out, now)
+    dispatcher.countFree(now)
+    this.#held.sendSaved(this.store.savedSequence, memory.buffers, out)
+    if (this.#acquiring.length > 0 || !this.#canAcquire) return
+    if (this.#lostCount > 0) this.watchers.wakeOldest(out)
+    this.watchers.wake(dispatcher, out, now)
+  }
+
+  #dropDeleted ({ scan }: Dispatcher): void {
+    const { visible: { visibleStart, logStart }, events } = this.#ports
+    const count = scan.dropDeleted(visibleStart)
+    scan.dropDeleted(logStart)
+    if (count === 0) return
+    this.#lostCount += count
+    this.store.reports.lostCount += count
+    events.lost(this.store.groupId, count, visibleStart)
+  }
+
+  #acknowledge (queued: Queued<ShareAcknowledge>, { locks, window }: Dispatcher, out: Outbox, now: number): void {
+    const { request, deadline } = queued
+    const { memberId, ranges, closes, correlation } = request
+    const errorCode = locks.acknowledge(memberId, ranges, now)
+    if (request.opens === true) locks.sessionOpened(memberId)
+    if (closes) {
+      // Records that are about to be released must not reach the member afterwards.
+      const isOwn = ({ request }: Queued<ShareRequest>): boolean =>
+        request.kind === 'share-acquire' && request.memberId === memberId
+      for (const { request } of this.#acquiring.filter(isOwn)) replyLate(request, out)
+      this.#acquiring = this.#acquiring.filter(other => !isOwn(other))
+      this.#held.cancel(isOwn, locks, out, now)
+      locks.releaseAll(memberId, now)
+    }
+    const reply = { kind: 'share-acknowledged', correlation, errorCode, lockMs: this.store.settings.lockMs } as const
+    this.#held.add({ request, reply, deadline, sequence: this.store.sequenceFor(window) })
+  }
+
+  /** Serves the oldest step of a skip. Returns false if it waits for a read. */
+  #skipNext (dispatcher: Dispatcher, out: Outbox, now: number): boolean {
+    const reply = this.#skips.serve(this.#skipping[0]!.request, dispatcher, out, now)
+    if (reply === undefined) return false
+    this.#held.add({ ...this.#skipping.shift()!, reply, sequence: this.store.sequenceFor(dispatcher.window) })
+    return true
+  }
+
+  /** Serves the oldest acquisition. Returns false if it waits for a read. */
+  #acquireNext (dispatcher: Dispatcher, out: Outbox, now: number): boolean {
+    const queued = this.#acquiring[0]!
+    const { request } = queued
+    queued.readEnd ??= dispatcher.reader.readCount + shareLimits.readsMax
+    const selection = dispatcher.select(request, queued.readEnd, out, now)
+    if (selection === undefined) return false
+    this.#acquiring.shift()
+    this.watchers.wokenUntil = 0
+    const { settings: { lockMs }, savedSequence } = this.store
+    const { ranges, lapses } = dispatcher.locks.grant(request.memberId, selection.rows, now, request.openResponses)
+    const reply: ShareAcquired = {
+      kind: 'share-acquired',
+      correlation: request.correlation,
+      errorCode: ErrorCode.NONE,
+      lockMs,
+      lostCount: this.#lostCount,
+      records: selection.toBatches(this.#ports.memory.buffers),
+      ranges,
+      lapses,
+      suspectsMax: selection.suspectsMax,
+      retryCount: dispatcher.retryCount(request.memberId)
+    }
+    this.#lostCount = 0
+    // An empty reply waits only for the first save, which fixes where a new group starts.
+    if (selection.rows.length === 0 && savedSequence > 0) out.tell(request.replyTo, reply)
+    else {
+      // A record must not arrive when its lock is about to expire.
+      const deadline = Math.min(queued.deadline, now + lockMs / 2)
+      this.#held.add({ request, reply, deadline, sequence: this.store.sequenceFor(dispatcher.window) })
+    }
+    return true
+  }
+
+  #account ({ window, reader, turns }: Dispatcher, now: number): void {
+    reader.evictBelow(window.start)
+    if (now >= this.#shrinkAt) {
+      window.shrink()
+      this.errors.dropFinished(window)
+      this.#shrinkAt = now + shareLimits.checkMs
+    }
+    const bytes = stateBytes + window.bytes + turns.bytes + this.errors.bytes
+    this.#ports.memory.windowBytes += bytes - this.#bytes
+    this.#bytes = bytes
+  }
+}

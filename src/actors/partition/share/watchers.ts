@@ -1,0 +1,67 @@
+/** Holds the fetches that wait for the records of one share state, and wakes one at a time, oldest first. */
+import { ErrorCode } from '../../../domain/error-code.ts'
+import type { Outbox } from '../../../runtime/actor.ts'
+import type { Dispatcher } from './dispatcher.ts'
+import { shareLimits } from './limits.ts'
+import type { ShareReady, ShareUnwatch, ShareWatch } from './messages.ts'
+
+export class Watchers {
+  /** Until this time, or the next acquisition, the available records are left to the fetch that was woken last. */
+  wokenUntil = 0
+  /** When {@link endWaits} has work next. */
+  dueAt = Infinity
+  readonly #waiting: Array<{ readonly watch: ShareWatch, readonly since: number }> = []
+
+  get count (): number {
+    return this.#waiting.length
+  }
+
+  add (watch: ShareWatch, now: number): void {
+    this.#waiting.push({ watch, since: now })
+  }
+
+  remove ({ replyTo, correlation }: ShareUnwatch): void {
+    const at = this.#waiting.findIndex(({ watch }) => watch.replyTo === replyTo && watch.correlation === correlation)
+    if (at >= 0) this.#waiting.splice(at, 1)
+  }
+
+  wake (dispatcher: Dispatcher, out: Outbox, now: number): void {
+    if (this.count === 0 || !dispatcher.prepare(out, now) || now < this.wokenUntil) return
+    for (let at = 0; at < this.count; at++) {
+      const { memberId, skipsRetries } = this.#waiting[at]!.watch
+      const count = Math.min(
+        dispatcher.allowance(memberId, now),
+        skipsRetries ? dispatcher.window.firstCount : Infinity
+      )
+      if (count === 0) continue
+      this.wokenUntil = now + shareLimits.wakeMs
+      return this.#reply(at, count, out)
+    }
+  }
+
+  /** Makes a fetch acquire even if there are no records, so that it learns of a loss. */
+  wakeOldest (out: Outbox): void {
+    if (this.count > 0) this.#reply(0, 1, out)
+  }
+
+  /** Ends the waits that keep a member from acknowledging, and very old ones, whose sender may have restarted. */
+  endWaits (dispatcher: Dispatcher | undefined, out: Outbox, now: number): void {
+    this.dueAt = Infinity
+    for (let at = this.count - 1; at >= 0; at--) {
+      const { watch, since } = this.#waiting[at]!
+      const mustYield = watch.yields && dispatcher?.isAwaited(watch.memberId) === true
+      const until = since + (mustYield ? shareLimits.yieldMs : shareLimits.idleMs)
+      if (until <= now) this.#reply(at, 0, out)
+      else this.dueAt = Math.min(this.dueAt, until)
+    }
+  }
+
+  takeAll (): ShareWatch[] {
+    return this.#waiting.splice(0).map(({ watch }) => watch)
+  }
+
+  #reply (at: number, count: number, out: Outbox): void {
+    const { replyTo, correlation } = this.#waiting.splice(at, 1)[0]!.watch
+    out.tell<ShareReady>(replyTo, { kind: 'share-ready', correlation, errorCode: ErrorCode.NONE, count })
+  }
+}

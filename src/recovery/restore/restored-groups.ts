@@ -1,0 +1,65 @@
+/** Adapts a backup's groups to the restored logs. */
+import type { CommittedOffsets } from '../../actors/coordinator/groups/committed-offsets.ts'
+import type { GroupTable } from '../../actors/coordinator/groups/group-table.ts'
+import { noBytes } from '../../actors/coordinator/groups/member.ts'
+import { clippedState } from '../../actors/partition/share/saved-state.ts'
+import type { LogBounds } from '../../backup/manifest.ts'
+import type { TopicId } from '../../base/ids.ts'
+
+/** Returns undefined for a partition that is restored empty. */
+type BoundsOf = (topicId: TopicId, partition: number) => Pick<LogBounds, 'end' | 'visibleEnd' | 'lastTerm'> | undefined
+
+/**
+ * Removes the members of all groups. New consumers would have to wait for their sessions to expire, and a member that
+ * is still running could commit an offset that the restored log has not reached.
+ *
+ * @param at  the time of the backup
+ */
+export function rewriteGroups (table: GroupTable, boundsOf: BoundsOf, at: number): void {
+  for (const [id, { changed, offsets, roster, type }] of table.groups) {
+    if (type === 'share') fitShareStates(table, id, boundsOf, at)
+    else fitOffsets(offsets, boundsOf)
+    for (const memberId of roster?.members.keys() ?? []) {
+      table.apply({ kind: 'member-gone', id, type: roster!.type, memberId, at })
+    }
+    if (changed === undefined || changed.members.length === 0) continue
+    const generation = changed.generation + 1
+    table.apply({ ...changed, generation, protocolName: null, leader: '', members: [], assigned: false, at })
+  }
+}
+
+/** Lowers the offsets that lie beyond their logs, because their groups would skip the next messages. */
+function fitOffsets (offsets: CommittedOffsets, boundsOf: BoundsOf): void {
+  for (const [topicId, at, rows] of offsets.save()) {
+    // Each offset takes three numbers. The loop runs backwards, because deleting an offset moves the later ones.
+    for (let end = rows.length; end > 0; end -= 3) {
+      const [partition, offset, leaderEpoch] = rows.slice(end - 3, end) as [number, number, number]
+      const log = boundsOf(topicId, partition)
+      if (log === undefined) offsets.delete(topicId, [partition])
+      else if (offset > log.end || leaderEpoch > log.lastTerm) {
+        offsets.commit(topicId, [[partition, Math.min(offset, log.visibleEnd), -1, '']], at)
+      }
+    }
+  }
+}
+
+/**
+ * Removes the locks of a share group, and its progress beyond the logs. The leaders cannot do that later, because new
+ * messages may by then have the same offsets and terms. In an empty partition the group starts at 0: without an offset,
+ * it would by default skip the messages that arrive before its first consumer does.
+ */
+function fitShareStates ({ groups, shares }: GroupTable, groupId: string, boundsOf: BoundsOf, at: number): void {
+  const committed = groups.get(groupId)!.offsets
+  for (const { id, offsets } of committed.list()) {
+    for (const [partition, offset] of offsets) {
+      const log = boundsOf(id, partition)
+      const state = shares.get(groupId, id, partition)
+      committed.commit(id, [[partition, Math.min(offset, log?.end ?? 0), -1, '']], at)
+      if (log === undefined) shares.delete(groupId, id, partition)
+      else if (state !== undefined && state.whole.length > 0) {
+        const { bytes, finishedCount } = clippedState(state.whole, state.changes, log.end, log.lastTerm)
+        shares.set(groupId, id, partition, { ...state, finishedCount, whole: bytes, changes: noBytes })
+      }
+    }
+  }
+}
