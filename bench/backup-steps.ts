@@ -4,7 +4,7 @@ import { until } from '../test/until.ts'
 import { figure } from './harness.ts'
 import { Client } from './loads/client.ts'
 import { runProgram } from './process-stats.ts'
-import { startCommand } from './start-command.ts'
+import { startCommand } from '../test/support/start-command.ts'
 import { startRingmq, type Subject } from './subjects.ts'
 
 export const limits = { withinMs: 3_600_000 }

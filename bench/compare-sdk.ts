@@ -11,7 +11,7 @@ import { checkOut } from './earlier-commit.ts'
 import { benchOptions, figure, median, projectRoot, takeCount, wants } from './harness.ts'
 import type { SdkTurns, TurnCost } from './loads/sdk-turns.ts'
 import { ranSeconds } from './process-stats.ts'
-import { builtCommand } from './start-command.ts'
+import { builtCommand } from '../test/support/start-command.ts'
 import { dataFolder, startRingmq, type Subject } from './subjects.ts'
 import { startTurns } from './turn-process.ts'
 

@@ -7,7 +7,7 @@ import { peersRoot, projectRoot } from './harness.ts'
 import { Client } from './loads/client.ts'
 import type { Login } from './loads/login.ts'
 import { Server } from './process-stats.ts'
-import { startCommand } from './start-command.ts'
+import { startCommand } from '../test/support/start-command.ts'
 
 export type Flush = 'os' | 'always'
 

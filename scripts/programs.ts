@@ -163,7 +163,7 @@ const trial: Choices = {
   },
   salvage: {
     about: 'kills a broker under transactions, and compares each salvage with a restart',
-    command: 'test/broker/doubt/run.ts'
+    command: 'test/recovery/outcomes/run.ts'
   },
   deployments: { about: 'redeploys the example services while they handle orders', command: 'test/deployments/run.ts' },
   kubernetes: {
@@ -219,7 +219,7 @@ const trial: Choices = {
   'raft-model': { about: 'explores the states of Raft', command: 'test/raft/explore.ts' },
   'pending-model': {
     about: 'explores the states of pending messages',
-    command: 'test/actors/pending/model/explore.ts'
+    command: 'test/actors/partition/pending/model/explore.ts'
   },
   'balance-model': {
     about: 'checks on 2,000 seeds that moves between threads settle',

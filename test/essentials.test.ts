@@ -1,7 +1,7 @@
 /** The fast tier's test of the whole product: three brokers on real threads, sockets and disks. */
 import t from 'tap'
 import { RingMQ } from '../src/index.ts'
-import { Brokers } from './broker/brokers.ts'
+import { Brokers } from './support/brokers.ts'
 
 t.setTimeout(300_000)
 

@@ -5,7 +5,7 @@
  */
 import { seededRandom } from '../../src/base/prng.ts'
 import { check } from '../../test/cluster/checker.ts'
-import { ClusterClient, sleep } from '../../test/cluster/cluster-client.ts'
+import { ClusterClient, sleep } from '../../test/support/cluster-client.ts'
 import { History } from '../../test/cluster/history.ts'
 import { readEverything } from '../../test/cluster/raw-consumer.ts'
 import { RawProducer } from '../../test/cluster/raw-producer.ts'

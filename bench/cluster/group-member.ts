@@ -11,7 +11,7 @@ import { leaveGroup } from '../../src/protocol/apis/leave-group.ts'
 import { offsetCommit } from '../../src/protocol/apis/offset-commit.ts'
 import { offsetFetch } from '../../src/protocol/apis/offset-fetch.ts'
 import { syncGroup } from '../../src/protocol/apis/sync-group.ts'
-import { ClusterClient, sleep } from '../../test/cluster/cluster-client.ts'
+import { ClusterClient, sleep } from '../../test/support/cluster-client.ts'
 import { Pulse } from '../../test/cluster/pulse.ts'
 
 export interface GroupMemberOptions {

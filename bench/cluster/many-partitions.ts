@@ -3,7 +3,7 @@
  * stay under full load.
  */
 import { setTimeout as sleep } from 'node:timers/promises'
-import { ClusterClient, type Metadata } from '../../test/cluster/cluster-client.ts'
+import { ClusterClient, type Metadata } from '../../test/support/cluster-client.ts'
 import { runKafkaTool } from '../peers/kafka.ts'
 import type { Values } from './figures.ts'
 import { type ClusterSubject, costSince, cpuOf, memoryOf } from './subject.ts'

@@ -3,7 +3,7 @@
  * before the answer.
  */
 import { setTimeout as sleep } from 'node:timers/promises'
-import { ClusterClient } from '../../test/cluster/cluster-client.ts'
+import { ClusterClient } from '../../test/support/cluster-client.ts'
 import { settleDisk, warmMemory } from '../harness.ts'
 import { countedAfterMs } from '../broker-metrics.ts'
 import { type Driven, javaProducer } from '../peers/clients.ts'

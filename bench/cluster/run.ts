@@ -5,7 +5,7 @@
  * `--seconds N` size the rows `thousands` and `distant-…`, and `--failures N` the rows `failover-…`.
  */
 import { fileURLToPath } from 'node:url'
-import { enterNamespaces, isInside } from '../../test/cluster/namespaces.ts'
+import { enterNamespaces, isInside } from '../../test/support/namespaces.ts'
 import { benchOptions, type Settings, takeCount, takeOption, wants } from '../harness.ts'
 import type { Flush } from '../subjects.ts'
 import { delayed, distant } from './distant.ts'

@@ -1,7 +1,7 @@
 /** Three servers that form one cluster, as the rows see them: addresses, processes, and what can be done to each. */
 import { rmSync } from 'node:fs'
-import { Cluster } from '../../test/cluster/cluster.ts'
-import { type Network, openNetwork, type NetworkKind } from '../../test/cluster/network.ts'
+import { Cluster } from '../../test/support/cluster.ts'
+import { type Network, openNetwork, type NetworkKind } from '../../test/support/network.ts'
 import { cpuOfProcess, memoryOfProcess, type Cpu } from '../process-stats.ts'
 import { dataFolder, type Flush } from '../subjects.ts'
 

@@ -5,7 +5,7 @@
  */
 import { setTimeout as sleep } from 'node:timers/promises'
 import { RingMQ } from '../../src/client/index.ts'
-import { ClusterClient, type PartitionState } from '../../test/cluster/cluster-client.ts'
+import { ClusterClient, type PartitionState } from '../../test/support/cluster-client.ts'
 import type { Values } from './figures.ts'
 import { startSends } from './paced-sends.ts'
 import { type ClusterSubject, costSince, cpuOf, memoryOf } from './subject.ts'

@@ -1,6 +1,6 @@
 /** Topics of three copies, and what brokers say of them. */
 import { deleteTopics } from '../../src/protocol/apis/delete-topics.ts'
-import { type ClusterClient, type PartitionState, sleep } from '../../test/cluster/cluster-client.ts'
+import { type ClusterClient, type PartitionState, sleep } from '../../test/support/cluster-client.ts'
 
 const withinMs = 180_000
 

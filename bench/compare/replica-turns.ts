@@ -1,6 +1,6 @@
 /** Turns of long-lived clients on a topic with three replicas. CPU time and counts are sums over the brokers. */
 import { setTimeout as sleep } from 'node:timers/promises'
-import { ClusterClient } from '../../test/cluster/cluster-client.ts'
+import { ClusterClient } from '../../test/support/cluster-client.ts'
 import { eventually, removeTopic, topicWithThree } from '../cluster/topics.ts'
 import { projectRoot, warmMemoryAside } from '../harness.ts'
 import type { SerialLoad } from '../loads/serial-sdk.ts'

@@ -1,7 +1,7 @@
 /** One broker in a process of its own, and the figures that were measured on it. */
 import { readdirSync } from 'node:fs'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { RawClient } from '../../test/broker/raw-client.ts'
+import { RawClient } from '../../test/support/raw-client.ts'
 import { total } from '../harness.ts'
 import { ranSeconds, type Server } from '../process-stats.ts'
 import { startRingmq } from '../subjects.ts'

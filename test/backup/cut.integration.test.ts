@@ -3,7 +3,7 @@ import t from 'tap'
 import { startRingmq } from '../../bench/subjects.ts'
 import { clusterWaits } from '../../src/backup/cluster/brokers.ts'
 import { RingMQ } from '../../src/index.ts'
-import { Brokers } from '../broker/brokers.ts'
+import { Brokers } from '../support/brokers.ts'
 import { temporaryFolder } from '../broker/kit.ts'
 import { cutterOf, valuesOf } from './cut-kit.ts'
 

@@ -7,7 +7,7 @@ import type { Loss } from '../../src/backup/losses.ts'
 import { openStore } from '../../src/backup/stores/open-store.ts'
 import { RingMQ } from '../../src/index.ts'
 import { openBroker, temporaryFolder } from '../broker/kit.ts'
-import { Site } from '../broker/salvage/kit.ts'
+import { Site } from '../recovery/salvage/kit.ts'
 import { ringmq } from '../cli/kit.ts'
 
 t.setTimeout(300_000)

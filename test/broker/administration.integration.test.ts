@@ -6,9 +6,9 @@ import { ErrorCode } from '../../src/domain/error-code.ts'
 import { groupsTopic } from '../../src/domain/internal-topics.ts'
 import { apis } from '../../src/protocol/apis.ts'
 import { until } from '../until.ts'
-import { Brokers } from './brokers.ts'
+import { Brokers } from '../support/brokers.ts'
 import { openBroker, openClient, temporaryFolder } from './kit.ts'
-import type { RawClient } from './raw-client.ts'
+import type { RawClient } from '../support/raw-client.ts'
 import { append, batchOf, createTopic } from './requests.ts'
 
 t.setTimeout(600_000)

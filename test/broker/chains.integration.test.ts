@@ -10,7 +10,7 @@ import { txnOffsetCommit } from '../../src/protocol/apis/txn-offset-commit.ts'
 import kafkajs, { type Consumer, type Kafka } from '../kafkajs.ts'
 import { until } from '../until.ts'
 import { openBroker, openClient, temporaryFolder } from './kit.ts'
-import type { RawClient } from './raw-client.ts'
+import type { RawClient } from '../support/raw-client.ts'
 import { createTopic } from './requests.ts'
 
 t.setTimeout(300_000)

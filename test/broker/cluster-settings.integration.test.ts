@@ -4,8 +4,8 @@ import { ErrorCode } from '../../src/domain/error-code.ts'
 import { apis } from '../../src/protocol/apis.ts'
 import { runHere } from '../cli/in-process.ts'
 import { until } from '../until.ts'
-import { Brokers } from './brokers.ts'
-import { RawClient } from './raw-client.ts'
+import { Brokers } from '../support/brokers.ts'
+import { RawClient } from '../support/raw-client.ts'
 import { append, batchOf } from './requests.ts'
 
 t.setTimeout(300_000)

@@ -1,7 +1,7 @@
 /** Brokers that come back elsewhere or with a folder that was replaced. */
 import t from 'tap'
 import { freePort } from '../ports.ts'
-import { Brokers } from './brokers.ts'
+import { Brokers } from '../support/brokers.ts'
 
 // A busy machine is no failure.
 t.setTimeout(600_000)

@@ -4,9 +4,9 @@ import t from 'tap'
 import type { Broker } from '../../src/index.ts'
 import { buildBatch } from '../../src/record/records.ts'
 import { until } from '../until.ts'
-import { Brokers } from './brokers.ts'
+import { Brokers } from '../support/brokers.ts'
 import { openBroker, openClient, temporaryFolder } from './kit.ts'
-import type { RawClient } from './raw-client.ts'
+import type { RawClient } from '../support/raw-client.ts'
 import { append, createTopic, offsetAt, readAll } from './requests.ts'
 
 t.setTimeout(600_000)

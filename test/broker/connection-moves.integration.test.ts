@@ -5,7 +5,7 @@ import { ffiProblem } from '../../src/linux/ffi.ts'
 import { apiVersions } from '../../src/protocol/apis/api-versions.ts'
 import { until } from '../until.ts'
 import { openBroker, openClient, temporaryFolder } from './kit.ts'
-import type { RawClient } from './raw-client.ts'
+import type { RawClient } from '../support/raw-client.ts'
 import { append, batchOf, createTopic, whenLed } from './requests.ts'
 
 t.setTimeout(600_000)

@@ -7,7 +7,7 @@ import type { Sample } from '../clients/client.ts'
 import { kafkaJs } from '../clients/kafkajs.ts'
 import { platformatic } from '../clients/platformatic.ts'
 import { openBroker, openClient, temporaryFolder } from './kit.ts'
-import { RawClient } from './raw-client.ts'
+import { RawClient } from '../support/raw-client.ts'
 import { append, createTopic, messagesOf, whenLed } from './requests.ts'
 
 t.setTimeout(300_000)

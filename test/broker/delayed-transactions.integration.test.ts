@@ -5,7 +5,7 @@ import kafkajs, { type Kafka, type Transaction } from '../kafkajs.ts'
 import { freePort } from '../ports.ts'
 import { until } from '../until.ts'
 import { temporaryFolder } from './kit.ts'
-import { RawClient } from './raw-client.ts'
+import { RawClient } from '../support/raw-client.ts'
 import { createTopic, messagesOf } from './requests.ts'
 
 t.setTimeout(300_000)

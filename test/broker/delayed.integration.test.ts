@@ -9,7 +9,7 @@ import { describeLogDirs } from '../../src/protocol/apis/describe-log-dirs.ts'
 import { buildBatch, type RecordInput } from '../../src/record/records.ts'
 import { until } from '../until.ts'
 import { openBroker, openClient, temporaryFolder } from './kit.ts'
-import { RawClient } from './raw-client.ts'
+import { RawClient } from '../support/raw-client.ts'
 import { append, createTopic, messagesOf, offsetAt, whenLed } from './requests.ts'
 
 t.setTimeout(600_000)

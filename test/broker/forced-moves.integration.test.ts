@@ -11,7 +11,7 @@ import { ForcedBroker } from '../clients/moves/forced-broker.ts'
 import kafkajs from '../kafkajs.ts'
 import { expectsSendfile } from '../linux/kit.ts'
 import { until } from '../until.ts'
-import { RawClient } from './raw-client.ts'
+import { RawClient } from '../support/raw-client.ts'
 import { append, batchOf, createTopic, fetchFrom, offsetAt, partitionsOf, recordsIn, whenLed } from './requests.ts'
 
 t.setTimeout(600_000)

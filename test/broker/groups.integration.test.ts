@@ -13,7 +13,7 @@ import { offsetCommit } from '../../src/protocol/apis/offset-commit.ts'
 import { offsetFetch } from '../../src/protocol/apis/offset-fetch.ts'
 import { syncGroup } from '../../src/protocol/apis/sync-group.ts'
 import { openBroker, openClient, temporaryFolder } from './kit.ts'
-import type { RawClient } from './raw-client.ts'
+import type { RawClient } from '../support/raw-client.ts'
 import { append, batchOf, createTopic, fetchFrom, offsetAt, partitionsOf, recordsIn } from './requests.ts'
 
 // A busy machine is no failure.

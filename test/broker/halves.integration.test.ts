@@ -5,7 +5,7 @@ import { PendingStatus } from '../../src/domain/pending-status.ts'
 import { startBroker } from '../../src/index.ts'
 import { check, commit, half, prepare, rollBack, states } from './halves.ts'
 import { openBroker, openClient, temporaryFolder } from './kit.ts'
-import { RawClient } from './raw-client.ts'
+import { RawClient } from '../support/raw-client.ts'
 import { append, batchOf, createTopic, messagesOf, whenLed } from './requests.ts'
 
 t.setTimeout(600_000)

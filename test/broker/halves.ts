@@ -6,7 +6,7 @@ import { halfPrepare } from '../../src/protocol/apis/half-prepare.ts'
 import { halfRollback } from '../../src/protocol/apis/half-rollback.ts'
 import { halfState } from '../../src/protocol/apis/half-state.ts'
 import { buildBatch, type BatchInput, type RecordInput } from '../../src/record/records.ts'
-import type { RawClient } from './raw-client.ts'
+import type { RawClient } from '../support/raw-client.ts'
 import { recordsIn } from './requests.ts'
 
 const topic = 'orders'

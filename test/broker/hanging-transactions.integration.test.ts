@@ -14,7 +14,7 @@ import { produce } from '../../src/protocol/apis/produce.ts'
 import { writeTxnMarkers } from '../../src/protocol/apis/write-txn-markers.ts'
 import { until } from '../until.ts'
 import { temporaryFolder } from './kit.ts'
-import { RawClient } from './raw-client.ts'
+import { RawClient } from '../support/raw-client.ts'
 import { batchOf, createTopic, whenLed } from './requests.ts'
 
 t.setTimeout(300_000)

@@ -8,7 +8,7 @@ import { apis } from '../../src/protocol/apis.ts'
 import { quietKafka } from '../clients/checks.ts'
 import { until } from '../until.ts'
 import { openBroker, openClient, temporaryFolder } from './kit.ts'
-import type { RawClient } from './raw-client.ts'
+import type { RawClient } from '../support/raw-client.ts'
 import { append, batchOf, createTopic, fetchFrom, partitionsOf } from './requests.ts'
 
 t.setTimeout(600_000)

@@ -2,7 +2,7 @@
 import t from 'tap'
 import { play } from '../net/beanstalk/play.ts'
 import { until } from '../until.ts'
-import { Brokers } from './brokers.ts'
+import { Brokers } from '../support/brokers.ts'
 
 // A busy machine is no failure.
 t.setTimeout(600_000)

@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import type { Test } from 'tap'
 import { type Broker, type BrokerOptions, startBroker } from '../../src/index.ts'
-import { RawClient } from './raw-client.ts'
+import { RawClient } from '../support/raw-client.ts'
 
 /** A test, or a script that cleans up as one does. */
 export interface Teardowns {

@@ -13,9 +13,9 @@ import { produce } from '../../src/protocol/apis/produce.ts'
 import { fromDocumentationHost } from '../net/proxy-headers.ts'
 import { freePort, freePorts } from '../ports.ts'
 import { until } from '../until.ts'
-import { Brokers } from './brokers.ts'
+import { Brokers } from '../support/brokers.ts'
 import { openBroker, openClient, temporaryFolder } from './kit.ts'
-import type { RawClient } from './raw-client.ts'
+import type { RawClient } from '../support/raw-client.ts'
 import { batchOf, createTopic, whenLed } from './requests.ts'
 
 t.setTimeout(600_000)

@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import t from 'tap'
 import { metadataGroupKey } from '../../src/actors/controller/options.ts'
 import { until } from '../until.ts'
-import { Brokers } from './brokers.ts'
+import { Brokers } from '../support/brokers.ts'
 import { openClient } from './kit.ts'
 import { append, batchOf, createTopic, deleteTopic } from './requests.ts'
 

@@ -3,7 +3,7 @@ import { deleteRecords } from '../../src/protocol/apis/delete-records.ts'
 import { offsetForLeaderEpoch } from '../../src/protocol/apis/offset-for-leader-epoch.ts'
 import { ErrorCode } from '../../src/domain/error-code.ts'
 import { openBroker, openClient, temporaryFolder } from './kit.ts'
-import type { RawClient } from './raw-client.ts'
+import type { RawClient } from '../support/raw-client.ts'
 import { append, batchOf, createTopic, fetchFrom, offsetAt, partitionsOf, readAll } from './requests.ts'
 
 /**

@@ -35,7 +35,7 @@ const keys: Readonly<Record<string, Seen | 'unused'>> = {
   },
   data_dir: 'test/broker/settings.integration.test.ts',
   log_dir: async t => t.match(await linesOf(t, 'ringmq.log', folder => ({ logDir: folder })), 'RingMQ is ready'),
-  raft_addr: 'test/broker/brokers.ts',
+  raft_addr: 'test/support/brokers.ts',
   enable_follower_read: 'test/net/kafka/requests/follower-read.test.ts',
 
   'raft.rtt_millisecond': 'test/sim/raft-settings.integration.test.ts',

@@ -8,7 +8,7 @@ import { initProducerId } from '../../src/protocol/apis/init-producer-id.ts'
 import { metadata } from '../../src/protocol/apis/metadata.ts'
 import { produce } from '../../src/protocol/apis/produce.ts'
 import { openBroker, openClient, temporaryFolder } from './kit.ts'
-import { RawClient } from './raw-client.ts'
+import { RawClient } from '../support/raw-client.ts'
 import {
   append,
   batchOf,

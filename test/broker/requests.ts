@@ -17,7 +17,7 @@ import {
 } from '../../src/record/record-batch.ts'
 import { buildBatch, type BatchInput, readRecords } from '../../src/record/records.ts'
 import { until } from '../until.ts'
-import type { RawClient } from './raw-client.ts'
+import type { RawClient } from '../support/raw-client.ts'
 
 export type ProducedPartition = ResponseToRead<typeof produce>['topics'][number]['partitions'][number]
 export type FetchedPartition = ResponseToRead<typeof fetch>['topics'][number]['partitions'][number]

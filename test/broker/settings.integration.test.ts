@@ -10,7 +10,7 @@ import { describeConfigs } from '../../src/protocol/apis/describe-configs.ts'
 import { incrementalAlterConfigs } from '../../src/protocol/apis/incremental-alter-configs.ts'
 import { listConfigResources } from '../../src/protocol/apis/list-config-resources.ts'
 import { openBroker, openClient, temporaryFolder } from './kit.ts'
-import type { RawClient } from './raw-client.ts'
+import type { RawClient } from '../support/raw-client.ts'
 import { append, batchOf, createTopic } from './requests.ts'
 
 t.setTimeout(600_000)

@@ -1,7 +1,7 @@
 /** A thread's timers run from its opening on, but its actors start only when the slowest thread is open too. */
 import { join } from 'node:path'
 import t from 'tap'
-import { BrokerProcess } from '../crash/broker-process.ts'
+import { BrokerProcess } from '../support/broker-process.ts'
 import { temporaryFolder } from './kit.ts'
 
 t.setTimeout(180_000)

@@ -13,9 +13,9 @@ import { produce } from '../../src/protocol/apis/produce.ts'
 import type { ResponseToRead } from '../../src/protocol/api.ts'
 import { freePorts } from '../ports.ts'
 import { until } from '../until.ts'
-import { Brokers } from './brokers.ts'
+import { Brokers } from '../support/brokers.ts'
 import { openBroker, openClient, temporaryFolder } from './kit.ts'
-import { RawClient } from './raw-client.ts'
+import { RawClient } from '../support/raw-client.ts'
 import { append, batchOf, createTopic, type FetchedPartition, fetchFrom, type FetchResponse } from './requests.ts'
 
 t.setTimeout(600_000)

@@ -18,7 +18,7 @@ import { openSecuredBroker, openSecuredCluster, securityFolder } from '../securi
 import { logIn } from '../security/raw-login.ts'
 import { until } from '../until.ts'
 import { temporaryFolder } from './kit.ts'
-import { RawClient } from './raw-client.ts'
+import { RawClient } from '../support/raw-client.ts'
 import { append, batchOf, createTopic, readAll } from './requests.ts'
 
 t.setTimeout(600_000)

@@ -18,7 +18,7 @@ import {
 import { Codec, decompress } from '../../src/record/compression.ts'
 import { buildBatch, readRecords } from '../../src/record/records.ts'
 import { openBroker, openClient } from './kit.ts'
-import type { RawClient } from './raw-client.ts'
+import type { RawClient } from '../support/raw-client.ts'
 import { append, batchOf, createTopic, fetchFrom, partitionsOf } from './requests.ts'
 
 t.setTimeout(600_000)

@@ -8,7 +8,7 @@ import { describeConfigs } from '../../src/protocol/apis/describe-configs.ts'
 import { metadata } from '../../src/protocol/apis/metadata.ts'
 import { until } from '../until.ts'
 import { openBroker, openClient, temporaryFolder } from './kit.ts'
-import { requestFrame } from './raw-client.ts'
+import { requestFrame } from '../support/raw-client.ts'
 import { append, batchOf, createTopic, deleteTopic, offsetAt } from './requests.ts'
 
 t.setTimeout(600_000)

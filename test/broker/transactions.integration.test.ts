@@ -5,7 +5,7 @@ import { apis } from '../../src/protocol/apis.ts'
 import kafkajs, { type Kafka } from '../kafkajs.ts'
 import { until } from '../until.ts'
 import { openBroker } from './kit.ts'
-import { RawClient } from './raw-client.ts'
+import { RawClient } from '../support/raw-client.ts'
 
 t.setTimeout(300_000)
 

@@ -1,7 +1,7 @@
 /** Runs the command line as users do: in a process of its own. */
 import { type ChildProcess, spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { builtCommand } from '../../bench/start-command.ts'
+import { builtCommand } from '../support/start-command.ts'
 
 export interface Run {
   readonly code: number | null

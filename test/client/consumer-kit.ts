@@ -4,7 +4,7 @@ import { type Broker, type BrokerOptions, type ConsumedMessage, type GroupOption
 import { offsetFetch } from '../../src/protocol/apis/offset-fetch.ts'
 import { buildBatch } from '../../src/record/records.ts'
 import { openBroker, openClient } from '../broker/kit.ts'
-import type { RawClient } from '../broker/raw-client.ts'
+import type { RawClient } from '../support/raw-client.ts'
 import { append, createTopic } from '../broker/requests.ts'
 
 export const numbers = (count: number, from = 0): string[] => Array.from({ length: count }, (_, i) => String(from + i))

@@ -1,7 +1,7 @@
 /** The broker of this checkout, in a process of its own, as its users start it. */
 import { join } from 'node:path'
 import { Server } from '../../bench/process-stats.ts'
-import { startCommand } from '../../bench/start-command.ts'
+import { startCommand } from '../support/start-command.ts'
 import { answersKafka } from '../../bench/subjects.ts'
 import { freePort } from '../ports.ts'
 

@@ -1,6 +1,6 @@
 /** Our own command line, as its users start it. */
 import { join } from 'node:path'
-import { builtCommand } from '../../bench/start-command.ts'
+import { builtCommand } from '../support/start-command.ts'
 import { projectRoot } from '../../bench/harness.ts'
 import { runProgram } from '../../bench/process-stats.ts'
 import type { Client, Sample } from './client.ts'

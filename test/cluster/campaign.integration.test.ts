@@ -8,7 +8,7 @@ import t from 'tap'
 import { Campaign, type CampaignPorts } from './campaign.ts'
 import { cases } from './cases.ts'
 import { MemoryWatch, type Sample } from './memory.ts'
-import { openNetwork } from './network.ts'
+import { openNetwork } from '../support/network.ts'
 import { type FaultOptions, faultOptions } from './options.ts'
 import { type Case, type RoundResult, Skipped } from './round.ts'
 

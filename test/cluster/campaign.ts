@@ -8,7 +8,7 @@ import { dirname } from 'node:path'
 import { type DelayedCase, type DelayedResult, runDelayed } from './delayed/cases.ts'
 import type { FaultOptions } from './options.ts'
 import { type Case, Round, type RoundOptions, type RoundResult, type Say, Skipped } from './round.ts'
-import type { Network } from './network.ts'
+import type { Network } from '../support/network.ts'
 
 export type AnyCase = Case | DelayedCase
 

@@ -1,6 +1,6 @@
 /** The faults by name. Each is one cycle: break, let clients go on where a majority is left, mend. */
 import { cp, rm } from 'node:fs/promises'
-import { sleep } from './cluster-client.ts'
+import { sleep } from '../support/cluster-client.ts'
 import type { Case, Round } from './round.ts'
 
 /** Longer than the longest election timeout, twice that of the default 500 ms, by far. */

@@ -5,9 +5,9 @@ import t from 'tap'
 import { RingMQ } from '../../src/index.ts'
 import { temporaryFolder } from '../broker/kit.ts'
 import { until } from '../until.ts'
-import { Cluster } from './cluster.ts'
+import { Cluster } from '../support/cluster.ts'
 import { SmallDisk } from './disks.ts'
-import { openNetwork } from './network.ts'
+import { openNetwork } from '../support/network.ts'
 
 // A busy machine is no failure.
 t.setTimeout(600_000)

@@ -2,7 +2,7 @@
 import { findCoordinator } from '../../src/protocol/apis/find-coordinator.ts'
 import { offsetCommit } from '../../src/protocol/apis/offset-commit.ts'
 import { offsetFetch } from '../../src/protocol/apis/offset-fetch.ts'
-import { type ClusterClient, sleep } from './cluster-client.ts'
+import { type ClusterClient, sleep } from '../support/cluster-client.ts'
 
 /** Looks for the coordinator until it answers, as clients do. */
 async function atCoordinator<T> (

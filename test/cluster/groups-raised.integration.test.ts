@@ -5,10 +5,10 @@
 import t from 'tap'
 import { groupsTopic } from '../../src/domain/internal-topics.ts'
 import { temporaryFolder } from '../broker/kit.ts'
-import { Cluster } from './cluster.ts'
-import { ClusterClient } from './cluster-client.ts'
+import { Cluster } from '../support/cluster.ts'
+import { ClusterClient } from '../support/cluster-client.ts'
 import { committedOffsets, commitOffset } from './group-offsets.ts'
-import { openNetwork } from './network.ts'
+import { openNetwork } from '../support/network.ts'
 
 // A busy machine is no failure.
 t.setTimeout(600_000)

@@ -4,7 +4,7 @@
  */
 import { seededRandom } from '../../src/base/prng.ts'
 import { check, type Report } from './checker.ts'
-import { ClusterClient } from './cluster-client.ts'
+import { ClusterClient } from '../support/cluster-client.ts'
 import { History } from './history.ts'
 import { RawConsumer, readEverything } from './raw-consumer.ts'
 import { RawProducer } from './raw-producer.ts'

@@ -13,7 +13,7 @@ t.setTimeout(600_000)
 for (const kind of ['proxy', 'namespaces']) {
   t.test(`what is blocked does not pass, until it is healed: ${kind}`, async t => {
     const { status, stdout, stderr } = spawnSync(process.execPath, [
-      join(import.meta.dirname, 'network-probe.ts'),
+      join(import.meta.dirname, '../support/network-probe.ts'),
       kind
     ], { encoding: 'utf8', timeout: 300_000 })
     const rejected = /refused: (.*)/.exec(stdout)

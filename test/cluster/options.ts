@@ -2,7 +2,7 @@
 import { join, resolve } from 'node:path'
 import { parseArgs } from 'node:util'
 import { projectRoot } from '../../bench/harness.ts'
-import { type NetworkKind, networkKinds } from './network.ts'
+import { type NetworkKind, networkKinds } from '../support/network.ts'
 
 export interface FaultOptions {
   /** 0: each case once, as short as it can be. */

@@ -14,7 +14,7 @@ import {
   recordCountOf
 } from '../../src/record/record-batch.ts'
 import { readRecords } from '../../src/record/records.ts'
-import { type ClusterClient, sleep } from './cluster-client.ts'
+import { type ClusterClient, sleep } from '../support/cluster-client.ts'
 import { type History, valueIn } from './history.ts'
 
 export interface RawConsumerOptions {

@@ -9,7 +9,7 @@ import type { RandomSource } from '../../src/base/prng.ts'
 import { initProducerId } from '../../src/protocol/apis/init-producer-id.ts'
 import { produce } from '../../src/protocol/apis/produce.ts'
 import { batchOf } from '../broker/requests.ts'
-import { type ClusterClient, sleep } from './cluster-client.ts'
+import { type ClusterClient, sleep } from '../support/cluster-client.ts'
 import { type History, textOf } from './history.ts'
 import { Pulse } from './pulse.ts'
 

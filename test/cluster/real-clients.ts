@@ -6,7 +6,7 @@
 import { Producer as PlatformaticProducer } from '@platformatic/kafka'
 import type { RandomSource } from '../../src/base/prng.ts'
 import kafkajs, { type Consumer, type Producer } from '../kafkajs.ts'
-import { sleep } from './cluster-client.ts'
+import { sleep } from '../support/cluster-client.ts'
 import { type History, textOf, valueIn } from './history.ts'
 import { Pulse } from './pulse.ts'
 

@@ -13,8 +13,8 @@ import { Campaign } from './campaign.ts'
 import { cases as loadCases, longOnly } from './cases.ts'
 import { compactionCases } from './compaction/cases.ts'
 import { delayedCases } from './delayed/cases.ts'
-import { enterNamespaces, isInside } from './namespaces.ts'
-import { openNetwork, type NetworkKind } from './network.ts'
+import { enterNamespaces, isInside } from '../support/namespaces.ts'
+import { openNetwork, type NetworkKind } from '../support/network.ts'
 import { faultOptions } from './options.ts'
 
 const options = faultOptions(process.argv.slice(2))

@@ -6,8 +6,8 @@ import { RingMQ } from '../../src/index.ts'
 import { temporaryFolder } from '../broker/kit.ts'
 import { runHere } from '../cli/in-process.ts'
 import { until } from '../until.ts'
-import { Cluster } from './cluster.ts'
-import { openNetwork } from './network.ts'
+import { Cluster } from '../support/cluster.ts'
+import { openNetwork } from '../support/network.ts'
 
 // A busy machine is no failure.
 t.setTimeout(600_000)

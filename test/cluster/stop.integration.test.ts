@@ -3,11 +3,11 @@ import t from 'tap'
 import { ErrorCode, errorName } from '../../src/domain/error-code.ts'
 import { metadata } from '../../src/protocol/apis/metadata.ts'
 import { temporaryFolder } from '../broker/kit.ts'
-import { RawClient } from '../broker/raw-client.ts'
+import { RawClient } from '../support/raw-client.ts'
 import { append, batchOf } from '../broker/requests.ts'
-import { Cluster } from './cluster.ts'
-import { ClusterClient, sleep } from './cluster-client.ts'
-import { openNetwork } from './network.ts'
+import { Cluster } from '../support/cluster.ts'
+import { ClusterClient, sleep } from '../support/cluster-client.ts'
+import { openNetwork } from '../support/network.ts'
 
 // A busy machine is no failure.
 t.setTimeout(600_000)

@@ -10,12 +10,12 @@ import { apiVersions } from '../../src/protocol/apis/api-versions.ts'
 import { electLeaders } from '../../src/protocol/apis/elect-leaders.ts'
 import { updateFeatures } from '../../src/protocol/apis/update-features.ts'
 import { temporaryFolder } from '../broker/kit.ts'
-import { RawClient } from '../broker/raw-client.ts'
+import { RawClient } from '../support/raw-client.ts'
 import { openRelease, withoutRelease } from '../compat/50de253/release.ts'
-import { Cluster } from './cluster.ts'
-import { ClusterClient } from './cluster-client.ts'
+import { Cluster } from '../support/cluster.ts'
+import { ClusterClient } from '../support/cluster-client.ts'
 import { Load } from './load.ts'
-import { openNetwork } from './network.ts'
+import { openNetwork } from '../support/network.ts'
 
 // A busy machine is no failure.
 t.setTimeout(600_000)

@@ -5,7 +5,7 @@ import { metadata } from '../../src/protocol/apis/metadata.ts'
 import {
   batchBytesOf, baseOffsetOf, codecOf, isControl, nextOffsetOf, producerEpochOf, producerIdOf, recordCountOf, validateStoredBatch
 } from '../../src/record/record-batch.ts'
-import { RawClient } from '../broker/raw-client.ts'
+import { RawClient } from '../support/raw-client.ts'
 import { append, fetchFrom, offsetAt } from '../broker/requests.ts'
 
 const earliest = -2

@@ -14,8 +14,8 @@ import { deleteTopics } from '../../src/protocol/apis/delete-topics.ts'
 import { initProducerId } from '../../src/protocol/apis/init-producer-id.ts'
 import { compress, type Codec } from '../../src/record/compression.ts'
 import { encodeRecords, frameBatch, type RecordInput } from '../../src/record/records.ts'
-import { Cluster } from '../cluster/cluster.ts'
-import { openNetwork } from '../cluster/network.ts'
+import { Cluster } from '../support/cluster.ts'
+import { openNetwork } from '../support/network.ts'
 import { Clients, readStored } from './stored.ts'
 
 const root = resolve(process.argv[2] ?? '.')

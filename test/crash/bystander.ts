@@ -1,5 +1,5 @@
 /** A producer and a consumer who know nothing of what goes on around them, and check every record that comes back. */
-import { RawClient } from '../broker/raw-client.ts'
+import { RawClient } from '../support/raw-client.ts'
 import { append, batchOf, createTopic, fetchFrom, partitionsOf, recordsIn, whenLed } from '../broker/requests.ts'
 
 export class Bystander {

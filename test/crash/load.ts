@@ -2,7 +2,7 @@
 import { ErrorCode } from '../../src/domain/error-code.ts'
 import type { RandomSource } from '../../src/base/prng.ts'
 import { initProducerId } from '../../src/protocol/apis/init-producer-id.ts'
-import { RawClient } from '../broker/raw-client.ts'
+import { RawClient } from '../support/raw-client.ts'
 import { append, batchOf } from '../broker/requests.ts'
 import type { History } from './history.ts'
 

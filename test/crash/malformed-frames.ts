@@ -5,7 +5,7 @@ import type { RandomSource } from '../../src/base/prng.ts'
 import type { AnyApi } from '../../src/protocol/api.ts'
 import { apis } from '../../src/protocol/apis.ts'
 import { produce } from '../../src/protocol/apis/produce.ts'
-import { requestFrame } from '../broker/raw-client.ts'
+import { requestFrame } from '../support/raw-client.ts'
 import { batchOf } from '../broker/requests.ts'
 import { sampleOf, versionsOf } from '../protocol/values.ts'
 

@@ -5,7 +5,7 @@ import { join } from 'node:path'
 import { RingMQ } from '../../src/client/index.ts'
 import { initSecurity } from '../../src/cli/security/security-folder.ts'
 import { SecurityFolder } from '../security/kit.ts'
-import { BrokerProcess } from './broker-process.ts'
+import { BrokerProcess } from '../support/broker-process.ts'
 
 type Say = (line: string) => void
 

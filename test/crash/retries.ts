@@ -12,7 +12,7 @@ import { MemberProcess } from '../client/retries/member-process.ts'
 import { recordsIn } from '../client/transaction-kit.ts'
 import { freePort } from '../ports.ts'
 import { until } from '../until.ts'
-import { BrokerProcess } from './broker-process.ts'
+import { BrokerProcess } from '../support/broker-process.ts'
 import type { KillOptions } from './kills.ts'
 
 /** Three messages fail four times: see {@link failuresOf}. */

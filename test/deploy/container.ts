@@ -9,7 +9,7 @@ import { connect, createServer } from 'node:net'
 import { dirname, join } from 'node:path'
 import { projectRoot } from '../../bench/harness.ts'
 import { runProgram, Server } from '../../bench/process-stats.ts'
-import { startCommand } from '../../bench/start-command.ts'
+import { startCommand } from '../support/start-command.ts'
 import { formatAddress } from '../../src/base/address.ts'
 import { run } from './tools.ts'
 

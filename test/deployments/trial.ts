@@ -6,8 +6,8 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { seededRandom } from '../../src/base/prng.ts'
 import { RingMQ } from '../../src/index.ts'
 import { BrokerStorage, JobQueue } from '../../src/jobs/index.ts'
-import { Cluster } from '../cluster/cluster.ts'
-import { openNetwork } from '../cluster/network.ts'
+import { Cluster } from '../support/cluster.ts'
+import { openNetwork } from '../support/network.ts'
 import { count, Service } from './service.ts'
 
 export interface TrialOptions {

@@ -8,7 +8,7 @@ import { RealDisk } from '../../src/disk/disk.ts'
 import { MemoryDisk } from '../../src/disk/memory-disk.ts'
 import { apis } from '../../src/protocol/apis.ts'
 import { openBroker, temporaryFolder } from '../broker/kit.ts'
-import { RawClient } from '../broker/raw-client.ts'
+import { RawClient } from '../support/raw-client.ts'
 import { batchOf } from '../broker/requests.ts'
 import { until } from '../until.ts'
 

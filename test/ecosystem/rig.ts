@@ -5,8 +5,8 @@ import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { type RandomSource, seededRandom } from '../../src/base/prng.ts'
 import { RingMQ } from '../../src/client/index.ts'
-import { Cluster } from '../cluster/cluster.ts'
-import { openNetwork } from '../cluster/network.ts'
+import { Cluster } from '../support/cluster.ts'
+import { openNetwork } from '../support/network.ts'
 import { Security } from './security.ts'
 
 export interface Size {

@@ -2,7 +2,7 @@
 import { forEach } from '../../src/backup/copy/concurrency.ts'
 import { findCoordinator } from '../../src/protocol/apis/find-coordinator.ts'
 import { offsetCommit } from '../../src/protocol/apis/offset-commit.ts'
-import type { RawClient } from '../broker/raw-client.ts'
+import type { RawClient } from '../support/raw-client.ts'
 import { until } from '../until.ts'
 
 export const range = (count: number): number[] => Array.from({ length: count }, (_, index) => index)

@@ -4,7 +4,7 @@ import { RingMQ } from '../../src/index.ts'
 import type { Teardowns } from '../broker/kit.ts'
 import { serve } from '../client/kit.ts'
 import { OutageProxy } from '../client/outage-kit.ts'
-import { BrokerProcess } from '../crash/broker-process.ts'
+import { BrokerProcess } from '../support/broker-process.ts'
 import { type SecurityFolder, securityFolder } from '../security/kit.ts'
 
 /** A request's client id follows its length, API key, version and correlation id, and a length of its own. */

@@ -5,7 +5,7 @@ import { text } from 'node:stream/consumers'
 import type { Test } from 'tap'
 import { apis } from '../../src/protocol/apis.ts'
 import { stamp } from '../../src/record/record-batch.ts'
-import { RawClient } from '../broker/raw-client.ts'
+import { RawClient } from '../support/raw-client.ts'
 import {
   append,
   batchOf,

@@ -2,7 +2,7 @@
 import t from 'tap'
 import { RingMQ } from '../../src/index.ts'
 import { orderedSlots } from '../../src/protocol/apis/ordered-slots.ts'
-import { Brokers } from '../broker/brokers.ts'
+import { Brokers } from '../support/brokers.ts'
 import { openClient } from '../broker/kit.ts'
 import { send } from '../console/http-kit.ts'
 import { until } from '../until.ts'

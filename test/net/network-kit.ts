@@ -27,7 +27,7 @@ import { Codecs } from '../../src/runtime/codec.ts'
 import { Credits } from '../../src/runtime/credit.ts'
 import { createPlacement, Placement } from '../../src/runtime/actors/placement.ts'
 import type { RuntimeEvent } from '../../src/runtime/runtime-event.ts'
-import { RawClient } from '../broker/raw-client.ts'
+import { RawClient } from '../support/raw-client.ts'
 import { until } from '../until.ts'
 
 export const networkId = 0 as ActorId

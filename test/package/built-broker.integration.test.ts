@@ -6,7 +6,7 @@ import { cpSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:f
 import { join } from 'node:path'
 import { Worker } from 'node:worker_threads'
 import t from 'tap'
-import { builtCommand } from '../../bench/start-command.ts'
+import { builtCommand } from '../support/start-command.ts'
 import { exitCode } from '../../src/cli/failure.ts'
 import { brokerV8Flags } from '../../src/cli/v8-flags.ts'
 import { RingMQ } from '../../src/client/index.ts'

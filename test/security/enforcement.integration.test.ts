@@ -11,7 +11,7 @@ import { deniedElementsMax } from '../../src/net/kafka/rights/denials.ts'
 import { rules } from '../../src/net/kafka/rights/rules.ts'
 import { apis } from '../../src/protocol/apis.ts'
 import { openClient, temporaryFolder } from '../broker/kit.ts'
-import type { RawClient } from '../broker/raw-client.ts'
+import type { RawClient } from '../support/raw-client.ts'
 import {
   append,
   batchOf,

@@ -5,7 +5,7 @@ import { type Acl, clusterResource, Operation, PatternType, Permission, Resource
 import { ErrorCode, errorName } from '../../src/domain/error-code.ts'
 import type { Broker } from '../../src/index.ts'
 import { apis } from '../../src/protocol/apis.ts'
-import { RawClient } from '../broker/raw-client.ts'
+import { RawClient } from '../support/raw-client.ts'
 import { until } from '../until.ts'
 
 /** A listener without TLS whose clients are all `User:PRINCIPAL`. */

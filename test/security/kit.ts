@@ -7,7 +7,7 @@ import { Authority, dayMs, type Identity } from '../../src/cli/security/authorit
 import { replaceFiles } from '../../src/cli/secret-files.ts'
 import { initSecurity, securityPaths } from '../../src/cli/security/security-folder.ts'
 import type { Broker, BrokerOptions } from '../../src/index.ts'
-import { Brokers } from '../broker/brokers.ts'
+import { Brokers } from '../support/brokers.ts'
 import { openBroker, type Teardowns, temporaryFolder } from '../broker/kit.ts'
 
 export class SecurityFolder {

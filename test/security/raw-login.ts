@@ -5,7 +5,7 @@ import type { SaslMechanism } from '../../src/sasl/mechanisms.ts'
 import { bearerAcknowledgement, writeBearer } from '../../src/sasl/oauth-bearer.ts'
 import { writePlain } from '../../src/sasl/plain.ts'
 import { ScramClient, ScramPassword } from '../../src/sasl/scram-client.ts'
-import type { RawClient } from '../broker/raw-client.ts'
+import type { RawClient } from '../support/raw-client.ts'
 
 /**
  * Logs in, or tries to, and returns the last response.

@@ -4,7 +4,7 @@ import { errorName } from '../../src/domain/error-code.ts'
 import { apis } from '../../src/protocol/apis.ts'
 import { iterationsMin, randomSalt, saltPassword } from '../../src/sasl/scram-keys.ts'
 import { adminUser } from '../../src/security/caller.ts'
-import { RawClient } from '../broker/raw-client.ts'
+import { RawClient } from '../support/raw-client.ts'
 import type { SecurityFolder } from './kit.ts'
 import { logIn } from './raw-login.ts'
 

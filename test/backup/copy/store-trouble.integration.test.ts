@@ -6,7 +6,7 @@ import { basename, dirname, join } from 'node:path'
 import t, { type Test } from 'tap'
 import { openStore } from '../../../src/backup/stores/open-store.ts'
 import { exitCode } from '../../../src/cli/failure.ts'
-import { Site } from '../../broker/salvage/kit.ts'
+import { Site } from '../../recovery/salvage/kit.ts'
 
 t.setTimeout(300_000)
 

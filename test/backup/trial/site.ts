@@ -1,7 +1,7 @@
 /** The source cluster or a restored one, with the clients through which the trial uses it. */
 import { RingMQ } from '../../../src/index.ts'
-import { ClusterClient } from '../../cluster/cluster-client.ts'
-import type { Cluster } from '../../cluster/cluster.ts'
+import { ClusterClient } from '../../support/cluster-client.ts'
+import type { Cluster } from '../../support/cluster.ts'
 import type { Security } from '../../ecosystem/security.ts'
 
 const timeoutMs = 60_000

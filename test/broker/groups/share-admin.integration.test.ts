@@ -3,9 +3,9 @@ import t from 'tap'
 import { ErrorCode } from '../../../src/domain/error-code.ts'
 import { apis } from '../../../src/protocol/apis.ts'
 import { until } from '../../until.ts'
-import { Brokers } from '../brokers.ts'
+import { Brokers } from '../../support/brokers.ts'
 import { openClient } from '../kit.ts'
-import type { RawClient } from '../raw-client.ts'
+import type { RawClient } from '../../support/raw-client.ts'
 import { append, batchOf, createTopic } from '../requests.ts'
 
 t.setTimeout(300_000)

@@ -6,9 +6,9 @@ import { apis } from '../../../src/protocol/apis.ts'
 import { AcknowledgeType } from '../../../src/protocol/group-fields.ts'
 import { isAssigned } from '../../clients/answers/member-probes.ts'
 import { until } from '../../until.ts'
-import { Brokers } from '../brokers.ts'
+import { Brokers } from '../../support/brokers.ts'
 import { temporaryFolder } from '../kit.ts'
-import { RawClient } from '../raw-client.ts'
+import { RawClient } from '../../support/raw-client.ts'
 
 t.setTimeout(600_000)
 

@@ -2,7 +2,7 @@
 import t from 'tap'
 import { RingMQ } from '../../../src/index.ts'
 import { describeConfigs } from '../../../src/protocol/apis/describe-configs.ts'
-import { Brokers } from '../../broker/brokers.ts'
+import { Brokers } from '../../support/brokers.ts'
 import { openClient } from '../../broker/kit.ts'
 import { freePort } from '../../ports.ts'
 import { until } from '../../until.ts'

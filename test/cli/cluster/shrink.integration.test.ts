@@ -1,7 +1,7 @@
 /** Three brokers shrink to two and to one, and keep what their internal topics hold. */
 import t from 'tap'
 import { RingMQ } from '../../../src/index.ts'
-import { Brokers } from '../../broker/brokers.ts'
+import { Brokers } from '../../support/brokers.ts'
 import { until } from '../../until.ts'
 import { runHere } from '../in-process.ts'
 

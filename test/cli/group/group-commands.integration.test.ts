@@ -1,6 +1,6 @@
 /** The group commands beside consumers of kafkajs, with a broker in a process of its own. */
 import t from 'tap'
-import { Brokers } from '../../broker/brokers.ts'
+import { Brokers } from '../../support/brokers.ts'
 import { until } from '../../clients/client.ts'
 import { kafkaJs } from '../../clients/kafkajs.ts'
 import { type Output, runHere } from '../in-process.ts'

@@ -1,9 +1,9 @@
 /** Three real brokers, of which one can be reached by clients but not by its peers. */
 import t from 'tap'
 import { RingMQ } from '../../../src/index.ts'
-import { ClusterClient } from '../../cluster/cluster-client.ts'
-import { Cluster } from '../../cluster/cluster.ts'
-import { ProxyNetwork } from '../../cluster/proxy.ts'
+import { ClusterClient } from '../../support/cluster-client.ts'
+import { Cluster } from '../../support/cluster.ts'
+import { ProxyNetwork } from '../../support/proxy-network.ts'
 import { until } from '../../until.ts'
 
 t.setTimeout(600_000)

@@ -2,7 +2,7 @@
 import t from 'tap'
 import { firstCountIn, withFirstCounts } from '../../../src/client/consumer/first-partitions.ts'
 import type { RingMQ } from '../../../src/index.ts'
-import type { RawClient } from '../../broker/raw-client.ts'
+import type { RawClient } from '../../support/raw-client.ts'
 import { createTopic, deleteTopic, whenLed } from '../../broker/requests.ts'
 import { until } from '../../until.ts'
 import { committedBy, connect, group, numbers, openNumbers, put, valuesOf } from '../consumer-kit.ts'

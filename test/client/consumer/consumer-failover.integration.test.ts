@@ -1,7 +1,7 @@
 /** Consumers in a cluster whose brokers come and go. */
 import t from 'tap'
 import { RingMQ } from '../../../src/index.ts'
-import { Brokers } from '../../broker/brokers.ts'
+import { Brokers } from '../../support/brokers.ts'
 import { until } from '../../until.ts'
 import { group, numbers } from '../consumer-kit.ts'
 

@@ -2,7 +2,7 @@
 import t from 'tap'
 import { keyPartitionsSetting } from '../../../src/domain/key-partitions.ts'
 import { type OutgoingMessage, RingMQ } from '../../../src/index.ts'
-import { Brokers } from '../../broker/brokers.ts'
+import { Brokers } from '../../support/brokers.ts'
 import { openBroker } from '../../broker/kit.ts'
 import { runHere } from '../../cli/in-process.ts'
 import kafkajs from '../../kafkajs.ts'

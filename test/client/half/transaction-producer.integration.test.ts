@@ -11,9 +11,9 @@ import {
   TransactionState
 } from '../../../src/index.ts'
 import { openBroker, openClient } from '../../broker/kit.ts'
-import type { RawClient } from '../../broker/raw-client.ts'
+import type { RawClient } from '../../support/raw-client.ts'
 import { createTopic, messagesOf } from '../../broker/requests.ts'
-import { Brokers } from '../../broker/brokers.ts'
+import { Brokers } from '../../support/brokers.ts'
 import { parseAddress } from '../../../src/base/address.ts'
 import { Cluster } from '../../../src/client/cluster/cluster.ts'
 import { retrying } from '../../../src/client/deadlines.ts'

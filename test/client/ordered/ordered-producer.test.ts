@@ -3,7 +3,7 @@ import t, { type Test } from 'tap'
 import { type OrderedMessage, type OrderedProducer, RingMQ, type SentMessage } from '../../../src/index.ts'
 import { createPartitions } from '../../../src/protocol/apis/create-partitions.ts'
 import { openBroker, openClient } from '../../broker/kit.ts'
-import type { RawClient } from '../../broker/raw-client.ts'
+import type { RawClient } from '../../support/raw-client.ts'
 import { createTopic } from '../../broker/requests.ts'
 import { recordsIn } from '../transaction-kit.ts'
 

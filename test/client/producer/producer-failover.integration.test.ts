@@ -1,7 +1,7 @@
 /** Producers while leaders change. */
 import t from 'tap'
 import { RingMQ } from '../../../src/index.ts'
-import { Brokers } from '../../broker/brokers.ts'
+import { Brokers } from '../../support/brokers.ts'
 import { until } from '../../until.ts'
 import { recordsIn } from '../transaction-kit.ts'
 

@@ -1,7 +1,7 @@
 /** The share consumer with partitions on three brokers. */
 import { setTimeout as sleep } from 'node:timers/promises'
 import t, { type Test } from 'tap'
-import { Brokers } from '../../broker/brokers.ts'
+import { Brokers } from '../../support/brokers.ts'
 import { until } from '../../until.ts'
 import { numbers } from '../consumer-kit.ts'
 import { hourMs, Stage } from './kit.ts'

@@ -2,7 +2,7 @@
 import { once } from 'node:events'
 import t, { type Test } from 'tap'
 import { RingMQ } from '../../../src/index.ts'
-import { Brokers } from '../../broker/brokers.ts'
+import { Brokers } from '../../support/brokers.ts'
 import { blockGroup } from '../../monitor/blocked-group.ts'
 import { openSecuredBroker, securityFolder } from '../../security/kit.ts'
 import { until } from '../../until.ts'

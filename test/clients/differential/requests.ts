@@ -4,7 +4,7 @@ import { ErrorCode, errorName, isRetriable } from '../../../src/domain/error-cod
 import type { AnyApi, RequestToWrite, ResponseToRead } from '../../../src/protocol/api.ts'
 import { apis } from '../../../src/protocol/apis.ts'
 import type { FetchedPartition } from '../../broker/requests.ts'
-import { ClusterClient } from '../../cluster/cluster-client.ts'
+import { ClusterClient } from '../../support/cluster-client.ts'
 import type { Brokers } from './brokers.ts'
 
 const retryMsMax = 240_000

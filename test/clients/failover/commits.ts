@@ -2,7 +2,7 @@
  * Commits offsets of many groups one after the other, without members, and looks each time whether the one before is
  * still there.
  */
-import type { ClusterClient } from '../../cluster/cluster-client.ts'
+import type { ClusterClient } from '../../support/cluster-client.ts'
 import { committedOffsets, commitOffset } from '../../cluster/group-offsets.ts'
 
 /** Enough for each partition of `__consumer_offsets` to have some. */

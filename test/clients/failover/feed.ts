@@ -4,7 +4,7 @@
  */
 import { produce } from '../../../src/protocol/apis/produce.ts'
 import { batchOf } from '../../broker/requests.ts'
-import { type ClusterClient, sleep } from '../../cluster/cluster-client.ts'
+import { type ClusterClient, sleep } from '../../support/cluster-client.ts'
 
 const batchRecords = 3
 const paceMs = 100

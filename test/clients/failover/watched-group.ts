@@ -3,7 +3,7 @@
  * committed.
  */
 import { inspect } from 'node:util'
-import { type ClusterClient, sleep } from '../../cluster/cluster-client.ts'
+import { type ClusterClient, sleep } from '../../support/cluster-client.ts'
 import { committedOffsets } from '../../cluster/group-offsets.ts'
 import { type Client, type Member, type Target, until } from '../client.ts'
 

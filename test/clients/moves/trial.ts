@@ -4,7 +4,7 @@
  */
 import assert from 'node:assert/strict'
 import { findCoordinator } from '../../../src/protocol/apis/find-coordinator.ts'
-import { RawClient } from '../../broker/raw-client.ts'
+import { RawClient } from '../../support/raw-client.ts'
 import { createTopic, deleteTopic, offsetAt, readAll, whenLed } from '../../broker/requests.ts'
 import { until } from '../../until.ts'
 import type { Report } from './force.ts'

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { electLeaders } from '../../../src/protocol/apis/elect-leaders.ts'
-import { RawClient } from '../../broker/raw-client.ts'
+import { RawClient } from '../../support/raw-client.ts'
 import { type Rig, waitMsMax } from '../../ecosystem/rig.ts'
 import { feed } from '../../ecosystem/traffic.ts'
 import { coordinatingPartition, listCounts } from '../groups/steps.ts'

@@ -5,7 +5,7 @@ import { listOffsets } from '../../../src/protocol/apis/list-offsets.ts'
 import { produce } from '../../../src/protocol/apis/produce.ts'
 import { batchBytesOf, isControl, nextOffsetOf } from '../../../src/record/record-batch.ts'
 import { batchOf, recordsIn } from '../../broker/requests.ts'
-import { type ClusterClient, sleep } from '../../cluster/cluster-client.ts'
+import { type ClusterClient, sleep } from '../../support/cluster-client.ts'
 
 export const partitions = 2
 const batchRecords = 10

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { randomUUID } from 'node:crypto'
 import { describeTransactions } from '../../../src/protocol/apis/describe-transactions.ts'
-import { RawClient } from '../../broker/raw-client.ts'
+import { RawClient } from '../../support/raw-client.ts'
 import { until } from '../../until.ts'
 import { newTopic, sample } from '../checks.ts'
 import type { Client, Target, TransactionalProducer } from '../client.ts'

@@ -1,7 +1,7 @@
 /** A consumer group with one member at a time, and all that its members have received. */
 import type { Test } from 'tap'
 import type { Admin } from '../../../src/index.ts'
-import { sleep } from '../../cluster/cluster-client.ts'
+import { sleep } from '../../support/cluster-client.ts'
 import { type Client, type Member, type Reading, until } from '../client.ts'
 import type { Topic } from './topic.ts'
 

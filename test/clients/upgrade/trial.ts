@@ -9,7 +9,7 @@
 import type { Test } from 'tap'
 import { projectRoot } from '../../../bench/harness.ts'
 import { featureRange, visibleOffsetsLevel } from '../../../src/base/versions.ts'
-import { ClusterClient, sleep } from '../../cluster/cluster-client.ts'
+import { ClusterClient, sleep } from '../../support/cluster-client.ts'
 import { importPackage } from '../../compat/kit/installation.ts'
 import { commit, fetchAt, levelsOf } from '../../compat/kit/offsets.ts'
 import { longSilence, quickRetention, withThresholds } from '../../compat/kit/thresholds.ts'

@@ -6,8 +6,8 @@ import { join } from 'node:path'
 import { RingMQ } from '../../../src/client/index.ts'
 import { incrementalAlterConfigs } from '../../../src/protocol/apis/incremental-alter-configs.ts'
 import { levelsOf } from '../../compat/kit/offsets.ts'
-import { ClusterClient, sleep } from '../cluster-client.ts'
-import { type BrokerNode, Cluster } from '../cluster.ts'
+import { ClusterClient, sleep } from '../../support/cluster-client.ts'
+import { type BrokerNode, Cluster } from '../../support/cluster.ts'
 import { openSlowNetwork } from './slow-network.ts'
 
 /** What limits the copy: the network, `replication_throttle` or Kafka's `follower.replication.throttled.rate`. */

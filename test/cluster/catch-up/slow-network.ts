@@ -4,7 +4,7 @@ import { connect, createServer, type Socket } from 'node:net'
 import { pipeline } from 'node:stream'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { freePort } from '../../ports.ts'
-import { type Network, openNetwork, type Place } from '../network.ts'
+import { type Network, openNetwork, type Place } from '../../support/network.ts'
 
 /** A link makes up for a timer that is this late. */
 const burstMs = 20

@@ -4,8 +4,8 @@ import { rename, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { RingMQ } from '../../../src/index.ts'
 import { until } from '../../until.ts'
-import { Cluster } from '../cluster.ts'
-import { openNetwork } from '../network.ts'
+import { Cluster } from '../../support/cluster.ts'
+import { openNetwork } from '../../support/network.ts'
 
 export const monthMs = 30 * 86_400_000
 const preload = `${process.env.NODE_OPTIONS ?? ''} --import ${new URL('shifted-clock.ts', import.meta.url).href}`

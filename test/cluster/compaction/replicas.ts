@@ -1,5 +1,5 @@
 /** Replicas miss deletions, or copy a log that is being compacted. In the end all must have the same table. */
-import { sleep } from '../cluster-client.ts'
+import { sleep } from '../../support/cluster-client.ts'
 import type { Stage } from '../delayed/stage.ts'
 import { TableTopic } from './table-topic.ts'
 

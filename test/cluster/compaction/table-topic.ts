@@ -6,7 +6,7 @@ import { join } from 'node:path'
 import { alterPartitionReassignments } from '../../../src/protocol/apis/alter-partition-reassignments.ts'
 import { incrementalAlterConfigs } from '../../../src/protocol/apis/incremental-alter-configs.ts'
 import { type Producer, RingMQ } from '../../../src/index.ts'
-import { ClusterClient, sleep } from '../cluster-client.ts'
+import { ClusterClient, sleep } from '../../support/cluster-client.ts'
 import type { Stage } from '../delayed/stage.ts'
 import { type StoredTable, storedTable } from './stored-table.ts'
 

@@ -1,6 +1,6 @@
 /** The short round of a case that CI runs. */
 import t from 'tap'
-import { openNetwork } from '../network.ts'
+import { openNetwork } from '../../support/network.ts'
 import { Skipped } from '../round.ts'
 import type { DelayedCase } from './cases.ts'
 import { Stage } from './stage.ts'

@@ -13,10 +13,10 @@ import { RingMQ } from '../../../src/index.ts'
 import type { ClusterStatus, PartitionLine } from '../../../src/net/gateway/cluster-status.ts'
 import { temporaryFolder } from '../../broker/kit.ts'
 import { commandLine, metricIn, succeeding } from '../../security/trials/stage.ts'
-import { sleep } from '../cluster-client.ts'
-import { Cluster } from '../cluster.ts'
+import { sleep } from '../../support/cluster-client.ts'
+import { Cluster } from '../../support/cluster.ts'
 import { SmallDisk } from '../disks.ts'
-import { openNetwork } from '../network.ts'
+import { openNetwork } from '../../support/network.ts'
 
 const { values } = parseArgs({ options: { partitions: { type: 'string', default: '30' }, root: { type: 'string' } } })
 const partitions = Number(values.partitions)

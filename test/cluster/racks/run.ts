@@ -14,8 +14,8 @@ import { seededRandom } from '../../../src/base/prng.ts'
 import { RingMQ } from '../../../src/index.ts'
 import type { ClusterStatus } from '../../../src/net/gateway/cluster-status.ts'
 import { ringmq } from '../../cli/kit.ts'
-import { Cluster } from '../cluster.ts'
-import { openNetwork } from '../network.ts'
+import { Cluster } from '../../support/cluster.ts'
+import { openNetwork } from '../../support/network.ts'
 import { drawStory, type Event, founderCount, placementFaults, rackNames, type Story } from './story.ts'
 
 const waitMs = 120_000

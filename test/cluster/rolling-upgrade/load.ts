@@ -2,7 +2,7 @@
 import type { Test } from 'tap'
 import type { RingMQ } from '../../../src/index.ts'
 import type { JobQueue } from '../../../src/jobs/index.ts'
-import { sleep } from '../cluster-client.ts'
+import { sleep } from '../../support/cluster-client.ts'
 import { until } from '../../until.ts'
 import type { Package } from '../../compat/kit/installation.ts'
 

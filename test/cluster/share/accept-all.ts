@@ -3,8 +3,8 @@ import { apis } from '../../../src/protocol/apis.ts'
 import { AcknowledgeType } from '../../../src/protocol/group-fields.ts'
 import { recordsIn } from '../../broker/requests.ts'
 import { isAccepted } from '../../compat/kit/offsets.ts'
-import type { Cluster } from '../cluster.ts'
-import type { ClusterClient } from '../cluster-client.ts'
+import type { Cluster } from '../../support/cluster.ts'
+import type { ClusterClient } from '../../support/cluster-client.ts'
 
 const heartbeatMs = 3000
 const silenceMsMax = 120_000

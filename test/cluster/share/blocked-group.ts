@@ -6,7 +6,7 @@ import { recordsIn } from '../../broker/requests.ts'
 import type { Clients } from '../../compat/kit/installation.ts'
 import { isAccepted } from '../../compat/kit/offsets.ts'
 import { until } from '../../until.ts'
-import type { Cluster } from '../cluster.ts'
+import type { Cluster } from '../../support/cluster.ts'
 import { acceptAll } from './accept-all.ts'
 import { savesOf } from './saves.ts'
 

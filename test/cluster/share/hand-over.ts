@@ -1,8 +1,8 @@
 /** A planned change of leader, as an operator makes it. */
 import { apis } from '../../../src/protocol/apis.ts'
 import { isAccepted } from '../../compat/kit/offsets.ts'
-import type { Cluster } from '../cluster.ts'
-import type { ClusterClient } from '../cluster-client.ts'
+import type { Cluster } from '../../support/cluster.ts'
+import type { ClusterClient } from '../../support/cluster-client.ts'
 
 /** Makes the broker with this index the leader of a partition, and gives the partition a replica on every broker. */
 export async function handOver (cluster: Cluster, raw: ClusterClient, broker: number, name: string, index = 0) {

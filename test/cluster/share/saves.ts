@@ -6,7 +6,7 @@ import { groupPartition } from '../../../src/domain/group-partition.ts'
 import { groupsTopic } from '../../../src/domain/internal-topics.ts'
 import { batchHeaderBytes, isControl, recordCountOf } from '../../../src/record/record-batch.ts'
 import { readRecords } from '../../../src/record/records.ts'
-import type { Cluster } from '../cluster.ts'
+import type { Cluster } from '../../support/cluster.ts'
 import { storedBatches } from '../replica-logs.ts'
 
 /** Returns the saves that the log still has, oldest first. */

@@ -4,7 +4,7 @@
  */
 import { apis } from '../../../src/protocol/apis.ts'
 import { buildBatch } from '../../../src/record/records.ts'
-import { sleep } from '../../cluster/cluster-client.ts'
+import { sleep } from '../../support/cluster-client.ts'
 import { until } from '../../until.ts'
 import type { ProducerIdentity } from '../50de253/contents.ts'
 import { createTopic, transactionTimeoutMs } from '../50de253/store.ts'

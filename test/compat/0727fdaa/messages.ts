@@ -1,6 +1,6 @@
 /** Compacted topics, schedules, conditions and released slots: how the release stored them, and how they go on. */
 import type { RingMQ } from '../../../src/index.ts'
-import { sleep } from '../../cluster/cluster-client.ts'
+import { sleep } from '../../support/cluster-client.ts'
 import { until } from '../../until.ts'
 import { arrive, committed } from '../50de253/checks.ts'
 import { readTopic } from '../50de253/contents.ts'

@@ -1,7 +1,7 @@
 /** The release restores a backup differently, so it must not found a cluster together with this version. */
 import { join } from 'node:path'
 import t from 'tap'
-import { BrokerProcess } from '../../crash/broker-process.ts'
+import { BrokerProcess } from '../../support/broker-process.ts'
 import { temporaryFolder } from '../../broker/kit.ts'
 import { openStore } from '../../../src/backup/stores/open-store.ts'
 import { sampleId, writeSample } from '../../backup/restore/sample-backup.ts'

@@ -4,8 +4,8 @@ import { keyPartitionsSetting } from '../../../src/domain/key-partitions.ts'
 import { RingMQ } from '../../../src/index.ts'
 import { temporaryFolder } from '../../broker/kit.ts'
 import { numbers } from '../../client/consumer-kit.ts'
-import { Cluster } from '../../cluster/cluster.ts'
-import { openNetwork } from '../../cluster/network.ts'
+import { Cluster } from '../../support/cluster.ts'
+import { openNetwork } from '../../support/network.ts'
 import { openRelease, withoutRelease } from './release.ts'
 
 t.setTimeout(300_000)

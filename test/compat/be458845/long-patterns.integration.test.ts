@@ -2,9 +2,9 @@
 import t from 'tap'
 import { ErrorCode } from '../../../src/domain/error-code.ts'
 import { apis } from '../../../src/protocol/apis.ts'
-import { ClusterClient } from '../../cluster/cluster-client.ts'
-import { Cluster } from '../../cluster/cluster.ts'
-import { openNetwork } from '../../cluster/network.ts'
+import { ClusterClient } from '../../support/cluster-client.ts'
+import { Cluster } from '../../support/cluster.ts'
+import { openNetwork } from '../../support/network.ts'
 import { isAccepted } from '../kit/offsets.ts'
 import { openRelease, withoutRelease } from './release.ts'
 

@@ -4,7 +4,7 @@ import { basename, join } from 'node:path'
 import type { Test } from 'tap'
 import { recordsOf, saltOf, ticketsOf } from '../../../src/log/journal/journal-format.ts'
 import { apis } from '../../../src/protocol/apis.ts'
-import type { RawClient } from '../../broker/raw-client.ts'
+import type { RawClient } from '../../support/raw-client.ts'
 import { batchOf, createTopic, fetchFrom, partitionsOf, readAll } from '../../broker/requests.ts'
 import { until } from '../../until.ts'
 

@@ -7,7 +7,7 @@
  */
 import { globSync } from 'node:fs'
 import type { Test } from 'tap'
-import { sleep } from '../../cluster/cluster-client.ts'
+import { sleep } from '../../support/cluster-client.ts'
 import { until } from '../../until.ts'
 import { setDate } from '../shifted-date.ts'
 import { type Clients, importPackage, type Installation } from './installation.ts'

@@ -2,7 +2,7 @@
 import { errorName } from '../../../src/domain/error-code.ts'
 import { levelFeature } from '../../../src/base/versions.ts'
 import { apis } from '../../../src/protocol/apis.ts'
-import type { ClusterClient } from '../../cluster/cluster-client.ts'
+import type { ClusterClient } from '../../support/cluster-client.ts'
 
 export interface Place { readonly topic: string, readonly partition: number }
 export interface Bounds { readonly start: number, readonly stable: number, readonly end: number }

@@ -2,7 +2,7 @@
 import t from 'tap'
 import { RingMQ } from '../../../src/index.ts'
 import { noteBackup } from '../../../src/protocol/apis/note-backup.ts'
-import { Brokers } from '../../broker/brokers.ts'
+import { Brokers } from '../../support/brokers.ts'
 import { openClient } from '../../broker/kit.ts'
 import { runHere } from '../../cli/in-process.ts'
 import { until } from '../../until.ts'

@@ -13,7 +13,7 @@ import { heartbeat } from '../../../src/protocol/apis/heartbeat.ts'
 import { listGroups } from '../../../src/protocol/apis/list-groups.ts'
 import { metadata } from '../../../src/protocol/apis/metadata.ts'
 import { offsetFetch } from '../../../src/protocol/apis/offset-fetch.ts'
-import type { RawClient } from '../../broker/raw-client.ts'
+import type { RawClient } from '../../support/raw-client.ts'
 import {
   type AnyMessage,
   brokerImage,

@@ -8,7 +8,7 @@ import { deleteRecords } from '../../../src/protocol/apis/delete-records.ts'
 import { joinGroup } from '../../../src/protocol/apis/join-group.ts'
 import { syncGroup } from '../../../src/protocol/apis/sync-group.ts'
 import { until } from '../../until.ts'
-import { Brokers } from '../../broker/brokers.ts'
+import { Brokers } from '../../support/brokers.ts'
 import { openBroker, openClient } from '../../broker/kit.ts'
 import { append, batchOf, createTopic, deleteTopic } from '../../broker/requests.ts'
 

@@ -11,7 +11,7 @@ import { metadata } from '../../../src/protocol/apis/metadata.ts'
 import { produce } from '../../../src/protocol/apis/produce.ts'
 import { ActorState } from '../../../src/runtime/actors/placement.ts'
 import { append, fetchFrom, partitionsOf } from '../../broker/requests.ts'
-import { requestFrame } from '../../broker/raw-client.ts'
+import { requestFrame } from '../../support/raw-client.ts'
 import { until } from '../../until.ts'
 import { type AnyMessage, appended, fetched, networkId, NetworkKit, partitionId, topic } from '../network-kit.ts'
 

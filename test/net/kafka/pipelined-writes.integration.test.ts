@@ -4,7 +4,7 @@ import t from 'tap'
 import { RingMQ } from '../../../src/index.ts'
 import { temporaryFolder } from '../../broker/kit.ts'
 import { SlowDisk } from '../../cluster/disks.ts'
-import { BrokerProcess } from '../../crash/broker-process.ts'
+import { BrokerProcess } from '../../support/broker-process.ts'
 
 t.setTimeout(300_000)
 

@@ -2,7 +2,7 @@
 import type { Test } from 'tap'
 import { RingMQ, RingMQError, type RingMQOptions } from '../../../src/index.ts'
 import { BrokerStorage, JobQueue, Task } from '../../../src/jobs/index.ts'
-import { sleep } from '../../cluster/cluster-client.ts'
+import { sleep } from '../../support/cluster-client.ts'
 import { until } from '../../until.ts'
 
 export const topic = 'orders'

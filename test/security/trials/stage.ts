@@ -6,9 +6,9 @@ import type { ClusterStatus } from '../../../src/net/gateway/cluster-status.ts'
 import { temporaryFolder } from '../../broker/kit.ts'
 import { type Output, runHere } from '../../cli/in-process.ts'
 import { ringmq } from '../../cli/kit.ts'
-import { Cluster, type ClusterOptions } from '../../cluster/cluster.ts'
-import { sleep } from '../../cluster/cluster-client.ts'
-import { openNetwork } from '../../cluster/network.ts'
+import { Cluster, type ClusterOptions } from '../../support/cluster.ts'
+import { sleep } from '../../support/cluster-client.ts'
+import { openNetwork } from '../../support/network.ts'
 import type { SecurityFolder } from '../kit.ts'
 
 /** Only a wait that hangs takes this long. */

@@ -7,7 +7,7 @@ import type { TransactionMarker, TransactionReply } from '../../../src/actors/co
 import type { Identity } from '../../../src/actors/coordinator/transactions/transaction-entry.ts'
 import { ErrorCode } from '../../../src/domain/error-code.ts'
 import type { Reply } from '../../../src/runtime/actor.ts'
-import { parts, TransactionKit } from '../../actors/transactions/transaction-kit.ts'
+import { parts, TransactionKit } from '../../actors/coordinator/transactions/transaction-kit.ts'
 import { Draws } from './draws.ts'
 
 const steps = 400

@@ -5,11 +5,11 @@
  */
 import { join, resolve } from 'node:path'
 import type { Test } from 'tap'
-import { builtCommand } from '../../../bench/start-command.ts'
+import { builtCommand } from '../../support/start-command.ts'
 import { projectRoot } from '../../../bench/harness.ts'
 import { memoryOfProcess } from '../../../bench/process-stats.ts'
 import { temporaryFolder } from '../../broker/kit.ts'
-import { BrokerProcess } from '../../crash/broker-process.ts'
+import { BrokerProcess } from '../../support/broker-process.ts'
 import { securityFolder } from '../../security/kit.ts'
 import { metricIn, securityFlags } from '../../security/trials/stage.ts'
 import { until } from '../../until.ts'

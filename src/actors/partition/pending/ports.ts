@@ -1,6 +1,6 @@
 /**
  * The parts of a partition's replica and log that pending messages use. The model checker in
- * `test/actors/pending/model` substitutes both.
+ * `test/actors/partition/pending/model` substitutes both.
  */
 import type { Log } from '../../../log/log.ts'
 import type { Replica } from '../../../replica/replica.ts'

@@ -16,7 +16,7 @@ import { incrementalAlterConfigs } from '../../../../src/protocol/apis/increment
 import { listPartitionReassignments } from '../../../../src/protocol/apis/list-partition-reassignments.ts'
 import { unregisterBroker } from '../../../../src/protocol/apis/unregister-broker.ts'
 import { updateFeatures } from '../../../../src/protocol/apis/update-features.ts'
-import type { RawClient } from '../../../broker/raw-client.ts'
+import type { RawClient } from '../../../support/raw-client.ts'
 import { type AnyMessage, brokerImage, NetworkKit } from '../../network-kit.ts'
 
 t.setTimeout(600_000)

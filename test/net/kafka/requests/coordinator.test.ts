@@ -14,7 +14,7 @@ import { offsetCommit } from '../../../../src/protocol/apis/offset-commit.ts'
 import { offsetDelete } from '../../../../src/protocol/apis/offset-delete.ts'
 import { offsetFetch } from '../../../../src/protocol/apis/offset-fetch.ts'
 import { syncGroup } from '../../../../src/protocol/apis/sync-group.ts'
-import type { RawClient } from '../../../broker/raw-client.ts'
+import type { RawClient } from '../../../support/raw-client.ts'
 import {
   type AnyMessage,
   brokerImage,

@@ -5,7 +5,7 @@ import { apiVersions } from '../../../../src/protocol/apis/api-versions.ts'
 import { fetch } from '../../../../src/protocol/apis/fetch.ts'
 import type { ResponseToRead } from '../../../../src/protocol/api.ts'
 import { RedirectedFetches } from '../../../../src/net/kafka/redirected-fetches.ts'
-import type { RawClient } from '../../../broker/raw-client.ts'
+import type { RawClient } from '../../../support/raw-client.ts'
 import {
   type AnyMessage,
   brokerImage,

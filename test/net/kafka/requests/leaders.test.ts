@@ -8,7 +8,7 @@ import { offsetForLeaderEpoch } from '../../../../src/protocol/apis/offset-for-l
 import { produce } from '../../../../src/protocol/apis/produce.ts'
 import type { ResponseToRead } from '../../../../src/protocol/api.ts'
 import { offsetAt } from '../../../broker/requests.ts'
-import type { RawClient } from '../../../broker/raw-client.ts'
+import type { RawClient } from '../../../support/raw-client.ts'
 import {
   appended,
   brokerImage,

@@ -1,6 +1,6 @@
 /** The brokers, leaders and replicas that clients get from the controller's metadata image. */
 import t from 'tap'
-import type { RawClient } from '../../../broker/raw-client.ts'
+import type { RawClient } from '../../../support/raw-client.ts'
 import type { Message } from '../../../../src/base/effect.ts'
 import { ErrorCode } from '../../../../src/domain/error-code.ts'
 import { featureRange } from '../../../../src/base/versions.ts'

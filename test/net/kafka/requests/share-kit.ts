@@ -5,7 +5,7 @@ import type { ActorId } from '../../../../src/base/ids.ts'
 import { groupProtocolsLevel } from '../../../../src/base/versions.ts'
 import type { RequestToWrite, ResponseToRead } from '../../../../src/protocol/api.ts'
 import { shareFetch } from '../../../../src/protocol/apis/share-fetch.ts'
-import type { RawClient } from '../../../broker/raw-client.ts'
+import type { RawClient } from '../../../support/raw-client.ts'
 import { type AnyMessage, brokerImage, clusterImage, NetworkKit, partitionId, topicId } from '../../network-kit.ts'
 
 type Fetch = RequestToWrite<typeof shareFetch>

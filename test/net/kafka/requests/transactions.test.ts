@@ -17,7 +17,7 @@ import { endTxn } from '../../../../src/protocol/apis/end-txn.ts'
 import { findCoordinator } from '../../../../src/protocol/apis/find-coordinator.ts'
 import { initProducerId } from '../../../../src/protocol/apis/init-producer-id.ts'
 import { listTransactions } from '../../../../src/protocol/apis/list-transactions.ts'
-import type { RawClient } from '../../../broker/raw-client.ts'
+import type { RawClient } from '../../../support/raw-client.ts'
 import {
   type AnyMessage,
   brokerImage,

@@ -10,7 +10,7 @@ import { groupsTopic, internalConfig, transactionsTopic } from '../../../../src/
 import { offsetFetch } from '../../../../src/protocol/apis/offset-fetch.ts'
 import { apiVersions } from '../../../../src/protocol/apis/api-versions.ts'
 import { txnOffsetCommit } from '../../../../src/protocol/apis/txn-offset-commit.ts'
-import type { RawClient } from '../../../broker/raw-client.ts'
+import type { RawClient } from '../../../support/raw-client.ts'
 import {
   type AnyMessage,
   brokerImage,

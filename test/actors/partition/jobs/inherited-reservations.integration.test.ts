@@ -1,0 +1,51 @@
+import t, { type Test } from 'tap'
+import { jobControlLevel } from '../../../../src/base/versions.ts'
+import { type Jobs, setUp } from './kit.ts'
+
+const ttrMs = 20_000
+
+async function reserved (t: Test, level = jobControlLevel): Promise<{ jobs: Jobs, id: number, token: number }> {
+  const jobs = await setUp({ jobs: { featureLevel: () => level } })
+  t.teardown(async () => await jobs.done())
+  await jobs.put('x', { ttrMs })
+  const [{ id, token }] = await jobs.claim()
+  return { jobs, id, token }
+}
+
+for (const change of ['failOver', 'restart'] as const) {
+  t.test(`a dead worker's job returns although no leader stays for its TTR: ${change}`, async t => {
+    const { jobs, id } = await reserved(t)
+    const states: string[] = []
+    for (let i = 0; i < 7; i++) {
+      await jobs[change]()
+      await jobs.cluster.run(ttrMs / 4)
+      states.push(await jobs.state(id))
+    }
+    t.same([states[2], states[6]], ['reserved', 'ready'])
+  })
+}
+
+const renewals: Record<string, (jobs: Jobs, id: number, token: number) => Promise<unknown>> = {
+  'a touch': async (jobs, id, token) => (await jobs.call({ kind: 'extend-job', id, token })).isDone,
+  'a repeated claim': async (jobs, _, token) => (await jobs.claim({ token }))[0],
+  'a new reservation': async (jobs, id, token) => await jobs.finish(id, token, 'ready') && (await jobs.claim())[0]
+}
+for (const [name, renew] of Object.entries(renewals)) {
+  t.test(`${name} gets a whole TTR from the next leader too`, async t => {
+    const { jobs, id, token } = await reserved(t)
+    await jobs.failOver()
+    await jobs.cluster.run(0.75 * ttrMs)
+    t.ok(await renew(jobs, id, token))
+    await jobs.failOver()
+    await jobs.cluster.run(0.9 * ttrMs)
+    t.equal(await jobs.state(id), 'reserved')
+  })
+}
+
+t.test('nothing is recorded that older brokers could not read', async t => {
+  const { jobs } = await reserved(t, jobControlLevel - 1)
+  await jobs.failOver()
+  const end = jobs.leader.log.logEndOffset
+  await jobs.cluster.run(ttrMs / 2)
+  t.equal(jobs.leader.log.logEndOffset, end)
+})

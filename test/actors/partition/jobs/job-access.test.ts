@@ -1,0 +1,90 @@
+/** The leader treats the jobs of a tube as absent for a client that lacks the right. */
+import t, { type Test } from 'tap'
+import type { TubeRights } from '../../../../src/actors/partition/jobs/job-access.ts'
+import type { JobCaller } from '../../../../src/actors/partition/jobs/messages.ts'
+import { nameIn, Operation } from '../../../../src/domain/acl.ts'
+import { ErrorCode } from '../../../../src/domain/error-code.ts'
+import { setUp, textsOf } from './kit.ts'
+
+const callerNamed = (principal: string): JobCaller => ({ principal, host: '10.0.0.1', listener: 'default' })
+const alice = callerNamed('alice')
+const eve = callerNamed('eve')
+
+/** A grant is a text such as `alice Read orders`. */
+async function open (t: Test, ...grants: string[]) {
+  const acls = { granted: new Set(grants), isCurrent: true }
+  const shows: TubeRights['shows'] = ({ principal }, operation, tube) =>
+    acls.granted.has(`${principal} ${nameIn(Operation, operation)} ${tube}`)
+  const tubeRights: TubeRights = {
+    canDecide: () => acls.isCurrent,
+    allows: (caller, _api, operation, tube) => shows(caller, operation, tube),
+    shows
+  }
+  const jobs = await setUp({ jobs: { tubeRights } })
+  t.teardown(async () => await jobs.done())
+  const claim = (caller: JobCaller, options: Parameters<typeof jobs.claimRequest>[0]): object => ({
+    ...jobs.claimRequest(options),
+    caller
+  })
+  return { jobs, acls, claim }
+}
+
+t.test("another principal's token neither takes over nor ends a waiting claim", async t => {
+  const { jobs, claim } = await open(t, 'alice Read orders', 'eve Read own')
+  const waiting = jobs.send(claim(alice, { tubes: ['orders'], token: 7, waitMs: 50_000 }))
+  t.same((await jobs.call(claim(eve, { tubes: ['own'], token: 7, waitMs: 50_000 }))).jobs, [])
+  jobs.leader.tell({ kind: 'end-claim', token: 7, isAbandoned: true, caller: eve })
+  await jobs.put('secret', { tube: 'orders' })
+  await jobs.cluster.until(() => waiting() !== undefined, 'the job')
+  t.match(textsOf(waiting(), 7), [{ text: 'secret' }])
+})
+
+t.test('a repeated claim gets its jobs again only with the right to read them', async t => {
+  const { jobs, acls, claim } = await open(t, 'alice Read orders', 'eve Read own')
+  const id = await jobs.put('secret', { tube: 'orders' })
+  await jobs.put('her own', { tube: 'own' })
+  const request = claim(alice, { tubes: ['orders'], token: 7 })
+  t.match((await jobs.call(request)).jobs, [{ id }])
+  t.same((await jobs.call(claim(eve, { tubes: ['own'], token: 7 }))).jobs, [])
+  t.same((await jobs.call({ kind: 'claim-job', id, token: 7, caller: eve })).jobs, [])
+  t.match((await jobs.call(request)).jobs, [{ id }])
+  acls.granted.clear()
+  t.same((await jobs.call(request)).jobs, [])
+})
+
+t.test('a claim that loses its right while it waits gets no job, and the job loses no attempt', async t => {
+  const { jobs, acls, claim } = await open(t, 'alice Read orders')
+  const waiting = jobs.send(claim(alice, { tubes: ['orders'], waitMs: 50_000 }))
+  await jobs.cluster.run(10)
+  acls.granted.clear()
+  await jobs.put('secret', { tube: 'orders' })
+  await jobs.cluster.until(() => waiting() !== undefined, 'the response')
+  t.same(waiting().jobs, [])
+  t.match(await jobs.claim({ tubes: ['orders'], waitMs: 1000 }), [{ text: 'secret', attempts: 1, crashes: 0 }])
+})
+
+t.test('a claim that is ahead of the ACLs of the leader ends soon, so that it is sent again', async t => {
+  const { jobs, claim } = await open(t)
+  const id = await jobs.put('secret', { tube: 'orders' })
+  const waiting = jobs.send(claim(alice, { tubes: ['orders'], waitMs: 50_000 }))
+  await jobs.cluster.run(2000)
+  t.same(waiting()?.jobs, [])
+  t.match(await jobs.find(id), { state: 'ready', reserves: 0 })
+})
+
+t.test('tubes are filtered before the limit, and the hidden ones are not counted', async t => {
+  const { jobs } = await open(t, 'alice Describe b', 'alice Describe d')
+  for (const tube of ['a', 'b', 'c', 'd']) await jobs.put('x', { tube })
+  const { tubes, omitted } = await jobs.call({ kind: 'list-tubes', tube: '', limit: 1, caller: alice })
+  t.same([tubes.map(({ name }: { name: string }) => name), omitted], [['b'], 1])
+})
+
+t.test('a leader whose ACLs may be outdated asks for a retry instead of deciding', async t => {
+  const { jobs, acls } = await open(t, 'alice Delete default')
+  const id = await jobs.put('x')
+  acls.isCurrent = false
+  const request = { kind: 'finish-job', id, token: 0, to: 'deleted', delayMs: 0, priority: -1, caller: alice }
+  t.equal((await jobs.call(request)).errorCode, ErrorCode.NOT_LEADER_OR_FOLLOWER)
+  acls.isCurrent = true
+  t.equal((await jobs.call(request)).isDone, true)
+})

@@ -1,0 +1,161 @@
+/** Registering rows with the timing wheel: each row fires once it is due, whatever happens to rows and the clock. */
+import t from 'tap'
+import { Alarms } from '../../../../src/actors/partition/pending/alarms.ts'
+import { TimingWheelActor } from '../../../../src/actors/timing-wheel/timing-wheel.ts'
+import type { ActorId } from '../../../../src/base/ids.ts'
+import { Rows, RowState } from '../../../../src/pending/rows.ts'
+import type { Outbox } from '../../../../src/runtime/actor.ts'
+import fc from '../../../properties.ts'
+
+const hourMs = 3_600_000
+const place = { segment: 0, position: 0, bytes: 10 }
+
+/** One partition's alarms and the thread's wheel. A reported row is ended if it is due, as a delivery would do. */
+class Leader {
+  nowMs = 100 * hourMs
+  readonly rows = new Rows()
+  readonly wheel = new TimingWheelActor(() => this.nowMs, 0)
+  readonly alarms = new Alarms(2 as ActorId, () => this.rows)
+  readonly rang: number[] = []
+  checks = 0
+  #id = 0
+  #mail: object[] = []
+  readonly #out = {
+    self: 7,
+    ask: () => 1,
+    timer: () => 1,
+    cancel: () => {},
+    tell: (to: ActorId, message: { items: number[], nowMs: number }) => {
+      if (to === 2) this.#mail.push(message)
+      else this.#told(message)
+    }
+  } as unknown as Outbox
+
+  constructor () {
+    this.alarms.begin(this.#out)
+  }
+
+  put (dueMs: number): void {
+    const row = this.rows.set(this.#id++, {
+      due: dueMs,
+      state: RowState.waiting,
+      idempotencyKey: '',
+      priority: 0,
+      attempts: 0,
+      token: 0
+    }, place)
+    this.alarms.set(row)
+  }
+
+  reschedule (row: number, dueMs: number): void {
+    if (row >= this.rows.end || this.rows.state(row) === 0) return
+    this.rows.setDue(row, dueMs)
+    this.alarms.set(row)
+    this.alarms.outdated()
+  }
+
+  end (row: number): void {
+    if (row >= this.rows.end || this.rows.state(row) === 0) return
+    this.rows.remove(row)
+    this.alarms.outdated()
+  }
+
+  /** Runs until no message is left. */
+  settle (): void {
+    for (let isQuiet = false; !isQuiet;) {
+      this.alarms.flush(this.#out)
+      const mail = this.#mail.splice(0)
+      for (const message of mail) this.wheel.receive(message as never, this.#out, 0)
+      isQuiet = !this.wheel.followDate(this.#out, 0) && mail.length === 0
+    }
+  }
+
+  #told ({ items, nowMs }: { items: number[], nowMs: number }): void {
+    if (items.includes(2 ** 32 - 1)) this.checks++
+    this.alarms.rang(items, nowMs)
+    for (const row of items) {
+      if (row >= this.rows.end || this.rows.state(row) === 0 || this.rows.due(row) > nowMs) continue
+      this.rang.push(this.rows.id(row))
+      this.rows.remove(row)
+    }
+  }
+
+  get late (): number {
+    let late = 0
+    for (let row = 0; row < this.rows.end; row++) {
+      if (this.rows.state(row) !== 0 && this.rows.due(row) <= this.nowMs) late++
+    }
+    return late
+  }
+}
+
+t.test('no row that is due is left, whatever its time and however the clock moves', async () => {
+  const time = fc.oneof(fc.integer({ min: -hourMs, max: 3 * hourMs }), fc.integer({ min: -10, max: 10 }))
+  const step = fc.oneof(
+    fc.record({ do: fc.constant('put'), row: fc.constant(0), ms: time }),
+    fc.record({ do: fc.constantFrom('reschedule', 'end'), row: fc.nat(20), ms: time }),
+    fc.record({ do: fc.constant('pass'), row: fc.constant(0), ms: time })
+  )
+  fc.assert(
+    fc.property(fc.array(step, { maxLength: 60 }), steps => {
+      const leader = new Leader()
+      for (const { do: what, row, ms } of steps) {
+        if (what === 'put') leader.put(leader.nowMs + ms)
+        else if (what === 'reschedule') leader.reschedule(row, leader.nowMs + ms)
+        else if (what === 'end') leader.end(row)
+        else leader.nowMs += ms
+        leader.settle()
+        if (leader.late > 0) return false
+      }
+      return true
+    }),
+    { numRuns: 500 }
+  )
+})
+
+t.test('the wheel knows only of what is due soon', async t => {
+  const leader = new Leader()
+  for (let i = 0; i < 1000; i++) leader.put(leader.nowMs + hourMs + i * 60_000)
+  leader.settle()
+  t.equal(leader.wheel.entries, 1, 'the next look')
+  leader.nowMs += hourMs - 60_000
+  leader.settle()
+  t.equal(leader.rang.length, 0)
+  t.ok(leader.wheel.entries > 5 && leader.wheel.entries < 20)
+  leader.nowMs += 1000 * hourMs
+  leader.settle()
+  t.equal(leader.rang.length, 1000)
+  t.equal(leader.wheel.entries, 0, 'nothing is left to wake up for')
+})
+
+t.test('what is long overdue is told, all of it', async t => {
+  const leader = new Leader()
+  const count = 15_000
+  for (let i = 0; i < count; i++) leader.put(leader.nowMs + hourMs + (i * 7919 % count) * 10)
+  leader.settle()
+  leader.nowMs += 48 * hourMs
+  leader.settle()
+  t.equal(leader.rang.length, count, 'also what is more than one turn takes')
+})
+
+t.test('messages that are due just behind what the wheel knows do not lead to a look each', async t => {
+  const leader = new Leader()
+  for (let i = 0; i < 1000; i++) {
+    leader.put(leader.nowMs + 600_000)
+    leader.settle()
+    leader.nowMs++
+  }
+  t.ok(leader.checks < 5, `${leader.checks} looks`)
+})
+
+t.test('none of those that are overdue by many days is forgotten', async t => {
+  for (const days of [5, 7, 40, 20_000]) {
+    const leader = new Leader()
+    for (let i = 0; i < 100; i++) leader.put(leader.nowMs + hourMs + Math.floor(i * days * 24 * hourMs / 99))
+    leader.settle()
+    leader.nowMs += (days + 1) * 24 * hourMs
+    leader.settle()
+    t.equal(new Set(leader.rang).size, 100, `${days} days`)
+    t.equal(leader.late, 0)
+  }
+})

@@ -1,0 +1,261 @@
+/** The share groups of one partition, with a simulated clock, disk and network, so that tests choose every event. */
+import assert from 'node:assert/strict'
+import type { Test } from 'tap'
+import type { ShareSave, ShareStateRequest } from '../../../../src/actors/coordinator/groups/share/messages.ts'
+import { shareLimits } from '../../../../src/actors/partition/share/limits.ts'
+import { ShareMemory } from '../../../../src/actors/partition/share/memory.ts'
+import type { ShareRequest } from '../../../../src/actors/partition/share/messages.ts'
+import type { SharePorts } from '../../../../src/actors/partition/share/ports.ts'
+import { type ShareEvent, ShareGroups } from '../../../../src/actors/partition/share/share-groups.ts'
+import type { Effect, Message } from '../../../../src/base/effect.ts'
+import { AcknowledgeType } from '../../../../src/record/acknowledge-type.ts'
+import { ErrorCode } from '../../../../src/domain/error-code.ts'
+import { groupSettingsOf, type ShareSettings } from '../../../../src/domain/group-settings.ts'
+import { unpooledLease } from '../../../../src/log/reading/read-buffers.ts'
+import { stalePosition } from '../../../../src/log/reading/stale-plans.ts'
+import { baseOffsetOf, nextOffsetOf, stamp } from '../../../../src/record/record-batch.ts'
+import { buildBatch } from '../../../../src/record/records.ts'
+import { type Outbox, type Reply, undeliverable } from '../../../../src/runtime/actor.ts'
+
+/** Empty until the reply has arrived. */
+type LaterReply = Record<string, any>
+
+export function lowerLimits (t: Test, limits: Partial<typeof shareLimits>): void {
+  const before = { ...shareLimits }
+  Object.assign(shareLimits, limits)
+  t.teardown(() => Object.assign(shareLimits, before))
+}
+
+export function offsetsOf ({ ranges }: LaterReply): number[] {
+  const offsets = []
+  for (let at = 0; at < ranges.length; at += 3) for (let n = ranges[at]; n <= ranges[at + 1]; n++) offsets.push(n)
+  return offsets
+}
+
+export class Leader {
+  now = 1
+  settings: ShareSettings
+  members = 1
+  leaders = 1
+  isGroupEmpty = false
+  /** The holders that are no members of the group. */
+  gone: string[] = []
+  renewing: string[] = []
+  stateEpoch = 0
+  featureLevel = 15
+  /** A slow coordinator replies once it is up again, and requests to an absent one fail at once. */
+  coordinator: 'up' | 'slow' | 'absent' = 'up'
+  isDraining = false
+  hasStalePlans = false
+  termEnd = Infinity
+  batches: Uint8Array[] = []
+  readonly saves: ShareSave[] = []
+  readonly reports: string[] = []
+  readonly memory = new ShareMemory()
+  readonly visible = {
+    logStart: 0,
+    visibleStart: 0,
+    visibleEnd: 0,
+    plan: ({ offset }: { offset: number }) => ({ offset })
+  }
+  readonly replica = {
+    role: 'leader',
+    established: true,
+    highWatermark: 0,
+    confirmedRound: 1,
+    readIndex: () => 1,
+    cannotRead: (offset: number) => this.reports.push(`damaged ${offset}`),
+    log: {
+      firstOffset: 0,
+      termAt: () => 1,
+      epochEndOffset: () => this.termEnd === 0 ? undefined : { endOffset: this.termEnd },
+      skipHidden: (offset: number) => offset
+    }
+  }
+  readonly groups: ShareGroups
+  readonly #work: Array<() => void> = []
+  readonly #asked: ShareStateRequest[] = []
+  readonly #replies = new Map<number, LaterReply>()
+  readonly #timers = new Map<number, { at: number, event: Message }>()
+  #lastId = 0
+  readonly #out = {
+    tell: (_to: number, reply: Reply) => {
+      Object.assign(this.#replies.get(reply.correlation)!, reply)
+      this.#replies.delete(reply.correlation)
+    },
+    ask: (_to: number, { body }: { body: ShareStateRequest }) => {
+      this.#asked.push({ ...body, correlation: ++this.#lastId })
+      return this.#lastId
+    },
+    timer: (delayMs: number, event: Message) => {
+      this.#timers.set(++this.#lastId, { at: this.now + delayMs, event })
+      return this.#lastId
+    },
+    cancel: (id: number) => this.#timers.delete(id),
+    turnEnd: () => this.#work.push(() => this.groups.endTurn(this.#out, this.now)),
+    effect: (effect: Effect) => this.#work.push(() => effect.run(event => this.#handle(event)))
+  } as unknown as Outbox
+
+  constructor (order: 'key' | 'none', settings: Partial<ShareSettings> = {}) {
+    this.settings = { ...groupSettingsOf({ 'ringmq.share.order': order }).share, start: 'earliest', ...settings }
+    const events: SharePorts['events'] = {
+      acquired: () => {},
+      acknowledged: () => {},
+      lost: (_group, count) => this.reports.push(`lost ${count}`),
+      expired: count => this.reports.push(`expired ${count}`),
+      skipped: (_group, offset, reason) => this.reports.push(`${reason} ${offset}`)
+    }
+    const read: SharePorts['read'] = ({ offset }, _bytesMax, done) => {
+      const batches = this.batches.filter(batch => nextOffsetOf(batch, 0) > offset).slice(0, 2)
+      if (this.hasStalePlans) done(undefined, undefined, stalePosition)
+      else done(undefined, unpooledLease(Buffer.concat(batches)), 0)
+    }
+    const { replica, visible, memory } = this
+    const featureLevel = (): number => this.featureLevel
+    const isDraining = (): boolean => this.isDraining
+    this.groups = new ShareGroups(
+      { replica, visible, memory, events, read, isDraining, featureLevel } as unknown as SharePorts
+    )
+  }
+
+  /** Appends batches. In a string, each character is the key of a record, and `-` is no key. */
+  append (...batches: Array<string | Uint8Array>): this {
+    for (const one of batches) {
+      const batch = typeof one === 'string'
+        ? buildBatch({ records: Array.from(one, key => ({ key: key === '-' ? null : key, value: 'value' })) })
+        : one
+      stamp(batch, 0, this.visible.visibleEnd, 1)
+      this.batches.push(batch)
+      this.replica.highWatermark = this.visible.visibleEnd = nextOffsetOf(batch, 0)
+    }
+    this.pass(0)
+    return this
+  }
+
+  compact (baseOffset: number): void {
+    this.batches = this.batches.filter(batch => baseOffsetOf(batch, 0) !== baseOffset)
+  }
+
+  changeLeader (): void {
+    this.groups.deposed(this.#out)
+  }
+
+  pass (ms: number): void {
+    const end = this.now + ms
+    this.groups.advance(this.#out, this.now)
+    this.#run()
+    // There is at most one timer, and the loop also visits those that are set meanwhile.
+    for (const [id, { at, event }] of this.#timers) {
+      if (at > end) break
+      this.#timers.delete(id)
+      this.now = at
+      this.#handle(event)
+      this.#run()
+    }
+    this.now = end
+  }
+
+  acquire (memberId: string, recordsMax = 500, bytesMax = 1 << 20): LaterReply {
+    return this.#send('share-acquire', { memberId, recordsMax, bytesMax })
+  }
+
+  /** Acquires as the SDK does, which states further limits. */
+  acquireWith (memberId: string, limits: { recordsMax: number, retriesMax: number, handlers: number }): LaterReply {
+    return this.#send('share-acquire', { memberId, bytesMax: 1 << 20, ...limits })
+  }
+
+  take (memberId: string, recordsMax?: number, bytesMax?: number): number[] {
+    return offsetsOf(this.acquire(memberId, recordsMax, bytesMax))
+  }
+
+  acknowledge (memberId: string, type: keyof typeof AcknowledgeType, offsets: number[], closes = false): LaterReply {
+    const ranges = offsets.flatMap(offset => [offset, offset, AcknowledgeType[type]])
+    return this.#send('share-acknowledge', { memberId, ranges, closes })
+  }
+
+  /** Acquires one record as a client that buffers responses. */
+  takeAhead (memberId: string, openResponses = 0): number[] {
+    return offsetsOf(this.#send('share-acquire', { memberId, recordsMax: 1, bytesMax: 1 << 20, openResponses }))
+  }
+
+  openSession (memberId: string): void {
+    this.#send('share-acknowledge', { memberId, ranges: [], closes: false, opens: true })
+  }
+
+  /** Acquires and accepts until nothing is left, and returns the offsets of each response. */
+  drain (memberId: string): number[][] {
+    const responses = []
+    for (let offsets; (offsets = this.take(memberId)).length > 0;) {
+      assert.equal(this.acknowledge(memberId, 'accept', offsets).errorCode, ErrorCode.NONE)
+      responses.push(offsets)
+    }
+    return responses
+  }
+
+  watch (memberId: string, yields = true, skipsRetries = false): LaterReply {
+    return this.#send('share-watch', { memberId, yields, skipsRetries })
+  }
+
+  skip (offset: number, step = 'finish', id = '1'): LaterReply {
+    return this.#send('share-skip', { memberId: `skip:${id}`, offset, step })
+  }
+
+  reportError (memberId: string, offset: number, error: string): void {
+    const failures = [{ offset, error }]
+    this.groups.request({ kind: 'share-failed', groupId: 'workers', memberId, failures }, this.#out, this.now)
+  }
+
+  describe (isMonitor = false): LaterReply {
+    return this.#send('share-describe-keys', { keysMax: 10, isMonitor })
+  }
+
+  #send (kind: ShareRequest['kind'], fields: object): LaterReply {
+    const reply = {}
+    const correlation = ++this.#lastId
+    this.#replies.set(correlation, reply)
+    this.groups.request({ kind, groupId: 'workers', correlation, ...fields } as ShareRequest, this.#out, this.now)
+    this.#run()
+    return reply
+  }
+
+  #handle (event: Message): void {
+    this.groups.handle(event as ShareEvent, this.#out, this.now)
+  }
+
+  #run (): void {
+    for (;;) {
+      if (this.#work.length > 0) this.#work.shift()!()
+      else if (this.#asked.length === 0 || this.coordinator === 'slow') return
+      else this.#handle(this.#coordinate(this.#asked.shift()!))
+    }
+  }
+
+  #coordinate (request: ShareStateRequest): ShareEvent {
+    const { correlation } = request
+    if (this.coordinator === 'absent') return undeliverable(correlation, 'moved')
+    const holders = request.holders &&
+      {
+        leaders: this.leaders,
+        gone: request.holders.overdue.filter(id => this.gone.includes(id)),
+        renewing: request.holders.overdue.filter(id => this.renewing.includes(id))
+      }
+    const status = { correlation, holders, errorCode: 0, settings: this.settings, members: this.members, isFull: false }
+    if (request.kind !== 'open-share-state') {
+      if (request.stateEpoch !== this.stateEpoch) status.errorCode = ErrorCode.FENCED_STATE_EPOCH
+      else if (request.kind === 'save-share-state') this.saves.push(request)
+      return { kind: 'share-state-checked', ...status }
+    }
+    if (this.isGroupEmpty && request.needsNoMember !== true) status.errorCode = ErrorCode.GROUP_ID_NOT_FOUND
+    const last = this.saves.at(-1)
+    const whole = this.saves.findLast(save => save.sequence === save.wholeSequence)
+    assert.equal(last?.wholeSequence, whole?.sequence)
+    return {
+      kind: 'share-state-opened',
+      ...status,
+      stateEpoch: ++this.stateEpoch,
+      startOffset: last?.startOffset ?? -1,
+      whole: whole?.bytes ?? new Uint8Array(0),
+      changes: last === whole ? new Uint8Array(0) : last!.bytes
+    }
+  }
+}

@@ -1,0 +1,155 @@
+/** What a leader tells operators about blocked keys, and how it skips a record for them. */
+import t from 'tap'
+import { ErrorCode } from '../../../../src/domain/error-code.ts'
+import { skipHoldMs } from '../../../../src/domain/share-skip.ts'
+import { Leader, lowerLimits } from './kit.ts'
+
+const done = { errorCode: ErrorCode.NONE, refusal: null }
+
+t.test('only the first unfinished record of a key is skipped, also at a leader that has scanned nothing', async t => {
+  lowerLimits(t, { windowMax: 4 })
+  const leader = new Leader('key').append('abaaaaa')
+  leader.take('A', 2)
+  leader.acknowledge('A', 'accept', [1])
+  leader.changeLeader()
+  t.hasStrict(leader.skip(3), { refusal: 'not-first', headOffset: 0 })
+  t.same([1, 6, 7].map(offset => leader.skip(offset).refusal), ['finished', 'not-reached', 'beyond-end'])
+  t.hasStrict(leader.skip(0), done)
+  t.equal(leader.acknowledge('A', 'renew', [0]).errorCode, ErrorCode.INVALID_RECORD_STATE)
+  leader.changeLeader()
+  t.same(leader.drain('B').flat(), [2, 3, 4, 5, 6])
+  t.same(leader.reports, ['operator 0'])
+})
+
+t.test('a parked record is not taken for a finished one', async t => {
+  lowerLimits(t, { windowMax: 20 })
+  const leader = new Leader('key', { backoffMs: 30_000 }).append(...Array(5).fill('ab'.repeat(10)))
+  leader.acknowledge('A', 'release', leader.take('A', 1))
+  for (let round = 0; round < 20; round++) {
+    leader.drain('B')
+    leader.pass(200)
+  }
+  t.hasStrict(leader.describe(), { parkedKeyCount: 1, parkedCount: 49, keys: [{ waitingCount: 49 }] })
+  leader.changeLeader()
+  t.hasStrict(leader.skip(40), { refusal: 'not-first', headOffset: 0 })
+  t.equal(leader.skip(41).refusal, 'finished')
+  const replies = [leader.skip(0), leader.skip(2)]
+  leader.pass(100)
+  t.hasStrict(replies, [done, done])
+  t.same(leader.take('B'), [4])
+})
+
+t.test('no reply precedes its save, and an outdated state refuses nothing', async t => {
+  const leader = new Leader('key').append('aa')
+  leader.take('A')
+  leader.coordinator = 'slow'
+  const reply = leader.skip(0)
+  t.same(reply, {})
+  leader.pass(4000)
+  t.equal(reply.errorCode, ErrorCode.REQUEST_TIMED_OUT)
+  leader.coordinator = 'up'
+  leader.pass(0)
+  leader.stateEpoch++
+  t.equal(leader.skip(0).errorCode, ErrorCode.NOT_LEADER_OR_FOLLOWER)
+})
+
+t.test('a hold excludes members and other skips, until it is cancelled or abandoned', async t => {
+  const leader = new Leader('key', { locksMax: 1 }).append('aa')
+  leader.take('A')
+  t.hasStrict(leader.skip(0, 'hold'), { ...done, deliveryCount: 1, hasLapsed: false })
+  leader.skip(0, 'hold')
+  leader.skip(0, 'cancel')
+  t.equal(leader.acknowledge('A', 'renew', [0]).errorCode, ErrorCode.NONE)
+  leader.skip(0, 'hold')
+  leader.changeLeader()
+  t.equal(leader.skip(0, 'hold', '2').refusal, 'busy')
+  leader.pass(skipHoldMs)
+  t.same(leader.take('B'), [], 'the first member may not have noticed yet')
+  t.hasStrict(leader.skip(0, 'hold', '2'), { ...done, hasLapsed: true })
+  t.equal(leader.skip(0).refusal, 'busy')
+  t.hasStrict(leader.skip(0, 'finish', '2'), done)
+  t.same(leader.take('B'), [1])
+})
+
+t.test("a member's accept does not end a hold, and still finishes its other records", async t => {
+  for (const lateMs of [0, 31_000]) {
+    const leader = new Leader('key').append('abab')
+    leader.take('A')
+    leader.pass(lateMs)
+    leader.skip(0, 'hold')
+    t.equal(leader.acknowledge('A', 'accept', [0, 1]).errorCode, ErrorCode.INVALID_RECORD_STATE)
+    t.same(leader.take('B'), [3])
+  }
+})
+
+t.test("a skip does not cost Java's consumer the other records of its poll", async t => {
+  const leader = new Leader('key', { lockMs: 30_000, backoffMs: 0 }).append('abc')
+  const poll = [0, 1, 2].flatMap(() => leader.takeAhead('A'))
+  leader.skip(1, 'hold')
+  t.equal(leader.acknowledge('A', 'renew', poll).errorCode, ErrorCode.NONE)
+  leader.skip(1)
+  for (let renewal = 0; renewal < 4; renewal++) {
+    leader.pass(20_000)
+    t.equal(leader.acknowledge('A', 'renew', poll).errorCode, ErrorCode.NONE)
+  }
+  t.same(leader.take('B'), [])
+  t.equal(leader.acknowledge('A', 'renew', [1]).errorCode, ErrorCode.INVALID_RECORD_STATE, 'alone, it is refused')
+  t.equal(leader.acknowledge('A', 'release', poll).errorCode, ErrorCode.NONE)
+  t.same(leader.take('B'), [0, 2])
+})
+
+t.test('the record of an abandoned skip is delivered again', async t => {
+  const leader = new Leader('key').append('aa')
+  leader.skip(0, 'hold')
+  leader.changeLeader()
+  t.same(leader.take('A'), [])
+  leader.pass(skipHoldMs + 100)
+  t.same(leader.take('A'), [0])
+  t.hasStrict(leader.skip(0, 'hold', '2'), { ...done, hasLapsed: true })
+})
+
+t.test('the monitor sees what waits for a hung member that sends nothing', async t => {
+  const leader = new Leader('key').append('a')
+  const look = () => {
+    for (let round = 0; round < 3; round++) leader.describe(true)
+    leader.pass(2000)
+    return leader.describe(true)
+  }
+  leader.take('A')
+  t.same(look().keys, [])
+  leader.append('aa')
+  t.hasStrict(look().keys, [{ offset: 0, waitingCount: 2, runningMs: 4000 }])
+  leader.changeLeader()
+  t.hasStrict(look().keys, [{ offset: 0, waitingCount: 2, memberId: 'A' }])
+  leader.visible.logStart = 1
+  leader.changeLeader()
+  t.hasStrict(look(), { waitReason: 'inherited-lock', keys: [{ offset: 0, waitingCount: 2 }] })
+  t.hasStrict(leader.skip(0), done)
+  t.same(leader.take('B'), [1])
+})
+
+t.test('a hung key is listed among many failing ones, and errors are bounded', async t => {
+  lowerLimits(t, { errorsMax: 2 })
+  const leader = new Leader('key').append('abcdefghijklmno'.repeat(2))
+  const failing = leader.take('A').slice(0, -1)
+  leader.reportError('B', 5, 'not the holder')
+  for (const offset of failing) leader.reportError('A', offset, `error ${offset}`)
+  leader.acknowledge('A', 'release', failing)
+  t.notMatch(JSON.stringify(leader.describe(true).keys), 'error 0')
+  leader.pass(2000)
+  const { keys, keyCount } = leader.describe()
+  t.same([keyCount, keys.length, keys.at(-1).offset], [15, 10, 14])
+  t.same(keys.flatMap(({ lastError }: any) => lastError ?? []), ['error 0', 'error 1'])
+})
+
+for (const [featureLevel, parkedKeysMax, isFull] of [[14, 10, true], [15, 0, true], [15, 10, false]] as const) {
+  t.test(`a healthy burst beside an idle member at level ${featureLevel}, with ${parkedKeysMax} parked keys`, async t => {
+    lowerLimits(t, { windowMax: 100, parkedKeysMax })
+    const leader = Object.assign(new Leader('key'), { featureLevel }).append('a'.repeat(300), 'b')
+    for (let round = 0; round < 20; round++) {
+      leader.acknowledge('A', 'accept', leader.take('A'))
+      leader.pass(100)
+    }
+    t.hasStrict(leader.describe(), { isStarved: isFull, waitReason: isFull ? 'window-full' : null })
+  })
+}
