@@ -95,6 +95,11 @@ export interface Actor<M extends Message = Message> {
    * true. Requests that only wait for another party need not count as work, because they can wait on the new thread.
    */
   idle?(): boolean
+  /**
+   * Throws if the actor's state contradicts itself. Tests call it between two messages, and production never does, so
+   * it may visit the whole state. It changes nothing.
+   */
+  checkInvariants?(): void
   /** Called when the actor has thrown, before `close`. It may send last messages; effects and timers are dropped. */
   crashed?(out: Outbox): void
   /** Finishes the work in flight, and releases files and memory. Called once, after the last `receive`. */

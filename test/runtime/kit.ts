@@ -104,6 +104,7 @@ export class ActorKit<M extends Message = Message> {
   feed (message: M): KitOutbox {
     const out = new KitOutbox(this)
     this.actor.receive(message, out, this.now)
+    this.actor.checkInvariants?.()
     return out
   }
 

@@ -262,6 +262,11 @@ export class ActorSystem implements CellHost {
     return isBusy
   }
 
+  /** Calls {@link Actor.checkInvariants} of each running actor. */
+  checkInvariants (): void {
+    for (const cell of this.#cells) if (cell?.state === ActorState.running) cell.actor!.checkInvariants?.()
+  }
+
   /** The number of actors that are down because their files could not be closed or recovered, or that are postponed. */
   get unrecoveredCount (): number {
     return this.#lifecycle.cells.filter(cell => cell && (cell.isPostponed || (cell.isUnclosed && cell.attempt > 0)))
