@@ -1,8 +1,9 @@
 /** One process with a test file, or with several: counts its assertions and prints each failure in full. */
 import { type ChildProcess, spawn } from 'node:child_process'
 import { once } from 'node:events'
+import { globSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
-import { join } from 'node:path'
+import { join, relative } from 'node:path'
 import { Parser, type Result } from 'tap-parser'
 import { stringify } from 'yaml'
 import { brokerV8Flags } from '../src/cli/v8-flags.ts'
@@ -62,7 +63,9 @@ export class TestProcess {
       NODE_COMPILE_CACHE: join(tmpdir(), 'node-compile-cache'),
       ...process.env,
       // The limits are the runner's: tap's own would end a file after 30 s.
-      TAP_TIMEOUT: '0'
+      TAP_TIMEOUT: '0',
+      // tap would remove a test's folder before later teardowns have stopped the servers that still write to it.
+      TAP_SAVE_FIXTURE: '1'
     }
     const words = this.#isTogether ? [join(import.meta.dirname, 'test-together.ts'), ...this.files] : this.files
     // Simulations make many short-lived objects, which a larger young generation collects less often.
@@ -86,6 +89,7 @@ export class TestProcess {
     child.stdout.pipe(parser as unknown as NodeJS.WritableStream)
     const [code, signal] = await once(child, 'close') as [number | null, NodeJS.Signals | null]
     await parsed
+    this.#removeFolders()
     const { name } = this
     const seconds = (Date.now() - startMs) / 1000
     if (this.#isStopped) return this.#print(`stopped ${name}  ${seconds.toFixed(1)} s`)
@@ -93,6 +97,13 @@ export class TestProcess {
     if (problem !== undefined && this.count.failed === 0) this.count.failed = 1
     if (!this.#isTogether || problem !== undefined) this.#report(name, seconds, this.count.failed === 0, problem)
     for (const file of this.files) if (!this.seconds.has(file)) this.#print(`not finished  ${file}`)
+  }
+
+  /** Removes the folders of `t.testdir()`, which tap names after the main module and the subtests. */
+  #removeFolders (): void {
+    const main = this.#isTogether ? 'scripts-test-together.ts-' : ''
+    const patterns = this.files.map(file => `.tap/fixtures/${main}${relative('', file).replace(/[^\w.-]+/g, '-')}*`)
+    for (const folder of globSync(patterns)) rmSync(folder, { recursive: true, force: true, maxRetries: 5 })
   }
 
   #report (file: string, seconds: number, isOk: boolean, problem: string | undefined): void {

@@ -1,3 +1,4 @@
+import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import { mock } from 'node:test'
 import t, { type Test } from 'tap'
@@ -65,6 +66,21 @@ t.test('counts assertions, prints each failure in full, and takes a file that pr
     'not ok  exits.ts  ended with 3',
     'not ok  empty.ts  ran no test'
   ])
+})
+
+t.test("a test's folder outlives its teardowns, which may stop servers that write to it", async t => {
+  const { failed, lines } = await run(t, {
+    'folder.ts': `import { writeFileSync } from 'node:fs'
+import t from 'tap'
+t.test('writes', async t => {
+  const folder = t.testdir()
+  t.teardown(() => writeFileSync(folder + '/last', ''))
+  t.skip(t.testdirName.split('/').at(-1))
+})`
+  })
+  t.equal(failed, 0)
+  const [, name] = /writes > (\S+)/.exec(lines[0]!)!
+  t.notOk(existsSync(join('.tap/fixtures', name!)), 'it is removed after the process has ended')
 })
 
 t.test('files that share a process are reported one by one, and each has a root test of its own', async t => {
