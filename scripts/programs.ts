@@ -211,6 +211,11 @@ const trial: Choices = {
     about: 'checks that the simulator finds each planted bug',
     command: `${largeYoungHeap} test/sim/mutations/run.ts`
   },
+  'random-mutants': {
+    about: 'measures how many random changes of one operator the fast tests find',
+    command: 'test/random-mutants/run.ts',
+    release: []
+  },
   ageing: { about: 'simulates a year of work', command: `${largeYoungHeap} test/ageing/run.ts` },
   cron: {
     about: 'compares a year of schedules in 20 time zones with an independent calculation',
