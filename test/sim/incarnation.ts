@@ -14,6 +14,10 @@ export class Incarnation {
   paused = false
   /** While its thread is busy, the events that wait for the next turn of its event loop. */
   backlog: Array<{ readonly work: (() => void) | undefined }> | undefined
+  /** The number of events that have happened to it. */
+  events = 0
+  /** Throws if the state of one of its actors contradicts itself. */
+  checkInvariants: (() => void) | undefined
   /** Callbacks for the end of this turn of its event loop. */
   #turns: Array<() => void> = []
 

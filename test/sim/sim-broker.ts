@@ -354,6 +354,7 @@ export class SimBroker {
       limits: { asksMax }
     })
     this.runtime = runtime
+    incarnation.checkInvariants = () => runtime.system.checkInvariants()
     this.#notePartitions(runtime)
     const place = async (name: string, spec: ReactorSpec): Promise<void> => {
       await runtime.place(name, spec as ActorSpec)

@@ -30,6 +30,8 @@ export class Violation extends Error {
 
 /** A seed that needs more than this does not end. */
 const eventsMax = 20_000_000
+/** A broker's actors check their state after so many of its events. `CHECK_EVERY=1` finds the event that breaks it. */
+const eventsPerCheck = Number(process.env.CHECK_EVERY ?? 50)
 
 export class World {
   readonly seed: number
@@ -189,6 +191,15 @@ export class World {
       this.now = event.at
     }
     this.trace?.event(event)
+    if (incarnation?.alive === true && ++incarnation.events % eventsPerCheck === 0) this.#checkActors(incarnation)
+  }
+
+  #checkActors (incarnation: Incarnation): void {
+    try {
+      incarnation.checkInvariants?.()
+    } catch (error) {
+      this.violate('StateIsConsistent', `broker ${incarnation.broker}: ${(error as Error).stack}`)
+    }
   }
 
   /** As in Node.js, everything that arrives while the thread computes is handled in one turn afterwards. */
