@@ -1,5 +1,6 @@
 /** The public client class. This module stays small, because the first call loads the implementation. */
 import { formatAddress } from '../base/address.ts'
+import { BoundedMap } from '../base/collections/bounded.ts'
 import { nextTurn } from '../base/host/real-timers.ts'
 import { recogniseCopies } from '../base/host/copies.ts'
 import { ClientQueue } from '../jobs/client-queue.ts'
@@ -44,9 +45,9 @@ export class RingMQ {
   #cluster: ClusterOptions | Cluster
   readonly #delayedProducer = new DelayedProducer(new LazyParts(async () => (await this.#open()).delayed))
   /** The cached producers, oldest first, keyed by transactional id or else by their settings. */
-  readonly #producers = new Map<string, { readonly producer: Producer, readonly settings: string }>()
+  readonly #producers = new BoundedMap<string, { readonly producer: Producer, readonly settings: string }>(producersMax)
   /** The cached ordered producers, oldest first, keyed by their settings. */
-  readonly #orderedProducers = new Map<string, OrderedProducer>()
+  readonly #orderedProducers = new BoundedMap<string, OrderedProducer>(producersMax)
   #jobs: ClientQueue | undefined
   #opened: Promise<OpenClient> | undefined
   /**
@@ -140,7 +141,8 @@ export class RingMQ {
       return known.producer.serializing(options?.serializers)
     }
     const producer = new Producer(settings, new LazyParts(async () => (await this.#open()).produce(settings)))
-    return remember(this.#producers, name, { producer, settings: text }).producer.serializing(options?.serializers)
+    this.#producers.set(name, { producer, settings: text })
+    return producer.serializing(options?.serializers)
   }
 
   /**
@@ -156,8 +158,8 @@ export class RingMQ {
     const settings = producerSettings(orderedOptions(options))
     const name = settingsText(settings)
     const load = async (): Promise<OrderedWriter> => (await this.#open()).produceOrdered(settings)
-    const producer = this.#orderedProducers.get(name) ??
-      remember(this.#orderedProducers, name, new OrderedProducer(new LazyParts(load)))
+    const producer = this.#orderedProducers.get(name) ?? new OrderedProducer(new LazyParts(load))
+    this.#orderedProducers.set(name, producer)
     return producer.serializing(options?.serializers)
   }
 
@@ -282,10 +284,3 @@ export class RingMQ {
   }
 }
 recogniseCopies(RingMQ, 'RingMQ')
-
-/** Adds a producer to a cache, and forgets the oldest one if the cache is full. */
-function remember<T> (producers: Map<string, T>, name: string, producer: T): T {
-  if (producers.size >= producersMax) producers.delete(producers.keys().next().value!)
-  producers.set(name, producer)
-  return producer
-}

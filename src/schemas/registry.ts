@@ -2,6 +2,7 @@
 import { getHeapStatistics } from 'node:v8'
 import * as v from 'valibot'
 import { systemClock } from '../base/clock.ts'
+import { BoundedMap } from '../base/collections/bounded.ts'
 import { timeoutSignal } from '../base/host/real-timers.ts'
 import type { RegistryAccess } from '../config/registry-settings.ts'
 import { checkSchemaLength, CodecError } from './codec.ts'
@@ -67,13 +68,14 @@ export class Registry {
   readonly #limits: typeof registryLimits
   readonly #closed = new AbortController()
   readonly #schemas = new Map<string, { readonly schema: Schema, askedMs: number }>()
-  readonly #failures = new Map<string, { readonly error: Error, readonly untilMs: number }>()
+  readonly #failures: BoundedMap<string, { readonly error: Error, readonly untilMs: number }>
   readonly #lookups = new Map<string, Lookup>()
   #heapBytes = 0
 
   constructor (access: RegistryAccess, limits = registryLimits) {
     this.#client = new RegistryClient(access)
     this.#limits = limits
+    this.#failures = new BoundedMap(limits.failuresMax)
   }
 
   /** Returns a cached schema, or the reason why a recent lookup has failed. */
@@ -137,7 +139,7 @@ export class Registry {
   }
 
   async #cache (key: string, wanted: Wanted): Promise<Schema | Error> {
-    const { cacheBytesMax, failuresMax, failureMs } = this.#limits
+    const { cacheBytesMax, failureMs } = this.#limits
     this.#failures.delete(key)
     try {
       const schema = await this.#load(wanted, this.#deadline())
@@ -154,7 +156,6 @@ export class Registry {
       const error = cause instanceof RegistryError
         ? cause
         : new CodecError(`schema ${wanted.id} cannot be used: ${(cause as Error).message}`)
-      if (this.#failures.size >= failuresMax) this.#failures.delete(this.#failures.keys().next().value!)
       this.#failures.set(key, { error, untilMs: systemClock.monotonicMs() + failureMs })
       return error
     }

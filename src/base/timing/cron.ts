@@ -9,6 +9,7 @@
  * ```
  */
 import type * as Croner from 'croner'
+import { partitionPoint } from '../collections/partition-point.ts'
 import { loadPackage } from '../load-package.ts'
 import type { Zone } from './zones.ts'
 
@@ -131,15 +132,8 @@ export function lastTickOfDay (cron: string, zone: Zone, tickMs: number, untilMs
     const minute = 60 * hours[Math.floor(index / perHour)]! + minutes[Math.floor(index % perHour / seconds.length)]!
     return midnightMs + 1000 * (60 * minute + seconds[index % seconds.length]!)
   }
-  const lastIndexUntil = (ms: number): number => {
-    let last = 0
-    for (let end = hours.length * perHour; end - last > 1;) {
-      const middle = (last + end) >> 1
-      if (tickAt(middle) <= ms) last = middle
-      else end = middle
-    }
-    return last
-  }
+  const lastIndexUntil = (ms: number): number =>
+    Math.max(0, partitionPoint(hours.length * perHour, index => tickAt(index) <= ms) - 1)
   const last = lastIndexUntil(endMs)
   return [tickAt(last), last - lastIndexUntil(tickMs)]
 }

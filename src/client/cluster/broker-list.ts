@@ -1,5 +1,6 @@
 /** The brokers that a client knows, and which of them it asks. All of the client's connection pools share the list. */
 import { formatAddress, type HostPort } from '../../base/address.ts'
+import { BoundedSet } from '../../base/collections/bounded.ts'
 import { brokerIdOf } from '../../domain/thread-node.ts'
 
 export interface ListedBroker extends HostPort {
@@ -31,7 +32,7 @@ export class BrokerList {
   /** When a connection last ended because its broker was silent. Leaders that were looked up before may have moved. */
   timedOutAtMs = -Infinity
   /** The topics that were looked up last. Their leaders show whether a silent broker has been replaced. */
-  readonly topics = new Set<string>()
+  readonly topics: Set<string> = new BoundedSet(topicsMax)
   /** The addresses that earlier metadata listed, and the latest does not. */
   readonly #departed = new Set<string>()
 
@@ -50,7 +51,7 @@ export class BrokerList {
 
   noteTopic (name: string): void {
     this.topics.delete(name)
-    if (this.topics.add(name).size > topicsMax) this.topics.delete(this.topics.values().next().value!)
+    this.topics.add(name)
   }
 
   replace (listed: readonly ListedBroker[]): void {

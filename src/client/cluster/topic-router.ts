@@ -1,5 +1,6 @@
 /** Caches topic metadata, and routes requests to partition leaders. */
 import { systemClock } from '../../base/clock.ts'
+import { BoundedMap } from '../../base/collections/bounded.ts'
 import { ErrorCode } from '../../domain/error-code.ts'
 import { BrokerError, lookupFailure, topicError } from '../errors/broker-error.ts'
 import type { Cluster, SizeLimit, TopicInfo } from './cluster.ts'
@@ -28,7 +29,7 @@ export class TopicRouter {
   readonly cluster: Cluster
   readonly sizes = new RequestSizes()
   /** The cached topics by name, oldest first. */
-  readonly #known = new Map<string, { readonly topic: KnownTopic, readonly sinceMs: number }>()
+  readonly #known = new BoundedMap<string, { readonly topic: KnownTopic, readonly sinceMs: number }>(topicsMax)
   /** The lookups in flight, keyed by topic name and by whether the topic may be created. */
   readonly #inFlight = new Map<string, Promise<KnownTopic>>()
   /** Topic names, keyed by the first 8 digits of the topic id. */
@@ -129,7 +130,6 @@ export class TopicRouter {
 
   learn (topic: KnownTopic): void {
     this.#known.delete(topic.name)
-    if (this.#known.size >= topicsMax) this.#known.delete(this.#known.keys().next().value!)
     this.#known.set(topic.name, { topic, sinceMs: systemClock.monotonicMs() })
     if (this.#byPrefix.size >= topicsMax) this.#byPrefix.clear()
     this.#byPrefix.set(topic.id.slice(0, 8), topic.name)

@@ -6,6 +6,7 @@
  *  orders.billing.dlq, partition 0:   17 letter | 18 letter | 20 letter | 21 letter | 23 note "17-18,21"
  * ```
  */
+import { partitionPoint } from '../../base/collections/partition-point.ts'
 import type { ConsumedMessage } from '../consumer/consumed-message.ts'
 
 /**
@@ -66,13 +67,8 @@ export class SettledLetters {
 
   has ({ partition, offset }: Pick<ConsumedMessage, 'partition' | 'offset'>): boolean {
     const ranges = this.#ranges.get(partition) ?? []
-    let [low, high] = [0, ranges.length]
-    while (low < high) {
-      const middle = (low + high) >> 1
-      if (ranges[middle]!.last < offset) low = middle + 1
-      else high = middle
-    }
-    return low < ranges.length && ranges[low]!.first <= offset
+    const range = ranges[partitionPoint(ranges.length, index => ranges[index]!.last < offset)]
+    return range !== undefined && range.first <= offset
   }
 }
 

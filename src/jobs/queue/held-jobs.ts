@@ -1,4 +1,5 @@
 /** Tracks a queue's reserved jobs and running handlers, so that `close` can wait for both. */
+import { BoundedSet } from '../../base/collections/bounded.ts'
 import { programClock } from '../../base/host/program-time.ts'
 import type { JobLease } from '../../client/jobs/job-lease.ts'
 import { startProgramTimer } from '../../client/timers.ts'
@@ -30,7 +31,7 @@ export class HeldJobs {
   /** The reserved jobs by id. A new reservation of a job replaces an earlier one, which must have expired. */
   readonly #holds = new Map<number, Hold>()
   /** The ids of jobs from `reserve` whose reservations have expired. Their workers may still complete them late. */
-  readonly #lapsed = new Set<number>()
+  readonly #lapsed = new BoundedSet<number>(lapsedMax)
   /** The number of running handlers. `#holds` cannot tell, because a handler may keep running after its job ends. */
   #handlers = 0
   /** When `#holds` reaches this size, the expired reservations of jobs that were never finished are removed. */
@@ -98,7 +99,6 @@ export class HeldJobs {
     const isTaken = this.isTaken(job.id)
     this.drop(job)
     if (isTaken) this.#lapsed.add(job.id)
-    if (this.#lapsed.size > lapsedMax) this.#lapsed.delete(this.#lapsed.values().next().value!)
   }
 
   drop (job: Job): void {

@@ -7,6 +7,7 @@
  * for stack traces. A visit also repairs what older versions have left, and removes empty topics from the registry.
  */
 import { systemClock } from '../../base/clock.ts'
+import { BoundedMap } from '../../base/collections/bounded.ts'
 import { RingMQError } from '../../client/errors/error.ts'
 import { resultsBytesMax, resultsMax, stacksBytesMax } from '../storage/bounds.ts'
 import { type RedisTopics, textOf } from './topics.ts'
@@ -35,7 +36,7 @@ export class RedisResults {
   readonly stacksBytesMax: number
   readonly #topics: RedisTopics
   /** The topics of pending jobs that this program has put or polled, so that it need not search all topics. */
-  readonly #knownTopics = new Map<number, string>()
+  readonly #knownTopics = new BoundedMap<number, string>(knownTopicsMax)
   #isUpgraded = false
   /** When the next background cleanup of all topics is due, or Infinity while one is running. */
   #nextVisitMs = 0
@@ -99,7 +100,6 @@ export class RedisResults {
   /** Caches the topic of a job that the program may wait for, so that its status needs no search of all topics. */
   noteTopic (id: number, topic: string): void {
     this.#knownTopics.set(id, topic)
-    if (this.#knownTopics.size > knownTopicsMax) this.#knownTopics.delete(this.#knownTopics.keys().next().value!)
   }
 
   async children (id: number): Promise<StoredChild[]> {

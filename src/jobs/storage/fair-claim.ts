@@ -2,6 +2,7 @@
  * Picks jobs by their fairness keys and within their topics' limits, for storages that read jobs synchronously. The
  * ready jobs of one key form a "lane". Jobs without a key share the lane of the empty key.
  */
+import { BoundedMap } from '../../base/collections/bounded.ts'
 import { Heap, type HeapItem, isBefore } from '../../base/collections/heap.ts'
 import {
   admittedStarts,
@@ -133,7 +134,7 @@ const chargesMax = 10_000
 /** Charges the rate limits of topics, and remembers the latest charges so that it can refund them. */
 export class RateCharges {
   /** The time of each charge, by the claim's token and the topic. */
-  readonly #times = new Map<string, number>()
+  readonly #times = new BoundedMap<string, number>(chargesMax)
 
   /** Returns the new state of a topic's rate limit after a claim has reserved `count` of its jobs. */
   charge (before: Limited, topic: string, token: string, count: number, nowMs: number): Limited {
@@ -141,7 +142,6 @@ export class RateCharges {
     const tokens = tokensAt(before, nowMs) - count
     if (starts !== undefined) recordStarts(starts, windowOf(limits as Rate), nowMs, count)
     this.#times.set(`${token} ${topic}`, nowMs)
-    if (this.#times.size > chargesMax) this.#times.delete(this.#times.keys().next().value!)
     return { limits, tokens, atMs: nowMs, starts }
   }
 

@@ -3,13 +3,15 @@
  * because they are not failures. But a handler may use `job.attempts` to decide how long to wait and when to give up,
  * so they are added back to the number that it sees.
  */
+import { BoundedMap } from '../../base/collections/bounded.ts'
+
 const jobsMax = 100_000
 
 export class ReleaseCounts {
   /**
    * The counts by job id, least recently released first. Jobs that other processes finish stay until they are evicted.
    */
-  readonly #counts = new Map<number, number>()
+  readonly #counts = new BoundedMap<number, number>(jobsMax)
 
   of (id: number): number {
     return this.#counts.get(id) ?? 0
@@ -19,7 +21,6 @@ export class ReleaseCounts {
     const count = this.of(id) + 1
     this.forget(id)
     this.#counts.set(id, count)
-    if (this.#counts.size > jobsMax) this.forget(this.#counts.keys().next().value!)
   }
 
   forget (id: number): void {

@@ -1,5 +1,6 @@
 /** The workers of a task. Each one reserves a job, runs the handler, and decides the job's outcome. */
 import { type BackOff, backOffMs } from '../../base/back-off.ts'
+import { BoundedMap } from '../../base/collections/bounded.ts'
 import { cryptoRandom } from '../../base/prng.ts'
 import { hasFakeTimers } from '../../base/host/program-time.ts'
 import type { Duration } from '../../client/arguments.ts'
@@ -50,7 +51,7 @@ export class TaskWorkers {
    * A job that may have crashed a worker is run in isolation. If it then causes no crash, its id and crash count are
    * kept here, so that its retries can run alongside other jobs.
    */
-  readonly #cleared = new Map<number, number>()
+  readonly #cleared = new BoundedMap<number, number>(clearedMax)
   /**
    * Whether the last job had stalled. A killed worker leaves many of those, and only one can run, so the workers then
    * reserve one at a time. `#scouting` settles when that one request has ended.
@@ -256,7 +257,6 @@ export class TaskWorkers {
 
   #clear ({ id, crashes = 0 }: Job): void {
     if (crashes > 0) this.#cleared.set(id, crashes)
-    if (this.#cleared.size > clearedMax) this.#cleared.delete(this.#cleared.keys().next().value!)
   }
 
   #valueOf ({ id, topic, body }: Job): unknown {

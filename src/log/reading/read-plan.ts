@@ -2,6 +2,7 @@
  * Describes where the bytes for a fetch are. The log makes the plan, and the thread that sends the response executes
  * it.
  */
+import { partitionPoint } from '../../base/collections/partition-point.ts'
 import type { Offset, Term } from '../../base/ids.ts'
 import { baseOffsetOf } from '../../record/record-batch.ts'
 import { type AbortedRange, noneAborted } from '../aborted-range.ts'
@@ -133,12 +134,5 @@ export function planFiller (offset: Offset, end: Offset, log: { termAt(offset: O
 }
 
 function segmentIndexOf (segments: readonly Segment[], offset: Offset): number {
-  let low = 0
-  let high = segments.length - 1
-  while (low < high) {
-    const middle = (low + high + 1) >>> 1
-    if (segments[middle]!.base <= offset) low = middle
-    else high = middle - 1
-  }
-  return low
+  return Math.max(0, partitionPoint(segments.length, index => segments[index]!.base <= offset) - 1)
 }

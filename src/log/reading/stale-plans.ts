@@ -4,6 +4,7 @@
  * is damaged.
  */
 import type { Clock } from '../../base/clock.ts'
+import { BoundedMap } from '../../base/collections/bounded.ts'
 import { errorCode, isMissing } from '../../disk/disk.ts'
 import type { ReadPlan } from './read-plan.ts'
 
@@ -22,7 +23,7 @@ export const replacedError = (path: string): Error =>
 export class StalePlans {
   readonly #clock: Clock
   /** For each version of a file, the time at which a read first found it missing or replaced, oldest first. */
-  readonly #missedMs = new Map<string, number>()
+  readonly #missedMs = new BoundedMap<string, number>(filesMax)
 
   constructor (clock: Clock) {
     this.#clock = clock
@@ -35,7 +36,6 @@ export class StalePlans {
     const nowMs = this.#clock.monotonicMs()
     const firstMs = this.#missedMs.get(key) ?? nowMs
     this.#missedMs.set(key, firstMs)
-    if (this.#missedMs.size > filesMax) this.#missedMs.delete(this.#missedMs.keys().next().value!)
     return nowMs - firstMs <= staleMsMax
   }
 }

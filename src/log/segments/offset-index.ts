@@ -4,6 +4,7 @@
  *
  * The file `<base>.index` is big-endian, with 8 bytes per entry: offset minus the segment's base u32 | position u32.
  */
+import { partitionPoint } from '../../base/collections/partition-point.ts'
 import type { Offset } from '../../base/ids.ts'
 import { assert } from '../../base/assert.ts'
 import { copied } from '../../base/collections/index-heap.ts'
@@ -49,14 +50,7 @@ export class OffsetIndex {
   /** Finds the last indexed batch that starts at or before `offset`. Returns its number in this index, or -1. */
   floor (offset: Offset): number {
     const relative = offset - this.base
-    let low = 0
-    let high = this.#count
-    while (low < high) {
-      const middle = (low + high) >>> 1
-      if (this.#entries[middle * 2]! <= relative) low = middle + 1
-      else high = middle
-    }
-    return low - 1
+    return partitionPoint(this.#count, index => this.#entries[index * 2]! <= relative) - 1
   }
 
   /** Returns a position at or before the batch that contains `offset`. */
@@ -70,13 +64,7 @@ export class OffsetIndex {
    * at or before `positionEnd` and lies below `endOffset`. Returns 0 if the index has no such batch.
    */
   landmark (positionEnd: number, endOffset: Offset): number {
-    let low = 0
-    let high = this.floor(endOffset) + 1
-    while (low < high) {
-      const middle = (low + high) >>> 1
-      if (this.positionAt(middle) <= positionEnd) low = middle + 1
-      else high = middle
-    }
+    const low = partitionPoint(this.floor(endOffset) + 1, index => this.positionAt(index) <= positionEnd)
     // Indexed batch `low - 1` is the last to start within both limits. It may end beyond them, so use the one before.
     return low < 2 ? 0 : this.positionAt(low - 2)
   }

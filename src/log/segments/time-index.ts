@@ -6,6 +6,7 @@
  * The file `<base>.timeindex` is big-endian, with 12 bytes per entry: timestamp i64 | offset minus the segment's base
  * u32. When the segment or the log is closed, an extra entry holds the segment's largest timestamp.
  */
+import { partitionPoint } from '../../base/collections/partition-point.ts'
 import type { Offset } from '../../base/ids.ts'
 import { copied } from '../../base/collections/index-heap.ts'
 
@@ -48,13 +49,7 @@ export class TimeIndex {
 
   /** Returns where to start scanning for the first record whose time is `timestamp` or later. */
   searchStart (timestamp: number): Offset {
-    let low = 0
-    let high = this.#count
-    while (low < high) {
-      const middle = (low + high) >>> 1
-      if (this.#timestamps[middle]! < timestamp) low = middle + 1
-      else high = middle
-    }
+    const low = partitionPoint(this.#count, index => this.#timestamps[index]! < timestamp)
     return low === 0 ? this.base : this.offsetAt(low - 1)
   }
 

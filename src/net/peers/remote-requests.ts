@@ -3,6 +3,7 @@
  * connections. A partition gets each message at most once. Each sender numbers its messages in increasing order, so a
  * message whose number is not above the highest seen is a duplicate or was overtaken, and is dropped.
  */
+import { BoundedMap } from '../../base/collections/bounded.ts'
 import type { ActorId, MemberId } from '../../base/ids.ts'
 import { encode } from '../../base/encoding/msgpack.ts'
 import type { RemoteKinds } from '../../replica/link-messages.ts'
@@ -43,7 +44,7 @@ export class RemoteRequests {
   /** Who sent each request in flight. The key is the correlation id used to forward it to the local partition. */
   readonly #open = new Map<number, Origin>()
   /** The highest message number from each sender, by the sender's random id. The longest-silent sender is first. */
-  readonly #highestSeen = new Map<number, number>()
+  readonly #highestSeen = new BoundedMap<number, number>(incarnationsMax)
 
   constructor (host: RemoteRequestsHost) {
     this.#host = host
@@ -91,7 +92,6 @@ export class RemoteRequests {
     const highest = this.#highestSeen.get(incarnation)
     if (highest !== undefined && number <= highest) return false
     this.#highestSeen.delete(incarnation)
-    if (this.#highestSeen.size >= incarnationsMax) this.#highestSeen.delete(this.#highestSeen.keys().next().value!)
     this.#highestSeen.set(incarnation, number)
     return true
   }

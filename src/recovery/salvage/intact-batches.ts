@@ -4,6 +4,7 @@
  */
 import type { TermRange } from '../../backup/assembly/holdings.ts'
 import type { Range } from '../../backup/batches.ts'
+import { partitionPoint } from '../../base/collections/partition-point.ts'
 import type { Offset, Term } from '../../base/ids.ts'
 import { readAt } from '../../disk/checked-file.ts'
 import { type Disk, errorCode } from '../../disk/disk.ts'
@@ -128,14 +129,7 @@ export class IntactBatches {
   }
 
   #extentAt (offset: number): Extent | undefined {
-    let [low, high] = [0, this.#extents.length]
-    while (low < high) {
-      const middle = (low + high) >>> 1
-      const extent = this.#extents[middle]!
-      if (offset < extent.start) high = middle
-      else if (offset >= extent.end) low = middle + 1
-      else return extent
-    }
-    return undefined
+    const extent = this.#extents[partitionPoint(this.#extents.length, index => this.#extents[index]!.end <= offset)]
+    return extent !== undefined && extent.start <= offset ? extent : undefined
   }
 }

@@ -8,6 +8,7 @@
  * scanned, and the next scan is scheduled for the earliest remaining one.
  */
 import { assert } from '../../base/assert.ts'
+import { BoundedSet } from '../../base/collections/bounded.ts'
 import type { ActorId } from '../../base/ids.ts'
 import { isOlderVersion, threadOf, versionOf, type Place } from './placement.ts'
 
@@ -33,8 +34,7 @@ export class Asks {
   /** Slots from this index on were never used. */
   #slotsUsed = 0
   /** The requests that ended without a reply, oldest first. A late reply to one of them is dropped. */
-  readonly #late = new Set<number>()
-  readonly #lateMax: number
+  readonly #late: BoundedSet<number>
 
   /**
    * @param max      the maximum number of open requests, a power of two
@@ -43,7 +43,7 @@ export class Asks {
   constructor (max: number, lateMax = 4096) {
     assert((max & (max - 1)) === 0, 'the limit on open requests must be a power of two')
     this.#max = max
-    this.#lateMax = lateMax
+    this.#late = new BoundedSet(lateMax)
     this.#table = new Int32Array(max * 2)
     this.#mask = max * 2 - 1
   }
@@ -156,7 +156,6 @@ export class Asks {
     const requester = this.#requesters[slot]!
     const correlation = this.#correlations[slot]!
     this.settle(requester, correlation)
-    if (this.#late.size >= this.#lateMax) this.#late.delete(this.#late.values().next().value!)
     this.#late.add(lateKey(requester, correlation))
     end(requester, correlation)
   }

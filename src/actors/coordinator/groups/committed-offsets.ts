@@ -3,6 +3,7 @@
  * array of numbers: three per partition, by ascending partition. Offset metadata, which few clients use, is stored
  * separately.
  */
+import { partitionPoint } from '../../../base/collections/partition-point.ts'
 import type { TopicId } from '../../../base/ids.ts'
 import type { SavedOffset } from './group-entry.ts'
 import type { CommittedGroup, FetchedGroup, OffsetFetch } from './messages.ts'
@@ -187,12 +188,5 @@ const bytesOf = (metadata = ''): number => Buffer.byteLength(metadata)
 
 /** Binary-searches (partition, offset, epoch) triples for the index where a partition is, or would be inserted. */
 function find (rows: readonly number[], partition: number): number {
-  let start = 0
-  let end = rows.length / width
-  while (start < end) {
-    const middle = (start + end) >> 1
-    if (rows[middle * width]! < partition) start = middle + 1
-    else end = middle
-  }
-  return start * width
+  return width * partitionPoint(rows.length / width, index => rows[index * width]! < partition)
 }

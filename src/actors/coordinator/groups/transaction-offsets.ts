@@ -10,6 +10,7 @@
  * The group checks the member only after the confirmation, and proposes the log entry without any wait in between.
  * Otherwise a rebalance could give the member's partitions to other members, which would read the older offsets.
  */
+import { BoundedMap } from '../../../base/collections/bounded.ts'
 import { ErrorCode } from '../../../domain/error-code.ts'
 import type { ActorId, PartitionIndex, TopicId } from '../../../base/ids.ts'
 import type { AskLeader } from '../../../replica/link-messages.ts'
@@ -73,7 +74,9 @@ export class TransactionOffsets {
   /** The waiting commits, by the correlation id of their `join-transaction` request. */
   readonly #inFlight = new Map<number, TransactionOffsetCommit>()
   /** For rejecting stale requests: each producer's latest epoch, and when it opened its newest connection. */
-  readonly #connections = new Map<number, { readonly epoch: number, readonly connection: number }>()
+  readonly #connections = new BoundedMap<number, { readonly epoch: number, readonly connection: number }>(
+    connectionsMax
+  )
   readonly #outcomes: Outcomes | undefined
 
   constructor (options: TransactionOffsetsOptions) {
@@ -153,7 +156,6 @@ export class TransactionOffsets {
     if (epoch <= seen.epoch && connection < seen.connection) return false
     this.#connections.delete(producerId)
     this.#connections.set(producerId, { epoch, connection })
-    if (this.#connections.size > connectionsMax) this.#connections.delete(this.#connections.keys().next().value!)
     return true
   }
 

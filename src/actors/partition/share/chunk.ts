@@ -2,6 +2,7 @@
  * The records that one read of the log found: verified, decompressed and located. A chunk covers a range of offsets
  * completely, so an offset in that range without a record has nothing to deliver.
  */
+import { partitionPoint } from '../../../base/collections/partition-point.ts'
 import { hash128 } from '../../../base/encoding/murmur3.ts'
 import { CompressionError, decompress } from '../../../record/compression.ts'
 import {
@@ -104,13 +105,7 @@ export class Chunk {
 
   batchOf (index: number): Batch {
     const batches = this.#batches
-    let low = 0
-    for (let high = batches.length - 1; low < high;) {
-      const middle = (low + high) >>> 1
-      if (batches[middle]!.endIndex <= index) low = middle + 1
-      else high = middle
-    }
-    return batches[low]!
+    return batches[partitionPoint(batches.length - 1, at => batches[at]!.endIndex <= index)]!
   }
 
   /** Returns where a record starts in the payload of its batch, or for `endIndex` where the last one ends. */

@@ -13,6 +13,7 @@
  * | 8, the retry of 7 is rejected for another reason, retry of 8 | the rejection clears the entry, so 8 is rejected |
  * | 8, another term begins, retry of 8 | rejected: entries are valid for one term |
  */
+import { BoundedMap } from '../../../base/collections/bounded.ts'
 
 /** The most producers that are tracked while the partition waits for their retry. The oldest is forgotten first. */
 const waitingMax = 10_000
@@ -20,7 +21,7 @@ const waitingMax = 10_000
 export class ReturningProducers {
   readonly #idEnd: number
   /** By producer id, the lowest sequence number among the rejected batches. Only that batch's retry is accepted. */
-  readonly #lowest = new Map<number, number>()
+  readonly #lowest = new BoundedMap<number, number>(waitingMax)
 
   /** @param idEnd  producers with this id or a higher one started after the last deletion of a topic */
   constructor (idEnd: number) {
@@ -36,7 +37,6 @@ export class ReturningProducers {
     const lowest = this.#lowest.get(producerId) ?? Infinity
     if (baseSequence === lowest) return this.#lowest.delete(producerId)
     this.#lowest.set(producerId, Math.min(lowest, baseSequence))
-    if (this.#lowest.size > waitingMax) this.#lowest.delete(this.#lowest.keys().next().value!)
     return false
   }
 

@@ -2,6 +2,7 @@
  * Remembers the locks that skips have taken from clients that acknowledge a whole poll at once. After an error, Java's
  * consumer repeats no release and forgets every record that it was renewing.
  */
+import { BoundedMap } from '../../../../base/collections/bounded.ts'
 import { isSkipHolder } from '../../../../domain/share-skip.ts'
 import { AcknowledgeType } from '../../../../record/acknowledge-type.ts'
 import type { OffsetRanges } from '../messages.ts'
@@ -12,10 +13,10 @@ const locksMax = 100
 
 export class TakenLocks {
   /** The former holders by offset, oldest first. */
-  readonly #holders = new Map<number, string>()
+  readonly #holders = new BoundedMap<number, string>(locksMax)
 
   add (offset: number, memberId: string): void {
-    if (this.#holders.set(offset, memberId).size > locksMax) this.#holders.delete(this.#holders.keys().next().value!)
+    this.#holders.set(offset, memberId)
   }
 
   /**
