@@ -25,7 +25,6 @@ const clientCommands = [
   'produce',
   'consume'
 ] as const
-export type ClientCommand = (typeof clientCommands)[number]
 
 const startOffset = {
   ...text('a number from 0, earliest, latest, or -1 for unset'),

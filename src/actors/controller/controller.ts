@@ -56,7 +56,7 @@ import { Publisher } from './publisher.ts'
 import { assertFit, assertLevel, isReplaced, memberWith } from './registration.ts'
 import type { ForgetTopic } from '../coordinator/groups/messages.ts'
 
-export type { ControllerOptions, Placer } from './options.ts'
+export type { ControllerOptions } from './options.ts'
 
 export class Controller implements Actor<ControllerMessage> {
   readonly #options: ControllerOptions

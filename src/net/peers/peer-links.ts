@@ -51,7 +51,7 @@ import { Drop, type LinkTimer, Peers } from './peers.ts'
 import { type Identity, type Incoming, Reception, type ReceptionHost } from './reception.ts'
 import type { FrameConnection, FrameHandler, TransportListener } from './transport.ts'
 
-export type { PeerLimits, PeerLinksOptions, PeerLinksParts } from './peer-links-options.ts'
+export type { PeerLinksOptions, PeerLinksParts } from './peer-links-options.ts'
 
 const subscribeMs = 250
 

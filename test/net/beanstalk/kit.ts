@@ -1,6 +1,6 @@
 /** A server of beanstalkd's protocol in front of jobs in memory, and a real beanstalkd beside it. */
 import { plainJobsListener } from '../../listeners.ts'
-import { spawn, spawnSync } from 'node:child_process'
+import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import net from 'node:net'
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -144,9 +144,6 @@ export async function startServer (
     }
   }
 }
-
-/** Whether the real one is installed here. */
-export const hasBeanstalkd = spawnSync('beanstalkd', ['-v']).status === 0
 
 export async function startBeanstalkd (...flags: string[]): Promise<AsyncDisposable & { readonly port: number }> {
   const port = await freePort()
