@@ -1,12 +1,6 @@
 /** What a reactor can ask of the main thread, which holds the data folder and starts and stops the broker. */
 import type { Loan } from '../disk/reserve.ts'
-import type { TicketName } from '../log/journal/journal-format.ts'
-import type { ScanRequest } from '../log/recovery/scan.ts'
-
-/** A file scan that the main thread runs on behalf of the worker threads; see shared-scans.ts. */
-export type SharedScan =
-  { readonly kind: 'find-groups', readonly ticket: TicketName } |
-  { readonly kind: 'scan-segment', readonly request: ScanRequest }
+import type { SharedScan } from './main/shared-scans.ts'
 
 export type MainRequest =
   SharedScan |

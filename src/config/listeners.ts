@@ -2,8 +2,9 @@
  * Defines the options of each item in the `listeners` setting, and combines them with `security.mode` into that
  * listener's policy. `bind_port` and `jobs_port` define two listeners that need not appear in the list.
  */
+import { hostname } from 'node:os'
 import { valueWithoutSecrets } from '../base/text/secrets.ts'
-import { type HostPort, isLoopback, parseAddress, parseBindAddress } from '../base/address.ts'
+import { type HostPort, isLoopback, isWildcard, parseAddress, parseBindAddress } from '../base/address.ts'
 import { suggestion } from '../base/text/nearest.ts'
 import { defaultJobsListenerName, defaultListenerName } from './listener-names.ts'
 import {
@@ -301,3 +302,7 @@ function httpOf (
   if (wanted === 'on' || login === 'required' || isLoopback(host)) return 'all'
   return login === 'expected' ? 'logged-in' : 'monitoring'
 }
+
+/** Returns the host to which the clients of a listener are told to connect. */
+export const advertisedHost = ({ bind, advertised }: ListenerConfig): string =>
+  advertised.host !== '' ? advertised.host : isWildcard(bind.host) ? hostname() : bind.host

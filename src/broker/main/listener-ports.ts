@@ -1,10 +1,9 @@
 /** Reserves the ports of all listeners before the threads listen on them, and derives the advertised addresses. */
-import { hostname } from 'node:os'
 import type { AdvertisedListener } from '../../actors/controller/messages.ts'
-import { formatAddress, isWildcard, parseAddress } from '../../base/address.ts'
+import { formatAddress, parseAddress } from '../../base/address.ts'
 import type { BrokerConfig } from '../../config/config.ts'
 import { defaultJobsListenerName, defaultListenerName } from '../../config/listener-names.ts'
-import { type ListenerConfig, listenersOf } from '../../config/listeners.ts'
+import { advertisedHost, type ListenerConfig, listenersOf } from '../../config/listeners.ts'
 import type { Logger } from '../../base/logging/logger.ts'
 import { claimSharing, holdPort, reservePort } from '../../net/listener.ts'
 import { jobsPortTaken } from '../log-lines/jobs-port.ts'
@@ -95,7 +94,7 @@ export function advertisedAddresses ({ config, port: bound, threadPorts }: Reser
   const port = advertised.port !== 0 ? advertised.port : bound
   return {
     name,
-    host: advertised.host !== '' ? advertised.host : isWildcard(bind.host) ? hostname() : bind.host,
+    host: advertisedHost(config),
     port,
     // If the listener's port is mapped to another advertised port, the thread ports that follow it are assumed to be
     // mapped by the same offset. That does not apply to ports that the system chose, which are not consecutive.

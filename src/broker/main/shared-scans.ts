@@ -8,10 +8,15 @@ import { entryUrl } from '../../base/package-files.ts'
 import { realTimers } from '../../base/host/real-timers.ts'
 import type { NodeFlags } from '../../base/node-flags.ts'
 import { RealDisk } from '../../disk/disk.ts'
+import type { TicketName } from '../../log/journal/journal-format.ts'
 import { JournalIndexes, type TicketGroups } from '../../log/journal/journal-indexes.ts'
-import type { ScanResult } from '../../log/recovery/scan.ts'
+import type { ScanRequest, ScanResult } from '../../log/recovery/scan.ts'
 import type { Offload } from '../../runtime/threads/offload.ts'
-import type { SharedScan } from '../main-request.ts'
+
+/** A file scan that the main thread runs on behalf of the worker threads. */
+export type SharedScan =
+  { readonly kind: 'find-groups', readonly ticket: TicketName } |
+  { readonly kind: 'scan-segment', readonly request: ScanRequest }
 
 const scanThreadsMax = 4
 const queueMax = 100_000

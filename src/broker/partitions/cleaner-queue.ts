@@ -3,20 +3,26 @@
  * memory, so only a few may run in the whole broker at once. They use a helper thread of their own, so that the scans
  * for log recovery never wait behind them.
  */
+import type { LogOutput } from '../../base/logging/logger.ts'
 import { entryUrl } from '../../base/package-files.ts'
-import { Cleaning, type CleaningLimits } from '../../log/compaction/cleaning.ts'
+import type { RandomSource } from '../../base/prng.ts'
+import { Cleaning, type CleaningLimits, type CleaningPorts } from '../../log/compaction/cleaning.ts'
 import type { Cleaner, CleanerTurn, StopFlag } from '../../log/compaction/round.ts'
 import type { Offload } from '../../runtime/threads/offload.ts'
 import type { SharedSlots } from '../../runtime/threads/shared-slots.ts'
 import type { ErrorLine } from './cleaner-job.ts'
-import type { ReactorPorts } from '../reactor/reactor-ports.ts'
 
 const pollMs = 50
 /** The helper thread idles between the steps of a compaction but must keep its state, so its timeout is long. */
 const offloadLimits = { threadsMax: 1, queueMax: 1, idleMs: 120_000 }
 
 export interface CleanerQueueOptions extends Pick<CleaningLimits, 'memoryBytes' | 'bytesPerSecond'> {
-  readonly ports: Pick<ReactorPorts, 'disk' | 'diskIsShared' | 'clock' | 'random' | 'sleep' | 'log'>
+  readonly ports: CleaningPorts & {
+    /** Whether other threads see the same disk, so that compaction can be offloaded to them. */
+    readonly diskIsShared: boolean
+    readonly random: RandomSource
+    readonly log: LogOutput
+  }
   readonly slots: SharedSlots
   /** Whether the files that the compaction thread writes are readable only by their owner. */
   readonly isPrivate?: boolean

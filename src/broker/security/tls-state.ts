@@ -2,12 +2,11 @@
 import { createPrivateKey, type X509Certificate } from 'node:crypto'
 import { checkServerIdentity } from 'node:tls'
 import type { Clock } from '../../base/clock.ts'
-import type { ListenerConfig } from '../../config/listeners.ts'
+import { advertisedHost, type ListenerConfig } from '../../config/listeners.ts'
 import { chainOf } from '../../net/tls/key-files.ts'
 import { subjectOf } from '../../net/tls/subject.ts'
 import { idsOf, isSameIssuer } from '../../net/tls/x509-fields.ts'
 import type { CertificateSummary, TlsFiles, TlsLockouts } from '../../security/security-files.ts'
-import { advertisedAddresses } from '../main/listener-ports.ts'
 import type { Files } from './read-security-files.ts'
 import { flawOf, type Identity, identityNames, lacksIntermediate, parseIdentity } from './tls-identity.ts'
 import { expiringLists, noCurrentAuthority, parseTrust, reviewTrust, summarizeLists, type Trust } from './tls-trust.ts'
@@ -165,8 +164,7 @@ function* doubtsAbout (identity: Served, listeners: readonly ListenerConfig[]): 
 }
 
 function advertisedHosts (listeners: readonly ListenerConfig[]): string[] {
-  const hosts = listeners.filter(({ protocol }) => protocol === 'kafka')
-    .map(config => advertisedAddresses({ config, port: 0, threadPorts: [], isOptional: false }).host)
+  const hosts = listeners.filter(({ protocol }) => protocol === 'kafka').map(advertisedHost)
   return [...new Set(hosts)]
 }
 
