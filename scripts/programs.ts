@@ -188,7 +188,7 @@ const trial: Choices = {
   },
   balance: {
     about: 'overloads one of four threads, with and without a free core; its CPU quota needs root',
-    command: 'test/broker/balance/trial/run.ts'
+    command: 'test/balance/trial/run.ts'
   },
 
   soak: {
@@ -228,7 +228,7 @@ const trial: Choices = {
   },
   'balance-model': {
     about: 'checks on 2,000 seeds that moves between threads settle',
-    command: 'test/broker/balance/run-model.ts'
+    command: 'test/balance/run-model.ts'
   },
   'job-model': {
     about: 'compares each storage of the job library with a model, in random programs',

@@ -33,6 +33,11 @@ const mayImport: Readonly<Record<string, readonly string[]>> = {
   net: ['base', 'domain', 'config', 'protocol', 'runtime', 'sasl', 'security'],
   discovery: ['base', 'domain', 'config', 'disk'],
   monitor: ['base', 'domain', 'config', 'disk'],
+  clock: ['base', 'disk', 'pending'],
+  health: ['base', 'domain', 'disk', 'runtime', 'replica'],
+  balance: ['base', 'runtime'],
+  maintenance: ['base', 'disk', 'log', 'runtime'],
+  credentials: ['base', 'config', 'disk', 'sasl', 'security'],
   client: ['base', 'domain', 'config', 'record', 'protocol', 'sasl'],
   jobs: ['base', 'domain', 'config', 'client'],
   backup: ['base', 'domain', 'config', 'record', 'protocol', 'disk', 'client', 'security'],
@@ -63,8 +68,19 @@ const remoteOffsets = {
 /** `client.jobs()` is the only place where the client knows the job library. */
 const clientJobs = { path: 'src/client/ringmq.ts', imports: ['src/jobs/client-queue.ts', 'src/jobs/job-queue.ts'] }
 
-/** Recovery opens logs and state machines with the same settings as a running broker. */
-const wiringForRecovery = ['src/broker/partitions/coordinator-shards.ts', 'src/broker/partitions/partition-config.ts']
+/** Files, or folders that end with a slash, which a folder may import although they lie outside its row above. */
+const mayAlsoImport: Readonly<Record<string, readonly string[]>> = {
+  // Recovery opens logs and state machines with the same settings as a running broker.
+  recovery: ['src/broker/partitions/coordinator-shards.ts', 'src/broker/partitions/partition-config.ts'],
+  clock: ['src/actors/controller/fitness/clock-exchange.ts'],
+  health: [
+    'src/actors/controller/fitness/messages.ts',
+    'src/net/kafka/fetch-reader.ts',
+    'src/net/kafka/moves/thread-load.ts'
+  ],
+  balance: ['src/net/kafka/moves/thread-load.ts'],
+  credentials: ['src/net/tls/', 'src/net/http/console/identity-provider.ts']
+}
 
 /** The declarations of the HTTP API. The page imports only their types, and the encoding of names in paths. */
 const pageMayImport = (path: string, isType: boolean): boolean =>
@@ -169,7 +185,7 @@ const homes: Readonly<Record<string, readonly string[]>> = {
     'src/discovery/etcd-access.ts',
     'src/schemas/registry-client.ts',
     'src/monitor/post.ts',
-    'src/broker/security/read-security-files.ts',
+    'src/credentials/read-security-files.ts',
     'src/disk/disk.ts',
     'src/disk/folder-lock.ts',
     'src/disk/private-folder.ts',
@@ -198,10 +214,10 @@ const homes: Readonly<Record<string, readonly string[]>> = {
     'src/base/timing/run-trace.ts',
     'src/net/tls/',
     'src/net/peers/link-security.ts',
-    'src/broker/security/tls-identity.ts',
-    'src/broker/security/token-keys-watch.ts',
-    'src/broker/security/tls-state.ts',
-    'src/broker/security/tls-trust.ts',
+    'src/credentials/tls-identity.ts',
+    'src/credentials/token-keys-watch.ts',
+    'src/credentials/tls-state.ts',
+    'src/credentials/tls-trust.ts',
     'src/sasl/scram-keys.ts',
     'src/net/kafka/requests/own-token.ts',
     'src/monitor/post.ts',
@@ -216,7 +232,7 @@ const homes: Readonly<Record<string, readonly string[]>> = {
   'node:child_process': ['src/net/http/console/console-process.ts', 'src/cli/bench/scaling/'],
   'node:http': [
     'src/backup/stores/s3-store.ts',
-    'src/broker/security/token-keys-watch.ts',
+    'src/credentials/token-keys-watch.ts',
     'src/monitor/post.ts',
     'src/net/http/',
     'src/console/',
@@ -259,8 +275,8 @@ const entries = [
   'src/console/main.ts',
   'src/ui/main.tsx',
   'src/broker/reactor-thread.ts',
-  'src/broker/main/scan-job.ts',
-  'src/broker/partitions/cleaner-job.ts',
+  'src/maintenance/scan-job.ts',
+  'src/maintenance/cleaner-job.ts',
   'src/runtime/threads/offload-entry.ts',
   'src/cli/bench/scaling/keeper.ts',
   'src/cli/bench/load-thread.ts'
@@ -322,7 +338,7 @@ t.test('every import follows the table', async t => {
         (folder === 'net' && (messageFile.test(found) || raftMessageFile.test(found))) ||
         (folder === 'ui' && pageMayImport(found, isType)) ||
         (folder === 'discovery' && messageFile.test(found)) ||
-        (folder === 'recovery' && wiringForRecovery.includes(found)) ||
+        isAt(found, mayAlsoImport[folder] ?? []) ||
         (path === clientJobs.path && clientJobs.imports.includes(found)) ||
         (path === remoteOffsets.path && remoteOffsets.imports.includes(found))
       if (!allowed) {
@@ -342,6 +358,7 @@ t.test('the rooms of a folder do not know each other', async t => {
       const found = target.startsWith('.') ? resolved(path, target) : target
       const [room, allowed] = rooms.find(([room]) => found.startsWith(room)) ?? []
       if (room === undefined || path.startsWith(room) || messageFile.test(found)) continue
+      if (isAt(found, mayAlsoImport[folderOf(path) ?? ''] ?? [])) continue
       if (!isAt(path, allowed!)) t.fail(`${path}:${line} imports ${found}; of others only ${allowed!.join(', ')} may`)
     }
   }

@@ -5,13 +5,13 @@
 
 /** The modules that another thread or process loads. The build lists them in tsconfig.build.json or as bundles. */
 type Entry =
-  'broker/main/scan-job' |
-  'broker/partitions/cleaner-job' |
   'broker/reactor-thread' |
   'cli/bench/load-thread' |
   'cli/bench/scaling/keeper' |
   'cli/main' |
   'console/main' |
+  'maintenance/cleaner-job' |
+  'maintenance/scan-job' |
   'runtime/threads/offload-entry'
 
 // Bundlers would take `new URL(…, import.meta.url)` for an asset to copy.

@@ -23,7 +23,7 @@ import { cryptoRandom } from '../base/prng.ts'
 import { createTopicMetrics } from '../base/metrics/topic-metrics.ts'
 import { featureRange } from '../base/versions.ts'
 import { type BrokerClock, brokerClock, openClock } from './broker-clock.ts'
-import { createClockWords, GuardedClock } from './clock/guarded-clock.ts'
+import { createClockWords, GuardedClock } from '../clock/guarded-clock.ts'
 import type { BrokerOptions } from './broker-options.ts'
 import { entryUrl } from '../base/package-files.ts'
 import { version } from '../base/package-version.ts'
@@ -33,7 +33,7 @@ import { findMembership } from '../discovery/find-membership.ts'
 import type { Membership } from '../discovery/membership.ts'
 import { raftAddresses } from '../discovery/newcomer.ts'
 import type { PeerCalls } from '../discovery/peer-calls.ts'
-import { watchFolder } from './main/folder-watch.ts'
+import { watchFolder } from '../health/folder-watch.ts'
 import type { DataDirectory } from '../disk/data-directory.ts'
 import { Descriptors } from '../disk/descriptors.ts'
 import { advertisedAddresses, HeldPorts, type ReservedListener, reserveListeners } from './main/listener-ports.ts'
@@ -56,9 +56,9 @@ import {
 } from './security/main-security.ts'
 import type { LocalRuntime } from '../runtime/local-runtime.ts'
 import { exposureWarning } from './log-lines/exposure.ts'
-import { logRuntimeEvents } from './log-lines/runtime-events.ts'
+import { logRuntimeEvents } from '../health/runtime-events.ts'
 import type { MainRequest } from './main-request.ts'
-import type { SharedScans } from './main/shared-scans.ts'
+import type { SharedScans } from '../maintenance/shared-scans.ts'
 import type { OnRuntimeEvent } from '../runtime/runtime-event.ts'
 import { createConnectionCounts } from '../runtime/threads/connection-counts.ts'
 import { createSharedSlots } from '../runtime/threads/shared-slots.ts'
@@ -243,7 +243,7 @@ export async function startBroker (options: BrokerOptions = {}, hooks: BrokerHoo
     if (request.kind === 'report-removal') {
       return request.isServing ? removal.resolve(request.reason) : hooks.onStartNews?.(request.reason)
     }
-    const { SharedScans } = await import('./main/shared-scans.ts')
+    const { SharedScans } = await import('../maintenance/shared-scans.ts')
     return await (scans ??= new SharedScans(config.dataDir, threads, flags)).run(request)
   }
   try {

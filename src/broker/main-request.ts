@@ -1,6 +1,6 @@
 /** What a reactor can ask of the main thread, which holds the data folder and starts and stops the broker. */
 import type { Loan } from '../disk/reserve.ts'
-import type { SharedScan } from './main/shared-scans.ts'
+import type { SharedScan } from '../maintenance/shared-scans.ts'
 
 export type MainRequest =
   SharedScan |

@@ -15,7 +15,8 @@ const security = new RegExp([
   '/src/net/(kafka/lazy-routes|peers/link-security|beanstalk/(admission|command-rights))\\.ts',
   '/src/net/gateway/(rights|security-cache|quotas|throttle)\\.ts',
   '/src/security/(authorizer|audit-log|audit-findings|quota-buckets)\\.ts',
-  '/src/broker/security/(reactor-security|open-(tls|logins|audit)|security-files-watch|token-keys-watch)\\.ts'
+  '/src/broker/security/(reactor-security|open-(tls|logins|audit))\\.ts',
+  '/src/credentials/'
 ].join('|'))
 
 /** Adds the source files to a file of the build, in which a comment names each of them. */

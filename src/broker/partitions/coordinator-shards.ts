@@ -14,7 +14,7 @@ import {
 } from '../../actors/coordinator/transactions/transaction-coordinator.ts'
 import type { TransactionEntry } from '../../actors/coordinator/transactions/transaction-entry.ts'
 import { TransactionTable } from '../../actors/coordinator/transactions/transaction-table.ts'
-import type { GuardedClock } from '../clock/guarded-clock.ts'
+import type { GuardedClock } from '../../clock/guarded-clock.ts'
 import type { BrokerConfig } from '../../config/config.ts'
 import type { ActorId } from '../../base/ids.ts'
 import { groupsTopic, transactionsTopic } from '../../domain/internal-topics.ts'

@@ -24,9 +24,9 @@ import { StateSnapshots } from '../../log/recovery/state-snapshots.ts'
 import { removeLogFolder } from '../../disk/folder-removal.ts'
 import type { OnExpired } from '../../log/segments/retention.ts'
 import type { Cleaner } from '../../log/compaction/round.ts'
-import { roundLogger } from '../log-lines/rounds.ts'
+import { roundLogger } from '../../maintenance/round-lines.ts'
 import { Postponed } from '../../runtime/actors/cell.ts'
-import type { Scans } from './scans.ts'
+import type { Scans } from '../../maintenance/scans.ts'
 
 export interface ReactorLogsOptions {
   readonly dataDir: string

@@ -10,7 +10,7 @@ import type { MemberId } from '../../base/ids.ts'
 import type { ThreadLinks } from '../../replica/pacing/thread-links.ts'
 import type { ThreadContext } from '../../runtime/program.ts'
 import type { ReactorInit } from '../actor-specs.ts'
-import type { GuardedClock } from '../clock/guarded-clock.ts'
+import type { GuardedClock } from '../../clock/guarded-clock.ts'
 
 export interface ReactorParts {
   readonly context: ThreadContext<ReactorInit>

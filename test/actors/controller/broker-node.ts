@@ -1,5 +1,5 @@
 /** One broker in a test: a real controller, with fakes for the components around it. */
-import { singleBrokerClock } from '../../broker/clock/kit.ts'
+import { singleBrokerClock } from '../../clock/kit.ts'
 import { Controller } from '../../../src/actors/controller/controller.ts'
 import type {
   ClusterImage,

@@ -8,7 +8,7 @@ import { spaceLimits } from '../../../../src/actors/partition/pending/disk-space
 import { ErrorCode } from '../../../../src/domain/error-code.ts'
 import { schedulesLevel } from '../../../../src/base/versions.ts'
 import { expiredText } from '../../../../src/jobs/storage/storage.ts'
-import { deletionWaitMs } from '../../../broker/clock/kit.ts'
+import { deletionWaitMs } from '../../../clock/kit.ts'
 import { directory } from '../../../replica/kit.ts'
 import { type Jobs, setUp } from './kit.ts'
 import {

@@ -1,0 +1,63 @@
+/** Runs the {@link ClockKeeper} on thread 0: ticks it, stores its state, and reports what it decides. */
+import { MetricRow, metrics } from '../../base/metrics/metrics.ts'
+import { clockLevel } from '../../base/versions.ts'
+import { clockToleranceMs } from '../../base/timing/dates.ts'
+import type { ReactorInit } from '../actor-specs.ts'
+import type { ReactorPorts } from './reactor-ports.ts'
+import { ClockFile } from '../../clock/clock-file.ts'
+import { ClockKeeper } from '../../clock/clock-keeper.ts'
+import { GuardedClock } from '../../clock/guarded-clock.ts'
+
+const saveEveryTicks = 10
+
+export interface OpenClockKeeper {
+  readonly keeper: ClockKeeper
+  /** Call it once a second. */
+  tick(featureLevel: number): void
+  close(featureLevel: number): Promise<void>
+}
+
+export async function openClockKeeper (init: ReactorInit, ports: ReactorPorts): Promise<OpenClockKeeper> {
+  const { config: { dataDir, logClockJumpWaitMs: deletionWaitMs }, clockWords: words } = init
+  const { clock: machine, disk, log: { logger } } = ports
+  const file = dataDir === 'memory' ? undefined : new ClockFile(disk, dataDir)
+  const isClustered = init.raftAddress !== undefined
+  const lastRun = await file?.read(machine.wallMs())
+  const keeper = new ClockKeeper({ machine, words, deletionWaitMs, isClustered, lastRun })
+  const clock = new GuardedClock(machine, words)
+  const row = new MetricRow(init.metrics, 1)
+  let ticks = 0
+
+  // Earlier versions ignore the file. Below its level it is created only for a wait, which a restart must not end.
+  const save = async (featureLevel: number): Promise<void> => {
+    if (featureLevel >= clockLevel || file?.exists === true || keeper.isWaiting) await file?.write(keeper.lastRun)
+  }
+  const report = (): void => {
+    const [aheadSeconds, lagSeconds] = [Math.round(keeper.differenceMs / 1000), deletionLagSeconds(clock)]
+    const [differed, lagged] = [row.at(metrics.clockDifferenceSeconds) !== 0, row.at(metrics.deletionLagSeconds) > 0]
+    if (aheadSeconds !== 0 && !differed) {
+      logger.error({ aheadSeconds, followsOthers: keeper.isWrong }, "this machine's clock differs from other brokers'")
+    }
+    if (aheadSeconds === 0 && differed) logger.info({}, "this machine's clock no longer differs from other brokers'")
+    if (lagSeconds > 0 && !lagged) {
+      logger.info({ lagSeconds }, 'retention and expiry use an earlier date for now, in case the clock is wrong')
+    }
+    if (lagSeconds === 0 && lagged) logger.info({}, 'retention and expiry use the present date again')
+    row.set(metrics.clockDifferenceSeconds, aheadSeconds)
+    row.set(metrics.deletionLagSeconds, lagSeconds)
+  }
+  return {
+    keeper,
+    tick: featureLevel => {
+      keeper.tick()
+      report()
+      if (ticks++ % saveEveryTicks === 0 || file?.exists === false) save(featureLevel)
+    },
+    close: save
+  }
+}
+
+function deletionLagSeconds (clock: GuardedClock): number {
+  const lagMs = clock.wallMs() - clock.expiryMs()
+  return lagMs > clockToleranceMs / 2 ? Math.round(lagMs / 1000) : 0
+}

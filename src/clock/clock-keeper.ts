@@ -1,0 +1,216 @@
+/**
+ * Decides which dates the {@link GuardedClock} shows, from the machine's clock and those of the other brokers. Each
+ * broker has one, on thread 0. Every date here is an offset from the monotonic time, which only a jump changes.
+ */
+import type { ClockResponse, ComparedClock } from '../actors/controller/fitness/clock-exchange.ts'
+import { assert } from '../base/assert.ts'
+import type { Clock } from '../base/clock.ts'
+import type { MemberId } from '../base/ids.ts'
+import { clockToleranceMs, deliveryWaitMs } from '../base/timing/dates.ts'
+import { type Agreement, agreementOf, agrees } from './agreement.ts'
+import type { LastRun } from './clock-file.ts'
+import { DeletionWaits } from './deletion-waits.ts'
+import { ClockMode, ClockWord, isControlledByTest } from './guarded-clock.ts'
+import { PeerClocks } from './peer-clocks.ts'
+
+/** After a start or a jump, the date stays as it was for this many ticks, unless the peers respond sooner. */
+const patienceTicks = 5
+/** A difference is reported once it has lasted this many ticks, because clocks that jump together do so in turn. */
+const differenceTicks = 5
+/** How long a starting broker waits for a majority's clocks before it reports ready. */
+const readyMsMax = 1000
+/** For this long after a backward jump, deliveries follow a forward jump that undoes it without waiting. */
+const returnMsMax = 3_600_000
+
+export interface ClockKeeperOptions {
+  readonly machine: Clock
+  readonly words: SharedArrayBuffer
+  readonly deletionWaitMs: number
+  /** Whether the broker may have peers. The controller then names them soon after the start. */
+  readonly isClustered: boolean
+  readonly lastRun: LastRun | undefined
+}
+
+export class ClockKeeper implements ComparedClock {
+  readonly #machine: Clock
+  readonly #words: Float64Array
+  readonly #waits: DeletionWaits
+  readonly #peerClocks = new PeerClocks()
+  /** The brokers with which clocks are compared, or undefined until they are known. */
+  #peers: readonly MemberId[] | undefined
+  #comparingSince = Infinity
+  #agreement: Agreement | undefined
+  /** The machine's clock at the last decision. */
+  #own: number
+  /** The date that a majority has last agreed on. */
+  #confirmed: number | undefined
+  /** The date by which the last run deleted, in milliseconds since 1970. */
+  readonly #passedMs: number
+  #wall: number
+  #due: number
+  /** The monotonic time at which deliveries follow a forward jump, or Infinity if there is none. */
+  #jumpEndsAt = Infinity
+  #beforeBackwardJump = { due: 0, at: -Infinity }
+  /** Whether the date follows other clocks. That lasts while the peers are silent, unless the own clock jumps again. */
+  #isCorrected = false
+  /** Whether the date has yet to be compared since the start. Until then it is the one at which the last run ended. */
+  #isStarting = true
+  #wasTrusted = false
+  #patienceLeft = patienceTicks
+  #differenceTicks = 0
+  #tickedAt: number
+
+  constructor ({ machine, words, deletionWaitMs, isClustered, lastRun }: ClockKeeperOptions) {
+    const now = this.#tickedAt = machine.monotonicMs()
+    this.#machine = machine
+    this.#words = new Float64Array(words)
+    this.#waits = new DeletionWaits(deletionWaitMs, lastRun?.waits ?? [])
+    this.#peers = isClustered ? undefined : []
+    this.#own = machine.wallMs() - now
+    this.#wall = this.#due = lastRun === undefined ? this.#own : lastRun.dateMs - now
+    this.#passedMs = (lastRun?.dateMs ?? -Infinity) - this.#waits.lagMs
+    this.#decide()
+  }
+
+  /** What the next start must know. */
+  get lastRun (): LastRun {
+    return { dateMs: this.#machine.monotonicMs() + this.#due, waits: this.#waits.all }
+  }
+
+  /** Whether deliveries or deletions wait for a jump. */
+  get isWaiting (): boolean {
+    return this.#jumpEndsAt !== Infinity || this.#waits.lagMs > 0
+  }
+
+  /** How far the machine's clock is ahead of the clocks that contradict it, or 0 if none has done so for long. */
+  get differenceMs (): number {
+    return this.#differenceTicks < differenceTicks ? 0 : this.#presentDifferenceMs
+  }
+
+  get #presentDifferenceMs (): number {
+    return this.#own - (this.#isCorrected ? this.#wall : this.#agreement?.dispute?.farthest ?? this.#own)
+  }
+
+  get isWrong (): boolean {
+    return this.#isCorrected && this.differenceMs !== 0
+  }
+
+  get isCompared (): boolean {
+    if (this.#hasMajority || this.#comparingSince === Infinity) return true
+    return this.#machine.monotonicMs() - this.#comparingSince >= readyMsMax
+  }
+
+  get isInDoubt (): boolean {
+    return !this.#hasMajority || this.#isCorrected || !this.read().isConfirmed
+  }
+
+  get #hasMajority (): boolean {
+    return this.#agreement !== undefined && this.#agreement.dispute === undefined
+  }
+
+  read (): Pick<ClockResponse, 'wallMs' | 'isConfirmed'> {
+    const wallMs = this.#machine.wallMs()
+    const own = wallMs - this.#machine.monotonicMs()
+    return { wallMs, isConfirmed: agrees(own, this.#confirmed ?? Infinity) && agrees(own, this.#due) }
+  }
+
+  compareWith (peers: readonly MemberId[]): void {
+    if (peers.length > 0) this.#comparingSince = Math.min(this.#comparingSince, this.#machine.monotonicMs())
+    this.#peers = peers
+    this.#decide()
+  }
+
+  heard (member: MemberId, response: ClockResponse): void {
+    if (this.#peers?.includes(member) !== true) return
+    this.#peerClocks.record(member, response, this.#machine.monotonicMs())
+    this.#decide()
+  }
+
+  /** Call it once a second. */
+  tick (): void {
+    const now = this.#machine.monotonicMs()
+    this.#waits.pass(now - this.#tickedAt)
+    this.#tickedAt = now
+    this.#peerClocks.tick(this.#peers ?? [])
+    this.#patienceLeft--
+    this.#decide()
+    this.#differenceTicks = this.#presentDifferenceMs === 0 ? 0 : this.#differenceTicks + 1
+  }
+
+  checkInvariants (): void {
+    const [wall, due, expiry] = this.#words.subarray(ClockWord.wallOffset, ClockWord.expiryOffset + 1)
+    assert(expiry! <= due! && due! <= wall!, 'deletions follow deliveries, and those follow timestamps')
+    const mayWait = this.#jumpEndsAt !== Infinity || this.#agreement?.dispute !== undefined
+    assert(wall === due || mayWait, 'deliveries wait only for a jump, or while clocks disagree')
+  }
+
+  #decide (): void {
+    const now = this.#machine.monotonicMs()
+    this.#readOwn(now)
+    const brokers = 1 + (this.#peers?.length ?? Infinity)
+    const [own, peers, passed] = [this.#own, this.#peerClocks.all, this.#passedMs - now]
+    const known = { confirmed: this.#confirmed, passed, isCorrected: this.#isCorrected }
+    const agreement = this.#agreement = agreementOf({ own, peers, brokers, ...known })
+    if (agreement !== undefined) this.#isCorrected = agreement.chosen !== own
+    const stays = this.#isCorrected || (this.#patienceLeft > 0 && !agrees(own, this.#wall))
+    const wall = agreement?.chosen ?? (stays ? this.#wall : own)
+    // A further jump gets a wait of its own.
+    if (!agrees(wall, this.#wall)) this.#jumpEndsAt = Infinity
+    this.#wall = wall
+    if (this.#hasMajority || agrees(wall, this.#confirmed ?? Infinity)) this.#confirmed = wall
+    // The jump from a test's fake date back to the real one counts at once too.
+    const isTrusted = isControlledByTest(this.#machine)
+    if (isTrusted || this.#wasTrusted) this.#due = this.#wall
+    this.#wasTrusted = isTrusted
+    // After a start, a later date usually means that the broker was down, so due messages must not wait.
+    const isDowntime = this.#isStarting && 2 * (1 + peers.length) > brokers
+    if (isDowntime && (this.#hasMajority || this.#patienceLeft <= 0)) this.#isStarting = false
+    // A dispute holds deliveries back without putting their date back, or its end would count as a jump.
+    const target = Math.max(agreement?.dispute?.forDeliveries ?? wall, Math.min(this.#due, wall))
+    // They need not wait for a date that the peers deliver by. A successor would find this broker's due times overdue.
+    const alike = peers.filter(({ offsetMs }) => agrees(offsetMs, target))
+    this.#moveDue(target, now, isDowntime || (alike.length > 0 && alike.every(({ isConfirmed }) => isConfirmed)))
+    this.#share(isTrusted, brokers)
+  }
+
+  #readOwn (now: number): void {
+    const own = this.#machine.wallMs() - now
+    if (agrees(own, this.#wall, clockToleranceMs / 2)) this.#isCorrected = false
+    if (!agrees(own, this.#own)) {
+      this.#peerClocks.reset(now)
+      this.#isCorrected = false
+      this.#patienceLeft = patienceTicks
+    }
+    this.#own = own
+  }
+
+  /** Lets the date of deliveries move to `target`, unless a forward jump must wait. */
+  #moveDue (target: number, now: number, isCertain: boolean): void {
+    const ms = target - this.#due
+    if (ms < -clockToleranceMs) this.#beforeBackwardJump = { due: this.#due, at: now }
+    const isReturn = now - this.#beforeBackwardJump.at <= returnMsMax &&
+      agrees(target, this.#beforeBackwardJump.due)
+    if (ms > clockToleranceMs && !isCertain && !isReturn && now < this.#jumpEndsAt) {
+      this.#jumpEndsAt = Math.min(this.#jumpEndsAt, now + deliveryWaitMs)
+      return
+    }
+    this.#jumpEndsAt = Infinity
+    this.#due = target
+    this.#waits.moved(ms)
+  }
+
+  #share (isTrusted: boolean, brokers: number): void {
+    const words = this.#words
+    words[ClockWord.expiryOffset] = Math.min(
+      this.#due - this.#waits.lagMs,
+      this.#agreement?.dispute?.forDeletions ?? Infinity
+    )
+    const dispute = this.#agreement?.dispute
+    // A dispute can end at any moment, so a new delay must count from the later date.
+    words[ClockWord.jumpEndsAt] = dispute === undefined ? this.#jumpEndsAt : -Infinity
+    words[ClockWord.dueOffset] = Math.min(this.#due, dispute?.forDeliveries ?? Infinity)
+    words[ClockWord.wallOffset] = this.#wall
+    const mode = this.#isCorrected ? ClockMode.corrected : brokers === 1 ? ClockMode.alone : ClockMode.compared
+    words[ClockWord.mode] = isTrusted ? ClockMode.trusted : mode
+  }
+}

@@ -1,0 +1,100 @@
+/**
+ * The clock from which a broker takes its dates. It equals the machine's clock, except after a jump or while other
+ * brokers contradict that. docs/internals/clocks.md gives the rules, and lists the decisions.
+ *
+ * ```
+ *  expiryMs    <=    dueMs    <=    wallMs
+ *  deletions         deliveries     timestamps, and their validation
+ * ```
+ * A date that is too late does no harm as a timestamp, and an early deletion cannot be undone. So after a forward jump
+ * `wallMs` moves first, and `expiryMs` last. The {@link ClockKeeper} on thread 0 decides that, and shares each date as
+ * an offset from the monotonic time. A thread that reads between two decisions thus never sees a jump too soon.
+ */
+import type { UnconfirmedJump } from '../pending/schedule.ts'
+import { type Clock, ManualClock } from '../base/clock.ts'
+import { hasFakeDate } from '../base/host/program-time.ts'
+import { clockToleranceMs, deliveryWaitMs } from '../base/timing/dates.ts'
+
+export const ClockWord = { mode: 0, wallOffset: 1, dueOffset: 2, expiryOffset: 3, jumpEndsAt: 4 } as const
+
+export const ClockMode = {
+  /** A test controls the machine's clock, so every jump counts at once. */
+  trusted: 0,
+  /** No other broker can contradict the machine's clock, so timestamps follow it at once. */
+  alone: 1,
+  /** The machine's clock counts while it is close to the shared offsets. */
+  compared: 2,
+  /** The machine's clock is wrong, and only the shared offsets count. */
+  corrected: 3
+} as const
+
+export function createClockWords (): SharedArrayBuffer {
+  return new SharedArrayBuffer(Object.keys(ClockWord).length * Float64Array.BYTES_PER_ELEMENT)
+}
+
+export const isControlledByTest = (machine: Clock): boolean => machine instanceof ManualClock || hasFakeDate()
+
+export class GuardedClock implements Clock {
+  readonly #machine: Clock
+  readonly #words: Float64Array
+
+  constructor (machine: Clock, words: SharedArrayBuffer) {
+    this.#machine = machine
+    this.#words = new Float64Array(words)
+  }
+
+  get isManual (): boolean {
+    return this.#machine instanceof ManualClock
+  }
+
+  /** How far {@link wallMs} is ahead of the machine's clock. */
+  get correctionMs (): number {
+    const ownMs = this.#machine.wallMs()
+    return this.#wallMs(ownMs, this.#machine.monotonicMs()) - ownMs
+  }
+
+  monotonicMs (): number {
+    return this.#machine.monotonicMs()
+  }
+
+  wallMs (): number {
+    return this.#wallMs(this.#machine.wallMs(), this.#machine.monotonicMs())
+  }
+
+  /** Returns what the machine's own clock shows. */
+  readonly machineMs = (): number => this.#machine.wallMs()
+
+  /** Returns the date up to which delayed messages, jobs and schedules are due. */
+  readonly dueMs = (): number => this.#notAfter(ClockWord.dueOffset)
+
+  /** Returns the date from which retention and all other expiry count back. */
+  readonly expiryMs = (): number => this.#notAfter(ClockWord.expiryOffset)
+
+  /** Returns a forward jump that deliveries do not follow yet, if there is one. */
+  readonly unconfirmedJump = (): UnconfirmedJump | undefined => {
+    const ownMs = this.#machine.wallMs()
+    const now = this.#machine.monotonicMs()
+    const dateMs = this.#dateOf(ClockWord.dueOffset, ownMs, now)
+    if (this.#wallMs(ownMs, now) - dateMs <= clockToleranceMs) return undefined
+    // Without an end, the keeper has not seen the jump yet.
+    const endsAt = this.#words[ClockWord.jumpEndsAt]!
+    return { dateMs, leftMs: endsAt === Infinity ? deliveryWaitMs : Math.max(0, endsAt - now) }
+  }
+
+  #notAfter (word: number): number {
+    const ownMs = this.#machine.wallMs()
+    const now = this.#machine.monotonicMs()
+    return Math.floor(Math.min(this.#wallMs(ownMs, now), this.#dateOf(word, ownMs, now)))
+  }
+
+  #wallMs (ownMs: number, now: number): number {
+    return this.#words[ClockWord.mode] === ClockMode.alone ? ownMs : this.#dateOf(ClockWord.wallOffset, ownMs, now)
+  }
+
+  #dateOf (word: number, ownMs: number, now: number): number {
+    const mode = this.#words[ClockWord.mode]
+    const sharedMs = now + this.#words[word]!
+    if (mode !== ClockMode.corrected && Math.abs(ownMs - sharedMs) <= clockToleranceMs) return ownMs
+    return mode === ClockMode.trusted || isControlledByTest(this.#machine) ? ownMs : Math.floor(sharedMs)
+  }
+}

@@ -1,0 +1,41 @@
+/** What a broker knows of the other brokers' clocks, each as its offset from this broker's monotonic time. */
+import type { ClockResponse } from '../actors/controller/fitness/clock-exchange.ts'
+import type { MemberId } from '../base/ids.ts'
+import type { PeerClock } from './agreement.ts'
+
+/** A slower response says too little about the peer's clock. */
+const roundTripMsMax = 20_000
+/** A reading counts for this many ticks. Ticks stop while the process is paused, and its readings stay true. */
+const ticksMax = 15
+
+export class PeerClocks {
+  readonly #readings = new Map<MemberId, PeerClock & { readonly askedAt: number, ticks: number }>()
+  #askedAtMin = -Infinity
+
+  get all (): PeerClock[] {
+    return [...this.#readings.values()]
+  }
+
+  /** Records that the peer's clock showed `wallMs` at some moment between `askedAt` and `now`. */
+  record (member: MemberId, { wallMs, askedAt, isConfirmed }: ClockResponse, now: number): void {
+    const before = this.#readings.get(member)
+    if (askedAt < (before?.askedAt ?? this.#askedAtMin) || askedAt > now || now - askedAt > roundTripMsMax) return
+    // An earlier estimate that fits this reading stays, so that a date that follows it does not jitter with the delays
+    // of the network. A new one takes the lowest possible value, so that nothing is due early.
+    const [min, max] = [wallMs - now, wallMs + 1 - askedAt]
+    const offsetMs = before !== undefined && before.offsetMs <= max ? Math.max(before.offsetMs, min) : min
+    this.#readings.set(member, { offsetMs, isConfirmed, askedAt, ticks: 0 })
+  }
+
+  /** Forgets the readings, and ignores the responses in flight. The monotonic time stands still during a suspension. */
+  reset (now: number): void {
+    this.#readings.clear()
+    this.#askedAtMin = now
+  }
+
+  tick (peers: readonly MemberId[]): void {
+    for (const [member, reading] of this.#readings) {
+      if (++reading.ticks > ticksMax || !peers.includes(member)) this.#readings.delete(member)
+    }
+  }
+}

@@ -1,0 +1,74 @@
+/** Which partitions a thread gives away, and the sequences of events that the model meets rarely or never. */
+import t from 'tap'
+import type { ActorId } from '../../src/base/ids.ts'
+import { Balancer } from '../../src/balance/balancer.ts'
+import { createLoadBoard, LoadBoard } from '../../src/runtime/threads/load-board.ts'
+import { planShedding } from '../../src/balance/shedding.ts'
+
+/** Returns `WORK>TARGET` for each move of a saturated thread. A negative work marks a partition that cannot move. */
+function plan (works: number[], targets: number[]): string[] {
+  const partitions = works.map(work => ({ work: Math.abs(work), mayLeave: work > 0 }))
+  return Array.from(planShedding(1, partitions, new Map(targets.entries())), ([{ work }, to]) => `${work}>${to}`)
+}
+
+t.test('a thread gives about half of its load to the least busy threads', async t => {
+  t.strictSame(plan(Array(8).fill(100), [0.2, 0, 0.45]), ['100>1', '100>1', '100>0', '100>1'])
+  t.strictSame(plan([9000, 900, 50], [0]), ['900>0'], 'the busiest partition and the quiet one stay')
+  t.strictSame(plan([400, -300, -300], [0]), ['400>0'], 'the busiest leaves if others must stay')
+  t.strictSame(plan([500, 500], [0.4]), [], 'the target would be overloaded')
+  t.strictSame(plan([4, 4, 4], [0]), [], 'the load is not that of the partitions')
+  t.equal(plan(Array(1000).fill(100), [0]).length, 32)
+})
+
+/** Thread 0 of two, with two equally busy partitions that stay in place when they are moved. */
+function open (timesGiven = 0, isNew = false) {
+  const board = new LoadBoard(createLoadBoard(2), 2)
+  const moves: string[] = []
+  let now = 0
+  const balancer = new Balancer({ thread: 0, threads: 2, board, now: () => now, onShed: () => {} })
+  for (const id of [0, 1] as ActorId[]) {
+    board.setTimesGiven(id, timesGiven)
+    const move = async (_to: number, reason: string): Promise<void> => {
+      moves.push(`${reason} at ${now / 1000}`)
+    }
+    balancer.add({ id, name: '', canMove: () => true, takeWork: () => 100, move }, isNew)
+  }
+  /** @param other  the load that thread 1 reports, if it does */
+  const run = async (seconds: number, own: number, other?: number, follows = false): Promise<string[]> => {
+    for (let second = 0; second < seconds; second++) {
+      now += 1000
+      if (other !== undefined) board.publish(1, other, now)
+      if (follows) balancer.follow(0 as ActorId, 1)
+      balancer.measure(own, own === 1)
+      await new Promise(setImmediate)
+    }
+    return moves.splice(0)
+  }
+  return { board, run }
+}
+
+t.test('a thread gives only by loads that are current', async t => {
+  t.strictSame(await open().run(4, 1, 0), ['load at 1', 'load at 3'], 'it awaits a whole sample after a move')
+  const blocked = open()
+  await blocked.run(2, 0)
+  t.strictSame(await blocked.run(5, 1), [], 'the other thread has stopped reporting')
+  const claimed = open()
+  claimed.board.claim(1)
+  t.strictSame(await claimed.run(30, 1, 0), ['load at 30'], "a dead thread's claim ends")
+})
+
+t.test('a partition that is passed on again and again stays longer, up to an hour', async t => {
+  for (const [times, seconds] of [[2, 1], [3, 15], [4, 60], [1000, 3600]] as const) {
+    t.strictSame(await open(times).run(seconds, 1, 0), [`load at ${seconds}`])
+  }
+})
+
+t.test('a partition that was given away follows its clients only once both threads are calm', async t => {
+  const { run } = open(1)
+  t.strictSame(await run(20, 0.3, 0.3, true), [])
+  await run(20, 0, 0)
+  t.strictSame(await run(5, 0.2, 0.2, true), ['clients at 45'], 'a pause of the clients does not count')
+  t.strictSame(await run(1, 0.7, 0.7, true), ['clients at 46'], 'afterwards it follows like any other')
+  t.strictSame(await run(1, 0.7, 0.9, true), [], 'but never to a busy thread')
+  t.strictSame(await open(1, true).run(1, 0.7, 0.7, true), ['clients at 1'], 'a new partition inherits nothing')
+})

@@ -1,0 +1,34 @@
+/** A short round of the model, and the mutants that it must find. */
+import t from 'tap'
+import { LoadBoard } from '../../src/runtime/threads/load-board.ts'
+import { testSeeds } from '../seeds.ts'
+import { runModel } from './model.ts'
+
+async function runMutant (Board: typeof LoadBoard): Promise<void> {
+  for (let seed = 1; seed <= 100; seed++) await runModel(seed, Board)
+}
+
+t.test('moves for load and moves towards clients settle', async t => {
+  const reasons = new Set<string>()
+  for (const seed of testSeeds(40)) {
+    const { moves } = await runModel(seed).catch(cause => {
+      throw new Error(`npm run trial balance-model -- --seeds 1 --seed ${seed}`, { cause })
+    })
+    for (const { reason } of moves) reasons.add(reason)
+  }
+  t.strictSame([...reasons].sort(), ['clients', 'load'])
+})
+
+t.test('they alternate if a partition that was given away follows its clients like any other', async t => {
+  class WithoutHysteresis extends LoadBoard {
+    override timesGiven = (): number => 0
+  }
+  await t.rejects(runMutant(WithoutHysteresis), /partitions do not settle/)
+})
+
+t.test('overloaded threads choose the same idle one if they do not claim it', async t => {
+  class WithoutClaims extends LoadBoard {
+    override claim = (): boolean => true
+  }
+  await t.rejects(runMutant(WithoutClaims), /two threads give to the same one/)
+})

@@ -1,0 +1,49 @@
+import t from 'tap'
+import { seededRandom } from '../../src/base/prng.ts'
+import { ClockFile } from '../../src/clock/clock-file.ts'
+import { readWhole, replaceWhole } from '../../src/disk/checked-file.ts'
+import { MemoryDisk } from '../../src/disk/memory-disk.ts'
+import { FaultyDisk } from '../disk/faulty-disk.ts'
+
+const run = {
+  dateMs: 1_700_000_000_000,
+  waits: [{ jumpMs: 86_400_000, leftMs: 5000 }, { jumpMs: 70_000, leftMs: 9000 }]
+}
+
+async function newFolder (): Promise<MemoryDisk> {
+  const disk = new MemoryDisk({ wallMs: () => 1234 })
+  await disk.makeFolder('/d/meta')
+  return disk
+}
+
+t.test('a start finds what the last run has stored, and nothing in a new folder', async t => {
+  const disk = await newFolder()
+  const file = new ClockFile(disk, '/d')
+  t.equal(await file.read(), undefined)
+  await file.write(run)
+  t.same(await new ClockFile(disk, '/d').read(), run)
+  await file.write({ ...run, waits: [] })
+  t.same(await new ClockFile(disk, '/d').read(), { ...run, waits: [] })
+})
+
+t.test('a power loss just after the first write does not take the file', async t => {
+  const disk = new FaultyDisk({ random: seededRandom(1) })
+  await disk.makeFolder('/d/meta')
+  for (const folder of ['/', '/d']) await disk.syncFolder(folder)
+  await new ClockFile(disk, '/d').write(run)
+  t.same(await new ClockFile(disk.crash(), '/d').read(), run)
+})
+
+t.test("if the file is missing, cut or damaged, the time of an earlier version's file stands in", async t => {
+  const disk = await newFolder()
+  await replaceWhole(disk, '/d/meta/hard-state', [new Uint8Array(1)])
+  const estimate = { dateMs: 1234, waits: [] }
+  t.same(await new ClockFile(disk, '/d').read(), estimate)
+  t.same(await new ClockFile(disk, '/d').read(1000), { ...estimate, dateMs: 1000 }, 'but never lies in the future')
+  await new ClockFile(disk, '/d').write(run)
+  const bytes = (await readWhole(disk, '/d/meta/clock'))!
+  for (const damaged of [bytes.subarray(0, 0), bytes.subarray(0, 20), bytes.with(9, 0)]) {
+    await replaceWhole(disk, '/d/meta/clock', [damaged])
+    t.same(await new ClockFile(disk, '/d').read(), estimate)
+  }
+})
