@@ -1,4 +1,4 @@
-/** Decides which test files share a process, and in which order the processes start. */
+/** Decides which test files belong to a shard, which share a process, and in which order the processes start. */
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { dirname } from 'node:path'
 import type { Unit } from './test-process.ts'
@@ -9,7 +9,7 @@ export type Durations = ReadonlyMap<string, number>
 
 const durationsFile = '.tap/durations.json'
 /** For files that have not run here yet. */
-const guessedSeconds = { fast: 0.2, integration: 6, deep: 60, clients: 60 }
+const guessedSeconds = { fast: 0.2, integration: 6, deep: 60, clients: 60, nightly: 60 }
 const guessedLongSeconds = 60
 /** The integration tests in these folders spend their time in other processes, and many take minutes. */
 const longFolders =
@@ -26,21 +26,21 @@ const processWide = [
   /(Pace|Limits)\.\w+ =[^=]|Object\.assign\(\w+(Pace|Limits)/
 ]
 
+const readText = (file: string): string => readFileSync(file, 'utf8')
+const isLong = (file: string): boolean => tierOf(file) === 'integration' && longFolders.test(file)
+const guess = (file: string): number => isLong(file) ? guessedLongSeconds : guessedSeconds[tierOf(file)]
+const secondsOf = (unit: Unit, durations?: Durations): number =>
+  [unit].flat().reduce((sum, file) => sum + (durations?.get(file) ?? guess(file)), 0)
+
 /**
  * Files of one folder and tier share processes, as they load the same sources. Which files do so does not depend on
  * their durations, so every machine runs the same ones together. The longest processes start first.
  */
-export function planTests (
-  files: readonly string[],
-  durations: Durations,
-  read = (file: string) => readFileSync(file, 'utf8')
-): Unit[] {
-  const isLong = (file: string): boolean => tierOf(file) === 'integration' && longFolders.test(file)
+export function planTests (files: readonly string[], durations: Durations, read = readText): Unit[] {
   const { quick = [], slow = [] } = Object.groupBy(
     files,
-    file => isLong(file) || ['deep', 'clients'].includes(tierOf(file)) ? 'slow' : 'quick'
+    file => guess(file) >= guessedLongSeconds ? 'slow' : 'quick'
   )
-  const guess = (file: string): number => isLong(file) ? guessedLongSeconds : guessedSeconds[tierOf(file)]
   const mayShare = (file: string): boolean => !processWide.some(pattern => pattern.test(read(file)))
   const { shared = [], alone = [] } = Object.groupBy(quick, file => mayShare(file) ? 'shared' : 'alone')
   const units: Unit[] = [...slow, ...alone]
@@ -48,9 +48,24 @@ export function planTests (
     const size = filesTogetherMax[tierOf(group[0]!) === 'fast' ? 'fast' : 'integration']
     for (let at = 0; at < group.length; at += size) units.push(group.slice(at, at + size))
   }
-  const secondsOf = (unit: Unit): number =>
-    [unit].flat().reduce((sum, file) => sum + (durations.get(file) ?? guess(file)), 0)
-  return units.sort((a, b) => secondsOf(b) - secondsOf(a))
+  return units.sort((a, b) => secondsOf(b, durations) - secondsOf(a, durations))
+}
+
+/**
+ * Returns the files of one shard, such as `2/4`. Each process goes to the shard that has the least work so far. The work
+ * is guessed, because machines that had measured different durations would disagree about the shards.
+ */
+export function filesOfShard (files: readonly string[], shard: string, read = readText): string[] {
+  const [, number = 0, count = 0] = /^(\d{1,3})\/(\d{1,3})$/.exec(shard)?.map(Number) ?? []
+  if (number < 1 || number > count) throw new Error(`--shard takes I/N with I from 1 to N, such as 2/4, not "${shard}"`)
+  const seconds = new Array<number>(count).fill(0)
+  const chosen = new Set<string>()
+  for (const unit of planTests(files, new Map(), read)) {
+    const lightest = seconds.indexOf(Math.min(...seconds))
+    seconds[lightest]! += secondsOf(unit)
+    if (lightest === number - 1) { for (const file of [unit].flat()) chosen.add(file) }
+  }
+  return files.filter(file => chosen.has(file))
 }
 
 export function readDurations (): Durations {

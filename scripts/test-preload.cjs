@@ -6,3 +6,14 @@ const hooks = require('node:async_hooks')
 
 const { createHook } = hooks
 hooks.createHook = callbacks => createHook(new Error().stack.includes('async-hook-domain') ? {} : callbacks)
+
+// An uncaught error goes only to stderr, which all files share. A comment passes it to the runner for its summary.
+if (process.env.TEST_RUNNER_PID === String(process.ppid) && require('node:worker_threads').isMainThread) {
+  let uncaught
+  process.on('uncaughtExceptionMonitor', error => {
+    uncaught = require('node:util').inspect(error).slice(0, 4000)
+  })
+  process.on('exit', code => {
+    if (code !== 0 && uncaught !== undefined) process.stdout.write(`# uncaught ${JSON.stringify(uncaught)}\n`)
+  })
+}

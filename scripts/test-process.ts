@@ -5,9 +5,9 @@ import { globSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join, relative } from 'node:path'
 import { Parser, type Result } from 'tap-parser'
-import { stringify } from 'yaml'
 import { brokerV8Flags } from '../src/cli/v8-flags.ts'
 import { childrenCpuSeconds, growthOf } from './test-cpu.ts'
+import { detailsOf, type Failure, inFull, linesOf } from './test-failures.ts'
 import { tierOf } from './test-tiers.ts'
 
 /** After this long a file that was told to end is killed. By then tap has said which test was under way. */
@@ -18,6 +18,7 @@ const nodeFlags = [
   '--disable-warning=RingMQWarning',
   `--require=${join(import.meta.dirname, 'test-preload.cjs')}`
 ]
+const lateFailure = 'No assertion in it has failed. If a teardown has thrown, its error follows when the file ends.'
 /** Read whenever a process has ended, this is the CPU time of that process and its children. */
 let endedCpuSeconds: (() => number) | undefined
 
@@ -37,6 +38,7 @@ export class TestProcess {
   readonly cpuSeconds = new Map<string, number>()
   readonly #isTogether: boolean
   readonly count: Count = { passed: 0, failed: 0, skipped: 0 }
+  readonly failures: Failure[] = []
   readonly #print: (line: string) => void
   readonly #maySkip: (reason: string) => boolean
   #child: ChildProcess | undefined
@@ -62,6 +64,7 @@ export class TestProcess {
       // All files, their threads and processes share what was compiled: a third less CPU for those that start brokers.
       NODE_COMPILE_CACHE: join(tmpdir(), 'node-compile-cache'),
       ...process.env,
+      TEST_RUNNER_PID: String(process.pid),
       // The limits are the runner's: tap's own would end a file after 30 s.
       TAP_TIMEOUT: '0',
       // tap would remove a test's folder before later teardowns have stopped the servers that still write to it.
@@ -69,7 +72,7 @@ export class TestProcess {
     }
     const words = this.#isTogether ? [join(import.meta.dirname, 'test-together.ts'), ...this.files] : this.files
     // Simulations make many short-lived objects, which a larger young generation collects less often.
-    const heapFlags = tierOf(this.name) === 'deep' ? ['--min-semi-space-size=32'] : []
+    const heapFlags = ['deep', 'nightly'].includes(tierOf(this.name)) ? ['--min-semi-space-size=32'] : []
     const child = spawn(process.execPath, [...nodeFlags, ...heapFlags, ...words], {
       env,
       stdio: ['ignore', 'pipe', 'inherit'],
@@ -85,6 +88,10 @@ export class TestProcess {
     const parser = new Parser()
     this.#watch(parser, this.#isTogether ? [] : this.files)
     if (this.#isTogether) this.#watchFiles(parser)
+    let uncaught: string | undefined
+    parser.on('line', (line: string) => {
+      uncaught = /^\s*# uncaught (".*")$/m.exec(line)?.[1] ?? uncaught
+    })
     const parsed = once(parser, 'complete')
     child.stdout.pipe(parser as unknown as NodeJS.WritableStream)
     const [code, signal] = await once(child, 'close') as [number | null, NodeJS.Signals | null]
@@ -95,6 +102,10 @@ export class TestProcess {
     if (this.#isStopped) return this.#print(`stopped ${name}  ${seconds.toFixed(1)} s`)
     const problem = this.#cutBy ?? this.#problem(parser, signal ?? code)
     if (problem !== undefined && this.count.failed === 0) this.count.failed = 1
+    // Node.js has printed the error. It comes first, as the tests that it left unfinished have failed because of it.
+    if (uncaught !== undefined) {
+      this.failures.unshift({ file: name, title: `${name} > uncaught error`, details: linesOf(JSON.parse(uncaught)) })
+    }
     if (!this.#isTogether || problem !== undefined) this.#report(name, seconds, this.count.failed === 0, problem)
     for (const file of this.files) if (!this.seconds.has(file)) this.#print(`not finished  ${file}`)
   }
@@ -108,6 +119,7 @@ export class TestProcess {
 
   #report (file: string, seconds: number, isOk: boolean, problem: string | undefined): void {
     this.seconds.set(file, seconds)
+    if (problem !== undefined) this.failures.push({ file, title: `${file}  ${problem}`, details: [] })
     const line = `${isOk ? 'ok    ' : 'not ok'}  ${file}  ${seconds.toFixed(1)} s`
     this.#print(problem === undefined ? line : `${line}  ${problem}`)
   }
@@ -175,15 +187,20 @@ export class TestProcess {
       const place = [...path, name].join(' > ')
       const reason = typeof skip === 'string' ? skip : ''
       if (skip !== false && !this.#maySkip(reason)) {
-        count.failed++
-        this.#print(`not ok  ${place} was skipped, and scripts/test-skips.ts does not list the reason "${reason}"`)
+        this.#fail(`${place} was skipped, and scripts/test-skips.ts does not list the reason "${reason}"`, [])
       } else if (skip !== false) {
         count.skipped++
         this.#print(`skip    ${place} ${reason}`)
       } else if (!ok && todo === false && (!closingTestPoint || count.failed === failedBefore)) {
-        count.failed++
-        this.#print(`not ok  ${place}\n${diag === null ? '' : stringify(diag).replace(/^/gm, '    ')}`)
+        this.#fail(place, [...closingTestPoint ? [lateFailure] : [], ...detailsOf(diag)])
       } else if (ok && todo === false && !closingTestPoint) count.passed++
     })
+  }
+
+  #fail (title: string, details: readonly string[]): void {
+    const failure = { file: this.files.find(file => title.startsWith(file)) ?? this.name, title, details }
+    this.count.failed++
+    this.failures.push(failure)
+    this.#print(inFull(failure))
   }
 }

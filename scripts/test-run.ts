@@ -1,5 +1,6 @@
 /** Runs test files, some at a time and within limits, and says what was cut. */
 import { growthOf, idleMs } from './test-cpu.ts'
+import type { Failure } from './test-failures.ts'
 import { TestProcess, type Unit } from './test-process.ts'
 
 const endSignals = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const
@@ -20,6 +21,7 @@ export interface RunOptions {
 export interface RunResult {
   readonly passed: number
   readonly failed: number
+  readonly failures: readonly Failure[]
   /** By file, as {@link TestProcess} has them. */
   readonly seconds: ReadonlyMap<string, number>
   readonly cpuSeconds: ReadonlyMap<string, number>
@@ -81,6 +83,10 @@ export async function runTests (
   return {
     passed: sum('passed'),
     failed: sum('failed') + (cut === undefined ? 0 : 1),
+    failures: [
+      ...cut === undefined ? [] : [{ file: '', title: cut, details: [] }],
+      ...files.flatMap(({ failures }) => failures)
+    ],
     seconds: new Map(files.flatMap(({ seconds }) => [...seconds])),
     cpuSeconds: new Map(files.flatMap(({ cpuSeconds }) => [...cpuSeconds]))
   }

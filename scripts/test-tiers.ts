@@ -1,7 +1,7 @@
 /** The tiers of the tests. The name of a file says which one it belongs to. */
 import { globSync } from 'node:fs'
 
-export const tiers = ['fast', 'integration', 'deep', 'clients'] as const
+export const tiers = ['fast', 'integration', 'deep', 'clients', 'nightly'] as const
 export type Tier = typeof tiers[number]
 
 export const isTier = (name: string): name is Tier => (tiers as readonly string[]).includes(name)

@@ -3,6 +3,7 @@ import { join } from 'node:path'
 import { mock } from 'node:test'
 import t, { type Test } from 'tap'
 import { costTable } from '../../scripts/test-costs.ts'
+import { failureSummary } from '../../scripts/test-failures.ts'
 import { maySkip } from '../../scripts/test-skips.ts'
 import { runTests, type RunResult } from '../../scripts/test-run.ts'
 
@@ -81,6 +82,37 @@ t.test('writes', async t => {
   t.equal(failed, 0)
   const [, name] = /writes > (\S+)/.exec(lines[0]!)!
   t.notOk(existsSync(join('.tap/fixtures', name!)), 'it is removed after the process has ended')
+})
+
+t.test('the summary gives the reason of each kind of failure in its first lines', async t => {
+  const { failures } = await run(t, {
+    'teardown.ts': `${passes}t.test('a', async t => {
+      t.ok(true)
+      t.teardown(async () => { throw new Error('cannot close') })
+    })`,
+    'cause.ts': `${passes}t.test('a', async () => { throw new Error('outer', { cause: new Error('inner') }) })`,
+    'timer.ts': `${passes}t.test('a', t => {
+      t.ok(true)
+      process.getBuiltinModule('fs').closeSync(2)
+      setTimeout(() => { throw new Error('thrown on purpose') })
+    })`,
+    'exits.ts': `${passes}process.exit(3)`,
+    'many.ts': `${passes}for (let i = 0; i < 5; i++) t.same(new Array(50).fill(i), [], 'is empty')`
+  })
+  const summary = failureSummary(failures).map(text => text.replace(/\S+\/(?=\w+\.ts)/g, ''))
+  t.match(summary, [
+    '',
+    'Failures:',
+    /^not ok {2}teardown.ts > a\n {4}No assertion in it has failed/,
+    /^not ok {2}teardown.ts > cannot close\n {4}test: a\n {4}at .*teardown.ts:5/,
+    /^not ok {2}cause.ts > a > outer\n {4}cause:\n {6}message: inner\n {4}at .*cause.ts:3/,
+    /^not ok {2}timer.ts > uncaught error\n {4}Error: thrown on purpose\n +at .*timer.ts:6/,
+    /^not ok {2}timer.ts > a > test unfinished/,
+    'not ok  exits.ts  ended with 3',
+    ...new Array<RegExp>(3).fill(/^not ok {2}many.ts > is empty\n {4}--- expected\n(.*\n){11} {4}at .*many.ts:3\S+$/),
+    'and 2 more in many.ts'
+  ])
+  t.same(failureSummary([]), [])
 })
 
 t.test('files that share a process are reported one by one, and each has a root test of its own', async t => {
