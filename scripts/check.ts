@@ -2,24 +2,33 @@
  * Everything that needs no running broker: types, format, lint, the tree's own rules, and the tables of the
  * documentation. One line each.
  */
-import { spawnSync } from 'node:child_process'
-import { existsSync } from 'node:fs'
+import { execFile } from 'node:child_process'
 
-const docsCheck = 'scripts/docs-check.ts'
-const steps: ReadonlyArray<[name: string, args: readonly string[]]> = [
+type Step = readonly [name: string, args: readonly string[]]
+
+const lint: Step = ['lint', ['node_modules/eslint/bin/eslint.js', '.', '--max-warnings', '0']]
+const others: readonly Step[] = [
   ['types', ['node_modules/typescript-native/bin/tsc', '-p', '.']],
   ['types of the page', ['node_modules/typescript-native/bin/tsc', '-p', 'src/ui']],
   ['format', ['node_modules/dprint/bin.cjs', 'check']],
-  ['lint', ['node_modules/eslint/bin/eslint.js', '.', '--max-warnings', '0']],
   ['tidy', ['scripts/test.ts', 'test/tidy.test.ts']],
-  ...(existsSync(docsCheck) ? [['docs', [docsCheck]] as [string, string[]]] : [])
+  ['docs', ['scripts/docs-check.ts']]
 ]
 
-for (const [name, args] of steps) {
-  const { status, stdout, stderr } = spawnSync(process.execPath, args, { encoding: 'utf8' })
-  console.log(`${status === 0 ? 'ok    ' : 'not ok'}  ${name}`)
-  if (status !== 0) {
-    console.error(stdout + stderr)
-    process.exitCode = 1
+async function inTurn (steps: readonly Step[]): Promise<void> {
+  for (const [name, args] of steps) {
+    const failure = await new Promise<string | undefined>(resolve => {
+      execFile(process.execPath, args, { maxBuffer: 2 ** 26 }, (error, stdout, stderr) => {
+        resolve(error === null ? undefined : stdout + stderr)
+      })
+    })
+    console.log(`${failure === undefined ? 'ok    ' : 'not ok'}  ${name}`)
+    if (failure !== undefined) {
+      console.error(failure)
+      process.exitCode = 1
+    }
   }
 }
+
+// The linter takes the longest, and uses only one core.
+await Promise.all([inTurn([lint]), inTurn(others)])

@@ -4,20 +4,40 @@ on:
   push:
     branches: [main]
   pull_request:
+  schedule:
+    - cron: '17 2 * * *'
   workflow_dispatch:
 
 permissions:
   contents: read
 
 concurrency:
-  group: ${{ github.workflow }}-${{ github.ref }}
+  group: ${{ github.workflow }}-${{ github.event_name }}-${{ github.ref }}
   cancel-in-progress: ${{ github.event_name == 'pull_request' }}
 
 jobs:
-  all:
-    name: checks and all tests
+  checks:
     runs-on: ubuntu-24.04
-    timeout-minutes: 90
+    timeout-minutes: 30
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          fetch-depth: 0
+          persist-credentials: false
+      - uses: actions/setup-node@v5
+        with:
+          node-version: 24.24.0
+          cache: npm
+      - run: .ci/run packages checks
+
+  tests:
+    name: tests, shard ${{ matrix.shard }}
+    strategy:
+      fail-fast: false
+      matrix:
+        shard: [1, 2, 3, 4]
+    runs-on: ubuntu-24.04
+    timeout-minutes: 60
     # The stages install Debian's packages as root. Tests mount file systems and create network namespaces, which needs
     # privileges, and they leave orphans that an init process must reap.
     container:
@@ -29,19 +49,37 @@ jobs:
           # Tests run earlier releases from the history.
           fetch-depth: 0
           persist-credentials: false
-      - name: Let Git read a checkout that belongs to the runner's user
-        run: git config --system --add safe.directory "$GITHUB_WORKSPACE"
-      - name: Install the system tools that the image lacks
-        run: apt-get update -q && apt-get install -qy iproute2
-      # `.ci/run` takes Go and several servers from conda-forge.
-      - uses: mamba-org/setup-micromamba@v2
+      - uses: ./.github/actions/prepare
+      - run: .ci/run --shard ${{ matrix.shard }}/${{ strategy.job-total }} tests
+
+  nightly:
+    name: nightly, ${{ matrix.name }}
+    if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
+    strategy:
+      fail-fast: false
+      matrix:
+        include:
+          - name: the nightly tier
+            command: .ci/run nightly
+          - name: random tests on a new seed
+            command: npm run trial fresh
+          - name: soaks on new seeds
+            command: .ci/run soaks
+          # With CI=true, the deep tier runs only an eighth of the mutants.
+          - name: all mutants
+            command: CI=false npm run test:deep
+    runs-on: ubuntu-24.04
+    timeout-minutes: 120
+    container:
+      image: node:24.24.0-bookworm
+      options: --privileged --init --shm-size 2g
+    steps:
+      - uses: actions/checkout@v5
         with:
-          micromamba-version: 2.9.0-0
-          init-shell: none
-      - run: .ci/run packages
-      - run: .ci/run checks
-      - run: .ci/run programs
-      - run: .ci/run tests
+          fetch-depth: 0
+          persist-credentials: false
+      - uses: ./.github/actions/prepare
+      - run: ${{ matrix.command }}
 
   fast:
     name: npm test on ${{ matrix.os }}
