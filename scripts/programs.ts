@@ -25,7 +25,7 @@ const trial: Choices = {
     command: 'test/clients/run.ts'
   },
   'clients-ci': {
-    about: 'runs the short round of clients and stream processors that CI runs',
+    about: 'runs the short rounds of third-party clients that every change must pass',
     command: 'scripts/test.ts --tier clients',
     release: []
   },

@@ -1,29 +1,11 @@
-/** The package as its users get it: packed or from git, installed into an empty folder, run and imported there. */
+/** The package as its users get it: packed, installed into an empty folder, run and imported there. */
 import { spawn, spawnSync } from 'node:child_process'
 import { once } from 'node:events'
-import { cpSync, existsSync, mkdirSync, readdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs'
+import { existsSync, mkdirSync, readdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
 import { temporaryFolder } from '../broker/kit.ts'
-import { environment, npm, root, run } from './kit.ts'
-import { installNestExample, testNestExample } from './nestjs.ts'
-
-/** An empty project with the package in it. */
-async function install (folder: string, source: string): Promise<void> {
-  mkdirSync(folder)
-  writeFileSync(join(folder, 'package.json'), '{ "private": true }')
-  await npm(folder, 'install', source)
-}
-
-/** Copies what the package is built from. A build in the checkout would replace `dist` under those who use it. */
-function copySources (to: string): string {
-  const { files } = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8')) as { files: string[] }
-  const settings = ['package.json', 'tsconfig.json', 'tsconfig.build.json', '.gitignore', '.npmrc']
-  for (const name of ['src', 'scripts', ...settings, ...files]) {
-    if (name !== 'dist' && existsSync(join(root, name))) cpSync(join(root, name), join(to, name), { recursive: true })
-  }
-  return to
-}
+import { copySources, environment, install, npm, root, run } from './kit.ts'
 
 const folder = await temporaryFolder(t)
 const sources = copySources(join(folder, 'sources'))
@@ -32,9 +14,6 @@ await npm(sources, 'pack', '--pack-destination', folder)
 const packed = join(folder, readdirSync(folder).find(name => name.endsWith('.tgz'))!)
 const app = join(folder, 'app')
 await install(app, packed)
-// Its packages are downloaded while the other tests run. The last test reports a failure.
-const nestExample = installNestExample(join(folder, 'nestjs'), packed)
-nestExample.catch(() => {})
 
 /** Runs a file of the app. @returns its exit code and what it said */
 async function program (
@@ -279,36 +258,4 @@ t.test('npx ringmq broker starts, and stops at SIGTERM', async t => {
   process.kill(-child.pid!, 'SIGTERM')
   await ended
   t.notOk(readdirSync(join(app, 'data/meta')).includes('running'), 'it stopped in order')
-})
-
-t.test('npm installs it from git, with nothing but the tools and libraries of the build', async t => {
-  const repository = copySources(join(folder, 'repository'))
-  // npm installs all development tools before it builds. Most have no part in that, and would take this test a minute.
-  const manifest = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8')) as {
-    devDependencies: Record<string, string>
-  }
-  const build = ['typescript-native', 'rolldown', 'esbuild', 'preact', 'preact-iso', '@tanstack/virtual-core', 'uplot']
-  const hasTypes = (name: string): boolean => name.startsWith('@types/') || name === '@aws-sdk/client-s3'
-  const needed = Object.entries(manifest.devDependencies).filter(([name]) => build.includes(name) || hasTypes(name))
-  writeFileSync(
-    join(repository, 'package.json'),
-    JSON.stringify({ ...manifest, devDependencies: Object.fromEntries(needed) })
-  )
-  const git = async (...args: string[]): Promise<unknown> =>
-    await run('git', ['-c', 'user.name=test', '-c', 'user.email=test@localhost', ...args], { cwd: repository })
-  await git('init', '--quiet')
-  await git('add', '.')
-  await git('commit', '--quiet', '--message', 'package')
-
-  await install(join(folder, 'from-git'), `git+file://${repository}`)
-  const { stdout } = await run(process.execPath, ['node_modules/ringmq/dist/cli/main.js', '--version'], {
-    cwd: join(folder, 'from-git'),
-    env: environment
-  })
-  t.match(stdout, /^\d+\.\d+\.\d+\n$/)
-  t.match(readFileSync(join(folder, 'from-git/node_modules/ringmq/dist/ui/index.html'), 'utf8'), /console\.js/)
-})
-
-t.test('the NestJS example', { timeout: 600_000 }, async t => {
-  await testNestExample(t, await nestExample)
 })

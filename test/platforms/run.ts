@@ -8,7 +8,7 @@
  * The variable PACKAGE_FILE may name a file that `npm pack` wrote. Otherwise this checkout is built and packed.
  */
 import { parseArgs } from 'node:util'
-import { targets, testTargets } from './target.ts'
+import { everyChangeTarget, targets, testTargets } from './target.ts'
 
 const { values, positionals: names } = parseArgs({ allowPositionals: true, options: { list: { type: 'boolean' } } })
 const unknown = names.find(name => !targets.has(name))
@@ -17,6 +17,6 @@ if (unknown !== undefined) {
   process.exitCode = 2
 } else if (values.list === true) {
   for (const [name, { about, isLight }] of targets) {
-    console.log(`${name.padEnd(14)}${about}${isLight ? ' (in CI)' : ''}`)
+    console.log(`${name.padEnd(14)}${about}${name === everyChangeTarget ? ' (in CI)' : isLight ? ' (nightly)' : ''}`)
   }
 } else testTargets((await import('tap')).default, (_, name) => names.length === 0 || names.includes(name))

@@ -5,10 +5,13 @@ import type { Test } from 'tap'
 
 export interface Target {
   readonly about: string
-  /** Whether CI runs it. A light target takes a few seconds of CPU. */
+  /** Whether the nightly tier runs it. A light target takes a few seconds of CPU. */
   readonly isLight: boolean
   run(t: Test): Promise<void>
 }
+
+/** The light target that the integration tier runs instead. */
+export const everyChangeTarget = 'node-22'
 
 const targetMsMax = 60 * 60_000
 

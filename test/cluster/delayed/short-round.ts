@@ -1,4 +1,4 @@
-/** The short round of a case that CI runs. */
+/** The short round of a case that the tiers of tests run. */
 import t from 'tap'
 import { openNetwork } from '../../support/network.ts'
 import { Skipped } from '../round.ts'

@@ -5,4 +5,4 @@ import { followGuide } from './follow.ts'
 // The tests of the package install it, and `npm test` is running.
 await followGuide(t, 'README.md', { replace: { 'npm ci': 'true', 'npm start': 'true' } })
 await followGuide(t, 'docs/tour.md', { broker: false, replace: { $PWD: root }, repeat: /^ringmq cluster status$/ })
-await followGuide(t, 'docs/reference/http-api.md', { passes: 1 })
+await followGuide(t, 'docs/reference/http-api.md', { isRepeatable: false })

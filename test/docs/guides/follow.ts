@@ -1,5 +1,6 @@
 /**
- * Follows a page of the manual as its reader would, and then once more with the data that the first pass has left.
+ * Follows a page of the manual as its reader would. The nightly tier follows it once more, with the data that the first
+ * pass has left.
  *
  * - A block whose first line is a comment with a file name is saved under that name.
  * - An `sh` block must succeed.
@@ -35,12 +36,19 @@ export interface GuideOptions {
   /** Commands that show a state which takes a moment, such as a new cluster's. They are repeated until they show it. */
   readonly repeat?: RegExp
   /** A page that is no guide may describe something that is done only once. */
-  readonly passes?: number
+  readonly isRepeatable?: boolean
 }
 
 /** The variable would give a jobs port to secured brokers, and the same one to all brokers of a cluster. */
 export const noJobsPort = 'unset RINGMQ_JOBS_PORT'
-export const ownBrokers = { broker: false, passes: 1 }
+export const ownBrokers = { broker: false, isRepeatable: false }
+
+let passes = 1
+
+/** From now on, this process follows repeatable pages twice, and leaves out the others. */
+export function followTwice (): void {
+  passes = 2
+}
 
 export function needs (...programs: string[]): { skip: string | false } {
   const missing = programs.find(program => spawnSync('which', [program]).status !== 0)
@@ -59,7 +67,8 @@ const patternOf = (shown: string): string =>
 
 /** Adds a subtest for the page. */
 export async function followGuide (parent: Test, page: string, options: GuideOptions = {}): Promise<void> {
-  const { broker = true, continuedBy = [], before = 'true', replace = {}, repeat, passes = 2 } = options
+  const { broker = true, continuedBy = [], before = 'true', replace = {}, repeat, isRepeatable = true } = options
+  if (passes > 1 && !isRepeatable) return
   parent.setTimeout(1_200_000)
   await parent.test(page, { timeout: 600_000 }, async t => {
     const firstPort = await freePorts(shownPorts.length)

@@ -1,5 +1,5 @@
 /**
- * Follows the guides on security and the console twice, and the pages for operators once. The commands of
+ * Follows the guides on security and the console, and the pages for operators. The commands of
  * docs/operations/deploy.md need root, Docker or Kubernetes, so test/deploy checks their files instead.
  * The pages that begin with an accident are in runbooks.integration.test.ts.
  */
@@ -43,7 +43,11 @@ t.test('a restore', needs('jq'), async t => {
 })
 
 t.test('monitoring', needs('java', 'mvn'), async t => {
-  await followGuide(t, 'docs/operations/monitoring.md', { passes: 1, replace: await kafkaConfigs(), repeat: /^curl / })
+  await followGuide(t, 'docs/operations/monitoring.md', {
+    isRepeatable: false,
+    replace: await kafkaConfigs(),
+    repeat: /^curl /
+  })
 })
 
 t.test('short benchmarks, with RingMQ in the place of Kafka', async t => {
@@ -53,7 +57,7 @@ t.test('short benchmarks, with RingMQ in the place of Kafka', async t => {
     '--compare': '--threads 1 --compare',
     scaling: short
   }
-  await followGuide(t, 'docs/operations/cores.md', { passes: 1, replace })
+  await followGuide(t, 'docs/operations/cores.md', { isRepeatable: false, replace })
 })
 
 t.test('certificates and secrets', needs('openssl'), async t => {

@@ -139,7 +139,7 @@ t.test('a rollback, and a deletion that makes room', async t => {
 t.test('a blocked key, and deleted messages', needs('jq'), async t => {
   await followGuide(t, 'docs/operations/blocked-keys.md', {
     continuedBy: ['docs/operations/deleted-messages.md'],
-    passes: 1,
+    isRepeatable: false,
     repeat: /^ringmq group keys /,
     given: {
       'What to do': `

@@ -18,8 +18,8 @@ import { confluentPath, startApicurio } from '../../schemas/apicurio.ts'
 import { exchangeWithConfluent } from '../../schemas/confluent.ts'
 import { until } from '../../until.ts'
 import { blocksOf, fileNameOf } from '../pages.ts'
-import { followGuide } from './follow.ts'
 import { readersProject } from './project.ts'
+import { followRegistryGuides, shownUrl } from './registry-guides.ts'
 
 const page = 'docs/guides/schema-registry.md'
 const outageMs = 1000 * Number(process.argv[2] ?? 3)
@@ -41,7 +41,7 @@ function start (t: Test, cwd: string, command: string, ...args: string[]) {
 }
 
 const proxy = await OutageProxy.open(t, await startApicurio(t))
-const [shownUrl, url] = ['http://127.0.0.1:8081', `http://${proxy.address}${confluentPath}`]
+const url = `http://${proxy.address}${confluentPath}`
 
 await t.test(
   'an outage with a rebalance and a stop delays messages, and fails only bad ones',
@@ -87,8 +87,7 @@ await t.test(
   }
 )
 
-await followGuide(t, page, { replace: { [shownUrl]: url } })
-await followGuide(t, 'docs/guides/avro-protobuf.md', { broker: false, repeat: /^curl/, replace: { [shownUrl]: url } })
+await followRegistryGuides(t, url)
 
 await t.test(
   "the console and the CLI show, find and send confluent-kafka's messages exactly",

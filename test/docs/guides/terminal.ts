@@ -36,7 +36,7 @@ export class Terminal {
       HOME: this.#home,
       LANG: 'C.UTF-8',
       TZ: 'UTC',
-      NODE_COMPILE_CACHE: join(project, 'compile-cache')
+      NODE_COMPILE_CACHE: process.env.NODE_COMPILE_CACHE ?? join(project, 'compile-cache')
     }
     this.#shell = spawn('bash', { cwd: this.folder, env, detached: true })
     this.#exited = once(this.#shell, 'exit')

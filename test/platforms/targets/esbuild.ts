@@ -1,12 +1,11 @@
 import { cpSync, symlinkSync } from 'node:fs'
 import { join } from 'node:path'
-import { blocksOf, root } from '../../docs/pages.ts'
-import { saveGuideFiles } from '../manual.ts'
+import { root } from '../../docs/pages.ts'
+import { deployBundle, esbuild } from '../manual.ts'
 import { Project } from '../project.ts'
 import type { Target } from '../target.ts'
 import { checkSteps, stepNames } from '../workload.ts'
 
-const guide = 'docs/guides/bundlers.md'
 const nativeSteps = ['lz4', 'snappy']
 
 const programs = {
@@ -30,15 +29,12 @@ export const target: Target = {
   about: 'bundles that run without node_modules',
   isLight: true,
   async run (t) {
-    const [project, deployed] = [await Project.install(), new Project()]
+    const project = await Project.install()
     const env = { RINGMQ_BROKER: (await project.startBroker(t)).address }
-    const esbuild = join(root, 'node_modules/.bin/esbuild')
     const tracing = 'node_modules/@opentelemetry/api'
     cpSync(join(root, tracing), project.path(tracing), { recursive: true, force: false })
 
-    saveGuideFiles(project, guide)
-    await project.output(blocksOf(guide, 'sh')[0]!.code.trim().split(' ').toSpliced(0, 2, esbuild))
-    cpSync(project.path('out'), deployed.folder, { recursive: true })
+    const deployed = await deployBundle(project)
     t.equal(await deployed.output(['node', 'order.mjs'], env), 'sent\n')
 
     async function bundle (name: keyof typeof programs, format: 'cjs' | 'esm', ...flags: string[]): Promise<string[]> {

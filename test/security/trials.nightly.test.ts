@@ -1,7 +1,6 @@
-/** A short round of each trial of `npm run trial security`. */
+/** A short round of each trial of `npm run trial security`, but for that in upgrade.deep.test.ts. */
 import { spawnSync } from 'node:child_process'
 import t from 'tap'
-import { withoutRelease } from '../compat/50de253/release.ts'
 import { withoutEtcd } from '../discovery/kit.ts'
 import { firstSeed } from '../seeds.ts'
 import { certificates } from './trials/certificates.ts'
@@ -9,16 +8,14 @@ import { flood } from './trials/flood.ts'
 import { fuzz } from './trials/fuzz.ts'
 import { largeRequests } from './trials/large-requests.ts'
 import { secrets } from './trials/secrets.ts'
-import { upgrade } from './trials/upgrade.ts'
 
 const timeout = 600_000
-t.setTimeout(6 * timeout)
+t.setTimeout(5 * timeout)
 
 const isShort = true
 const withoutLinux = process.platform !== 'linux' && 'it needs /proc and all loopback addresses'
 const withoutClients = spawnSync('which', ['javac', 'mvn', 'python3']).status !== 0 && 'it needs Java, Maven and Python'
 
-t.test('upgrade', { timeout, skip: withoutRelease }, async t => await upgrade(t, { isShort }))
 t.test('fuzz', { timeout, skip: withoutLinux }, async t => await fuzz(t, { isShort, inputs: 3000, seed: firstSeed }))
 t.test('flood', { timeout, skip: withoutLinux }, async t => await flood(t, { isShort, connections: 100, seconds: 1 }))
 t.test('large requests', { timeout, skip: withoutLinux }, async t => await largeRequests(t, { isShort }))

@@ -1,0 +1,9 @@
+/** A short round of `npm run trial security -- --trial upgrade`, which secures a cluster of an earlier release. */
+import t from 'tap'
+import { withoutRelease } from '../compat/50de253/release.ts'
+import { upgrade } from './trials/upgrade.ts'
+
+const timeout = 600_000
+t.setTimeout(timeout)
+
+t.test('upgrade', { timeout, skip: withoutRelease }, async t => await upgrade(t, { isShort: true }))
