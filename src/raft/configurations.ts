@@ -81,6 +81,12 @@ export class Configurations {
     return this.offset < highWatermark
   }
 
+  checkInvariants (): void {
+    const entries = this.#entries
+    assert(this.#newest === entries.at(-1), 'the current configuration is the last one')
+    assert(entries.every(({ offset }, i) => i === 0 || offset > entries[i - 1]!.offset), 'configurations ascend')
+  }
+
   #changed (): void {
     this.#newest = this.#entries.at(-1)!
     this.version++

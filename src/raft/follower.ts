@@ -7,6 +7,7 @@
  *  | committed | acknowledged  | acknowledged once durable | older leader's; may be truncated |
  * ```
  */
+import { assert } from '../base/assert.ts'
 import type { Offset, Term } from '../base/ids.ts'
 import type { AppendEntries, Heartbeat, ResetLog } from './messages.ts'
 import type { Member } from './member.ts'
@@ -159,6 +160,15 @@ export class Follower {
     const end = this.#raft.log.endOffset
     if (this.#verified > end) this.#verified = end
     if (this.#acknowledged > end) this.#acknowledged = end
+  }
+
+  checkInvariants (): void {
+    const { log, role } = this.#raft
+    assert(this.#verified <= log.endOffset, 'only entries in the log are verified')
+    assert(this.#acknowledged <= this.#verified, 'only verified entries are acknowledged')
+    assert(this.#acknowledged <= log.durableEnd, 'only durable entries are acknowledged')
+    assert(this.#mark === none || this.#recoveredAt === none, 'the end of amnesia is either tentative or known')
+    assert(this.#verified === none || role !== 'leader', "a leader follows no other member's log")
   }
 
   #fits (offset: Offset, previousTerm: Term): boolean {

@@ -2,7 +2,9 @@
  * The state that a member must persist: its term and its vote in that term. Outgoing messages wait here until both are
  * on disk.
  */
+import { assert } from '../base/assert.ts'
 import type { MemberId, Term } from '../base/ids.ts'
+import { noMember } from './configuration.ts'
 import type { RaftMessage } from './messages.ts'
 import type { RaftPort } from './ports.ts'
 
@@ -31,6 +33,7 @@ export class HardState {
   }
 
   remember (term: Term, vote: MemberId): void {
+    assert(term > this.term || (term === this.term && this.vote === noMember), 'terms grow, and each has one vote')
     this.term = term
     this.vote = vote
     this.#unsaved = true
@@ -65,5 +68,12 @@ export class HardState {
     if (before >= 0) this.#held.splice(before, 1)
     if (this.#held.length === heldMax) this.#held.shift()
     this.#held.push(message)
+  }
+
+  checkInvariants (): void {
+    const held = this.#held
+    assert(held.length <= (this.#unsaved ? heldMax : 0), 'messages wait only for an unsaved term or vote')
+    const kinds = new Set(held.map(({ kind, to }) => `${kind} ${to}`))
+    assert(kinds.size === held.length, 'one message of a kind waits for each member')
   }
 }

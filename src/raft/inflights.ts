@@ -84,4 +84,21 @@ export class Inflights {
   #isLarge (bytes: number): boolean {
     return 2 * bytes > this.#limits.messageBytesMax && this.#link !== undefined
   }
+
+  /** @param sentEnd  how far the leader has sent its log */
+  checkInvariants (sentEnd: Offset): void {
+    let end = -1
+    let bytes = 0
+    let largeCount = 0
+    for (let i = 0; i < this.#count; i++) {
+      const slot = (this.#head + i) % this.#ends.length
+      assert(this.#ends[slot]! > end, 'appends are in flight in the order of the log')
+      end = this.#ends[slot]!
+      bytes += this.#sizes[slot]!
+      if (this.#isLarge(this.#sizes[slot]!)) largeCount++
+    }
+    assert(this.#count === 0 || end === sentEnd, 'the next append follows the last one in flight')
+    assert(bytes === this.#bytes && largeCount === this.#sentAt.length, 'the totals match the appends in flight')
+    assert(this.#count <= this.#limits.inflightMessagesMax + largeCountMax, 'few appends are in flight')
+  }
 }

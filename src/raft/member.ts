@@ -15,6 +15,7 @@ export interface Member extends Pick<RaftOptions, 'self' | 'log' | 'port' | 'con
   readonly highWatermark: Offset
   readonly isOnlyVoter: boolean
   readonly amnesia: boolean
+  readonly quiescent: boolean
   readonly inSync: InSyncSet
   send(message: RaftMessage): void
   becomeFollower(term: Term, leader: MemberId): void

@@ -11,6 +11,7 @@
  * - `replicate`: the leader pipelines appends, within the limits of {@link Inflights}.
  * - `reset`: the leader has told the follower to reset its log to an offset that the leader's log still has.
  */
+import { assert } from '../base/assert.ts'
 import type { HeartbeatPace } from './heartbeat-pace.ts'
 import type { MemberId, Offset } from '../base/ids.ts'
 import { Inflights } from './inflights.ts'
@@ -104,5 +105,12 @@ export class Progress {
     if (endOffset <= this.match) return false
     this.match = endOffset
     return true
+  }
+
+  checkInvariants (): void {
+    if (this.state === 'replicate') assert(!this.isProbeInFlight, 'a follower whose log matches is not probed')
+    else assert(this.inflights.count === 0, "entries are sent only where the follower's log is known to match")
+    assert(!this.down || !(this.isPresent || this.standing.isInSync), 'a follower that is down is not in sync')
+    this.inflights.checkInvariants(this.next)
   }
 }

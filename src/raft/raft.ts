@@ -154,12 +154,38 @@ export class Raft implements Member {
     if (this.role !== 'follower' || this.port.links === undefined || leader === this.self) return false
     const { configurations } = this
     if (leader === this.#reliedLeader && configurations.version === this.#reliedVersion) return true
-    const { current } = configurations
-    const relies = current.voters.includes(leader) && !isJoint(current) && !this.isDown(leader) && !this.amnesia &&
-      configurations.isCommitted(this.highWatermark)
+    const relies = this.#canRelyOn(leader)
     this.#reliedLeader = leader
     this.#reliedVersion = relies ? configurations.version : -1
     return relies
+  }
+
+  #canRelyOn (leader: MemberId): boolean {
+    const { configurations } = this
+    const { current } = configurations
+    return current.voters.includes(leader) && !isJoint(current) && !this.isDown(leader) && !this.amnesia &&
+      configurations.isCommitted(this.highWatermark)
+  }
+
+  checkInvariants (): void {
+    const { role, leader, self, log, highWatermark, configurations } = this
+    assert((role === 'leader') === (this.#leading !== undefined), "only a leader has a leader's state")
+    assert((role === 'leader') === (leader === self), 'only a leader names itself as the leader')
+    assert(role === 'leader' || role === 'follower' || leader === noMember, 'a member that campaigns knows no leader')
+    assert((role !== 'leader' && role !== 'candidate') || this.vote === self, 'a candidate has voted for itself')
+    assert(role !== 'leader' || !this.#hardState.isUnsaved, "a leader's term is durable")
+    assert(!this.quiescent || leader !== noMember, 'a member without a leader stays awake')
+    assert(this.term >= log.lastTerm, 'no entry is from a later term')
+    assert(highWatermark <= log.endOffset, 'the high watermark is in the log')
+    // A reset moves the log's start before Raft hears of it.
+    assert(log.startOffset <= highWatermark || !log.writable, 'only committed entries are deleted')
+    if (this.#reliedVersion === configurations.version) {
+      assert(this.#canRelyOn(this.#reliedLeader), 'the cached reliance on the links still holds')
+    }
+    configurations.checkInvariants()
+    this.#hardState.checkInvariants()
+    this.#follower.checkInvariants()
+    this.#leading?.checkInvariants()
   }
 
   // ---- events

@@ -78,6 +78,11 @@ export class LogEntries<Entry, Machine extends StateMachine<Entry>> implements D
     return this.#uncommitted.length - this.#head
   }
 
+  /** The number of callbacks that await a commit. It visits every uncommitted batch. */
+  get decidedCount (): number {
+    return this.#uncommitted.slice(this.#head).reduce((sum, { decided }) => sum + decided.length, 0)
+  }
+
   /** Queues a batch that is replayed at startup or received by a follower. The bytes are valid only during the call. */
   apply (batch: Uint8Array): void {
     const endOffset = nextOffsetOf(batch, 0) as Offset
@@ -178,6 +183,12 @@ export class LogEntries<Entry, Machine extends StateMachine<Entry>> implements D
     this.#uncommitted = this.#uncommitted.slice(this.#head).filter(({ endOffset }) => endOffset > end)
     this.#head = 0
     this.restore(this.adopt(snapshot))
+  }
+
+  checkInvariants (): void {
+    const batches = this.#uncommitted
+    assert(this.#head <= batches.length, 'only queued batches are applied')
+    assert(batches.every(({ endOffset }, i) => i === 0 || endOffset > batches[i - 1]!.endOffset), 'batches ascend')
   }
 
   #read (bytes: Uint8Array): Snapshot {

@@ -20,12 +20,14 @@
  *   placed.handled(message, out, now)              // calls deposed and advanced
  * }
  * idle () { return placed.heldCount === 0 && … }
+ * checkInvariants () { replica.checkInvariants(); placed.checkInvariants() }
  * crashed (out) { placed.crashed(out) }
  * async close () { placed.close(); await replica.close(…) }
  * ```
  * An actor with a {@link StateMachineHost} calls the host instead of the replica, and calls the host's `follow` in
  * {@link PlacedOwner.advanced}.
  */
+import { assert } from '../base/assert.ts'
 import type { Message } from '../base/effect.ts'
 import type { MemberId } from '../base/ids.ts'
 import type { Target } from '../raft/membership.ts'
@@ -227,6 +229,12 @@ export class PlacedReplica {
   /** Has the leader announce that the records below `end` are deleted, if a follower may not learn it from the log. */
   deleted (end: number): void {
     this.#announcements.deleted(end)
+  }
+
+  checkInvariants (): void {
+    const { holds, count } = this.#held
+    assert(holds || count === 0, 'requests wait only while a leader is about to be chosen')
+    assert(holds || this.#successor === undefined, 'a postponed transfer holds new requests')
   }
 
   crashed (out: Outbox): void {

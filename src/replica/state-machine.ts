@@ -190,6 +190,16 @@ export class StateMachineHost<Entry, Machine extends StateMachine<Entry>> implem
     }
   }
 
+  /** Checks the replica too, but not the machine. */
+  checkInvariants (): void {
+    const waiting = this.#entries.decidedCount + this.#gatheredFor.length
+    assert(this.#waiting === waiting, 'the count of waiting proposals matches their callbacks')
+    assert(this.#term !== 0 || waiting + this.#gathered.length === 0, 'only a leader has proposals')
+    assert((this.#gathered.length === 0) === (this.#gatheredFor.length === 0), 'unwritten entries have a callback')
+    this.#entries.checkInvariants()
+    this.#replica.checkInvariants()
+  }
+
   async close (): Promise<void> {
     await this.#replica.close(false)
   }

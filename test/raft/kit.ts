@@ -289,7 +289,9 @@ export class Member implements RaftPort {
   }
 
   step (message: RaftMessage): void {
-    if (!this.crashed) this.raft.step(message)
+    if (this.crashed) return
+    this.raft.step(message)
+    this.raft.checkInvariants()
   }
 
   crash (): void {
@@ -379,9 +381,12 @@ export class Group {
     )[0]
   }
 
-  /** Takes into the bag what was sent. */
+  /** Takes into the bag what was sent. Every step of a test ends here, so this also checks the members. */
   collect (): void {
-    for (const member of this.members.values()) this.bag.push(...member.sent.splice(0))
+    for (const member of this.members.values()) {
+      member.raft.checkInvariants()
+      this.bag.push(...member.sent.splice(0))
+    }
   }
 
   deliver (message: RaftMessage): void {

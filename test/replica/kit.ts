@@ -76,6 +76,17 @@ export interface Owner<State extends DerivedState> {
   actor(parts: Parts<State>): Actor
 }
 
+/** Makes the actor check its invariants, or else its replica's, after every message. A failure is among the crashes. */
+function checking (actor: Actor, replica: Replica): Actor {
+  const receive = actor.receive.bind(actor)
+  actor.receive = (message, out, now) => {
+    receive(message, out, now)
+    if (actor.checkInvariants === undefined) replica.checkInvariants()
+    else actor.checkInvariants()
+  }
+  return actor
+}
+
 export class Node<State extends DerivedState = DerivedState> {
   readonly member: MemberId
   readonly cluster: Cluster<State>
@@ -278,7 +289,7 @@ export class Node<State extends DerivedState = DerivedState> {
       this.#made = own
       this.replica = replica
       this.state = state
-      return owner.actor({ replica, state, node: this, config })
+      return checking(owner.actor({ replica, state, node: this, config }), replica)
     }))
   }
 
