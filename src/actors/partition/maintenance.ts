@@ -8,6 +8,7 @@
  * Segments that were kept only for undelivered (pending) messages are removed by the maintenance that runs each second,
  * so that they cannot pile up between two retention checks.
  */
+import { assert } from '../../base/assert.ts'
 import { type Dates, expiryMsOf } from '../../base/timing/dates.ts'
 import type { CheckpointPace } from './checkpoint-pace.ts'
 import type { Message } from '../../base/effect.ts'
@@ -347,6 +348,11 @@ export class Maintenance {
     const isCovered = neededFrom === Infinity && second!.base <= log.snapshotOffset
     if (!isCovered && this.#snapshot === undefined) this.#takeSnapshot()
     return isCovered
+  }
+
+  checkInvariants (logEnd: number): void {
+    assert(this.#isScheduled || !this.#written, 'a round of maintenance follows every append')
+    assert((this.#snapshot?.offset ?? 0) <= logEnd, 'an unsaved snapshot covers only batches that are in the log')
   }
 }
 

@@ -149,8 +149,12 @@ async function setUp (t: Test, config: Partial<LogConfig>) {
     },
     ask: (message: object): void => {
       system.tell(partitionId, { replyTo: clientId, ...message } as unknown as Message)
+      system.checkInvariants()
     },
-    onReply: async (count: number): Promise<void> => await until(() => replies.length >= count)
+    onReply: async (count: number): Promise<void> => {
+      await until(() => replies.length >= count)
+      system.checkInvariants()
+    }
   }
 }
 

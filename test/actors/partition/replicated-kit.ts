@@ -25,7 +25,6 @@ import type { Traffic } from '../../../src/actors/partition/traffic.ts'
 import type { LeaderElected } from '../../../src/replica/placement-messages.ts'
 import { stamp } from '../../../src/record/record-batch.ts'
 import { buildBatch } from '../../../src/record/records.ts'
-import type { Replica } from '../../../src/replica/replica.ts'
 import type { Outbox } from '../../../src/runtime/actor.ts'
 import { ActorState } from '../../../src/runtime/actors/placement.ts'
 import { Cluster, clientId, type ClusterOptions, controllerId, directory, type Node } from '../../replica/kit.ts'
@@ -57,12 +56,17 @@ interface Store {
   readonly batch: Uint8Array
 }
 
-/** Its leader also takes batches that no client may write. */
+/** Its leader also takes batches that no client may write. It checks its invariants after every message. */
 class StoringPartition extends Partition {
   readonly #store: (batch: Uint8Array, out: Outbox) => void
+  readonly #violations: unknown[]
+  /** A partition passes the requests that waited for a leader to its own `receive`. */
+  #depth = 0
 
-  constructor (replica: Replica, state: PartitionState, options: PartitionOptions) {
+  constructor (violations: unknown[], options: PartitionOptions) {
     super(options)
+    const { replica, state } = options
+    this.#violations = violations
     this.#store = (batch, out) => {
       stamp(batch, 0, replica.log.logEndOffset, replica.term)
       replica.append(batch, out)
@@ -71,13 +75,22 @@ class StoringPartition extends Partition {
   }
 
   override receive (message: PartitionMessage | Store, out: Outbox, now: number): void {
+    this.#depth++
     if (message.kind === 'store') this.#store((message as Store).batch, out)
     else super.receive(message as PartitionMessage, out, now)
+    if (--this.#depth > 0 || this.#violations.length > 0) return
+    try {
+      this.checkInvariants()
+    } catch (error) {
+      // Thrown here, it would only restart the actor, which some tests expect for other reasons.
+      this.#violations.push(error)
+    }
   }
 }
 
 export class PartitionCluster extends Cluster<PartitionState> {
   #correlation = 0
+  readonly #violations: unknown[] = []
   leads = new Set<number>()
   /** The clients of all partitions sit on another thread; and how often one was to follow them. */
   wantsMove = false
@@ -147,7 +160,7 @@ export class PartitionCluster extends Cluster<PartitionState> {
             node.crashes.push(error)
           })
         }
-        const partition = new StoringPartition(replica, state, {
+        const partition = new StoringPartition(this.#violations, {
           topicId: '000102030405060708090a0b0c0d0e0f' as TopicId,
           partition: 0 as PartitionIndex,
           replica,
@@ -215,6 +228,12 @@ export class PartitionCluster extends Cluster<PartitionState> {
         return partition
       }
     }, options)
+  }
+
+  /** @throws if a partition has broken an invariant */
+  override async run (ms: number): Promise<void> {
+    await super.run(ms)
+    if (this.#violations.length > 0) throw this.#violations[0]
   }
 
   /** @returns the request's correlation */

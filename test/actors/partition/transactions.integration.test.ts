@@ -399,9 +399,12 @@ t.test('an operator aborts a transaction, unless a coordinator knows better', as
 t.test('with too many aborted transactions in memory no new ones are taken, and the log says so once', async t => {
   const { cluster, leader } = await setUp()
   await cluster.begin(leader, 1)
-  const transactions = leader.state.transactions!
-  for (let i = 0; i < 100_000; i++) transactions.ended(100 + i, 0, 1000 + i, false)
-  transactions.settle(1_000_000)
+  const setAbortedCount = (value: number): unknown =>
+    Object.defineProperty(leader.state.transactions!, 'abortedCount', { value, configurable: true })
+  setAbortedCount(99_999)
+  await cluster.begin(leader, 1, { producerId: 6 })
+  t.equal(cluster.rejections, 0)
+  setAbortedCount(100_000)
   for (const producerId of [8, 9]) {
     t.equal(await cluster.errorOf(leader, cluster.write(leader, { producerId })), ErrorCode.NOT_ENOUGH_REPLICAS)
   }

@@ -6,6 +6,7 @@
  *  hold --> mark: note the end --> confirm: still the leader? --> reads, renew --> release, or expiry
  * ```
  */
+import { assert } from '../../../base/assert.ts'
 import type { Offset } from '../../../base/ids.ts'
 import { cutLimits } from '../../../domain/cut-steps.ts'
 import { ErrorCode } from '../../../domain/error-code.ts'
@@ -195,6 +196,17 @@ export abstract class Cuts {
     if (this.#isTicking || !this.isHolding) return
     this.#isTicking = true
     out.tick<BackupCheck>(tickMs, { kind: 'backup-check', cause: 'tick' })
+  }
+
+  checkInvariants (): void {
+    assert(this.holds.size <= cutLimits.holdsMax, 'the holds are bounded')
+    assert(this.#isTicking || !this.isHolding, 'a timer runs while a hold can expire')
+    let renewedUntilMs = -Infinity
+    for (const { expiresAtMs, term, waiting } of this.holds.values()) {
+      assert(expiresAtMs >= renewedUntilMs, 'the least recently renewed hold comes first')
+      assert(term !== undefined || waiting === undefined, 'a step waits in a known term')
+      renewedUntilMs = expiresAtMs
+    }
   }
 }
 

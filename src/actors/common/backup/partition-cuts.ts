@@ -1,4 +1,5 @@
 /** A partition's part in backups: its holds keep the log's files as they are, and it says where batches are stored. */
+import { assert } from '../../../base/assert.ts'
 import type { Offset } from '../../../base/ids.ts'
 import { cutLimits, noCut } from '../../../domain/cut-steps.ts'
 import { ErrorCode } from '../../../domain/error-code.ts'
@@ -95,5 +96,13 @@ export class PartitionCuts extends Cuts {
       previousTerm: offset < log.firstOffset || offset > end ? -1 : this.termBefore(offset) ?? -1,
       plan: plan && { ...plan, memory: undefined }
     }
+  }
+
+  override checkInvariants (): void {
+    super.checkInvariants()
+    assert(
+      this.isHolding === (this.replica.state.heldFrom !== Infinity),
+      'files are held exactly while there is a hold'
+    )
   }
 }

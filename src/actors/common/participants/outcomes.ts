@@ -9,6 +9,7 @@
  *                                   --> some did not reply: the search is repeated later
  * ```
  */
+import { assert } from '../../../base/assert.ts'
 import { ErrorCode } from '../../../domain/error-code.ts'
 import type { ActorId } from '../../../base/ids.ts'
 import { transactionsTopic } from '../../../domain/internal-topics.ts'
@@ -68,12 +69,16 @@ export class Outcomes {
     this.#nothingFound = nothingFound
   }
 
+  isSearching (producerId: number): boolean {
+    return this.#searches.has(producerId)
+  }
+
   /**
    * Starts a search for the outcome of the producer's open transaction.
    * @returns false if it has no open transaction, or if too many searches are running and the caller must retry
    */
   search (producerId: number, transactions: OpenTransactions, out: Outbox): boolean {
-    if (this.#searches.has(producerId)) return true
+    if (this.isSearching(producerId)) return true
     const [epoch, first] = [transactions.openEpoch(producerId), transactions.openFrom(producerId)]
     if (epoch === undefined || first === undefined || this.#searches.size >= searchesMax) return false
     const search = { producerId, epoch, first, repliesLeft: transactionsTopic.partitions, isCertain: true }
@@ -117,5 +122,13 @@ export class Outcomes {
   deposed (): void {
     this.#searches.clear()
     this.#inFlight.clear()
+  }
+
+  checkInvariants (): void {
+    assert(this.#searches.size <= searchesMax, 'the searches for outcomes are bounded')
+    const requests = Map.groupBy(this.#inFlight.values(), search => search)
+    for (const search of this.#searches.values()) {
+      assert(search.repliesLeft === requests.get(search)?.length, 'a search awaits exactly its requests in flight')
+    }
   }
 }

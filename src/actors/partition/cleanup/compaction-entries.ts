@@ -2,6 +2,7 @@
  * Tracks compaction commands, the log entries that say how far to compact: the newest committed one and all later ones.
  * This state is rebuilt from the log, so every replica and every later leader knows how far it may compact.
  */
+import { assert } from '../../../base/assert.ts'
 import type { CompactionEntry } from '../../../record/control-record.ts'
 
 export interface LoggedEntry extends CompactionEntry {
@@ -55,5 +56,13 @@ export class CompactionEntries {
   restore (entries: CompactionEntriesSnapshot): void {
     this.committed = noEntry
     this.#uncommitted = entries.map(([offset, cleanTo, purgeTo]) => ({ offset, cleanTo, purgeTo }))
+  }
+
+  checkInvariants (logEnd: number): void {
+    const entries = [this.committed, ...this.#uncommitted].filter(entry => entry !== noEntry)
+    for (const [index, { offset, cleanTo, purgeTo }] of entries.entries()) {
+      assert(offset < (entries[index + 1]?.offset ?? logEnd), 'the compaction commands are in the log, in order')
+      assert(purgeTo <= cleanTo && cleanTo <= offset, 'a command compacts earlier records, and purges compacted ones')
+    }
   }
 }

@@ -6,6 +6,7 @@
  * The new start is the offset right after the last deleted message, even if control batches follow it. A consumer at
  * that offset thus stays in range, and a repeated request finds nothing more to delete.
  */
+import { assert } from '../../../base/assert.ts'
 import { ErrorCode } from '../../../domain/error-code.ts'
 import type { Offset } from '../../../base/ids.ts'
 import type { Message } from '../../../base/effect.ts'
@@ -176,5 +177,13 @@ export class Deletions {
   #respond ({ replyTo, correlation }: DeleteRecords, errorCode: number, out: Outbox): void {
     const logStartOffset = errorCode === ErrorCode.NONE ? this.#offsets.reportedStart : -1
     out.tell<RecordsDeleted>(replyTo, { kind: 'records-deleted', correlation, errorCode, logStartOffset })
+  }
+
+  checkInvariants (): void {
+    assert(this.#waiting.length <= deletionsMax, 'the waiting deletions are bounded')
+    assert(
+      this.#waiting.every(({ target }) => target === Infinity || target <= this.#replica.highWatermark),
+      'only committed records are deleted'
+    )
   }
 }

@@ -2,6 +2,7 @@
  * Tracks the log start offset, which is moved by writing a control batch to the log. This state is rebuilt from the
  * log, so a replica that restarts before it learns of such a batch's commit still moves its start.
  */
+import { assert } from '../../../base/assert.ts'
 import type { Offset } from '../../../base/ids.ts'
 import type { HiddenRun } from '../../../record/control-record.ts'
 
@@ -81,5 +82,16 @@ export class LogStarts {
     for (let i = 0; i + 1 < uncommitted.length; i += 2) {
       this.#uncommitted.push({ at: uncommitted[i]!, offset: uncommitted[i + 1]! })
     }
+  }
+
+  checkInvariants (logEnd: number): void {
+    assert(this.#uncommitted.length <= uncommittedMax, 'the uncommitted deletions are bounded')
+    let before = { at: -1, offset: this.committed as number }
+    for (const entry of this.#uncommitted) {
+      assert(entry.at > before.at && entry.offset > before.offset, 'each deletion reaches further than the one before')
+      assert(entry.offset <= entry.at, 'a deletion removes only earlier records')
+      before = entry
+    }
+    assert(Math.max(before.at, this.agreement?.at ?? -1) < logEnd, 'the entries that move the start are in the log')
   }
 }

@@ -7,6 +7,7 @@
  *              ^ start          ^ logStart     ^ end    ^ readableEnd
  * ```
  */
+import { assert } from '../../../base/assert.ts'
 import type { Offset } from '../../../base/ids.ts'
 import { visibleOffsetsLevel } from '../../../base/versions.ts'
 import { logStartBatch } from '../../../record/control-record.ts'
@@ -108,5 +109,14 @@ export class ClientOffsets {
   #agreed (offset: Offset): number {
     const { agreement } = this.#state.starts
     return agreement !== undefined && offset <= agreement.end ? Math.min(offset, agreement.start) : offset
+  }
+
+  /** Holds only for a leader that has committed in its term. Others count uncommitted deletions too. */
+  checkInvariants (): void {
+    const { highWatermark } = this.#replica
+    const [stableEnd, end] = [this.reportedEnd(this.stableEnd(highWatermark)), this.reportedEnd(highWatermark)]
+    assert(this.visibleStart <= this.logStart, 'clients may fetch from the log start')
+    assert(this.reportedStart <= stableEnd, 'the reported start is not above the last stable offset')
+    assert(stableEnd <= end && end <= highWatermark, 'the reported ends are in order, and committed')
   }
 }

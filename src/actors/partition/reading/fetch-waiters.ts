@@ -1,4 +1,5 @@
 /** Holds fetches for as long as a reply would tell their senders nothing new; see docs/internals/fetch.md. */
+import { assert } from '../../../base/assert.ts'
 import type { Outbox } from '../../../runtime/actor.ts'
 import type { Fetch } from '../messages.ts'
 import type { Reads } from './reads.ts'
@@ -37,5 +38,15 @@ export class FetchWaiters {
       else waiters[kept++] = fetch
     }
     while (waiters.length > kept) waiters.pop()
+  }
+
+  /** @param isLeading  whether this replica leads, and has acted on all that it has committed */
+  checkInvariants (isLeading: boolean): void {
+    assert(this.#waiters.length <= this.#max, 'the waiting fetches are bounded')
+    // Only new records must wake a fetch at once. The news of another log start may wait for the next event of the log.
+    assert(
+      !isLeading || !this.#waiters.some(fetch => this.#reads.hasNews({ ...fetch, knownStart: -1 })),
+      'no fetch waits for records that it can read'
+    )
   }
 }

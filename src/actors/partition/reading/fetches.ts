@@ -2,6 +2,7 @@
  * Handles fetches and requests for offsets. A reply may have to wait until there is something to read, or until this
  * replica has confirmed that it still leads.
  */
+import { assert } from '../../../base/assert.ts'
 import type { Outbox } from '../../../runtime/actor.ts'
 import type { ConfirmedRejections } from '../writing/confirmed-rejections.ts'
 import { FetchWaiters } from './fetch-waiters.ts'
@@ -73,5 +74,14 @@ export class Fetches {
     else if (rejected.kind === 'epoch-end') this.#reads.epochEnd(rejected, out, confirmed)
     else if (confirmed) this.#listWhenWritten(rejected, out)
     else this.#reads.listOffset(rejected, out, true)
+  }
+
+  /** @param isLeading  whether this replica leads, and has acted on all that it has committed */
+  checkInvariants (isLeading: boolean): void {
+    this.#watching.checkInvariants(isLeading)
+    assert(this.#searches.length <= searchesMax, 'the waiting searches by time are bounded')
+    if (!isLeading) return
+    const ends = [this.#reads.readableEnd + 1, ...this.#searches.map(({ end }) => end)]
+    assert(ends.every((end, index) => end <= (ends[index + 1] ?? end)), 'searches wait in order, for unwritten batches')
   }
 }

@@ -3,6 +3,7 @@
  * limited, so that an unavailable coordinator cannot stall other producers. Its buffers are reused, because allocating
  * one for each transaction and partition makes V8 run full garbage collections all the time.
  */
+import { assert } from '../../../base/assert.ts'
 import { copyBytes } from '../../../base/copy-bytes.ts'
 
 const countMax = 1000
@@ -53,5 +54,15 @@ export class JoinCapacity {
     }
     this.#spareBytes += 2 ** sizeClass
     ;(this.#spares[sizeClass] ??= []).push(copy.buffer as ArrayBuffer)
+  }
+
+  checkInvariants (): void {
+    assert(this.#count === 0 ? this.#bytes === 0 : this.#bytes > 0, 'bytes are counted only while batches wait')
+    assert(
+      this.#count <= 1 || (this.#count <= countMax && this.#bytes <= this.#bytesMax),
+      'only a single batch may exceed the capacity'
+    )
+    const spareBytes = this.#spares.flat().reduce((sum, { byteLength }) => sum + byteLength, 0)
+    assert(spareBytes === this.#spareBytes && spareBytes <= this.#bytesMax, 'the spare buffers are counted and bounded')
   }
 }

@@ -12,6 +12,7 @@
  * The coordinator's reply may be outdated when it arrives. So it is accepted only if this replica has been the leader
  * ever since it asked, and the log has no commit or abort record of this or a later transaction.
  */
+import { assert } from '../../../base/assert.ts'
 import { ErrorCode } from '../../../domain/error-code.ts'
 import type { ActorId, PartitionIndex, TopicId } from '../../../base/ids.ts'
 import { producerEpochOf, producerIdOf } from '../../../record/record-batch.ts'
@@ -200,6 +201,21 @@ export class Joins {
 
   close (): void {
     for (const join of [...this.#joins]) this.#take(join)
+  }
+
+  checkInvariants (): void {
+    this.#options.capacity.checkInvariants()
+    const keys = new Set(
+      this.#joins.map(({ producerId, epoch, transaction }) => `${producerId} ${epoch} ${transaction.id}`)
+    )
+    assert(keys.size === this.count, 'the batches of one transaction share one request to the coordinator')
+    for (const { producerId, epoch, held } of this.#joins) {
+      assert(
+        held.length > 0 &&
+          held.every(({ records }) => producerIdOf(records, 0) === producerId && producerEpochOf(records, 0) === epoch),
+        'the buffers of a join hold batches of its producer'
+      )
+    }
   }
 }
 

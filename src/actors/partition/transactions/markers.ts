@@ -4,6 +4,7 @@
  * lost markers itself. Markers are exempt from the limits on client batches, because consumers are waiting for them,
  * and are accepted whenever the log is writable.
  */
+import { assert } from '../../../base/assert.ts'
 import { ErrorCode } from '../../../domain/error-code.ts'
 import type { ActorId } from '../../../base/ids.ts'
 import { type Marker, markerBatch, markerBytes } from '../../../record/transaction-marker.ts'
@@ -235,5 +236,20 @@ export class Markers {
     if (kind === 'abort-transaction') {
       out.tell<TransactionAborted>(replyTo, { kind: 'transaction-aborted', correlation, errorCode: errorCodes[0]! })
     } else out.tell<MarkersWritten>(replyTo, { kind: 'markers-written', correlation, errorCodes })
+  }
+
+  /** @param isLeading  whether this replica leads, and has acted on all that it has committed */
+  checkInvariants (isLeading: boolean): void {
+    const { highWatermark, log } = this.#replica
+    this.#outcomes.checkInvariants()
+    assert(this.waitingCount <= waitingMax, 'the requests that wait for markers are bounded')
+    assert(
+      !isLeading || this.#waiting.every(({ end }) => end > highWatermark && end <= log.logEndOffset),
+      'a request waits only for a marker that is in the log and uncommitted'
+    )
+    assert(
+      this.#aborts.every(({ producerId }) => this.#outcomes.isSearching(producerId)),
+      "an operator's abort waits only while the coordinators are asked"
+    )
   }
 }

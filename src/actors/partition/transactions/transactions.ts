@@ -13,6 +13,7 @@
  * A marker takes effect as soon as it is in the log. It is final once it is *settled*: committed, and durable on this
  * replica. The aborted ranges of closed segments move into files; see `aborted-filing.ts`.
  */
+import { assert } from '../../../base/assert.ts'
 import { NumberMap } from '../../../base/collections/number-map.ts'
 import type { Offset } from '../../../base/ids.ts'
 import type { AbortedRange } from '../../../log/aborted-range.ts'
@@ -290,5 +291,39 @@ export class Transactions {
     restored.#filedEnd = filedEnd
     restored.#filed = [...filed]
     return restored
+  }
+
+  checkInvariants (logEnd: number): void {
+    assert(this.#settledEnd <= logEnd, 'the settled part of the log is never truncated')
+    const undecided = this.#transactions.filter(({ marker }) => marker >= this.#settledEnd)
+    assert(this.#transactions[this.#front] === undecided[0], 'the front is the oldest undecided transaction')
+    let before = -1
+    for (const { first, marker } of this.#transactions) {
+      assert(before < first && first <= marker, 'transactions are in order of their first offset')
+      assert((marker === Infinity ? first : marker) < logEnd, 'a transaction and its marker are in the log')
+      before = first
+    }
+    const open = undecided.filter(({ marker }) => marker === Infinity)
+    assert(
+      open.length === this.#open.size && open.every(one => this.#open.get(one.producerId) === one),
+      'the open transactions are those without a marker, one for each producer'
+    )
+    const ended = undecided.filter(({ marker }) => marker !== Infinity).sort((a, b) => a.marker - b.marker)
+    assert(
+      ended.length === this.#ended.length && ended.every((one, index) => one === this.#ended[index]),
+      'the unsettled markers are listed in log order'
+    )
+    assert(this.#filedEnd <= this.lastStableOffset(this.#settledEnd), 'only decided transactions are filed')
+    assert(
+      this.#filed.length % 2 === 0 &&
+        this.#filed.every((offset, index) => offset <= (this.#filed[index + 1] ?? this.#filedEnd)),
+      'the filed segments are in order, and do not overlap'
+    )
+    for (const { marker } of this.#aborted.touching(0, Infinity, Infinity).ranges) {
+      assert(
+        marker >= this.#filedEnd && marker < this.#settledEnd,
+        'an aborted range in memory is final, and not filed'
+      )
+    }
   }
 }

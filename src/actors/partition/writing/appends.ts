@@ -8,6 +8,7 @@
  *                                            Joins: ask its coordinator
  * ```
  */
+import { assert } from '../../../base/assert.ts'
 import { type Dates, expiryMsOf } from '../../../base/timing/dates.ts'
 import { AppendProblem, type AppendRejection, appendRejection } from '../../../domain/append-problem.ts'
 import { ErrorCode } from '../../../domain/error-code.ts'
@@ -384,5 +385,16 @@ export class Appends {
       problem: rejected?.problem,
       badRecords: rejected?.badRecords
     })
+  }
+
+  checkInvariants (logEnd: number): void {
+    this.#waiting.checkInvariants(logEnd)
+    this.#waitingForDisk.checkInvariants(logEnd)
+    this.#joins.checkInvariants()
+    this.#toUnpack.checkInvariants()
+    assert(
+      this.#options.placed.leads || this.waitingCount === this.#toUnpack.count,
+      'appends wait for a commit or a coordinator only at a leader'
+    )
   }
 }

@@ -248,4 +248,8 @@ export class Deduplication {
     }
     return isFound
   }
+
+  checkInvariants (logEnd: number): void {
+    this.#table.checkInvariants(logEnd)
+  }
 }

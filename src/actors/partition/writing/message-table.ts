@@ -9,6 +9,7 @@
  * Entries are removed only at the ends of the ring, so removal needs no search. An entry takes 32 bytes, in memory and
  * in snapshots: `hash 4 × u32 | offset f64 | time f64`, little-endian.
  */
+import { assert } from '../../../base/assert.ts'
 
 const entryBytes = 32
 const wordsEach = entryBytes / 4
@@ -142,5 +143,17 @@ export class MessageTable {
     const entries = this.toBytes(Infinity)
     this.#allocate(capacity)
     this.addBytes(entries)
+  }
+
+  checkInvariants (logEnd: number): void {
+    assert(this.#count <= Math.min(this.#capacity, this.#entriesMax), 'the table holds no more than its limit')
+    const mask = this.#capacity - 1
+    const ageOf = (place: number): number => (this.#end - 1 - place) & mask
+    for (let age = 0; age < this.#count; age++) {
+      const place = (this.#end - 1 - age) & mask
+      const found = this.find(this.#words.subarray(place * wordsEach, place * wordsEach + 4))
+      assert(found >= 0 && ageOf(found) <= age, 'a lookup finds the newest message with its hash')
+      assert(this.offsetAt(place) < logEnd, 'a remembered message is in the log')
+    }
   }
 }

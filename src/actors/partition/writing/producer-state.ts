@@ -3,6 +3,7 @@
  * its last commit or abort record (marker), to recognize late writes of earlier transactions. The state is derived from
  * the log alone, so the leader, the followers and a restarted leader agree on it.
  */
+import { assert } from '../../../base/assert.ts'
 import { decode, encode } from '../../../base/encoding/msgpack.ts'
 import type { DescribedProducer } from '../messages.ts'
 
@@ -421,6 +422,26 @@ export class ProducerState {
     let ties = evicted.length - evicted.indexOf(newest)
     for (let at = 0; at < count; at++) {
       if (timestamps[at]! < newest || (timestamps[at] === newest && ties-- > 0)) this.#forget(ids[at]!)
+    }
+  }
+
+  checkInvariants (logEnd: number): void {
+    for (const { batches, floor, ended } of this.#producers.values()) {
+      assert(batches.length > 0 || floor !== undefined || ended !== undefined, 'a known producer has written something')
+      assert(batches.length <= batchesKept, 'only the last batches of a producer are kept')
+      let lastOffset = floor?.lastOffset ?? -1
+      for (const batch of batches) {
+        assert(batch.baseOffset > lastOffset, 'the batches of a producer are in log order')
+        lastOffset = batch.lastOffset
+        assert(
+          batch.lastSequence === lastSequence(batch.baseSequence, lastOffset - batch.baseOffset),
+          'a batch has as many sequence numbers as offsets'
+        )
+      }
+      assert(lastOffset < logEnd, 'the batches of a producer are in the log')
+      for (let marker = ended, end = logEnd; marker !== undefined; end = marker.offset, marker = marker.before) {
+        assert(marker.offset < end, 'the markers of a producer are in the log, and listed newest first')
+      }
     }
   }
 }

@@ -2,6 +2,7 @@
  * Ordered producers choose partitions with a routing table (slot table). This rejects producers whose table is
  * outdated. The minimum version (generation) is stored in a log entry, the *fence*, so later leaders enforce it too.
  */
+import { assert } from '../../../base/assert.ts'
 import { ErrorCode } from '../../../domain/error-code.ts'
 import type { Offset } from '../../../base/ids.ts'
 import { isRoutedBefore } from '../../../domain/slot-generation.ts'
@@ -55,5 +56,13 @@ export class SlotFence {
   snapshot (below: number): SlotFenceSnapshot {
     const committed = this.#committed
     return this.#offset < below ? [committed, this.#generation, this.#offset] : [committed, committed, -1]
+  }
+
+  checkInvariants (logEnd: number): void {
+    assert(this.#offset < logEnd, 'the newest fence is in the log')
+    assert(
+      this.#offset === -1 ? this.#generation === this.#committed : this.#generation > this.#committed,
+      'only a log entry raises the generation'
+    )
   }
 }

@@ -5,6 +5,7 @@
  * Further such batches wait for a later turn, and their partition's next batches wait behind them. A rejection would
  * lose a batch with acks=0, and reorder those of a producer without idempotence, so it is left for a lasting overload.
  */
+import { assert } from '../../../base/assert.ts'
 import { ErrorCode } from '../../../domain/error-code.ts'
 import { Codec, excessWork, takesExcessWork } from '../../../record/compression.ts'
 import { batchHeaderBytes, codecOf } from '../../../record/record-batch.ts'
@@ -88,5 +89,10 @@ export class UnpackQueue {
     const { append } = this.#waiting.shift()!
     waitingBytes -= memoryOf(append)
     return append
+  }
+
+  checkInvariants (): void {
+    const bytes = this.#waiting.reduce((sum, { append }) => sum + memoryOf(append), 0)
+    assert(bytes <= waitingBytes && waitingBytes <= waitingBytesMax, "waiting batches count towards the thread's limit")
   }
 }

@@ -3,6 +3,7 @@
  * object. End offsets never decrease: a duplicate of an uncommitted batch is queued behind all earlier appends, so its
  * reply may be later than necessary but is never early.
  */
+import { assert } from '../../../base/assert.ts'
 import type { ActorId, Offset } from '../../../base/ids.ts'
 
 const fieldCount = 6
@@ -64,5 +65,18 @@ export class WaitingAppends {
     this.#slots.set(slots.subarray(this.#head))
     this.#slots.set(slots.subarray(0, this.#head), slots.length - this.#head)
     this.#head = 0
+  }
+
+  checkInvariants (logEnd: number): void {
+    const slots = this.#slots
+    assert(this.#count * fieldCount <= slots.length, 'the ring has a slot for each waiting append')
+    let before = 0
+    for (let index = 0; index < this.#count; index++) {
+      const at = (this.#head + index * fieldCount) % slots.length
+      const end = slots[at]!
+      assert(before <= end && end <= logEnd, 'appends wait in log order, for offsets that the log has')
+      assert(slots[at + 3]! < end, 'an append waits for the offset that its reply names')
+      before = end
+    }
   }
 }
