@@ -44,17 +44,17 @@ import { LeadersTable, type LeaderReport } from './leaders-table.ts'
 import { LocalReplicas, type RetryPlacement } from './local-replicas.ts'
 import { noActor, type BrokerLeaving, type BrokerRegistration, type SubscribePeers } from './messages.ts'
 import type { PartitionsPlaced } from './placement-messages.ts'
+import { CommittedChanges } from './metadata/committed-changes.ts'
 import type { Metadata } from './metadata/metadata.ts'
 import { MetadataCuts } from './metadata/metadata-cuts.ts'
 import type { MetadataRecord } from './metadata/record.ts'
-import type { Change, MetadataState, TopicState } from './metadata/state.ts'
+import type { MetadataState } from './metadata/state.ts'
 import { metadataGroupKey, type ControllerOptions } from './options.ts'
 import { SecurityFeed } from './security-feed.ts'
 import { SelfRegistration } from './self-registration.ts'
 import { PeerList } from './peer-list.ts'
 import { Publisher } from './publisher.ts'
-import { assertFit, assertLevel, isReplaced, memberWith } from './registration.ts'
-import type { ForgetTopic } from '../coordinator/groups/messages.ts'
+import { isReplaced, memberWith } from './registration.ts'
 
 export type { ControllerOptions } from './options.ts'
 
@@ -85,6 +85,7 @@ export class Controller implements Actor<ControllerMessage> {
   readonly #clocks: ClockExchange
   readonly #rejoin: Rejoin
   readonly #cuts: MetadataCuts
+  readonly #changes: CommittedChanges
   /** The members that are reachable and not shutting down. */
   readonly #present = new Set<MemberId>()
   /** The client port of each thread, for the brokers that let clients connect to their threads directly. */
@@ -158,6 +159,16 @@ export class Controller implements Actor<ControllerMessage> {
     this.#clocks = new ClockExchange({ ...links, clock: options.clock })
     this.#rejoin = new Rejoin(options, state)
     this.#cuts = new MetadataCuts(options, this.#metadata, leaders)
+    this.#changes = new CommittedChanges({
+      options,
+      leaders,
+      replicas,
+      publisher: this.#publisher,
+      security: this.#security,
+      peers: this.#peers,
+      creations: this.#creations,
+      tellCapacity: () => this.#tellCapacity([...this.#present])
+    })
     this.#host = new StateMachineHost({
       // A broker with a full disk may lead the metadata log, because it takes a leader to confirm topic deletions and
       // so free space. The exception is a standalone broker that still keeps consumer groups in memory. On becoming
@@ -178,12 +189,12 @@ export class Controller implements Actor<ControllerMessage> {
     const { entries } = this.#options
     const { machine } = entries
     for (const record of entries.uncommitted()) this.#peers.hint(record)
-    for (const topic of this.#state.topics.values()) this.#onSnapshotTopic(topic)
+    this.#changes.started(out)
     this.#replicas.left(machine.held())
     machine.held = () => this.#replicas.held()
     machine.observer = {
-      applied: (record, change) => this.#applied(record, change),
-      replaced: before => this.#replaced(before)
+      applied: (record, change) => this.#changes.applied(record, change, this.#out),
+      replaced: before => this.#changes.replaced(before, this.#out)
     }
     this.#host.follow(out, now)
     this.#replicas.run(out)
@@ -299,21 +310,10 @@ export class Controller implements Actor<ControllerMessage> {
     await this.#host.close()
   }
 
-  // ---- the metadata log
-
-  /** Catches up after this broker missed log entries and loaded the leader's metadata snapshot instead. */
-  #replaced (before: ReadonlyMap<TopicId, TopicState>): void {
-    const { topics, featureLevel } = this.#state
-    assertLevel(featureLevel, this.#options.registration)
-    for (const topic of before.values()) if (!topics.has(topic.id)) this.#deleted(topic)
-    for (const topic of topics.values()) {
-      this.#onSnapshotTopic(topic)
-      this.#replicas.configured(topic, this.#out)
-      this.#publisher.topic(topic.id, this.#out)
-    }
-    this.#publisher.cluster(this.#out)
-    this.#security.replaced()
-    this.#peers.tell(this.#out)
+  checkInvariants (): void {
+    this.#state.checkInvariants()
+    this.#active?.state.checkInvariants()
+    this.#cuts.checkInvariants()
   }
 
   #handleReplica (message: ReplicaMessage): void {
@@ -321,52 +321,6 @@ export class Controller implements Actor<ControllerMessage> {
     const event = this.#host.receive(message, this.#out, this.#now)
     if (event === 'cut') {
       this.#options.note({ refusal: this.#options.replica.log.rejection }, 'the metadata log rejects writes')
-    }
-  }
-
-  #applied (record: MetadataRecord, { topic, partitions, deleted, config, brokers, security }: Change): void {
-    const out = this.#out
-    assertFit(record, this.#options.registration)
-    if (topic !== undefined) {
-      this.#leaders.markKnown(topic.id)
-      if (config === true) this.#replicas.configured(topic, out)
-      else this.#replicas.assigned(topic, partitions ?? [...topic.partitions.keys()], out)
-      this.#publisher.topic(topic.id, out)
-    }
-    if (deleted !== undefined) this.#deleted(deleted)
-    if (record.kind === 'feature-finalized') {
-      for (const topic of this.#state.topics.values()) this.#replicas.configured(topic, out)
-    }
-    if (brokers === true) this.#brokersChanged(record)
-    if (security !== undefined) this.#security.applied(security, out)
-  }
-
-  #onSnapshotTopic (topic: TopicState): void {
-    this.#leaders.markKnown(topic.id)
-    this.#replicas.assigned(topic, [...topic.partitions.keys()], this.#out)
-  }
-
-  #deleted (topic: TopicState): void {
-    const out = this.#out
-    this.#replicas.deleted(topic, out)
-    this.#leaders.forget(topic.id)
-    this.#publisher.deleted(topic.id, out)
-    this.#creations.settled(topic.id, out)
-    for (const groups of [this.#options.groups, ...this.#replicas.groupActors()]) {
-      out.tell<ForgetTopic>(groups, { kind: 'forget-topic', id: topic.id })
-    }
-  }
-
-  #brokersChanged (record: MetadataRecord): void {
-    this.#publisher.cluster(this.#out)
-    this.#peers.tell(this.#out)
-    this.#tellCapacity([...this.#present])
-    if (!('nodeId' in record) || !this.#publisher.begun) return
-    // The published metadata of a partition shows which of its brokers are live, so republish every topic that has a
-    // replica on the changed broker.
-    const isOn = (member: MemberId): boolean => this.#state.nodeOf(member) === record.nodeId
-    for (const topic of this.#state.topics.values()) {
-      if (topic.partitions.some(({ replicas }) => replicas.some(isOn))) this.#publisher.topic(topic.id, this.#out)
     }
   }
 

@@ -1,21 +1,17 @@
-/** The controller's requests and replies, and the image of the cluster's metadata that every thread holds. */
+/** The controller's requests and replies. */
 import type { MoveWait, WaitingMoves } from '../../domain/placement/move-waits.ts'
-import type { UnfitCause } from '../../domain/unfitness.ts'
 import type { Message, Reply, Request } from '../../runtime/actor.ts'
 import type { PeerAddress } from '../../replica/link-messages.ts'
-import type { BrokerConfigs } from '../../config/replication-rates.ts'
 import type { Acl } from '../../domain/acl.ts'
-import type { Silence } from '../../domain/alert.ts'
-import type { BackupNote } from '../../domain/backup-note.ts'
 import type { ActorId, MemberId, NodeId, Term, TopicId } from '../../base/ids.ts'
-import type { SlotRelease, SlotTable } from '../../domain/message-slots.ts'
 import type { SecurityEdit } from '../../security/edit.ts'
-import type { SecurityRecord } from '../../security/records.ts'
 import type { PackedSecurity } from '../../security/tables.ts'
+import type { BrokerImage, BrokerRegistration, MetadataImage } from './metadata/image-messages.ts'
 import type { AlterSilence, NoteBackup, NoteDecided, SilenceAltered } from './monitor-messages.ts'
 import type { Outcome } from './outcome.ts'
-import type { PlacementImage, Rebalance, RebalanceDescribed } from './rebalance-messages.ts'
+import type { Rebalance, RebalanceDescribed } from './rebalance-messages.ts'
 
+export type * from './metadata/image-messages.ts'
 export type { NoteDecided, Outcome, RebalanceDescribed, SilenceAltered }
 
 export interface TopicRequest {
@@ -404,41 +400,6 @@ export interface QuorumDescribed extends Reply, Outcome {
   readonly waitingMoves?: readonly WaitingMoves[]
 }
 
-/** The range of feature levels that a broker's version supports. Both ends are inclusive. */
-export interface FeatureRange {
-  readonly min: number
-  readonly max: number
-}
-
-/** The addresses at which Kafka clients reach a broker on one of its listeners. */
-export interface AdvertisedListener {
-  readonly name: string
-  readonly host: string
-  readonly port: number
-  /** The port of each thread, on the same host; empty if the threads have no addresses on this listener. */
-  readonly threadPorts: readonly number[]
-}
-
-/** A broker's description of itself. */
-export interface BrokerRegistration {
-  /** The broker's name, from its `node_id` setting. */
-  readonly name: string
-  /** The id of the broker's data folder. */
-  readonly directoryId: string
-  /** The address for clients. */
-  readonly host: string
-  readonly port: number
-  /** The address for other brokers. */
-  readonly raftHost: string
-  readonly raftPort: number
-  readonly rack: string | null
-  readonly features: FeatureRange
-  /** Any Kafka listeners besides `default`. They are stored only if the feature level is at least `securityLevel`. */
-  readonly listeners?: readonly AdvertisedListener[] | undefined
-  /** Its `offsets.retention_minutes`, unless that is the default. It is stored from `offsetsRetentionLevel` on. */
-  readonly offsetsRetentionMs?: number | undefined
-}
-
 /**
  * Another broker's request to become a member, because it belongs to no cluster yet or has a new data folder. The actor
  * that manages the connections between brokers relays it. The reply is {@link Joined}.
@@ -533,108 +494,6 @@ export interface SecuritySynced extends Reply {
 export const noActor = -1 as ActorId
 /** The placeholder for an unknown node. */
 export const noNode = -1 as NodeId
-
-export interface BrokerImage extends Omit<BrokerRegistration, 'directoryId' | 'features'> {
-  readonly nodeId: NodeId
-  /** The member id of the broker's current data folder. */
-  readonly member: MemberId
-  /** Each thread's client port on `host`, by thread index. Omitted if the threads have no ports of their own. */
-  readonly threadPorts?: readonly number[] | undefined
-  /**
-   * Whether the broker's session has expired. A fenced broker gets no new work, and leads no partition that another
-   * broker can lead.
-   */
-  readonly fenced: boolean
-  /** Why the broker is unfit to lead; omitted if it is fit. An unfit broker's own metadata may be stale. */
-  readonly unfit?: UnfitCause
-}
-
-export interface ClusterImage {
-  readonly brokers: readonly BrokerImage[]
-  /** The active controller, or {@link noNode} if none is known. */
-  readonly controller: NodeId
-  readonly self: NodeId
-  /** Set while this broker's metadata does not follow the cluster's. */
-  readonly isBehind?: true
-  /** Set while this broker is unfit only for faults that hide no news from it: past ones, or a lack of space. */
-  readonly isInformed?: true
-  /** The feature level that all brokers of the cluster work at; see docs/internals/controller.md. */
-  readonly featureLevel: number
-  /** The broker settings that the metadata stores. Omitted if there are none. */
-  readonly brokerConfigs?: BrokerConfigs
-  /** The silences, each of which mutes alerts for a time. Some may have expired. Omitted if there are none. */
-  readonly silences?: readonly Silence[]
-  readonly lastBackup?: BackupNote
-  readonly placement?: PlacementImage
-}
-
-export interface PartitionImage {
-  /** The actor of the local replica, or {@link noActor} if none is running. */
-  readonly actor: ActorId
-  /** The term of the last known leader, or 0 if the partition has had none yet. */
-  readonly term: Term
-  /** The leader, or {@link noNode} if none is known. */
-  readonly leader: NodeId
-  /**
-   * The thread that runs the partition on the leader. Omitted if unknown, or if clients cannot connect to individual
-   * threads.
-   */
-  readonly thread?: number | undefined
-  /** The replicas, preferred leader first. */
-  readonly replicas: readonly NodeId[]
-  readonly isr: readonly NodeId[]
-  /** `adding` and `removing` list the replicas that a reassignment in progress adds and removes. */
-  readonly adding: readonly NodeId[]
-  readonly removing: readonly NodeId[]
-  /** The replicas on fenced brokers, which the cluster counts as down. */
-  readonly offline: readonly NodeId[]
-}
-
-export interface TopicImage {
-  readonly name: string
-  readonly id: TopicId
-  readonly config: Readonly<Record<string, string>>
-  readonly partitions: readonly PartitionImage[]
-  /** The partition of each slot (a hash bucket of message groups). Undefined until the first slot is assigned. */
-  readonly slots?: SlotTable | undefined
-  readonly slotRelease?: SlotRelease | undefined
-}
-
-/** The reply to {@link SubscribeMetadata}. */
-export interface MetadataImage extends Reply {
-  readonly kind: 'metadata-image'
-  readonly topics: readonly TopicImage[]
-  readonly cluster: ClusterImage
-}
-
-/** Sent to the network actors when the controller starts or restarts. It replaces their whole metadata copy. */
-export interface MetadataReplaced extends Message {
-  readonly kind: 'metadata-replaced'
-  readonly topics: readonly TopicImage[]
-  readonly cluster: ClusterImage
-}
-
-/** Updates a network actor's copy of the metadata, in log order. Each topic replaces the one with the same id. */
-export interface MetadataChanged extends Message {
-  readonly kind: 'metadata-changed'
-  readonly topics: readonly TopicImage[]
-  /** The changed partitions, with their indexes, of large topics that are otherwise unchanged. */
-  readonly partitions?: ReadonlyArray<readonly [TopicId, ReadonlyArray<readonly [number, PartitionImage]>]>
-  readonly deleted: readonly TopicId[]
-  /** The new cluster image, or null if it is unchanged. */
-  readonly cluster: ClusterImage | null
-  /** Omitted if users, ACLs and quotas are unchanged. */
-  readonly security?: SecurityChanged
-}
-
-export interface SecurityChanged {
-  /** The version of the users, ACLs and quotas after the change. */
-  readonly version: number
-  /** The latest changes, leading up to `version`. A receiver that missed earlier ones sends {@link SyncSecurity}. */
-  readonly records: readonly SecurityRecord[]
-  /** The end of the metadata log that this broker has applied. */
-  readonly offset: number
-}
 
 /** The timer message for a create request that has timed out. */
 export interface CreateExpired extends Message {

@@ -39,10 +39,18 @@ export class Loads {
     copy.#pairs = new Map(this.#pairs)
     return copy
   }
+
+  equals (other: Loads): boolean {
+    return areEqual(this.#replicas, other.#replicas) && areEqual(this.#leaders, other.#leaders) &&
+      areEqual(this.#pairs, other.#pairs)
+  }
 }
 
 /** Numbers the unordered pairs of ids. */
 const pairOf = (a: number, b: number): number => a < b ? b * b + a : a * a + b
+
+const areEqual = (a: ReadonlyMap<number, number>, b: ReadonlyMap<number, number>): boolean =>
+  a.size === b.size && [...a].every(([key, count]) => b.get(key) === count)
 
 function add (counts: Map<number, number>, key: number, change: number): void {
   const count = (counts.get(key) ?? 0) + change

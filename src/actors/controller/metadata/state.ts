@@ -605,11 +605,54 @@ export class MetadataState {
   #count (assignment: Assignment, change: 1 | -1): void {
     this.loads.count(targetOf(assignment), change)
   }
+
+  checkInvariants (): void {
+    const loads = new Loads()
+    let partitionCount = 0
+    let movingCount = 0
+    for (const [id, topic] of this.topics) {
+      assert(topic.id === id && this.#idByName.get(topic.name) === id, 'a topic is found by its id and by its name')
+      for (const [partition, assignment] of topic.partitions.entries()) {
+        checkAssignment(assignment)
+        loads.count(targetOf(assignment), 1)
+        partitionCount++
+        if (assignment.origin === null) continue
+        assert(this.#moving.get(id)?.has(partition) === true, 'every reassignment in progress is listed')
+        movingCount++
+      }
+    }
+    assert(this.#idByName.size === this.topics.size, 'only the names of existing topics are taken')
+    assert(this.movingCount === movingCount, 'only reassignments in progress are listed')
+    assert(this.partitionCount === partitionCount && this.loads.equals(loads), 'the counts match the assignments')
+    assert(this.producerIdEndAtDeletion <= this.producerIdEnd, 'the reserved producer ids never decrease')
+    for (const [nodeId, broker] of this.brokers) {
+      const member = this.members.get(broker.member)
+      assert(broker.nodeId === nodeId && this.nodeByName(broker.name) === nodeId, 'a broker is found by its name')
+      assert(
+        member?.nodeId === nodeId && member.directoryId === broker.directoryId && member.registered,
+        'the data folder of a broker is a registered member'
+      )
+    }
+  }
 }
 
 /** Returns the replicas that the partition has once any reassignment is complete, preferred leader first. */
 export function targetOf ({ replicas, removing }: Assignment): Members {
   return removing.length === 0 ? replicas : replicas.filter(member => !removing.includes(member))
+}
+
+function checkAssignment ({ initial, departed, replicas, adding, removing, origin }: Assignment): void {
+  assert(new Set(replicas).size === replicas.length, 'a member holds at most one replica of a partition')
+  assert(adding.length + removing.length === 0 || origin !== null, 'only a reassignment adds or removes replicas')
+  assert(
+    removing.length < replicas.length && removing.every(member => replicas.includes(member, -removing.length)),
+    'the replicas that are removed follow those that stay'
+  )
+  assert(adding.every(member => replicas.includes(member) && !removing.includes(member)), 'an added replica stays')
+  assert(
+    initial.every(member => replicas.includes(member) || departed.includes(member)),
+    'a first replica that was removed has departed'
+  )
 }
 
 function copyInto<K, V> (to: Map<K, V>, from: ReadonlyMap<K, V>): void {
