@@ -30,23 +30,32 @@ export interface WantedLog extends PartitionName {
 
 export interface AssembledLog extends WantedLog {
   /** The copies that were considered, beginning with the one that would win if all were intact. */
-  readonly rivals: LogAssembly[]
+  readonly candidates: LogAssembly[]
   /** Undefined if nothing is left. */
   winner?: LogAssembly | undefined
 }
 
 export async function assemble (sources: Sources, wanted: readonly WantedLog[]): Promise<AssembledLog[]> {
-  const { reader, choices, backups, repaired } = sources
-  const logs = wanted.map((log): AssembledLog => ({ ...log, rivals: [] }))
-  await forEach(logs, copyTuning.chunksMax, async log => {
-    for (const held of ranked(choices.flatMap(holdings => holdings.get(keyOf(log)) ?? []))) {
-      if (log.rivals.at(-1)?.isWhole !== true || held.losses?.length) {
-        log.rivals.push(await LogAssembly.open(reader, held))
-      }
-    }
-  })
-  await fill(sources, logs.flatMap(({ rivals }) => rivals))
+  const logs = wanted.map((log): AssembledLog => ({ ...log, candidates: [] }))
+  await forEach(logs, copyTuning.chunksMax, async log => await openCandidates(sources, log))
+  await fill(sources, logs.flatMap(({ candidates }) => candidates))
+  await fill(sources, await addSubstitutes(sources, logs))
+  for (const log of logs) log.winner = await chooseWinner(log)
+  return logs
+}
 
+/** Opens the copies of a log, best first. Once one is whole, the others matter only for the losses that they list. */
+async function openCandidates ({ reader, choices }: Sources, log: AssembledLog): Promise<void> {
+  for (const held of ranked(choices.flatMap(holdings => holdings.get(keyOf(log)) ?? []))) {
+    if (log.candidates.at(-1)?.isWhole !== true || held.losses?.length) {
+      log.candidates.push(await LogAssembly.open(reader, held))
+    }
+  }
+}
+
+/** Adds candidates from older backups to the logs that have no good one, and returns those that it has added. */
+async function addSubstitutes (sources: Sources, logs: readonly AssembledLog[]): Promise<LogAssembly[]> {
+  const { reader, choices, backups, repaired } = sources
   const lacking = new Set(logs.filter(log => (log.isSnapshot || repaired === undefined) && !isSupplied(log)))
   const substitutes: LogAssembly[] = []
   for (const backup of backups.filter(({ id }) => repaired === undefined || id < repaired.id)) {
@@ -65,31 +74,33 @@ export async function assemble (sources: Sources, wanted: readonly WantedLog[]):
         )
       }
       if (!substitute.isRemnant) lacking.delete(log)
-      else if (log.rivals.some(rival => isUsable(log, rival))) return
-      log.rivals.push(substitute)
+      else if (log.candidates.some(candidate => isUsable(log, candidate))) return
+      log.candidates.push(substitute)
       substitutes.push(substitute)
     })
   }
-  await fill(sources, substitutes)
+  return substitutes
+}
 
-  for (const log of logs) {
-    const usable = await Array.fromAsync(log.rivals.filter(rival => isUsable(log, rival)), async rival => ({
-      rival,
-      copy: { end: rival.chosen.copy.end, lastTerm: await rival.lastTerm() },
-      lost: rival.holes
-    }))
-    const [best, ...others] = ranked(usable)
-    // What only a backup has can still be replayed from it, whereas a survivor's later messages would be gone.
-    const later = best?.rival.chosen.source.kind !== 'backup'
-      ? undefined
-      : others.find(({ rival: { chosen }, copy, lost }) =>
-        chosen.source.kind === 'survivor' && copy.lastTerm === best.copy.lastTerm &&
-        without({ start: best.copy.end, end: chosen.copy.visibleEnd }, lost).length > 0
-      )
-    // A partition without any batch still keeps its bounds, so that its offsets are not used again.
-    log.winner = (later ?? best)?.rival ?? log.rivals.find(({ state }) => !log.isSnapshot || state !== undefined)
-  }
-  return logs
+async function chooseWinner (log: AssembledLog): Promise<LogAssembly | undefined> {
+  const usable = await Array.fromAsync(
+    log.candidates.filter(candidate => isUsable(log, candidate)),
+    async candidate => ({
+      candidate,
+      copy: { end: candidate.chosen.copy.end, lastTerm: await candidate.lastTerm() },
+      lost: candidate.holes
+    })
+  )
+  const [best, ...others] = ranked(usable)
+  // What only a backup has can still be replayed from it, whereas a survivor's later messages would be gone.
+  const later = best?.candidate.chosen.source.kind !== 'backup'
+    ? undefined
+    : others.find(({ candidate: { chosen }, copy, lost }) =>
+      chosen.source.kind === 'survivor' && copy.lastTerm === best.copy.lastTerm &&
+      without({ start: best.copy.end, end: chosen.copy.visibleEnd }, lost).length > 0
+    )
+  // A partition without any batch still keeps its bounds, so that its offsets are not used again.
+  return (later ?? best)?.candidate ?? log.candidates.find(({ state }) => !log.isSnapshot || state !== undefined)
 }
 
 /**
@@ -104,11 +115,11 @@ export async function mixedHistories (
   const bySource = Map.groupBy(logs, ({ winner }) => winner?.chosen.source.name)
   const losses: Loss[] = []
   for (const backup of sources.backups.filter(({ id }) => bySource.has(id))) {
-    const witness = await findContradiction(sources.reader, sources.choices, await holdingsOf(sources, backup))
-    if (witness === undefined && !forgotten.includes(backup)) continue
-    const reason = witness === undefined
+    const contradiction = await findContradiction(sources.reader, sources.choices, await holdingsOf(sources, backup))
+    if (contradiction === undefined && !forgotten.includes(backup)) continue
+    const reason = contradiction === undefined
       ? `the cluster had no note of backup ${backup.id}`
-      : `backup ${backup.id} contradicts ${witness}`
+      : `backup ${backup.id} contradicts ${contradiction}`
     const text = `it may hold writes that a rollback has undone, because ${reason}`
     for (const { topic, partition } of bySource.get(backup.id)!) losses.push({ kind: 'newest', topic, partition, text })
   }
@@ -135,7 +146,7 @@ function isUsable ({ isSnapshot }: WantedLog, { state, isVoid, chosen: { copy, l
 function isSupplied (log: AssembledLog): boolean {
   const isCutShort = ({ chosen, losses }: LogAssembly): boolean =>
     log.isSnapshot && chosen.source.kind === 'survivor' && losses.length > 0
-  return log.rivals.some(rival => isUsable(log, rival) && !rival.isRemnant && !isCutShort(rival))
+  return log.candidates.some(candidate => isUsable(log, candidate) && !candidate.isRemnant && !isCutShort(candidate))
 }
 
 /** A proof may lead through a copy that comes later, so after a refusal the sources are read in the other direction. */

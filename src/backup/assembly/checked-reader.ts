@@ -104,7 +104,8 @@ export class CheckedReader {
 
   /** A missing object needs no mark, and may still arrive if the store is being copied. */
   async #mark ({ name }: StoredObject): Promise<void> {
-    const [store, mark] = [this.store, name + damageSuffix]
+    const store = this.store
+    const mark = name + damageSuffix
     // A file that the disk cannot read exists too.
     const exists = async (name: string) => await store.get(name).catch(ifDamaged(() => null)) !== undefined
     if (!await exists(mark) && await exists(name)) await store.put(mark, [])

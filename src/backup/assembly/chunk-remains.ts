@@ -38,7 +38,8 @@ export function remainsOf (file: Uint8Array, chunk: Chunk, copy: PartitionCopy):
     const bytes = new Uint8Array(file.subarray(0, chunk.bytes))
     const { start, end, bytes: size } = intactStart(bytes)
     if (size !== chunk.bytes || start !== chunk.start || end !== chunk.end) return []
-    const [batches, isExact] = [[...batchesOf(bytes)], () => sha256Of([bytes]) === chunk.sha256]
+    const batches = [...batchesOf(bytes)]
+    const isExact = () => sha256Of([bytes]) === chunk.sha256
     return isExact() || correctTerm(batches, termsOf(batches), isExact) ? [{ start, end, bytes }] : []
   }
   const runs = [...runsIn(file, chunk).take(runsMax)]

@@ -46,7 +46,8 @@ export class History {
    * Raft, equal terms mean equal batches, unless a rollback has given the term a second leader.
    */
   async #termEnd (other: HeldLog, holeStart: number, common: number): Promise<number> {
-    const [reader, chosen] = [this.#reader, this.#proven[0]!.log]
+    const reader = this.#reader
+    const chosen = this.#proven[0]!.log
     const lostTerms = other.losses === undefined ? [] : chosen.lostTerms ?? []
     const head = { ...chosen, copy: { ...chosen.copy, end: holeStart as Offset } }
     for (const { term, start, end } of lostTerms.toReversed()) {

@@ -54,7 +54,8 @@ export class LogAssembly {
 
   /** Downloads and checks all objects of the copy. */
   static async open (reader: CheckedReader, chosen: HeldLog): Promise<LogAssembly> {
-    const [log, { state, chunks }] = [new LogAssembly(reader, chosen), chosen.copy]
+    const log = new LogAssembly(reader, chosen)
+    const { state, chunks } = chosen.copy
     for (const object of [state, ...chunks]) {
       const problem = await reader.problemOf(object)
       if (problem !== undefined) log.#damaged.add(object)
@@ -64,7 +65,7 @@ export class LogAssembly {
     log.#isChanged = chunks.some(chunk => log.#damaged.has(chunk))
     for (const piece of await reader.intactParts(piecesOf(chosen, log.#range))) {
       const parts = await log.#withoutUnlistedHoles(chosen, piece)
-      // In a compacted log, a gap is suspect only if it fills its chunk, as those of a repair do.
+      // In a compacted log, a gap may be a hole only if it fills its chunk, as those of a repair do.
       for (const part of chosen.copy.cleanEnd > 0 && parts.length > 0 ? [piece] : parts) log.#pieces.push(part)
     }
     return log
@@ -106,14 +107,17 @@ export class LogAssembly {
 
   /** Returns the term of the last batch that is left. */
   async lastTerm (): Promise<Term> {
-    const [last, { end, lastTerm, previousTerm }] = [this.#pieces.at(-1), this.chosen.copy]
+    const last = this.#pieces.at(-1)
+    const { end, lastTerm, previousTerm } = this.chosen.copy
     if (this.holes.at(-1)?.end !== end) return lastTerm
     return last === undefined ? previousTerm : leaderEpochOf(await this.#batchAt(last, last.end - 1), 0) as Term
   }
 
   /** Takes what is missing from another copy, as far as that is safe. Returns false if it had to refuse a piece. */
   async fillFrom (other: HeldLog): Promise<boolean> {
-    const [reader, { holes }, { copy }] = [this.#reader, this, this.chosen]
+    const reader = this.#reader
+    const { holes } = this
+    const { copy } = this.chosen
     const { state } = other.copy
     if (this.state === undefined && state.sha256 === copy.state.sha256 && await reader.isIntact(state)) {
       this.state = state
@@ -204,7 +208,8 @@ export class LogAssembly {
     const [first] = this.#pieces
     if (first !== undefined && first.start < copy.firstOffset) {
       const batch = await this.#batchAt(first, first.start)
-      const [firstOffset, logStart] = [baseOffsetOf(batch, 0) as Offset, first.start as Offset]
+      const firstOffset = baseOffsetOf(batch, 0) as Offset
+      const logStart = first.start as Offset
       const previousTerm = (firstOffset === 0 ? 0 : leaderEpochOf(batch, 0)) as Term
       copy = { ...copy, firstOffset, previousTerm, logStart, visibleStart: logStart }
       this.#pieces[0] = { ...first, start: firstOffset }

@@ -90,7 +90,8 @@ export class KafkaSource implements ClusterSource {
     const { onStep, onWarning } = this.#options
     onStep?.('reading metadata')
     const { state, ends } = await this.#survey()
-    const [moved, createdMs] = [movedState(state, ends), systemClock.wallMs()]
+    const moved = movedState(state, ends)
+    const createdMs = systemClock.wallMs()
     for (const text of moved.warnings) if (this.#first?.moved.warnings.includes(text) !== true) onWarning(text)
     if (this.kafka.isFinal) {
       checkFinal({ state, ends })
@@ -142,7 +143,8 @@ export class KafkaSource implements ClusterSource {
 
   #partitionsOf ({ name: topic, topicId, partitions }: KafkaTopic): Array<PartitionName & { log: KafkaLog }> {
     return partitions.map(({ index: partition, leaderId, leaderEpoch }) => {
-      const [name, key] = [{ topic, topicId, partition }, groupOf(topicId, partition)]
+      const name = { topic, topicId, partition }
+      const key = groupOf(topicId, partition)
       if (!this.#logs.has(key)) this.#logs.set(key, new KafkaLog(this.#leaders, { ...name, leaderId, leaderEpoch }))
       return { ...name, log: this.#logs.get(key)! }
     })

@@ -17,7 +17,8 @@ import { securityLimits } from '../../security/tables.ts'
 import { metadataEntries, replicaState } from '../salvage/stored-states.ts'
 
 // A state machine's log starts at 1, so that a replica that is added later needs the snapshot.
-const [end, lastTerm] = [1 as Offset, 1 as Term]
+const end = 1 as Offset
+const lastTerm = 1 as Term
 const bounds = snapshotBounds(end, lastTerm)
 const status = { firstOffset: end, end, bytes: 0, cleanEnd: 0, purgeEnd: 0 }
 const emptyLog: LogSource = {
@@ -50,7 +51,8 @@ function metadataOf ({ topics, acls, quotas }: MovedState): Uint8Array {
   for (const { name, topicId: id, config, replicaCounts } of [...topics, groupsAsTopic]) {
     // Only the number of members matters, because a restore places the replicas anew.
     const assignments = replicaCounts.map(length => Array.from({ length }, (_, index) => index + 1 as MemberId))
-    const [partitions, replicas] = [assignments.length, replicaCounts[0]!]
+    const partitions = assignments.length
+    const replicas = replicaCounts[0]!
     machine.apply({ kind: 'topic-created', name, id, config, partitions, replicas, assignments })
   }
   for (const acl of acls) machine.apply({ kind: 'acl-created', author, acl })

@@ -1,12 +1,12 @@
 /**
- * Finds and ends the transactions of one partition that meet a hole or the log's end. A *run* is a producer's
- * transactional batches with neither its marker nor a hole between them.
+ * The broken runs of one partition, which run.ts defines. decide-outcomes.ts takes them through three steps: it finds
+ * them in the log, narrows the search for each one's outcome with coordinators and markers, and ends them.
  */
 import { PartitionState } from '../../actors/partition/partition-state.ts'
 import type { ProducerState } from '../../actors/partition/writing/producer-state.ts'
 import type { TransactionRow } from '../../actors/coordinator/transactions/transaction-table.ts'
+import type { Range } from '../../backup/batches.ts'
 import { asRanges, type Loss } from '../../backup/losses.ts'
-import type { DroppedBatches, Outcomes, PlacedMarker } from '../../backup/manifest.ts'
 import { isEntry, isInTransaction, isJoined } from '../../pending/entries.ts'
 import { hiddenTypeOf, hiddenValueAt } from '../../record/hidden-batch.ts'
 import {
@@ -18,32 +18,17 @@ import {
   producerEpochOf,
   producerIdOf
 } from '../../record/record-batch.ts'
-import { isMarker, type Marker, markerOf } from '../../record/transaction-marker.ts'
+import { isMarker, markerOf } from '../../record/transaction-marker.ts'
 import type { DamagedLog } from './damaged-log.ts'
-import { Inquiry } from './inquiry.ts'
 import { type Ending, LostParts } from './lost-parts.ts'
+import { OutcomeSearch } from './outcome-search.ts'
+import { type Decided, RunEndings } from './run-endings.ts'
+import { isFromCoordinator, type Run } from './run.ts'
 
 /** What a coordinator's snapshot says about a producer, and the log that it comes from. */
 export interface Coordinated {
   readonly row: TransactionRow
   readonly log: DamagedLog
-}
-
-interface Run {
-  readonly inquiry: Inquiry
-  readonly start: number
-  end: number
-  /** Whether a marker of the producer may be lost between its last known one and this run. */
-  readonly followsLoss: boolean
-  /** Whether its transaction may have begun in a hole. */
-  readonly mayLackStart: boolean
-  hasPendingMessages: boolean
-  /** The index of the first hole after the run. */
-  readonly hole: number
-  /** The index of the first hole after the producer's next batch or marker. */
-  holesEnd?: number
-  /** The producer's next marker in this partition. */
-  marker?: Marker
 }
 
 export class BrokenRuns {
@@ -52,13 +37,14 @@ export class BrokenRuns {
   readonly lostParts: LostParts | undefined
   hasPendingMessages = false
   hasMarkers = false
-  readonly #runs: Run[] = []
-  /** The offsets of each hole that are free for markers. */
-  readonly #holes: Array<{ readonly start: number, end: number }> = []
-  /** Each producer's runs since its last marker. */
+  readonly #broken: Run[] = []
+  /** The offsets of each hole that markers may take. */
+  readonly #holes: Range[] = []
+  /** While the log is read: each producer's runs since its last marker. Only the last can still grow. */
   readonly #unmarked = new Map<number, Run[]>()
-  /** An offset of each committed transaction that may have had messages in a hole. */
-  readonly #split: Array<{ readonly producerId: number, readonly start: number }> = []
+  /** An offset of each transaction that has its commit marker, but may have begun in a hole. */
+  readonly #commitsAfterHoles: Array<{ readonly producerId: number, readonly start: number }> = []
+  /** Whether the last batch was an entry that is joined to the next one. */
   #followsJoined = false
 
   private constructor (log: DamagedLog) {
@@ -69,85 +55,132 @@ export class BrokenRuns {
   static async find (log: DamagedLog): Promise<BrokenRuns> {
     const found = new BrokenRuns(log)
     const { producers } = await log.load(new PartitionState())
-    await log.read(batch => found.#add(batch, producers))
-    for (const runs of found.#unmarked.values()) for (const run of runs) found.#runs.push(run)
+    await log.read(batch => found.#read(batch, producers))
+    // The runs that no marker follows meet the log's end.
+    for (const runs of found.#unmarked.values()) for (const run of runs) found.#broken.push(run)
     return found
   }
 
-  get inquiries (): Inquiry[] {
-    return this.#runs.map(({ inquiry }) => inquiry)
+  get searches (): OutcomeSearch[] {
+    return this.#broken.map(({ search }) => search)
   }
 
-  #add (batch: Uint8Array, producers: ProducerState): void {
-    const [start, end, hole] = [baseOffsetOf(batch, 0), nextOffsetOf(batch, 0), this.#holes.length]
-    const [isPending, followsJoined] = [holdsEntries(batch), this.#followsJoined]
+  /** @param producers  knows each producer's last marker before this batch */
+  #read (batch: Uint8Array, producers: ProducerState): void {
+    const isPending = holdsEntries(batch)
+    const followsJoined = this.#followsJoined
     this.hasPendingMessages ||= isPending
     this.#followsJoined = isPending && isJoined(batch, hiddenValueAt(batch, 0))
-    // A marker directly after a joined entry would pass for that entry's batch.
-    if (this.log.isHole(batch)) this.#holes.push({ start: start + Number(followsJoined), end })
+
+    if (this.log.isHole(batch)) {
+      // A marker directly after a joined entry would pass for that entry's batch, so that offset is not used.
+      this.#holes.push({ start: baseOffsetOf(batch, 0) + Number(followsJoined), end: nextOffsetOf(batch, 0) })
+    }
     if (!belongsToTransaction(batch)) return
-    const producerId = producerIdOf(batch, 0)
-    const runs = this.#unmarked.get(producerId) ?? []
-    let run = runs.at(-1)
-    if (run !== undefined && run.hole < hole) run.holesEnd = hole
-    const ended = producers.endedOf(producerId)
-    const followsLoss = run?.hole !== hole && this.log.hasLost(ended?.offset ?? 0, start)
-    if (isMarker(batch, 0)) {
-      const marker = markerOf(batch)
-      if (isFromCoordinator(marker)) this.lostParts?.addOwn(endingOf(batch))
-      const last = run?.hole === hole ? run : { start, mayLackStart: hole > 0 && followsLoss }
-      if (marker.isCommit && last.mayLackStart) this.#split.push({ producerId, start: last.start })
-      producers.end(producerId, { ...marker, offset: start }, maxTimestampOf(batch, 0), end)
-      return this.#mark(runs.filter(run => run.hole < hole), marker)
-    }
-    if (run?.hole !== hole) {
-      const inquiry = new Inquiry({ producerId, epoch: producerEpochOf(batch, 0) }, (ended?.number ?? 0) + 1)
-      const mayLackStart = hole > 0 && followsLoss && baseSequenceOf(batch, 0) !== 0
-      run = { inquiry, start, end, hole, followsLoss, mayLackStart, hasPendingMessages: false }
-      runs.push(run)
-      this.#unmarked.set(producerId, runs)
-    }
-    run.end = end
+    const growing = this.#growingRun(producerIdOf(batch, 0))
+    if (isMarker(batch, 0)) return this.#readMarker(batch, growing, producers)
+    const run = growing ?? this.#beginRun(batch, producers)
+    run.end = nextOffsetOf(batch, 0)
     run.hasPendingMessages ||= isPending || followsJoined
   }
 
-  #mark (broken: readonly Run[], marker: Marker): void {
+  /**
+   * Returns the run that a batch of the producer continues. If a hole has interrupted its last run, there is none, and
+   * that run learns which holes lie before the batch: only those can take its marker.
+   */
+  #growingRun (producerId: number): Run | undefined {
+    const last = this.#unmarked.get(producerId)?.at(-1)
+    if (last === undefined || last.nextHole === this.#holes.length) return last
+    last.holesEnd = this.#holes.length
+    return undefined
+  }
+
+  #beginRun (batch: Uint8Array, producers: ProducerState): Run {
+    const producerId = producerIdOf(batch, 0)
+    const followsLoss = this.#followsLoss(batch, producers)
+    const lowestNumber = (producers.endedOf(producerId)?.number ?? 0) + 1
+    const run: Run = {
+      search: new OutcomeSearch({ producerId, epoch: producerEpochOf(batch, 0) }, lowestNumber),
+      start: baseOffsetOf(batch, 0),
+      end: nextOffsetOf(batch, 0),
+      followsLoss,
+      // No batch of this epoch precedes the one with sequence 0.
+      mayLackStart: this.#holes.length > 0 && followsLoss && baseSequenceOf(batch, 0) !== 0,
+      hasPendingMessages: false,
+      nextHole: this.#holes.length
+    }
+    const runs = this.#unmarked.get(producerId) ?? []
+    runs.push(run)
+    this.#unmarked.set(producerId, runs)
+    return run
+  }
+
+  /** Whether offsets are lost between a batch and its producer's last marker. */
+  #followsLoss (batch: Uint8Array, producers: ProducerState): boolean {
+    return this.log.hasLost(producers.endedOf(producerIdOf(batch, 0))?.offset ?? 0, baseOffsetOf(batch, 0))
+  }
+
+  /** @param whole  the run that reaches the marker without a hole, and so needs no search */
+  #readMarker (batch: Uint8Array, whole: Run | undefined, producers: ProducerState): void {
+    const marker = markerOf(batch)
+    const { producerId } = marker
+    const offset = baseOffsetOf(batch, 0)
     this.hasMarkers = true
-    this.#unmarked.delete(marker.producerId)
-    for (const run of broken) {
-      if (isFromCoordinator(marker)) run.inquiry.narrow(0, marker.number)
-      this.#runs.push({ ...run, marker })
+    if (isFromCoordinator(marker)) this.lostParts?.addOwn(endingOf(batch))
+
+    const mayLackStart = whole?.mayLackStart ?? (this.#holes.length > 0 && this.#followsLoss(batch, producers))
+    if (marker.isCommit && mayLackStart) this.#commitsAfterHoles.push({ producerId, start: whole?.start ?? offset })
+
+    for (const run of this.#unmarked.get(producerId) ?? []) {
+      if (run === whole) continue
+      // The run belongs to the marker's transaction, or to an earlier one.
+      if (isFromCoordinator(marker)) run.search.narrow(0, marker.number)
+      run.nextMarker = marker
+      this.#broken.push(run)
+    }
+    this.#unmarked.delete(producerId)
+    producers.end(producerId, { ...marker, offset }, maxTimestampOf(batch, 0), nextOffsetOf(batch, 0))
+  }
+
+  /** Narrows the searches by whether each producer's unfinished transaction includes this partition. */
+  narrowByCoordinators (coordinated: ReadonlyMap<number, Coordinated>): void {
+    for (const run of this.#broken) {
+      const known = coordinated.get(run.search.producerId)
+      if (known?.row.phase === 'open' || known?.row.phase === 'ending') this.#narrowByUnfinished(run, known)
     }
   }
 
-  /** Narrows the inquiries by whether each producer's newest transaction includes this partition. */
-  compare (coordinated: ReadonlyMap<number, Coordinated>): void {
-    for (const { inquiry, hole, followsLoss } of this.#runs) {
-      const { row, log } = coordinated.get(inquiry.producerId) ?? {}
-      if (row?.phase !== 'open' && row?.phase !== 'ending') continue
-      if (!this.#isIn(row)) {
-        if (log!.isCurrent) inquiry.narrow(0, row.number - 1)
-      } else if (row.writer!.epoch === inquiry.epoch && row.number >= inquiry.first) {
-        // No later transaction begins before this one's marker. A marker as old as an earlier backup may be forgotten.
-        if (!followsLoss && (inquiry.first > 1 || !log!.lacksEnd)) inquiry.narrow(0, row.number)
-        // A current partition has the markers of all earlier transactions.
-        if (this.log.isCurrent && hole === this.#holes.length) inquiry.narrow(row.number, Infinity)
-      }
+  #narrowByUnfinished (run: Run, { row, log: coordinator }: Coordinated): void {
+    const { search } = run
+    if (!this.#isIn(row)) {
+      // A coordinator that lags may only have missed that the partition was added.
+      if (coordinator.isCurrent) search.narrow(0, row.number - 1)
+      return
     }
+    if (row.writer!.epoch !== search.epoch || row.number < search.first) return
+
+    // No later transaction begins before this one's marker, so the run is no later one unless that marker is missing.
+    // A hole may have taken it. And if the coordinator comes from an earlier backup, a partition that knows no marker
+    // of the producer may have forgotten one so old.
+    const mayHaveForgottenMarker = search.first <= 1 && coordinator.lacksEnd
+    if (!run.followsLoss && !mayHaveForgottenMarker) search.narrow(0, row.number)
+    // A current partition has the markers of all earlier transactions, unless a hole after the run has taken one.
+    if (this.log.isCurrent && !this.#precedesHole(run)) search.narrow(row.number, Infinity)
   }
 
-  hasDoubtBefore (end: number): boolean {
-    return this.#runs.some(({ inquiry, start }) => start < end && inquiry.isCommit === undefined)
+  hasUnknownOutcomeBefore (end: number): boolean {
+    return this.#broken.some(({ search, start }) => start < end && search.isCommit === undefined)
   }
 
-  /** Narrows the inquiries by a coordinator of an earlier cut, at which this log ended at `cutEnd`. */
-  compareCut (rows: ReadonlyMap<number, TransactionRow>, cutEnd: number): void {
-    for (const { inquiry, start, end } of this.#runs) {
-      const row = rows.get(inquiry.producerId)
+  /** Narrows the searches by a coordinator of an earlier cut, at which this log ended at `cutEnd`. */
+  narrowByCut (rows: ReadonlyMap<number, TransactionRow>, cutEnd: number): void {
+    for (const { search, start, end } of this.#broken) {
+      const row = rows.get(search.producerId)
       if (row === undefined || start >= cutEnd) continue
+      // A run that began before the cut is no later than the cut's transaction. If it was still open, it is that one.
       const wasOpen = cutEnd <= this.log.copy.end && !this.log.hasLost(end, cutEnd)
-      inquiry.narrow(wasOpen && this.#isIn(row) ? row.number : 0, row.number)
-      inquiry.addRow(row, false)
+      search.narrow(wasOpen && this.#isIn(row) ? row.number : 0, row.number)
+      search.addRow(row, false)
     }
   }
 
@@ -155,87 +188,56 @@ export class BrokenRuns {
     return participants.without([[this.log.copy.topicId, [this.log.copy.partition]]]).length === 0
   }
 
-  /** Reads the log again, and passes each marker to the inquiries about its producer and to the damaged partitions. */
-  async testify (inquiries: ReadonlyMap<number, readonly Inquiry[]>, lostParts: readonly LostParts[]): Promise<void> {
+  #precedesHole ({ nextHole }: Run): boolean {
+    return nextHole < this.#holes.length
+  }
+
+  /**
+   * Reads the log again, and passes each marker to the searches about its producer and to the damaged partitions.
+   * @param searches  those of all partitions, by producer id
+   */
+  async readMarkers (
+    searches: ReadonlyMap<number, readonly OutcomeSearch[]>,
+    lostParts: readonly LostParts[]
+  ): Promise<void> {
     const others = lostParts.filter(parts => parts !== this.lostParts)
-    if (!this.hasMarkers || inquiries.size + others.length === 0) return
-    const open = new Map<number, { readonly epoch: number, readonly start: number }>()
+    if (!this.hasMarkers || searches.size + others.length === 0) return
+    /** The run that each producer's next marker ends. After a hole, the marker may belong to another transaction. */
+    const growing = new Map<number, { readonly epoch: number, readonly start: number }>()
     await this.log.read(batch => {
-      if (this.log.isHole(batch)) open.clear()
+      if (this.log.isHole(batch)) growing.clear()
       if (!belongsToTransaction(batch)) return
       const producerId = producerIdOf(batch, 0)
-      const { epoch, start = baseOffsetOf(batch, 0) } = open.get(producerId) ?? {}
-      if (isMarker(batch, 0)) {
-        const ending = endingOf(batch, start)
-        open.delete(producerId)
-        if (!isFromCoordinator(ending)) return
-        for (const inquiry of inquiries.get(producerId) ?? []) inquiry.addMarker(ending, epoch)
-        for (const parts of others) parts.addOther(this.log, ending)
-      } else open.set(producerId, { epoch: producerEpochOf(batch, 0), start })
+      const run = growing.get(producerId)
+      const start = run?.start ?? baseOffsetOf(batch, 0)
+      if (!isMarker(batch, 0)) {
+        growing.set(producerId, { epoch: producerEpochOf(batch, 0), start })
+        return
+      }
+      growing.delete(producerId)
+      const ending = endingOf(batch, start)
+      if (!isFromCoordinator(ending)) return
+      for (const search of searches.get(producerId) ?? []) search.addMarker(ending, run?.epoch)
+      for (const parts of others) parts.addOther(this.log, ending)
     })
+  }
+
+  /** Ends each run with the outcome that its search has found. */
+  decide (nameOf: (producerId: number) => string): Decided {
+    return new RunEndings(this.log, this.#holes, nameOf).decide(this.#broken)
   }
 
   /** Names the committed transactions that border on a hole, with a line for each producer. */
   listSplit (nameOf: (producerId: number) => string): Loss[] {
-    const broken = this.#runs
-      .filter(({ inquiry, hole, mayLackStart }) =>
-        inquiry.isCommit === true && (hole < this.#holes.length || mayLackStart)
-      )
-      .map(({ inquiry: { producerId }, start }) => ({ producerId, start }))
-    return Array.from(
-      Map.groupBy([...broken, ...this.#split], one => one.producerId),
-      ([producerId, parts]) =>
-        this.log.loss({
-          kind: 'parts',
-          text:
-            `possibly some messages of the transactions that ${nameOf(producerId)} has committed at these offsets: ` +
-            asRanges(parts.map(({ start }) => start))
-        })
-    )
-  }
-
-  /**
-   * Gives each run its outcome. A run without a marker of its own shares the outcome of what follows it, so this goes
-   * from the log's end to its start. Within a hole, commits get their offsets first.
-   */
-  decide (nameOf: (producerId: number) => string): { readonly outcomes: Outcomes, readonly losses: Loss[] } {
-    const committed: number[] = []
-    const markers: PlacedMarker[] = []
-    const dropped: DroppedBatches[] = []
-    const losses: Loss[] = []
-    /** The outcome that reaches back from each marker or, by producer id, from the log's end. */
-    const following = new Map<Marker | number, boolean>()
-    const runs = this.#runs.map(run => ({ ...run, proved: run.inquiry.isCommit }))
-      .sort((a, b) => b.hole - a.hole || Number(b.proved === true) - Number(a.proved === true))
-    for (const { inquiry, start, end, marker, proved, hole, holesEnd, hasPendingMessages } of runs) {
-      const { producerId, epoch, first: number } = inquiry
-      if (marker !== undefined && isFromCoordinator(marker) && inquiry.number === marker.number) continue
-      const isCommit = proved === true
-      const next = following.get(marker ?? producerId) ?? marker?.isCommit
-      const list = (fate: string): number =>
-        losses.push(this.log.loss({
-          kind: 'transaction',
-          offsets: { start, end },
-          text: `the end of a transaction of ${nameOf(producerId)}, which is possibly split: ` +
-            `its messages among offsets ${start} to ${end - 1} are ${fate}`
-        }))
-      // Later entries may deliver the run's pending messages, and the marker must precede those.
-      if (next === !isCommit || (hasPendingMessages && hole < this.#holes.length)) {
-        const free = this.#holes.slice(hole, holesEnd).find(({ start, end }) => start < end)
-        if (free === undefined) {
-          dropped.push({ producerId, start, end })
-          if (proved !== false) list('left out')
-          continue
-        }
-        markers.push({ offset: --free.end, producerId, epoch, number, isCommit })
-      } else if (next === undefined && isCommit) committed.push(producerId)
-      following.set(marker ?? producerId, isCommit)
-      if (proved === undefined) list('aborted')
-    }
-    return {
-      outcomes: { committed, markers, dropped },
-      losses: losses.sort((a, b) => a.offsets!.start - b.offsets!.start)
-    }
+    const brokenCommits = this.#broken
+      .filter(run => run.search.isCommit === true && (this.#precedesHole(run) || run.mayLackStart))
+      .map(({ search: { producerId }, start }) => ({ producerId, start }))
+    const byProducer = Map.groupBy([...brokenCommits, ...this.#commitsAfterHoles], ({ producerId }) => producerId)
+    return Array.from(byProducer, ([producerId, commits]) => {
+      const text = `possibly some messages of the transactions that ${nameOf(producerId)} has committed ` +
+        `at these offsets: ${asRanges(commits.map(({ start }) => start))}`
+      return this.log.loss({ kind: 'parts', text })
+    })
   }
 }
 
@@ -252,6 +254,3 @@ const holdsEntries = (batch: Uint8Array): boolean => isEntry(hiddenTypeOf(batch,
 const belongsToTransaction = (batch: Uint8Array): boolean =>
   isTransactional(batch, 0) ||
   (holdsEntries(batch) && producerIdOf(batch, 0) >= 0 && isInTransaction(batch, hiddenValueAt(batch, 0)))
-
-/** A partition or a restore that ends a transaction itself may have guessed its number and its outcome. */
-const isFromCoordinator = ({ coordinatorTerm }: Marker): boolean => coordinatorTerm > 0

@@ -25,26 +25,26 @@ export async function readCoordinator (store: Store, { state }: PartitionCopy): 
  * same numbers for other transactions, so a cut counts only if the log or a later such cut has its last chunk.
  * @param backups  oldest first
  */
-export async function consultCuts (
+export async function narrowByEarlierCuts (
   store: Store,
   backups: readonly ListedBackup[],
   partitions: readonly BrokenRuns[]
 ): Promise<void> {
   const namesIn = ({ chunks }: PartitionCopy): Set<string> => new Set(chunks.map(({ name }) => name))
-  const doubtful = new Map(
-    partitions.filter(runs => runs.hasDoubtBefore(Infinity))
+  const unsettled = new Map(
+    partitions.filter(runs => runs.hasUnknownOutcomeBefore(Infinity))
       .map(runs => [keyOf(runs.log.copy), { runs, chunks: namesIn(runs.log.copy) }])
   )
   for (const backup of backups.slice(-cutsMax).reverse()) {
-    if (doubtful.size === 0) return
+    if (unsettled.size === 0) return
     const cut = await readManifest(store, backup).catch(unlessUnusable)
     if (cut?.origin !== 'cluster') continue
     const continued: Array<[BrokenRuns, end: number]> = []
     for (const copy of cut.partitions) {
-      const known = doubtful.get(keyOf(copy))
+      const known = unsettled.get(keyOf(copy))
       if (known === undefined) continue
       // Even older cuts cannot know the transaction either.
-      if (!known.runs.hasDoubtBefore(copy.end)) doubtful.delete(keyOf(copy))
+      if (!known.runs.hasUnknownOutcomeBefore(copy.end)) unsettled.delete(keyOf(copy))
       else if (known.chunks.has(copy.chunks.at(-1)?.name ?? '')) {
         known.chunks = known.chunks.union(namesIn(copy))
         continued.push([known.runs, copy.end])
@@ -53,7 +53,7 @@ export async function consultCuts (
     if (continued.length === 0) continue
     for (const copy of cut.partitions.filter(({ topic }) => topic === transactionsTopic.name)) {
       const rows = await readCoordinator(store, copy).catch(unlessUnusable) ?? new Map<number, TransactionRow>()
-      for (const [runs, end] of continued) runs.compareCut(rows, end)
+      for (const [runs, end] of continued) runs.narrowByCut(rows, end)
     }
   }
 }

@@ -15,10 +15,10 @@ import { groupsTopic, heldBy, jobsTopic, transactionsTopic } from '../../domain/
 import { LogEntries } from '../../replica/log-entries.ts'
 import { metadataEntries } from '../salvage/stored-states.ts'
 import { BrokenRuns, type Coordinated } from './broken-runs.ts'
-import { consultCuts, readCoordinator } from './coordinators.ts'
+import { narrowByEarlierCuts, readCoordinator } from './coordinators.ts'
 import { DamagedLog } from './damaged-log.ts'
-import { Inquiry } from './inquiry.ts'
-import { judgeWaitingRows } from './waiting-rows.ts'
+import { OutcomeSearch } from './outcome-search.ts'
+import { checkWaitingRows } from './waiting-rows.ts'
 
 /** How many logs are searched at once. Each holds one chunk in memory. */
 const concurrency = 4
@@ -34,7 +34,7 @@ export async function withOutcomes (store: Store, manifest: Manifest): Promise<M
 }
 
 /**
- * Returns the manifest with its `outcomes`, and with a loss for each doubt. Earlier decisions are replaced.
+ * Returns the manifest with its `outcomes`, and a loss for each that stays unknown. Earlier decisions are replaced.
  * @param backups  the cluster's backups, oldest first
  */
 export async function decideOutcomes (
@@ -54,23 +54,23 @@ export async function decideOutcomes (
   await forEach([...searched.entries()], concurrency, async ([index, log]) => {
     partitions[index] = await BrokenRuns.find(log)
   })
-  const stagedInquiries = staged.flatMap(({ open }) => open.map(({ inquiry }) => inquiry))
-  const unsettled = askCoordinators(stagedInquiries, partitions, coordinated)
-  await consultCuts(store, backups, partitions)
+  const stagedSearches = staged.flatMap(({ open }) => open.map(({ search }) => search))
+  const unsettled = narrowByCoordinators(stagedSearches, partitions, coordinated)
+  await narrowByEarlierCuts(store, backups, partitions)
   const lostParts = partitions.flatMap(runs => runs.lostParts ?? [])
-  // The order decides which outcomes a full inquiry keeps, so the logs are read in turn.
-  for (const runs of partitions) await runs.testify(unsettled, lostParts)
+  // The order decides which outcomes a full search keeps, so the logs are read in turn.
+  for (const runs of partitions) await runs.readMarkers(unsettled, lostParts)
 
   const outcomes: Record<string, Outcomes> = {}
   const losses = (manifest.losses ?? []).filter(({ kind }) => !derivedKinds.includes(kind))
   losses.push(...lostGroupSettings(losses))
-  const note = ({ copy }: DamagedLog, decided: Outcomes, doubts: readonly Loss[]): void => {
+  const note = ({ copy }: DamagedLog, decided: Outcomes, own: readonly Loss[]): void => {
     if (Object.values(decided).flat().length > 0) outcomes[groupOf(copy.topicId, copy.partition)] = decided
-    for (const doubt of doubts) losses.push(doubt)
+    for (const loss of own) losses.push(loss)
   }
   const noteWaiting = async (log: DamagedLog, decided: Outcomes, holdsJobs: boolean): Promise<void> => {
     if (!log.isDamaged) return
-    const { ended, losses } = await judgeWaitingRows(log, decided, holdsJobs)
+    const { ended, losses } = await checkWaitingRows(log, decided, holdsJobs)
     note(log, { ...decided, ended }, losses)
   }
   const nameOf = (producerId: number): string =>
@@ -85,12 +85,12 @@ export async function decideOutcomes (
   }
   for (const log of holding(jobsTopic.holds)) await noteWaiting(log, { committed: [] }, true)
   for (const { log, open } of staged) {
-    const committed = open.filter(({ inquiry }) => inquiry.isCommit === true).map(({ inquiry }) => inquiry.producerId)
-    const doubts = open.filter(({ inquiry }) => inquiry.isCommit === undefined).map(({ inquiry, groups }) =>
-      `the end of a transaction of ${nameOf(inquiry.producerId)}, which is possibly split: ` +
+    const committed = open.filter(({ search }) => search.isCommit === true).map(({ search }) => search.producerId)
+    const unknown = open.filter(({ search }) => search.isCommit === undefined).map(({ search, groups }) =>
+      `the end of a transaction of ${nameOf(search.producerId)}, which is possibly split: ` +
       `its offsets for ${groups.map(group => `group ${JSON.stringify(group)}`).join(' and ')} are discarded`
     )
-    note(log, { committed }, doubts.map(text => log.loss({ kind: 'transaction', text })))
+    note(log, { committed }, unknown.map(text => log.loss({ kind: 'transaction', text })))
   }
   return { ...manifest, outcomes, losses }
 }
@@ -124,7 +124,7 @@ async function readCoordinators (store: Store, logs: readonly DamagedLog[]): Pro
 
 interface Staged {
   readonly log: DamagedLog
-  readonly open: ReadonlyArray<{ readonly inquiry: Inquiry, readonly groups: readonly string[] }>
+  readonly open: ReadonlyArray<{ readonly search: OutcomeSearch, readonly groups: readonly string[] }>
 }
 
 /** Finds the transactions whose offsets wait in a group coordinator. */
@@ -132,24 +132,24 @@ async function findStaged (log: DamagedLog): Promise<Staged> {
   const table = new GroupTable()
   await log.load(new LogEntries(table))
   const open = table.staged.save()[0].map(([producerId, epoch, number, , groups]) => ({
-    inquiry: new Inquiry({ producerId, epoch }, number, number),
+    search: new OutcomeSearch({ producerId, epoch }, number, number),
     groups
   }))
   return { log, open }
 }
 
-/** Returns the inquiries that no current coordinator has settled, by producer id. */
-function askCoordinators (
-  staged: readonly Inquiry[],
+/** Returns the searches that no current coordinator has settled, by producer id. */
+function narrowByCoordinators (
+  staged: readonly OutcomeSearch[],
   partitions: readonly BrokenRuns[],
   coordinated: ReadonlyMap<number, Coordinated>
-): Map<number, Inquiry[]> {
-  const unsettled: Inquiry[] = []
-  for (const runs of partitions) runs.compare(coordinated)
-  for (const inquiry of [...staged, ...partitions.flatMap(({ inquiries }) => inquiries)]) {
-    const known = coordinated.get(inquiry.producerId)
-    if (known !== undefined) inquiry.addRow(known.row, known.log.isCurrent)
-    if (known?.log.isCurrent !== true || inquiry.isCommit === undefined) unsettled.push(inquiry)
+): Map<number, OutcomeSearch[]> {
+  const unsettled: OutcomeSearch[] = []
+  for (const runs of partitions) runs.narrowByCoordinators(coordinated)
+  for (const search of [...staged, ...partitions.flatMap(({ searches }) => searches)]) {
+    const known = coordinated.get(search.producerId)
+    if (known !== undefined) search.addRow(known.row, known.log.isCurrent)
+    if (known?.log.isCurrent !== true || search.isCommit === undefined) unsettled.push(search)
   }
   return Map.groupBy(unsettled, ({ producerId }) => producerId)
 }

@@ -7,7 +7,8 @@ import type { Loss } from '../../backup/losses.ts'
 import type { Marker } from '../../record/transaction-marker.ts'
 import type { DamagedLog } from './damaged-log.ts'
 
-const [producersMax, partitionsMax] = [100, 8]
+const producersMax = 100
+const partitionsMax = 8
 /** The markers of one transaction get their times from different leaders, and may wait for an election. */
 const skewMsMax = 60_000
 
@@ -31,7 +32,8 @@ export class LostParts {
 
   /** Takes the partition's own markers, in order. */
   addOwn (last: Ending): void {
-    const [log, { producerId, number, end, timeMs }] = [this.#log, last]
+    const log = this.#log
+    const { producerId, number, end, timeMs } = last
     const { last: previous, skipped = [] } = this.#producers.get(producerId) ?? {}
     if (log.hasLost(previous?.end ?? 0, end)) skipped.push({ start: previous ? previous.number + 1 : 0, end: number })
     this.#producers.set(producerId, { last, skipped })

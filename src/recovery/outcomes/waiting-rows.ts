@@ -13,7 +13,8 @@ const listedMax = 100
 const delayed = 'any delivery, release or cancellation of the delayed messages at these offsets, which wait again'
 const half = 'any commit or rollback of the half messages at these offsets, which are undecided again'
 const job = 'any completion, deletion or change of these jobs, which may run again'
-const doubts: Partial<Record<number, string>> = {
+/** What a hole may have taken from a row, by its state. */
+const lossTexts: Partial<Record<number, string>> = {
   [RowState.waiting]: delayed,
   [RowState.held]: delayed,
   [RowState.signal]: 'any effect of the conditions at these offsets, which apply again',
@@ -28,7 +29,7 @@ const doubts: Partial<Record<number, string>> = {
 }
 
 /** Replays the log as the restored broker will, and so needs about as much memory for its rows. */
-export async function judgeWaitingRows (
+export async function checkWaitingRows (
   log: DamagedLog,
   outcomes: Outcomes,
   holdsJobs: boolean
@@ -61,10 +62,10 @@ export async function judgeWaitingRows (
   })
   const isUnseen = (row: number): boolean => row !== -1 && seenAfter.get(row) < holeCount
   const ended = new Set(superseded.values().filter(id => isUnseen(rows.find(id))))
-  const doubtful = liveRows(rows).filter(row => (log.lacksEnd || isUnseen(row)) && !ended.has(rows.id(row)))
+  const mayHaveEnded = liveRows(rows).filter(row => (log.lacksEnd || isUnseen(row)) && !ended.has(rows.id(row)))
   const losses = Array.from(
-    Map.groupBy(doubtful, row => doubts[rows.state(row)]!),
-    ([doubt, alike]) => log.loss({ kind: 'pending', text: `${doubt}: ${listOf(rows, alike)}` })
+    Map.groupBy(mayHaveEnded, row => lossTexts[rows.state(row)]!),
+    ([lossText, alike]) => log.loss({ kind: 'pending', text: `${lossText}: ${listOf(rows, alike)}` })
   )
   return { ended: [...ended], losses }
 }
@@ -73,17 +74,18 @@ export async function judgeWaitingRows (
 function* liveRows (rows: Rows): Generator<number> {
   for (let row = 0; row < rows.end; row++) {
     const state = rows.state(row)
-    if (state in doubts && (state !== RowState.schedule || rows.optional.text(row, 'rule') !== '')) yield row
+    if (state in lossTexts && (state !== RowState.schedule || rows.optional.text(row, 'rule') !== '')) yield row
   }
 }
 
 /** Returns a name that the leader gives to only one row at a time. */
 function uniqueNameOf (rows: Rows, row: number): string | undefined {
-  const [state, tube] = [rows.state(row), rows.jobs?.tube(row)]
+  const state = rows.state(row)
+  const tube = rows.jobs?.tube(row)
   const label = labelOf(rows, row)
   if (label !== undefined) return JSON.stringify([state, tube, label])
   const key = (state === RowState.signal && rows.optional.text(row, 'target')) || rows.columns(row).idempotencyKey
-  return key === '' || !(state in doubts) ? undefined : JSON.stringify([doubts[state] === half, tube, key])
+  return key === '' || !(state in lossTexts) ? undefined : JSON.stringify([lossTexts[state] === half, tube, key])
 }
 
 /** Returns the name by which users know a schedule, a pause or limits. They know other rows by their ids. */

@@ -74,7 +74,9 @@ export class LogWriter {
    * @param snapshot  the replica's state at the log's end
    */
   async finish (snapshot: Uint8Array): Promise<void> {
-    const [disk, directory, segment] = [this.#disk, this.#directory, this.#segment]
+    const disk = this.#disk
+    const directory = this.#directory
+    const segment = this.#segment
     const indexEntries = segment.index!.count
     await this.#write()
     if (indexEntries > 0) await appendIndexes(disk, directory, segment, indexEntries)
@@ -121,7 +123,8 @@ export class LogWriter {
    */
   async #backdate (nextMs: number): Promise<void> {
     for (const { base, maxTimestamp } of this.#beforeHole.splice(0)) {
-      const [path, newestMs] = [segmentPath(this.#directory, base, 'log'), Math.max(nextMs, maxTimestamp!)]
+      const path = segmentPath(this.#directory, base, 'log')
+      const newestMs = Math.max(nextMs, maxTimestamp!)
       if (newestMs < (await this.#disk.stat(path))!.modifiedMs) await this.#disk.setModified(path, newestMs)
     }
   }

@@ -1,6 +1,6 @@
 /** Connects a restore to the real disk and store. Only a broker that restores a backup loads this module. */
 import { openStore } from '../../backup/stores/open-store.ts'
-import { diskQuotas, RealDisk } from '../../disk/disk.ts'
+import { diskQuotas, RealDisk } from '../../disk/real-disk.ts'
 import { RestoringStart, type RestoringStartOptions } from './restoring-start.ts'
 
 /** @param poolSize  the size of libuv's pool. The restore uses all of it, because the threads have no work yet. */

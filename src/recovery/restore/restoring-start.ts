@@ -109,7 +109,8 @@ export class RestoringStart implements Restore {
 
   async #checkFolder (): Promise<void> {
     const { directory, disk } = this.#options
-    const [{ clusterId }, backupId] = [directory.identity, unmarkedId(directory.identity)]
+    const { clusterId } = directory.identity
+    const backupId = unmarkedId(directory.identity)
     const refusal = (text: string): BackupError => new BackupError('rejected', `data_dir ${directory.path} ${text}`)
     const isUnfinished = clusterId === undefined && await directory.isRestoring()
     if (this.backupId === '') {

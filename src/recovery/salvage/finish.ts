@@ -1,10 +1,10 @@
 /** The second step of a salvage: makes a backup from the best copy of each log, be it a survivor's or a backup's. */
-import { type AssembledLog, intactManifest } from '../../backup/assembly/assembler.ts'
+import { type AssembledLog, intactManifest, type Sources } from '../../backup/assembly/assembler.ts'
 import { CheckedReader } from '../../backup/assembly/checked-reader.ts'
 import { heldByBackup, holesIn, keyOf, metadataName, type Source } from '../../backup/assembly/holdings.ts'
 import { BackupError } from '../../backup/backup-error.ts'
 import type { Range } from '../../backup/batches.ts'
-import { listRecoverable, nextBackupId } from '../../backup/catalog.ts'
+import { type ListedBackup, listRecoverable, nextBackupId } from '../../backup/catalog.ts'
 import { allLogs, type Loss } from '../../backup/losses.ts'
 import { isCut, type Manifest } from '../../backup/manifest.ts'
 import type { ClusterPort } from '../../backup/source.ts'
@@ -12,7 +12,7 @@ import type { Store } from '../../backup/stores/store.ts'
 import { systemClock } from '../../base/clock.ts'
 import { version } from '../../base/package-version.ts'
 import { cryptoRandom } from '../../base/prng.ts'
-import { doubtPrefix, heldBySurvivor, type Inventory, readInventories, writeInventory } from './inventory.ts'
+import { heldBySurvivor, type Inventory, lostEndPrefix, readInventories, writeInventory } from './inventory.ts'
 import { publish } from './publish.ts'
 import { lossesOf, recover } from './recover.ts'
 
@@ -24,6 +24,7 @@ export interface Choice {
   readonly end: number
   readonly lastTerm: number
   readonly lost: readonly Range[]
+  /** Says why more may be missing at the log's end. `--json` prints it under this name. */
   readonly doubt: string | undefined
 }
 
@@ -47,31 +48,14 @@ export async function finishSalvage (
   { clock, random }: Pick<ClusterPort, 'clock' | 'random'> = { clock: systemClock, random: cryptoRandom },
   skipsInterrupted = false
 ): Promise<Finished> {
-  const damaged: string[] = []
-  const all = await readInventories(store, wantedCluster, (problem, name) => {
-    damaged.push(name)
-    warn(`${problem}; salvage that data folder again`)
-  })
-  if (all.length === 0 && damaged.length > 0) throw new BackupError('damaged', 'no salvaged folder can be read')
-  const inventories = inventoriesToFinish(store, all, wantedCluster)
-  const interrupted = inventories.filter(({ isComplete }) => !isComplete)
-  const awaited = interrupted.find(({ backup }) => backup === undefined)
-  if (awaited !== undefined && !skipsInterrupted) {
-    throw new BackupError(
-      'rejected',
-      `the salvage of ${awaited.broker} is still running or was interrupted; wait for it or run it again. ` +
-        'To go on without that upload, add --skip-interrupted'
-    )
-  }
+  const { inventories, damagedFiles } = await readUploads(store, wantedCluster, warn)
+  if (!skipsInterrupted) refuseInterrupted(inventories)
   const { clusterId } = inventories[0]!
-  const unread = damaged.filter(name => name.split('/')[1] === clusterId)
-  const [reader, backups] = [new CheckedReader(store), (await listRecoverable(store, clusterId)).reverse()]
-  let backup: Manifest | undefined
-  for (let index = 0; index < backups.length && backup === undefined; index++) {
-    const manifest = await intactManifest({ reader, warn }, backups[index]!)
-    if (manifest === undefined) unread.push(backups[index]!.name)
-    else if (isCut(manifest)) backup = manifest
-  }
+  const reader = new CheckedReader(store)
+  const backups = (await listRecoverable(store, clusterId)).reverse()
+  const { backup, unreadManifests } = await findNewestCut({ reader, warn }, backups)
+
+  // The survivors and the newest cut compete for each log. Older backups only supply what all of them lack.
   const survivors = inventories.flatMap(heldBySurvivor)
   const choices = backup === undefined ? survivors : [...survivors, heldByBackup(backup)]
   const { content, logs } = await recover({ reader, choices, survivors, backups, warn }, clusterId, backup, random)
@@ -86,33 +70,44 @@ export async function finishSalvage (
     securityMode: inventories.some(({ securityMode }) => securityMode === 'on') ? 'on' : 'off',
     excluded: [],
     ...content,
-    losses: [
-      ...unread.map((name): Loss => ({
-        kind: 'newest',
-        ...allLogs,
-        text: `whatever only the damaged file ${name} lists`
-      })),
-      ...interrupted.map(({ broker }): Loss => ({
-        kind: 'newest',
-        ...allLogs,
-        text: `whatever only ${broker} holds, because its upload was interrupted`
-      })),
-      ...content.losses
-    ]
+    losses: [...lossesOfUnread([...damagedFiles, ...unreadManifests], inventories), ...content.losses]
   }, warn)
+  // Only now do the uploads stop waiting, so a finish that fails earlier can be repeated.
   for (const inventory of inventories) await writeInventory(store, { ...inventory, backup: manifest.id })
+
   const sources = choices.flatMap(holdings => holdings.get(keyOf(metadataName))?.source ?? [])
-  // A salvage that was finished long ago may have been pruned since, but a new one should be whole.
-  const waiting = sources.filter((_, index) => index < inventories.length && inventories[index]!.backup === undefined)
-  const spoiled = logs.flatMap(log => lossesOf(log).length > 0 ? log.rivals : [])
-    .find(({ problem, isWhole, chosen }) => problem !== undefined && !isWhole && waiting.includes(chosen.source))
-  const avoidable = spoiled && `${spoiled.problem}; salvage the data folder of ${spoiled.chosen.source.name} again`
-  return { manifest, sources, metadata: choiceOf(logs[0]!), partitions: logs.slice(1).map(choiceOf), avoidable }
+  return {
+    manifest,
+    sources,
+    metadata: choiceOf(logs[0]!),
+    partitions: logs.slice(1).map(choiceOf),
+    avoidable: findAvoidableLoss(logs, sources, inventories)
+  }
+}
+
+/** Whether no earlier finish has made a backup from this upload. */
+const isWaiting = ({ backup }: Inventory): boolean => backup === undefined
+
+/** Returns the inventories of the cluster to finish, and the names of its inventory files that cannot be read. */
+async function readUploads (
+  store: Store,
+  wantedCluster: string | undefined,
+  warn: (text: string) => void
+): Promise<{ readonly inventories: Inventory[], readonly damagedFiles: string[] }> {
+  const damaged: string[] = []
+  const all = await readInventories(store, wantedCluster, (problem, name) => {
+    damaged.push(name)
+    warn(`${problem}; salvage that data folder again`)
+  })
+  if (all.length === 0 && damaged.length > 0) throw new BackupError('damaged', 'no salvaged folder can be read')
+  const inventories = inventoriesToFinish(store, all, wantedCluster)
+  const { clusterId } = inventories[0]!
+  return { inventories, damagedFiles: damaged.filter(name => name.split('/')[1] === clusterId) }
 }
 
 /** Returns all inventories of the one cluster that has a new one. A survivor that turns up later can thus be added. */
 function inventoriesToFinish (store: Store, all: readonly Inventory[], wantedCluster: string | undefined): Inventory[] {
-  const waiting = Map.groupBy(all.filter(({ backup }) => backup === undefined), ({ clusterId }) => clusterId)
+  const waiting = Map.groupBy(all.filter(isWaiting), ({ clusterId }) => clusterId)
   if (waiting.size === 0) {
     const ofCluster = wantedCluster === undefined ? '' : ` of cluster ${wantedCluster}`
     const last = all[0] === undefined ? '' : ` (the last salvage was finished as backup ${all[0].backup})`
@@ -131,9 +126,69 @@ function inventoriesToFinish (store: Store, all: readonly Inventory[], wantedClu
   return all.filter(({ clusterId }) => waiting.has(clusterId))
 }
 
+/** An incomplete upload may hold the newest writes. One that an earlier finish has skipped is not awaited again. */
+function refuseInterrupted (inventories: readonly Inventory[]): void {
+  const awaited = inventories.find(inventory => !inventory.isComplete && isWaiting(inventory))
+  if (awaited === undefined) return
+  throw new BackupError(
+    'rejected',
+    `the salvage of ${awaited.broker} is still running or was interrupted; wait for it or run it again. ` +
+      'To go on without that upload, add --skip-interrupted'
+  )
+}
+
+/**
+ * Returns the newest backup whose logs all end at one moment, and the names of the damaged manifests that are newer.
+ * @param backups  newest first
+ */
+async function findNewestCut (
+  sources: Pick<Sources, 'reader' | 'warn'>,
+  backups: readonly ListedBackup[]
+): Promise<{ readonly backup: Manifest | undefined, readonly unreadManifests: string[] }> {
+  const unreadManifests: string[] = []
+  for (const listed of backups) {
+    const manifest = await intactManifest(sources, listed)
+    if (manifest === undefined) unreadManifests.push(listed.name)
+    else if (isCut(manifest)) return { backup: manifest, unreadManifests }
+  }
+  return { backup: undefined, unreadManifests }
+}
+
+/** A damaged file or an interrupted upload may hold the newest writes of any log. */
+function lossesOfUnread (damagedFiles: readonly string[], inventories: readonly Inventory[]): Loss[] {
+  const interrupted = inventories.filter(({ isComplete }) => !isComplete)
+  return [
+    ...damagedFiles.map(name => `whatever only the damaged file ${name} lists`),
+    ...interrupted.map(({ broker }) => `whatever only ${broker} holds, because its upload was interrupted`)
+  ].map(text => ({ kind: 'newest', ...allLogs, text }))
+}
+
+/**
+ * Looks for a log that has a loss while a new upload of it is damaged in the store, and returns advice to repeat that
+ * upload. Uploads that were finished earlier do not count, because they may have been pruned since.
+ * @param sources  begins with the source of each inventory, in the same order
+ */
+function findAvoidableLoss (
+  logs: readonly AssembledLog[],
+  sources: readonly Source[],
+  inventories: readonly Inventory[]
+): string | undefined {
+  const newUploads = sources.slice(0, inventories.length).filter((_, index) => isWaiting(inventories[index]!))
+  for (const log of logs.filter(log => lossesOf(log).length > 0)) {
+    for (const { problem, isWhole, chosen: { source } } of log.candidates) {
+      const isDamagedInStore = problem !== undefined && !isWhole
+      if (isDamagedInStore && newUploads.includes(source)) {
+        return `${problem}; salvage the data folder of ${source.name} again`
+      }
+    }
+  }
+  return undefined
+}
+
 function choiceOf (log: AssembledLog): Choice {
-  const [{ topic, partition, winner }, losses] = [log, lossesOf(log)]
+  const { topic, partition, winner } = log
   const { end = 0, lastTerm = 0 } = winner?.chosen.copy ?? {}
-  const doubt = losses.find(({ text }) => text.startsWith(doubtPrefix))?.text.slice(doubtPrefix.length)
+  const losses = lossesOf(log)
+  const doubt = losses.find(({ text }) => text.startsWith(lostEndPrefix))?.text.slice(lostEndPrefix.length)
   return { topic, partition, source: winner?.chosen.source ?? null, end, lastTerm, lost: holesIn(losses), doubt }
 }

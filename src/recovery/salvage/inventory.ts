@@ -24,7 +24,7 @@ export interface SalvagedLog<Copy = PartitionCopy> {
   /** The offsets that damage has destroyed. */
   readonly lost: readonly Range[]
   readonly lostTerms?: readonly TermRange[] | undefined
-  /** Says why more may be missing at the log's end. */
+  /** Says why more may be missing at the log's end. Stored inventories have it under this name. */
   readonly doubt?: string | undefined
 }
 
@@ -63,7 +63,8 @@ export async function readInventories (
   const inventories: Inventory[] = []
   for (const [stem, versions] of await listVersions(store, 'salvage/')) {
     if (clusterId !== undefined && stem.split('/')[1] !== clusterId) continue
-    let [newest, complete]: Array<Inventory | undefined> = []
+    let newest: Inventory | undefined
+    let complete: Inventory | undefined
     for (const [index, { name }] of versions.filter(isDocument).entries()) {
       const read = await getDocument<Inventory>(store, name).catch(ifDamaged(({ message }) => {
         onDamaged(message, name)
@@ -92,9 +93,9 @@ export function heldBySurvivor ({ broker, createdMs, metadata, partitions, spare
   )
 }
 
-export const doubtPrefix = 'the newest writes may be missing, because '
+export const lostEndPrefix = 'the newest writes may be missing, because '
 
 export function damageOf ({ lost, doubt }: Omit<SalvagedLog, 'copy'>): LogLoss[] {
   const losses = lost.map(range => lostOffsets(range))
-  return doubt === undefined ? losses : [...losses, { kind: 'newest', text: doubtPrefix + doubt }]
+  return doubt === undefined ? losses : [...losses, { kind: 'newest', text: lostEndPrefix + doubt }]
 }

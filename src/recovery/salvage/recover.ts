@@ -70,8 +70,8 @@ export async function recover (
   // Kafka keeps no notes of its imports.
   const forgotten = backup?.isFinal === undefined ? forgottenBackups(sources, metadata, state) : []
   losses.push(...await mixedHistories(sources, [metadata, ...logs], forgotten))
-  const { end, lastTerm } = (metadata.winner ?? metadata.rivals[0]!).chosen.copy
-  const snapshot = repaired !== undefined && metadata.winner === metadata.rivals[0]
+  const { end, lastTerm } = (metadata.winner ?? metadata.candidates[0]!).chosen.copy
+  const snapshot = repaired !== undefined && metadata.winner === metadata.candidates[0]
     ? metadata.winner!.state!
     : await putObject(store, stateName(clusterId, 'metadata', random), [entries.snapshot()])
   return {
@@ -94,31 +94,31 @@ function emptyState ({ firstOffset }: PartitionCopy): Uint8Array {
   return replicaState(owner, undefined).snapshot(firstOffset)
 }
 
-export function lossesOf ({ winner, rivals, isSnapshot }: AssembledLog, repaired?: Manifest): LogLoss[] {
+export function lossesOf ({ winner, candidates, isSnapshot }: AssembledLog, repaired?: Manifest): LogLoss[] {
   if (winner === undefined) {
-    const reason = rivals.length === 0
+    const reason = candidates.length === 0
       ? 'no survivor or backup has a copy'
       : 'its snapshot is damaged, and no older one can be used'
     return [{ kind: 'partition', text: `everything, because ${reason}` }]
   }
   const { losses, chosen: { copy, source } } = winner
-  const best = rivals[0]!.chosen.source
+  const best = candidates[0]!.chosen.source
   if (source.kind === 'backup' && source.name !== repaired?.id) {
     const age = formatAge(best.createdMs - source.createdMs)
     const older = best === source ? '' : `, which is ${age} older than ${nameOf(best)}`
     losses.push({ kind: 'newest', text: `everything written after the backup ${source.name}${older}` })
     if (isSnapshot) return losses
   }
-  for (const { chosen: rival } of rivals) {
-    const doubt = rival.losses?.find(({ kind }) => kind === 'newest')
-    if (doubt !== undefined && !losses.some(({ kind }) => kind === 'newest')) {
-      losses.push({ ...doubt, text: `${doubt.text} in ${nameOf(rival.source)}` })
+  for (const { chosen: other } of candidates) {
+    const newest = other.losses?.find(({ kind }) => kind === 'newest')
+    if (newest !== undefined && !losses.some(({ kind }) => kind === 'newest')) {
+      losses.push({ ...newest, text: `${newest.text} in ${nameOf(other.source)}` })
     }
-    const end = Math.max(rival.copy.end, holesIn(rival.losses).at(-1)?.end ?? 0)
+    const end = Math.max(other.copy.end, holesIn(other.losses).at(-1)?.end ?? 0)
     // The winner has replaced batches of a lower term, but the term of a lost end is unknown.
-    if (rival.copy.lastTerm < copy.lastTerm && end === rival.copy.end) continue
+    if (other.copy.lastTerm < copy.lastTerm && end === other.copy.end) continue
     for (const range of without({ start: copy.end, end }, holesIn(losses))) {
-      losses.push(lostOffsets(range, ` in ${nameOf(rival.source)}, or follow its damage`))
+      losses.push(lostOffsets(range, ` in ${nameOf(other.source)}, or follow its damage`))
     }
   }
   return losses

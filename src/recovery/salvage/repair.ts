@@ -111,7 +111,7 @@ async function attempt ({ reader, clusterId, backups, warn, random }: Context, i
     ...content,
     origin: 'repair',
     losses: [...losses, ...content.losses],
-    keepsCut: isCut(repaired) && logs.every(({ winner, rivals }) => winner === rivals[0])
+    keepsCut: isCut(repaired) && logs.every(({ winner, candidates }) => winner === candidates[0])
   }
   return { manifest, source: listed, isUnchanged: false, hidesLosses }
 }

@@ -9,7 +9,8 @@ import type { TopicId } from '../../base/ids.ts'
 import { cryptoRandom } from '../../base/prng.ts'
 import { featureRange } from '../../base/versions.ts'
 import { DataDirectory } from '../../disk/data-directory.ts'
-import { type Disk, RealDisk } from '../../disk/disk.ts'
+import type { Disk } from '../../disk/disk.ts'
+import { RealDisk } from '../../disk/real-disk.ts'
 import { FolderLockedError } from '../../disk/folder-lock.ts'
 import { heldBy, jobsTopic } from '../../domain/internal-topics.ts'
 import { JournalIndexes } from '../../log/journal/journal-indexes.ts'
@@ -29,7 +30,10 @@ import {
 } from './surviving-log.ts'
 
 export type Place = Omit<PartitionName, 'topic'>
-type Found<Log> = Log & SalvagedLog<LogBounds>
+type Found<Log> = Log & Omit<SalvagedLog<LogBounds>, 'doubt'> & {
+  /** Says why more may be missing at the log's end. */
+  readonly lostEndReason: string | undefined
+}
 export type FoundPartition = Found<(SurvivingLog | SurvivingPartition) & { readonly topic: string }>
 
 export class Survivor {
@@ -128,12 +132,12 @@ export class Survivor {
     for (const directory of await notes.keepsDamaged() ? [current, notes.damagedDirectory] : [current]) {
       const files = await openSurvivingFiles(this.#disk, directory, this.#journals, bootHash(this.directory.bootId))
       const log = await read(files)
-      let doubt = await notes.read() === undefined ? undefined : 'the broker was still catching up'
-      if (files.checkpoint === undefined && log.bounds.end > 0) doubt = 'its checkpoint is lost'
-      if (files.torn !== undefined) doubt = 'its last write is torn'
-      if (files.hasLostJournal) doubt = 'its journal is damaged'
-      if (files.bases.length === 0) doubt = 'its segments are missing'
-      found.push({ ...log, copy: log.bounds, doubt })
+      let lostEndReason = await notes.read() === undefined ? undefined : 'the broker was still catching up'
+      if (files.checkpoint === undefined && log.bounds.end > 0) lostEndReason = 'its checkpoint is lost'
+      if (files.torn !== undefined) lostEndReason = 'its last write is torn'
+      if (files.hasLostJournal) lostEndReason = 'its journal is damaged'
+      if (files.bases.length === 0) lostEndReason = 'its segments are missing'
+      found.push({ ...log, copy: log.bounds, lostEndReason })
     }
     return ranked(found)
   }

@@ -30,7 +30,8 @@ export async function findTear (
   snapshotOffset = 0
 ): Promise<Range | undefined> {
   if (base === undefined || checkpoint?.state.ordered !== true || checkpoint.sameBoot) return undefined
-  const [{ trusted }, path] = [checkpoint, segmentPath(directory, base, 'log')]
+  const { trusted } = checkpoint
+  const path = segmentPath(directory, base, 'log')
   if (trusted.segmentBase > base) return undefined
   let [end, offset] = trusted.segmentBase === base ? [trusted.segmentSize, trusted.offset] : [0, base]
   let first: { readonly offset: Offset, readonly position: number, readonly bytes: number } | undefined
@@ -42,7 +43,8 @@ export async function findTear (
       return offset
     })
     if (first === undefined || end - first.position > groupBytesMax) return undefined
-    const [skipped, file] = [Buffer.alloc(first.bytes), await disk.open(path, 'read')]
+    const skipped = Buffer.alloc(first.bytes)
+    const file = await disk.open(path, 'read')
     await readAt(file, skipped, first.position).finally(() => file.close())
     return lacksSector(skipped, first.position) ? { start: first.offset, end: offset } : undefined
   } catch (error) {

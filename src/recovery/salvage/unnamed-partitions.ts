@@ -16,7 +16,7 @@ const keepAll = { 'retention.ms': '-1', 'retention.bytes': '-1' }
 
 export function fitTopics (
   state: MetadataState,
-  { winner, rivals }: AssembledLog,
+  { winner, candidates }: AssembledLog,
   { choices, warn }: Sources,
   backup: Manifest | undefined
 ): Loss[] {
@@ -25,7 +25,9 @@ export function fitTopics (
     keyOf(copy) !== keyOf(metadataName)
   )
   // A source whose newer metadata is lost still knows the names of its partitions. The newest name of a topic counts.
-  const newer = rivals.slice(0, winner && rivals.indexOf(winner)).filter(rival => rival.state === undefined).map((
+  const newer = candidates.slice(0, winner && candidates.indexOf(winner)).filter(candidate =>
+    candidate.state === undefined
+  ).map((
     { chosen }
   ) => chosen.source)
   const named = newer.toReversed().flatMap(one =>

@@ -26,7 +26,7 @@ export async function uploadSurvivor (
   port: CopierOptions['port'] = systemPort
 ): Promise<{ readonly inventory: Inventory, readonly uploadedBytes: number }> {
   const { directoryId, nodeNumber, founders } = survivor.directory.identity
-  const { entries, bounds: { end, lastTerm }, lost, doubt } = await survivor.readMetadata()
+  const { entries, bounds: { end, lastTerm }, lost, lostEndReason } = await survivor.readMetadata()
   const clusterId = survivor.clusterId ?? await findCluster(store, entries.machine.state)
   let [finished, copiedBytes] = [0, 0]
   const onCopied = (bytes: number): void => {
@@ -53,7 +53,7 @@ export async function uploadSurvivor (
     metadata: {
       copy: { ...await intact.copier.storeState('metadata', entries.snapshot()), end, lastTerm },
       lost,
-      doubt
+      doubt: lostEndReason
     },
     partitions: [],
     isComplete: false
@@ -65,7 +65,7 @@ export async function uploadSurvivor (
     found: FoundPartition,
     { draft, copier }: typeof intact
   ): Promise<SalvagedLog> => {
-    const { topic, bounds, state, lost, doubt } = found
+    const { topic, bounds, state, lost, lostEndReason } = found
     const terms = 'terms' in found ? found.terms : []
     const lostTerms = terms.filter(term => lost.some(range => overlap(range, term)))
     const noted = notedBase(draft, { ...place, topic }, terms)
@@ -76,7 +76,12 @@ export async function uploadSurvivor (
     const filled = copy.chunks.filter(chunk => backedUp.has(chunk))
       .map(({ start, end }) => ({ start: Math.max(start, bounds.firstOffset), end }))
     const extended = copy.extended ?? noted
-    return { copy: { ...copy, extended }, lost: lost.flatMap(range => without(range, filled)), lostTerms, doubt }
+    return {
+      copy: { ...copy, extended },
+      lost: lost.flatMap(range => without(range, filled)),
+      lostTerms,
+      doubt: lostEndReason
+    }
   }
   const spares: SalvagedLog[] = []
   const partitions = await intact.copier.map(await survivor.listPartitions(), async place => {
@@ -144,9 +149,10 @@ function dropOutdated (draft: Draft, name: PartitionName, found: FoundPartition)
 
 /** Downloads what the upload would take over from the store, because the folder may hold the last intact copy of it. */
 async function dropDamaged (draft: Draft, name: PartitionName): Promise<void> {
-  const [reader, copy] = [new CheckedReader(draft.store), draft.get(name)]
+  const reader = new CheckedReader(draft.store)
+  const copy = draft.get(name)
   const isUsable = async (object: StoredObject) => await reader.isIntact(object).catch(unlessUnusable) === true
   const state = copy.state !== undefined && await isUsable(copy.state) ? copy.state : undefined
-  const verdicts = await Array.fromAsync(copy.chunks, isUsable)
-  draft.set({ ...verdicts.includes(false) ? emptyCopy(copy) : copy, state })
+  const areUsable = await Array.fromAsync(copy.chunks, isUsable)
+  draft.set({ ...areUsable.includes(false) ? emptyCopy(copy) : copy, state })
 }

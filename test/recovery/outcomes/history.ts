@@ -61,7 +61,7 @@ export class History {
     return offset
   }
 
-  /** Returns the committed values of the damaged backup, its doubts, and the producers whose offsets count. */
+  /** Returns the committed values of the damaged backup, its losses, and the producers whose offsets count. */
   async recover (damage: Damage) {
     const store = new MemoryStore()
     const manifest = await withOutcomes(store, await this.#backUp(store, damage))
@@ -71,9 +71,9 @@ export class History {
         values.push(recordsIn(batch)[0]!.value)
       }
     }
-    const doubts = manifest.losses!.filter(({ kind }) => kind === 'transaction')
+    const losses = manifest.losses!.filter(({ kind }) => kind === 'transaction')
     const parts = manifest.losses!.filter(({ kind }) => kind === 'parts')
-    return { values, doubts, parts, offsetsOf: outcomesOf(manifest, manifest.partitions.at(-1)!)!.committed }
+    return { values, losses, parts, offsetsOf: outcomesOf(manifest, manifest.partitions.at(-1)!)!.committed }
   }
 
   async #backUp (store: MemoryStore, { source, lost = [], lags = [], coordinatorLag = 0 }: Damage): Promise<Manifest> {

@@ -1,14 +1,14 @@
 /** The sequences of docs/internals/lost-outcomes.md for transactions, and random ones against the true outcomes. */
 import assert from 'node:assert/strict'
 import t from 'tap'
-import { Inquiry, outcomesMax } from '../../../src/recovery/outcomes/inquiry.ts'
+import { OutcomeSearch, outcomesMax } from '../../../src/recovery/outcomes/outcome-search.ts'
 import fc from '../../properties.ts'
 import { type Damage, History } from './history.ts'
 
-/** Returns the committed values, and then each doubt as `PARTITION@OFFSET?`. */
+/** Returns the committed values, and then each loss of a transaction as `PARTITION@OFFSET?`. */
 async function recover (history: History, damage: Damage): Promise<string> {
-  const { values, doubts } = await history.recover(damage)
-  return [...values, ...doubts.map(({ partition, offsets }) => `${partition}@${offsets!.start}?`)].join(' ')
+  const { values, losses } = await history.recover(damage)
+  return [...values, ...losses.map(({ partition, offsets }) => `${partition}@${offsets!.start}?`)].join(' ')
 }
 
 t.test('a commit that has reached only one of its partitions', async t => {
@@ -78,7 +78,7 @@ t.test('a hole that is too small for its markers', async t => {
   for (const producer of producers) producer.send('after', 0).end(true).mark()
   t.match(await history.recover({ source: 'cut', lost: [[2]] }), {
     values: ['after', 'after'],
-    doubts: [{ text: /0 to 0 are aborted/ }, { text: /"teller-2", which is possibly split.* 1 to 1 are left out/ }]
+    losses: [{ text: /0 to 0 are aborted/ }, { text: /"teller-2", which is possibly split.* 1 to 1 are left out/ }]
   })
 })
 
@@ -87,9 +87,9 @@ t.test("a group's offsets follow their transaction", async t => {
   for (const [partition, group] of ['committed', 'aborted', 'unknown'].entries()) {
     history.producer().send('a', partition).sendOffset(group).end(group !== 'aborted').send('b', 0).end(true).mark()
   }
-  const { offsetsOf, doubts } = await history.recover({ source: 'cluster', lags: [0, 0, 2] })
-  t.same([offsetsOf, doubts.length], [[1], 1])
-  t.match(doubts[0], { topic: '__consumer_offsets', text: /"teller-3".*group "unknown" are discarded/ })
+  const { offsetsOf, losses } = await history.recover({ source: 'cluster', lags: [0, 0, 2] })
+  t.same([offsetsOf, losses.length], [[1], 1])
+  t.match(losses[0], { topic: '__consumer_offsets', text: /"teller-3".*group "unknown" are discarded/ })
 })
 
 t.test("a marker overrules a deposed coordinator's decision", async t => {
@@ -101,15 +101,15 @@ t.test("a marker overrules a deposed coordinator's decision", async t => {
 
 t.test('markers prove nothing if they disagree or are too many', async t => {
   const marker = { producerId: 1, epoch: 0, isCommit: true, coordinatorTerm: 1 }
-  const committed = (count: number): Inquiry => {
-    const inquiry = new Inquiry(marker, 1, count)
-    for (let number = 1; number <= count; number++) inquiry.addMarker({ ...marker, number }, 0)
-    return inquiry
+  const committed = (count: number): OutcomeSearch => {
+    const search = new OutcomeSearch(marker, 1, count)
+    for (let number = 1; number <= count; number++) search.addMarker({ ...marker, number }, 0)
+    return search
   }
   t.same([committed(outcomesMax).isCommit, committed(outcomesMax + 1).isCommit], [true, undefined])
-  const disputed = committed(1)
-  for (const isCommit of [false, true]) disputed.addMarker({ ...marker, number: 1, isCommit }, 0)
-  t.equal(disputed.isCommit, undefined)
+  const contradicted = committed(1)
+  for (const isCommit of [false, true]) contradicted.addMarker({ ...marker, number: 1, isCommit }, 0)
+  t.equal(contradicted.isCommit, undefined)
 })
 
 t.test('no aborted message appears, and every missing committed one is listed', async t => {
@@ -133,13 +133,13 @@ t.test('no aborted message appears, and every missing committed one is listed', 
       else if (verb === 'time out') producer.end(false, true)
       else producer.end(verb === 'commit')
     }
-    const [{ values, doubts }, whole] = [await history.recover(damage), await history.recover({ source: 'single' })]
-    assert.deepEqual(whole.doubts, [])
+    const [{ values, losses }, whole] = [await history.recover(damage), await history.recover({ source: 'single' })]
+    assert.deepEqual(whole.losses, [])
     for (const { producerId, value, partition, offset, transaction: { isCommit = false } } of history.messages) {
       const isLost = damage.lost[partition]?.includes(offset) === true ||
         offset >= history.logs[partition]!.length - (damage.lags[partition] ?? 0)
-      const isListed = doubts.some(({ offsets, ...doubt }) =>
-        parseInt(/\d+/.exec(doubt.text)![0]) === producerId && doubt.partition === partition &&
+      const isListed = losses.some(({ offsets, ...loss }) =>
+        parseInt(/\d+/.exec(loss.text)![0]) === producerId && loss.partition === partition &&
         offsets!.start <= offset && offset < offsets!.end
       )
       assert.equal(values.includes(value), isCommit && !isLost && !isListed, `message ${value}`)

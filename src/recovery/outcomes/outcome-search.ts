@@ -1,5 +1,5 @@
 /**
- * Seeks the outcome of a transaction whose marker is lost. Its batches do not carry its number, so the inquiry narrows
+ * Seeks the outcome of a transaction whose marker is lost. Its batches do not carry its number, so the search narrows
  * the range of possible numbers, and accepts an outcome only if all transactions in that range had it.
  */
 import type { Identity } from '../../actors/coordinator/transactions/transaction-entry.ts'
@@ -8,7 +8,7 @@ import type { Marker } from '../../record/transaction-marker.ts'
 
 export const outcomesMax = 4096
 
-export class Inquiry implements Identity {
+export class OutcomeSearch implements Identity {
   readonly producerId: number
   readonly epoch: number
   /** The lowest and the highest number that the transaction can have. */
@@ -86,7 +86,7 @@ export class Inquiry implements Identity {
     if (epochMin > this.epoch) this.narrow(0, number - 1)
   }
 
-  /** A marker overrules the coordinator, whose salvaged log may end with a decision that was never committed. */
+  /** A marker comes before the coordinator, whose salvaged log may end with a decision that was never committed. */
   #outcomeOf (number: number): boolean | undefined {
     return (this.#marked.has(number) ? this.#marked : this.#decided).get(number)
   }
