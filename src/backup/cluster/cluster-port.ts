@@ -4,12 +4,12 @@ import { cryptoRandom } from '../../base/prng.ts'
 import { backupLevel } from '../../base/versions.ts'
 import { realTimers } from '../../base/host/real-timers.ts'
 import type { Cluster } from '../../client/cluster/cluster.ts'
-import type { Connection } from '../../client/cluster/connection.ts'
 import { requestExtension } from '../../client/cluster/extension-apis.ts'
 import { isRetriable } from '../../client/deadlines.ts'
 import { BrokerError } from '../../client/errors/broker-error.ts'
 import { sleep } from '../../client/timers.ts'
 import { BackupError } from '../backup-error.ts'
+import { ConnectionCache } from '../connection-cache.ts'
 import { ResponseBuffers } from '../copy/response-buffers.ts'
 import type { ClusterPort } from '../source.ts'
 
@@ -21,17 +21,7 @@ const silenceMs = 15_000
 export function clusterPort (cluster: Cluster): ClusterPort {
   const buffers = new ResponseBuffers()
   // Each API has its own connection, so that the steps of a cut never wait behind large or throttled reads.
-  const connections = new Map<string, Promise<Connection>>()
-  const connect = (broker: number, key: string): Promise<Connection> => {
-    const open = (): Promise<Connection> =>
-      cluster.openTo(broker, silenceMs, buffers.reads).catch((error: unknown) => {
-        connections.delete(key)
-        throw error
-      })
-    const connection = connections.get(key)?.then(known => known.isOpen ? known : open()) ?? open()
-    connections.set(key, connection)
-    return connection
-  }
+  const connections = new ConnectionCache()
   const fail = (subject: string) => (error: Error): never => {
     if (error instanceof BrokerError && error.code === 'UNSUPPORTED_VERSION') {
       throw new BackupError('rejected', `${error.message}; if it is Apache Kafka, add --from-kafka`, { cause: error })
@@ -43,7 +33,7 @@ export function clusterPort (cluster: Cluster): ClusterPort {
   return {
     brokers: async () => (await cluster.brokers().catch(fail('the cluster'))).map(({ id }) => id),
     request: (broker, api, request) =>
-      connect(broker, `${broker}/${api.name}`)
+      connections.get(`${broker}/${api.name}`, () => cluster.openTo(broker, silenceMs, buffers.reads))
         .then(connection => requestExtension(connection, api, request, backups))
         .catch(fail(`broker ${broker}`)),
     recycle: bytes => buffers.recycle(bytes),

@@ -16,6 +16,7 @@ import type { AnyApi, RequestToWrite, ResponseToRead } from '../../protocol/api.
 import { apiVersions, ownSoftware } from '../../protocol/apis/api-versions.ts'
 import { metadata } from '../../protocol/apis/metadata.ts'
 import { BackupError } from '../backup-error.ts'
+import { ConnectionCache } from '../connection-cache.ts'
 
 export const kafkaWaits = {
   /** How long a missing broker, leader or coordinator is awaited by default. */
@@ -67,7 +68,7 @@ export class KafkaPort {
   readonly waitMs: number
   readonly #signal: AbortSignal | undefined
   readonly #onWait: KafkaPortOptions['onWait']
-  readonly #connections = new Map<string, Promise<Connection>>()
+  readonly #connections = new ConnectionCache()
   readonly #offers = new WeakMap<Connection, Promise<Offer>>()
   #pause: Promise<unknown> | undefined
   #hasResponded = false
@@ -79,9 +80,7 @@ export class KafkaPort {
     this.waitMs = waitMs
     this.#signal = signal
     this.#onWait = onWait
-    signal?.addEventListener('abort', () => {
-      for (const connection of this.#connections.values()) connection.then(open => open.close(), () => {})
-    })
+    signal?.addEventListener('abort', () => this.#connections.closeAll())
   }
 
   /** Asks once for the brokers and the named topics, or all topics for null. */
@@ -173,18 +172,14 @@ export class KafkaPort {
     if (!this.#hasResponded) await this.metadata([])
     if (node === undefined) return await this.cluster.any()
     if (node < 0) throw new BrokerError(ErrorCode.LEADER_NOT_AVAILABLE, 'it has no leader')
-    const key = `${node}/${lane?.name}`
     const open = (): Promise<Connection> =>
       this.cluster.openTo(node, kafkaWaits.silenceMs, lane?.reads).catch((error: unknown) => {
-        this.#connections.delete(key)
         // The SDK's own text would advise on RingMQ's majorities.
         throw error instanceof BrokerError
           ? new BrokerError(ErrorCode.LEADER_NOT_AVAILABLE, `broker ${node} is down; start it`)
           : error
       })
-    const connection = this.#connections.get(key)?.then(known => known.isOpen ? known : open()) ?? open()
-    this.#connections.set(key, connection)
-    return await connection
+    return await this.#connections.get(`${node}/${lane?.name}`, open)
   }
 
   async #offerOf (connection: Connection): Promise<Offer> {
