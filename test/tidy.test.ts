@@ -232,7 +232,7 @@ const homes: Readonly<Record<string, readonly string[]>> = {
   'node:child_process': ['src/net/http/console/console-process.ts', 'src/cli/bench/scaling/'],
   'node:http': [
     'src/backup/stores/s3-store.ts',
-    'src/credentials/token-keys-watch.ts',
+    'src/base/http-exchange.ts',
     'src/monitor/post.ts',
     'src/net/http/',
     'src/console/',

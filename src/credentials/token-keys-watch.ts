@@ -3,12 +3,11 @@
  * Tokens cannot cause more than one request in 30 s. After a failure, the last good keys stay in use.
  */
 import { createPublicKey, type webcrypto } from 'node:crypto'
-import { once } from 'node:events'
-import type { IncomingMessage } from 'node:http'
-import { get } from 'node:https'
+import https from 'node:https'
 import { basename, dirname } from 'node:path'
 import { backOffMs } from '../base/back-off.ts'
 import { type Clock, systemClock } from '../base/clock.ts'
+import { exchange } from '../base/http-exchange.ts'
 import type { BrokerConfig } from '../config/config.ts'
 import type { Logger } from '../base/logging/logger.ts'
 import { type MetricRow, metrics } from '../base/metrics/metrics.ts'
@@ -104,7 +103,7 @@ async function download ({ oauthJwksUrl: url, oauthCaFile: caFile }: KeySource, 
   if (caFile !== '' && !ca) throw new Error(`${caFile} is missing or empty`)
   const signal = AbortSignal.any([stop, timeoutSignal(requestMsMax)])
   const headers = { accept: 'application/jwk-set+json, application/json', 'user-agent': 'ringmq' }
-  const request = get(url, {
+  const request = https.request(url, {
     ca,
     allowPartialTrustChain: true,
     signal,
@@ -112,26 +111,9 @@ async function download ({ oauthJwksUrl: url, oauthCaFile: caFile }: KeySource, 
     agent: false,
     rejectUnauthorized: true
   })
-  // An error while the body arrives also fails the response stream and is handled there, so it is ignored here.
-  request.on('error', () => {})
-  try {
-    const [response] = await once(request, 'response') as [IncomingMessage]
-    if (response.statusCode !== 200) throw new Error(`the response has the status ${response.statusCode}`)
-    return keySetOf(await bodyOf(response))
-  } finally {
-    request.destroy()
-  }
-}
-
-async function bodyOf (response: AsyncIterable<Buffer>): Promise<string> {
-  const chunks: Buffer[] = []
-  let bytes = 0
-  for await (const chunk of response) {
-    bytes += chunk.length
-    if (bytes > keySetBytesMax) throw new Error(`the response has more than ${keySetBytesMax} bytes`)
-    chunks.push(chunk)
-  }
-  return new TextDecoder().decode(Buffer.concat(chunks))
+  const { status, body } = await exchange(request, { bytesMax: keySetBytesMax, wantsBody: status => status === 200 })
+  if (status !== 200) throw new Error(`the response has the status ${status}`)
+  return keySetOf(new TextDecoder().decode(body))
 }
 
 function keySetOf (body: string): string {

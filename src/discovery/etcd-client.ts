@@ -10,6 +10,7 @@
  */
 import http from 'node:http'
 import { parseAddress } from '../base/address.ts'
+import { exchange } from '../base/http-exchange.ts'
 import { Secret } from '../base/secret.ts'
 import { timeoutSignal } from '../base/host/real-timers.ts'
 import { type EtcdAccess, passwordOf, tlsOptionsOf } from './etcd-access.ts'
@@ -199,58 +200,18 @@ export class EtcdClient implements EtcdPort {
       }
     }
     const { request } = address === endpoint ? http : await import('node:https')
-    return readResponse(
-      await post(
-        signal => request({ ...options, method: 'POST', agent: false, signal }),
-        text,
-        this.#timeoutMs,
-        this.#closing.signal
-      )
-    )
+    const late = timeoutSignal(this.#timeoutMs)
+    const signal = AbortSignal.any([late, this.#closing.signal])
+    // Calls are seconds apart, so connections are not reused.
+    const sent = request({ ...options, method: 'POST', agent: false, signal })
+    const response = await exchange(sent, { body: text, bytesMax: responseBytesMax }).catch((error: unknown) => {
+      throw late.aborted ? new Error(`no response within ${this.#timeoutMs} ms`) : error
+    })
+    return readResponse(response.status, response.body.toString())
   }
 }
 
-interface HttpResponse {
-  readonly status: number
-  readonly text: string
-}
-
-/** Sends a POST on a new connection. Calls are seconds apart, so connections are not reused. */
-function post (
-  open: (signal: AbortSignal) => http.ClientRequest,
-  body: string,
-  timeoutMs: number,
-  closing: AbortSignal
-): Promise<HttpResponse> {
-  return new Promise((resolve, reject) => {
-    const late = timeoutSignal(timeoutMs)
-    const request = open(AbortSignal.any([late, closing]))
-    const fail = (error: Error): void => {
-      if (late.aborted) reject(new Error(`no response within ${timeoutMs} ms`))
-      else reject(error)
-    }
-    request.once('error', fail)
-    // Without this handler, an HTTP 101 (Upgrade) reply would produce neither a response event nor an error.
-    request.once('upgrade', ({ statusCode = 0 }, socket) => {
-      socket.destroy()
-      resolve({ status: statusCode, text: '' })
-    })
-    request.once('response', response => {
-      const parts: Buffer[] = []
-      let bytes = 0
-      response.on('data', (part: Buffer) => {
-        bytes += part.length
-        if (bytes > responseBytesMax) response.destroy(new Error('the response is too large'))
-        else parts.push(part)
-      })
-      response.once('error', fail)
-      response.once('end', () => resolve({ status: response.statusCode ?? 0, text: Buffer.concat(parts).toString() }))
-    })
-    request.end(body)
-  })
-}
-
-function readResponse ({ status, text }: HttpResponse): Json {
+function readResponse (status: number, text: string): Json {
   let response: Json
   try {
     response = object(JSON.parse(text))

@@ -1,8 +1,7 @@
 /** Sends one signed request to a webhook. Errors never quote the URL, because it may be a secret (Slack's are). */
 import { createHmac } from 'node:crypto'
-import { once } from 'node:events'
 import { readFile } from 'node:fs/promises'
-import type { IncomingMessage } from 'node:http'
+import { exchange } from '../base/http-exchange.ts'
 import type { WebhookEntry } from '../config/monitor-settings.ts'
 import { decodeText } from '../base/text/text-encoding.ts'
 import { timeoutSignal } from '../base/host/real-timers.ts'
@@ -31,11 +30,9 @@ export async function post (
       : { ca: await readSecret(entry.ca_file), allowPartialTrustChain: true }
     const signal = AbortSignal.any([stop, timeout])
     const sent = request(url, { method: 'POST', headers, agent: false, signal, ...trust })
-    // Ignore connection errors after the response has begun, which would otherwise be thrown as unhandled.
-    sent.on('error', () => {}).end(body)
-    const [{ statusCode = 0 }] = await once(sent, 'response').finally(() => sent.destroy()) as [IncomingMessage]
-    if (statusCode >= 200 && statusCode < 300) return undefined
-    return `the response has the status ${statusCode}${statusCode < 400 ? '; redirects are not followed' : ''}`
+    const { status } = await exchange(sent, { body, bytesMax: 0, wantsBody: () => false })
+    if (status >= 200 && status < 300) return undefined
+    return `the response has the status ${status}${status < 400 ? '; redirects are not followed' : ''}`
   } catch (error) {
     if (error instanceof UnreadableFile) return error.message
     if (timeout.aborted) return `no response within ${requestMsMax / 1000} s`

@@ -1,9 +1,9 @@
 /** Reads from a schema registry over HTTP. It calls only the configured address, so it follows no redirect. */
-import { once } from 'node:events'
 import { readFile } from 'node:fs/promises'
 import http from 'node:http'
 import https from 'node:https'
 import { isErrorNamed } from '../base/host/realms.ts'
+import { exchange, ResponseTooLarge } from '../base/http-exchange.ts'
 import { decodeText } from '../base/text/text-encoding.ts'
 import { sleep } from '../client/timers.ts'
 import type { RegistryAccess } from '../config/registry-settings.ts'
@@ -60,21 +60,22 @@ export class RegistryClient {
   }
 
   async #getOnce (path: string, what: string, signal: AbortSignal): Promise<unknown> {
-    let request: http.ClientRequest | undefined
     try {
-      request = http.get(this.#url, {
+      const request = http.request(this.#url, {
         ...await this.#credentials(),
         path: `${this.#url.pathname.replace(/\/+$/, '')}/${path}`,
         agent: this.#agent,
         signal
-      }).on('error', () => {})
-      const [response] = await once(request, 'response', { signal }) as [http.IncomingMessage]
-      const body = await bodyOf(response)
-      checkStatus(response.statusCode!, what, body)
-      return JSON.parse(body)
+      })
+      const { status, body } = await exchange(request, { bytesMax: responseBytesMax, signal })
+      const text = body.toString()
+      checkStatus(status, what, text)
+      return JSON.parse(text)
     } catch (error) {
-      request?.destroy()
       if (error instanceof RegistryError) throw error
+      if (error instanceof ResponseTooLarge) {
+        throw new RegistryError(`has sent more than ${responseBytesMax / 2 ** 20} MiB`)
+      }
       if (isErrorNamed(error, 'SyntaxError')) throw notConfluent()
       const { code, name } = error as NodeJS.ErrnoException
       throw new TransientError(signal.aborted ? tooSlow : `cannot be reached (${code ?? name})`)
@@ -113,17 +114,6 @@ async function readSetting (name: string, path: string): Promise<string> {
     const { message, code = message } = error as NodeJS.ErrnoException
     throw new RegistryError(`was not asked, because schema_registry.${name}_file cannot be read (${code})`, 'denied')
   }
-}
-
-async function bodyOf (response: AsyncIterable<Buffer>): Promise<string> {
-  const chunks: Buffer[] = []
-  let bytes = 0
-  for await (const chunk of response) {
-    bytes += chunk.length
-    if (bytes > responseBytesMax) throw new RegistryError(`has sent more than ${responseBytesMax / 2 ** 20} MiB`)
-    chunks.push(chunk)
-  }
-  return Buffer.concat(chunks).toString()
 }
 
 function checkStatus (status: number, what: string, body: string): void {
