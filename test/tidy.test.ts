@@ -162,7 +162,8 @@ const homes: Readonly<Record<string, readonly string[]>> = {
   'reflect-metadata': ['src/cli/security/authority.ts'],
   'node:zlib': ['src/record/compression.ts', 'src/base/logging/log-file.ts', 'src/backup/objects.ts'],
   'node:fs': [
-    'src/disk/disk.ts',
+    'src/disk/real-disk.ts',
+    'src/disk/real-file.ts',
     'src/base/package-version.ts',
     'src/base/host/bundled.ts',
     'src/disk/descriptors.ts',
@@ -186,7 +187,6 @@ const homes: Readonly<Record<string, readonly string[]>> = {
     'src/schemas/registry-client.ts',
     'src/monitor/post.ts',
     'src/credentials/read-security-files.ts',
-    'src/disk/disk.ts',
     'src/disk/folder-lock.ts',
     'src/disk/private-folder.ts',
     'src/base/logging/log-file.ts'

@@ -1,7 +1,7 @@
 /** The brokers whose compaction is measured, with their default settings. */
 import { existsSync, readdirSync, readFileSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
-import { RealDisk } from '../../src/disk/disk.ts'
+import { RealDisk } from '../../src/disk/real-disk.ts'
 import { cleanedName, readCleaned } from '../../src/log/compaction/cleaned-file.ts'
 import { startKafka } from '../peers/kafka.ts'
 import type { Server } from '../process-stats.ts'

@@ -9,7 +9,7 @@ import { join } from 'node:path'
 import { realDelay } from '../base/host/real-timers.ts'
 import type { BrokerConfig } from '../config/config.ts'
 import { readChecked, writeChecked } from '../disk/checked-file.ts'
-import { RealDisk } from '../disk/disk.ts'
+import { RealDisk } from '../disk/real-disk.ts'
 import type { SecurityFiles } from '../security/security-files.ts'
 import type { WatchParts } from './security-files-watch.ts'
 

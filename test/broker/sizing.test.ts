@@ -9,7 +9,7 @@ import {
   mailboxLimits,
   peerAssemblyBytes
 } from '../../src/broker/reactor/thread-budgets.ts'
-import { diskQuotas } from '../../src/disk/disk.ts'
+import { diskQuotas } from '../../src/disk/real-disk.ts'
 import { isSoftMemoryLimit } from '../../src/linux/soft-memory-limit.ts'
 
 const mib = 2 ** 20

@@ -2,7 +2,8 @@ import t from 'tap'
 import { cpSync, renameSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { readBootId } from '../../src/disk/boot-id.ts'
-import { type FileStat, RealDisk } from '../../src/disk/disk.ts'
+import type { FileStat } from '../../src/disk/disk.ts'
+import { RealDisk } from '../../src/disk/real-disk.ts'
 import { FaultyDisk } from './faulty-disk.ts'
 
 t.test('a folder that is replaced by its copy has a new boot id', { skip: process.platform !== 'linux' }, async t => {

@@ -1,7 +1,8 @@
 /** A worker of node:cluster that tries to take a data folder and a port, and reports both results. */
 import { cryptoRandom } from '../../src/base/prng.ts'
 import { DataDirectory } from '../../src/disk/data-directory.ts'
-import { errorCode, RealDisk } from '../../src/disk/disk.ts'
+import { errorCode } from '../../src/disk/disk.ts'
+import { RealDisk } from '../../src/disk/real-disk.ts'
 import { Listener } from '../../src/net/listener.ts'
 
 const { FOLDER: path, PORT: port } = process.env

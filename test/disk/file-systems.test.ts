@@ -7,7 +7,7 @@ import type { Term } from '../../src/base/ids.ts'
 import { cryptoRandom } from '../../src/base/prng.ts'
 import { whenFreeNow } from '../../src/disk/busy-paths.ts'
 import { DataDirectory } from '../../src/disk/data-directory.ts'
-import { RealDisk } from '../../src/disk/disk.ts'
+import { RealDisk } from '../../src/disk/real-disk.ts'
 import { HardStateStore } from '../../src/disk/hard-state-store.ts'
 import { MemoryDisk } from '../../src/disk/memory-disk.ts'
 

@@ -9,7 +9,7 @@ import fs from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import t, { type Test } from 'tap'
-import { RealDisk } from '../../src/disk/disk.ts'
+import { RealDisk } from '../../src/disk/real-disk.ts'
 import { type FolderLock, lockFolder } from '../../src/disk/folder-lock.ts'
 
 const inUse = /is in use by another broker/

@@ -1,5 +1,5 @@
 /** Locks each folder that its parent names, and responds with "locked" or the error's message. */
-import { RealDisk } from '../../src/disk/disk.ts'
+import { RealDisk } from '../../src/disk/real-disk.ts'
 import { lockFolder } from '../../src/disk/folder-lock.ts'
 
 process.on('message', async ([folder, identity]: [string, string]) => {

@@ -1,7 +1,8 @@
 import { join } from 'node:path'
 import t from 'tap'
 import { syncFile, writeAt } from '../../src/disk/checked-file.ts'
-import { type Disk, errorCode, RealDisk } from '../../src/disk/disk.ts'
+import { type Disk, errorCode } from '../../src/disk/disk.ts'
+import { RealDisk } from '../../src/disk/real-disk.ts'
 import { MemoryDisk } from '../../src/disk/memory-disk.ts'
 
 /** Does something of everything below `root`, and returns what it saw. */

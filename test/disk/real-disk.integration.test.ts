@@ -7,7 +7,8 @@ import { cryptoRandom } from '../../src/base/prng.ts'
 import type { Offset } from '../../src/base/ids.ts'
 import { DataDirectory } from '../../src/disk/data-directory.ts'
 import { Descriptors } from '../../src/disk/descriptors.ts'
-import { isMissing, RealDisk } from '../../src/disk/disk.ts'
+import { isMissing } from '../../src/disk/disk.ts'
+import { RealDisk } from '../../src/disk/real-disk.ts'
 import { FolderLockedError } from '../../src/disk/folder-lock.ts'
 import { HardStateStore } from '../../src/disk/hard-state-store.ts'
 import { readAt, readChecked, replaceWhole, syncFile, writeAt, writeChecked } from '../../src/disk/checked-file.ts'
@@ -292,7 +293,7 @@ t.test('a lock ends with a killed holder, however long the path', async t => {
   for (const one of [join(root, 'killed'), path]) {
     const source = `
       const { DataDirectory } = await import(${JSON.stringify(import.meta.resolve('../../src/disk/data-directory.ts'))})
-      const { RealDisk } = await import(${JSON.stringify(import.meta.resolve('../../src/disk/disk.ts'))})
+      const { RealDisk } = await import(${JSON.stringify(import.meta.resolve('../../src/disk/real-disk.ts'))})
       const { cryptoRandom } = await import(${JSON.stringify(import.meta.resolve('../../src/base/prng.ts'))})
       await DataDirectory.open({ path: ${JSON.stringify(one)}, disk: new RealDisk(), random: cryptoRandom, lock: true })
       console.log('locked')

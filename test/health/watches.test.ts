@@ -5,7 +5,8 @@ import { createMetrics, metricRows, metrics } from '../../src/base/metrics/metri
 import { CrashWatch, recoveryChecks } from '../../src/health/crash-watch.ts'
 import { DiskWatch } from '../../src/health/disk-watch.ts'
 import { abandonedMax, StalledReads } from '../../src/health/stalled-reads.ts'
-import { type DiskDone, RealDisk } from '../../src/disk/disk.ts'
+import type { DiskDone } from '../../src/disk/disk.ts'
+import { RealDisk } from '../../src/disk/real-disk.ts'
 import type { FetchReader } from '../../src/net/kafka/fetch-reader.ts'
 import { until } from '../until.ts'
 

@@ -1,7 +1,8 @@
 /** `log inspect` lists the batches in a partition's files and reports damage. It never writes. */
 import { statSync } from 'node:fs'
 import { basename, dirname, join } from 'node:path'
-import { type Disk, RealDisk } from '../../disk/disk.ts'
+import type { Disk } from '../../disk/disk.ts'
+import { RealDisk } from '../../disk/real-disk.ts'
 import { type LogPoint, readCheckpoint } from '../../log/recovery/checkpoint.ts'
 import { cleanedName, neverCleaned, readCleaned } from '../../log/compaction/cleaned-file.ts'
 import { listJournals, type TicketName, ticketPath, ticketsOf } from '../../log/journal/journal-format.ts'
