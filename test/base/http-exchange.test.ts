@@ -20,7 +20,8 @@ t.test('reads a body up to the limit, and refuses a larger one', async t => {
   })
   const { status, headers, body } = await exchange(request({ method: 'POST' }), { body: 'four', bytesMax: 4 })
   t.same([status, headers.location, body.toString()], [302, '/other', 'four'])
-  await t.rejects(exchange(request({ method: 'POST' }), { body: 'fives', bytesMax: 4 }), ResponseTooLarge)
+  const larger = exchange(request({ method: 'POST' }), { body: 'fives', bytesMax: 4 })
+  t.type(await larger.catch((error: unknown) => error), ResponseTooLarge)
 })
 
 t.test('does not wait for an unwanted body, and closes its connection', async t => {
