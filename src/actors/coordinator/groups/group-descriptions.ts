@@ -4,12 +4,10 @@ import type { AssignedGroups } from './assigned/assigned-groups.ts'
 import { classicForm } from './assigned/classic-form.ts'
 import type { DescribeMembers, MembersDescribed } from './assigned/messages.ts'
 import type { Roster } from './assigned/roster.ts'
+import type { ClassicGroups } from './classic-groups.ts'
 import type { GroupTable } from './group-table.ts'
-import type { Group } from './group.ts'
 import { noBytes } from './member.ts'
 import type { DescribedGroup, DescribeGroups, GroupsDescribed, GroupsListed, ListGroups } from './messages.ts'
-
-type ClassicGroups = ReadonlyMap<string, { readonly group: Group }>
 
 export class GroupDescriptions {
   readonly #table: GroupTable
@@ -25,7 +23,7 @@ export class GroupDescriptions {
   list ({ correlation, states, types }: ListGroups, now: number): GroupsListed {
     const passes = (filter: readonly string[], value: string): boolean =>
       filter.length === 0 || filter.some(wanted => wanted.toLowerCase() === value.toLowerCase())
-    const groups = Array.from(new Set([...this.#table.groups.keys(), ...this.#classic.keys()]), groupId => {
+    const groups = Array.from(new Set([...this.#table.groups.keys(), ...this.#classic.groupIds]), groupId => {
       const type = this.#rosterOf(groupId)?.type
       return type === undefined
         ? { ...this.#classicState(groupId), type: 'classic' as const }
@@ -55,17 +53,17 @@ export class GroupDescriptions {
 
   /** A group counts as classic as soon as a classic member joins, although the log says so only after the rebalance. */
   #rosterOf (groupId: string): Roster | undefined {
-    return this.#classic.get(groupId)?.group.isUnused === false ? undefined : this.#table.groups.get(groupId)?.roster
+    return this.#classic.hasMembers(groupId) ? undefined : this.#table.groups.get(groupId)?.roster
   }
 
   #classicState (groupId: string): Pick<DescribedGroup, 'groupId' | 'state' | 'protocolType'> {
-    const [group, saved] = [this.#classic.get(groupId)?.group, this.#table.groups.get(groupId)]
+    const [group, saved] = [this.#classic.get(groupId), this.#table.groups.get(groupId)]
     const protocolType = (group ?? saved?.changed)?.protocolType ?? ''
     return { groupId, protocolType, state: group?.state ?? (saved === undefined ? 'Dead' : 'Empty') }
   }
 
   #describeClassic (groupId: string): DescribedGroup {
-    const group = this.#classic.get(groupId)?.group
+    const group = this.#classic.get(groupId)
     const isStable = group?.state === 'Stable'
     return {
       ...this.#classicState(groupId),

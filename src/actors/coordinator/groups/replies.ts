@@ -5,7 +5,7 @@
 import type { ActorId } from '../../../base/ids.ts'
 import { type Message, type Outbox, type Reply, undeliverable } from '../../../runtime/actor.ts'
 import { type Caller, noBytes } from './member.ts'
-import type { Joined, Synced } from './messages.ts'
+import type { GroupReply, Joined, Synced } from './messages.ts'
 
 export type ReplySink = Pick<Outbox, 'tell'>
 
@@ -24,6 +24,10 @@ export class HeldReplies implements ReplySink {
   reject (out: ReplySink): void {
     for (const { to, reply } of this.#held) reject({ replyTo: to, correlation: reply.correlation }, out)
   }
+}
+
+export function respond ({ replyTo }: Caller, reply: GroupReply, out: ReplySink): void {
+  out.tell(replyTo, reply)
 }
 
 /** Rejects a request, so that the caller retries at the next coordinator. */

@@ -18,18 +18,16 @@ import { ErrorCode } from '../../../domain/error-code.ts'
 import type { ActorId } from '../../../base/ids.ts'
 import { BusyKeys } from '../../../replica/busy-keys.ts'
 import type { Decisions } from '../../../replica/state-machine.ts'
-import { type Outbox, type Reply, undeliverable } from '../../../runtime/actor.ts'
-import { Deadline, Deadlines } from '../../../runtime/deadlines.ts'
+import type { Outbox, Reply } from '../../../runtime/actor.ts'
+import { Deadlines } from '../../../runtime/deadlines.ts'
 import { ConnectionFence, type ProducerRequest } from './connection-fence.ts'
 import { describe, list, outcomeOf } from './descriptions.ts'
 import { type EndingLimits, endingLimits, Endings } from './endings.ts'
 import { type Requester, end, initialize, isSame, type Owners, ownershipOf, type Succession } from './identities.ts'
+import { Maintenance } from './maintenance.ts'
 import type {
   EndTransaction,
   JoinTransaction,
-  ProducerReady,
-  TransactionDecided,
-  TransactionJoined,
   TransactionMessage,
   TransactionReply,
   TransactionRequest,
@@ -37,10 +35,12 @@ import type {
 } from './messages.ts'
 import { NewProducerIds } from './new-producer-ids.ts'
 import { ParticipantSet } from './participants.ts'
+import { identified, joined, reject, rejection, tellDecided } from './replies.ts'
+import { Timeouts } from './timeouts.ts'
 import { type TransactionConfig, transactionConfigDefaults } from './transaction-config.ts'
 import type { EndCause, Identity, TransactionEntry } from './transaction-entry.ts'
 import { participantBytes, type TransactionRow, type TransactionTable } from './transaction-table.ts'
-import { Maintenance } from './maintenance.ts'
+import { type HeldRequest, WaitingRequests } from './waiting-requests.ts'
 
 /**
  * How long a request may wait for earlier requests of the same transactional id. Waiting is better than a retriable
@@ -52,13 +52,6 @@ const waitMs = 2000
  * its producer's batch then has to wait for the reply.
  */
 const joinWaitMsMax = 4000
-/** If a transaction times out while an operation on its id is in flight, it is checked again after this delay. */
-const busyMs = 100
-/**
- * A timer that fires at least this late means that the process was stalled. Requests that arrived during the stall are
- * read only after the timer has fired, so all transaction timeouts are extended by the stall plus this time.
- */
-const stallMs = 1000
 const timer: TransactionTimer = { kind: 'transaction-timer' }
 
 export interface TransactionCoordinatorOptions extends Dates {
@@ -86,14 +79,6 @@ export interface TransactionCounts {
   readonly aborted: number
 }
 
-interface HeldRequest<Request extends ProducerRequest = ProducerRequest> {
-  readonly request: Request
-  /** The time until which the request may wait. */
-  readonly dueMs: number
-  /** The timeout that rejects the request if it waits too long. It is set when the request is queued. */
-  deadline?: Deadline<Outbox>
-}
-
 /** Tracks the uncommitted log entries that add partitions to one transaction. `steps` is how many there are. */
 interface Joining {
   readonly number: number
@@ -113,14 +98,10 @@ export class TransactionCoordinator {
   readonly #endings: Endings
   readonly #producerIds: NewProducerIds
   readonly #maintenance: Maintenance
-  /**
-   * Requests that block their transactional id while they wait for a new producer id, or for the partitions to record a
-   * commit or abort. This map and the following ones are keyed by transactional id.
-   */
-  readonly #held = new Map<string, HeldRequest>()
+  readonly #waiting: WaitingRequests
+  readonly #timeouts: Timeouts
+  /** The partitions that are being added to transactions, by transactional id. */
   readonly #joining = new Map<string, Joining>()
-  /** The timeouts of the open transactions. */
-  readonly #timeouts = new Map<string, { number: number, readonly deadline: Deadline<Outbox> }>()
   readonly #fence: ConnectionFence
   #endedCounts = { committed: 0, aborted: 0 }
   /** How many partitions are being added to transactions, but do not show in the table yet. */
@@ -134,6 +115,13 @@ export class TransactionCoordinator {
     this.#table = table
     this.#config = { ...transactionConfigDefaults, ...options.config }
     this.#busy = new BusyKeys(decisions, this.#config.waitingMax)
+    this.#waiting = new WaitingRequests(this.#busy, this.#deadlines)
+    this.#timeouts = new Timeouts({
+      table,
+      deadlines: this.#deadlines,
+      isBusy: id => this.#busy.isBusy(id),
+      timedOut: (row, out, now) => this.#abortOverdue(row, out, now)
+    })
     this.#fence = new ConnectionFence(options.inheritedAtMs ?? 0)
     this.#producerIds = new NewProducerIds(controller)
     this.#endings = new Endings({
@@ -158,7 +146,7 @@ export class TransactionCoordinator {
   led (out: Outbox, now: number): void {
     for (const row of this.#table.rows.values()) {
       if (row.phase === 'ending') this.#endings.begin(row, out)
-      this.#followTransaction(row.id, now, Math.max(0, expiryMsOf(this.#options, now) - row.startedAt))
+      this.#timeouts.follow(row.id, now, Math.max(0, expiryMsOf(this.#options, now) - row.startedAt))
     }
     this.#producerIds.fill(out)
     this.settle(out, now)
@@ -169,7 +157,7 @@ export class TransactionCoordinator {
    * the commit of a log entry have been answered already. This object must not be used afterwards.
    */
   deposed (out: Outbox): void {
-    for (const { request } of this.#busy.waiting()) redirect(request, out)
+    this.#waiting.deposed(out)
     this.#deadlines.disarm(out)
   }
 
@@ -219,9 +207,8 @@ export class TransactionCoordinator {
     const producerIds = this.#producerIds.onReply(reply, out)
     if (producerIds === undefined && !this.#endings.onReply(reply, out, now)) return false
     for (const id of producerIds?.waited ?? []) {
-      const held = this.#held.get(id)
-      if (producerIds!.isAllocated) this.#release(id)
-      else if (held !== undefined) this.#giveUp(held, ErrorCode.COORDINATOR_NOT_AVAILABLE, out)
+      if (producerIds!.isAllocated) this.#waiting.release(id)
+      else this.#waiting.rejectHeld(id, ErrorCode.COORDINATOR_NOT_AVAILABLE, out)
     }
     this.settle(out, now)
     return true
@@ -229,11 +216,7 @@ export class TransactionCoordinator {
 
   /** Returns the number of open transactions, and of those that have ended since the last call. */
   takeCounts (): TransactionCounts {
-    const oldestAt = this.#timeouts.keys().reduce(
-      (oldest, id) => Math.min(oldest, this.#table.rows.get(id)!.startedAt),
-      Infinity
-    )
-    const counts = { open: this.#timeouts.size, oldestAt, ...this.#endedCounts }
+    const counts = { open: this.#timeouts.openCount, oldestAt: this.#timeouts.oldestAt, ...this.#endedCounts }
     this.#endedCounts = { committed: 0, aborted: 0 }
     return counts
   }
@@ -275,7 +258,7 @@ export class TransactionCoordinator {
     const mayGo = !this.#busy.isBusy(id) || this.#isMember(request) ||
       (!this.#busy.isAwaited(id) && this.#canRunAlongside(held))
     if (mayGo) this.#handle(held, out, now)
-    else this.#wait(held, ErrorCode.CONCURRENT_TRANSACTIONS, out)
+    else this.#waiting.wait(held, ErrorCode.CONCURRENT_TRANSACTIONS, out)
   }
 
   #problemOf (request: ProducerRequest): number {
@@ -306,42 +289,10 @@ export class TransactionCoordinator {
   }
 
   #resume (id: string, out: Outbox, now: number): void {
-    this.#followTransaction(id, now)
-    const next = (): HeldRequest | undefined => this.#busy.take(id, held => this.#canRunAlongside(held))
-    for (let held = next(); held !== undefined; held = next()) {
-      this.#deadlines.clear(held.deadline!)
-      this.#handle(held, out, now)
-    }
-  }
-
-  /** @param errorCode  the error with which the request is rejected if it waits too long */
-  #wait (held: HeldRequest, errorCode: number, out: Outbox, isFirst = false): void {
-    const { request, dueMs } = held
-    if (this.#busy.isFull) return reject(request, ErrorCode.COORDINATOR_NOT_AVAILABLE, out)
-    held.deadline = new Deadline<Outbox>(request.transactionalId, out => this.#giveUp(held, errorCode, out))
-    this.#deadlines.set(held.deadline, dueMs)
-    this.#busy.wait(request.transactionalId, held, isFirst)
-  }
-
-  /** Makes this request and all others for its transactional id wait for {@link #release}. It then runs first. */
-  #hold (held: HeldRequest, errorCode: number, out: Outbox, now: number): void {
-    const { transactionalId: id } = held.request
-    if (this.#busy.isFull) return reject(held.request, ErrorCode.COORDINATOR_NOT_AVAILABLE, out)
-    this.#busy.pause(id, now)
-    this.#held.set(id, held)
-    this.#wait(held, errorCode, out, true)
-  }
-
-  #release (id: string): void {
-    if (this.#held.delete(id)) this.#busy.resume(id)
-  }
-
-  #giveUp (held: HeldRequest, errorCode: number, out: Outbox): void {
-    const { transactionalId: id } = held.request
-    this.#deadlines.clear(held.deadline!)
-    this.#busy.forget(id, held)
-    reject(held.request, errorCode, out)
-    if (this.#held.get(id) === held) this.#release(id)
+    if (!this.#table.rows.has(id)) this.#fence.forget(id)
+    this.#timeouts.follow(id, now)
+    const next = (): HeldRequest | undefined => this.#waiting.take(id, held => this.#canRunAlongside(held))
+    for (let held = next(); held !== undefined; held = next()) this.#handle(held, out, now)
   }
 
   // ---- Requests of producers
@@ -386,7 +337,7 @@ export class TransactionCoordinator {
   ): void {
     const { request } = held
     const { transactionalId: id } = request
-    if (this.#endings.has(id)) return this.#hold(held, ErrorCode.CONCURRENT_TRANSACTIONS, out, now)
+    if (this.#endings.has(id)) return this.#waiting.hold(held, ErrorCode.CONCURRENT_TRANSACTIONS, out, now)
     // A producer that still uses its previous id and epoch has missed an update, so send it the current values.
     if (requester === 'previous' && row!.identity !== null) {
       return this.#tellConfirmed(request, identified(request, row!.identity!), out)
@@ -400,14 +351,14 @@ export class TransactionCoordinator {
         this.#config.epochMax
       )
       this.#decideEnd(row, { ...succession, isCommit: false, cause: 'replaced' }, () => {}, out, now)
-      return this.#wait(held, ErrorCode.CONCURRENT_TRANSACTIONS, out, true)
+      return this.#waiting.wait(held, ErrorCode.CONCURRENT_TRANSACTIONS, out, true)
     }
     const { next, previous } = initialize(requester, row ?? noOwners, this.#config.epochMax)
     if (row === undefined && !this.#maintenance.ensureCapacity(out, now)) {
       return reject(request, ErrorCode.COORDINATOR_NOT_AVAILABLE, out)
     }
     const identity = next ?? this.#newIdentity(id, out)
-    if (identity === undefined) return this.#hold(held, ErrorCode.COORDINATOR_NOT_AVAILABLE, out, now)
+    if (identity === undefined) return this.#waiting.hold(held, ErrorCode.COORDINATOR_NOT_AVAILABLE, out, now)
     if (row === undefined) this.#maintenance.idsComing++
     const timeoutMs = request.kind === 'init-producer' ? request.timeoutMs : row!.timeoutMs
     this.#busy.decide(
@@ -458,7 +409,7 @@ export class TransactionCoordinator {
     if (!adds) return this.#tellConfirmed(request, joined(request, { number: row.number, missing }), out)
     const joining = this.#joining.get(id) ?? { number: row.number + (isOpen ? 0 : 1), steps: 0, partitions: 0 }
     if (!isOpen && joining.steps === 0 && this.#endings.has(id)) {
-      return this.#hold(held, ErrorCode.CONCURRENT_TRANSACTIONS, out, now)
+      return this.#waiting.hold(held, ErrorCode.CONCURRENT_TRANSACTIONS, out, now)
     }
     const count = missing.reduce((sum, [, partitions]) => sum + partitions.length, 0)
     if (participants.count + joining.partitions + count > this.#config.participantsMax) {
@@ -499,11 +450,11 @@ export class TransactionCoordinator {
       if (!raisesEpoch || isCommit) return this.#rejectConfirmed(request, ErrorCode.INVALID_TXN_STATE, out)
       // No transaction is open, so this abort only gives the producer a new epoch. It must wait until the previous
       // transaction's commit or abort record has reached all of its partitions.
-      if (this.#endings.has(id)) return this.#hold(held, ErrorCode.CONCURRENT_TRANSACTIONS, out, now)
+      if (this.#endings.has(id)) return this.#waiting.hold(held, ErrorCode.CONCURRENT_TRANSACTIONS, out, now)
     }
     const succession = end(raisesEpoch ? 'raised' : 'same', row.identity!, row.previous, this.#config.epochMax)
     const next = succession.next ?? this.#newIdentity(id, out)
-    if (next === undefined) return this.#hold(held, ErrorCode.COORDINATOR_NOT_AVAILABLE, out, now)
+    if (next === undefined) return this.#waiting.hold(held, ErrorCode.COORDINATOR_NOT_AVAILABLE, out, now)
     this.#decideEnd(
       row,
       { ...succession, next, isCommit, cause: 'asked' },
@@ -560,44 +511,16 @@ export class TransactionCoordinator {
   /** Called when every partition of the transaction has its commit or abort marker. */
   #ended (id: string, now: number): void {
     this.#maintenance.ended(id, this.#table.rows.get(id)!.number, now)
-    this.#release(id)
+    this.#waiting.release(id)
   }
 
-  /**
-   * Sets or clears the timeout of an id's transaction to match the table.
-   * @param usedMs  how long the transaction was open under earlier coordinators, by the wall clock
-   */
-  #followTransaction (id: string, now: number, usedMs = 0): void {
-    const row = this.#table.rows.get(id)
-    const known = this.#timeouts.get(id)
-    if (row === undefined) this.#fence.forget(id)
-    if (row?.phase === 'open') {
-      if (known?.number === row.number) return
-      const timeout = known ??
-        { number: 0, deadline: new Deadline<Outbox>(id, (out, now) => this.#timeOut(id, out, now)) }
-      timeout.number = row.number
-      this.#timeouts.set(id, timeout)
-      this.#deadlines.set(timeout.deadline, now + Math.max(0, row.timeoutMs - usedMs))
-    } else if (known !== undefined) {
-      this.#deadlines.clear(known.deadline)
-      this.#timeouts.delete(id)
-    }
-  }
-
-  #timeOut (id: string, out: Outbox, now: number): void {
-    const row = this.#table.rows.get(id)!
-    if (this.#busy.isBusy(id)) return this.#deadlines.set(this.#timeouts.get(id)!.deadline, now + busyMs)
+  #abortOverdue (row: TransactionRow, out: Outbox, now: number): void {
     const succession = end('raised', row.identity!, row.previous, this.#config.epochMax)
     this.#decideEnd(row, { ...succession, isCommit: false, cause: 'timeout' }, () => {}, out, now)
   }
 
   #passDeadlines (out: Outbox, now: number): void {
-    const lateMs = this.#deadlines.fired(now)
-    if (lateMs >= stallMs) {
-      for (const { deadline } of this.#timeouts.values()) {
-        this.#deadlines.set(deadline, deadline.dueMs + lateMs + stallMs)
-      }
-    }
+    this.#timeouts.allowForStall(this.#deadlines.fired(now))
     // The count is taken up front, so that handlers that set new deadlines cannot keep this loop running forever.
     for (let left = this.#deadlines.count; left > 0; left--) {
       const deadline = this.#deadlines.take(now)
@@ -616,42 +539,4 @@ export class TransactionCoordinator {
   #rejectConfirmed (request: ProducerRequest, errorCode: number, out: Outbox): void {
     this.#tellConfirmed(request, rejection(request, errorCode), out)
   }
-}
-
-function tellDecided (request: TransactionRequest, reply: TransactionReply, isCertain: boolean, out: Outbox): void {
-  if (isCertain) out.tell(request.replyTo, reply)
-  else redirect(request, out)
-}
-
-/** Replies `undeliverable`, so that the requester retries with the next coordinator. */
-function redirect ({ replyTo, correlation }: TransactionRequest, out: Outbox): void {
-  out.tell(replyTo, undeliverable(correlation, 'restarting'))
-}
-
-function reject (request: ProducerRequest, errorCode: number, out: Outbox): void {
-  out.tell(request.replyTo, rejection(request, errorCode))
-}
-
-function rejection (request: ProducerRequest, errorCode: number): TransactionReply {
-  return request.kind === 'join-transaction'
-    ? joined(request, { errorCode, missing: request.topics })
-    : identified(request, { producerId: -1, epoch: -1 }, errorCode)
-}
-
-function identified (
-  { kind, correlation }: ProducerRequest,
-  { producerId, epoch }: Identity,
-  errorCode = 0
-): ProducerReady | TransactionDecided {
-  return {
-    kind: kind === 'init-producer' ? 'producer-ready' : 'transaction-decided',
-    correlation,
-    errorCode,
-    producerId,
-    epoch
-  }
-}
-
-function joined ({ correlation }: JoinTransaction, fields: Partial<TransactionJoined>): TransactionJoined {
-  return { kind: 'transaction-joined', correlation, errorCode: 0, number: 0, missing: [], ...fields }
 }

@@ -9,6 +9,7 @@ import type { BusyKeys } from '../../../../replica/busy-keys.ts'
 import type { Outbox } from '../../../../runtime/actor.ts'
 import { Deadline, Deadlines } from '../../../../runtime/deadlines.ts'
 import { type Budget, Usage } from '../budget.ts'
+import type { ClassicGroups } from '../classic-groups.ts'
 import type { GroupEntry } from '../group-entry.ts'
 import type { GroupTable } from '../group-table.ts'
 import { textBytes } from '../member.ts'
@@ -37,9 +38,7 @@ export interface AssignedGroupsOptions {
   readonly wallMs: (now: number) => number
   /** Whether the log accepts entries. */
   readonly canDecide: () => boolean
-  readonly hasClassicMembers: (groupId: string) => boolean
-  /** Removes the classic member with this instance id, if there is one. */
-  readonly replaceClassic: (groupId: string, instanceId: string, out: Outbox, now: number) => void
+  readonly classic: Pick<ClassicGroups, 'hasMembers' | 'replaceStatic'>
   readonly replaced: ReplacedMembers
 }
 
@@ -159,7 +158,7 @@ export class AssignedGroups {
 
   /** Keeps members of different protocols out of one group, where they would read the same partitions. */
   checkGroup ({ groupId, type, epoch }: MemberHeartbeat): Rejection | undefined {
-    const isClassic = this.#options.hasClassicMembers(groupId)
+    const isClassic = this.#options.classic.hasMembers(groupId)
     const group = this.#groups.get(groupId) ?? this.#options.table.groups.get(groupId)
     const present = isClassic ? 'classic' : group?.type ?? type
     if ((present === 'share') !== (type === 'share')) {
@@ -257,10 +256,10 @@ export class AssignedGroups {
   /** Lets a joining static member replace its classic predecessor, and rejects a member that was itself replaced. */
   #handleSuccession (request: MemberHeartbeat, out: Outbox, now: number): Rejection | undefined {
     const { groupId, memberId, instanceId, epoch } = request
-    const { replaced, replaceClassic, canDecide } = this.#options
+    const { replaced, classic, canDecide } = this.#options
     if (epoch !== MemberEpoch.Join) return replaced.has(request) ? fencedInstance : undefined
     replaced.delete(groupId, memberId)
-    if (instanceId !== null && canDecide()) replaceClassic(groupId, instanceId, out, now)
+    if (instanceId !== null && canDecide()) classic.replaceStatic(groupId, instanceId, out, now)
     return undefined
   }
 

@@ -1,0 +1,138 @@
+/** Removes what no client needs any more: unused groups, old offsets, and the offsets of deleted topics. */
+import type { ActorId, TopicId } from '../../../base/ids.ts'
+import { type Dates, expiryMsOf } from '../../../base/timing/dates.ts'
+import type { Decisions } from '../../../replica/state-machine.ts'
+import type { Outbox } from '../../../runtime/actor.ts'
+import { Deadline, type Deadlines } from '../../../runtime/deadlines.ts'
+import type { AssignedGroups } from './assigned/assigned-groups.ts'
+import type { TopicCatalog } from './assigned/topic-index.ts'
+import type { ClassicGroups } from './classic-groups.ts'
+import type { GroupConfig } from './group-config.ts'
+import type { GroupEntry } from './group-entry.ts'
+import type { GroupTable } from './group-table.ts'
+import type { CheckTopics, NameTopics } from './messages.ts'
+import { OffsetExpiry } from './offset-expiry.ts'
+import type { TransactionOffsets } from './transaction-offsets.ts'
+
+const expiryCheckMs = 60_000
+/** The most groups that one expiry check removes. If it is reached, the next check follows a second later. */
+const expiredMax = 1000
+
+export interface GroupExpiryOptions extends Dates {
+  readonly table: GroupTable
+  readonly decisions: Decisions<GroupEntry>
+  readonly deadlines: Deadlines
+  readonly config: GroupConfig
+  readonly catalog: TopicCatalog
+  readonly controller: ActorId
+  readonly classic: ClassicGroups
+  readonly assigned: AssignedGroups
+  readonly transactions: TransactionOffsets
+}
+
+export class GroupExpiry {
+  /** The time of the next check, at which the coordinator calls {@link expire}. */
+  readonly deadline = new Deadline('', () => {})
+  readonly #options: GroupExpiryOptions
+  readonly #offsets: OffsetExpiry
+  /** The number of proposals to remove expired groups or offsets that are still waiting to be committed. */
+  #removing = 0
+  /** The wall-clock time at which `followDate` last expired everything due, so that it does not repeat the work. */
+  #followedMs = -1
+
+  constructor (options: GroupExpiryOptions) {
+    const { table, classic, assigned } = options
+    this.#options = options
+    this.#offsets = new OffsetExpiry(table, groupId => {
+      const group = classic.get(groupId)
+      return group === undefined ? assigned.isSettled(groupId) : group.state === 'Stable'
+    })
+  }
+
+  /** Schedules or cancels the next check. Call it after any change. */
+  settle (now: number): void {
+    const { table, deadlines } = this.#options
+    if (table.groups.size === 0) deadlines.clear(this.deadline)
+    else if (this.deadline.dueMs === Infinity) deadlines.set(this.deadline, now + expiryCheckMs)
+  }
+
+  /** Checks at once, because a program has moved the clock. Returns false when nothing is left to do. */
+  followDate (out: Outbox, now: number): boolean {
+    const wallMs = this.#options.wallMs(now)
+    if (this.#removing > 0 || wallMs === this.#followedMs) return this.#removing > 0
+    if (this.expire(out, now)) this.#followedMs = wallMs
+    return true
+  }
+
+  /**
+   * Removes empty groups that have been inactive for their retention time. Each removal is logged with the time of the
+   * group's last activity, so that it has no effect if the group becomes active again before it is committed.
+   * @returns false if the limit per check was reached, so that expired groups may remain
+   */
+  expire (out: Outbox, now: number): boolean {
+    const { table, classic, assigned, config, controller, deadlines, transactions } = this.#options
+    const offsetsRetentionMs = this.#offsetsRetentionMs()
+    const expiryMs = expiryMsOf(this.#options, now)
+    const entries: GroupEntry[] = []
+    for (const [id, { at, isEmpty, offsets, type }] of table.groups) {
+      // A share group that was created again would start at the end of the log, and skip its backlog.
+      if (type === 'share' || assigned.hasMembers(id)) continue
+      const isOver = expiryMs - at >= (offsets.isEmpty ? config.emptyRetentionMs : offsetsRetentionMs)
+      if (
+        isOver && isEmpty && !classic.has(id) && !table.staged.has(id) &&
+        entries.push({ kind: 'gone', id, at }) === expiredMax
+      ) break
+    }
+    const isAll = entries.length < expiredMax
+    if (isAll) {
+      transactions.checkHanging(config.transactionTimeoutMsMax, out, now)
+      this.checkTopics(out)
+      const ids = this.#offsets.candidates(this.#retainedSince(now))
+      if (ids.size > 0) {
+        out.tell<NameTopics>(controller, { kind: 'name-topics', actor: out.self, ids: [...ids] })
+      }
+    }
+    deadlines.set(this.deadline, now + (isAll ? expiryCheckMs : 1000))
+    this.#remove(entries, out)
+    return isAll
+  }
+
+  /**
+   * Asks the controller which topics with offsets have been deleted. A deletion is announced only once, so a
+   * coordinator may still hold such offsets if it became leader later, or accepted a commit from a network actor with
+   * stale metadata.
+   */
+  checkTopics (out: Outbox): void {
+    const { table, controller } = this.#options
+    const ids = table.staged.topics().union(table.shares.topics()).union(
+      new Set(
+        table.groups.values().flatMap(({ offsets, roster }) => [...offsets.topics, ...roster?.topicIds ?? []])
+      )
+    )
+    if (ids.size > 0) {
+      out.tell<CheckTopics>(controller, { kind: 'check-topics', actor: out.self, ids: [...ids] })
+    }
+  }
+
+  /** Removes the old offsets of unread topics, once the controller has named the topics that {@link expire} found. */
+  expireOffsets (names: ReadonlyMap<TopicId, string>, out: Outbox, now: number): void {
+    this.#remove(this.#offsets.expired(names, this.#retainedSince(now)), out)
+  }
+
+  #remove (entries: readonly GroupEntry[], out: Outbox): void {
+    if (entries.length === 0) return
+    this.#removing++
+    this.#options.decisions.decide(entries, () => {
+      this.#removing--
+    }, out)
+  }
+
+  #retainedSince (now: number): number {
+    return expiryMsOf(this.#options, now) - this.#offsetsRetentionMs()
+  }
+
+  /** The longest setting of any broker applies, so that a broker that lacks the setting deletes nothing early. */
+  #offsetsRetentionMs (): number {
+    return Math.max(this.#options.config.offsetsRetentionMs, this.#options.catalog.offsetsRetentionMs())
+  }
+}

@@ -1,0 +1,72 @@
+/** Keeps a deadline for each open transaction, and reports the transactions that have stayed open for too long. */
+import type { Outbox } from '../../../runtime/actor.ts'
+import { Deadline, type Deadlines } from '../../../runtime/deadlines.ts'
+import type { TransactionRow, TransactionTable } from './transaction-table.ts'
+
+/** If a transaction times out while an operation on its id is in flight, it is checked again after this delay. */
+const busyMs = 100
+/**
+ * A timer that fires at least this late means that the process was stalled. Requests that arrived during the stall are
+ * read only after the timer has fired, so all transaction timeouts are extended by the stall plus this time.
+ */
+const stallMs = 1000
+
+export interface TimeoutsOptions {
+  readonly table: TransactionTable
+  readonly deadlines: Deadlines<Outbox>
+  /** Whether an operation on the transactional id is in flight. */
+  readonly isBusy: (id: string) => boolean
+  readonly timedOut: (row: TransactionRow, out: Outbox, now: number) => void
+}
+
+export class Timeouts {
+  readonly #options: TimeoutsOptions
+  /** The number and the deadline of each open transaction, by transactional id. */
+  readonly #open = new Map<string, { readonly number: number, readonly deadline: Deadline<Outbox> }>()
+
+  constructor (options: TimeoutsOptions) {
+    this.#options = options
+  }
+
+  get openCount (): number {
+    return this.#open.size
+  }
+  /** The start time of the oldest open transaction, or Infinity if none is open. */
+  get oldestAt (): number {
+    const { rows } = this.#options.table
+    return this.#open.keys().reduce((oldest, id) => Math.min(oldest, rows.get(id)!.startedAt), Infinity)
+  }
+
+  /**
+   * Sets or clears the timeout of an id's transaction to match the table.
+   * @param usedMs  how long the transaction was open under earlier coordinators, by the wall clock
+   */
+  follow (id: string, now: number, usedMs = 0): void {
+    const { table, deadlines } = this.#options
+    const row = table.rows.get(id)
+    const known = this.#open.get(id)
+    if (row?.phase === 'open') {
+      if (known?.number === row.number) return
+      const deadline = known?.deadline ?? new Deadline<Outbox>(id, (out, now) => this.#pass(id, out, now))
+      this.#open.set(id, { number: row.number, deadline })
+      deadlines.set(deadline, now + Math.max(0, row.timeoutMs - usedMs))
+    } else if (known !== undefined) {
+      deadlines.clear(known.deadline)
+      this.#open.delete(id)
+    }
+  }
+
+  /** Extends all timeouts if the coordinator's timer has fired so late that the process must have been stalled. */
+  allowForStall (lateMs: number): void {
+    if (lateMs < stallMs) return
+    for (const { deadline } of this.#open.values()) {
+      this.#options.deadlines.set(deadline, deadline.dueMs + lateMs + stallMs)
+    }
+  }
+
+  #pass (id: string, out: Outbox, now: number): void {
+    const { table, deadlines, isBusy, timedOut } = this.#options
+    if (isBusy(id)) deadlines.set(this.#open.get(id)!.deadline, now + busyMs)
+    else timedOut(table.rows.get(id)!, out, now)
+  }
+}
