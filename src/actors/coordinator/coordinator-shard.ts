@@ -7,6 +7,7 @@
  *   requests ──▶ coordinator ── entries ──▶ StateMachineHost ──▶ log ──▶ table, on every replica
  * ```
  */
+import { assert } from '../../base/assert.ts'
 import { ErrorCode } from '../../domain/error-code.ts'
 import type { LogConfig } from '../../log/log.ts'
 import type { AnnouncementsOptions } from '../../replica/announcements.ts'
@@ -15,6 +16,7 @@ import { type PlacedOwner, PlacedReplica } from '../../replica/placed-replica.ts
 import { StateMachineHost } from '../../replica/state-machine.ts'
 import type { VoteRead, VoteSaved } from '../../replica/vote-messages.ts'
 import {
+  type Actor,
   isReply,
   type Message,
   type Outbox,
@@ -48,7 +50,12 @@ export interface Coordinating {
   settle(out: Outbox, now: number): void
   /** Does the work that is due after a manual clock was advanced. See {@link Actor.followDate}. */
   followDate?(out: Outbox, now: number): boolean
+  /** See {@link Actor.checkInvariants}. `isSettled` tells whether all proposed entries are committed. */
+  checkInvariants(isSettled: boolean): void
 }
+
+/** The committed state, which every replica keeps. */
+type Table<Entry> = StateMachine<Entry> & Required<Pick<Actor, 'checkInvariants'>>
 
 /** The kinds of replies that may be meant for the Raft replica rather than for the coordinator. */
 const replicaReplies: ReadonlySet<string> = new Set<(VoteRead | VoteSaved | Undeliverable)['kind']>([
@@ -66,7 +73,7 @@ export interface CoordinatorShardMetrics {
   accepting(): void
 }
 
-export interface CoordinatorShardOptions<Entry, Machine extends StateMachine<Entry>, Coordinator extends Coordinating>
+export interface CoordinatorShardOptions<Entry, Machine extends Table<Entry>, Coordinator extends Coordinating>
   extends AnnouncementsOptions
 {
   /** Applies committed log entries to the state machine. It must be the object that the replica was created with. */
@@ -92,8 +99,8 @@ export interface CoordinatorShardOptions<Entry, Machine extends StateMachine<Ent
   readonly pausesForCuts?: boolean
 }
 
-export class CoordinatorShard<Entry, Machine extends StateMachine<Entry>, Coordinator extends Coordinating>
-  implements PlacedOwner
+export class CoordinatorShard<Entry, Machine extends Table<Entry>, Coordinator extends Coordinating>
+  implements Actor, PlacedOwner
 {
   readonly #options: CoordinatorShardOptions<Entry, Machine, Coordinator>
   readonly #host: StateMachineHost<Entry, Machine>
@@ -165,6 +172,15 @@ export class CoordinatorShard<Entry, Machine extends StateMachine<Entry>, Coordi
 
   idle (): boolean {
     return this.#placed.heldCount === 0 && this.#options.replica.log.unflushedBytes === 0
+  }
+
+  checkInvariants (): void {
+    const { entries, replica } = this.#options
+    this.#host.checkInvariants()
+    this.#placed.checkInvariants()
+    entries.machine.checkInvariants()
+    assert(this.#coordinator === undefined || replica.role === 'leader', 'only the leader has a coordinator')
+    this.#coordinator?.checkInvariants(this.#host.isSettled)
   }
 
   crashed (out: Outbox): void {

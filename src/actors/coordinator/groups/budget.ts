@@ -2,6 +2,8 @@
  * Tracks the resources that a coordinator's groups use, against their limits. Each component counts what it stores, and
  * the coordinator rejects requests that would exceed a limit.
  */
+import { isDeepStrictEqual } from 'node:util'
+import { assert } from '../../../base/assert.ts'
 import type { GroupConfig } from './group-config.ts'
 
 export class Usage {
@@ -52,5 +54,17 @@ export class Budget {
   /** Whether memory use may grow by `bytes`. Always true without growth, so groups can rebalance at the limit. */
   hasCapacityFor (bytes: number): boolean {
     return bytes <= 0 || this.bytes + bytes <= this.config.bytesMax
+  }
+
+  /**
+   * @param counted  the usage that the groups in memory have recomputed
+   * @param isSettled  whether all proposed entries are committed
+   */
+  checkInvariants (counted: Usage, isSettled: boolean): void {
+    assert(isDeepStrictEqual(this.live, counted), 'the usage in memory matches the groups')
+    assert(
+      Object.values(this.undecided).every(amount => isSettled ? amount === 0 : amount >= 0),
+      'resources are reserved only for uncommitted entries'
+    )
   }
 }

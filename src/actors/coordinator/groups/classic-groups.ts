@@ -2,19 +2,20 @@
  * Coordinates the groups of the classic protocol while they have members. It checks their requests against the limits
  * of the coordinator, and withholds a {@link Group}'s replies until its log entries are committed.
  */
+import { assert } from '../../../base/assert.ts'
 import { type RandomSource, uuidHex } from '../../../base/prng.ts'
 import { ErrorCode } from '../../../domain/error-code.ts'
 import type { BusyKeys } from '../../../replica/busy-keys.ts'
 import type { Outbox } from '../../../runtime/actor.ts'
 import type { Deadline, Deadlines } from '../../../runtime/deadlines.ts'
-import type { Budget } from './budget.ts'
+import type { Budget, Usage } from './budget.ts'
 import type { GroupEntry } from './group-entry.ts'
 import type { GroupTable } from './group-table.ts'
 import { Group, type GroupContext } from './group.ts'
 import { joinBytes, objectBytes, textBytes } from './member.ts'
 import type { GroupRequest, Heartbeat, JoinGroup, LeaveGroup, SyncGroup } from './messages.ts'
 import type { ReplacedMembers } from './replaced-members.ts'
-import { HeldReplies, rejectJoin, rejectSync, type ReplySink, respond } from './replies.ts'
+import { HeldReplies, rejectSync, type ReplySink, respond } from './replies.ts'
 
 /** Client ids are truncated to this length when they become part of member ids, which are sent and stored often. */
 const clientIdLengthMax = 255
@@ -117,6 +118,33 @@ export class ClassicGroups {
     this.#live.delete(groupId)
     this.#budget.live.bytes -= live.countedBytes
     if (live.isUnsaved) this.#budget.live.groups--
+  }
+
+  /** @param counted  receives the usage of the groups in memory */
+  checkInvariants (counted: Usage): void {
+    for (const [groupId, { group, isUnsaved, countedBytes }] of this.#live) {
+      const isBusy = this.#busy.isBusy(groupId)
+      group.checkInvariants(isBusy)
+      group.members.checkInvariants(counted)
+      counted.groups += Number(isUnsaved)
+      counted.bytes += countedBytes
+      if (isBusy) continue
+      assert(!group.isUnused, 'an unused group is dropped from memory')
+      if (group.state !== 'Stable' && group.state !== 'CompletingRebalance') continue
+      const saved = this.#table.groups.get(groupId)?.changed
+      assert(saved?.generation === group.generation && !isUnsaved, "an idle group's generation is committed")
+      assert(saved.assigned === (group.state === 'Stable'), 'a group is stable once its assignment is committed')
+      assert(
+        saved.members.length === group.members.size && saved.members.every(({ memberId, assignment }) => {
+          const member = group.members.get(memberId)
+          return member !== undefined && Buffer.compare(member.assignment, assignment) === 0
+        }),
+        'an idle generation has its committed members and assignments'
+      )
+    }
+    for (const [groupId, { type, isEmpty }] of this.#table.groups) {
+      assert(type !== 'classic' || isEmpty || this.has(groupId), 'a group with members is in memory')
+    }
   }
 
   // --- requests of members

@@ -4,6 +4,7 @@
  * separately.
  */
 import { partitionPoint } from '../../../base/collections/partition-point.ts'
+import { assert } from '../../../base/assert.ts'
 import type { TopicId } from '../../../base/ids.ts'
 import type { SavedOffset } from './group-entry.ts'
 import type { CommittedGroup, FetchedGroup, OffsetFetch } from './messages.ts'
@@ -170,6 +171,20 @@ export class CommittedOffsets {
       this.#count(rows.length / width)
       for (const [partition, metadata] of notes) this.#note(topic, partition, metadata)
     }
+  }
+
+  /** @param counted  receives the usage of these offsets */
+  checkInvariants (counted: Usage): void {
+    for (const { rows, notes } of this.#topics.values()) {
+      assert(rows.length > 0 && rows.length % width === 0, 'a stored topic has whole offsets')
+      for (let at = width; at < rows.length; at += width) assert(rows[at - width]! < rows[at]!, 'partitions ascend')
+      assert(notes?.size !== 0, 'a topic without metadata has no map for it')
+      for (const [partition, metadata] of notes ?? []) {
+        assert(metadata !== '' && rows[find(rows, partition)] === partition, 'stored metadata belongs to an offset')
+      }
+      counted.committedPartitions += rows.length / width
+    }
+    counted.bytes += this.bytes
   }
 
   #note (topic: TopicOffsets, partition: number, metadata: string): void {

@@ -12,7 +12,7 @@
  * over.
  */
 import type { Dates } from '../../../base/timing/dates.ts'
-import { unreachable } from '../../../base/assert.ts'
+import { assert, unreachable } from '../../../base/assert.ts'
 import { ErrorCode } from '../../../domain/error-code.ts'
 import type { ActorId } from '../../../base/ids.ts'
 import { decode, encode } from '../../../base/encoding/msgpack.ts'
@@ -26,14 +26,23 @@ import { AssignedGroups } from './assigned/assigned-groups.ts'
 import type { MemberHeartbeat } from './assigned/messages.ts'
 import { Reconciler } from './assigned/reconciler.ts'
 import { noCatalog, type TopicCatalog } from './assigned/topic-index.ts'
-import { Budget, type Usage } from './budget.ts'
+import { Budget, Usage } from './budget.ts'
 import { ClassicGroups } from './classic-groups.ts'
 import { type GroupConfig, groupConfigDefaults } from './group-config.ts'
 import { GroupDescriptions } from './group-descriptions.ts'
 import type { GroupChanged, GroupEntry } from './group-entry.ts'
 import { GroupExpiry } from './group-expiry.ts'
 import type { GroupTable } from './group-table.ts'
-import type { ContinueGroup, DeleteGroups, GroupMessage, GroupRequest, GroupTimer, JoinGroup, OffsetCommit, OffsetDelete } from './messages.ts'
+import type {
+  ContinueGroup,
+  DeleteGroups,
+  GroupMessage,
+  GroupRequest,
+  GroupTimer,
+  JoinGroup,
+  OffsetCommit,
+  OffsetDelete
+} from './messages.ts'
 import { OffsetFetches } from './offset-fetches.ts'
 import { OffsetRequests } from './offset-requests.ts'
 import { ReplacedMembers } from './replaced-members.ts'
@@ -190,6 +199,21 @@ export class GroupCoordinator implements Actor<GroupMessage> {
     this.#assigned.settle(out, now)
     this.#expiry.settle(now)
     this.#deadlines.arm(out, now)
+  }
+
+  /** @param isSettled  whether all proposed entries are committed */
+  checkInvariants (isSettled = false): void {
+    const counted = new Usage()
+    this.#classic.checkInvariants(counted)
+    this.#assigned.checkInvariants(counted)
+    this.#budget.checkInvariants(counted, isSettled)
+    this.#replaced.checkInvariants()
+    this.#fetches.checkInvariants()
+    this.#expiry.checkInvariants(isSettled)
+    this.#shareStates.checkInvariants(isSettled)
+    for (const request of this.#busy.waiting()) {
+      assert(!isSettled && 'groupId' in request && this.#busy.isBusy(request.groupId), 'a request waits for a commit')
+    }
   }
 
   #handle (message: GroupMessage | JoinedCommit, out: Outbox, now: number): void {

@@ -1,4 +1,5 @@
 /** Removes what no client needs any more: unused groups, old offsets, and the offsets of deleted topics. */
+import { assert } from '../../../base/assert.ts'
 import type { ActorId, TopicId } from '../../../base/ids.ts'
 import { type Dates, expiryMsOf } from '../../../base/timing/dates.ts'
 import type { Decisions } from '../../../replica/state-machine.ts'
@@ -117,6 +118,12 @@ export class GroupExpiry {
   /** Removes the old offsets of unread topics, once the controller has named the topics that {@link expire} found. */
   expireOffsets (names: ReadonlyMap<TopicId, string>, out: Outbox, now: number): void {
     this.#remove(this.#offsets.expired(names, this.#retainedSince(now)), out)
+  }
+
+  checkInvariants (isSettled: boolean): void {
+    const hasGroups = this.#options.table.groups.size > 0
+    assert(hasGroups === (this.deadline.place >= 0), 'expiry is checked while there are groups')
+    assert(!isSettled || this.#removing === 0, 'a removal ends with its commit')
   }
 
   #remove (entries: readonly GroupEntry[], out: Outbox): void {

@@ -3,7 +3,8 @@
  * depends only on the log entries, and not on clocks, randomness or settings. The coordinator validates entries before
  * they are written.
  */
-import { unreachable } from '../../../base/assert.ts'
+import { isDeepStrictEqual } from 'node:util'
+import { assert, unreachable } from '../../../base/assert.ts'
 import type { TopicId } from '../../../base/ids.ts'
 import { changedDeliveryRule } from '../../../domain/group-settings.ts'
 import type { StateMachine } from '../../../replica/log-entries.ts'
@@ -185,6 +186,22 @@ export class GroupTable implements StateMachine<GroupEntry> {
       if (roster !== undefined) this.#change(group, undefined, Roster.restore(roster))
       group.offsets.restore(offsets)
     }
+  }
+
+  checkInvariants (): void {
+    const counted = new Usage()
+    for (const [id, { changed, roster, offsets, bytes }] of this.#groups) {
+      assert(changed === undefined || roster === undefined, 'a group has the members of one protocol')
+      assert(bytes === textBytes(id) + (roster?.bytes ?? changedBytes(changed)), "a group's size matches its members")
+      roster?.checkInvariants()
+      offsets.checkInvariants(counted)
+      counted.groups++
+      counted.bytes += objectBytes + bytes
+    }
+    this.#staged.checkInvariants(counted)
+    this.#settings.checkInvariants(counted)
+    this.#shares.checkInvariants(this.#groups)
+    assert(isDeepStrictEqual(this.#usage, counted), 'the usage matches the content of the table')
   }
 
   #touch ({ id, at }: { readonly id: string, readonly at: number }): TableGroup {

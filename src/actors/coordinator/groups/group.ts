@@ -175,7 +175,9 @@ export class Group {
 
   #add (request: JoinGroup, memberId: string, out: ReplySink, now: number): void {
     if (this.members.size >= this.#config.membersMax) {
-      return rejectJoin(request, '', ErrorCode.GROUP_MAX_SIZE_REACHED, out)
+      rejectJoin(request, '', ErrorCode.GROUP_MAX_SIZE_REACHED, out)
+      // A rebalance may have waited only for this client.
+      return this.#maybeComplete(out, now)
     }
     const member = this.#newMember(described(memberId, request))
     member.joining = caller(request)
@@ -557,6 +559,29 @@ export class Group {
       if (metadata === undefined || subscribedTopics(metadata)?.has(topic) !== false) return true
     }
     return false
+  }
+
+  // --- invariants
+
+  /** @param isBusy  whether the group waits for a commit, so that its deadlines may be suspended */
+  checkInvariants (isBusy: boolean): void {
+    const { state, members } = this
+    const isRunning = ({ dueMs, place }: Deadline): boolean => isBusy ? dueMs !== Infinity : place >= 0
+    const isPreparing = state === 'PreparingRebalance'
+    assert(this.#entries.length === 0, 'the coordinator takes the entries after each step')
+    assert(isPreparing || (state === 'Empty') === (members.size === 0), 'a group without members is empty')
+    assert(isRunning(this.#join) === isPreparing, 'a rebalance has a deadline for joins')
+    assert(isRunning(this.#sync) === (this.#awaitedSyncs.size > 0), 'awaited syncs have a deadline')
+    assert(isPreparing || this.#initialWaitMs === null, 'the initial wait ends with the first rebalance')
+    assert(!isPreparing || this.#initialWaitMs !== null || !members.haveAllJoined, 'a rebalance waits for a member')
+    assert(this.#awaitedSyncs.values().every(id => !isPreparing && members.get(id) !== undefined), 'members sync')
+    assert(members.invited.values().every(isRunning), 'an invitation has a deadline')
+    for (const { session, isHeld, isNew, joining, syncing, protocols } of members) {
+      assert(isHeld || isRunning(session), 'a session runs unless its member waits for a response')
+      assert(joining === null ? !isNew : isPreparing, 'a join waits for a rebalance')
+      assert(syncing === null || state === 'CompletingRebalance', 'a sync waits for the assignment')
+      assert(isPreparing || protocols.has(this.protocolName!), "each member supports the generation's protocol")
+    }
   }
 }
 

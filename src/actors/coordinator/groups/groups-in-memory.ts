@@ -3,6 +3,7 @@
  * When the level is raised, this coordinator stops and moves the groups into the partitions of `__consumer_offsets`.
  * Each group keeps its offsets and members, just like after any other change of coordinator.
  */
+import { assert } from '../../../base/assert.ts'
 import { ErrorCode } from '../../../domain/error-code.ts'
 import type { ActorId } from '../../../base/ids.ts'
 import { groupPartition } from '../../../domain/group-partition.ts'
@@ -110,6 +111,17 @@ export class GroupsInMemory implements Actor {
 
   followDate (out: Outbox, now: number): boolean {
     return this.#coordinator?.followDate(out, now) === true
+  }
+
+  checkInvariants (): void {
+    this.#table.checkInvariants()
+    this.#coordinator?.checkInvariants(true)
+    assert(this.#inFlight.size <= inFlightMax, 'the migration requests in flight are bounded')
+    const moveCount = this.#left.length + this.#last.length + this.#rejected.length + this.#inFlight.size
+    assert(
+      this.#coordinator === undefined || moveCount === 0,
+      'groups migrate only after their coordinator has stopped'
+    )
   }
 
   #handOver (request: HandOverGroups, out: Outbox): void {

@@ -7,7 +7,7 @@ import { ErrorCode } from '../../../domain/error-code.ts'
 import type { Deadline } from '../../../runtime/deadlines.ts'
 import type { Usage } from './budget.ts'
 import type { Joined, JoinGroup } from './messages.ts'
-import { joinBytes, type Member, objectBytes } from './member.ts'
+import { joinBytes, type Member, memberBytes, objectBytes } from './member.ts'
 
 export class Membership {
   readonly #members = new Map<string, Member>()
@@ -182,6 +182,31 @@ export class Membership {
       instanceId: member.instanceId,
       metadata: member.protocols.get(protocolName)!
     }))
+  }
+
+  /** @param counted  receives the members, and the size of the invited ones */
+  checkInvariants (counted: Usage): void {
+    const members = [...this]
+    const statics = members.filter(({ instanceId }) => instanceId !== null)
+    assert(
+      statics.length === this.#static.size &&
+        statics.every(({ instanceId, memberId }) => this.#static.get(instanceId!) === memberId),
+      'each instance id names its member'
+    )
+    const supporters = Map.groupBy(members.flatMap(({ protocols }) => [...protocols.keys()]), name => name)
+    assert(
+      supporters.size === this.#supporters.size &&
+        supporters.entries().every(([name, { length }]) => this.#supporters.get(name) === length),
+      'the supporters of each protocol are counted'
+    )
+    assert(this.size === 0 || supporters.keys().some(name => this.isCommon(name)), 'the members share a protocol')
+    assert(this.size === 0 ? this.leader === '' : this.#members.has(this.leader), 'the leader is a member')
+    assert(this.#awaited.isSubsetOf(this.#invited), 'only invited clients are awaited')
+    assert(this.#invited.keys().every(memberId => !this.#members.has(memberId)), 'an invitation ends with the join')
+    assert(this.#joinBytes === members.reduce((sum, member) => sum + joinBytes(member), 0), 'joins are counted')
+    assert(this.bytes === members.reduce((sum, member) => sum + memberBytes(member), 0), 'assignments are counted')
+    counted.members += this.size + this.#invited.size
+    counted.bytes += this.#invited.size * objectBytes
   }
 
   #count (member: Member, sign: 1 | -1): void {

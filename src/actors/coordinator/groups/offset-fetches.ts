@@ -3,6 +3,7 @@
  * briefly for it to end, because the client may be taking over from the consumer that runs that transaction. The
  * coordinator waits instead of returning an error, because most clients cannot retry in this case.
  */
+import { assert } from '../../../base/assert.ts'
 import { ErrorCode } from '../../../domain/error-code.ts'
 import type { TopicId } from '../../../base/ids.ts'
 import type { Decisions } from '../../../replica/state-machine.ts'
@@ -68,6 +69,14 @@ export class OffsetFetches {
 
   deposed (out: Outbox): void {
     for (const request of this.#waiting.keys()) reject(request, out)
+  }
+
+  checkInvariants (): void {
+    assert(this.#waiting.size <= this.#options.waitingMax, 'the waiting fetches are bounded')
+    for (const [request, deadline] of this.#waiting) {
+      assert(this.#hasStagedOffsets(request), 'a fetch waits only for an open transaction')
+      assert(deadline.place >= 0, 'a waiting fetch has a deadline')
+    }
   }
 
   #hasStagedOffsets ({ groups }: OffsetFetch): boolean {

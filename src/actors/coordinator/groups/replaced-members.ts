@@ -2,6 +2,7 @@
  * The static members whose successor joined with the other group protocol. If such a member still runs, it must get
  * FENCED_INSTANCE_ID. After UNKNOWN_MEMBER_ID it would join again, and the two would replace each other forever.
  */
+import { assert } from '../../../base/assert.ts'
 import { objectBytes, textBytes } from './member.ts'
 
 /** Beyond this size, the oldest members are forgotten. */
@@ -25,6 +26,11 @@ export class ReplacedMembers {
 
   delete (groupId: string, memberId: string): void {
     this.#forget(keyOf(groupId, memberId))
+  }
+
+  checkInvariants (): void {
+    const bytes = this.#keys.values().reduce((sum, key) => sum + objectBytes + textBytes(key), 0)
+    assert(bytes === this.#bytes && bytes <= bytesMax, 'the replaced members are counted and bounded')
   }
 
   #forget (key: string): void {

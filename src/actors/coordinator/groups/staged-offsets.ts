@@ -9,6 +9,7 @@
  * The offset that was written to the log last wins, whichever transaction ends first. Transactions are numbered, so a
  * commit or abort that arrives late cannot end the producer's next transaction.
  */
+import { assert } from '../../../base/assert.ts'
 import type { TopicId } from '../../../base/ids.ts'
 import type { OpenTransactions } from '../../common/participants/outcomes.ts'
 import type { Usage } from './budget.ts'
@@ -208,6 +209,25 @@ export class StagedOffsets implements OpenTransactions {
       ),
       [...this.#ended.values()]
     ]
+  }
+
+  /** @param counted  receives the usage of these offsets */
+  checkInvariants (counted: Usage): void {
+    assert(this.#ended.size <= endedMax, 'the ended transactions are bounded')
+    for (const [producerId, { number }] of this.#transactions) {
+      assert(!this.hasEnded(producerId, number), 'an open transaction is newer than the last ended one')
+    }
+    for (const [id, partitions] of this.#groups) {
+      assert(partitions.size > 0, 'a group without staged offsets is forgotten')
+      for (const producers of partitions.values()) {
+        assert(producers.size > 0, 'a partition without staged offsets is forgotten')
+        for (const [producerId, { offset: [, , , metadata] }] of producers) {
+          assert(this.#transactions.get(producerId)?.groups.has(id) === true, 'a staged offset has an open transaction')
+          counted.committedPartitions++
+          counted.bytes += stagedOffsetBytes + Buffer.byteLength(metadata)
+        }
+      }
+    }
   }
 
   #close (producerId: number, isCommit: boolean): ReturnType<StagedOffsets['end']> {

@@ -7,6 +7,7 @@
  * writes, another commits, and then the first commits again. A request on an older connection is therefore rejected
  * only if it could do harm.
  */
+import { assert } from '../../../base/assert.ts'
 import type { EndTransaction, InitProducer, JoinTransaction } from './messages.ts'
 import type { TransactionRow } from './transaction-table.ts'
 
@@ -49,6 +50,10 @@ export class ConnectionFence {
 
   forget (transactionalId: string): void {
     this.#seen.delete(transactionalId)
+  }
+
+  checkInvariants (rows: ReadonlyMap<string, TransactionRow>): void {
+    assert(this.#seen.keys().every(id => rows.has(id)), 'connections are tracked only for the ids in the table')
   }
 }
 

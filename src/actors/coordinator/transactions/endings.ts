@@ -9,6 +9,7 @@
  * ```
  * Participants whose last request failed share a small quota of requests, so that they cannot hold up the others.
  */
+import { assert } from '../../../base/assert.ts'
 import { backOffMs } from '../../../base/back-off.ts'
 import { NumberMap } from '../../../base/collections/number-map.ts'
 import { ErrorCode } from '../../../domain/error-code.ts'
@@ -146,6 +147,50 @@ export class Endings {
     if (participant.markers.size === 0 && participant.requestCount === 0) this.#forget(participant)
     out.turnEnd()
     return true
+  }
+
+  checkInvariants (rows: ReadonlyMap<string, TransactionRow>): void {
+    const { requestsMax, retriesMax } = this.#options.limits
+    const requests = [...this.#inFlight.values()]
+    const requestsOf = Map.groupBy(requests, ({ participant }) => participant)
+    const markers = requests.flatMap(({ markers }) => markers)
+    for (const ofTopic of this.#participants.values()) {
+      assert(ofTopic.size > 0, 'a topic without participants is forgotten')
+      for (const participant of ofTopic.values()) {
+        assert(participant.requestCount === (requestsOf.get(participant)?.length ?? 0), 'requests are counted')
+        this.#checkParticipantInvariants(participant)
+        for (const entry of participant.markers) markers.push(entry)
+      }
+    }
+    assert(this.#retries === requests.filter(({ isRetry }) => isRetry).length, 'retries are counted')
+    assert(requests.length <= requestsMax && this.#retries <= retriesMax, 'the requests in flight are bounded')
+    const markersOf = Map.groupBy(markers, ([id]) => id)
+    assert(markersOf.size === this.#left.size, 'exactly the unfinished transactions have markers')
+    for (const [id, own] of markersOf) {
+      assert(own.length === this.#left.get(id), 'each missing marker is either queued or in flight')
+      const row = rows.get(id)
+      assert(row?.phase === 'ending', 'an id does not move on while markers are missing')
+      assert(
+        own.every(([, { number, isCommit }]) => number === row.number && isCommit === row.isCommit),
+        'markers state the committed decision'
+      )
+    }
+  }
+
+  #checkParticipantInvariants (participant: Participant): void {
+    const { markers, requestCount, failures, pause } = participant
+    const { participantRequestsMax } = this.#options.limits
+    const maySend = markers.size > 0 && pause.dueMs === Infinity
+    assert(markers.size > 0 || requestCount > 0, 'a participant that needs nothing is forgotten')
+    assert(requestCount <= participantRequestsMax, 'the requests to one participant are bounded')
+    assert(
+      this.#ready.has(participant) === (maySend && failures === 0 && requestCount < participantRequestsMax),
+      'a healthy participant is ready whenever it may be asked'
+    )
+    assert(
+      this.#retried.has(participant) === (maySend && failures > 0 && requestCount === 0),
+      'a failed participant is retried after its pause, with one request at a time'
+    )
   }
 
   #participantOf (topicId: TopicId, partition: number): Participant {

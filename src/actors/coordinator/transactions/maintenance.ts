@@ -2,6 +2,7 @@
  * Keeps the transaction table small: records which transactions have ended in all participants, and removes unused
  * transactional ids.
  */
+import { assert } from '../../../base/assert.ts'
 import { type Dates, expiryMsOf } from '../../../base/timing/dates.ts'
 import type { BusyKeys } from '../../../replica/busy-keys.ts'
 import type { Decisions } from '../../../replica/state-machine.ts'
@@ -95,6 +96,19 @@ export class Maintenance {
     const isAll = unused.length < entriesMax
     deadlines.set(this.#expiry, now + (isAll ? expiryCheckMs : 1000))
     return isAll
+  }
+
+  /** @param lacksMarkers  whether a partition has yet to confirm the end of the id's transaction */
+  checkInvariants (lacksMarkers: (id: string) => boolean, isSettled: boolean): void {
+    const { rows } = this.#options.table
+    assert((rows.size > 0) === (this.#expiry.dueMs !== Infinity), 'expiry is checked while there are ids')
+    assert(this.#ended.size === 0 || this.#endedDeadline.dueMs !== Infinity, 'ended transactions are due to be logged')
+    if (!isSettled) return
+    assert(this.idsComing === 0 && this.#leaving === 0, 'ids come and go only through uncommitted entries')
+    for (const { id, phase, number } of rows.values()) {
+      if (phase !== 'ending') continue
+      assert(lacksMarkers(id) || this.#ended.get(id)?.number === number, 'a decided transaction is being completed')
+    }
   }
 
   /** Returns the state of each transactional id that has no unfinished transaction and no operation in flight. */

@@ -2,6 +2,7 @@
  * Obtains unused producer ids from the controller, and keeps a spare one while the controller is reachable. A producer
  * whose epoch (its id's version number) has reached the maximum needs a new id as soon as its transaction ends.
  */
+import { assert } from '../../../base/assert.ts'
 import { ErrorCode } from '../../../domain/error-code.ts'
 import type { ActorId } from '../../../base/ids.ts'
 import type { Outbox, Reply } from '../../../runtime/actor.ts'
@@ -60,5 +61,14 @@ export class NewProducerIds {
     for (const id of waited) this.#waiting.delete(id)
     if (isAllocated) this.fill(out)
     return { isAllocated, waited }
+  }
+
+  isAwaitedBy (transactionalId: string): boolean {
+    return this.#waiting.has(transactionalId)
+  }
+
+  checkInvariants (): void {
+    const { size } = this.#waiting
+    assert(size === 0 || this.#ids.length + this.#inFlight.size > size, 'each waiting id is due to get a producer id')
   }
 }

@@ -1,4 +1,5 @@
 /** The partitions that a transaction writes to, by topic. */
+import { assert } from '../../../base/assert.ts'
 import type { TopicId } from '../../../base/ids.ts'
 import type { Participants } from './transaction-entry.ts'
 
@@ -35,5 +36,10 @@ export class ParticipantSet {
 
   list (): Participants {
     return Array.from(this.#topics, ([topic, partitions]) => [topic, [...partitions]])
+  }
+
+  checkInvariants (): void {
+    const count = this.#topics.values().reduce((sum, { size }) => sum + size, 0)
+    assert(count === this.#count, 'the count of participants matches their topics')
   }
 }

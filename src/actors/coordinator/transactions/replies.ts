@@ -1,10 +1,22 @@
 /** Builds and sends the transaction coordinator's replies. */
 import { type Outbox, undeliverable } from '../../../runtime/actor.ts'
 import type { ProducerRequest } from './connection-fence.ts'
-import type { JoinTransaction, ProducerReady, TransactionDecided, TransactionJoined, TransactionReply, TransactionRequest } from './messages.ts'
+import type {
+  JoinTransaction,
+  ProducerReady,
+  TransactionDecided,
+  TransactionJoined,
+  TransactionReply,
+  TransactionRequest
+} from './messages.ts'
 import type { Identity } from './transaction-entry.ts'
 
-export function tellDecided (request: TransactionRequest, reply: TransactionReply, isCertain: boolean, out: Outbox): void {
+export function tellDecided (
+  request: TransactionRequest,
+  reply: TransactionReply,
+  isCertain: boolean,
+  out: Outbox
+): void {
   if (isCertain) out.tell(request.replyTo, reply)
   else redirect(request, out)
 }

@@ -1,4 +1,5 @@
 /** Keeps a deadline for each open transaction, and reports the transactions that have stayed open for too long. */
+import { assert } from '../../../base/assert.ts'
 import type { Outbox } from '../../../runtime/actor.ts'
 import { Deadline, type Deadlines } from '../../../runtime/deadlines.ts'
 import type { TransactionRow, TransactionTable } from './transaction-table.ts'
@@ -61,6 +62,17 @@ export class Timeouts {
     if (lateMs < stallMs) return
     for (const { deadline } of this.#open.values()) {
       this.#options.deadlines.set(deadline, deadline.dueMs + lateMs + stallMs)
+    }
+  }
+
+  checkInvariants (): void {
+    const { table, isBusy } = this.#options
+    const open = [...table.rows.values().filter(({ phase }) => phase === 'open')]
+    assert(open.length === this.#open.size, 'only open transactions have timeouts')
+    for (const { id, number } of open) {
+      const timeout = this.#open.get(id)
+      assert(timeout?.number === number, 'an open transaction has a timeout of its own')
+      assert(timeout.deadline.dueMs !== Infinity || isBusy(id), 'a transaction that has timed out is being aborted')
     }
   }
 

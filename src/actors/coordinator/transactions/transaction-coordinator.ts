@@ -13,7 +13,7 @@
  * Each term of leadership gets a new coordinator, so that no in-memory state carries over from an earlier term.
  */
 import { type Dates, expiryMsOf } from '../../../base/timing/dates.ts'
-import { unreachable } from '../../../base/assert.ts'
+import { assert, unreachable } from '../../../base/assert.ts'
 import { ErrorCode } from '../../../domain/error-code.ts'
 import type { ActorId } from '../../../base/ids.ts'
 import { BusyKeys } from '../../../replica/busy-keys.ts'
@@ -240,6 +240,29 @@ export class TransactionCoordinator {
     for (let step = this.#busy.next(); step !== undefined; step = this.#busy.next()) this.#resume(step.key, out, now)
     this.#maintenance.settle(now)
     this.#deadlines.arm(out, now)
+  }
+
+  /** @param isSettled  whether all proposed entries are committed */
+  checkInvariants (isSettled = false): void {
+    const { rows } = this.#table
+    this.#fence.checkInvariants(rows)
+    this.#endings.checkInvariants(rows)
+    this.#timeouts.checkInvariants()
+    this.#producerIds.checkInvariants()
+    this.#maintenance.checkInvariants(id => this.#endings.has(id), isSettled)
+    this.#waiting.checkInvariants(id => this.#endings.has(id) || this.#producerIds.isAwaitedBy(id))
+    let joiningCount = 0
+    for (const [id, { number, steps, partitions }] of this.#joining) {
+      assert(steps > 0 && partitions >= steps && this.#busy.isBusy(id), 'partitions join through uncommitted entries')
+      const row = rows.get(id)!
+      assert(number === row.number + (row.phase === 'open' ? 0 : 1), 'partitions join the open or the next transaction')
+      joiningCount += partitions
+    }
+    assert(joiningCount === this.#joiningCount, 'the total of joining partitions matches their transactions')
+    if (!isSettled) return
+    for (const id of rows.keys()) {
+      assert(this.#busy.isBusy(id) === this.#waiting.isHolding(id), 'only an entry or a held request blocks an id')
+    }
   }
 
   // ---- Queueing, so that each transactional id has one operation in flight at a time

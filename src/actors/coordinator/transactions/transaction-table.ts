@@ -6,7 +6,7 @@
  *   none ──joined──▶ open ──ending──▶ ending ──ended, or what comes next──▶ ended ──joined──▶ open
  * ```
  */
-import { unreachable } from '../../../base/assert.ts'
+import { assert, unreachable } from '../../../base/assert.ts'
 import type { StateMachine } from '../../../replica/log-entries.ts'
 import { isSame, type Owners, type Previous } from './identities.ts'
 import { ParticipantSet } from './participants.ts'
@@ -158,6 +158,18 @@ export class TransactionTable implements StateMachine<TransactionEntry> {
     }
   }
 
+  checkInvariants (): void {
+    let nameBytes = 0
+    let participants = 0
+    for (const row of this.#rows.values()) {
+      checkRowInvariants(row)
+      nameBytes += row.id.length
+      participants += row.participants.count
+    }
+    assert(nameBytes === this.#nameBytes, 'the size of the names matches the rows')
+    assert(participants === this.#participants, 'the total of participants matches the rows')
+  }
+
   /**
    * Stores a producer's new id and epoch, along with the previous pair and the reason why that pair was replaced. If
    * the previous pair is already stored, its original reason is kept.
@@ -235,6 +247,20 @@ export class TransactionTable implements StateMachine<TransactionEntry> {
     this.#nameBytes -= row.id.length
     this.#participants -= row.participants.count
   }
+}
+
+function checkRowInvariants (
+  { identity, previous, number, phase, writer, markerEpoch, participants }: TransactionRow
+): void {
+  participants.checkInvariants()
+  const isUnfinished = phase === 'open' || phase === 'ending'
+  assert(isUnfinished === (participants.count > 0), 'a transaction has participants until it has ended everywhere')
+  assert(!isSame(identity, previous), 'the previous owner differs from the present one')
+  assert((number > 0) === (writer !== null), 'an id has a writer from its first transaction on')
+  if (phase === 'none') return
+  assert(writer !== null, 'a transaction has a writer')
+  if (phase === 'open') assert(isSame(writer, identity), 'an open transaction belongs to the present owner')
+  else assert([0, 1].includes(markerEpoch - writer.epoch), "a marker has its writer's epoch, or the next one")
 }
 
 function saved (identity: Identity | null): SavedIdentity {

@@ -2,6 +2,7 @@
  * Queues the requests of producers that cannot be served yet, and rejects those that wait too long. A request waits
  * behind an operation on its transactional id, or is held until markers have been written or a producer id arrives.
  */
+import { assert } from '../../../base/assert.ts'
 import { ErrorCode } from '../../../domain/error-code.ts'
 import type { BusyKeys } from '../../../replica/busy-keys.ts'
 import type { Outbox } from '../../../runtime/actor.ts'
@@ -69,6 +70,22 @@ export class WaitingRequests {
 
   deposed (out: Outbox): void {
     for (const { request } of this.#busy.waiting()) redirect(request, out)
+  }
+
+  isHolding (id: string): boolean {
+    return this.#held.has(id)
+  }
+
+  /** @param willRelease  whether an event is outstanding that releases the id */
+  checkInvariants (willRelease: (id: string) => boolean): void {
+    const waiting = new Set(this.#busy.waiting())
+    for (const { request, dueMs, deadline } of waiting) {
+      assert(this.#busy.isBusy(request.transactionalId), 'a request waits only while its id is busy')
+      assert(deadline?.dueMs === dueMs, 'a waiting request has a deadline')
+    }
+    for (const [id, held] of this.#held) {
+      assert(waiting.has(held) && willRelease(id), 'a held request waits for markers or for a producer id')
+    }
   }
 
   #giveUp (held: HeldRequest, errorCode: number, out: Outbox): void {

@@ -137,6 +137,7 @@ t.test('offsets of an empty group are forgotten after a while without commits', 
 
 t.test('when the date is moved, all that is over goes at once', t => {
   const kit = new LogKit({ offsetsRetentionMs: 1_000_000 })
+  kit.checkInterval = 500
   for (let i = 0; i < 1500; i++) kit.commit({ groupId: `g${i}` })
   const follow = (): boolean => kit.coordinator.followDate(kit.outbox, kit.now)
   t.ok(follow())

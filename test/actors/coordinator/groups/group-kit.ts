@@ -4,6 +4,7 @@ import { decode, encode } from '../../../../src/base/encoding/msgpack.ts'
 import { seededRandom } from '../../../../src/base/prng.ts'
 import type { GroupConfig } from '../../../../src/actors/coordinator/groups/group-config.ts'
 import type { GroupCoordinator } from '../../../../src/actors/coordinator/groups/group-coordinator.ts'
+import { GroupTable } from '../../../../src/actors/coordinator/groups/group-table.ts'
 import { groupsInMemory } from '../../../../src/actors/coordinator/groups/groups-in-memory.ts'
 import type {
   CheckTopics,
@@ -44,20 +45,25 @@ export class GroupKit {
   searches: number[] = []
   /** True: messages are MessagePack on their way, as between threads; else they are plain calls. */
   acrossThreads = false
+  /** The invariants are checked after this many steps. A test with a large state raises it. */
+  checkInterval = 1
+  #steps = 0
+  readonly #table = new GroupTable()
   #timerId = 0
   #requestCount = 0
   readonly outbox: Outbox
 
   constructor (
     config: Partial<GroupConfig> = {},
-    make: (options: CoordinatorOptions) => GroupCoordinator = groupsInMemory
+    make?: (options: CoordinatorOptions) => GroupCoordinator
   ) {
-    this.coordinator = make({
+    const options: CoordinatorOptions = {
       controller,
       random: seededRandom(1),
       wallMs: now => 1e12 + now,
       config: { initialRebalanceDelayMs: 0, ...config }
-    })
+    }
+    this.coordinator = make?.(options) ?? groupsInMemory(options, this.#table)
     this.outbox = {
       self: 1 as ActorId,
       tell: (to, message: Message) => {
@@ -110,9 +116,19 @@ export class GroupKit {
 
   deliver (message: GroupMessage): void {
     this.coordinator.receive(message, this.outbox, this.now)
+    this.stepped()
     const names = this.#unnamed.map(id => [id, id] as const)
     this.#unnamed = []
-    if (names.length > 0) this.coordinator.receive({ kind: 'topics-named', names }, this.outbox, this.now)
+    if (names.length > 0) this.deliver({ kind: 'topics-named', names })
+  }
+
+  protected stepped (): void {
+    if (++this.#steps % this.checkInterval === 0) this.checkInvariants()
+  }
+
+  checkInvariants (): void {
+    this.#table.checkInvariants()
+    this.coordinator.checkInvariants(true)
   }
 
   /** Replies to the oldest request to a transaction coordinator. */
@@ -125,6 +141,7 @@ export class GroupKit {
 
   hear (reply: Reply): void {
     this.coordinator.onReply(reply, this.outbox, this.now)
+    this.stepped()
   }
 
   /** Sends a request that gets an immediate reply, and returns the reply. */

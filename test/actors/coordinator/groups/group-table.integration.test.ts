@@ -91,6 +91,7 @@ t.test('every replica comes to the same table, from the entries or from a snapsh
     for (const [index, entry] of entries.entries()) {
       if (index === cut) late = copy(leader)
       leader.apply(entry)
+      leader.checkInvariants()
       follower.apply(decode(encode(entry)))
       if (index >= cut) late.apply(decode(encode(entry)))
     }

@@ -35,6 +35,11 @@ export class LogKit extends GroupKit {
     if (this.commits) this.commitAll()
   }
 
+  override checkInvariants (): void {
+    this.log.table.checkInvariants()
+    this.coordinator.checkInvariants(this.log.pending.length === 0)
+  }
+
   /** Commits what was decided, and what follows from that. */
   commitAll (): void {
     while (this.log.pending.length > 0) this.commitOne()
@@ -43,6 +48,7 @@ export class LogKit extends GroupKit {
   commitOne (): void {
     this.log.commitOne(this.outbox)
     this.coordinator.settle(this.outbox, this.now)
+    this.stepped()
   }
 
   /**
@@ -57,6 +63,7 @@ export class LogKit extends GroupKit {
     log.succeed(lost.slice(0, kept))
     this.coordinator = new GroupCoordinator({ ...this.#options, inheritedAtMs, table: log.table, decisions: log })
     this.coordinator.led(this.outbox, this.now)
+    this.stepped()
     if (this.commits) this.commitAll()
   }
 

@@ -114,6 +114,7 @@ t.test('an id that nobody uses is forgotten, and its producer gets a new one', t
 
 t.test('many ids expire in pieces, and at once when the date is moved by hand', t => {
   const kit = new TransactionKit()
+  kit.checkInterval = 500
   for (let i = 0; i < 2500; i++) kit.begin(`t${i}`)
   // The date is the clock's here.
   kit.now += 8 * dayMs

@@ -60,6 +60,9 @@ export class TransactionKit {
   /** All markers that were sent, as `topic-partition number commit|abort producerId/epoch`. */
   readonly sent: string[] = []
   term = 0
+  /** The invariants are checked after this many steps. A test with a large state raises it. */
+  checkInterval = 1
+  #steps = 0
   readonly #options: Coordinators
   #requested = 0
   #timerId = 0
@@ -145,6 +148,7 @@ export class TransactionKit {
   /** Delivers replies, commits entries and ends the turn, until nothing more happens. */
   #goOn (): void {
     for (let left = 100_000; left > 0; left--) {
+      this.#check()
       const reply = this.#replies.shift()
       if (reply !== undefined) this.coordinator.onReply(reply, this.outbox, this.now)
       else if (this.commits && this.log.pending.length > 0) this.#commit()
@@ -154,6 +158,12 @@ export class TransactionKit {
       } else return
     }
     throw new Error('it never ends')
+  }
+
+  #check (): void {
+    if (++this.#steps % this.checkInterval !== 0) return
+    this.log.table.checkInvariants()
+    this.coordinator.checkInvariants(this.log.pending.length === 0)
   }
 
   deliver (message: TransactionMessage): void {
@@ -202,7 +212,10 @@ export class TransactionKit {
   }
 
   commitAll (): void {
-    while (this.log.pending.length > 0) this.#commit()
+    while (this.log.pending.length > 0) {
+      this.#commit()
+      this.#check()
+    }
     this.#goOn()
   }
 

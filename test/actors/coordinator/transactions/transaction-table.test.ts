@@ -54,6 +54,7 @@ const history: readonly TransactionEntry[] = [
 function tableOf (entries: readonly TransactionEntry[]): TransactionTable {
   const table = new TransactionTable()
   for (const entry of entries) table.apply(entry)
+  table.checkInvariants()
   return table
 }
 

@@ -3,6 +3,7 @@
  * request already sees, so that the changes of many requests can be committed together.
  */
 import { isDeepStrictEqual } from 'node:util'
+import { assert } from '../../../../base/assert.ts'
 import { longPatterns, Pattern, shortPatterns } from '../../../../base/text/pattern.ts'
 import { longPatternsLevel } from '../../../../base/versions.ts'
 import { ErrorCode } from '../../../../domain/error-code.ts'
@@ -141,6 +142,23 @@ export class AssignedGroup {
   abandon ({ after }: Change): void {
     this.target.discard()
     if (after !== undefined) this.pace.forget(after.memberId)
+  }
+
+  /** @param isBusy  whether changes of the group are waiting to be committed */
+  checkInvariants (isBusy: boolean): void {
+    const { members } = this.roster
+    this.roster.checkInvariants()
+    this.sessions.checkInvariants(members, isBusy)
+    this.target.checkInvariants(members)
+    this.pace.checkInvariants(members)
+    assert(this.#reportedEarly.isSubsetOf(members), 'only the reports of members are remembered')
+    if (isBusy) return
+    const committed = this.#context.table.groups.get(this.groupId)?.roster
+    assert(members.size > 0, 'a group without members is dropped from memory')
+    assert(
+      committed?.type === this.type && isDeepStrictEqual(committed.members, members),
+      'an idle group has its committed members'
+    )
   }
 
   #stay (request: MemberHeartbeat, present: RosterMember | undefined, now: number): Outcome {

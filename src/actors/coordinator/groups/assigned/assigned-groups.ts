@@ -2,6 +2,7 @@
  * Coordinates the groups whose partitions the coordinator assigns: consumer groups (KIP-848) and share groups
  * (KIP-932). It responds to a heartbeat once all changes that the response depends on are committed.
  */
+import { assert } from '../../../../base/assert.ts'
 import type { TopicId } from '../../../../base/ids.ts'
 import { type RandomSource, uuidHex } from '../../../../base/prng.ts'
 import { ErrorCode } from '../../../../domain/error-code.ts'
@@ -247,6 +248,23 @@ export class AssignedGroups {
     const roster = this.#committed(groupId)
     const isRead = roster?.holdsTopic(id) || roster?.topicsRead().some(name => this.#index.byName(name)?.id === id)
     return isRead ? roster!.firstCounts.get(id) : undefined
+  }
+
+  /** @param counted  receives the usage of the groups in memory */
+  checkInvariants (counted: Usage): void {
+    const { table, busy, classic } = this.#options
+    const patterns: string[] = []
+    for (const [groupId, group] of this.#groups) {
+      group.checkInvariants(busy.isBusy(groupId))
+      assert(!classic.hasMembers(groupId), 'the members of a group use one protocol')
+      assert(!group.target.isComputing || this.#computing.has(group.target), 'a computation gets its next slice')
+      for (const { pattern } of group.roster.members.values()) patterns.push(pattern)
+      counted.members += group.roster.members.size
+    }
+    this.#index.checkInvariants(patterns)
+    for (const [groupId, { roster, isEmpty }] of table.groups) {
+      assert(roster === undefined || isEmpty || this.#groups.has(groupId), 'a group with members is in memory')
+    }
   }
 
   #committed (groupId: string): Roster | undefined {

@@ -5,6 +5,7 @@
  * The connection's handshake gives a first estimate of that time. Later, a slow response makes the next heartbeat late,
  * because a client sends none while it waits.
  */
+import { assert } from '../../../../base/assert.ts'
 import type { MemberHeartbeat } from './messages.ts'
 
 const rebalanceIntervalMs = 500
@@ -54,5 +55,9 @@ export class HeartbeatPace {
     const intervalMs = isStable ? settingMs : Math.min(settingMs, safeMs)
     member.dueMs = now + intervalMs
     return intervalMs
+  }
+
+  checkInvariants (members: ReadonlyMap<string, unknown>): void {
+    assert(this.#members.keys().every(memberId => members.has(memberId)), 'only the delays of members are tracked')
   }
 }

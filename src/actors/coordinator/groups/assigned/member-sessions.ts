@@ -1,4 +1,5 @@
 /** The deadlines of one group's members. They are not logged, so a new coordinator starts all of them again. */
+import { assert } from '../../../../base/assert.ts'
 import { Deadline, type Deadlines } from '../../../../runtime/deadlines.ts'
 import type { RosterMember } from './entries.ts'
 
@@ -46,6 +47,16 @@ export class MemberSessions {
     return [...this.#sessions]
       .filter(([, { heartbeat, revocation }]) => Math.min(heartbeat.dueMs, revocation.dueMs) <= now)
       .map(([memberId]) => memberId)
+  }
+
+  /** @param isBusy  whether the group waits for a commit, so that its deadlines may be suspended */
+  checkInvariants (members: ReadonlyMap<string, RosterMember>, isBusy: boolean): void {
+    assert(this.#sessions.size === members.size, 'only members have sessions')
+    for (const { memberId, revoking } of members.values()) {
+      const session = this.#sessions.get(memberId)
+      assert(session !== undefined && (isBusy || session.heartbeat.place >= 0), 'a member has a running session')
+      assert((revoking.length > 0) === (session.revocation.dueMs !== Infinity), 'a revocation has a deadline')
+    }
   }
 
   /** The deadline needs no callback, because the coordinator removes all overdue members of a group together. */

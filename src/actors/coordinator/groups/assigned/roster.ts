@@ -1,14 +1,17 @@
 /** The members of a consumer group or share group. It depends only on the log entries that it has applied. */
+import { isDeepStrictEqual } from 'node:util'
+import { assert } from '../../../../base/assert.ts'
 import type { TopicId } from '../../../../base/ids.ts'
 import { objectBytes, textBytes } from '../member.ts'
-import type {
-  AssignedType,
-  Grant,
-  MemberProfile,
-  MemberSaved,
-  Ownership,
-  RosterEntry,
-  RosterMember
+import {
+  type AssignedType,
+  type Grant,
+  MemberEpoch,
+  type MemberProfile,
+  type MemberSaved,
+  type Ownership,
+  type RosterEntry,
+  type RosterMember
 } from './entries.ts'
 
 /** The estimated memory costs, without the texts. */
@@ -103,6 +106,33 @@ export class Roster {
 
   staticMember (instanceId: string): RosterMember | undefined {
     return this.#members.values().find(member => member.instanceId === instanceId)
+  }
+
+  checkInvariants (): void {
+    const subscribers = new Map<string, number>()
+    const holders = new Map<TopicId, Map<number, number>>()
+    const instanceIds = new Set<string | null>()
+    let bytes = 0
+    for (const member of this.#members.values()) {
+      const { instanceId, epoch, revoking } = member
+      assert(instanceId === null || !instanceIds.has(instanceId), 'an instance id belongs to one member')
+      instanceIds.add(instanceId)
+      assert(epoch > 0 || (epoch === MemberEpoch.Away && instanceId !== null), 'only a static member can be away')
+      assert(revoking.length === 0 || (this.type === 'consumer' && epoch > 0), 'only a running consumer revokes')
+      for (const name of member.topics) add(subscribers, name, 1)
+      for (const { id, partitions } of heldBy(member)) {
+        const counts = holders.get(id) ?? new Map<number, number>()
+        holders.set(id, counts)
+        for (const partition of partitions) {
+          assert(this.type === 'share' || !counts.has(partition), 'a partition of a consumer group has one holder')
+          add(counts, partition, 1)
+        }
+      }
+      bytes += profileBytes(member) + ownershipBytes(member)
+    }
+    assert(isDeepStrictEqual(subscribers, this.#subscribers), 'the counts of subscribers match the members')
+    assert(isDeepStrictEqual(holders, this.#holders), 'the counts of holders match the members')
+    assert(bytes === this.#memberBytes, "the roster's size matches the members")
   }
 
   #replace (memberId: string, member: RosterMember | undefined): void {

@@ -2,12 +2,13 @@
  * A group's target assignment: the partitions that each member should end up with. It is not logged, because any
  * coordinator can compute it from the members, their partitions and the topics.
  */
+import { assert } from '../../../../base/assert.ts'
 import type { TopicId } from '../../../../base/ids.ts'
 import { StandIns } from '../share/stand-ins.ts'
 import { assign, type AssignorName, consumerAssignors, type SubscribedTopic } from './assignors.ts'
 import type { AssignedType, RosterMember } from './entries.ts'
 import type { AssignedState, MemberHeartbeat } from './messages.ts'
-import { areSame, type NamedPartitions } from './partitions.ts'
+import { areSame, merged, type NamedPartitions } from './partitions.ts'
 import { heldBy } from './roster.ts'
 import { isResolved, subscribersByTopic, type Subscriptions } from './subscriptions.ts'
 import type { KnownTopic, TopicIndex } from './topic-index.ts'
@@ -128,6 +129,19 @@ export class Target {
       topic = { id, name, partitionCount }
     }
     return topic
+  }
+
+  checkInvariants (members: ReadonlyMap<string, RosterMember>): void {
+    assert(this.#byMember.keys().every(memberId => members.has(memberId)), 'only members have targets')
+    assert(this.#reconciling.isSubsetOf(members), 'only members reconcile')
+    if (this.#type === 'share') return
+    for (const { partitions } of merged([...this.#byMember.values()].flat())) {
+      assert(new Set(partitions).size === partitions.length, 'a partition is in the target of one consumer')
+    }
+    if (this.state !== 'Stable') return
+    for (const member of members.values()) {
+      assert(areSame(heldBy(member), this.of(member)), 'the members of a stable group hold their targets')
+    }
   }
 
   *#computation (members: readonly RosterMember[], covered: ReadonlySet<string>): Work {

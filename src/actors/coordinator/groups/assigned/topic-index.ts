@@ -1,4 +1,5 @@
 /** A coordinator's view of the topics that members can subscribe to, and of the names that match their patterns. */
+import { assert } from '../../../../base/assert.ts'
 import type { TopicId } from '../../../../base/ids.ts'
 import { longPatterns, Pattern } from '../../../../base/text/pattern.ts'
 import type { AuditedClient } from '../../../../security/audit.ts'
@@ -133,6 +134,16 @@ export class TopicIndex {
     if (matches.search.next().done === true) matches.search = undefined
     this.#due.delete(source)
     if (matches.tried !== this.#topics) this.#due.add(source)
+  }
+
+  /** @param patterns  the pattern of each member of the coordinator's groups */
+  checkInvariants (patterns: readonly string[]): void {
+    const users = Map.groupBy(patterns.filter(source => source !== ''), source => source)
+    assert(users.size === this.#patterns.size && this.#due.isSubsetOf(users), 'a pattern is kept while it is used')
+    for (const [source, matches] of this.#patterns) {
+      assert(matches.users === users.get(source)?.length, 'the users of a pattern are counted')
+      assert(this.#due.has(source) === (matches.tried !== this.#topics), 'a pattern is due until it is up to date')
+    }
   }
 
   #setTopics (topics: readonly KnownTopic[]): void {

@@ -2,7 +2,7 @@
  * The committed share states in one partition of `__consumer_offsets`. Their content is opaque here. A state's start
  * offset is kept as the group's committed offset, where offset fetches, metrics and alerts find it.
  */
-import { unreachable } from '../../../../base/assert.ts'
+import { assert, unreachable } from '../../../../base/assert.ts'
 import type { TopicId } from '../../../../base/ids.ts'
 import type { CommittedOffsets } from '../committed-offsets.ts'
 import { noBytes } from '../member.ts'
@@ -168,6 +168,22 @@ export class ShareStates {
         ([id, topics]) => [id, Array.from(topics, ([topicId, states]) => [topicId, [...states]])]
       )
     ]
+  }
+
+  checkInvariants (groups: ReadonlyMap<string, unknown>): void {
+    let bytes = 0
+    for (const [groupId, topics] of this.#groups) {
+      assert(groups.has(groupId) && topics.size > 0, 'share states go with their group')
+      for (const states of topics.values()) {
+        assert(states.size > 0, 'a topic without share states is forgotten')
+        for (const state of states.values()) {
+          assert(state.stateEpoch <= this.#lastEpoch, 'no share state is newer than the last epoch')
+          assert(state.wholeSequence <= state.sequence, 'changes build on an earlier whole state')
+          bytes += storedBytes(state)
+        }
+      }
+    }
+    assert(bytes === this.#bytes, 'the size of the share states matches their content')
   }
 
   #open ({ id, topicId, partition, stateEpoch }: ShareOpened): void {

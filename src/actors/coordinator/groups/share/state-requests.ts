@@ -3,6 +3,7 @@
  * The table decides whether a save counts when it applies the entry, so each reply is derived from the table after the
  * commit.
  */
+import { assert } from '../../../../base/assert.ts'
 import { ErrorCode } from '../../../../domain/error-code.ts'
 import type { Outbox, Reply } from '../../../../runtime/actor.ts'
 import { noBytes } from '../member.ts'
@@ -115,6 +116,10 @@ export class ShareStateRequests {
     const committed = this.#ports.table.groups.get(groupId)!.offsets.offsetOf(topicId, partition)
     // In a partition that is newer than the subscription, `latest` would skip the first records.
     return committed < 0 && partition >= firstCount ? 0 : committed
+  }
+
+  checkInvariants (isSettled: boolean): void {
+    assert(isSettled ? this.#undecidedBytes === 0 : this.#undecidedBytes >= 0, 'only uncommitted saves reserve bytes')
   }
 
   get #bytes (): number {

@@ -2,6 +2,7 @@
  * The committed settings of the groups in one partition of `__consumer_offsets`. Settings outlive their group, because
  * deleting and recreating a group would otherwise turn its ordering off unnoticed.
  */
+import { assert } from '../../../../base/assert.ts'
 import {
   defaultGroupSettings,
   type GroupSettings,
@@ -51,6 +52,14 @@ export class StoredSettings {
 
   save (): SavedSettings {
     return Array.from(this.#groups, ([groupId, { values }]) => [groupId, values])
+  }
+
+  /** @param counted  receives the usage of these settings */
+  checkInvariants (counted: Usage): void {
+    for (const [groupId, { values }] of this.#groups) {
+      assert(Object.keys(values).length > 0, 'a group without settings is forgotten')
+      counted.bytes += bytesOf(groupId, values)
+    }
   }
 }
 

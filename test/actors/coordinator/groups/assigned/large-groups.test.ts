@@ -27,6 +27,7 @@ function beatTogether (kit: MemberKit, members: readonly TestMember[], fields?: 
 for (const type of ['consumer', 'share'] as const) {
   t.test(`waiting joins, reconciliations and leaves of a ${type} group are committed together`, async t => {
     const kit = new MemberKit()
+    kit.checkInterval = 250
     kit.world.topics = { t: 300 }
     kit.commits = false
     const members = crowd(kit, 300, { type })
@@ -76,6 +77,7 @@ for (const fields of [{}, { assignor: 'range' }, { type: 'share' }] as const) {
     const members = crowd(kit, 4, fields)
     const [leaving, changing] = members
     kit.run(...members)
+    kit.checkInterval = 10
     kit.world.topics = { t: 4000, u: 1 }
     leaving!.beat()
     t.equal(labels(leaving!.owned).length, 1, 'the target is not ready')
