@@ -170,7 +170,11 @@ export class ClientConnection {
 
   send (bytes: Uint8Array): void {
     if (this.#closed) return
-    if (this.#socket === undefined) this.#early.push(bytes)
+    // A machine that runs again resets the connections that it has forgotten. Runs that judge no times leave them
+    // silent, as a firewall may.
+    if (this.#net.areClientsLoyal && this.#up.closed && this.#server.incarnation?.alive === true) {
+      this.#rejected(this.#net.latency())
+    } else if (this.#socket === undefined) this.#early.push(bytes)
     else this.#up.send(bytes)
   }
 
