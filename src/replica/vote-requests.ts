@@ -30,6 +30,8 @@ export class ReplicaVotes {
   #mustRetry = false
   /** The term and vote that are waiting to become durable. */
   #unsaved: HardState | undefined
+  /** Whether a request has failed, and no term and vote have been saved since. */
+  isFailing = false
 
   constructor (votes: ActorId, group: RaftGroupKey) {
     this.#votes = votes
@@ -60,6 +62,7 @@ export class ReplicaVotes {
     // A reply with another term or vote belongs to an earlier request, possibly from before this actor restarted.
     if (saved && this.#unsaved?.term === term && this.#unsaved.vote === vote) {
       this.#unsaved = undefined
+      this.isFailing = false
       return true
     }
     this.failed(correlation, out)
@@ -73,6 +76,7 @@ export class ReplicaVotes {
   failed (correlation: number, out: Outbox): void {
     if (correlation !== this.#correlation || this.#mustRetry || (this.#isRead && this.#unsaved === undefined)) return
     this.#mustRetry = true
+    this.isFailing = this.#unsaved !== undefined
     out.timer(retryMs, votesAgain)
   }
 

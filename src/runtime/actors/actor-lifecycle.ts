@@ -185,7 +185,12 @@ export class ActorLifecycle {
     const { limits, onEvent } = this.#host
     const error = isError(thrown) ? thrown : new Error(String(thrown))
     cell.isPostponed = error instanceof Postponed
-    if (cell.isPostponed) return this.#launchAfter(postponedMs, cell)
+    if (cell.isPostponed) {
+      // The wait has no limit, and nobody could stop the actor while its start is in flight.
+      cell.onStarted?.()
+      cell.onStarted = undefined
+      return this.#launchAfter(postponedMs, cell)
+    }
     const attempt = ++cell.attempt
     if (attempt > limits.restartAttemptsMax || error instanceof Unstartable) {
       cell.onStarted?.(error)

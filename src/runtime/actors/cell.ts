@@ -29,7 +29,10 @@ export class Unstartable extends Error {
   override name = 'Unstartable'
 }
 
-/** Thrown by an actor's factory that waits for something outside it. The next attempt follows, but this is no crash. */
+/**
+ * Thrown by an actor's factory that waits for something outside it. The next attempt follows, but this is no crash.
+ * The actor counts as placed meanwhile, and requests to it fail as they do during a restart.
+ */
 export class Postponed extends Error {
   override name = 'Postponed'
 }

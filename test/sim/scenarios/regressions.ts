@@ -18,6 +18,36 @@ export const regressions = {
     shape: { replicas: 1, producers: producers(3, 50), valueBytesMax: 400, config: { logSegmentBytes: 1024 } },
     script: times(3, { fault: 'failed-io', on: 'first', forMs: 1000 }, pause(1000))
   },
+  // The broker could not save the new term, so it got no entries, and its log never counted as full
+  // (metadata-copies.ts).
+  'new-controller-on-full-disk': {
+    story: "the controller changes while a broker's disk has no room for a vote, and then a replica leaves that broker",
+    shape: { brokers: 4 },
+    script: [{
+      fault: 'full-disk',
+      on: 'second',
+      meanwhile: [
+        { fault: 'kill', on: 'first', forMs: 3000 },
+        { moveTo: ['first', 'third', 'spare'] },
+        { awaitNote: 'removed', on: 'second' }
+      ]
+    }]
+  },
+  // The replica's start stayed in flight, and its removal waited for that (actor-lifecycle.ts).
+  'removal-while-waiting-for-space': {
+    story: 'a replica cannot be created on a full disk, and is moved away again',
+    shape: { brokers: 4 },
+    script: [{
+      fault: 'full-disk',
+      on: 'spare',
+      meanwhile: [
+        { moveTo: ['first', 'second', 'spare'], waits: false },
+        pause(2000),
+        { moveTo: ['first', 'second', 'third'] },
+        { awaitNote: 'removed', on: 'spare' }
+      ]
+    }]
+  },
   // The replica came back without its log, and voted for one that had never heard of its removal (raft.ts).
   'return-without-log': {
     story: 'a replica is removed and added again while another one is cut off, and then the leader is killed',

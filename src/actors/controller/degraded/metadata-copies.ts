@@ -1,7 +1,7 @@
 /**
- * Keeps a broker's metadata current while its metadata log is full, which happens once the disk's reserve is used up.
- * The broker would otherwise never learn which partitions it may delete. It asks the active controller for a copy of
- * the state, and holds that only in memory.
+ * Keeps a broker's metadata current while it can store neither entries nor a new term, which happens once the disk's
+ * reserve is used up. The broker would otherwise never learn which partitions it may delete. It asks the active
+ * controller for a copy of the state, and holds that only in memory.
  *
  * A copy has only committed changes, so a late or repeated one is harmless. The log later skips the entries that the
  * copy covers. A restart returns to the stored metadata, which is not trusted until it has caught up.
@@ -25,8 +25,8 @@ export class MetadataCopies {
 
   /** Call it with every beat. */
   tick (): void {
-    const { replica: { log, leader }, entries: { machine, appliedEnd }, member } = this.#sources
-    if (log.rejection !== 'full' || leader === 0 || leader === member) return
+    const { replica: { cannotStore, leader }, entries: { machine, appliedEnd }, member } = this.#sources
+    if (!cannotStore || leader === 0 || leader === member) return
     if (machine.state.featureLevel >= fullDisksLevel) this.#send(leader, { kind: 'metadata-wanted', appliedEnd })
   }
 
