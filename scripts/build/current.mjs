@@ -17,8 +17,8 @@ export const hasBuildTools = () => existsSync(join(root, 'node_modules/rolldown'
 export function filesIn (folder, prefix = '') {
   return readdirSync(folder, { withFileTypes: true }).flatMap(entry => {
     if (entry.isDirectory()) return filesIn(join(folder, entry.name), `${prefix}${entry.name}/`)
-    // Editors and file managers leave hidden files.
-    return entry.name.startsWith('.') ? [] : prefix + entry.name
+    // Editors and file managers leave hidden files. The build uses neither those nor the READMEs.
+    return entry.name.startsWith('.') || entry.name === 'README.md' ? [] : prefix + entry.name
   }).sort()
 }
 

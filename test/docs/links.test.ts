@@ -5,7 +5,10 @@ import t from 'tap'
 
 process.chdir(join(import.meta.dirname, '../..'))
 
-const pages = globSync(['*.md', 'docs/**/*.md']).map(path => path.replaceAll('\\', '/'))
+const find = (...patterns: string[]): string[] => globSync(patterns).map(path => path.replaceAll('\\', '/'))
+const manual = find('*.md', 'docs/**/*.md')
+const sourcePages = find('src/**/*.md')
+const pages = [...manual, ...sourcePages]
 const proseOf = (page: string): string => readFileSync(page, 'utf8').replace(/^```[^]*?^```/gm, '')
 
 /** The names that GitHub gives to headings. Of equal ones, the later have a number. */
@@ -39,10 +42,10 @@ t.test('every link leads somewhere', async t => {
   t.ok(links > 100)
 })
 
+const linkedFrom = (page: string): string[] =>
+  Array.from(proseOf(page).matchAll(/\]\(([^)#\s]+)/g), ([, path]) => posix.join(posix.dirname(page), path!))
+
 t.test('every page is in an index', async t => {
-  const indexes = ['CHANGELOG.md', ...pages.filter(page => page.endsWith('/README.md'))]
-  const listed = indexes.flatMap(index =>
-    Array.from(proseOf(index).matchAll(/\]\(([^)#\s]+)/g), ([, path]) => posix.join(posix.dirname(index), path!))
-  )
-  t.strictSame(pages.filter(page => !['README.md', 'docs/README.md', ...listed].includes(page)), [])
+  const listed = ['CHANGELOG.md', ...manual.filter(page => page.endsWith('/README.md'))].flatMap(linkedFrom)
+  t.strictSame(manual.filter(page => !['README.md', 'docs/README.md', ...listed].includes(page)), [])
 })
