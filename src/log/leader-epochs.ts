@@ -100,6 +100,14 @@ export class LeaderEpochs {
     }
   }
 
+  checkInvariants (logEndOffset: Offset): void {
+    this.#entries.forEach(({ term, start }, index) => {
+      const next = this.#entries[index + 1]
+      assert(next === undefined || (next.term > term && next.start > start), 'terms and their offsets ascend')
+      assert(start < logEndOffset, 'every term begins in the log or before it')
+    })
+  }
+
   encode (): Uint8Array {
     const bytes = new Uint8Array(this.#entries.length * entryBytes)
     const view = new DataView(bytes.buffer)

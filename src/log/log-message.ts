@@ -54,20 +54,9 @@ export interface LogJobDone extends LogMessage {
 
 /** A log's background jobs: all its file work except writing batches. Some are {@link exclusiveJobs}. */
 export type JobName =
-  'roll' |
-  'sync-first' |
-  'sync-group' |
-  'take-ticket' |
-  'return-ticket' |
-  'clear' |
-  'repair' |
-  'resume' |
-  'truncate' |
-  'restart' |
-  'sync' |
+  WriterJob |
   'relax' |
   'checkpoint' |
-  'probe-space' |
   'move-start' |
   'remove' |
   'retention' |
@@ -81,7 +70,7 @@ export type CompactionJob = 'clean-start' | 'clean-map' | 'clean-copy' | 'swap' 
 export const longJobs: ReadonlySet<JobName> = new Set<JobName>(['clean-map', 'clean-copy'])
 
 /** The jobs that need exclusive access to the log's files. No batches are written while one of them runs. */
-export const exclusiveJobs: ReadonlySet<JobName> = new Set<JobName>([
+const exclusiveJobNames = [
   'roll',
   'sync-first',
   'sync-group',
@@ -92,4 +81,11 @@ export const exclusiveJobs: ReadonlySet<JobName> = new Set<JobName>([
   'resume',
   'truncate',
   'restart'
-])
+] as const
+export const exclusiveJobs: ReadonlySet<JobName> = new Set(exclusiveJobNames)
+
+/** The jobs of {@link LogWriter}. */
+export type WriterJob = typeof exclusiveJobNames[number] | 'sync' | 'probe-space'
+
+export const isWriterJob = (job: JobName): job is WriterJob =>
+  exclusiveJobs.has(job) || job === 'sync' || job === 'probe-space'

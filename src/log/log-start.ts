@@ -21,7 +21,7 @@ export class LogStart {
     this.#jobs = jobs
     this.offset = offset
     // The previous process may have stopped before it deleted the segments below the log start.
-    this.#obsolete.push(...files.takeBelow(offset))
+    this.#obsolete.push(...files.closed.takeBelow(offset))
   }
 
   /** Whether {@link retry} still has to save a new start offset or delete old segments. */
@@ -48,7 +48,7 @@ export class LogStart {
 
   /** Removes the segments below the start that the log's owner no longer needs. */
   release (out: EffectSink): void {
-    this.#obsolete.push(...this.#files.takeBelow(this.offset))
+    this.#obsolete.push(...this.#files.closed.takeBelow(this.offset))
     this.#remove(out)
   }
 

@@ -55,25 +55,28 @@ export class LogHost implements EffectSink {
   readonly events: LogEvent[] = []
   scannedBytes = 0
   cutBytes = 0
+  readonly #pool: BlockPool | undefined
   readonly #effects: Effect[] = []
   readonly #mailbox: Message[] = []
   /** Effects that have not posted yet: each does once. */
   #inFlight = 0
   #wake: (() => void) | undefined
 
-  constructor (log: Log) {
+  constructor (log: Log, pool?: BlockPool) {
     this.log = log
+    this.#pool = pool
   }
 
   static async open (input: OpenInput): Promise<LogHost> {
+    const { pool = new BlockPool(1 << 20, 4096) } = input
     const opened = await Log.open({
       ...input,
-      pool: input.pool ?? new BlockPool(1 << 20, 4096),
+      pool,
       clock: input.clock ?? systemClock,
       config: { ...defaultLogConfig, ...input.config }
     }, input.replay)
     if (opened.state === 'damaged') throw new Error(`damaged: ${opened.damage.reason}`)
-    const host = new LogHost(opened.log)
+    const host = new LogHost(opened.log, pool)
     host.scannedBytes = opened.scannedBytes
     host.cutBytes = opened.cutBytes
     return host
@@ -91,6 +94,8 @@ export class LogHost implements EffectSink {
   /** Runs what is ready, without waiting for the disk. */
   drain (): void {
     for (let i = 0; i < 10_000; i++) {
+      this.log.checkInvariants()
+      this.#pool?.checkInvariants()
       const effect = this.#effects.shift()
       if (effect !== undefined) {
         this.#inFlight++

@@ -108,7 +108,7 @@ export class LogCompaction {
 
   /** How far this replica has compacted its log. The value is saved in the file `cleaned`. */
   get cleaned (): Cleaned {
-    return this.#files.cleaned
+    return this.#files.closed.cleaned
   }
 
   get isRunning (): boolean {
@@ -125,7 +125,7 @@ export class LogCompaction {
    */
   save (change: Partial<Cleaned>, out: EffectSink): boolean {
     if (this.isSaving || !this.#log.canSave()) return false
-    this.#log.jobs.start('cleaned', out, () => this.#files.saveCleaned(change))
+    this.#log.jobs.start('cleaned', out, () => this.#files.closed.saveCleaned(change))
     return true
   }
 
@@ -209,7 +209,7 @@ export class LogCompaction {
 
   /** Returns the round's end offset. The round may rewrite or remove only the batches before it. */
   #endOf ({ cleanTo, limit }: Bounds): Offset {
-    const { segments, writing, highWatermark, keptFrom } = this.#files
+    const { segments, writing, highWatermark, closed: { keptFrom } } = this.#files
     const bound = Math.min(limit, writing.base, highWatermark, keptFrom)
     const boundary = segments.findLast(({ base }) => base <= bound)?.base ?? 0
     return Math.min(boundary, Math.max(cleanTo, this.cleaned.cleanEnd)) as Offset
@@ -241,7 +241,8 @@ export class LogCompaction {
     const { round, stop, end } = running
     running.turn = await this.#cleaner(stop)
     if (running.turn === undefined || stop[0] === 1) return { state: 'stopped' }
-    const { directory, segments, oldestSnapshotOffset, cleaned: { cleanEnd } } = this.#files
+    const { directory, segments, oldestSnapshotOffset } = this.#files
+    const { cleanEnd } = this.#files.closed.cleaned
     const from = Math.min(cleanEnd, end) as Offset
     // Remove tombstones (records that delete a key) only where an earlier round has removed the key's old values.
     const purgeBelow = Math.min(round.purgeBelow, from)
@@ -314,7 +315,9 @@ export class LogCompaction {
     // follower cannot get the value from the cache and then miss its deletion in the compacted file.
     this.#log.appender.dropBelow(end)
     this.#log.jobs.start('swap', out, async (): Promise<Swapped | undefined> => {
-      if (running.stop[0] === 1 || !await this.#files.swap(segments, output)) return await this.#removeCopy(running)
+      if (running.stop[0] === 1 || !await this.#files.closed.swap(segments, output)) {
+        return await this.#removeCopy(running)
+      }
       pass()
       return { base, end, hasAborted: output.hasAborted }
     })
@@ -351,7 +354,7 @@ export class LogCompaction {
       const { cleanEnd } = this.cleaned
       // If this round stopped short of where earlier ones got (`cleanEnd`), it has not seen the records in between.
       // Assume that they still include tombstones to purge.
-      await this.#files.saveCleaned(
+      await this.#files.closed.saveCleaned(
         end >= cleanEnd ? { cleanEnd: end, purgeFrom, tombstones } : { purgeFrom: Math.min(purgeFrom, end) }
       )
       this.#full = undefined

@@ -179,4 +179,17 @@ export class Segment {
     this.indexSaved = Math.min(this.indexSaved, this.index!.count)
     this.#indexedPosition = this.index!.lastPosition
   }
+
+  /** Call it only while the indexes are in memory. */
+  checkInvariants (): void {
+    const index = this.index!
+    assert(index.count === this.timeIndex!.count, 'both indexes have an entry for the same batches')
+    assert(this.#indexedPosition === index.lastPosition, 'the next entry is counted from the last one')
+    assert(index.count === 0 || index.lastPosition < this.size, 'the index points at batches of the segment')
+    for (let i = 1; i < index.count; i++) {
+      const ascends = index.offsetAt(i) > index.offsetAt(i - 1) && index.positionAt(i) > index.positionAt(i - 1)
+      assert(ascends, "the index's offsets and positions ascend")
+    }
+    assert(this.coldEnd <= this.writtenSize && this.writtenSize <= this.size, 'only appended bytes are written')
+  }
 }

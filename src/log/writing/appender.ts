@@ -366,6 +366,27 @@ export class Appender implements BlockHolder {
     return { bytes, endOffset: end }
   }
 
+  /** @param unwrittenBytes  how many bytes the log has appended and not written */
+  checkInvariants (unwrittenBytes: number): void {
+    let count = 0
+    let bytes = 0
+    let isWritten = true
+    let previous: Block | undefined
+    for (let block = this.#first; block !== undefined; previous = block, block = block.next) {
+      count++
+      if (block === this.#unwritten) isWritten = false
+      if (!isWritten) bytes += block.used - (block === this.#unwritten ? this.#unwrittenAt : 0)
+      assert(block.holder === this && block.retired === isWritten, 'the pool may reclaim exactly the written blocks')
+      const position = block.segmentBase === previous?.segmentBase ? previous.endPosition : block.position
+      assert(block.position === position, "a segment's blocks follow each other without a gap")
+    }
+    assert(count === this.#blocks && previous === this.#last, 'the list of blocks is whole')
+    assert(bytes === unwrittenBytes && this.hasUnwritten === bytes > 0, 'the blocks hold every unwritten byte')
+    for (const hint of [this.#hintBlock, this.#gatherBlock]) {
+      assert(hint === undefined || hint.holder === this, "reads resume only in the log's own blocks")
+    }
+  }
+
   blockLost (block: Block): void {
     assert(block === this.#first, 'blocks are taken oldest first')
     this.#forgetFirst(block)

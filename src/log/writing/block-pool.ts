@@ -163,6 +163,18 @@ export class BlockPool {
     block.lentIn = this.#turn()
   }
 
+  checkInvariants (): void {
+    let count = 0
+    let older: Block | undefined
+    for (let block = this.#oldest; block !== undefined; older = block, block = block.younger) {
+      count++
+      assert(block.retired && block.older === older && block.holder !== undefined, 'the list has written blocks')
+    }
+    assert(count === this.#retired && older === this.#youngest, 'the list of written blocks is whole')
+    assert(this.#free.every(({ holder, retired }) => holder === undefined && !retired), 'a free block has no holder')
+    assert(this.#free.length + count <= this.#blocks, 'the pool counts all its blocks')
+  }
+
   #isLent (block: Block): boolean {
     return block.lentIn >= 0 && block.lentIn === this.#turn()
   }
