@@ -60,7 +60,6 @@ const isState = oneOf('ready', 'delayed', 'reserved', 'buried', 'blocked', 'fail
 export type JobOutcome = Guarded<typeof isOutcome>
 const isOutcome = oneOf('completed', 'failed', 'cancelled')
 /** What a child job's failure does to its parent: `fail` blocks it until the child is kicked, `run` does not. */
-export type OnChildFailure = Guarded<typeof isOnChildFailure>
 const isOnChildFailure = oneOf('fail', 'run')
 
 /**
@@ -127,7 +126,6 @@ const claimedJobFields = {
 }
 const isClaimedJob = shapeOf(claimedJobFields)
 
-export type SearchStep = Guarded<typeof isSearchStep>
 const isSearchStep = shapeOf({
   text: isText,
   inAnyState: isBoolean,
