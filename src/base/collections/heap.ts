@@ -1,4 +1,5 @@
 /** A binary heap of objects, ordered by rank, then subrank, then id. */
+import { assert } from '../assert.ts'
 import { placesInOrder } from './index-heap.ts'
 
 export interface HeapItem {
@@ -76,5 +77,12 @@ export class Heap<Item extends HeapItem> {
   #set (item: Item, place: number): void {
     this.#items[place] = item
     if (item.place !== undefined) item.place = place
+  }
+
+  checkInvariants (): void {
+    for (const [place, item] of this.#items.entries()) {
+      assert((item.place ?? place) === place, 'an item knows its place in the heap')
+      assert(place === 0 || !isBefore(item, this.#items[(place - 1) >> 1]!), 'no item sorts before its parent')
+    }
   }
 }

@@ -1,4 +1,5 @@
 /** A binary heap of indexes into the caller's arrays. It uses typed arrays to avoid allocating an object per item. */
+import { assert } from '../assert.ts'
 
 /** The position of each index in its heap. Heaps can share one table if an index is in at most one of them. */
 export class Places {
@@ -111,6 +112,19 @@ export class IndexHeap {
   #put (index: number, place: number): void {
     this.#indexes[place] = index
     if (this.#places !== undefined) this.#places.of[index] = place
+  }
+
+  /** @param belongs  whether an index should be in this heap */
+  checkInvariants (belongs: (index: number) => boolean): void {
+    for (let place = 0; place < this.#count; place++) {
+      const index = this.#indexes[place]!
+      assert(belongs(index), 'a heap holds only the indexes that belong in it')
+      assert(this.#places === undefined || this.#places.of[index] === place, 'an index knows its place in the heap')
+      assert(
+        place === 0 || !this.#isBefore(index, this.#indexes[(place - 1) >> 1]!),
+        'no index sorts before its parent'
+      )
+    }
   }
 }
 

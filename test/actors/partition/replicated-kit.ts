@@ -62,6 +62,7 @@ class StoringPartition extends Partition {
   readonly #violations: unknown[]
   /** A partition passes the requests that waited for a leader to its own `receive`. */
   #depth = 0
+  #unchecked = 0
 
   constructor (violations: unknown[], options: PartitionOptions) {
     super(options)
@@ -78,9 +79,16 @@ class StoringPartition extends Partition {
     this.#depth++
     if (message.kind === 'store') this.#store((message as Store).batch, out)
     else super.receive(message as PartitionMessage, out, now)
-    if (--this.#depth > 0 || this.#violations.length > 0) return
+    this.#depth--
+  }
+
+  override checkInvariants (): void {
+    if (this.#depth > 0 || this.#violations.length > 0) return
+    // A check visits every job, so a queue with thousands of them is checked only after some of its messages.
+    if (++this.#unchecked < (this.jobCounts?.ready ?? 0) / 100) return
+    this.#unchecked = 0
     try {
-      this.checkInvariants()
+      super.checkInvariants()
     } catch (error) {
       // Thrown here, it would only restart the actor, which some tests expect for other reasons.
       this.#violations.push(error)

@@ -12,6 +12,7 @@
  * ```
  * Reservation deadlines are kept only in memory. docs/internals/job-queue.md explains the rules and their reasons.
  */
+import { assert } from '../../../base/assert.ts'
 import { ErrorCode } from '../../../domain/error-code.ts'
 import type { Message } from '../../../base/effect.ts'
 import { featureRange } from '../../../base/versions.ts'
@@ -461,5 +462,34 @@ export class JobQueue {
     if (this.#timer !== undefined) out.cancel(this.#timer)
     this.#timeAt = this.#time.now + waitMs
     this.#timer = out.timer<JobsTime>(waitMs, { kind: 'jobs-time' })
+  }
+
+  checkInvariants (): void {
+    assert((this.#timer === undefined) === (this.#timeAt === Infinity), 'the queue knows when its timer fires')
+    if (!this.#isReady) {
+      assert(this.isIdle && this.#claims.count + this.#waiters.idCount === 0, 'only a ready leader holds requests')
+      return
+    }
+    const { rows, tubes, flows, debounces } = this.#tables
+    assert(!this.#busy.has(-1), 'nothing waits for a job that does not exist')
+    tubes.checkInvariants(this.#busy)
+    flows.checkInvariants()
+    debounces.checkInvariants(this.#busy)
+    this.#reservations.checkInvariants(rows)
+    this.#progress.checkInvariants(row => this.#reservations.of(row) !== undefined)
+    const parts = [
+      this.#claims,
+      this.#responses,
+      this.#newJobs,
+      this.#bodies,
+      this.#views,
+      this.#limitRows,
+      this.#results,
+      this.#waiters,
+      this.#cancellations,
+      this.#flowCancels,
+      this.#receipts
+    ]
+    for (const part of parts) part.checkInvariants()
   }
 }

@@ -2,6 +2,7 @@
  * Ensures that each job request gets exactly one response, even if the leader is deposed first. Requests to reserve
  * jobs (claims) are tracked separately.
  */
+import { assert } from '../../../base/assert.ts'
 import { ErrorCode } from '../../../domain/error-code.ts'
 import { ReadIndexQueue } from '../../../replica/read-index-queue.ts'
 import type { Outbox, Reply } from '../../../runtime/actor.ts'
@@ -90,5 +91,11 @@ export class JobResponses {
   #close (request: JobRequest): boolean {
     if (this.calls.size > 0) this.calls.delete(callOf(request) ?? '')
     return this.open.delete(request)
+  }
+
+  checkInvariants (): void {
+    const calls = this.open.all.flatMap(request => callOf(request) ?? [])
+    const isSame = calls.length === this.calls.size && calls.every(call => this.calls.has(call))
+    assert(isSame, 'each call in progress has exactly one open request')
   }
 }

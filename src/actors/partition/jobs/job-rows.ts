@@ -13,10 +13,12 @@ export const StoredPolicy = { fail: 1, run: 2 } as const
 /** Returns a job's index in the store. Returns -1 if the id is unknown or names something else, like tube limits. */
 export function findJob (rows: Rows, id: number): number {
   const row = rows.find(id)
+  return isJob(rows, row) ? row : -1
+}
+
+export function isJob (rows: Rows, row: number): boolean {
   const state = rows.state(row)
   return state === RowState.job || state === RowState.reserved || state === RowState.buried || state === RowState.done
-    ? row
-    : -1
 }
 
 /** Returns whether the job completed, failed or was cancelled, or undefined if it has not ended. */

@@ -12,6 +12,10 @@ export class OpenRequests<R extends Request> {
     return this.#requests.values()
   }
 
+  has (request: R): boolean {
+    return this.#requests.get(keyOf(request)) !== undefined
+  }
+
   add (request: R): void {
     this.#requests.set(keyOf(request), request)
   }

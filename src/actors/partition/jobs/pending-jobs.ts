@@ -93,6 +93,11 @@ export class PendingJobs extends Pending {
     this.busy.free(row, this.out, outcome)
   }
 
+  checkInvariants (): void {
+    // A leader that has stepped down in a transfer no longer updates its queue, and stops it later.
+    if (this.#isServing || !this.isReady) this.#queue.checkInvariants()
+  }
+
   /** Where the log replay starts. It is set even if no job was ever put, because the queue always needs a store. */
   protected override get replayFrom (): Offset {
     return super.replayFrom ?? this.replica.log.firstOffset

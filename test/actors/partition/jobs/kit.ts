@@ -1,5 +1,30 @@
 /** Jobs on three brokers, in virtual time. */
+import type { Test } from 'tap'
+import { type JobLimits, jobLimitsOf } from '../../../../src/actors/partition/jobs/job-limits.ts'
+import type { NewJob, TubeLimits } from '../../../../src/actors/partition/jobs/messages.ts'
 import { PartitionCluster, type PartitionClusterOptions, type Replying } from '../replicated-kit.ts'
+
+export const noLimits: TubeLimits = { concurrency: 0, keyConcurrency: 0, rate: 0, perMs: 0, burst: 0, attemptsMax: 0 }
+
+export const jobOf = (text: string, more: Partial<NewJob> = {}): NewJob => ({
+  tube: 'default',
+  priority: 0,
+  delayMs: 0,
+  ttrMs: 60_000,
+  ownId: '',
+  body: Buffer.from(text),
+  ...more
+})
+
+export const limitsRequest = (limits: Partial<TubeLimits>, tube = 'default'): object => ({
+  kind: 'set-limits',
+  tube,
+  limits: { ...noLimits, ...limits }
+})
+
+export function finishRequest ({ id, token = 0 }: { id: number, token?: number }, to = 'deleted', more = {}): object {
+  return { kind: 'finish-job', id, token, to, delayMs: 0, priority: -1, ...more }
+}
 
 export class Jobs {
   readonly cluster: PartitionCluster
@@ -15,8 +40,8 @@ export class Jobs {
     return await this.cluster.call(this.leader, message)
   }
 
-  putRequest (text: string, { tube = 'default', priority = 0, delayMs = 0, ttrMs = 60_000, ownId = '' } = {}): object {
-    return { kind: 'put-jobs', jobs: [{ tube, priority, delayMs, ttrMs, ownId, body: Buffer.from(text) }] }
+  putRequest (text: string, options: Partial<NewJob> = {}): object {
+    return { kind: 'put-jobs', jobs: [jobOf(text, options)] }
   }
 
   async put (text: string, options: Parameters<Jobs['putRequest']>[1] = {}): Promise<number> {
@@ -38,15 +63,7 @@ export class Jobs {
   }
 
   async finish (id: number, token: number, to: string, more: object = {}): Promise<boolean> {
-    const { errorCode, isDone } = await this.call({
-      kind: 'finish-job',
-      id,
-      token,
-      to,
-      delayMs: 0,
-      priority: -1,
-      ...more
-    })
+    const { errorCode, isDone } = await this.call(finishRequest({ id, token }, to, more))
     if (errorCode !== 0) throw new Error(`error ${errorCode}`)
     return isDone
   }
@@ -57,6 +74,10 @@ export class Jobs {
 
   async state (id: number): Promise<any> {
     return (await this.find(id))?.state
+  }
+
+  async tubes (tube = ''): Promise<any[]> {
+    return (await this.call({ kind: 'list-tubes', tube, limit: 1000 })).tubes
   }
 
   /** Sends a request without waiting. @returns what gives its response, or undefined while there is none */
@@ -120,4 +141,16 @@ export const textsOf = ({ errorCode, jobs }: any, token: number): any[] => {
 export async function setUp (options: PartitionClusterOptions = {}): Promise<Jobs> {
   const cluster = new PartitionCluster({ holdsJobs: true, ...options })
   return new Jobs(cluster, await cluster.elected())
+}
+
+/** Starts a single broker, unless `options` name more, and stops it after the test. */
+export async function open (
+  t: Test,
+  limits: Partial<JobLimits> = {},
+  options: PartitionClusterOptions = {}
+): Promise<Jobs> {
+  const settings = { ...options.jobs, jobLimits: { ...jobLimitsOf(), ...limits } }
+  const jobs = await setUp({ initial: [1], ...options, jobs: settings })
+  t.teardown(async () => await jobs.done())
+  return jobs
 }

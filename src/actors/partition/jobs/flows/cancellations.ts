@@ -3,6 +3,7 @@
  * each. A cancelled job stays stored until its parent and children have finished, so a new leader can continue the
  * work. It also cancels debounced jobs that a newer job has replaced.
  */
+import { assert } from '../../../../base/assert.ts'
 import { RowState } from '../../../../pending/rows.ts'
 import type { Outbox } from '../../../../runtime/actor.ts'
 import type { JobChanges } from '../queue/job-changes.ts'
@@ -59,5 +60,14 @@ export class Cancellations {
 
   stop (): void {
     this.#doomed.clear()
+  }
+
+  checkInvariants (): void {
+    const { busy, tables: { rows, flows } } = this.#options
+    for (let row = 0; row < rows.end; row++) {
+      const isWaiting = rows.state(row) === RowState.job || rows.state(row) === RowState.buried
+      if (!isWaiting || !flows.isDoomed(row)) continue
+      assert(this.#doomed.has(rows.id(row)) || busy.has(row), 'a doomed job will be cancelled')
+    }
   }
 }

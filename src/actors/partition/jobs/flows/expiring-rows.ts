@@ -1,4 +1,5 @@
 /** Orders the finished jobs that may be removed, both by expiry time and, for eviction, by the time they ended. */
+import { assert } from '../../../../base/assert.ts'
 import { IndexHeap, Places } from '../../../../base/collections/index-heap.ts'
 import type { Rows } from '../../../../pending/rows.ts'
 
@@ -45,5 +46,11 @@ export class ExpiringRows {
   resize (size: number): void {
     this.#duePlaces.resize(size)
     this.#endPlaces.resize(size)
+  }
+
+  checkInvariants (belongs: (row: number) => boolean): void {
+    assert(this.#byDue.count === this.#byEnd.count, 'both orders hold the same jobs')
+    this.#byDue.checkInvariants(belongs)
+    this.#byEnd.checkInvariants(belongs)
   }
 }

@@ -2,6 +2,7 @@
  * Cancels a job in any state, with the parents and children to which the cancellation spreads. Each job is locked once
  * it has no uncommitted change, and then all are cancelled together. See docs/internals/job-control.md.
  */
+import { assert } from '../../../../base/assert.ts'
 import { Operation, tubeResource } from '../../../../domain/acl.ts'
 import { ErrorCode } from '../../../../domain/error-code.ts'
 import { RowState } from '../../../../pending/rows.ts'
@@ -127,5 +128,16 @@ export class FlowCancels {
     }
     for (const id of ids) this.#origins.set(id, reach[0]!)
     ids.forEach(hold)
+  }
+
+  checkInvariants (): void {
+    const { busy, tables: { rows } } = this.#options
+    const expires = (row: number): boolean =>
+      rows.state(row) === RowState.buried && rows.optional.number(row, 'keepFailedMs') > 0
+    this.expiring.checkInvariants(expires)
+    for (let row = 0; row < rows.end; row++) {
+      assert(this.expiring.has(row) === expires(row), 'exactly the buried jobs with keepFailedMs expire')
+    }
+    for (const origin of this.#origins.values()) assert(busy.has(origin), 'a cancellation has locked its first job')
   }
 }

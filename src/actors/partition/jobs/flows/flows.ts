@@ -11,10 +11,11 @@
  * | doomed  | its parent is cancelled or, under the policy `fail`, a child is; the leader then cancels it too |
  * | needed  | its parent or a child is unfinished; it then keeps its row when it is done |
  */
+import { assert } from '../../../../base/assert.ts'
 import { NumberMap } from '../../../../base/collections/number-map.ts'
 import { PagedNumbers } from '../../../../base/collections/paged-numbers.ts'
 import { type Rows, RowState } from '../../../../pending/rows.ts'
-import { StoredOutcome, StoredPolicy } from '../job-rows.ts'
+import { isJob, StoredOutcome, StoredPolicy } from '../job-rows.ts'
 import { RowTrees } from './row-trees.ts'
 
 /** How a job affects its parent job. `failing` also counts as unfinished. Jobs outside flows have `none`. */
@@ -202,6 +203,26 @@ export class Flows {
   #summaryOf (row: number): number {
     return Math.sign(this.#unfinished.get(row)) + 2 * Math.sign(this.#failing.get(row)) +
       4 * Math.sign(this.#cancelling.get(row))
+  }
+
+  checkInvariants (): void {
+    const rows = this.#rows
+    assert(this.#early.size === 0, 'an unfinished job does not outlast its parent')
+    for (let row = 0; row < rows.end; row++) {
+      const isInFlow = isJob(rows, row) && rows.optional.number(row, 'onChildFailure') !== 0
+      const effect = isInFlow ? this.#effectOf(row) : Effect.none
+      assert(this.#effects.get(row) === effect, 'the effect of a job follows from its state and its children')
+      const parent = isInFlow ? rows.find(rows.optional.number(row, 'parent')) : -1
+      assert(this.#trees.parent(row) === parent, 'a job is linked to its stored parent')
+      const effects = this.children(row).map(child => this.#effects.get(child))
+      const count = (wanted: number): number => effects.filter(other => other === wanted).length
+      const failing = count(Effect.failing)
+      assert(this.#unfinished.get(row) === count(Effect.unfinished) + failing, 'a job counts its unfinished children')
+      assert(this.#failing.get(row) === failing, 'a job counts its failing children')
+      assert(this.#cancelling.get(row) === count(Effect.cancelling), 'a job counts its cancelled children')
+      assert(effects.lastIndexOf(Effect.failing) === failing - 1, 'the failing children come first')
+    }
+    this.#trees.checkInvariants(rows.end)
   }
 }
 

@@ -2,6 +2,7 @@
  * The progress that workers report for their reserved jobs. It is kept only in the leader's memory, because logging it
  * would cost a replicated write for each report. Beyond the budget, the oldest reports are evicted.
  */
+import { assert } from '../../../../base/assert.ts'
 
 /** The approximate memory that a progress report takes in addition to its payload. */
 const overheadBytes = 200
@@ -44,5 +45,11 @@ export class Progress {
   clear (): void {
     this.#reports.clear()
     this.#bytes = 0
+  }
+
+  checkInvariants (isReserved: (row: number) => boolean): void {
+    const bytes = this.#reports.values().reduce((sum, { length }) => sum + overheadBytes + length, 0)
+    assert(this.#bytes === bytes && bytes <= this.#bytesMax, 'the reports are counted, and within their budget')
+    assert(this.#reports.keys().every(isReserved), 'only a reserved job has progress')
   }
 }

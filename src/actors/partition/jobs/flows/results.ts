@@ -6,6 +6,7 @@
  * first, not the ones that expire soonest. Otherwise a tube that keeps results for days would push out other tubes' new
  * results before anyone had read them. A job with an unfinished parent or child is never removed.
  */
+import { assert } from '../../../../base/assert.ts'
 import { copied } from '../../../../base/collections/index-heap.ts'
 import { PagedNumbers } from '../../../../base/collections/paged-numbers.ts'
 import { bodyHeadBytes } from '../../../../pending/body.ts'
@@ -298,5 +299,30 @@ export class Results {
     this.#statuses = copied(this.#statuses, new Uint8Array(size))
     this.#sizes = copied(this.#sizes, new Uint32Array(size))
     this.#expiring.resize(size)
+  }
+
+  checkInvariants (): void {
+    const { busy, tables: { rows, flows } } = this.#options
+    const isExpiring = (row: number): boolean => this.#statuses[row] === Status.expiring
+    let [bytes, neededBytes, expiring] = [0, 0, 0]
+    for (let row = 0; row < rows.end; row++) {
+      const isDone = rows.state(row) === RowState.done
+      if ((this.#statuses[row] ?? Status.none) === Status.none) {
+        assert(busy.has(row) || (!isDone && this.#cacheNumbers.get(row) === 0), 'every done job is tracked')
+        continue
+      }
+      assert(isDone && isExpiring(row) !== flows.isNeeded(row), 'a done job expires unless its flow needs it')
+      const size = this.sizeOf(row)
+      assert(this.#sizes[row] === size && (this.cached(row)?.length ?? size) === size, 'a result has its stored size')
+      bytes += size
+      if (isExpiring(row)) expiring++
+      else neededBytes += size
+    }
+    assert(this.#bytes === bytes && this.#expiring.count === expiring, 'the totals cover all done jobs')
+    const uncommitted = this.#neededBytes - neededBytes
+    assert(busy.count === 0 ? uncommitted === 0 : uncommitted >= 0, 'the needed bytes are in flows or in flight')
+    this.#expiring.checkInvariants(isExpiring)
+    this.#misdated.checkInvariants(isExpiring)
+    this.#newest.checkInvariants()
   }
 }

@@ -2,6 +2,7 @@
  * Parent-child links between jobs, kept outside the JavaScript heap. A `row` is a job's index in the store. Siblings
  * form a circular list, so adding one at either end or removing one takes constant time. Unlinked jobs take no memory.
  */
+import { assert } from '../../../../base/assert.ts'
 import { PagedNumbers } from '../../../../base/collections/paged-numbers.ts'
 
 /** Maps each job to one related job, such as its parent or next sibling, or to -1 for none. */
@@ -80,5 +81,19 @@ export class RowTrees {
   #join (before: number, after: number): void {
     this.#nexts.set(before, after)
     this.#previous.set(after, before)
+  }
+
+  /** @param end  all rows are below it */
+  checkInvariants (end: number): void {
+    let unlisted = 0
+    for (let row = 0; row < end; row++) {
+      if (this.parent(row) !== -1) unlisted++
+      for (const child of this.children(row, end)) {
+        assert(this.parent(child) === row, 'a job lists only its own children')
+        assert(this.#previous.get(this.#nexts.get(child)) === child, 'siblings form a ring')
+        unlisted--
+      }
+    }
+    assert(unlisted === 0, 'every child is listed by its parent')
   }
 }

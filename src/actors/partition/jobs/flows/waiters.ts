@@ -3,6 +3,7 @@
  * job's state is also checked when a client starts to wait for it, because it may have finished already. Waits are kept
  * only in memory, so clients begin them again at a new leader.
  */
+import { assert } from '../../../../base/assert.ts'
 import { NumberMap } from '../../../../base/collections/number-map.ts'
 import { ErrorCode } from '../../../../domain/error-code.ts'
 import type { Message } from '../../../../base/effect.ts'
@@ -244,5 +245,22 @@ export class Waiters {
     for (const id of wait.ids) this.#leave(wait, id)
     if (wait.timer !== undefined) out.cancel(wait.timer)
     this.#byToken.delete(wait.token)
+  }
+
+  checkInvariants (): void {
+    const waits = this.#byToken.values()
+    for (const wait of waits) {
+      const { request, ids, settled, timer } = wait
+      assert(timer !== undefined, 'a wait has a bound, also between its requests')
+      assert(settled.keys().every(id => ids.has(id)), 'only awaited jobs are reported')
+      assert(ids.keys().every(id => this.#byJob.get(id)?.includes(wait) === true), 'a job knows each wait for it')
+      assert(this.#fresh.has(wait) === (request !== undefined && settled.size > 0), 'a settled job ends the request')
+    }
+    assert(this.#idCount === waits.reduce((sum, { ids }) => sum + ids.size, 0), 'the count of ids covers all waits')
+    const byJob = this.#byJob.values()
+    assert(
+      byJob.every(({ length }) => length > 0) && byJob.flat().length === this.#idCount,
+      'a job knows no other wait'
+    )
   }
 }

@@ -3,7 +3,9 @@
  * there is a newer one: clients see it as cancelled, and the leader cancels it. The newest job is blocked while an
  * older one is reserved, or has an uncommitted log entry that may reserve it.
  */
+import { assert } from '../../../../base/assert.ts'
 import { type Rows, RowState } from '../../../../pending/rows.ts'
+import type { BusyRows } from '../../pending/busy-rows.ts'
 import { scopedKey } from '../queue/job-numbers.ts'
 
 interface Group {
@@ -95,5 +97,29 @@ export class Debounces {
     this.#byJob.set(id, group)
     group.ids.splice(group.ids.findLastIndex(other => other < id) + 1, 0, id)
     if (newest !== undefined) this.#changed(this.#rows.find(newest))
+  }
+
+  checkInvariants (busy: Pick<BusyRows, 'has'>): void {
+    const rows = this.#rows
+    for (const group of this.#byKey.values()) {
+      const { key, ids } = group
+      assert(ids.length > 0, 'a debounce id is known only while it has jobs')
+      for (const [i, id] of ids.entries()) {
+        const row = rows.find(id)
+        assert(row !== -1 && this.#byJob.get(id) === group, 'a group lists its own jobs')
+        assert(key === scopedKey(rows.jobs!.tube(row), rows.optional.text(row, 'debounceId')), 'a group has one key')
+        if (i === ids.length - 1) continue
+        assert(id < ids[i + 1]!, 'the jobs of a group ascend')
+        assert(rows.state(row) === RowState.reserved || busy.has(row), 'an older job stays only if it may be running')
+      }
+    }
+    for (const id of this.#replaced) {
+      const row = rows.find(id)
+      assert(rows.state(row) === RowState.job && !this.#byJob.has(id), 'a replaced job is not reserved and in no group')
+      assert(this.toCancel.has(id) || busy.has(row), 'a replaced job will be cancelled')
+    }
+    let debounced = 0
+    for (let row = 0; row < rows.end; row++) if (rows.optional.text(row, 'debounceId') !== '') debounced++
+    assert(debounced === this.#byJob.size + this.#replaced.size, 'exactly the jobs with a debounce id are tracked')
   }
 }

@@ -8,6 +8,7 @@
  * Plain round-robin would give nearly all worker time to the key with the slowest jobs. Keys at their concurrency limit
  * wait in a separate heap, so every operation takes logarithmic time however many of them there are.
  */
+import { assert } from '../../../../base/assert.ts'
 import { Heap, type HeapItem } from '../../../../base/collections/heap.ts'
 import { copied, type IndexHeap } from '../../../../base/collections/index-heap.ts'
 import { Numbered } from '../../../../base/collections/numbered.ts'
@@ -284,6 +285,34 @@ export class Keys {
       yield front.row
       if (front.id <= this.#turns) join()
       advance(front.rest, front.subrank! + 1, ++turns)
+    }
+  }
+
+  /** @param belongs  whether a job should be among the tube's ready jobs */
+  checkInvariants (belongs: (row: number) => boolean): void {
+    const keys = [this.#keyless, ...this.#byName.values()]
+    for (const key of keys) {
+      key.ready.checkInvariants(row => belongs(row) && this.#of(row) === key)
+      assert(key.heap === this.#heapFor(key), 'a key with ready jobs is open or full, as its running jobs say')
+      if (key.heap === undefined) continue
+      const isCurrent = key.rank === this.#options.priorityOf(key.ready.first) && key.subrank === key.running
+      assert(isCurrent && key.id === key.turn, 'a key is sorted by its present values')
+    }
+    assert(this.#count === keys.reduce((sum, { ready }) => sum + ready.count, 0), 'the count covers all keys')
+    for (const heap of [this.#open, this.#full]) {
+      assert(heap.count === keys.filter(key => key.heap === heap).length, 'a heap of keys holds no other key')
+      heap.checkInvariants()
+    }
+  }
+
+  /** @param jobs  the tube's unfinished jobs */
+  checkKeyInvariants (jobs: readonly number[], isRunning: (row: number) => boolean, keyConcurrency = 0): void {
+    assert(this.#runningMax === (keyConcurrency || Infinity), 'the keys have the limit of their tube')
+    const byKey = Map.groupBy(jobs, row => this.#of(row))
+    for (const key of [this.#keyless, ...this.#byName.values()]) {
+      const own = byKey.get(key) ?? []
+      assert(key === this.#keyless || (key.jobs === own.length && key.jobs > 0), 'a key exists while it has jobs')
+      assert(key.running === own.filter(isRunning).length, 'a key counts its running jobs')
     }
   }
 }

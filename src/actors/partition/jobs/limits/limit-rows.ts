@@ -3,6 +3,7 @@
  * limits are one record in the job store, so they are replicated like a job. A tube with limits exists even if it is
  * empty. Limits take effect when they are committed.
  */
+import { assert } from '../../../../base/assert.ts'
 import { ErrorCode } from '../../../../domain/error-code.ts'
 import { jobBounds } from '../../../../domain/job-bounds.ts'
 import { jobControlLevel, schedulesLevelProblem } from '../../../../base/versions.ts'
@@ -159,6 +160,20 @@ export class LimitRows {
     const optional = this.#columnsOf(request.limits, undefined)
     newJobs.putSetting(this.#nextId++, request, { state: RowState.limits, due: 0, optional }, time.dateMs)
     this.#waiting.set(request.tube, [])
+  }
+
+  checkInvariants (): void {
+    const { rows, tubes } = this.#options.tables
+    for (const [id, tube] of this.#limited) {
+      const row = rows.find(id)
+      assert(rows.state(row) === RowState.limits && tubes.find(rows.jobs!.tube(row)) === tube, 'limits keep their tube')
+      assert(tube.limiter?.id === id && id < this.#nextId, 'a tube has one record of limits, with an id of its own')
+      const { limits } = tube.limiter
+      assert(names.every(name => limits[name] === rows.optional.number(row, name)), 'the stored limits are in effect')
+    }
+    assert(this.#limited.size === rows.countIn(RowState.limits), 'every record of limits is known')
+    const limited = [...tubes.all].filter(({ limiter }) => limiter !== undefined)
+    assert(this.#limited.size === limited.length, 'only a tube with stored limits has a limiter')
   }
 }
 

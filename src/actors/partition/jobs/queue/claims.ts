@@ -8,6 +8,7 @@
  *    +--> no job is ready: waits in its tubes until a job is ready, it times out, or it is ended
  * ```
  */
+import { assert } from '../../../../base/assert.ts'
 import { Operation } from '../../../../domain/acl.ts'
 import { ErrorCode } from '../../../../domain/error-code.ts'
 import type { Message } from '../../../../base/effect.ts'
@@ -133,9 +134,9 @@ export class Claims {
     this.#byToken.set(token, claim)
     if (this.#fill(claim, out)) return
     if (claim.isEnded) return this.#lookAgain(claim, names, looksMax, out)
-    for (const tube of tubes) tube.waiting.add(claim)
-    const longestMs = names.length < request.tubes.length ? deniedWaitMsMax : waitMsMax
-    claim.timer = out.timer<ClaimOver>(Math.min(waitMs, longestMs), { kind: 'claim-over', token })
+    this.#wait(claim, request, out)
+    // A leader that cannot write has not looked for jobs. It does so at the end of the first turn in which it can.
+    if (!this.#options.replica.canAppend) { for (const tube of tubes) this.markReady(tube, out) }
   }
 
   /**
@@ -371,6 +372,12 @@ export class Claims {
     return picked.length > 0
   }
 
+  #wait (claim: Claim, { token, tubes, waitMs }: ClaimJobs, out: Outbox): void {
+    for (const tube of claim.tubes) tube.waiting.add(claim)
+    const longestMs = claim.tubes.length < tubes.length ? deniedWaitMsMax : waitMsMax
+    claim.timer ??= out.timer<ClaimOver>(Math.min(waitMs, longestMs), { kind: 'claim-over', token })
+  }
+
   /** If only a tube's rate limit holds its jobs back, sets a timer to wake the workers once a job may start. */
   #awaitRates ({ tubes }: Claim, out: Outbox): void {
     for (const tube of tubes) {
@@ -452,15 +459,14 @@ export class Claims {
   /** Once none of a claim's reservations is in flight, responds to the worker or goes back to waiting for jobs. */
   #resume (claim: Claim, out: Outbox): void {
     if (claim.open > 0) return
-    if (claim.jobs.length > 0 || claim.isEnded) return this.#settle(claim, out)
+    const { request } = claim
+    if (claim.jobs.length > 0 || claim.isEnded || request.kind !== 'claim-jobs') return this.#settle(claim, out)
     // The request got no job and must keep waiting. Look up its tubes again, in case they were recreated meanwhile.
-    if (claim.request.kind === 'claim-jobs') {
-      claim.tubes = this.#readableTubes(claim.request).map(name => this.#options.tables.tubes.get(name))
-    }
-    for (const tube of claim.tubes) {
-      tube.waiting.add(claim)
-      this.markReady(tube, out)
-    }
+    const { tubes } = this.#options.tables
+    for (const tube of claim.tubes) tubes.drop(tube)
+    claim.tubes = this.#readableTubes(request).map(name => tubes.get(name))
+    this.#wait(claim, request, out)
+    for (const tube of claim.tubes) this.markReady(tube, out)
   }
 
   #settle (claim: Claim, out: Outbox): void {
@@ -500,6 +506,33 @@ export class Claims {
 
   #leave (claim: Claim): void {
     for (const tube of claim.tubes) tube.waiting.delete(claim)
+  }
+
+  checkInvariants (): void {
+    const { tables: { tubes }, busy } = this.#options
+    const claims = this.#byToken.values()
+    for (const claim of claims) {
+      assert(this.#byToken.get(claim.request.token) === claim, 'a claim is kept under its token')
+      assert(this.#open.has(claim.request), 'a claim lasts only until its response')
+      assert(claim.open >= 0 && claim.open + claim.jobs.length <= claim.limit, 'a claim gets no more than its limit')
+      const isWaiting = claim.open === 0
+      assert(claim.tubes.every(tube => tube.waiting.has(claim) === isWaiting), 'a claim waits in all its tubes or none')
+      if (!isWaiting) continue
+      assert(!claim.isEnded && claim.jobs.length === 0, 'a claim that has ended or has jobs does not wait')
+      assert(claim.timer !== undefined, 'the wait of a claim has a bound')
+      assert(claim.tubes.every(tube => tubes.find(tube.name) === tube), 'a tube exists while a claim waits in it')
+    }
+    const claimed = new Set(claims.flatMap(claim => claim.tubes))
+    for (const tube of tubes.all) {
+      assert(tube.isUsed || claimed.has(tube), 'a tube that nothing uses is removed')
+      for (const claim of tube.waiting) assert(this.#byToken.get(claim.request.token) === claim, 'only claims wait')
+      // A claim that waits for a locked job keeps its turn, and so holds up those behind it.
+      if (tube.waiting.size === 0 || busy.count > 0 || this.#fresh.has(tube) || this.#rateTimers.has(tube.name)) {
+        continue
+      }
+      assert(tubes.best([tube]) === -1, 'no claim sleeps while its tube has a job for it')
+    }
+    for (const { claim, row } of this.#picked) assert(claim.open > 0 && busy.has(row), 'a picked job is locked')
   }
 }
 

@@ -47,4 +47,9 @@ export class DueRows {
   shrink (end: number): void {
     if (this.#places.of.length > 2 * end) this.#places.resize(end)
   }
+
+  /** @param belongs  whether a row may be in the queue */
+  checkInvariants (belongs: (row: number) => boolean): void {
+    this.#heap.checkInvariants(row => this.has(row) && belongs(row))
+  }
 }

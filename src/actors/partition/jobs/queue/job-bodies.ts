@@ -72,4 +72,8 @@ export class JobBodies {
     this.#readings.clear()
     this.#newest.clear()
   }
+
+  checkInvariants (): void {
+    this.#newest.checkInvariants()
+  }
 }

@@ -1,4 +1,5 @@
 /** Serves the read-only requests about jobs and tubes. */
+import { assert } from '../../../../base/assert.ts'
 import { Operation } from '../../../../domain/acl.ts'
 import { ErrorCode } from '../../../../domain/error-code.ts'
 import { endlessPauseMs } from '../../../../domain/job-bounds.ts'
@@ -280,6 +281,16 @@ export class JobViews {
       pauseMs: Math.max(tube.pauseMs, pauseLeftMs),
       pauseLeftMs
     }
+  }
+
+  checkInvariants (): void {
+    const { tubes } = this.#options.tables
+    const reports = Map.groupBy([...this.#gateways.values()].flatMap(gateway => gateway.tubes), ([name]) => name)
+    for (const { name, using, watching } of tubes.all) {
+      const sum = (field: 1 | 2): number => (reports.get(name) ?? []).reduce((total, use) => total + use[field], 0)
+      assert(using === sum(1) && watching === sum(2), 'a tube counts the connections that the gateways have reported')
+    }
+    assert(this.#readings >= 0 && this.#readings <= this.#options.responses.open.size, 'each read has an open request')
   }
 }
 

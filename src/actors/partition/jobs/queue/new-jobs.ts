@@ -5,6 +5,7 @@
  * Before a put is reported as a duplicate, any change to the existing job must be committed, and this broker must
  * confirm that it still leads, because the job may have ended under a newer leader.
  */
+import { assert } from '../../../../base/assert.ts'
 import { ErrorCode } from '../../../../domain/error-code.ts'
 import type { Offset } from '../../../../base/ids.ts'
 import type { Columns } from '../../../../pending/entries.ts'
@@ -349,5 +350,23 @@ export class NewJobs {
     this.#waiting.clear()
     this.#count = this.#tubes = this.#keys = 0
     this.#bytes = 0
+  }
+
+  checkInvariants (): void {
+    const { responses } = this.#options
+    const puts = [...this.#inFlight, ...this.#ofTurn]
+    const sum = (of: (put: PutInFlight) => number): number => puts.reduce((total, put) => total + of(put), 0)
+    for (const { request, keys } of puts) {
+      assert(responses.open.has(request), 'a put gets no response before its commit')
+      assert(keys.every(key => this.#waiting.has(key)), 'the idempotency keys of a put in flight are reserved')
+    }
+    assert(this.#inFlight.every(({ end }, i) => end >= (this.#inFlight[i - 1]?.end ?? 1)), 'puts commit in order')
+    assert(this.#tubes === sum(put => put.newTubes), 'the new tubes are those of the puts in flight')
+    assert(this.#keys === sum(put => put.newKeys), 'the new keys are those of the puts in flight')
+    // Each run of a schedule reserves one idempotency key, and has at least one job.
+    const [runs, runJobs] = [this.#waiting.size - sum(put => put.keys.length), this.#count - sum(put => put.newJobs)]
+    assert(runs === 0 ? runJobs === 0 : runJobs >= runs, 'the new jobs are those of the puts and runs in flight')
+    const queuedBytes = this.#bytes - sum(put => put.bytes)
+    assert(responses.open.size === puts.length ? queuedBytes === 0 : queuedBytes >= 0, 'only open puts count as bytes')
   }
 }

@@ -2,6 +2,7 @@
  * Caches the bodies of the newest jobs back to back in a few large buffers (pieces), so that a body needs no object of
  * its own. The oldest piece is evicted first, and a piece is also freed when all its jobs have ended.
  */
+import { assert } from '../../../../base/assert.ts'
 interface Piece {
   readonly memory: Uint8Array
   /** The id of the first job. The other ids are consecutive. */
@@ -81,6 +82,17 @@ export class NewestBodies {
   #forget (index: number): void {
     const [piece] = this.#pieces.splice(index, 1)
     this.#bytes -= piece!.memory.length
+  }
+
+  checkInvariants (): void {
+    const pieces = this.#pieces
+    assert(this.#bytes === pieces.reduce((sum, { memory }) => sum + memory.length, 0), 'the size covers all pieces')
+    assert(this.#bytes <= this.#bytesMax || pieces.length === 1, 'only a single large body exceeds the budget')
+    for (const [i, { firstId, ends, count }] of pieces.entries()) {
+      const next = pieces[i + 1]
+      assert(count >= Number(next !== undefined) && count <= ends.length, 'only the last piece may have no jobs')
+      assert(firstId + ends.length <= (next?.firstId ?? Infinity), 'the ids of the pieces ascend')
+    }
   }
 }
 

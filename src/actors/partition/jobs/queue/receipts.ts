@@ -4,6 +4,7 @@
  * key, its lifetime the TTR, and the response its body. A debounced put also stores a *mark*, by which older puts are
  * recognized as outdated even after its job is gone. See docs/internals/job-control.md.
  */
+import { assert } from '../../../../base/assert.ts'
 import { ErrorCode } from '../../../../domain/error-code.ts'
 import { decode, encodeInPlace } from '../../../../base/encoding/msgpack.ts'
 import { jobControlLevel } from '../../../../base/versions.ts'
@@ -226,5 +227,21 @@ export class Receipts {
     if (this.#newestOfSender.get(mark)?.id === id) this.#newestOfSender.delete(mark)
     if (this.#newest.get(key)?.id === id) this.#newest.delete(key)
     entries.discard(row)
+  }
+
+  checkInvariants (): void {
+    const { tables: { rows }, busy, responses } = this.#options
+    this.#expiring.checkInvariants(row => rows.state(row) === RowState.receipt)
+    this.#byAge.checkInvariants(row => this.#expiring.has(row))
+    assert(this.#byAge.count === this.#expiring.count, 'both orders hold the same receipts')
+    for (let row = 0; row < rows.end; row++) {
+      if (rows.state(row) !== RowState.receipt) continue
+      assert(this.#expiring.has(row) || busy.has(row), 'a receipt expires, or is being removed')
+      assert(rows.id(row) >= firstId && rows.id(row) < this.#nextId, 'the id of a receipt is not given again')
+    }
+    if (responses.open.size > 0) return
+    for (const { id } of [...this.#newestOfSender.values(), ...this.#newest.values()]) {
+      assert(rows.find(id) !== -1, 'a debounced put is remembered only as long as its mark is stored')
+    }
   }
 }

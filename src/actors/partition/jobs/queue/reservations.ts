@@ -2,8 +2,10 @@
  * The reserved jobs and their deadlines. Deadlines are kept only in memory, so a new leader restarts each job's time to
  * run (TTR), minus any time that the log records as already used (inherited-reservations.ts).
  */
+import { assert } from '../../../../base/assert.ts'
 import { Heap, type HeapItem } from '../../../../base/collections/heap.ts'
 import { NumberMap } from '../../../../base/collections/number-map.ts'
+import { type Rows, RowState } from '../../../../pending/rows.ts'
 
 /**
  * Why a worker no longer holds a job: its connection was `lost`, it never received the job (`postponed`), or its broker
@@ -92,5 +94,21 @@ export class Reservations {
     const same = this.#byToken.get(reservation.token)!
     if (same.length === 1) this.#byToken.delete(reservation.token)
     else same.splice(same.indexOf(reservation), 1)
+  }
+
+  checkInvariants (rows: Rows): void {
+    for (const { row, id, token } of this.#byRow.values()) {
+      assert(rows.state(row) === RowState.reserved && rows.id(row) === id, 'only a reserved job has a holder')
+      assert(rows.jobs!.token(row) === token, 'the holder of a job is the one in the log')
+    }
+    assert(this.count === rows.countIn(RowState.reserved), 'every reserved job has a holder')
+    const held = this.#byToken.values()
+    for (const same of held) {
+      const isCurrent = (one: Reservation): boolean => this.of(one.row) === one && this.with(one.token) === same
+      assert(same.length > 0 && same.every(isCurrent), 'a token lists only its own reservations')
+    }
+    assert(held.flat().length === this.count, 'a reservation is listed under one token')
+    assert(this.#deadlines.count === this.count, 'every reservation has one deadline')
+    this.#deadlines.checkInvariants()
   }
 }

@@ -13,12 +13,15 @@
  * be chosen again. For concurrency limits, a job is *running* from the moment it is picked for a worker until the end
  * of its reservation commits. Counting it that early stops two workers from both taking the last place.
  */
+import { assert } from '../../../../base/assert.ts'
 import { Heap, type HeapItem } from '../../../../base/collections/heap.ts'
 import { copied, IndexHeap, type IndexOrder, Places } from '../../../../base/collections/index-heap.ts'
 import { Numbered } from '../../../../base/collections/numbered.ts'
 import type { JobTable } from '../../../../pending/job-table.ts'
 import { type Rows, RowState } from '../../../../pending/rows.ts'
 import type { TimerId } from '../../../../runtime/actor.ts'
+import type { BusyRows } from '../../pending/busy-rows.ts'
+import { isJob } from '../job-rows.ts'
 import { Keys, type KeysOptions, RowKeys } from '../limits/keys.ts'
 import type { Limiter } from '../limits/limiter.ts'
 import type { ClaimedJob, ClaimJob, ClaimJobs, JobState, TubeCounts } from '../messages.ts'
@@ -131,8 +134,10 @@ export class Tube implements HeapItem {
     this.#counts[status]! += change
   }
 
-  get isEmpty (): boolean {
-    return this.#counts.every(count => count === 0)
+  /** Whether the tube has jobs or limits, or a connection or a waiting claim refers to it. */
+  get isUsed (): boolean {
+    return this.#counts.some(count => count !== 0) || this.limiter !== undefined ||
+      this.using + this.watching + this.waiting.size > 0
   }
 
   get counts (): JobCounts {
@@ -185,6 +190,30 @@ export class Tube implements HeapItem {
    */
   lastPicked (state: 'ready' | 'delayed' | 'buried'): number {
     return this.counts[state] > this[state].count ? this.picks[state] : -1
+  }
+
+  /**
+   * @param rows  the tube's jobs and its pause
+   * @param statuses  the status of each row
+   */
+  checkInvariants (rows: readonly number[], statuses: Uint8Array): void {
+    const counts = noCounts()
+    const isRunning = (row: number): boolean =>
+      statuses[row]! >= taken || statuses[row]! % picked === StatusInTube.reserved
+    for (const row of rows) counts[statuses[row]! % picked]!++
+    assert(counts.every((count, status) => count === this.#counts[status]), 'a tube counts its jobs by status')
+    assert(counts[StatusInTube.pause] === Number(this.pause !== -1), 'a tube has at most one pause, and knows it')
+    assert(this.pause !== -1 || this.pauseMs === 0, 'only a paused tube has a length of its pause')
+    assert(this.running === rows.filter(isRunning).length, 'the running jobs are those that are taken or reserved')
+    const members = new Set(rows)
+    for (const state of ['ready', 'delayed', 'buried', 'blocked', 'failed', 'done'] as const) {
+      const belongs = (row: number): boolean =>
+        statuses[row] === StatusInTube[state] || (state === 'ready' && statuses[row] === StatusInTube.urgent)
+      assert(this[state].count === rows.filter(belongs).length, 'every job that is not picked is in its heap')
+      this[state].checkInvariants(row => members.has(row) && belongs(row))
+    }
+    const unfinished = rows.filter(row => row !== this.pause && statuses[row]! % picked !== StatusInTube.done)
+    this.keys?.checkKeyInvariants(unfinished, isRunning, this.limiter?.limits.keyConcurrency)
   }
 }
 
@@ -263,10 +292,9 @@ export class Tubes {
     return tube
   }
 
-  /** Removes a tube if it has no jobs or limits, and no connection or claim refers to it. */
+  /** Removes a tube, unless it is still used. */
   drop (tube: Tube): void {
-    if (!tube.isEmpty || tube.limiter !== undefined || tube.using + tube.watching + tube.waiting.size > 0) return
-    if (this.#byNumber.get(tube.id) !== tube) return
+    if (tube.isUsed || this.#byNumber.get(tube.id) !== tube) return
     this.#byName.delete(tube.name)
     this.#byNumber.delete(tube.id)
   }
@@ -409,11 +437,7 @@ export class Tubes {
 
   /** Recomputes the tube's next due time. */
   time (tube: Tube): void {
-    const { first } = tube.delayed
-    const due = Math.min(
-      first === -1 ? Infinity : this.#rows.due(first),
-      tube.pause === -1 ? Infinity : this.#rows.due(tube.pause)
-    )
+    const due = this.#dueOf(tube)
     if (due === tube.rank) return
     if (tube.rank !== Infinity) this.#timed.remove(tube)
     tube.rank = due
@@ -438,6 +462,10 @@ export class Tubes {
       }
     }
     return tubes
+  }
+
+  #dueOf ({ delayed: { first }, pause }: Tube): number {
+    return Math.min(first === -1 ? Infinity : this.#rows.due(first), pause === -1 ? Infinity : this.#rows.due(pause))
   }
 
   #tube (row: number): Tube {
@@ -499,5 +527,43 @@ export class Tubes {
     this.#readySince = copied(this.#readySince, new Uint32Array(size))
     this.#places.resize(size)
     this.#rowKeys.resize(size)
+  }
+
+  checkInvariants (busy: Pick<BusyRows, 'has'>): void {
+    const rows = this.#rows
+    const counts = noCounts()
+    const members = new Map([...this.all].map(tube => [tube, [] as number[]]))
+    for (let row = 0; row < rows.end; row++) {
+      const isPause = rows.state(row) === RowState.pause
+      assert(this.isNew(row) !== (isPause || isJob(rows, row)), 'the tubes hold exactly the jobs and pauses')
+      assert(
+        (this.#rowKeys.of(row)?.name ?? '') === (isJob(rows, row) ? rows.optional.text(row, 'key') : ''),
+        'a job is under its own key'
+      )
+      if (this.isNew(row)) continue
+      const [status, tube] = [this.#statuses[row]!, this.#tube(row)]
+      assert(tube === this.find(this.#jobs.tube(row)), 'a job is in its own tube')
+      assert(isPause === (tube.pause === row), 'a tube knows its pause')
+      // A picked job learns of changes to other jobs when it is placed again. A delayed one may be overdue.
+      const expected = this.#statusOf(row, status % picked === StatusInTube.delayed ? 0 : Infinity)
+      const mayLag = status >= picked && rows.state(row) === RowState.job
+      assert(mayLag || status % picked === expected, 'the status of a job follows from its stored state')
+      // A job whose body could not be read stays taken until its timer returns it.
+      assert(status < picked || status >= taken || busy.has(row), 'a job is picked only while it is locked')
+      counts[status % picked]!++
+      members.get(tube)!.push(row)
+    }
+    assert(counts.every((count, status) => count === this.#counts[status]), 'the totals count the jobs of all tubes')
+    let [timed, keyCount] = [0, 0]
+    for (const [tube, own] of members) {
+      tube.checkInvariants(own, this.#statuses)
+      const isPauseEnding = tube.rank === Infinity && busy.has(tube.pause)
+      assert(isPauseEnding || tube.rank === this.#dueOf(tube), 'a tube is due with its first delayed job or its pause')
+      if (tube.rank !== Infinity) timed++
+      keyCount += tube.keys?.keyCount ?? 0
+    }
+    assert(timed === this.#timed.count, 'exactly the tubes with a due time are timed')
+    assert(keyCount === this.keyCount, 'the count of keys covers all tubes')
+    this.#timed.checkInvariants()
   }
 }
