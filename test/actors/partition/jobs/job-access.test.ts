@@ -4,7 +4,7 @@ import type { TubeRights } from '../../../../src/actors/partition/jobs/job-acces
 import type { JobCaller } from '../../../../src/actors/partition/jobs/messages.ts'
 import { nameIn, Operation } from '../../../../src/domain/acl.ts'
 import { ErrorCode } from '../../../../src/domain/error-code.ts'
-import { setUp, textsOf } from './kit.ts'
+import { finishRequest, setUp, textsOf } from './kit.ts'
 
 const callerNamed = (principal: string): JobCaller => ({ principal, host: '10.0.0.1', listener: 'default' })
 const alice = callerNamed('alice')
@@ -12,13 +12,17 @@ const eve = callerNamed('eve')
 
 /** A grant is a text such as `alice Read orders`. */
 async function open (t: Test, ...grants: string[]) {
-  const acls = { granted: new Set(grants), isCurrent: true }
+  const acls = { granted: new Set(grants), isCurrent: true, checked: [] as string[], audited: [] as string[] }
   const shows: TubeRights['shows'] = ({ principal }, operation, tube) =>
     acls.granted.has(`${principal} ${nameIn(Operation, operation)} ${tube}`)
   const tubeRights: TubeRights = {
     canDecide: () => acls.isCurrent,
-    allows: (caller, _api, operation, tube) => shows(caller, operation, tube),
-    shows
+    allows: (caller, api, operation, tube) => {
+      acls.checked.push(`${api} ${nameIn(Operation, operation)}`)
+      return shows(caller, operation, tube)
+    },
+    shows,
+    changed: (_caller, _api, _tube, detail) => acls.audited.push(detail)
   }
   const jobs = await setUp({ jobs: { tubeRights } })
   t.teardown(async () => await jobs.done())
@@ -87,4 +91,35 @@ t.test('a leader whose ACLs may be outdated asks for a retry instead of deciding
   t.equal((await jobs.call(request)).errorCode, ErrorCode.NOT_LEADER_OR_FOLLOWER)
   acls.isCurrent = true
   t.equal((await jobs.call(request)).isDone, true)
+})
+
+t.test("each request by id needs its own right, and all but a worker's ordinary work is audited", async t => {
+  const { jobs, acls } = await open(t, ...['Read', 'Alter', 'Delete'].map(right => `alice ${right} default`))
+  await jobs.put('x')
+  const [held, free] = [{ id: 1, token: 5 }, { id: 1 }]
+  const reserve = { kind: 'claim-job', ...held }
+  const forced = 'reserve job 1, which is buried, delayed or paused'
+  const steps: Array<[request: object, checked: string, audited?: string]> = [
+    [reserve, 'jobReserve Read'],
+    [finishRequest(held, 'ready', { delayMs: 60_000 }), 'jobFinish Read'],
+    [reserve, 'jobReserve Read,jobReserve Alter', forced],
+    [finishRequest(held, 'buried'), 'jobFinish Read', 'bury job 1'],
+    [finishRequest(free, 'ready'), 'jobFinish Alter', 'kick job 1'],
+    [{ kind: 'find-statuses', ids: [1] }, 'jobWait Read'],
+    [{ kind: 'list-children', parents: [1], after: 0, limit: 1 }, 'jobChildren Read'],
+    [{ kind: 'pause-tube', tube: 'default', pauseMs: 60_000 }, ''],
+    [reserve, 'jobReserve Read,jobReserve Alter', forced],
+    [finishRequest(held, 'ready'), 'jobFinish Read'],
+    [finishRequest(free), 'jobFinish Delete', 'delete job 1']
+  ]
+  for (const [request, checked, audited = ''] of steps) {
+    await jobs.call({ ...request, caller: alice })
+    t.same([[...new Set(acls.checked.splice(0))].join(), acls.audited.splice(0).join()], [checked, audited])
+  }
+})
+
+t.test('a worker cannot force a delayed job to run', async t => {
+  const { jobs } = await open(t, 'eve Read default')
+  const id = await jobs.put('x', { delayMs: 60_000 })
+  t.same((await jobs.call({ kind: 'claim-job', id, token: 5, caller: eve })).jobs, [])
 })

@@ -3,8 +3,10 @@ import t from 'tap'
 import { JobHistories } from '../../../../src/actors/partition/jobs/queue/job-histories.ts'
 import { type JobLimits, jobLimitsOf } from '../../../../src/actors/partition/jobs/job-limits.ts'
 import type { TubeCounts } from '../../../../src/actors/partition/jobs/messages.ts'
+import { putBytesMax } from '../../../../src/actors/partition/jobs/queue/job-entries.ts'
 import { ErrorCode } from '../../../../src/domain/error-code.ts'
-import { type Jobs, setUp } from './kit.ts'
+import { endlessPauseMs } from '../../../../src/domain/job-bounds.ts'
+import { finishRequest, jobOf, type Jobs, limitsRequest, open, setUp } from './kit.ts'
 
 const limited = async (limits: Partial<JobLimits>): Promise<Jobs> =>
   await setUp({ jobs: { jobLimits: { ...jobLimitsOf(), ...limits } } })
@@ -95,4 +97,95 @@ t.test('claims whose responses wait for a commit count towards the limit', async
   await commit()
   for (const response of [first, ...others]) t.match(response(), { errorCode: ErrorCode.NONE })
   t.same(await jobs.claim(), [])
+})
+
+t.test('the limits grow with the heap, and those on texts stop at 64 MiB', async t => {
+  const texts = (bytes: number): object => ({ errorsBytesMax: bytes, stacksBytesMax: bytes, tracesBytesMax: bytes })
+  const counts = { tubesMax: 65_536, receiptsMax: 65_536, debounceIdsMax: 32_768, historiesMax: 16_384 }
+  t.has(jobLimitsOf(256 << 20), { ...counts, reservationsMax: 131_072, awaitedJobsMax: 131_072, ...texts(16 << 20) })
+  t.has(jobLimitsOf(2 ** 32), texts(64 << 20))
+})
+
+t.test('the limit on jobs counts those in flight, but neither receipts nor kept results', async t => {
+  const jobs = await open(t, {}, { settings: { 'ringmq.pending.max': '3' } })
+  const retry = { sender: 's', sequence: 1, ageMs: 0, timeoutMs: 1000 }
+  await jobs.call({ ...jobs.putRequest('x', { keepMs: 60_000 }), retry })
+  await jobs.finish(1, 0, 'deleted')
+  await jobs.put('x')
+  const puts = [1, 2, 1].map(count => jobs.send({ kind: 'put-jobs', jobs: Array(count).fill(jobOf('x')) }))
+  await jobs.cluster.run(10)
+  t.match(puts.map(put => put()), [{ ids: [3] }, full, { ids: [4] }])
+})
+
+t.test('a put counts each new tube and key once, and needs no room for those that exist', async t => {
+  const jobs = await open(t, { tubesMax: 3, keysMax: 1 })
+  const put = (tubes: string, key?: string): () => any =>
+    jobs.send({ kind: 'put-jobs', jobs: Array.from(tubes, tube => jobOf('x', { tube, key })) })
+  const first = [put('aabb'), put('cd'), put('c', 'k')]
+  await jobs.call({ kind: 'pause-tube', tube: 'beyond the limit', pauseMs: 1, isEndless: true })
+  const second = [put('abc'), put('c', 'k'), put('a', 'k')]
+  await jobs.cluster.run(10)
+  t.same([...first, ...second].map(put => put().ids.length), [4, 0, 1, 3, 1, 0])
+})
+
+t.test('a put in flight counts with its body, its names, its trace and twice its debounce id', async t => {
+  const sizes: Array<[job: object, bytes: number]> = [
+    [{ ownId: 'own', trace: 'trace' }, 64 + 'default'.length + 'body'.length + 8],
+    [{ debounceId: 'id' }, 3 * 64 + 2 * 'default'.length + 'body'.length + 4]
+  ]
+  for (const [job, bytes] of sizes) {
+    for (const putsBytesMax of [bytes, bytes + 1]) {
+      const jobs = await open(t, { putsBytesMax })
+      jobs.send(jobs.putRequest('body', job))
+      t.match(await jobs.call(jobs.putRequest('next')), putsBytesMax === bytes ? throttled : { ids: [2] })
+    }
+  }
+})
+
+t.test('a put is refused if its bodies would not fit into one message between brokers', async t => {
+  const jobs = await open(t)
+  const halves = [0, 1].map(more => jobOf('', { body: Buffer.allocUnsafe(putBytesMax / 2 + more) }))
+  jobs.send({ kind: 'put-jobs', jobs: halves })
+  await jobs.cluster.run(10)
+  t.match(jobs.leader.replies, [{ errorCode: ErrorCode.MESSAGE_TOO_LARGE }])
+})
+
+t.test('a put stores 1 MiB of traces', async t => {
+  const jobs = await open(t)
+  await jobs.call({ kind: 'put-jobs', jobs: Array(1025).fill(jobOf('', { trace: 'x'.repeat(1024) })) })
+  for (const id of [1024, 1025]) {
+    t.equal(
+      (await jobs.call({ kind: 'claim-job', id, token: id })).jobs[0].trace?.length,
+      id === 1024 ? 1024 : undefined
+    )
+  }
+})
+
+t.test('a kick, the paused tubes and the limits of a tube stop at their bounds', async t => {
+  const jobs = await open(t, { pausedTubesMax: 2 })
+  await jobs.call({ kind: 'put-jobs', jobs: Array(4).fill(jobOf('x', { delayMs: 60_000 })) })
+  const kick = { kind: 'kick-jobs', tube: 'default', limit: 2 }
+  t.match(await jobs.call({ ...kick, buriedOnly: true }), { count: 0 })
+  t.match(await jobs.call(kick), { count: 2, debounced: undefined })
+  await jobs.finish(1, 0, 'buried')
+  jobs.send(finishRequest({ id: 1 }))
+  t.match(await jobs.call(kick), { count: 2 }, 'it takes delayed jobs once the last buried one has gone')
+  const pauses = ['a', 'b', 'c'].map(tube => jobs.send({ kind: 'pause-tube', tube, pauseMs: 1, isEndless: true }))
+  await jobs.cluster.run(10)
+  t.match(pauses.map(pause => pause()), [{ isDone: true }, { isDone: true }, full])
+  const limits = [{ attemptsMax: 65_535 }, { concurrency: 65_536 }, { attemptsMax: 65_536 }, { concurrency: 0.5 }]
+  const responses = limits.map((limits, index) => jobs.send(limitsRequest(limits, `tube ${index}`)))
+  await jobs.cluster.run(10)
+  t.same(responses.map(response => response().isDone), [true, true, false, false])
+})
+
+t.test('the pauses and limits of a new leader leave those of its predecessor alone', async t => {
+  const jobs = await open(t)
+  for (const tubes of ['ab', 'cd']) {
+    for (const tube of tubes) jobs.send({ kind: 'pause-tube', tube, pauseMs: 1, isEndless: true })
+    for (const tube of tubes) jobs.send(limitsRequest({ concurrency: 1 }, tube))
+    await jobs.cluster.run(10)
+    await jobs.restart()
+  }
+  t.match(await jobs.tubes(), Array(4).fill({ pauseMs: endlessPauseMs, limits: { concurrency: 1 } }))
 })

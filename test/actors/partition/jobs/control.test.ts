@@ -1,12 +1,11 @@
 /** The sequences of events in docs/internals/job-control.md, and the other means of controlling jobs. */
-import t, { type Test } from 'tap'
-import { type JobLimits, jobLimitsOf } from '../../../../src/actors/partition/jobs/job-limits.ts'
-import type { JobSettings } from '../../../../src/actors/partition/jobs/job-queue.ts'
+import t from 'tap'
+import type { TubeRights } from '../../../../src/actors/partition/jobs/job-access.ts'
 import type { NewJob, RetryToken } from '../../../../src/actors/partition/jobs/messages.ts'
 import { Operation } from '../../../../src/domain/acl.ts'
 import { ErrorCode } from '../../../../src/domain/error-code.ts'
 import { endlessPauseMs } from '../../../../src/domain/job-bounds.ts'
-import { type Jobs, setUp } from './kit.ts'
+import { type Jobs, limitsRequest, open } from './kit.ts'
 import {
   bury,
   complete,
@@ -20,11 +19,7 @@ import {
   waitRequest
 } from './results-kit.ts'
 
-async function open (t: Test, limits: Partial<JobLimits> = {}, settings: JobSettings = {}): Promise<Jobs> {
-  const jobs = await setUp({ jobs: { ...settings, jobLimits: { ...jobLimitsOf(), ...limits } } })
-  t.teardown(async () => await jobs.done())
-  return jobs
-}
+const three = { initial: [1, 2, 3] }
 
 const token = (sequence: number, sender = 'shop', ageMs = 0): RetryToken => ({
   sender,
@@ -60,13 +55,12 @@ const finishOf = ({ id, token }: { id: number, token: number }): object => ({
   delayMs: 0,
   priority: -1
 })
-const noLimits = { concurrency: 0, keyConcurrency: 0, rate: 0, perMs: 0, burst: 0, attemptsMax: 0 }
-const limitsOf = (limits: object): object => ({ kind: 'set-limits', tube: 'a', limits: { ...noLimits, ...limits } })
+const limitsOf = (limits: object): object => limitsRequest(limits, 'a')
 const debounced = { debounceId: 'd', keepMs: hourMs }
 
 t.test('the kick of a buried job that was debounced is reported for the log', async t => {
   const reports: unknown[] = []
-  const jobs = await open(t, {}, { onDebouncedKick: (...report) => reports.push(report) })
+  const jobs = await open(t, {}, { jobs: { onDebouncedKick: (...report) => reports.push(report) } })
   const id = await put(jobs, 'old', debounced)
   for (const to of ['buried', 'ready', 'buried'] as const) await jobs.finish(id, 0, to)
   t.has(await jobs.call({ kind: 'kick-jobs', tube: 'a', limit: 9 }), { count: 1, debounced: 1 })
@@ -75,7 +69,7 @@ t.test('the kick of a buried job that was debounced is reported for the log', as
 const tree = { name: 'root', keepMs: hourMs, children: [{ name: 'middle', children: leaves('a', 'b') }, { name: 'c' }] }
 
 t.test('a retried put gets its first response after its jobs have ended, also from other leaders', async t => {
-  const jobs = await open(t)
+  const jobs = await open(t, {}, three)
   const flow = flowRequest([{ name: 'root', ownId: 'order', children: leaves('a') }])
   const [first, duplicate] = [1, 2].map(sequence => ({ ...flow, retry: token(sequence) })) as [object, object]
   const commit = await jobs.holdCommits()
@@ -95,7 +89,7 @@ t.test('a retried put gets its first response after its jobs have ended, also fr
 })
 
 t.test('other retried changes take effect once', async t => {
-  const jobs = await open(t)
+  const jobs = await open(t, {}, three)
   const id = await put(jobs, 'x')
   const held = await take(jobs, 'a')
   const changes = [
@@ -128,7 +122,7 @@ t.test('receipts, debounce ids, pauses, traces and stack traces are bounded', as
     pausedTubesMax: 1,
     tracesBytesMax: 1,
     stacksBytesMax: 1
-  })
+  }, three)
   for (const sequence of [1, 2]) await put(jobs, 'x', { trace: `trace ${sequence}` }, token(sequence))
   await jobs.failOver()
   const held = await jobs.claim({ tubes: ['a'], limit: 2 })
@@ -160,7 +154,7 @@ t.test('the receipts of a client with a long timeout do not displace newer ones'
 })
 
 t.test('a new leader refuses a retry whose receipt its predecessor may have removed', async t => {
-  const jobs = await open(t, { receiptsMax: 2 })
+  const jobs = await open(t, { receiptsMax: 2 }, three)
   const startMs = jobs.cluster.scheduler.clock.wallMs()
   for (const sequence of [1, 2, 3]) await put(jobs, 'x', {}, token(sequence))
   await jobs.cluster.run(100)
@@ -171,7 +165,7 @@ t.test('a new leader refuses a retry whose receipt its predecessor may have remo
 })
 
 t.test('a cancellation ends the reservations that it reaches, also those in flight', async t => {
-  const jobs = await open(t)
+  const jobs = await open(t, {}, three)
   const { root, a, c } = await putTree(jobs, tree)
   const held = await take(jobs, 'a')
   const commit = await jobs.holdCommits()
@@ -188,7 +182,7 @@ t.test('a cancellation ends the reservations that it reaches, also those in flig
 })
 
 t.test('a parent no longer counts as blocked once its child is done, also while a cancellation holds it', async t => {
-  const jobs = await open(t)
+  const jobs = await open(t, {}, three)
   const { root } = await putTree(jobs, { name: 'root', children: leaves('a') })
   const held = await take(jobs, 'a')
   await jobs.holdCommits()
@@ -219,17 +213,12 @@ t.test('a completion that comes first stands, and under `run` a cancellation spr
 t.test('a missing right is named only to a caller that may see the job, and hides no child', async t => {
   const shows = (_: unknown, operation: Operation, tube: string): boolean =>
     tube === 'root' && operation !== Operation.Delete
-  const jobs = await open(
-    t,
-    {},
-    {
-      tubeRights: {
-        canDecide: () => true,
-        shows,
-        allows: (caller, _, operation, tube) => shows(caller, operation, tube)
-      }
-    }
-  )
+  const tubeRights: TubeRights = {
+    canDecide: () => true,
+    shows,
+    allows: (caller, _, operation, tube) => shows(caller, operation, tube)
+  }
+  const jobs = await open(t, {}, { jobs: { tubeRights } })
   const caller = { principal: 'User:a', host: '', listener: '' }
   const { root, middle, c } = await putTree(jobs, tree)
   t.match(await jobs.call({ kind: 'cancel-job', id: root, caller }), { errorMessage: /Delete on :tube:root$/ })
@@ -254,7 +243,7 @@ t.test('a job that stays buried for keepFailedMs cancels its flow', async t => {
 })
 
 t.test('the delete of beanstalkd completes a job only if its last reservation was lost', async t => {
-  const jobs = await open(t)
+  const jobs = await open(t, {}, three)
   const { ids } = await jobs.call({ kind: 'put-jobs', jobs: Array(6).fill(jobOf('x', { keepMs: hourMs })) })
   for (const [index, how] of [{}, { postpone: true, wasReceived: true }, { postpone: true }, {}, {}].entries()) {
     await jobs.call({ kind: 'claim-job', id: ids[index], token: 100 + index })
@@ -302,7 +291,7 @@ t.test('an older debounced put never replaces a newer one', async t => {
 
 for (const isStrict of [true, false]) {
   t.test(`new leaders know how much of a slow ${isStrict ? 'window' : 'bucket'} is used`, async t => {
-    const jobs = await open(t)
+    const jobs = await open(t, {}, three)
     await jobs.call(limitsOf({ rate: 3, perMs: 24 * hourMs, isStrict }))
     await jobs.call({ kind: 'put-jobs', jobs: Array(9).fill(jobOf('x')) })
     await jobs.failOver()
@@ -316,7 +305,7 @@ for (const isStrict of [true, false]) {
 }
 
 t.test('a strict rate admits no more jobs within its period, which counts from the commit', async t => {
-  const jobs = await open(t)
+  const jobs = await open(t, {}, three)
   await jobs.call(limitsOf({ rate: 20, perMs: 4000, isStrict: true }))
   await jobs.call({ kind: 'put-jobs', jobs: Array(99).fill(jobOf('x')) })
   const commit = await jobs.holdCommits()
@@ -362,7 +351,7 @@ t.test('a search takes several steps, and starts again under a new leader', asyn
   }
   const [first, cursor] = await step('')
   t.same([first, await step(cursor), await step('', false)], [[601], [[1], undefined], [[], undefined]])
-  await jobs.failOver()
+  await jobs.restart()
   t.same((await step(cursor))[0], [601])
 })
 
@@ -388,7 +377,7 @@ t.test('a wait says whether the job that has ended is kept', async t => {
 })
 
 t.test('below feature level 14, the leader stores no receipt, stack trace or strict rate', async t => {
-  const jobs = await open(t, {}, { featureLevel: () => 13 })
+  const jobs = await open(t, {}, { jobs: { featureLevel: () => 13 } })
   await jobs.call(limitsOf({ rate: 1, perMs: 60_000, isStrict: true }))
   const id = await put(jobs, 'x')
   const burial = { ...finishOf(await take(jobs, 'a')), to: 'buried', error: 'no', stack: 'at f', retry: token(1) }

@@ -1,20 +1,10 @@
 /** The limits of a tube: concurrency, rates and attempts, also under a new leader. */
 import t from 'tap'
 import { jobLimitsOf } from '../../../../src/actors/partition/jobs/job-limits.ts'
-import type { TubeLimits } from '../../../../src/actors/partition/jobs/messages.ts'
-import { Tubes } from '../../../../src/actors/partition/jobs/queue/tubes.ts'
 import { ErrorCode } from '../../../../src/domain/error-code.ts'
 import { schedulesLevel } from '../../../../src/base/versions.ts'
-import { shrinkLimits } from '../../../../src/pending/rows.ts'
-import { type Jobs, setUp, textsOf } from './kit.ts'
+import { type Jobs, limitsRequest, setUp, textsOf } from './kit.ts'
 import { complete, flowRequest, leaves } from './results-kit.ts'
-
-const none: TubeLimits = { concurrency: 0, keyConcurrency: 0, rate: 0, perMs: 0, burst: 0, attemptsMax: 0 }
-const setLimits = (limits: Partial<TubeLimits>, tube = 'default'): object => ({
-  kind: 'set-limits',
-  tube,
-  limits: { ...none, ...limits }
-})
 
 /** Puts a job for each letter, which is its key and its body. A dot stands for a job without a key. */
 function putKeys (keys: string, more: object = {}): object {
@@ -39,7 +29,7 @@ function waitFor (jobs: Jobs): () => any[] | undefined {
 
 t.test('concurrency counts claims in flight, survives a failover, and every end of a reservation frees it', async t => {
   const jobs = await setUp()
-  await jobs.call(setLimits({ concurrency: 2 }))
+  await jobs.call(limitsRequest({ concurrency: 2 }))
   const { ids } = await jobs.call(putKeys('........', { keepMs: 60_000 }))
   const commit = await jobs.holdCommits()
   const waits = [waitFor(jobs), waitFor(jobs), waitFor(jobs)]
@@ -63,7 +53,7 @@ t.test('concurrency counts claims in flight, survives a failover, and every end 
     held = next()![0]
   }
   const last = waitFor(jobs)
-  await jobs.call(setLimits({}))
+  await jobs.call(limitsRequest({}))
   await jobs.cluster.run(50)
   t.equal(last()?.length, 1, 'lifting the limits wakes claims')
   t.notOk('limits' in await tubeOf(jobs))
@@ -73,7 +63,7 @@ t.test('concurrency counts claims in flight, survives a failover, and every end 
 t.test('a key at its limit is passed over, and an operator sees which', async t => {
   const jobs = await setUp()
   await jobs.call(putKeys('...'))
-  await jobs.call(setLimits({ keyConcurrency: 2 }))
+  await jobs.call(limitsRequest({ keyConcurrency: 2 }))
   t.equal(keysOf(await claimAll(jobs)), '..', 'jobs without a key share one')
   await jobs.call(putKeys('aaaaab'))
   const claimed = await claimAll(jobs)
@@ -98,7 +88,7 @@ t.test('a key at its limit is passed over, and an operator sees which', async t 
   await jobs.finish(claimed[0].id, claimed[0].token, 'deleted')
   await jobs.cluster.run(50)
   t.equal(keysOf(next()!), 'a')
-  await jobs.call(setLimits({ keyConcurrency: 3 }))
+  await jobs.call(limitsRequest({ keyConcurrency: 3 }))
   t.same([...keysOf(await claimAll(jobs))].sort(), ['.', 'a'])
   await jobs.done()
 })
@@ -106,12 +96,12 @@ t.test('a key at its limit is passed over, and an operator sees which', async t 
 t.test('a rate allows one burst, which neither setting it again nor a failover repeats', async t => {
   const jobs = await setUp()
   const rate = { rate: 6, perMs: 60_000, burst: 3 }
-  await jobs.call(setLimits(rate))
+  await jobs.call(limitsRequest(rate))
   await jobs.call(putKeys('.'.repeat(20)))
   const request = jobs.claimRequest({ limit: 2 })
   for (let i = 0; i < 2; i++) t.equal((await jobs.call(request)).jobs.length, 2, 'a repeated claim is free')
   t.equal((await claimAll(jobs)).length, 1)
-  await jobs.call(setLimits({ ...rate, concurrency: 100 }))
+  await jobs.call(limitsRequest({ ...rate, concurrency: 100 }))
   t.same(await claimAll(jobs), [])
   t.match(await tubeOf(jobs), { heldBy: 'rate' })
   await jobs.failOver()
@@ -121,7 +111,7 @@ t.test('a rate allows one burst, which neither setting it again nor a failover r
   t.equal(served(), 0)
   await jobs.cluster.run(2500)
   t.equal(served(), 1)
-  await jobs.call(setLimits({ rate: 10, perMs: 1000 }))
+  await jobs.call(limitsRequest({ rate: 10, perMs: 1000 }))
   await jobs.cluster.run(300)
   t.equal(served(), 3, 'a faster rate applies to waiting claims at once')
   await jobs.done()
@@ -129,7 +119,7 @@ t.test('a rate allows one burst, which neither setting it again nor a failover r
 
 t.test('the leader buries a job whose last attempt ends without its worker', async t => {
   const jobs = await setUp()
-  await jobs.call(setLimits({ attemptsMax: 2 }))
+  await jobs.call(limitsRequest({ attemptsMax: 2 }))
   const id = await jobs.put('x', { ttrMs: 200 })
   const lose = async (postpone: boolean): Promise<string> => {
     await jobs.call({ kind: 'abandon-jobs', tokens: [(await jobs.claim())[0].token], postpone })
@@ -148,7 +138,7 @@ t.test('the leader buries a job whose last attempt ends without its worker', asy
 
 t.test('the rate of jobs that no worker has got is refunded, and the next leader knows it', async t => {
   const jobs = await setUp()
-  await jobs.call(setLimits({ rate: 4, perMs: 86_400_000, isStrict: true }))
+  await jobs.call(limitsRequest({ rate: 4, perMs: 86_400_000, isStrict: true }))
   await jobs.call(putKeys('........'))
   for (const wasReceived of [true, false]) {
     const [{ token }] = await jobs.claim()
@@ -174,30 +164,10 @@ t.test('a claim keeps its order if only some bodies are cached, and records a sl
   await jobs.failOver()
   await jobs.put('new')
   t.same((await claimAll(jobs)).map(job => job.text), ['old', 'new'])
-  await jobs.call(setLimits({ rate: 4, perMs: 86_400_000 }))
+  await jobs.call(limitsRequest({ rate: 4, perMs: 86_400_000 }))
   await jobs.call(putKeys('...'))
   const before = jobs.leader.log.logEndOffset
   t.same([(await claimAll(jobs)).length, jobs.leader.log.logEndOffset - before], [3, 1])
-  await jobs.done()
-})
-
-t.test('limits and keys follow their rows to other numbers', async t => {
-  const { keptSizeMax } = shrinkLimits
-  t.teardown(() => {
-    shrinkLimits.keptSizeMax = keptSizeMax
-  })
-  shrinkLimits.keptSizeMax = 64
-  const jobs = await setUp({ initial: [1] })
-  const { ids } = await jobs.call(putKeys('x'.repeat(200)))
-  await jobs.call(setLimits({ keyConcurrency: 1 }))
-  await jobs.call(putKeys('aabb'))
-  for (const id of ids) jobs.send({ kind: 'finish-job', id, token: 0, to: 'deleted', delayMs: 0, priority: -1 })
-  const moves = t.capture(Tubes.prototype, 'move', Tubes.prototype.move)
-  await jobs.cluster.run(61_000)
-  t.equal(moves().length, 5)
-  t.equal(keysOf(await claimAll(jobs)), 'ab')
-  await jobs.call(setLimits({}))
-  t.equal(keysOf(await claimAll(jobs)), 'ab')
   await jobs.done()
 })
 
@@ -217,18 +187,18 @@ t.test('what exceeds a bound is refused with its cause', async t => {
   const jobLimits = { ...jobLimitsOf(), limitedTubesMax: 1, keysMax: 2 }
   const jobs = await setUp({ initial: [1], jobs: { jobLimits, featureLevel: () => level } })
   const refused = (errorCode: number, errorMessage: RegExp): object => ({ errorCode, errorMessage })
-  t.match(await jobs.call(setLimits({ concurrency: 1 })), refused(ErrorCode.UNSUPPORTED_VERSION, /level 13/))
+  t.match(await jobs.call(limitsRequest({ concurrency: 1 })), refused(ErrorCode.UNSUPPORTED_VERSION, /level 13/))
   level++
-  t.match(await jobs.call(setLimits({ rate: 1 })), refused(ErrorCode.INVALID_REQUEST, /period/))
+  t.match(await jobs.call(limitsRequest({ rate: 1 })), refused(ErrorCode.INVALID_REQUEST, /period/))
   t.match(
-    await jobs.call(setLimits({ rate: 1, perMs: 86_400_001 })),
+    await jobs.call(limitsRequest({ rate: 1, perMs: 86_400_001 })),
     refused(ErrorCode.INVALID_REQUEST, /up to 86400000/)
   )
-  t.match(await jobs.call(setLimits({ burst: 1 })), refused(ErrorCode.INVALID_REQUEST, /needs a rate/))
+  t.match(await jobs.call(limitsRequest({ burst: 1 })), refused(ErrorCode.INVALID_REQUEST, /needs a rate/))
   const requests = [
-    setLimits({ concurrency: 1 }),
-    setLimits({ concurrency: 2 }),
-    setLimits({ concurrency: 1 }, 'other')
+    limitsRequest({ concurrency: 1 }),
+    limitsRequest({ concurrency: 2 }),
+    limitsRequest({ concurrency: 1 }, 'other')
   ]
   const responses = [...requests, ...['aba', 'c'].map(keys => putKeys(keys))].map(request => jobs.send(request))
   await jobs.cluster.run(100)

@@ -1,0 +1,167 @@
+/** Both sides of the bounds on what is kept about a job: results, progress, errors, receipts and feature levels. */
+import t from 'tap'
+import { Progress } from '../../../../src/actors/partition/jobs/flows/progress.ts'
+import { debouncedBurialsLevel, jobControlLevel, jobCrashesLevel } from '../../../../src/base/versions.ts'
+import { ErrorCode } from '../../../../src/domain/error-code.ts'
+import { jobBounds } from '../../../../src/domain/job-bounds.ts'
+import { finishRequest, jobOf, type Jobs, limitsRequest, open } from './kit.ts'
+import { complete, countsOf, hourMs, leaves, putTree, statuses, take, waitRequest } from './results-kit.ts'
+
+const retryOf = (sequence: number, more = {}): object => ({ sender: 's', sequence, ageMs: 0, timeoutMs: 1000, ...more })
+
+t.test('progress that exceeds its budget frees an eighth of it', async t => {
+  const progress = new Progress(8 * 250)
+  const kept = (): number[] => [0, 1, 2, 3, 4, 5, 6, 7, 8].filter(row => progress.of(row) !== undefined)
+  for (let row = 0; row < 8; row++) progress.set(row, new Uint8Array(50))
+  t.equal(kept().length, 8)
+  progress.set(8, new Uint8Array(50))
+  t.same(kept(), [2, 3, 4, 5, 6, 7, 8])
+})
+
+t.test('a result may have the largest size, and fill the whole budget', async t => {
+  const { resultBytesMax } = jobBounds
+  const jobs = await open(t, { resultsBytesMax: resultBytesMax })
+  const { a, b, c } = await putTree(jobs, { name: 'root', children: leaves('a', 'b', 'c') })
+  await putTree(jobs, { name: 'empty', keepMs: hourMs })
+  await complete(jobs, 'empty', '')
+  await complete(jobs, 'a', 'x'.repeat(resultBytesMax))
+  await complete(jobs, 'b', 'x')
+  await complete(jobs, 'c', '')
+  t.same((await statuses(jobs, a, b, c)).map(words => words.slice(0, 11)), ['completed x', 'completed d', 'completed'])
+  t.match(countsOf(jobs), { done: 4, resultBytes: resultBytesMax, droppedResults: 1, evictedResults: 0 })
+})
+
+t.test('a new result is read from memory, and is gone in the millisecond in which it expires', async t => {
+  const jobs = await open(t)
+  const { a } = await putTree(jobs, { name: 'a', keepMs: 20 })
+  await complete(jobs, 'a')
+  jobs.leader.disk.fault = operation => operation === 'read' ? 'EIO' : undefined
+  t.same([await statuses(jobs, a), await statuses(jobs, a)], [['completed a!'], ['unknown']])
+  await jobs.cluster.run(250)
+  t.match(countsOf(jobs), { done: 0, evictedResults: 0 })
+})
+
+t.test('the date of a result is trusted up to a minute ahead', async t => {
+  for (const [aheadMs, expected] of [[60_000, 'completed a!'], [60_100, 'unknown']] as const) {
+    const jobs = await open(t)
+    jobs.cluster.aheadMs = aheadMs
+    const { a } = await putTree(jobs, { name: 'a', keepMs: 500 })
+    await complete(jobs, 'a')
+    jobs.cluster.aheadMs = 0
+    await jobs.cluster.run(1500)
+    t.same(await statuses(jobs, a), [expected])
+  }
+})
+
+t.test('a wait hears of a job that is not kept, and of a result that was evicted before it was read', async t => {
+  const jobs = await open(t, { resultsMax: 0 })
+  const ids = [await jobs.put('x', { tube: 'plain' })]
+  for (const name of ['empty', 'full']) ids.push((await putTree(jobs, { name, keepMs: hourMs }))[name])
+  await jobs.call(waitRequest(1, ids, { waitMs: 0 }))
+  await complete(jobs, 'plain')
+  await complete(jobs, 'empty', '')
+  await complete(jobs, 'full')
+  const { jobs: settled } = await jobs.call(waitRequest(1, [], { isNew: false }))
+  const gone = { outcome: 'completed', isGone: true, resultDropped: undefined }
+  t.match(settled, [gone, gone, { ...gone, resultDropped: true }])
+})
+
+t.test('a buried job is cancelled as soon as its keepFailedMs has passed', async t => {
+  const jobs = await open(t)
+  const id = await jobs.put('x', { keepFailedMs: 30 })
+  await jobs.finish(id, 0, 'buried')
+  await jobs.cluster.run(9)
+  t.equal(await jobs.state(id), 'buried')
+  await jobs.cluster.run(2)
+  t.equal(await jobs.state(id), undefined)
+})
+
+t.test('each feature is stored from its feature level on', async t => {
+  const features: Array<[level: number, isStored: (jobs: Jobs) => Promise<boolean>]> = [
+    [jobCrashesLevel, async jobs => {
+      await jobs.call({ kind: 'abandon-jobs', tokens: [(await jobs.claim())[0].token] })
+      return (await jobs.find(1)).crashes === 1
+    }],
+    [jobControlLevel, async jobs => {
+      await jobs.finish(1, 0, 'buried', { error: 'oops', stack: 'at line 1' })
+      return (await jobs.find(1)).stack !== undefined
+    }],
+    [jobControlLevel, async jobs => {
+      await jobs.finish(1, 0, 'deleted', { retry: retryOf(1) })
+      return await jobs.finish(1, 0, 'deleted', { retry: retryOf(1) })
+    }],
+    [jobControlLevel, async jobs => {
+      await jobs.call(limitsRequest({ rate: 2, perMs: 60_000, isStrict: true }))
+      await jobs.claim()
+      await jobs.restart()
+      await jobs.put('y')
+      await jobs.put('z')
+      return (await jobs.claim({ limit: 9 })).length === 1
+    }],
+    [jobControlLevel, async jobs => {
+      const [{ token }] = await jobs.claim()
+      await jobs.call({ kind: 'abandon-jobs', tokens: [token], postpone: true, wasReceived: true })
+      const ended = jobs.send(waitRequest(1, [1]))
+      await jobs.finish(1, 0, 'deleted', { mayBeLate: true })
+      return ended().jobs[0].outcome === 'completed'
+    }],
+    [debouncedBurialsLevel, async jobs => {
+      const id = await jobs.put('x', { debounceId: 'd' })
+      await jobs.finish(id, 0, 'buried')
+      return (await jobs.find(id)).wasDebounced === true
+    }]
+  ]
+  for (const [index, [first, isStored]] of features.entries()) {
+    for (const featureLevel of [first - 1, first]) {
+      const jobs = await open(t, {}, { featureLevel })
+      await jobs.put('x')
+      t.equal(await isStored(jobs), featureLevel === first, `feature ${index} at level ${featureLevel}`)
+    }
+  }
+})
+
+t.test('a put that follows another is refused unless that one was accepted', async t => {
+  const jobs = await open(t)
+  const put = (sequence: number, follows?: number): () => any =>
+    jobs.send({ kind: 'put-jobs', jobs: [jobOf('x')], retry: retryOf(sequence), follows })
+  const puts = [put(2, 1), put(1), put(2, 1)]
+  await jobs.cluster.run(10)
+  puts.push(put(3, 2))
+  await jobs.cluster.run(10)
+  const refused = { errorCode: ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER }
+  t.match(puts.map(put => put()), [refused, { ids: [1] }, { ids: [2] }, { ids: [3] }])
+})
+
+t.test('a late copy of a call gets its receipt, and is refused if the call has stored none', async t => {
+  const jobs = await open(t)
+  const copies = async (request: object, sequence: number): Promise<any> => {
+    await jobs.call({ ...request, retry: retryOf(sequence, { ageMs: 50 }) })
+    return await jobs.call({ ...request, retry: retryOf(sequence) })
+  }
+  t.match(await copies(jobs.putRequest('x'), 1), { ids: [1] })
+  const resume = { kind: 'pause-tube', tube: 'default', pauseMs: 0 }
+  t.match(await copies(resume, 2), { errorCode: ErrorCode.REQUEST_TIMED_OUT })
+})
+
+t.test('a receipt and the mark of a debounced put last for a minute beyond the timeout of their call', async t => {
+  const jobs = await open(t)
+  const put = { ...jobs.putRequest('x', { debounceId: 'd' }), retry: retryOf(2) }
+  await jobs.call(put)
+  await jobs.cluster.run(60_900)
+  t.same((await jobs.call(put)).ids, [1])
+  await jobs.cluster.run(1100)
+  await jobs.call({ ...put, retry: retryOf(1) })
+  t.same(await statuses(jobs, 1, 2), ['unknown', 'ready'])
+})
+
+t.test('a replaced job is cancelled from the moment in which its successor is committed', async t => {
+  const jobs = await open(t)
+  for (const keepMs of [undefined, hourMs]) {
+    const id = await jobs.put('old', { debounceId: 'd', keepMs })
+    const put = jobs.send(jobs.putRequest('new', { debounceId: 'd' }))
+    while (put() === undefined) await jobs.cluster.run(0.05)
+    const deleted = jobs.send(finishRequest({ id }))
+    t.same([await statuses(jobs, id), deleted().isDone], [[keepMs === undefined ? 'unknown' : 'cancelled'], false])
+  }
+  t.equal((await take(jobs, 'default')).id, 4)
+})
