@@ -94,6 +94,8 @@ export interface BrokerHooks {
   readonly sources?: ReadonlyMap<string, string>
   /** Whether the process exists only to run this broker. @internal */
   readonly ownsProcess?: boolean
+  /** Whether a broker with a folder and one thread runs on the calling thread, which saves tests a worker. @internal */
+  readonly runsHere?: boolean
   /** Called when the ports are open. From then on, `signal` only ends the wait for the partitions. @internal */
   readonly onServing?: () => void
   /** Aborts a start that waits for the other brokers of its cluster. */
@@ -247,7 +249,7 @@ export async function startBroker (options: BrokerOptions = {}, hooks: BrokerHoo
     return await (scans ??= new SharedScans(config.dataDir, threads, flags)).run(request)
   }
   try {
-    const local = inMemory ? await startHere(await init, clock) : undefined
+    const local = inMemory || hooks.runsHere === true ? await startHere(await init, clock) : undefined
     const runtime = local ??
       await startThreads(
         flags => ({

@@ -12,7 +12,12 @@ import { createCompacted, loaded, write } from './table/kit.ts'
 
 t.setTimeout(600_000)
 
-const brokers = await Brokers.stopped(t, { logFlush: 'os', defaultReplicationFactor: 3, enableFollowerRead: true })
+const brokers = await Brokers.stopped(t, {
+  runsHere: true,
+  logFlush: 'os',
+  defaultReplicationFactor: 3,
+  enableFollowerRead: true
+})
 const start = async (index: number): Promise<void> => await brokers.start(index, undefined, { rack: `r${index}` })
 await Promise.all([0, 1, 2].map(start))
 await brokers.live()

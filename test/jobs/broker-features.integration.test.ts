@@ -69,7 +69,7 @@ t.test('results that exceed one response all arrive', async t => {
 })
 
 t.test('a wait outlasts a change of the leader, which takes progress anew', async t => {
-  const brokers = await Brokers.three(t, { logFlush: 'os' })
+  const brokers = await Brokers.three(t, { runsHere: true, logFlush: 'os' })
   const storage = await openStorage(t, [...brokers.running.values()].map(({ address }) => address))
   const [id] = await storage.put([kept]) as [number]
   const [job] = await take(storage, 'a')

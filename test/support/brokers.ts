@@ -19,6 +19,14 @@ interface Status {
  */
 const raftElectionRtt = 40
 
+interface ClusterOptions extends BrokerOptions {
+  /**
+   * Whether the brokers run on the test's thread, where they share their compiled code. That takes a third less CPU.
+   * It is for tests of clients: such brokers have one thread, and neither a reserve on their disk nor a worker pool.
+   */
+  readonly runsHere?: boolean
+}
+
 /** Returns the JSON at a path of a broker's HTTP port. */
 type GetJson = (broker: Broker, path: string) => Promise<unknown>
 
@@ -31,9 +39,12 @@ export class Brokers {
   readonly running = new Map<number, Broker>()
   readonly raftPorts: number[]
   readonly #options: BrokerOptions
+  readonly #runsHere: boolean
   readonly #getJson: GetJson
 
-  private constructor (t: Test, folder: string, ports: number[], options: BrokerOptions, getJson: GetJson) {
+  private constructor (t: Test, folder: string, ports: number[], cluster: ClusterOptions, getJson: GetJson) {
+    const { runsHere = false, ...options } = cluster
+    this.#runsHere = runsHere
     this.#getJson = getJson
     this.#t = t
     this.#folder = folder
@@ -43,12 +54,12 @@ export class Brokers {
   }
 
   /** None of them runs yet. */
-  static async stopped (t: Test, options: BrokerOptions = {}, getJson = getPlainJson): Promise<Brokers> {
+  static async stopped (t: Test, options: ClusterOptions = {}, getJson = getPlainJson): Promise<Brokers> {
     const folder = await temporaryFolder(t)
     return new Brokers(t, folder, await Promise.all([freePort(), freePort(), freePort()]), options, getJson)
   }
 
-  static async three (t: Test, options: BrokerOptions = {}, getJson = getPlainJson): Promise<Brokers> {
+  static async three (t: Test, options: ClusterOptions = {}, getJson = getPlainJson): Promise<Brokers> {
     const brokers = await Brokers.stopped(t, options, getJson)
     await Promise.all([0, 1, 2].map(async index => await brokers.start(index)))
     await brokers.live()
@@ -60,19 +71,22 @@ export class Brokers {
   }
 
   async start (index: number, folder = `b${index}`, options: BrokerOptions = {}, hooks?: BrokerHooks): Promise<void> {
-    const broker = await startBroker({
-      threads: 1,
-      raftElectionRtt,
-      jobsPort: await freePort(),
-      ...this.#options,
-      ...options,
-      nodeId: `b${index}`,
-      port: 0,
-      loggingLevel: 'fatal',
-      dataDir: this.dataDir(index, folder),
-      raftAddr: `127.0.0.1:${this.raftPorts[index]}`,
-      discoveryEndpoints: this.listed.map(port => `127.0.0.1:${port}`)
-    }, hooks)
+    const broker = await startBroker(
+      {
+        threads: 1,
+        raftElectionRtt,
+        jobsPort: await freePort(),
+        ...this.#options,
+        ...options,
+        nodeId: `b${index}`,
+        port: 0,
+        loggingLevel: 'fatal',
+        dataDir: this.dataDir(index, folder),
+        raftAddr: `127.0.0.1:${this.raftPorts[index]}`,
+        discoveryEndpoints: this.listed.map(port => `127.0.0.1:${port}`)
+      },
+      { runsHere: this.#runsHere, ...hooks }
+    )
     this.running.set(index, broker)
     this.#t.teardown(async () => await broker.close())
   }

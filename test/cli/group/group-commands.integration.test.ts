@@ -190,7 +190,7 @@ t.test('where nothing can be set no group begins', async t => {
 })
 
 t.test('three brokers share the groups', async t => {
-  const brokers = await Brokers.three(t)
+  const brokers = await Brokers.three(t, { runsHere: true })
   const run = async (...args: string[]): Promise<Output> =>
     await runHere(t, [...args, '--broker', brokers.running.get(1)!.address])
   await run('create-topic', '--topic', 'shared', '--partitions', '3')

@@ -8,7 +8,7 @@ import { group, numbers } from '../consumer-kit.ts'
 t.setTimeout(600_000)
 
 t.test('every message is worked on while brokers stop and start, and those of a key stay in order', async t => {
-  const brokers = await Brokers.three(t, { logFlush: 'os', defaultReplicationFactor: 3 })
+  const brokers = await Brokers.three(t, { runsHere: true, logFlush: 'os', defaultReplicationFactor: 3 })
   const addresses = [...brokers.running.values()].map(({ address }) => address)
   const client = new RingMQ({ brokers: addresses })
   t.teardown(async () => await client.close())

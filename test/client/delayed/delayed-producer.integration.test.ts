@@ -276,7 +276,12 @@ t.test('a signal ends the wait, and a client that is closed finishes what it was
 })
 
 t.test('brokers come and go, and each message is stored once', async t => {
-  const brokers = await Brokers.three(t, { logFlush: 'os', defaultReplicationFactor: 3, numPartitions: 6 })
+  const brokers = await Brokers.three(t, {
+    runsHere: true,
+    logFlush: 'os',
+    defaultReplicationFactor: 3,
+    numPartitions: 6
+  })
   const client = new RingMQ({ brokers: [...brokers.running.values()].map(({ address }) => address) })
   t.teardown(async () => await client.close())
   const delayed = client.delayedProducer()

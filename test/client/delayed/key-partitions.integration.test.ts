@@ -133,7 +133,7 @@ t.test('a producer needs no right to read the setting', async t => {
 
 t.test('leaders on other brokers are asked, and one that is down may have keys', { timeout: 120_000 }, async t => {
   t.capture(process, 'emitWarning')
-  const brokers = await Brokers.three(t)
+  const brokers = await Brokers.three(t, { runsHere: true })
   const client = connect(t, brokers.running.get(0)!)
   const admin = client.admin()
   const grow = async (topic: string): Promise<string | undefined> => {

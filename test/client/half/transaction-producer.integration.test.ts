@@ -162,7 +162,7 @@ t.test('wrong values are refused in words', async t => {
 })
 
 t.test('brokers come and go, and consumers get exactly what was committed, once', async t => {
-  const brokers = await Brokers.three(t, { logFlush: 'os', defaultReplicationFactor: 3 })
+  const brokers = await Brokers.three(t, { runsHere: true, logFlush: 'os', defaultReplicationFactor: 3 })
   const cluster = new Cluster({
     brokers: [...brokers.running.values()].map(({ address }) => parseAddress(address)!),
     timeoutMs: 30_000

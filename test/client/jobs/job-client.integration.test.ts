@@ -199,7 +199,7 @@ t.test('a cluster whose brokers cannot have the queue made says why', async t =>
 })
 
 t.test('the leader of the jobs changes: workers wait on, and jobs are put through any broker', async t => {
-  const brokers = await Brokers.three(t, { logFlush: 'os' })
+  const brokers = await Brokers.three(t, { runsHere: true, logFlush: 'os' })
   const { jobs } = open(t, ...brokers.running.values())
   for (const index of [0, 1, 2]) {
     const waiting = jobs.reserve(['a'], { token: index + 1, waitMs: 3_600_000 })

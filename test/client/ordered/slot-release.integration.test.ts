@@ -174,7 +174,7 @@ t.test('a batch without a response that meets the fence is stored once', async t
 })
 
 t.test('nothing is deleted while the coordinator of a lagging group is missing', async t => {
-  const brokers = [...(await Brokers.three(t, { logFlush: 'os' })).running.values()]
+  const brokers = [...(await Brokers.three(t, { runsHere: true, logFlush: 'os' })).running.values()]
   const client = new RingMQ({ brokers: brokers.map(({ address }) => address) })
   const whole = new Cluster({ brokers, timeoutMs: 60_000 })
   const partial = new Cluster({ brokers, timeoutMs: 1000, responseTimeoutMs: 60_000 })

@@ -8,7 +8,12 @@ import { recordsIn } from '../transaction-kit.ts'
 t.setTimeout(300_000)
 
 t.test('while brokers go and come back, each message is stored once, and in order by its key or group', async t => {
-  const brokers = await Brokers.three(t, { logFlush: 'os', defaultReplicationFactor: 3, numPartitions: 3 })
+  const brokers = await Brokers.three(t, {
+    runsHere: true,
+    logFlush: 'os',
+    defaultReplicationFactor: 3,
+    numPartitions: 3
+  })
   const client = new RingMQ({
     brokers: [...brokers.running.values()].map(({ address }) => address),
     timeoutMs: 120_000

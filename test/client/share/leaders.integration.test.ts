@@ -8,7 +8,7 @@ import { hourMs, Stage } from './kit.ts'
 
 t.setTimeout(600_000)
 
-const brokers = await Brokers.three(t, { logFlush: 'os', logInternalFlush: 'os' })
+const brokers = await Brokers.three(t, { runsHere: true, logFlush: 'os', logInternalFlush: 'os' })
 
 async function openStage (t: Test, replicas: number): Promise<Stage> {
   const stage = new Stage(t, Array.from(brokers.running.values(), ({ address }) => address))

@@ -11,7 +11,7 @@ import { failing, hourMs, Stage } from './kit.ts'
 t.setTimeout(600_000)
 
 const alerting = { monitorIntervalMs: 200, alertsKeyBlockedMs: 500 }
-const brokers = await Brokers.three(t, { logFlush: 'os', logInternalFlush: 'os', ...alerting })
+const brokers = await Brokers.three(t, { runsHere: true, logFlush: 'os', logInternalFlush: 'os', ...alerting })
 
 async function openStage (t: Test, ...values: string[]) {
   const stage = new Stage(t, Array.from(brokers.running.values(), ({ address }) => address))

@@ -13,7 +13,7 @@ import { Stage } from './kit.ts'
 t.setTimeout(600_000)
 t.jobs = 5
 
-const brokers = await Brokers.three(t, { logFlush: 'os', logInternalFlush: 'os' })
+const brokers = await Brokers.three(t, { runsHere: true, logFlush: 'os', logInternalFlush: 'os' })
 const addresses = Array.from(brokers.running.values(), ({ address }) => address)
 
 /** Sends `count` messages with keys of their own, spread over the partitions. */

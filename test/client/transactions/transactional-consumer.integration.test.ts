@@ -143,7 +143,7 @@ t.test('a process that starts again takes its place at once, and what it left op
 })
 
 t.test('brokers come and go, and each order gets one invoice', async t => {
-  const brokers = await Brokers.three(t, { logFlush: 'os', defaultReplicationFactor: 3 })
+  const brokers = await Brokers.three(t, { runsHere: true, logFlush: 'os', defaultReplicationFactor: 3 })
   const addresses = [...brokers.running.values()].map(({ address }) => address)
   const cluster = new Cluster({ brokers: addresses.map(address => parseAddress(address)!), timeoutMs: 30_000 })
   t.teardown(() => cluster.close())
