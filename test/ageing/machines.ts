@@ -26,7 +26,7 @@ export class Machines {
   readonly network: ClientNetwork
   readonly brokers: readonly SimBroker[]
 
-  constructor (count: number, config: Partial<BrokerConfig>, trace?: Trace) {
+  constructor (count: number, config: Partial<BrokerConfig>, trace?: Trace, diskMs = 0.1) {
     const world = this.world = new World(1, trace)
     const clients = this.network = new ClientNetwork(world, 0.2)
     const peers = new PeerNetwork(world, { latencyMs: 0.2, loses: 0, doubles: 0, delays: 0 })
@@ -40,7 +40,7 @@ export class Machines {
         peers,
         founders,
         config: { logClockJumpWaitMs: 0, ...config },
-        diskMs: 0.1,
+        diskMs,
         hasDate: true
       })
     })

@@ -1,4 +1,4 @@
-/** A short round of `npm run trial crowd`, without its limit on time. */
+/** A short round of `npm run trial crowd`, as a test of the client. test/sim/steady has the limit on time. */
 import t from 'tap'
 import { runCrowd } from '../groups/crowd.ts'
 import { TapResults } from './kit.ts'

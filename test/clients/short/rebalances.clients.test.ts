@@ -1,4 +1,4 @@
-/** A short round of `npm run trial rebalances`, which does not judge the pauses. */
+/** A short round of `npm run trial rebalances`, as a test of the clients. test/sim/steady judges the pauses. */
 import t from 'tap'
 import { runRebalances } from '../rebalances/trial.ts'
 import { TapResults } from './kit.ts'

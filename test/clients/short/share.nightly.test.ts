@@ -1,4 +1,7 @@
-/** A short round of `npm run trial share`, with locks that are long enough for a slow machine. */
+/**
+ * A short round of `npm run trial share`, with locks that are long enough for a slow machine. The simulator's scenario
+ * `busy-restarts` limits the wait of a key.
+ */
 import t from 'tap'
 import { runShare } from '../share/trial.ts'
 import { TapResults } from './kit.ts'

@@ -156,6 +156,39 @@ export async function handOverDuringWork (stage: Stage, team: ShareTeam): Promis
   await Promise.all(work)
 }
 
+/** KeysWaitBriefly: while leaders stop gracefully and start again, no key waits for a lock to expire. */
+export async function restartDuringWork (stage: Stage, team: ShareTeam): Promise<void> {
+  const [keys, waitMsMax] = ['abc', 2000] as const
+  const consumers = await Promise.all([team.join(), team.join(), team.join()])
+  await writeKeys(stage, ...keys.repeat(40))
+  const { world } = stage
+  const freedAtMs = new Map<string | undefined, number>(Array.from(keys, key => [key, world.nowMs]))
+  let restartsLeft = 3
+  const isOver = (): boolean => restartsLeft === 0
+  const work = consumers.map(async consumer => {
+    while (!isOver()) {
+      const { leader } = stage
+      for (const delivery of await consumer.fetch(leader)) {
+        freedAtMs.delete(delivery.key)
+        await stage.sleep(900)
+        freedAtMs.set(delivery.key, world.nowMs)
+        await consumer.acknowledge(leader, delivery, AcknowledgeType.accept)
+      }
+      for (const [key, atMs] of freedAtMs) {
+        if (world.nowMs - atMs > waitMsMax) world.violate('KeysWaitBriefly', `key ${key} has waited since ${atMs} ms`)
+      }
+    }
+  })
+  for (; !isOver(); restartsLeft--) {
+    const { leader } = stage
+    const restart = stage.strike('stop', leader)
+    await stage.until(() => !leader.runs)
+    restart()
+    await stage.sleep(waitMsMax + 1000)
+  }
+  await Promise.all(work)
+}
+
 /** Returns a broker that neither leads the partition nor coordinates the group. */
 function bystander ({ brokers, leader, coordinator }: Stage): SimBroker {
   return brokers.find(broker => broker !== leader && broker !== coordinator)!

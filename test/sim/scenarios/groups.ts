@@ -177,6 +177,10 @@ export const groups = {
     story: 'leadership moves away and back while consumers acknowledge only where they have fetched',
     ...shared({ drill: drills.handOverDuringWork })
   },
+  'busy-restarts': {
+    story: 'leaders stop gracefully and start again while consumers acknowledge only where they have fetched',
+    ...shared({ drill: drills.restartDuringWork, lockMs: longLockMs })
+  },
   'accepted-records-lost': {
     story: 'a power loss takes accepted records, and others get their offsets',
     ...shared({ drill: drills.loseAcceptedRecords, isOrdered: false }, {}, { ...alone, flush: 'os' })
