@@ -21,9 +21,7 @@ const filesTogetherMax = { fast: 40, integration: 12 }
 const processWide = [
   /\b(process(?!\.(platform|execPath|pid)\b)|globalThis|mock|prototype)\b\s*[.,)]/,
   /\bt\.(mock|intercept|capture)/,
-  /node:(v8|module)|node:diagnostics_channel|@opentelemetry|\/(span-kit|variants)\.ts/,
-  // The limits of a module in src, such as `retentionPace`.
-  /(Pace|Limits)\.\w+ =[^=]|Object\.assign\(\w+(Pace|Limits)/
+  /node:(v8|module)|node:diagnostics_channel|@opentelemetry|\/(span-kit|variants)\.ts/
 ]
 
 const readText = (file: string): string => readFileSync(file, 'utf8')

@@ -497,6 +497,18 @@ t.test('property tests share the settings in test/properties.ts', async t => {
   t.same(own, [])
 })
 
+t.test('a test file changes an object of src only through `override`, which restores it', async t => {
+  const bare = globSync('test/**/*.test.ts').flatMap(path => {
+    const code = readFileSync(path, 'utf8')
+    const imports = Array.from(code.matchAll(/^import \{([^}]*)\} from '[./]+\/src\//gm), ([, names]) => names)
+    const imported = new Set(imports.join().match(/\b[a-z]\w*/g))
+    const changes = code.matchAll(/(?:^|=>) *(\w+)\.\w+ [-+*/]?= |\bObject\.assign\((\w+),/gm)
+    return Array.from(changes, ([, assigned, merged]) => assigned ?? merged!)
+      .filter(name => imported.has(name)).map(name => `${path} changes ${name}`)
+  })
+  t.same(bare, [])
+})
+
 // The formatter leaves comments and strings as they are.
 t.test('no line of a source file is too wide', async t => {
   const wide = sources.flatMap(path =>

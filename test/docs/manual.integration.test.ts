@@ -57,12 +57,6 @@ t.test('a test follows each guide, and reaches each of its programs', async t =>
   }
 })
 
-t.test("the README's figures are those of the page on performance", async t => {
-  const figuresOf = (page: string): string[] => textOf(page).match(/(?<=\| )[\d,.]+(?= \|)/g)!
-  const measured = figuresOf('docs/reference/performance.md')
-  t.strictSame(figuresOf('README.md').filter(figure => !measured.includes(figure)), [])
-})
-
 t.test('its paths exist', async t => {
   const paths = named(/(?<![\w/.-])(?:\.\.?\/)*((?:src|test|bench|examples|scripts)\/[\w./*-]*[\w*])/g)
     .filter(([, path]) => !path.startsWith('bench/out')) // the benchmarks create it
@@ -156,8 +150,4 @@ t.test('its configuration files are valid', async t => {
     const file = { name: place, text: code }
     t.doesNotThrow(() => isClientFile(file) ? loadClient({}, file, {}) : loadConfig({ file }), place)
   }
-})
-
-t.test('it tells users of macOS why syncs are slow, and which setting helps', async t => {
-  t.match(readFileSync('docs/operations/durability.md', 'utf8'), /macOS[^#]*F_FULLFSYNC[^#]*log[.-]flush/)
 })

@@ -15,6 +15,7 @@ import { append, batchOf, createTopic } from '../broker/requests.ts'
 import { runHere } from '../cli/in-process.ts'
 import { securityFolder } from '../security/kit.ts'
 import { until } from '../until.ts'
+import { override } from '../support/override.ts'
 import { Receiver } from './receiver.ts'
 
 t.setTimeout(600_000)
@@ -185,13 +186,8 @@ t.test('an ordered topic with one dominant message group', async t => {
 })
 
 t.test('a half message in doubt, and a hanging transaction', async t => {
-  const [{ graceMs }, { checkMs }] = [hangingPace, retentionPace]
-  hangingPace.graceMs = -Infinity
-  retentionPace.checkMs = 100
-  t.teardown(() => {
-    hangingPace.graceMs = graceMs
-    retentionPace.checkMs = checkMs
-  })
+  override(t, hangingPace, { graceMs: -Infinity })
+  override(t, retentionPace, { checkMs: 100 })
   const { receiver, broker, sdk, client } = await open(t, { clock: 'manual' })
   await createTopic(client, 'orders', 1, { 'ringmq.half.timeout.ms': '0', 'ringmq.half.check.max': '1' })
   const { baseOffset } = await prepare(client, [half('shop/1')])

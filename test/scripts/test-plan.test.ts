@@ -6,7 +6,7 @@ t.test('files of one folder and tier share a process, unless they change it; lon
   const texts: Readonly<Record<string, string>> = {
     'test/log/a.test.ts': 'a process ends',
     'test/log/b.test.ts': "process.chdir('..')",
-    'test/log/c.test.ts': 'retentionPace.checkMs = 1',
+    'test/log/c.test.ts': 'mock.timers.enable()',
     'test/log/files/d.test.ts': '',
     'test/log/e.integration.test.ts': '',
     'test/log/f.deep.test.ts': '',

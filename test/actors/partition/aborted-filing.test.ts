@@ -10,6 +10,7 @@ import { buildBatch } from '../../../src/record/records.ts'
 import { markerBatch } from '../../../src/record/transaction-marker.ts'
 import { isAbortMarker, readOnce } from '../../log/kit.ts'
 import { directory } from '../../replica/kit.ts'
+import { override } from '../../support/override.ts'
 import { PartitionCluster, type Replying } from './replicated-kit.ts'
 
 class Kit extends PartitionCluster {
@@ -76,11 +77,7 @@ t.test('they go into files as segments close; an open transaction keeps those be
 })
 
 t.test('a segment ends early where many small transactions are aborted, also if nothing is written any more', async t => {
-  const { rangesMax } = filingPace
-  filingPace.rangesMax = 5
-  t.teardown(() => {
-    filingPace.rangesMax = rangesMax
-  })
+  override(t, filingPace, { rangesMax: 5 })
   const cluster = new Kit({ initial: [1] })
   await cluster.elected()
   for (let i = 0; i < 6; i++) cluster.end(7, false)

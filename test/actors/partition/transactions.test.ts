@@ -10,6 +10,7 @@ import type { TransactionJoined } from '../../../src/actors/coordinator/transact
 import { ErrorCode } from '../../../src/domain/error-code.ts'
 import { transactionsTopic } from '../../../src/domain/internal-topics.ts'
 import { buildBatch } from '../../../src/record/records.ts'
+import { override } from '../../support/override.ts'
 import { done, setUp } from './transactions-kit.ts'
 
 t.test('the first batch of a transaction waits for the coordinator, the others behind it, and later ones for nobody', async t => {
@@ -287,12 +288,8 @@ t.test('a new leader that knows nothing else of the producer asks which transact
 })
 
 t.test('a transaction that hangs ends as its coordinator says; if all are certain that they do not know it, it is aborted', async t => {
-  const { graceMs } = hangingPace
   // The kit allows transactions of 15 minutes, so they hang after one.
-  hangingPace.graceMs = -14 * 60_000
-  t.teardown(() => {
-    hangingPace.graceMs = graceMs
-  })
+  override(t, hangingPace, { graceMs: -14 * 60_000 })
   const { cluster, leader } = await setUp()
   for (const producerId of [7, 8, 9]) await cluster.begin(leader, 4, { producerId })
   t.equal(await cluster.errorOf(leader, cluster.mark(leader, 4, { producerId: 9 })), ErrorCode.NONE)

@@ -11,6 +11,7 @@ import { gapBatch } from '../../../src/record/gap-batch.ts'
 import { KeyedRecords } from '../../../src/record/keyed-records.ts'
 import { encodeRecords, frameBatch } from '../../../src/record/records.ts'
 import fc from '../../properties.ts'
+import { override } from '../../support/override.ts'
 
 interface Message {
   readonly key: string | null
@@ -21,9 +22,7 @@ type Messages = Array<Message | undefined>
 
 const compact = { 'cleanup.policy': 'compact' }
 const batchOffsets = 3
-const tuning = { ...compareTuning }
-t.before(() => Object.assign(compareTuning, { lastOffsets: 2, fewKeysMax: 1, keysMax: 3 }))
-t.teardown(() => Object.assign(compareTuning, tuning))
+override(t, compareTuning, { lastOffsets: 2, fewKeysMax: 1, keysMax: 3 })
 
 /** Serves one batch for each read, so that a test can change the log at an exact point of a comparison. */
 class ListedLog {

@@ -10,6 +10,7 @@ import type { Store } from '../../../src/backup/stores/store.ts'
 import { verifyBackup } from '../../../src/backup/verify.ts'
 import { type Inventory, readInventories, writeInventory } from '../../../src/recovery/salvage/inventory.ts'
 import { describeAll } from '../../../src/cli/backup/store-commands.ts'
+import { override } from '../../support/override.ts'
 import { batchBytes, dayMs, intercepted, metadataBytes, shrinkChunks, World } from './kit.ts'
 
 t.beforeEach(t => t.teardown(shrinkChunks()))
@@ -41,7 +42,7 @@ for (const hasVersions of [true, false]) {
 }
 
 t.test('a run of ten hours leaves few locked versions of its draft', async t => {
-  copyTuning.draftIntervalMs = 5000
+  override(t, copyTuning, { draftIntervalMs: 5000 })
   const world = new World()
   const draft = await Draft.open({ store: locked(world), clusterId: world.clusterId, port: world.port })
   for (const endMs = world.nowMs + 36_000_000; world.nowMs < endMs; world.nowMs += 5000) await draft.saveIfDue()

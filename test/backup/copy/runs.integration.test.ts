@@ -10,6 +10,7 @@ import { getDocument, objectsOf } from '../../../src/backup/objects.ts'
 import { verifyBackup } from '../../../src/backup/verify.ts'
 import { seededRandom } from '../../../src/base/prng.ts'
 import { testSeeds } from '../../seeds.ts'
+import { override } from '../../support/override.ts'
 import { batchBytes, dayMs, intercepted, metadataBytes, shrinkChunks, World } from './kit.ts'
 
 t.beforeEach(t => t.teardown(shrinkChunks()))
@@ -70,7 +71,7 @@ for (const fault of ['killed before', 'killed after', 'fails at', 'sees a late e
 }
 
 t.test('an aborted run saves its draft, which is still used after a month', async t => {
-  copyTuning.draftIntervalMs = Infinity
+  override(t, copyTuning, { draftIntervalMs: Infinity })
   const world = await withOldBackups()
   const stop = new AbortController()
   world.log.append(40).beforeRead = offset => offset === 44 && stop.abort()

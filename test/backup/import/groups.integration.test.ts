@@ -4,7 +4,8 @@ import { kafkaWaits } from '../../../src/backup/kafka/kafka-port.ts'
 import { assignmentBytes } from '../../../src/client/consumer/assignment.ts'
 import { ErrorCode } from '../../../src/domain/error-code.ts'
 import { runHere } from '../../cli/in-process.ts'
-import { openSite, override } from './site.ts'
+import { override } from '../../support/override.ts'
+import { openSite } from './site.ts'
 
 /** Kafka has the topics `orders` and `clicks`, and the group `bi`, whose fields serve all responses about it. */
 async function siteWith (t: Test, groupType: string) {

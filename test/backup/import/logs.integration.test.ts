@@ -13,8 +13,9 @@ import { openClient } from '../../broker/kit.ts'
 import { append, messagesOf, offsetAt, whenLed } from '../../broker/requests.ts'
 import { runHere } from '../../cli/in-process.ts'
 import { until } from '../../until.ts'
+import { override } from '../../support/override.ts'
 import { timestamp } from './scripted-kafka.ts'
-import { large, openSite, override } from './site.ts'
+import { large, openSite } from './site.ts'
 
 t.test('a restored import has the offsets of Kafka', async t => {
   const { kafka, run, stored, batches, copyOf, restore } = await openSite(t)
@@ -193,7 +194,7 @@ t.test('a compacted log may end in a hole', async t => {
     '--exclude',
     'inside'
   ]
-  kafkaWaits.outageMs = 60_000
+  override(t, kafkaWaits, { outageMs: 60_000 })
   const { code, stdout } = await runHere(t, compare)
   t.same([code, /end offset/.test(stdout)], [0, false])
   kafka.intercept = api => {

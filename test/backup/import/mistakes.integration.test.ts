@@ -8,7 +8,8 @@ import { kafkaWaits } from '../../../src/backup/kafka/kafka-port.ts'
 import { openBroker, temporaryFolder } from '../../broker/kit.ts'
 import { runHere } from '../../cli/in-process.ts'
 import { Issued } from '../../security/openssl.ts'
-import { openSite, override } from './site.ts'
+import { override } from '../../support/override.ts'
+import { openSite } from './site.ts'
 
 t.test('a backup of Kafka suggests --from-kafka', async t => {
   const { command } = await openSite(t)
@@ -51,7 +52,7 @@ t.test('a wait names the missing broker and the remedy', async t => {
     t.match((await command()).stderr, `waiting up to 60 s (--timeout) to read partition 0 of orders: ${remedy}`)
   }
   log.hasLeader = false
-  kafkaWaits.outageMs = 1
+  override(t, kafkaWaits, { outageMs: 1 })
   await refuses(new RegExp(`even after .*${remedy}`))
 })
 

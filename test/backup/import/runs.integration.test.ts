@@ -7,7 +7,8 @@ import { systemClock } from '../../../src/base/clock.ts'
 import { ErrorCode } from '../../../src/domain/error-code.ts'
 import { runHere } from '../../cli/in-process.ts'
 import { startRingmq } from '../../cli/kit.ts'
-import { large, openSite, override } from './site.ts'
+import { override } from '../../support/override.ts'
+import { large, openSite } from './site.ts'
 
 const hourMs = 3_600_000
 const compacted = { 'cleanup.policy': 'compact', 'delete.retention.ms': String(24 * hourMs) }

@@ -14,17 +14,11 @@ import { isGap } from '../../../src/record/gap-batch.ts'
 import { baseOffsetOf, batchHeaderBytes, isControl, recordCountOf } from '../../../src/record/record-batch.ts'
 import { readRecords } from '../../../src/record/records.ts'
 import { runHere } from '../../cli/in-process.ts'
+import { override } from '../../support/override.ts'
 import { ScriptedKafka } from './scripted-kafka.ts'
 
 /** Makes a message so large that it needs a fetch and a chunk of its own. The dots do not show in `stored`. */
 export const large = (word: string): string => word.padEnd(70_000, '.')
-
-/** Changes fields of an object until the test ends. */
-export function override<Target extends object> (t: Test, target: Target, fields: Partial<Target>): void {
-  const before = { ...target }
-  Object.assign(target, fields)
-  t.teardown(() => Object.assign(target, before))
-}
 
 export async function openSite (t: Test) {
   override(t, kafkaWaits, { retryMs: 1 })

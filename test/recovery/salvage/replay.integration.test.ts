@@ -8,12 +8,13 @@ import { deleteRecords } from '../../../src/protocol/apis/delete-records.ts'
 import { readTopic } from '../../compat/50de253/contents.ts'
 import { until } from '../../until.ts'
 import { openClient } from '../../broker/kit.ts'
+import { override } from '../../support/override.ts'
 import { Site } from './kit.ts'
 
 t.setTimeout(600_000)
 
 // Transactions then span several chunks.
-copyTuning.chunkBytes = 200
+override(t, copyTuning, { chunkBytes: 200 })
 const site = await Site.open(t)
 const running = await site.start('data')
 t.teardown(running[Symbol.asyncDispose])

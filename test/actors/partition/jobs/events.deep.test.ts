@@ -11,6 +11,7 @@ import { segmentPath } from '../../../../src/log/segments/segment.ts'
 import type { Replying } from '../replicated-kit.ts'
 import { directory } from '../../../replica/kit.ts'
 import { FaultyDisk } from '../../../disk/faulty-disk.ts'
+import { override } from '../../../support/override.ts'
 import { onReply, type Jobs, setUp, textsOf } from './kit.ts'
 
 /** Its log is read from now on only when what this returns is called. */
@@ -488,11 +489,7 @@ t.test('who begins to lead many jobs says what makes others ask again', async t 
 })
 
 t.test('jobs that go round and round leave room to delete them', async t => {
-  const { floorBytesMin } = spaceLimits
-  t.teardown(() => {
-    spaceLimits.floorBytesMin = floorBytesMin
-  })
-  spaceLimits.floorBytesMin = 400_000
+  override(t, spaceLimits, { floorBytesMin: 400_000 })
   const jobs = await setUp({ config: { segmentBytesMax: 50_000 } })
   const { cluster } = jobs
   await jobs.put('x')

@@ -9,6 +9,7 @@ import { type RandomSource, seededRandom } from '../../../../src/base/prng.ts'
 import { EntryWriter } from '../../../../src/pending/entries.ts'
 import { Rows, shrinkLimits } from '../../../../src/pending/rows.ts'
 import { testSeeds } from '../../../seeds.ts'
+import { override } from '../../../support/override.ts'
 import { type Jobs, setUp } from './kit.ts'
 import { childrenOf, countsOf, flowRequest, hourMs, statuses, take, type Tree } from './results-kit.ts'
 
@@ -132,13 +133,8 @@ class Run {
   }
 }
 
-const limits = [{ ...shrinkLimits }, { ...replayLimits }] as const
-shrinkLimits.keptSizeMax = 64
-replayLimits.unsavedBytesMax = 0
-t.teardown(() => {
-  Object.assign(shrinkLimits, limits[0])
-  Object.assign(replayLimits, limits[1])
-})
+override(t, shrinkLimits, { keptSizeMax: 64 })
+override(t, replayLimits, { unsavedBytesMax: 0 })
 
 const seen = { move: 0, relocated: 0, beginLoad: 0 }
 for (

@@ -4,6 +4,7 @@ import { Limiter } from '../../../../src/actors/partition/jobs/limits/limiter.ts
 import { Tubes } from '../../../../src/actors/partition/jobs/queue/tubes.ts'
 import { Rows, RowState, shrinkLimits } from '../../../../src/pending/rows.ts'
 import fc from '../../../properties.ts'
+import { override } from '../../../support/override.ts'
 
 const noLimits = { concurrency: 0, keyConcurrency: 0, rate: 0, perMs: 0, burst: 0, attemptsMax: 0 }
 
@@ -54,11 +55,7 @@ class Bench {
 }
 
 t.test('the next job has the smallest priority, then the key with the fewest reservations', async t => {
-  const { keptSizeMax } = shrinkLimits
-  t.teardown(() => {
-    shrinkLimits.keptSizeMax = keptSizeMax
-  })
-  shrinkLimits.keptSizeMax = 0
+  override(t, shrinkLimits, { keptSizeMax: 0 })
   const kinds = ['put', 'put', 'put', 'reserve', 'reserve', 'delete', 'release', 'bury', 'limit', 'renumber'] as const
   const steps = fc.array(fc.tuple(fc.constantFrom(...kinds), fc.nat(99), fc.nat(2)), { maxLength: 80 })
   let moves = 0

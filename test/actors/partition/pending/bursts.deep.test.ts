@@ -11,6 +11,7 @@ import type { Rows } from '../../../../src/pending/rows.ts'
 import { half } from '../../../broker/halves.ts'
 import { setUp as setUpJobs } from '../jobs/kit.ts'
 import type { PartitionCluster, Replying } from '../replicated-kit.ts'
+import { override } from '../../../support/override.ts'
 import { append, ask, done, later, put, setUp, values } from './kit.ts'
 
 // A busy machine is no failure.
@@ -21,8 +22,8 @@ const hourMs = 3_600_000
 const large = 'x'.repeat(250_000)
 const timing = { tickMs: 500 }
 const stays = (i: number): boolean => i % 1000 === 999
-spaceLimits.floorBytesMin = 8 * mib
-windowLimits.threadBytesMax = 4 * mib
+override(t, spaceLimits, { floorBytesMin: 8 * mib })
+override(t, windowLimits, { threadBytesMax: 4 * mib })
 
 async function totals (cluster: PartitionCluster, leader: Replying): Promise<{ pending: number, delivered: number }> {
   return await cluster.call(leader, { kind: 'pending-list', fromMs: 0, untilMs: -1, afterOffset: -1, limit: 0 })
@@ -129,11 +130,7 @@ t.test('commits are delivered even if they alone make more rows busy than delive
     const { baseOffset } = await cluster.call(leader, { ...append(half(`shop/${i}`, 'half')), prepares: true })
     offsets.push(baseOffset)
   }
-  const { busyRowsMax } = deliveryLimits
-  deliveryLimits.busyRowsMax = 20
-  t.teardown(() => {
-    deliveryLimits.busyRowsMax = busyRowsMax
-  })
+  override(t, deliveryLimits, { busyRowsMax: 20 })
   const messages = offsets.map(offset => ({ offset, ownId: null }))
   const committed = await cluster.call(leader, { kind: 'pending-command', action: 'commit', messages })
   t.match(committed, { messages: offsets.map(() => ({ state: PendingStatus.delivered })) })

@@ -4,10 +4,11 @@ import { replayLimits } from '../../../../src/actors/partition/pending/log-repla
 import { PendingMessages } from '../../../../src/actors/partition/pending/pending-messages.ts'
 import { TurnShare } from '../../../../src/actors/partition/pending/turn-share.ts'
 import type { Term } from '../../../../src/base/ids.ts'
+import { override } from '../../../support/override.ts'
 import { Site } from './model/site.ts'
 
 t.test('the large stores of a thread are saved in separate turns, also if one fails', async t => {
-  Object.assign(replayLimits, { unsavedBytesMax: 0, smallRowsMax: 0 })
+  override(t, replayLimits, { unsavedBytesMax: 0, smallRowsMax: 0 })
   const events: string[] = []
   const replays = [1, 2, 3].map(number => {
     const site = new Site(PendingMessages, 1)

@@ -2,10 +2,11 @@ import t from 'tap'
 import type { Term } from '../../../../src/base/ids.ts'
 import { replayLimits } from '../../../../src/actors/partition/pending/log-replay.ts'
 import { PendingMessages } from '../../../../src/actors/partition/pending/pending-messages.ts'
+import { override } from '../../../support/override.ts'
 import { Site } from './model/site.ts'
 
 t.test('a file of rows that was read before the log was cut is not taken: bodies may stand elsewhere since', async t => {
-  replayLimits.unsavedBytesMax = 0
+  override(t, replayLimits, { unsavedBytesMax: 0 })
   const site = new Site(PendingMessages, 1)
   const arrive = (): void => {
     while (site.bag.length > 0) site.receive(0)

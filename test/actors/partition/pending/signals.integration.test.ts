@@ -9,6 +9,7 @@ import { schedulesLevel } from '../../../../src/base/versions.ts'
 import type { RecordInput } from '../../../../src/record/records.ts'
 import type { PartitionCluster, PartitionClusterOptions, Replying } from '../replicated-kit.ts'
 import { setUp as setUpTransactions } from '../transactions-kit.ts'
+import { override } from '../../../support/override.ts'
 import { append, ask, done, put, values } from './kit.ts'
 
 /** A record with headers whose names follow `ringmq-delay-`. */
@@ -37,11 +38,7 @@ async function failOver (cluster: PartitionCluster, leader: Replying): Promise<R
 }
 
 t.test('the signals of a batch act in order, also across turns, and leave no rows', async t => {
-  const { turnMax } = signalLimits
-  signalLimits.turnMax = 2
-  t.teardown(() => {
-    signalLimits.turnMax = turnMax
-  })
+  override(t, signalLimits, { turnMax: 2 })
   const { cluster, leader } = await setUp()
   const offsets = await put(
     cluster,
