@@ -13,6 +13,7 @@ import { type Program, programs } from '../programs.ts'
 import { actorMessageTables, exitCodeTable, metadataRecordTable } from './declarations.ts'
 import { figuresOf } from './header-comments.ts'
 import { metricTable } from './metrics.ts'
+import { readmeFigures } from './readme-figures.ts'
 
 export const command = 'npm run docs tables'
 
@@ -40,6 +41,17 @@ function caseTable (): string {
   return markdownTable(['case', 'fault'], all.map(([name, { about }]) => [`\`${name}\``, about]))
 }
 
+/** The simulator's invariants that observe the responses of clients, each with its file's first comment. */
+function responseInvariantTable (): string {
+  const rows = globSync('test/sim/invariants/*.ts').sort().flatMap(path => {
+    const text = readFileSync(path, 'utf8')
+    if (!text.includes("'../offset-observations.ts'")) return []
+    const comment = /^\/\*\*([^]*?)\*\//.exec(text)![1]!.replace(/\s*\n \*/g, '').trim()
+    return [[`\`${/^export class (\w+)/m.exec(text)![1]}\``, comment]]
+  })
+  return markdownTable(['invariant', 'what it requires'], rows)
+}
+
 const releaseRuns = (name: string): string[] =>
   ((programs.trial![name] as Program).release ?? ['']).map(flags => `npm run trial ${name}${flags && ` -- ${flags}`}`)
 
@@ -56,6 +68,7 @@ const decisionList = (): string =>
 
 export const tablesByPage: Readonly<Record<string, Tables>> = {
   'CONTRIBUTING.md': { soaks: () => ['```sh', ...releaseRuns('soak'), '```'].join('\n') },
+  'README.md': { figures: readmeFigures },
   'RELEASING.md': { trials: releaseTable },
   'docs/guides/security.md': { roles: roleTable },
   'docs/operations/upgrade.md': { levels: () => markdownTable(['level', 'adds'], Object.entries(featureLevels)) },
@@ -82,7 +95,7 @@ export const tablesByPage: Readonly<Record<string, Tables>> = {
     'src/record/control-record.ts',
     'src/log/journal/journal-format.ts'
   ),
-  'docs/internals/testing.md': { cases: caseTable }
+  'docs/internals/testing.md': { cases: caseTable, responses: responseInvariantTable }
 }
 
 /** Returns the page's text with the present tables in it. */
