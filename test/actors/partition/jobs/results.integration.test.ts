@@ -1,13 +1,12 @@
 /** Results on a disk that fills up. */
 import t from 'tap'
 import { spaceLimits } from '../../../../src/actors/partition/pending/disk-space.ts'
+import { override } from '../../../support/override.ts'
 import { setUp } from './kit.ts'
 import { complete, countsOf, hourMs, putTree, statuses } from './results-kit.ts'
 
 t.test('results leave the space that reservations need', async t => {
-  const { floorBytesMin } = spaceLimits
-  spaceLimits.floorBytesMin = 1 << 20
-  t.teardown(() => Object.assign(spaceLimits, { floorBytesMin }))
+  override(t, spaceLimits, { floorBytesMin: 1 << 20 })
   const jobs = await setUp({ initial: [1], config: { segmentBytesMax: 1 << 18 } })
   const { disk } = jobs.leader
   for (let i = 0; i < 80; i++) await putTree(jobs, { name: 'a', keepMs: hourMs })
