@@ -311,6 +311,7 @@ export class Controller implements Actor<ControllerMessage> {
   }
 
   checkInvariants (): void {
+    this.#host.checkInvariants()
     this.#state.checkInvariants()
     this.#active?.state.checkInvariants()
     this.#cuts.checkInvariants()
