@@ -3,13 +3,22 @@ import t from 'tap'
 import { sampleOf } from '../mutant-sample.ts'
 import { firstSeed } from '../seeds.ts'
 import { mutations } from './mutations/all.ts'
-import { finderOf, search } from './mutations/detect.ts'
+import { byAssertion, finderOf, search } from './mutations/detect.ts'
 
 // A busy machine is no failure.
 t.setTimeout(900_000)
 
+const finders: Array<string | undefined> = []
+
 for (const mutation of sampleOf(mutations)) {
   t.test(`${mutation.name}: ${mutation.bug}`, async t => {
-    t.ok(await search(mutation.seed ?? firstSeed, mutation), `${finderOf(mutation)} finds it`)
+    const found = await search(mutation.seed ?? firstSeed, mutation)
+    finders.push(found?.by)
+    t.ok(found, `${finderOf(mutation)} finds it by ${found?.by}`)
   })
 }
+
+t.teardown(() => {
+  const count = finders.filter(by => by === byAssertion).length
+  console.error(`An assertion was the first to find ${count} of ${finders.length} planted bugs.`)
+})

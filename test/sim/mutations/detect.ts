@@ -19,7 +19,8 @@ export function finderOf (mutation: Mutation): string {
 
 /**
  * Runs one seed with the bug and, if that fails, without it.
- * @returns the invariant or the walk that reports the bug, or undefined if the seed does not find it
+ * @returns the invariant or the walk that reports the bug, {@link byAssertion},
+ *   or undefined if the seed does not find it
  * @throws Error  the seed fails without the bug too, or the planted code no longer fits the product
  */
 export async function check (seed: number, mutation: Mutation): Promise<string | undefined> {
@@ -34,8 +35,12 @@ export async function check (seed: number, mutation: Mutation): Promise<string |
     if (without !== undefined) throw new Error(`${where} fails without a planted bug: ${without.by}: ${without.text}`)
     sound.add(where)
   }
-  return found.by
+  return isAssertion.test(found.text) ? byAssertion : found.by
 }
+
+/** The product's own checks have found the bug, in an actor or in its `checkInvariants()`. */
+export const byAssertion = 'an assertion'
+const isAssertion = /AssertionError.*\n.*\/src\/base\/assert\.ts.*\n.*\/src\//
 
 /** An error whose stack begins in the planted code. */
 const failsItself = /(Type|Reference)Error.*\n.*\/mutations\//
