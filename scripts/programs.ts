@@ -311,6 +311,10 @@ const docs: Choices = {
   transcripts: {
     about: "records Raft's behaviour in the transcripts that its tests expect; review the diff",
     command: 'test/raft/transcripts.test.ts --rewrite'
+  },
+  'log-transcripts': {
+    about: "records the log's use of its disk in the transcripts that its tests expect; review the diff",
+    command: 'test/log/transcripts.test.ts --rewrite'
   }
 }
 

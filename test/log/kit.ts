@@ -35,7 +35,7 @@ import { FaultyDisk } from '../disk/faulty-disk.ts'
 
 const timeoutMs = Number(process.env.LOG_PATIENCE_MS ?? 10_000)
 
-export interface OpenInput extends Pick<LogOptions, 'onLoss' | 'unmarked'> {
+export interface OpenInput extends Pick<LogOptions, 'onExpired' | 'onLoss' | 'unmarked'> {
   readonly clock?: Clock
   readonly directory: string
   readonly disk: Disk
@@ -89,6 +89,10 @@ export class LogHost implements EffectSink {
   /** Nothing is being done, nor waits. */
   get idle (): boolean {
     return this.#inFlight + this.#effects.length + this.#mailbox.length === 0
+  }
+
+  get hasMessages (): boolean {
+    return this.#mailbox.length > 0
   }
 
   /** Runs what is ready, without waiting for the disk. */

@@ -1,10 +1,11 @@
 /**
- * Compares Raft's behaviour with readable transcripts; see transcript.ts. `npm run docs transcripts` records the
- * current behaviour, to be reviewed as a diff.
+ * Compares Raft's behaviour with readable transcripts; see transcript.ts and timelines.ts.
+ * `npm run docs transcripts` records the current behaviour, to be reviewed as a diff.
  */
 import { globSync, readFileSync, writeFileSync } from 'node:fs'
 import { basename, join } from 'node:path'
 import t from 'tap'
+import { timelines } from './timelines.ts'
 import { Transcript } from './transcript.ts'
 
 // A busy machine is no failure.
@@ -21,5 +22,14 @@ for (const file of files) {
     const played = new Transcript().play(text)
     if (rewrites) writeFileSync(file, played)
     t.equal(played, rewrites ? played : text)
+  })
+}
+
+for (const [name, tell] of Object.entries(timelines)) {
+  t.test(name, async t => {
+    const file = join(import.meta.dirname, 'timelines', `${name}.txt`)
+    const text = `${tell().lines.join('\n')}\n`
+    if (rewrites) writeFileSync(file, text)
+    t.equal(text, readFileSync(file, 'utf8'))
   })
 }

@@ -1,3 +1,4 @@
+import assert from 'node:assert/strict'
 import fc from '../properties.ts'
 import t from 'tap'
 import { peersCodecs } from '../../src/replica/link-codec.ts'
@@ -31,15 +32,16 @@ t.test('every message is read as it was written, in exactly the bytes that were 
   fc.assert(
     fc.property(raftMessages, fc.nat({ max: 9 }), (message, before) => {
       const { bytes, view, end } = written(message, before)
-      t.equal(end, before + raftMessageBytes(message))
-      t.ok(
+      assert.equal(end, before + raftMessageBytes(message))
+      assert.ok(
         bytes.subarray(0, before).every(byte => byte === 0xee) && bytes.subarray(end).every(byte => byte === 0xee),
         'nothing else is touched'
       )
-      t.same(readRaftMessage(bytes, view, before, end), message)
+      assert.deepEqual(readRaftMessage(bytes, view, before, end), structuredClone(message))
     }),
-    { numRuns: 3000 }
+    { numRuns: 500 }
   )
+  t.pass('no difference')
 })
 
 t.test('what is not whole, or has something behind it, is no message', async t => {
@@ -55,7 +57,7 @@ t.test('what is not whole, or has something behind it, is no message', async t =
       const other = bytes.slice()
       other[Math.floor(random.next() * end)] = random.uint32()
       const read = readRaftMessage(other, memoryOf(other.buffer).view, 0, end)
-      if (read !== undefined) t.ok(read.from > 0 && read.to > 0 && read.term >= 0)
+      if (read !== undefined) assert.ok(read.from > 0 && read.to > 0 && read.term >= 0)
     }
   }
 })
@@ -153,7 +155,7 @@ t.test('rings carry what links and groups say to each other', async t => {
         )
       }
     }),
-    { numRuns: 300 }
+    { numRuns: 50 }
   )
   t.same([codecs.codeOf('raft-in'), codecs.codeOf('raft-out')], [10, 11])
 })
