@@ -22,7 +22,7 @@
  * Source: Ongaro 2014, section 4.3; the raft-dev note on single-server changes of 2015.
  */
 import type { MemberId, Offset } from '../base/ids.ts'
-import { type Configuration, isJoint, majority, noMember } from './configuration.ts'
+import { type Configuration, isJoint, majority, membersOf, noMember } from './configuration.ts'
 import type { Member } from './member.ts'
 import type { Progress } from './progress.ts'
 
@@ -176,6 +176,12 @@ function from ({ generation }: { readonly generation?: number }, configuration: 
  */
 export function isFollowed ({ generation = 0, settled = false }: Target, present: Configuration): boolean {
   return settled || generation <= (present.generation ?? 0)
+}
+
+/** Whether `present` has exactly the target's voters and learners, and needs no newer generation. */
+export function isReached (target: Target, present: Configuration): boolean {
+  const wanted = [...new Set([...target.voters, ...target.learners])]
+  return isFollowed(target, present) && same(membersOf(present), wanted) && same(present.voters, target.voters)
 }
 
 function isOlder ({ generation }: Target, present: Configuration): boolean {

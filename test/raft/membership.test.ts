@@ -7,6 +7,7 @@ import type { MemberId, Offset } from '../../src/base/ids.ts'
 import { type Configuration, votersOnly } from '../../src/raft/configuration.ts'
 import { Configurations } from '../../src/raft/configurations.ts'
 import type { RaftMessage } from '../../src/raft/messages.ts'
+import { isReached } from '../../src/raft/membership.ts'
 import { Group, type GroupOptions, textsOf } from './kit.ts'
 import { describe, makeBatch } from './memory-log.ts'
 
@@ -524,4 +525,17 @@ t.test('who leaves the group with its own word, and is far behind, is sent nothi
   group.run(20)
   t.equal(currentOf(group, 1), 'voters 1,2')
   t.same(textsOf(group.at(2)), ['a', 'b', 'c'])
+})
+
+t.test('a target is reached with exactly its voters, its learners and its generation', async t => {
+  const [one, two, three] = [1, 2, 3] as [MemberId, MemberId, MemberId]
+  const present = { voters: [one, two], outgoing: [], learners: [three], generation: 4 }
+  const changes = [
+    {},
+    { generation: 5, settled: true },
+    { generation: 5 },
+    { learners: [] },
+    { voters: [one, three], learners: [two] }
+  ]
+  t.same(changes.map(change => isReached({ ...present, ...change }, present)), [true, true, false, false, false])
 })
