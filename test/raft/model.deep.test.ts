@@ -17,6 +17,8 @@ import { loadVariant } from './variants.ts'
 t.setTimeout(600_000)
 
 const statesMax = 4_000
+/** Raft's own checks may find a planted bug before it breaks a property of the group. */
+const ownAssertion = /^AssertionError.*\n.*\n.*\/src\/raft\//
 
 function told ({ violation, states }: Outcome): string {
   return violation === undefined
@@ -46,7 +48,8 @@ t.test('planted bugs are found', async t => {
       ...(budget === undefined ? {} : { budget }),
       ...(stuck === true ? { sample: samples(1) } : {})
     })
-    t.match(outcome.violation?.what ?? '', found, `${name}: ${told(outcome)}`)
+    const what = outcome.violation?.what ?? ''
+    t.ok(found.test(what) || ownAssertion.test(what), `${name}: ${told(outcome)}`)
   }
 })
 
