@@ -2,6 +2,7 @@
  * Reuses the buffers of chunks and responses. V8 answers a stream of large new buffers with full garbage collections,
  * which took a third of the broker's time. A buffer that is never returned is simply collected.
  */
+import { assert } from '../../../base/assert.ts'
 const pooledBytesMin = 4096
 const freeBytesMax = 8 << 20
 
@@ -57,5 +58,13 @@ export class BufferPool {
   clear (): void {
     this.#free.clear()
     this.#returned.length = this.#bytes = 0
+  }
+
+  checkInvariants (): void {
+    const buffers = [...this.#free.values(), this.#returned].flat()
+    const isUnused = new Set(buffers).size === buffers.length && !buffers.some(buffer => this.#lent.has(buffer))
+    assert(isUnused, 'a buffer is either lent or in the pool, and only once')
+    const bytes = buffers.reduce((sum, buffer) => sum + buffer.byteLength, 0)
+    assert(this.#bytes === bytes && bytes <= freeBytesMax, 'the pool counts its bytes, and keeps to its limit')
   }
 }

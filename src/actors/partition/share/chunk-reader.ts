@@ -1,4 +1,5 @@
 /** Reads the log for one share state, one read at a time, and caches the chunks that its window still needs. */
+import { assert } from '../../../base/assert.ts'
 import { backOffMs } from '../../../base/back-off.ts'
 import type { Offset } from '../../../base/ids.ts'
 import type { ShareSettings } from '../../../domain/group-settings.ts'
@@ -121,6 +122,14 @@ export class ChunkReader {
   close (): void {
     this.#status = 'closed'
     this.evictBelow(Infinity)
+  }
+
+  checkInvariants (): void {
+    let previousEnd = 0
+    for (const { start, end } of this.#chunks) {
+      assert(start < end && previousEnd < end, 'the cached chunks cover offsets, and ascend')
+      previousEnd = end
+    }
   }
 
   #fitsTurn (now: number): boolean {

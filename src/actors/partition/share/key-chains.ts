@@ -4,6 +4,7 @@
  * A table with open addressing finds the newest row of each key. Nothing is deleted from it, because a removed row
  * still leads back to the rest of its chain. The window clears the table whenever it renumbers its rows.
  */
+import { assert } from '../../../base/assert.ts'
 import { noRow } from './rows.ts'
 
 /** The key of a record that waits for no other. */
@@ -78,5 +79,19 @@ export class KeyChains {
   /** Forgets all chains. The key of a row stays readable until that row is added again. */
   clear (): void {
     this.#newest.fill(noRow)
+  }
+
+  /** @param rows  the rows that have been added and not removed, in ascending order */
+  checkInvariants (rows: readonly number[]): void {
+    const newest = new Map<number, number>()
+    for (const row of rows) {
+      const key = this.#keys[row]!
+      const previous = newest.get(key) ?? noRow
+      assert(this.#previous[row] === previous, 'a row follows the one before it that has its key')
+      assert(previous === noRow || this.#next[previous] === row, 'a chain is linked in both directions')
+      if (key === noKey) assert(this.#next[row] === noRow, 'no row waits for one without a key')
+      else newest.set(key, row)
+    }
+    for (const row of newest.values()) assert(this.#next[row] === noRow, 'a chain ends with the newest row of its key')
   }
 }

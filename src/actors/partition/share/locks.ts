@@ -1,4 +1,5 @@
 /** Grants, renews and ends the locks on a window's records, and decides what becomes of a record that has failed. */
+import { assert } from '../../../base/assert.ts'
 import { backOffMs } from '../../../base/back-off.ts'
 import { AcknowledgeType, renews } from '../../../record/acknowledge-type.ts'
 import { ErrorCode } from '../../../domain/error-code.ts'
@@ -13,6 +14,7 @@ import type { ShareEvents } from './ports.ts'
 import {
   barredMemberOf,
   deliveryCountMax,
+  isOwnLock,
   lastHolderOf,
   unbarred,
   finished,
@@ -219,8 +221,8 @@ export class Locks {
   /** Sets a record's state for an operator, whichever member holds it. */
   replace (row: number, state: RecordState): void {
     const before = this.#window.stateAt(row)
-    if (before.memberId !== null && !before.isInherited) this.#add(before.memberId, -1)
-    if (state.memberId !== null && !state.isInherited) this.#add(state.memberId, 1)
+    if (isOwnLock(before)) this.#add(before.memberId!, -1)
+    if (isOwnLock(state)) this.#add(state.memberId!, 1)
     if (before.firmUntil !== 0) this.#taken.add(this.#window.offsetAt(row), before.memberId!)
     // A skip's lock counts no delivery, so the window could take it for a first attempt and keep offering the retry.
     this.#window.retries.put(row, false)
@@ -261,6 +263,31 @@ export class Locks {
     }
     if (overdue.size > 0) this.#checkHolders(overdue, now)
     this.dueAt = Math.max(this.dueAt, now + sweepMs)
+  }
+
+  checkInvariants (): void {
+    const window = this.#window
+    const counts = new Map<string, number>()
+    let count = 0
+    for (let row = window.firstRow; row < window.touchedEnd; row++) {
+      const state = window.stateAt(row)
+      const { memberId, until, firmUntil } = state
+      const barred = barredMemberOf(state)
+      assert(state.deliveryCount >= 0 && state.deliveryCount <= deliveryCountMax, 'a delivery count fits the protocol')
+      assert((until === 0 && barred === null) || this.dueAt < Infinity, 'a sweep ends every lock, back-off and bar')
+      assert(barred === null || this.#barred.has(barred) || this.dueAt === 0, 'every barred member is known')
+      if (memberId === null) {
+        const hasRemains = firmUntil !== 0 || state.isInherited || state.isRenewed || state.isOfOldSession
+        assert(!hasRemains, 'nothing of a lock outlasts it')
+      } else assert(until !== 0 && firmUntil <= until, 'a lock has an end, which does not precede its own duration')
+      if (!isOwnLock(state)) continue
+      assert(window.isHead(row) || isSkipHolder(memberId), 'a member gets only the first record of a key')
+      counts.set(memberId!, (counts.get(memberId!) ?? 0) + 1)
+      count++
+    }
+    assert(this.count === count, 'the count of locks matches the window')
+    assert(this.#countByMember.size === counts.size, 'only the members that hold locks have a count')
+    for (const [memberId, count] of counts) assert(this.countOf(memberId) === count, "a member's locks are counted")
   }
 
   /** Adapts the locks of buffering clients to what the coordinator has reported. */

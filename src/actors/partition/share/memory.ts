@@ -1,4 +1,5 @@
 /** Bounds what the share states of one thread use: memory for windows and cached batches, and time for scans. */
+import { assert } from '../../../base/assert.ts'
 import { BufferPool } from './buffer-pool.ts'
 import type { Chunk } from './chunk.ts'
 import { shareLimits } from './limits.ts'
@@ -43,6 +44,14 @@ export class ShareMemory {
     this.#cached.delete(chunk)
     this.cacheBytes -= chunk.bytes
     for (const bytes of chunk.pooled) this.buffers.give(bytes)
+  }
+
+  checkInvariants (): void {
+    const bytes = this.#cached.keys().reduce((sum, chunk) => sum + chunk.bytes, 0)
+    assert(this.cacheBytes === bytes, 'the size of the cache is that of its chunks')
+    assert(bytes <= shareLimits.cacheBytesMax || this.#cached.size === 1, 'only a single chunk may exceed the cache')
+    assert(this.#newest === undefined || this.#cached.has(this.#newest), 'the newest chunk is cached')
+    this.buffers.checkInvariants()
   }
 
   #evict (): void {

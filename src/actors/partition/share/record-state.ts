@@ -78,6 +78,9 @@ export const unlocked = (state: RecordState): RecordState => ({
   isRenewed: false
 })
 
+/** Whether the record has a lock that this leader has granted. */
+export const isOwnLock = ({ memberId, isInherited }: RecordState): boolean => memberId !== null && !isInherited
+
 /** Returns the member whose lock has expired, unless the record has been delivered again. */
 export const lastHolderOf = ({ memberId, expired, deliveryCount }: RecordState): string | null =>
   memberId === null && expired?.deliveryCount === deliveryCount ? expired.memberId : null

@@ -1,4 +1,5 @@
 /** Sends the replies of a share state, and holds those that must not leave before a save is committed. */
+import { assert } from '../../../base/assert.ts'
 import { AcknowledgeType } from '../../../record/acknowledge-type.ts'
 import { ErrorCode } from '../../../domain/error-code.ts'
 import type { Outbox, Reply } from '../../../runtime/actor.ts'
@@ -82,5 +83,16 @@ export class HeldReplies {
       else this.add(held)
     }
     return taken
+  }
+
+  checkInvariants (savedSequence: number): void {
+    let sequenceMin = savedSequence + 1
+    for (const { sequence } of this.#held) {
+      assert(sequence >= sequenceMin, 'the held replies wait for saves that are not committed, oldest first')
+      sequenceMin = sequence
+    }
+    assert(this.bytes === this.#held.reduce((sum, held) => sum + bytesOf(held), 0), 'the held records are counted')
+    const dueAt = this.#held.reduce((earliest, { deadline }) => Math.min(earliest, deadline), Infinity)
+    assert(this.dueAt === dueAt, 'the held replies are due at their earliest deadline')
   }
 }

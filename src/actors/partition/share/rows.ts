@@ -61,6 +61,16 @@ export class RowSet {
     for (let row = this.count === 0 ? noRow : this.next(0); row !== noRow; row = this.next(row + 1)) yield row
   }
 
+  /** Whether the members are exactly these rows, which must ascend. */
+  equals (rows: readonly number[]): boolean {
+    let row = this.next(0)
+    for (const expected of rows) {
+      if (row !== expected) return false
+      row = this.next(row + 1)
+    }
+    return row === noRow && this.count === rows.length
+  }
+
   clear (): void {
     this.#words.fill(0)
     this.count = 0

@@ -2,6 +2,7 @@
  * The share groups that read one partition, while this replica leads it. A group's state opens with its first request,
  * and closes when it is idle or fenced. See docs/internals/share-groups.md.
  */
+import { assert } from '../../../base/assert.ts'
 import { ErrorCode } from '../../../domain/error-code.ts'
 import type { Message, Outbox, TimerId } from '../../../runtime/actor.ts'
 import type { ChunkRead } from './chunk-reader.ts'
@@ -94,6 +95,13 @@ export class ShareGroups {
   close (): void {
     for (const state of this.#states.values()) state.close()
     this.#states.clear()
+  }
+
+  checkInvariants (): void {
+    if (this.#states.size === 0) return
+    assert(this.#dueAt < Infinity, 'a timer runs while a share state is open')
+    for (const state of this.#states.values()) state.checkInvariants()
+    this.#ports.memory.checkInvariants()
   }
 
   #onReply (reply: CoordinatorReply, out: Outbox, now: number): boolean {

@@ -8,6 +8,7 @@
  * ```
  * Every event only queues its input. {@link ShareState.advance} then does whatever has become possible.
  */
+import { assert } from '../../../base/assert.ts'
 import { parkedKeysLevel } from '../../../base/versions.ts'
 import { ErrorCode } from '../../../domain/error-code.ts'
 import type { Outbox } from '../../../runtime/actor.ts'
@@ -173,6 +174,19 @@ export class ShareState {
     if (memory.windowBytes === 0) memory.buffers.clear()
     const waiting = [...this.#held.take(() => true), ...this.#acknowledging, ...this.#acquiring, ...this.#skipping]
     return [...waiting.map(({ request }) => request), ...this.watchers.takeAll()]
+  }
+
+  checkInvariants (): void {
+    const { dispatcher, store } = this
+    store.checkInvariants()
+    this.#held.checkInvariants(store.savedSequence)
+    assert(this.#requestCount <= shareLimits.requestsMax, 'a share state holds a bounded number of requests')
+    assert(this.#bytes <= this.#ports.memory.windowBytes, "a share state counts against its thread's memory")
+    if (dispatcher === undefined) return assert(this.#held.count === 0, 'only an open share state holds replies')
+    assert(this.#acknowledging.length === 0, 'acknowledgements wait only for the open')
+    dispatcher.window.checkInvariants()
+    dispatcher.locks.checkInvariants()
+    dispatcher.reader.checkInvariants()
   }
 
   #open (out: Outbox, now: number): Dispatcher | undefined {

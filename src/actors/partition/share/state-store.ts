@@ -6,6 +6,7 @@
  *  open --> a majority confirms this leader --> window --> save, save, check, … --> fenced
  * ```
  */
+import { assert } from '../../../base/assert.ts'
 import { backOffMs } from '../../../base/back-off.ts'
 import type { Offset, Term } from '../../../base/ids.ts'
 import { parkedKeysLevel } from '../../../base/versions.ts'
@@ -216,6 +217,14 @@ export class StateStore implements GroupFacts {
     this.holders.receive(reply.holders)
     this.isCoordinatorFull = reply.isFull
     if (reply.kind === 'share-state-opened') this.#confirm(reply, out, now)
+  }
+
+  checkInvariants (): void {
+    assert(this.savedSequence <= this.#sequence, 'only a save that was sent is committed')
+    assert((this.#wholeSequence > 0) === (this.#sequence > 0), 'the first save is a whole state')
+    assert((this.correlation === 0) === (this.#inFlight === undefined), 'a request in flight has a correlation')
+    assert((this.#failures === 0) === (this.errorCode === ErrorCode.NONE), 'failures count until a request succeeds')
+    assert(this.reports.lostCount >= 0, 'a loss is confirmed only once')
   }
 
   #confirm ({ stateEpoch, startOffset, whole, changes }: ShareStateOpened, out: Outbox, now: number): void {

@@ -10,10 +10,11 @@
  * Rows that come from a saved state have no keys. They are *unscanned*, and not offered until the scan has found them.
  * Row numbers are valid until rows are added or parked, or the window shrinks.
  */
+import { assert } from '../../../base/assert.ts'
 import type { Chunk } from './chunk.ts'
 import { KeyChains, noKey } from './key-chains.ts'
 import { ParkedKeys, type ParkedRange } from './parking/parked-keys.ts'
-import { finished, type RecordState, undelivered } from './record-state.ts'
+import { finished, isOwnLock, type RecordState, undelivered } from './record-state.ts'
 import { lowerBound, noRow, RowSet } from './rows.ts'
 
 const capacityMin = 64
@@ -252,6 +253,34 @@ export class Window {
     if (4 * capacity <= this.offsets.length) this.#compact(capacity)
   }
 
+  checkInvariants (): void {
+    const { firstRow, rowEnd, touchedEnd, offsets, states } = this
+    const scanned: number[] = []
+    let count = 0
+    for (let row = firstRow; row < rowEnd; row++) {
+      assert(offsets[row]! < this.offsetAt(row + 1), 'the rows of a window ascend, and lie below its end')
+      assert(row < touchedEnd || states[row] === undelivered, 'the rows behind the progress are undelivered')
+      if (states[row] === finished) continue
+      count++
+      if (row < this.#unscannedRow) scanned.push(row)
+    }
+    assert(this.count === count && this.scannedCount === scanned.length, 'a window counts its unfinished rows')
+    for (const row of [firstRow, this.#unscannedRow]) {
+      assert(row === rowEnd || (row < rowEnd && states[row] !== finished), 'a window points to unfinished rows')
+    }
+    assert(firstRow <= touchedEnd && touchedEnd <= rowEnd, 'the progress ends within the rows')
+    assert(rowEnd <= offsets.length, 'the rows fit into the columns')
+    assert(this.trackedEnd <= this.progressEnd, 'the progress does not go back')
+    this.chains.checkInvariants(scanned)
+    this.parked.checkInvariants(this, scanned)
+    const available = scanned.filter(row => states[row]!.until === 0 && this.chains.isHead(row))
+    assert(this.available.equals(available), 'the available rows are the heads without a lock or a back-off')
+    const retries = available.filter(row => states[row]!.deliveryCount > 0)
+    assert(this.retries.equals(retries), 'the retries are the available rows that have been delivered')
+    const lockedRetries = scanned.filter(row => isOwnLock(states[row]!) && states[row]!.deliveryCount > 1)
+    assert(this.lockedRetries.equals(lockedRetries), 'the locked retries are those that this leader has granted')
+  }
+
   #append (offset: number, state: RecordState): void {
     this.offsets[this.rowEnd] = offset
     this.states[this.rowEnd++] = state
@@ -279,7 +308,7 @@ export class Window {
     this.available.put(row, isAvailable)
     if (state.deliveryCount <= (state.memberId === null ? 0 : 1)) return
     this.retries.put(row, isAvailable)
-    this.lockedRetries.put(row, state.memberId !== null && !state.isInherited)
+    this.lockedRetries.put(row, isOwnLock(state))
   }
 
   #remove (row: number): void {

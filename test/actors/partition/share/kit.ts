@@ -224,6 +224,7 @@ export class Leader {
 
   #run (): void {
     for (;;) {
+      this.groups.checkInvariants()
       if (this.#work.length > 0) this.#work.shift()!()
       else if (this.#asked.length === 0 || this.coordinator === 'slow') return
       else this.#handle(this.#coordinate(this.#asked.shift()!))

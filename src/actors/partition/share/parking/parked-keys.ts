@@ -2,7 +2,9 @@
  * The keys of a window whose later records have no rows. Every record in a parked key's range that has the key's hash
  * is unfinished and has never been delivered. All rows of the key lie before that range.
  */
+import { assert } from '../../../../base/assert.ts'
 import { shareLimits } from '../limits.ts'
+import type { Window } from '../window.ts'
 
 export interface ParkedRange {
   readonly hash: number
@@ -160,5 +162,28 @@ export class ParkedKeys {
     }
     this.size = this.#keys.size
     this.mayNeedRows = true
+  }
+
+  /** @param scanned  the window's unfinished rows whose keys are known */
+  checkInvariants (window: Window, scanned: readonly number[]): void {
+    const rowCounts = new Map<ParkedKey, number>()
+    for (const row of this.#keys.size > 0 ? scanned : []) {
+      const key = this.#keys.get(window.chains.keyAt(row))
+      if (key === undefined) continue
+      assert(window.offsetAt(row) < key.first, 'all rows of a parked key lie before its range')
+      rowCounts.set(key, (rowCounts.get(key) ?? 0) + 1)
+    }
+    let count = 0
+    let start = Infinity
+    for (const key of this.values()) {
+      assert(key.count >= 1 && key.count <= key.end - key.first, 'a parked range has records, and room for them')
+      assert(key.end <= window.progressEnd, 'a save describes every parked range')
+      assert(key.rows === (rowCounts.get(key) ?? 0), 'a parked key counts its rows')
+      assert(key.rows > 0 || !key.isFailing, 'only a key with a head is failing')
+      count += key.count
+      start = Math.min(start, key.first)
+    }
+    assert(this.size === this.#keys.size && this.count === count, 'the totals match the parked keys')
+    assert(this.start === start, 'the parked records start with the lowest range')
   }
 }
