@@ -9,6 +9,7 @@
  * ```
  * This is only a cache: whatever is missing here is read from the log.
  */
+import { assert } from '../base/assert.ts'
 import type { Offset } from '../base/ids.ts'
 import { hiddenTypeOf, hiddenValueAt } from '../record/hidden-batch.ts'
 import { batchHeaderBytes, isControl, lastOffsetDeltaOf, stamp } from '../record/record-batch.ts'
@@ -81,6 +82,16 @@ export class FreshEntries {
     this.#from = Math.min(end, this.#end)
     store.passOver(this.#from)
     return true
+  }
+
+  checkInvariants (): void {
+    let [previousEnd, size] = [this.#from, 0]
+    for (const { end, bytes } of this.#kept) {
+      assert(previousEnd < end && end <= this.#end, 'the cached batches ascend within the range of the cache')
+      previousEnd = end
+      size += bytes.length
+    }
+    assert(this.#bytes === size, 'the size of the cache is that of its batches')
   }
 
   /** Restarts the cache at `offset`, because the log was truncated or the cache is full. */

@@ -2,6 +2,7 @@
  * Stores the fields that jobs need in addition to the fields of messages. Each job takes 31 bytes, and each tube's name
  * is stored once. Idempotency keys are stored separately.
  */
+import { assert } from '../base/assert.ts'
 import { Numbered } from '../base/collections/numbered.ts'
 import type { JobColumns } from './entries.ts'
 import { IdempotencyKeys } from './idempotency-keys.ts'
@@ -130,6 +131,16 @@ export class JobTable {
     this.#arrays = arrays
     this.#crashes = crashes
     this.#idempotencyKeys.resize(size)
+  }
+
+  /** @param rows  the rows in use */
+  checkInvariants (rows: readonly number[]): void {
+    const counts = new Map<number, number>()
+    for (const row of rows) counts.set(this.#arrays.tubes[row]!, (counts.get(this.#arrays.tubes[row]!) ?? 0) + 1)
+    assert(this.tubeCount === counts.size, 'only the tubes that have rows are kept')
+    for (const tube of this.#tubesByName.values()) {
+      assert(this.#tubes.get(tube.number) === tube && tube.count === counts.get(tube.number), 'a tube counts its rows')
+    }
   }
 
   #addTube (name: string): TubeRows {

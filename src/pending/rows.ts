@@ -5,6 +5,7 @@
  *
  * When a row is removed, its number is reused. Only {@link Rows.compact} changes the number of a live row.
  */
+import { assert } from '../base/assert.ts'
 import { OffsetTable } from './offset-table.ts'
 import type { Columns, JobColumns } from './entries.ts'
 import { type JobArrays, JobTable } from './job-table.ts'
@@ -336,6 +337,42 @@ export class Rows {
     for (let row = this.#used - 1; row >= 0; row--) if (this.#states[row] === 0) this.#addFree(row)
     if (sizeFor(this.#used) < this.#ids.length) this.#resize(sizeFor(this.#used))
     return moves
+  }
+
+  checkInvariants (): void {
+    const used: number[] = []
+    const counts: number[] = []
+    const usages = this.#bodyFiles.map(() => ({ rows: 0, bytes: 0 }))
+    for (let row = 0; row < this.#used; row++) {
+      const state = this.#states[row]!
+      if (state === 0) continue
+      assert(this.find(this.#ids[row]!) === row, 'each row is found by its id')
+      used.push(row)
+      counts[state] = (counts[state] ?? 0) + 1
+      usages[this.#files[row]!]!.rows++
+      usages[this.#files[row]!]!.bytes += this.#sizes[row]!
+    }
+    assert(this.count === used.length, 'the index of ids has only the rows in use')
+    for (const state of Object.values(RowState)) {
+      assert(this.countIn(state) === (counts[state] ?? 0), 'the rows of each state are counted')
+    }
+    for (const [number, file] of this.#bodyFiles.entries()) {
+      const { rows, bytes } = usages[number]!
+      assert(rows === (file?.rows ?? 0) && bytes === (file?.bytes ?? 0), 'each segment counts the bodies in it')
+      assert(file === undefined || this.#fileOf.get(file.segment) === number, 'each segment is found by its offset')
+    }
+    assert(this.#fileOf.size === usages.filter(({ rows }) => rows > 0).length, 'only a body keeps a segment')
+    assert(this.#bytes === usages.reduce((sum, { bytes }) => sum + bytes, 0), 'the size is that of all bodies')
+    let freeCount = 0
+    for (let row = this.#free; row !== -1; row = this.#positions[row]! - 1) {
+      assert(this.#states[row] === 0 && ++freeCount <= this.#used, 'the list of free rows has only free rows')
+    }
+    assert(freeCount + used.length === this.#used, 'every row is in use or in the list of free rows')
+    for (const row of this.#rare.keys()) assert(this.#states[row] !== 0, 'a free row has no columns')
+    for (const index of [this.#byIdempotencyKey, this.#halfByKey]) {
+      for (const [key, row] of index) assert(this.rare(row).idempotencyKey === key, 'a key leads to a row that has it')
+    }
+    this.jobs?.checkInvariants(used)
   }
 
   /** Moves a message or job to an unused slot. This breaks the list of free slots, so the caller must rebuild it. */

@@ -13,6 +13,7 @@
  *  put in a transaction    creates `open` rows; a commit marker gives them their states, an abort marker removes them
  * ```
  */
+import { assert } from '../base/assert.ts'
 import { PendingStatus } from '../domain/pending-status.ts'
 import { ControlType } from '../record/control-types.ts'
 import { isGap } from '../record/gap-batch.ts'
@@ -119,6 +120,15 @@ export class PendingStore {
    */
   passOver (end: number): void {
     this.#end = Math.max(this.#end, end)
+  }
+
+  checkInvariants (): void {
+    const { rows } = this
+    rows.checkInvariants()
+    const open = [...this.#open.values()].flatMap(transaction => transaction.rows)
+    const areOpen = [...open, ...this.#statesAtCommit.keys()].every(row => rows.state(row) === RowState.open)
+    assert(areOpen, 'the rows of a transaction stay open until it ends')
+    assert(open.length === rows.countIn(RowState.open), 'each open row belongs to one transaction')
   }
 
   #applyOne (batches: Uint8Array, at: number, segment: number, position: number): void {

@@ -6,6 +6,7 @@
 import { assert } from '../../../base/assert.ts'
 import { NumberMap } from '../../../base/collections/number-map.ts'
 import type { PendingStatus } from '../../../domain/pending-status.ts'
+import type { Rows } from '../../../pending/rows.ts'
 import type { Outbox } from '../../../runtime/actor.ts'
 
 /** Called once when a message or job is unlocked. `outcome` is its final status, or undefined if it still exists. */
@@ -49,5 +50,11 @@ export class BusyRows {
 
   clear (): void {
     this.#rows.clear()
+  }
+
+  checkInvariants (rows: Rows): void {
+    let count = 0
+    for (let row = 0; row < rows.end && count < this.count; row++) if (rows.state(row) !== 0 && this.has(row)) count++
+    assert(count === this.count, 'a lock ends with its row')
   }
 }

@@ -11,6 +11,7 @@
  * picking. Some messages wait for another message to release them, and expire otherwise. Expiries share the delivery
  * queue, so that after an outage a release that was due earlier still comes first.
  */
+import { assert } from '../../../base/assert.ts'
 import { Heap, type HeapItem } from '../../../base/collections/heap.ts'
 import type { Message } from '../../../base/effect.ts'
 import { defaultMessagePriority } from '../../../domain/conditions.ts'
@@ -219,6 +220,15 @@ export class Deliveries {
     this.#committed = []
     this.#open = []
     this.window.clear()
+  }
+
+  checkInvariants (): void {
+    const rows = [...this.#committed, ...this.#open.flatMap(delivery => delivery.rows)]
+    assert(rows.every(row => this.#busy.has(row)), 'a message is locked while it is delivered')
+    assert(new Set(rows).size === rows.length, 'a message is in one delivery at most')
+    assert(this.#open.length <= deliveriesMax, 'the deliveries in flight are bounded')
+    assert(this.#open[0]?.isRead !== true, 'the oldest delivery is appended as soon as it is read')
+    this.window.checkInvariants(this.#open.reduce((sum, { bytes }) => sum + bytes, 0))
   }
 
   #pick ({ rows: table }: PendingStore): Delivery | undefined {

@@ -8,6 +8,7 @@
  * ```
  * A check counts toward the limit only when a producer gets it. While no producer polls, the message just waits.
  */
+import { assert } from '../../../base/assert.ts'
 import type { Message } from '../../../base/effect.ts'
 import { ErrorCode } from '../../../domain/error-code.ts'
 import { messageBatch } from '../../../pending/body.ts'
@@ -169,6 +170,22 @@ export class HalfMessages {
     this.#checks.clear()
     this.#polls = 0
     for (const poll of polls) out.tell(poll.replyTo, rejection(poll, ErrorCode.NOT_LEADER_OR_FOLLOWER))
+  }
+
+  checkInvariants ({ rows }: PendingStore): void {
+    let [pollCount, dueCount] = [this.#checks.size, 0]
+    for (const group of this.#groups.values()) {
+      assert(group.polls.length + group.due.size > 0, 'a producer group is kept only for its polls and due messages')
+      for (const row of group.due) {
+        assert(this.#due.get(row) === group, 'a due message leads to its producer group')
+        assert(rows.state(row) === RowState.prepared, 'producers are asked only about prepared messages')
+      }
+      pollCount += group.polls.length
+      dueCount += group.due.size
+    }
+    assert(this.#due.size === dueCount, 'each due message is in its producer group')
+    assert(this.#polls === pollCount && pollCount <= pollsMax, 'the open polls are counted, and bounded')
+    for (const check of this.#checks) assert(check.rows.every(row => this.#busy.has(row)), 'a check locks its messages')
   }
 
   #group (name: string): Group {

@@ -8,6 +8,7 @@
  * ```
  * A `put` in a transaction takes effect when the transaction commits.
  */
+import { assert } from '../../../base/assert.ts'
 import { appendErrorCode, AppendProblem, type AppendRejection } from '../../../domain/append-problem.ts'
 import { ErrorCode } from '../../../domain/error-code.ts'
 import type { Offset } from '../../../base/ids.ts'
@@ -233,6 +234,13 @@ export class Intake {
     this.#inFlight = []
     this.#rows = 0
     this.#idempotencyKeys.clear()
+  }
+
+  checkInvariants (): void {
+    assert(this.#rows === this.#inFlight.reduce((sum, { rows }) => sum + rows, 0), 'the rows in flight are counted')
+    const keys = this.#inFlight.flatMap(({ idempotencyKeys }) => idempotencyKeys)
+    const areTaken = keys.length === this.#idempotencyKeys.size && keys.every(key => this.#idempotencyKeys.has(key))
+    assert(areTaken, 'each idempotency key in flight is taken, by one message')
   }
 
   #append (records: Uint8Array, codec: Codec, timestampMs: number, out: Outbox): Taken {

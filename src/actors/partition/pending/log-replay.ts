@@ -8,6 +8,7 @@
  *  no rows file, or the log begins after it: replay from the log's first segment
  * ```
  */
+import { assert } from '../../../base/assert.ts'
 import type { Message } from '../../../base/effect.ts'
 import type { Offset } from '../../../base/ids.ts'
 import { isUint8Array } from '../../../base/host/realms.ts'
@@ -196,6 +197,12 @@ export class LogReplay {
     const { rows, outcomes } = this.store
     if (rows.end + outcomes.count <= replayLimits.smallRowsMax) await this.#saveLast()
     else await share.oneAtATime(async () => await this.#saveLast())
+  }
+
+  checkInvariants (): void {
+    this.store.checkInvariants()
+    this.#fresh.checkInvariants()
+    assert(!this.#isLoading || this.#plan === undefined, 'the replay waits for the snapshot')
   }
 
   async #saveLast (): Promise<void> {

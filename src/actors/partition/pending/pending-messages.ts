@@ -234,6 +234,16 @@ export class PendingMessages extends Pending {
     await super.close()
   }
 
+  override checkInvariants (): void {
+    super.checkInvariants()
+    this.#intake.checkInvariants()
+    this.#queries.checkInvariants()
+    this.#deliveries.checkInvariants()
+    if (!this.isLeading) return
+    this.#signals.checkInvariants()
+    this.#halves.checkInvariants(this.store!)
+  }
+
   // ---- callbacks of the store
 
   set (row: number): void {

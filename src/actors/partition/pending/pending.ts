@@ -9,6 +9,7 @@
  * A leader changes rows only once it knows what earlier leaders have committed (is *established*) and has replayed the
  * log up to its election. So it never repeats what an earlier leader has done.
  */
+import { assert } from '../../../base/assert.ts'
 import type { Dates } from '../../../base/timing/dates.ts'
 import type { Message } from '../../../base/effect.ts'
 import { ErrorCode } from '../../../domain/error-code.ts'
@@ -272,6 +273,21 @@ export abstract class Pending implements RowsWatcher {
     this.relocation.stop()
     this.#schedules?.close()
     await this.replay?.close(this.#options.share)
+  }
+
+  checkInvariants (): void {
+    this.replay?.checkInvariants()
+    assert(!this.isReady || (this.term !== 0 && this.replay !== undefined), 'only a leader with a store is ready')
+    assert(this.isReady || (this.busy.count === 0 && !this.relocation.isRunning), 'only a ready leader changes rows')
+    if (!this.isLeading) return
+    this.busy.checkInvariants(this.store!.rows)
+    this.relocation.checkInvariants()
+    this.#schedules?.checkInvariants()
+  }
+
+  /** Whether the leader's state follows the store. It does not between a hand-over or a truncation and {@link stop}. */
+  protected get isLeading (): boolean {
+    return this.isReady && !this.#isReset && this.replica.role === 'leader'
   }
 
   /** The offset where the log replay starts. Undefined if the log has no pending messages or jobs to rebuild. */

@@ -10,6 +10,7 @@
  * A request about a message waits until earlier committed records that cancel or release it have taken effect. If an
  * open transaction delays those, a query says so, and a change gets the retriable CONCURRENT_TRANSACTIONS.
  */
+import { assert } from '../../../base/assert.ts'
 import {
   rejection,
   type FindPendingKeys,
@@ -153,6 +154,13 @@ export class Queries {
     this.#ends.clear()
     this.#changes.clear()
     for (const request of requests) out.tell(request.replyTo, rejection(request, ErrorCode.NOT_LEADER_OR_FOLLOWER))
+  }
+
+  checkInvariants (): void {
+    assert(this.count <= queriesMax, 'the open requests are bounded')
+    for (const { request, messages, left } of this.#open) {
+      assert(left === request.messages.length - Object.keys(messages).length, 'each message gets one result')
+    }
   }
 
   #append (entries: EntryWriter, type: number, timestampMs: number, out: Outbox): void {

@@ -10,6 +10,7 @@
  * ```
  * One pass visits each pending message once, and empties all the files that {@link planRelocation} chose.
  */
+import { assert } from '../../../base/assert.ts'
 import type { Message } from '../../../base/effect.ts'
 import { packBodies } from '../../../pending/body-packer.ts'
 import { EntryWriter } from '../../../pending/entries.ts'
@@ -134,6 +135,13 @@ export class Relocation {
     this.#appendedEnd = 0
     this.#oldest = -1
     this.window.clear()
+  }
+
+  checkInvariants (): void {
+    this.window.checkInvariants(this.#reading?.bytes ?? 0)
+    if (this.#reading === undefined) return
+    assert(this.isRunning, 'bodies are copied only in a pass')
+    assert(this.#reading.rows.every(row => this.#busy.has(row)), 'a row is locked while its body is copied')
   }
 
   /**

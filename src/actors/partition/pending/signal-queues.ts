@@ -2,6 +2,7 @@
  * Indexes the signals (cancels, releases and replacements of pending messages) that the leader has yet to carry out, by
  * the idempotency key of their target. A signal is indexed once it is appended, before it reaches the store.
  */
+import { assert } from '../../../base/assert.ts'
 import { SignalAction } from '../../../domain/conditions.ts'
 import type { Signal } from '../../../pending/conditions.ts'
 import { RowState } from '../../../pending/rows.ts'
@@ -74,5 +75,21 @@ export class SignalQueues {
 
   drop (queue: SignalQueue): void {
     if (this.#byTarget.get(queue.target) === queue) this.#byTarget.delete(queue.target)
+  }
+
+  checkInvariants (): void {
+    let count = 0
+    for (const queue of this.#byTarget.values()) {
+      let [previous, endings] = [-1, 0]
+      for (const [id, action] of queue.actions) {
+        assert(previous < id && this.#byId.get(id) === queue, 'the signals of a key ascend, and are found by their ids')
+        previous = id
+        if (action !== SignalAction.release) endings++
+      }
+      assert(queue.endings === endings, 'a queue counts the signals that end its target')
+      assert(queue.actions.size > 0 || this.changed.has(queue), 'an empty queue is about to be dropped')
+      count += queue.actions.size
+    }
+    assert(this.#byId.size === count, 'each signal is in the queue of its target')
   }
 }

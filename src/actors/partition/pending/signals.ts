@@ -11,6 +11,7 @@
  * The signals for a key are carried out in offset order. A row that is locked or in an open transaction delays the
  * later signals. Consumers therefore get the same result as from a sequential reading of the committed log.
  */
+import { assert } from '../../../base/assert.ts'
 import type { SignalAction } from '../../../domain/conditions.ts'
 import { type Signal, signalOf } from '../../../pending/conditions.ts'
 import { EntryWriter } from '../../../pending/entries.ts'
@@ -179,6 +180,16 @@ export class Signals {
   /** Forgets the queued work after a loss of leadership or a truncation. The next leader reloads it from the log. */
   stop (): void {
     this.#queues = undefined
+  }
+
+  /** Call it only on a leader that has replayed its log. */
+  checkInvariants (): void {
+    const { rows } = this.#options.store()
+    this.#queues?.checkInvariants()
+    for (let row = 0; row < rows.end && rows.countIn(RowState.signal) > 0; row++) {
+      if (rows.state(row) !== RowState.signal) continue
+      assert(this.#queues?.holding(rows.id(row)) !== undefined, 'each stored signal is queued')
+    }
   }
 
   /** Applies up to `limit` cancels, releases or replacements for one idempotency key, and returns how many. */

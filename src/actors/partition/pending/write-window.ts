@@ -2,6 +2,7 @@
  * Limits the memory for the leader's own writes, which deliver pending messages or copy them out of old segments. Bytes
  * count from when the messages are chosen until they are durable, for all partitions of a thread together.
  */
+import { assert } from '../../../base/assert.ts'
 import type { PendingLog } from './ports.ts'
 import type { TurnShare } from './turn-share.ts'
 
@@ -49,6 +50,13 @@ export class WriteWindow {
   clear (): void {
     this.#appended = []
     this.#add(-this.#bytes)
+  }
+
+  /** @param readingBytes  what the owner has taken for the writes that it has not appended yet */
+  checkInvariants (readingBytes: number): void {
+    const bytes = this.#appended.reduce((sum, { bytes }) => sum + bytes, readingBytes)
+    assert(this.#bytes === bytes, 'a write reserves its bytes until it is durable')
+    assert(bytes <= this.#share.inFlightBytes, "the writes count against their thread's limit")
   }
 
   #add (bytes: number): void {

@@ -8,6 +8,7 @@
  *                                  -> show, trigger                 body read -> respond, or ScheduleChanges
  * ```
  */
+import { assert } from '../../../../base/assert.ts'
 import { nameIn, Operation } from '../../../../domain/acl.ts'
 import { ErrorCode } from '../../../../domain/error-code.ts'
 import { normalCron } from '../../../../base/timing/cron.ts'
@@ -132,6 +133,14 @@ export class ScheduleRequests {
   /** Rejects all requests after the loss of leadership. Those already written may still take effect. */
   stop (out: Outbox): void {
     for (const request of this.#open.keys()) this.#reject(request, notLeader, out)
+  }
+
+  checkInvariants (): void {
+    const bytes = this.#open.values().reduce((sum, payload) => sum + payload.length, 0)
+    assert(this.#openBytes === bytes, 'the payloads of the open requests are counted')
+    assert(this.#open.size <= openMax && this.#reads.size <= readsMax, 'the open requests and reads are bounded')
+    assert(this.#waiting.every(request => this.#open.has(request)), 'only an open request waits')
+    for (const { schedule } of this.#reads.values()) assert(schedule.isHeld, 'a schedule is held while it is read')
   }
 
   #problem (request: ScheduleRequest): Rejection | undefined {

@@ -5,6 +5,7 @@
  * While the leader works on a schedule, the schedule is locked (*held*) and cannot become due. Only the leader changes
  * schedules, so rereading each one when it is unlocked keeps the index current.
  */
+import { assert } from '../../../../base/assert.ts'
 import { Heap, type HeapItem } from '../../../../base/collections/heap.ts'
 import { clockProblem, type Loss, type Progression, upcoming } from '../../../../base/timing/progression.ts'
 import { isAhead, type Position, Timetable } from '../../../../base/timing/timetable.ts'
@@ -209,6 +210,22 @@ export class ScheduleTable {
       if (!isAhead(position, dateMs)) continue
       this.hold(schedule)
       this.#queue(schedule, dateMs)
+    }
+  }
+
+  checkInvariants (): void {
+    const { rows } = this.#parts.store()
+    const schedules = [...this.#byName.values()].flatMap(byTube => [...byTube.values()])
+    assert(this.#count === schedules.length, 'the schedules are counted')
+    assert((this.#sorted ?? schedules).length === this.#count, 'the sorted list has all schedules')
+    assert(this.#byName.values().every(byTube => byTube.size > 0), 'a name is kept only for its schedules')
+    const queued = schedules.filter(({ isHeld }) => !isHeld)
+    assert(this.#byDue.count === queued.length, 'each schedule is either held or queued')
+    for (const schedule of queued) {
+      const row = this.rowOf(schedule)
+      assert(schedule.id < this.#nextId && rows.state(row) === RowState.schedule, 'a queued schedule is stored')
+      assert(schedule.rule === rows.optional.text(row, 'rule'), 'a queued schedule follows its stored rule')
+      assert(schedule.rank >= this.first!.rank, 'the first schedule is due first')
     }
   }
 

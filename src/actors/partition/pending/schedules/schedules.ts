@@ -9,11 +9,13 @@
  *  timer --> Ticks ---+                         +--> JobRuns:     [ put, change ]
  * ```
  */
+import { assert } from '../../../../base/assert.ts'
 import type { Message } from '../../../../base/effect.ts'
 import type { Offset } from '../../../../base/ids.ts'
 import { skewMsMax } from '../../../../base/timing/timetable.ts'
 import { systemZones, type ZoneTable } from '../../../../base/timing/zones.ts'
 import { EntryWriter } from '../../../../pending/entries.ts'
+import { RowState } from '../../../../pending/rows.ts'
 import type { Outbox, TimerId } from '../../../../runtime/actor.ts'
 import type { ScheduleRequest } from '../../messages.ts'
 import { MessageRuns, type MessageRunsOptions } from './message-runs.ts'
@@ -134,6 +136,15 @@ export class Schedules {
   /** Releases the bytes that scheduled runs have reserved in the thread's limit on writes in flight. */
   close (): void {
     this.#ticks.stop()
+  }
+
+  checkInvariants (): void {
+    this.#table.checkInvariants()
+    this.#requests.checkInvariants()
+    this.#ticks.checkInvariants()
+    if (this.#checkAt === undefined || this.#inFlight.length > 0) return
+    const stored = this.#parts.store().rows.countIn(RowState.schedule)
+    assert(this.#table.count + this.#receipts.count === stored, 'the leader knows every stored schedule and receipt')
   }
 
   *#ownerWarnings (topic: string): Generator<string> {

@@ -7,6 +7,7 @@
  * ```
  * A due schedule is locked in both the index and the store once it is picked, so it advances only once per commit.
  */
+import { assert } from '../../../../base/assert.ts'
 import type { Message } from '../../../../base/effect.ts'
 import { afterRun, lossOfStep, type Plan, planStep } from '../../../../base/timing/progression.ts'
 import { bodyHeadBytes } from '../../../../pending/body.ts'
@@ -108,7 +109,15 @@ export class Ticks {
   }
 
   stop (): void {
+    this.#reading = undefined
     this.#window.clear()
+  }
+
+  checkInvariants (): void {
+    this.#window.checkInvariants(this.#reading?.bytes ?? 0)
+    for (const { schedule, row } of this.#reading?.picked ?? []) {
+      assert(schedule.isHeld && this.#parts.busy.has(row), 'a picked schedule is locked in the index and in the store')
+    }
   }
 
   /** Returns whether the running of all schedules is paused, and logs a warning when a pause begins. */

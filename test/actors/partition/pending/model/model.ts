@@ -263,6 +263,8 @@ class Explorer {
     const key = `${index} ${stateOf(site)}`
     let number = this.#numbers.get(key)
     if (number !== undefined) return number
+    // Once for each state of a site, however many steps lead to it.
+    site.pending.checkInvariants()
     const store = site.pending.store
     number = this.#known.push({
       history,
