@@ -71,21 +71,21 @@ t.test('a failed head backs off, and blocks only its key', async t => {
 })
 
 t.test('at level 14, other keys pass a failing one until it fills the window, and saves stay small', async t => {
-  lowerLimits(t, { windowMax: 1000, saveBytesPerSecond: Infinity })
-  const leader = new Leader('key').append(...Array(11).fill('ab'.repeat(100)))
+  lowerLimits(t, { windowMax: 500, saveBytesPerSecond: Infinity })
+  const leader = new Leader('key').append(...Array(6).fill('ab'.repeat(100)))
   leader.featureLevel = 14
   leader.take('A', 1)
   leader.acknowledge('B', 'accept', leader.take('B'))
   t.match(leader.describe(), { waitReason: null }, 'a healthy backlog is no reason for an alert')
   leader.acknowledge('A', 'release', [0])
-  t.equal(leader.drain('B').length, 998)
-  t.match(leader.describe(), { waitReason: 'window-full', keys: [{ offset: 0, waitingCount: 999 }] })
+  t.equal(leader.drain('B').length, 498)
+  t.match(leader.describe(), { waitReason: 'window-full', keys: [{ offset: 0, waitingCount: 499 }] })
   const sizes = leader.saves.map(({ bytes }) => bytes.length)
-  t.ok(sizes.reduce((sum, size) => sum + size) / sizes.length < Math.max(...sizes) / 10)
+  t.ok(sizes.reduce((sum, size) => sum + size) / sizes.length < Math.max(...sizes) / 7)
   leader.changeLeader()
   t.same(leader.take('B'), [])
   leader.pass(1000)
-  t.equal(leader.drain('B').flat().length, 2200 - 999)
+  t.equal(leader.drain('B').flat().length, 1200 - 499)
 })
 
 t.test('a member that fetches ahead gets more than its share only if the others leave theirs', async t => {

@@ -8,22 +8,26 @@ import type { ShareRequest } from '../../../../src/actors/partition/share/messag
 import type { SharePorts } from '../../../../src/actors/partition/share/ports.ts'
 import { type ShareEvent, ShareGroups } from '../../../../src/actors/partition/share/share-groups.ts'
 import type { Effect, Message } from '../../../../src/base/effect.ts'
+import type { ActorId } from '../../../../src/base/ids.ts'
+import { crc32c } from '../../../../src/base/encoding/crc32c.ts'
 import { AcknowledgeType } from '../../../../src/record/acknowledge-type.ts'
 import { ErrorCode } from '../../../../src/domain/error-code.ts'
 import { groupSettingsOf, type ShareSettings } from '../../../../src/domain/group-settings.ts'
 import { unpooledLease } from '../../../../src/log/reading/read-buffers.ts'
 import { stalePosition } from '../../../../src/log/reading/stale-plans.ts'
-import { baseOffsetOf, nextOffsetOf, stamp } from '../../../../src/record/record-batch.ts'
-import { buildBatch } from '../../../../src/record/records.ts'
+import { baseOffsetOf, batchHeaderBytes, nextOffsetOf, setInt32, stamp } from '../../../../src/record/record-batch.ts'
+import { buildBatch, encodeRecords, frameBatch } from '../../../../src/record/records.ts'
 import { type Outbox, type Reply, undeliverable } from '../../../../src/runtime/actor.ts'
 
 /** Empty until the reply has arrived. */
 type LaterReply = Record<string, any>
 
+const defaultLimits = { ...shareLimits }
+export const clientId = 1 as ActorId
+
 export function lowerLimits (t: Test, limits: Partial<typeof shareLimits>): void {
-  const before = { ...shareLimits }
   Object.assign(shareLimits, limits)
-  t.teardown(() => Object.assign(shareLimits, before))
+  t.teardown(() => Object.assign(shareLimits, defaultLimits))
 }
 
 export function offsetsOf ({ ranges }: LaterReply): number[] {
@@ -32,12 +36,29 @@ export function offsetsOf ({ ranges }: LaterReply): number[] {
   return offsets
 }
 
+export const range = (start: number, end: number): number[] => Array.from({ length: end - start }, (_, i) => start + i)
+export const batchesOf = (keys: string, size = 50): string[] => keys.match(new RegExp(`.{1,${size}}`, 'g'))!
+
+/** Each character is the key of a record. `-` is no key, and `.` a record that compaction has removed. */
+export function batchOf (keys: string): Uint8Array {
+  const records = Array.from(keys, key => ({ key: key === '-' ? null : key, value: 'value' }))
+  if (!keys.includes('.')) return buildBatch({ records })
+  const ends = range(0, keys.length + 1).map(count => encodeRecords(records.slice(0, count)).length)
+  const all = encodeRecords(records)
+  const kept = range(0, keys.length).filter(index => keys[index] !== '.')
+  const batch = frameBatch({ records }, Buffer.concat(kept.map(index => all.subarray(ends[index], ends[index + 1]))))
+  setInt32(batch, batchHeaderBytes - 4, kept.length)
+  setInt32(batch, 17, crc32c(batch.subarray(21)))
+  return batch
+}
+
 export class Leader {
   now = 1
   settings: ShareSettings
   members = 1
   leaders = 1
   isGroupEmpty = false
+  isGroupUnknown = false
   /** The holders that are no members of the group. */
   gone: string[] = []
   renewing: string[] = []
@@ -45,7 +66,10 @@ export class Leader {
   featureLevel = 15
   /** A slow coordinator replies once it is up again, and requests to an absent one fail at once. */
   coordinator: 'up' | 'slow' | 'absent' = 'up'
+  isCoordinatorFull = false
   isDraining = false
+  /** Whether the log has its batches in memory, so that a read ends at once. */
+  isInMemory = false
   hasStalePlans = false
   termEnd = Infinity
   batches: Uint8Array[] = []
@@ -56,7 +80,7 @@ export class Leader {
     logStart: 0,
     visibleStart: 0,
     visibleEnd: 0,
-    plan: ({ offset }: { offset: number }) => ({ offset })
+    plan: ({ offset }: { offset: number }) => ({ offset, memory: this.isInMemory ? this.#read(offset) : undefined })
   }
   readonly replica = {
     role: 'leader',
@@ -67,11 +91,14 @@ export class Leader {
     cannotRead: (offset: number) => this.reports.push(`damaged ${offset}`),
     log: {
       firstOffset: 0,
-      termAt: () => 1,
+      termAt: (_offset: number): number => 1,
       epochEndOffset: () => this.termEnd === 0 ? undefined : { endOffset: this.termEnd },
       skipHidden: (offset: number) => offset
     }
   }
+  /** The requests to the coordinator, with the time at which each was sent. */
+  readonly requests: Array<{ kind: string, at: number, waitMs: number, timeoutMs: number }> = []
+  readonly ports: SharePorts
   readonly groups: ShareGroups
   readonly #work: Array<() => void> = []
   readonly #asked: ShareStateRequest[] = []
@@ -83,7 +110,8 @@ export class Leader {
       Object.assign(this.#replies.get(reply.correlation)!, reply)
       this.#replies.delete(reply.correlation)
     },
-    ask: (_to: number, { body }: { body: ShareStateRequest }) => {
+    ask: (_to: number, { body, waitMs }: { body: ShareStateRequest, waitMs: number }, timeoutMs: number) => {
+      this.requests.push({ kind: body.kind, at: this.now, waitMs, timeoutMs })
       this.#asked.push({ ...body, correlation: ++this.#lastId })
       return this.#lastId
     },
@@ -106,24 +134,20 @@ export class Leader {
       skipped: (_group, offset, reason) => this.reports.push(`${reason} ${offset}`)
     }
     const read: SharePorts['read'] = ({ offset }, _bytesMax, done) => {
-      const batches = this.batches.filter(batch => nextOffsetOf(batch, 0) > offset).slice(0, 2)
       if (this.hasStalePlans) done(undefined, undefined, stalePosition)
-      else done(undefined, unpooledLease(Buffer.concat(batches)), 0)
+      else done(undefined, unpooledLease(this.#read(offset)), 0)
     }
     const { replica, visible, memory } = this
     const featureLevel = (): number => this.featureLevel
     const isDraining = (): boolean => this.isDraining
-    this.groups = new ShareGroups(
-      { replica, visible, memory, events, read, isDraining, featureLevel } as unknown as SharePorts
-    )
+    this.ports = { replica, visible, memory, events, read, isDraining, featureLevel } as unknown as SharePorts
+    this.groups = new ShareGroups(this.ports)
   }
 
-  /** Appends batches. In a string, each character is the key of a record, and `-` is no key. */
+  /** Appends batches. Strings are read by {@link batchOf}. */
   append (...batches: Array<string | Uint8Array>): this {
     for (const one of batches) {
-      const batch = typeof one === 'string'
-        ? buildBatch({ records: Array.from(one, key => ({ key: key === '-' ? null : key, value: 'value' })) })
-        : one
+      const batch = typeof one === 'string' ? batchOf(one) : one
       stamp(batch, 0, this.visible.visibleEnd, 1)
       this.batches.push(batch)
       this.replica.highWatermark = this.visible.visibleEnd = nextOffsetOf(batch, 0)
@@ -143,6 +167,7 @@ export class Leader {
   pass (ms: number): void {
     const end = this.now + ms
     this.groups.advance(this.#out, this.now)
+    this.groups.checkInvariants()
     this.#run()
     // There is at most one timer, and the loop also visits those that are set meanwhile.
     for (const [id, { at, event }] of this.#timers) {
@@ -196,6 +221,12 @@ export class Leader {
     return this.#send('share-watch', { memberId, yields, skipsRetries })
   }
 
+  /** Cancels the watch with this reply. */
+  unwatch (reply: LaterReply, replyTo = clientId): void {
+    const [correlation] = this.#replies.entries().find(([, other]) => other === reply)!
+    this.groups.request({ kind: 'share-unwatch', groupId: 'workers', replyTo, correlation }, this.#out, this.now)
+  }
+
   skip (offset: number, step = 'finish', id = '1'): LaterReply {
     return this.#send('share-skip', { memberId: `skip:${id}`, offset, step })
   }
@@ -205,26 +236,32 @@ export class Leader {
     this.groups.request({ kind: 'share-failed', groupId: 'workers', memberId, failures }, this.#out, this.now)
   }
 
-  describe (isMonitor = false): LaterReply {
-    return this.#send('share-describe-keys', { keysMax: 10, isMonitor })
+  describe (isMonitor = false, keysMax = 10): LaterReply {
+    return this.#send('share-describe-keys', { keysMax, isMonitor })
   }
 
   #send (kind: ShareRequest['kind'], fields: object): LaterReply {
     const reply = {}
     const correlation = ++this.#lastId
     this.#replies.set(correlation, reply)
-    this.groups.request({ kind, groupId: 'workers', correlation, ...fields } as ShareRequest, this.#out, this.now)
+    const request = { kind, groupId: 'workers', replyTo: clientId, correlation, ...fields } as ShareRequest
+    this.groups.request(request, this.#out, this.now)
+    this.groups.checkInvariants()
     this.#run()
     return reply
   }
 
+  #read (offset: number): Uint8Array {
+    return Buffer.concat(this.batches.filter(batch => nextOffsetOf(batch, 0) > offset).slice(0, 2))
+  }
+
   #handle (event: Message): void {
     this.groups.handle(event as ShareEvent, this.#out, this.now)
+    this.groups.checkInvariants()
   }
 
   #run (): void {
     for (;;) {
-      this.groups.checkInvariants()
       if (this.#work.length > 0) this.#work.shift()!()
       else if (this.#asked.length === 0 || this.coordinator === 'slow') return
       else this.#handle(this.#coordinate(this.#asked.shift()!))
@@ -240,13 +277,13 @@ export class Leader {
         gone: request.holders.overdue.filter(id => this.gone.includes(id)),
         renewing: request.holders.overdue.filter(id => this.renewing.includes(id))
       }
-    const status = { correlation, holders, errorCode: 0, settings: this.settings, members: this.members, isFull: false }
+    const status = { correlation, holders, errorCode: 0, settings: this.settings, members: this.members, isFull: this.isCoordinatorFull }
     if (request.kind !== 'open-share-state') {
       if (request.stateEpoch !== this.stateEpoch) status.errorCode = ErrorCode.FENCED_STATE_EPOCH
       else if (request.kind === 'save-share-state') this.saves.push(request)
       return { kind: 'share-state-checked', ...status }
     }
-    if (this.isGroupEmpty && request.needsNoMember !== true) status.errorCode = ErrorCode.GROUP_ID_NOT_FOUND
+    if (this.isGroupUnknown || (this.isGroupEmpty && request.needsNoMember !== true)) status.errorCode = ErrorCode.GROUP_ID_NOT_FOUND
     const last = this.saves.at(-1)
     const whole = this.saves.findLast(save => save.sequence === save.wholeSequence)
     assert.equal(last?.wholeSequence, whole?.sequence)

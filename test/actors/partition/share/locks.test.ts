@@ -1,5 +1,6 @@
 /** Expired locks, late acknowledgements, and the longer locks of clients that buffer responses. */
 import t from 'tap'
+import { LockDurations } from '../../../../src/actors/partition/share/lock-durations.ts'
 import { decode } from '../../../../src/base/encoding/msgpack.ts'
 import { ErrorCode } from '../../../../src/domain/error-code.ts'
 import { Leader, lowerLimits } from './kit.ts'
@@ -177,4 +178,37 @@ t.test('a buffered record stays locked while its member renews others, up to the
   t.match(leader.saves.at(-1), { holders: { renewing: ['anna'] } })
   leader.renewing = ['anna']
   t.equal(secondsUntilFree(leader), 320)
+})
+
+t.test('a response counts the retries that are left for its member', async t => {
+  const leader = afterExpiry('abc')
+  const limits = { recordsMax: 1, retriesMax: 0, handlers: 1 }
+  t.same(['anna', 'ben'].map(member => leader.acquireWith(member, limits).retryCount), [0, 3])
+})
+
+t.test('the holder of an overdue lock is reported once a second, counted from its last renewal', async t => {
+  const leader = ordered('a', 3)
+  leader.takeAhead('anna')
+  leader.pass(5000)
+  leader.acknowledge('anna', 'renew', [0])
+  const before = leader.requests.length
+  leader.pass(12_500)
+  t.same(leader.requests.slice(before).map(({ at }) => at), [15_001, 16_001, 17_001])
+  t.match(leader.saves.at(-1), { holders: { overdue: ['anna'] } })
+})
+
+t.test('a buffered record has all its durations ahead when its member stops renewing others', async t => {
+  const leader = ordered('a', 3)
+  leader.takeAhead('anna')
+  leader.renewing = ['anna']
+  leader.pass(lockMs)
+  leader.renewing = []
+  t.equal(secondsUntilFree(leader), 40)
+})
+
+t.test('a smaller count of leaders applies after the durations of the larger one', async t => {
+  const durations = new LockDurations()
+  const steps = [[3, 0], [1, 100], [1, 499], [1, 500], [2, 501], [2, 502]] as const
+  const results = steps.map(([leaders, now]) => [durations.update(leaders, 100, now), durations.countFor(0)])
+  t.same(results, [[0, 4], [0, 4], [0, 4], [0, 1], [2, 3], [0, 3]])
 })

@@ -1,8 +1,11 @@
 /** What a leader tells operators about blocked keys, and how it skips a record for them. */
 import t from 'tap'
+import { TakenLocks } from '../../../../src/actors/partition/share/operator/taken-locks.ts'
+import { Window } from '../../../../src/actors/partition/share/window.ts'
 import { ErrorCode } from '../../../../src/domain/error-code.ts'
 import { skipHoldMs } from '../../../../src/domain/share-skip.ts'
-import { Leader, lowerLimits } from './kit.ts'
+import { AcknowledgeType } from '../../../../src/record/acknowledge-type.ts'
+import { Leader, lowerLimits, range } from './kit.ts'
 
 const done = { errorCode: ErrorCode.NONE, refusal: null }
 
@@ -153,3 +156,95 @@ for (const [featureLevel, parkedKeysMax, isFull] of [[14, 10, true], [15, 0, tru
     t.hasStrict(leader.describe(), { isStarved: isFull, waitReason: isFull ? 'window-full' : null })
   })
 }
+
+t.test('failing keys are listed first, then slow ones, and then those with the most waiting records', async t => {
+  const leader = new Leader('key', { backoffMs: 30_000 }).append('abcdefg', 'bbcdeee')
+  leader.pass(999)
+  leader.take('A', 4)
+  leader.describe()
+  leader.acknowledge('A', 'release', [0])
+  leader.pass(100)
+  leader.acknowledge('A', 'release', [1])
+  leader.acknowledge('A', 'giveBack', [2])
+  leader.take('B', 5)
+  leader.acknowledge('B', 'giveBack', [2, 6])
+  leader.describe()
+  const offsets = (keysMax?: number): number[] => leader.describe(false, keysMax).keys.map((key: any) => key.offset)
+  leader.pass(899)
+  t.same(offsets(), [1, 0, 4, 2, 3])
+  leader.pass(1)
+  t.same(offsets(), [1, 0, 3, 4, 2])
+  leader.pass(100)
+  t.same(offsets(), [1, 0, 4, 3, 5, 2], 'a slow key without a backlog counts while others lack a member')
+  t.same([1, 2, 3].map(offsets), [[0], [0, 3], [1, 0, 3]], 'the oldest failure and the oldest lock stay')
+  t.hasStrict(leader.describe(), { windowCount: 14, lockCount: 3, availableOffset: 2, keyCount: 6, isLoading: false })
+  t.same([...leader.groups.measure(leader.now)], [{ isWindowFull: false, failingMs: 1100 }])
+  leader.take('B')
+  t.same([leader.describe().availableOffset, offsets()], [-1, [1, 0, 4, 3, 2]])
+})
+
+t.test('a description says when the keys of a saved state are not all known', async t => {
+  const leader = new Leader('key').append('aab')
+  leader.take('A')
+  leader.changeLeader()
+  leader.acknowledge('A', 'renew', [0])
+  t.hasStrict(leader.describe(), { isLoading: true, windowCount: 3, keys: [] })
+  leader.take('A')
+  t.hasStrict(leader.append('c').describe(), { isLoading: false, keyCount: 1 })
+})
+
+t.test('a full window is blocked if half of it waits behind heads that have failed or were renewed', async t => {
+  lowerLimits(t, { windowMax: 10 })
+  for (const type of ['release', 'renew'] as const) {
+    for (const [keys, isBlocked] of [['aaaaabbbbb', true], ['aaaabbbbbb', false], ['aaaaaabbb', false]] as const) {
+      const leader = Object.assign(new Leader('key'), { featureLevel: 14 }).append(keys)
+      leader.take('A')
+      leader.acknowledge('A', type, [0])
+      t.equal(leader.describe().isWindowFull, isBlocked, `${keys} after a ${type}`)
+    }
+  }
+})
+
+t.test('a window is starved if it has not advanced by half in a second, until a lock after the last fetch', async t => {
+  lowerLimits(t, { windowMax: 10 })
+  const after = (advance: number, ms: number, count = 30): Leader => {
+    const leader = Object.assign(new Leader('key', { lockMs: 5000 }), { featureLevel: 14 }).append('a'.repeat(count))
+    leader.pass(3000)
+    for (const offset of leader.take('A')) leader.acknowledge('A', 'accept', [offset])
+    for (let left = advance - 1; left > 0; left--) leader.acknowledge('A', 'accept', leader.take('A'))
+    leader.pass(ms)
+    leader.take('A')
+    return leader
+  }
+  const leaders = [after(4, 1000), after(4, 999), after(5, 1000), after(4, 1000, 14)]
+  t.same(leaders.map(leader => leader.describe().isStarved), [true, false, false, false])
+  const [starved] = leaders as [Leader]
+  starved.acknowledge('A', 'accept', [4])
+  starved.pass(4999)
+  t.equal(starved.describe().isStarved, true)
+  starved.pass(1)
+  t.equal(starved.describe().isStarved, false)
+})
+
+t.test("a cancel ends neither a member's lock nor a hold that an earlier leader has granted", async t => {
+  const leader = new Leader('key').append('ab')
+  leader.take('A', 1)
+  leader.skip(1, 'hold')
+  t.hasStrict(leader.skip(0, 'cancel'), done)
+  leader.changeLeader()
+  t.hasStrict(leader.skip(1, 'cancel'), done)
+  t.same([leader.take('B'), leader.describe().lockCount], [[], 2])
+})
+
+t.test('the last hundred taken locks are left out of the ranges of releases and renewals', async t => {
+  const taken = new TakenLocks()
+  const window = new Window(1000, new Map())
+  for (const offset of [7, 3, 5]) taken.add(offset, 'A')
+  taken.add(4, 'B')
+  const { accept, release, renew } = AcknowledgeType
+  t.same(taken.omitFrom([3, 7, release], 'A', window), [4, 4, release, 6, 6, release])
+  t.same(taken.omitFrom([2, 3, accept, 4, 6, renew], 'A', window), [2, 3, accept, 4, 4, renew, 6, 6, renew])
+  t.same(taken.omitFrom([2, 3, accept, 5, 5, renew], 'A', window), [2, 3, accept, 5, 5, renew])
+  for (const offset of range(100, 197)) taken.add(offset, 'B')
+  t.same(taken.omitFrom([3, 7, release], 'A', window), [4, 4, release, 6, 7, release])
+})

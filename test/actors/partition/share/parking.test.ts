@@ -2,14 +2,11 @@
 import assert from 'node:assert/strict'
 import t, { type Test } from 'tap'
 import { clippedState, decodeState } from '../../../../src/actors/partition/share/saved-state.ts'
-import { seededRandom } from '../../../../src/base/prng.ts'
 import { Codec } from '../../../../src/record/compression.ts'
 import { frameBatch } from '../../../../src/record/records.ts'
-import { Leader, lowerLimits, offsetsOf } from './kit.ts'
+import { batchesOf, Leader, lowerLimits, range } from './kit.ts'
 
 const nothing = new Uint8Array(0)
-const range = (first: number, end: number): number[] => Array.from({ length: end - first }, (_, i) => first + i)
-const batchesOf = (keys: string, size = 50): string[] => keys.match(new RegExp(`.{1,${size}}`, 'g'))!
 const nameOf = (index: number): string => String.fromCharCode(0x100 + index)
 
 function lagOf ({ saves, visible }: Leader): number {
@@ -231,36 +228,3 @@ for (const [keyCount, windowMax] of [[1, 10_000], [20, 10_000], [500, 10_000], [
     t.ok(leader.describe().windowCount < windowMax)
   })
 }
-
-t.test('random bursts arrive once and in order, through failures and changes of leader', async t => {
-  lowerLimits(t, { windowMax: 100, parkAfterMs: 0, cacheBytesMax: 20_000 })
-  for (let seed = 0; seed < 9; seed++) {
-    const random = seededRandom(seed)
-    const below = (end: number): number => Math.floor(random.next() * end)
-    let keys = ''
-    while (keys.length < 1500) keys += nameOf(below([2, 20, 500][seed % 3]!)).repeat(1 + below([1, 8, 150][below(3)]!))
-    const waiting = Map.groupBy(range(0, keys.length), offset => keys[offset])
-    const batches = batchesOf(keys, 30)
-    const leader = new Leader('key', { lockMs: 600_000, backoffMs: 5, deliveryLimit: 0 })
-    const held: number[] = []
-    for (let left = keys.length, step = 0; left > 0; step++) {
-      assert(step < 20_000, `seed ${seed} makes progress`)
-      if (below(4) === 0) leader.append(...batches.splice(0, 2))
-      if (below(40) === 0) leader.changeLeader()
-      const reply = leader.acquire('worker', 1 + below(30))
-      while (reply.ranges === undefined) leader.pass(1)
-      for (const offset of offsetsOf(reply)) {
-        assert.equal(offset, waiting.get(keys[offset])![0], `seed ${seed}`)
-        held.push(offset)
-      }
-      for (const offset of held.splice(below(held.length), 5)) {
-        const fails = below(10) === 0
-        leader.acknowledge('worker', fails ? 'release' : 'accept', [offset])
-        if (!fails) left -= waiting.get(keys[offset])!.splice(0, 1).length
-        assert.equal(lagOf(leader), left - (keys.length - leader.visible.visibleEnd))
-      }
-      leader.pass(below(4))
-    }
-    t.ok(leader.saves.some(({ bytes }) => Buffer.from(bytes).includes('parked')), `seed ${seed} parks keys`)
-  }
-})

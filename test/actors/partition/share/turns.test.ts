@@ -1,8 +1,7 @@
 import t from 'tap'
 import type { ShareSettings } from '../../../../src/domain/group-settings.ts'
-import { Leader, lowerLimits, offsetsOf } from './kit.ts'
+import { Leader, lowerLimits, offsetsOf, range } from './kit.ts'
 
-const range = (start: number, end: number): number[] => Array.from({ length: end - start }, (_, i) => start + i)
 const asSdk = { recordsMax: 1, retriesMax: 1, handlers: 40 }
 
 /** The first `count` records have failed once, and are due again. */
@@ -152,4 +151,36 @@ t.test('suspects come singly while an older broker may lead', async t => {
   t.same(offsetsOf(leader.acquireWith('A', asSdk)), [0])
   crash(leader)
   t.same(leader.acquire('A').lapses, [2])
+})
+
+t.test('suspects come apart from other retries, and only with those of their own group size', async t => {
+  const leader = withSuspects(8).append('-')
+  t.same([leader.take('A'), leader.take('B')], [range(0, 4), [8]])
+  crash(leader)
+  leader.acknowledge('B', 'release', [8])
+  const groups = range(0, 5).map(() => leader.take('C'))
+  t.same(groups, [[4, 5], [6], [7], [0, 1], [2, 3]])
+  t.same(leader.take('C'), [8])
+})
+
+t.test('a fetch that begins with first attempts takes no suspect along', async t => {
+  const leader = withSuspects(4).append('----')
+  t.same(range(0, 4).map(() => leader.take('A', 3)), [[0], [4, 5, 6], [1], [7]])
+})
+
+t.test('a fetch that allows no retry leaves the turn to the retries', async t => {
+  const leader = withRetries('none', 1).append('--')
+  t.same(offsetsOf(leader.acquireWith('A', { ...asSdk, retriesMax: 0 })), [1])
+  t.same(leader.take('A', 1), [0])
+})
+
+t.test('keys take turns from the record that follows a failure on, and their line counts as memory', async t => {
+  const leader = new Leader('key').append('aaxy')
+  leader.take('A', 1)
+  leader.acknowledge('A', 'reject', [0])
+  const before = leader.memory.windowBytes
+  t.same(leader.take('A', 1), [1])
+  t.equal(leader.memory.windowBytes - before, 3 * 48)
+  t.same(leader.take('A', 3), [2, 3])
+  t.equal(leader.memory.windowBytes, before)
 })

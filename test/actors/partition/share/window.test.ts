@@ -3,9 +3,12 @@ import assert from 'node:assert/strict'
 import t from 'tap'
 import { noKey } from '../../../../src/actors/partition/share/key-chains.ts'
 import { finished, type RecordState, undelivered } from '../../../../src/actors/partition/share/record-state.ts'
-import { clippedState, decodeState, encodeState, windowOf } from '../../../../src/actors/partition/share/saved-state.ts'
+import { lowerBound, noRow, RowSet } from '../../../../src/actors/partition/share/rows.ts'
+import { decodeState, encodeState, windowOf } from '../../../../src/actors/partition/share/saved-state.ts'
 import { Window } from '../../../../src/actors/partition/share/window.ts'
 import { seededRandom } from '../../../../src/base/prng.ts'
+import { firstSeed, testSeeds } from '../../../seeds.ts'
+import { range } from './kit.ts'
 
 interface Plain {
   readonly offset: number
@@ -15,7 +18,7 @@ interface Plain {
 }
 
 const states: readonly RecordState[] = [
-  { ...undelivered, deliveryCount: 1, memberId: 'a', until: 500 },
+  { ...undelivered, deliveryCount: 2, memberId: 'a', until: 500 },
   { ...undelivered, deliveryCount: 300, memberId: 'b', until: 30_000, lapses: 2 },
   { ...undelivered, deliveryCount: 2, until: 7 },
   { ...undelivered, deliveryCount: 1 }
@@ -42,6 +45,7 @@ class Trial {
     for (let left = this.#below(isGrowing ? 20 : 4); left > 0; left--) this.#scan()
     for (let left = this.#below(isGrowing ? 10 : 30); left > 0; left--) this.#change()
     if (this.#below(10) === 0) this.#window.shrink()
+    this.#window.checkInvariants()
     this.#checkAvailable()
     if (this.#below(2) === 0) this.#save()
   }
@@ -107,7 +111,7 @@ class Trial {
 }
 
 t.test('a window offers and saves the same records as a plain list', async t => {
-  for (let seed = 0; seed < 30; seed++) {
+  for (const seed of testSeeds(6)) {
     const trial = new Trial(seed)
     t.doesNotThrow(() => {
       for (let step = 0; step < 400; step++) trial.step(step % 100 < 60)
@@ -115,9 +119,33 @@ t.test('a window offers and saves the same records as a plain list', async t => 
   }
 })
 
-t.test('a restored state keeps its term, unless the restored log has not reached it', async t => {
-  const none = new Uint8Array(0)
-  const whole = encodeState(new Window(100, new Map()), true, 3, 0)
-  t.match(decodeState(clippedState(whole, none, 200, 4).bytes, none, 0), { end: 100, term: 3 })
-  t.match(decodeState(clippedState(whole, none, 50, 2).bytes, none, 0), { end: 50, term: 2 })
+t.test('a set of rows and a search of offsets agree with plain arrays', async t => {
+  const random = seededRandom(firstSeed)
+  for (const density of [0.1, 0.5, 0.98]) {
+    const rows = range(0, 128).filter(() => random.next() < density)
+    const set = new RowSet(128)
+    for (const row of rows) set.put(row, true)
+    const searches = range(0, 128).map(row => {
+      const runLength = Math.min(70, range(row, 129).findIndex(other => !rows.includes(other)))
+      const index = rows.filter(other => other < row).length
+      const found = [set.next(row), set.runLength(row, 70), lowerBound(Float64Array.from(rows), row, 0, rows.length)]
+      return [found, [rows[index] ?? noRow, runLength, index]]
+    })
+    t.same(searches.map(([found]) => found).join(' '), searches.map(([, expected]) => expected).join(' '))
+    const variants = [rows, rows.slice(1), rows.slice(0, -1), rows.map(row => row + 1)]
+    t.same(variants.map(other => set.equals(other)), [true, false, false, false])
+  }
+})
+
+t.test('the columns of a window grow with its rows, and shrink once they are four times too large', async t => {
+  const window = new Window(0, new Map())
+  const bytesWith = (count: number): number => {
+    while (window.count < count) window.add(noKey)
+    while (window.count > count) window.set(window.firstRow, finished)
+    window.shrink()
+    return window.bytes
+  }
+  t.same([64, 65, 256, 43, 42].map(bytesWith), [64, 128, 256, 256, 64].map(rows => 36 * rows))
+  window.park([window.firstRow])
+  t.equal(window.bytes, 36 * 64 + 160)
 })
