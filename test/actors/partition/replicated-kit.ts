@@ -63,11 +63,13 @@ class StoringPartition extends Partition {
   /** A partition passes the requests that waited for a leader to its own `receive`. */
   #depth = 0
   #unchecked = 0
+  readonly #log: PartitionOptions['replica']['log']
 
   constructor (violations: unknown[], options: PartitionOptions) {
     super(options)
     const { replica, state } = options
     this.#violations = violations
+    this.#log = replica.log
     this.#store = (batch, out) => {
       stamp(batch, 0, replica.log.logEndOffset, replica.term)
       replica.append(batch, out)
@@ -84,8 +86,8 @@ class StoringPartition extends Partition {
 
   override checkInvariants (): void {
     if (this.#depth > 0 || this.#violations.length > 0) return
-    // A check visits every job, so a queue with thousands of them is checked only after some of its messages.
-    if (++this.#unchecked < (this.jobCounts?.ready ?? 0) / 100) return
+    // A check visits every job or pending message, so a large partition is checked only after some of its messages.
+    if (++this.#unchecked < Math.max((this.jobCounts?.ready ?? 0) / 100, this.#log.bytes >> 17)) return
     this.#unchecked = 0
     try {
       super.checkInvariants()

@@ -93,7 +93,8 @@ export class PendingJobs extends Pending {
     this.busy.free(row, this.out, outcome)
   }
 
-  checkInvariants (): void {
+  override checkInvariants (): void {
+    super.checkInvariants()
     // A leader that has stepped down in a transfer no longer updates its queue, and stops it later.
     if (this.#isServing || !this.isReady) this.#queue.checkInvariants()
   }

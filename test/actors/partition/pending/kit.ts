@@ -13,6 +13,12 @@ export const later = (value: string, delayMs: number, ownId?: string): RecordInp
   ]
 })
 
+/** A record with headers whose names follow `ringmq-delay-`. */
+export const record = (value: string | null, headers: Readonly<Record<string, string | number>>): RecordInput => ({
+  value,
+  headers: Object.entries(headers).map(([name, value]) => ({ key: `ringmq-delay-${name}`, value: String(value) }))
+})
+
 export async function setUp (
   options: PartitionClusterOptions = {}
 ): Promise<{ cluster: PartitionCluster, leader: Replying }> {

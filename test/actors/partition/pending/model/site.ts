@@ -86,7 +86,7 @@ export class Site implements PendingReplica {
   startSoundFrom = 0
   #turnEnds = false
   #turn = 0
-  readonly #out: Outbox = this.#makeOutbox()
+  readonly out: Outbox = this.#makeOutbox()
 
   constructor (Pending: PendingClass, self: number, options: SiteLogOptions = {}) {
     this.#Pending = Pending
@@ -207,7 +207,7 @@ export class Site implements PendingReplica {
   deleteRecords (): void {
     // A restart here always begins with a snapshot of the whole log.
     this.state.savedEnd = Infinity
-    this.pending.releaseFiles(this.#out)
+    this.pending.releaseFiles(this.out)
     this.log.deleteBefore(this.highWatermark, this.state.keptFrom)
     this.startSoundFrom = this.highWatermark
     this.#endTurns()
@@ -285,7 +285,7 @@ export class Site implements PendingReplica {
     const correlation = ++this.#correlation
     this.queries.set(correlation, { action: 'poll', offset: -1, hasEnded: false })
     const request: HalfPoll = { kind: 'half-poll', replyTo: clientId, correlation, group: groupName, limit: 1 }
-    this.pending.receive(request, this.#out, this.nowMs)
+    this.pending.receive(request, this.out, this.nowMs)
     this.#endTurns()
   }
 
@@ -300,7 +300,7 @@ export class Site implements PendingReplica {
       action,
       messages: [{ offset, ownId: null, dueMs: this.nowMs + clockStepMs + delayMs }]
     }
-    this.pending.receive(request, this.#out, this.nowMs)
+    this.pending.receive(request, this.out, this.nowMs)
     this.#endTurns()
   }
 
@@ -316,14 +316,14 @@ export class Site implements PendingReplica {
     const message = this.bag[index]!
     if (how !== 'again') this.bag.splice(index, 1)
     if (how === 'unread' && message.kind === 'pending-bodies-read') message.delivery.bodies.length = 0
-    this.pending.receive(message, this.#out, this.nowMs)
+    this.pending.receive(message, this.out, this.nowMs)
     this.#endTurns()
   }
 
   // ---- within
 
   #take (records: Uint8Array, text: string, index: number, prepares = false): void {
-    const taken = this.pending.take(records, prepares, this.nowMs, this.#out)!
+    const taken = this.pending.take(records, prepares, this.nowMs, this.out)!
     if (taken.errorCode === ErrorCode.NONE) {
       this.puts.push({ text, baseOffset: taken.baseOffset + index, end: taken.endOffset })
     }
@@ -362,7 +362,7 @@ export class Site implements PendingReplica {
     this.term = term
     this.puts = []
     if (!led) return
-    this.pending.deposed(this.#out)
+    this.pending.deposed(this.out)
     this.#advance()
   }
 
@@ -375,7 +375,7 @@ export class Site implements PendingReplica {
 
   /** As the partition does after whatever may have moved something. */
   #advance (): void {
-    this.pending.advance(this.#out, this.nowMs)
+    this.pending.advance(this.out, this.nowMs)
     this.#endTurns()
   }
 
@@ -384,8 +384,8 @@ export class Site implements PendingReplica {
     for (let left = 100; this.#turnEnds; left--) {
       if (left === 0) throw new Error('its turn never ends')
       this.#turnEnds = false
-      this.pending.endTurn(this.#out, this.nowMs)
-      if (!this.isHandingOver) this.pending.advance(this.#out, this.nowMs)
+      this.pending.endTurn(this.out, this.nowMs)
+      if (!this.isHandingOver) this.pending.advance(this.out, this.nowMs)
     }
     const isDue = ([, dueMs]: readonly [number, number]): boolean => dueMs <= this.nowMs
     const items = this.wheel.filter(isDue).map(([row]) => row)

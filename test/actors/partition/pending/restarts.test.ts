@@ -1,13 +1,16 @@
 /** Delayed messages across a broker restart, with intact, missing and damaged files. */
 import t from 'tap'
+import { replayLimits } from '../../../../src/actors/partition/pending/log-replay.ts'
 import { writeChecked } from '../../../../src/disk/checked-file.ts'
 import { directory } from '../../../replica/kit.ts'
+import { override } from '../../../support/override.ts'
 import { ask, done, later, put, setUp, values } from './kit.ts'
 
 t.test('a clean stop leaves a file of rows, and the next start begins with it', async t => {
+  override(t, replayLimits, { unsavedBytesMax: 10_000 })
   const { cluster, leader } = await setUp({ initial: [1] })
   await put(cluster, leader, later('first', 5000), later('second', 6000))
-  for (let i = 0; i < 2; i++) await put(cluster, leader, later('x'.repeat(600_000), 1000))
+  for (let i = 0; i < 2; i++) await put(cluster, leader, later('x'.repeat(6000), 1000))
   await cluster.until(() => values(leader).length === 2, 'the large ones are delivered')
   await leader.stop()
   t.equal((await cluster.within(leader.disk.list(directory))).filter(name => name.endsWith('.rows')).length, 1)

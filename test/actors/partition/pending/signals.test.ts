@@ -7,16 +7,11 @@ import { ErrorCode } from '../../../../src/domain/error-code.ts'
 import { PendingStatus } from '../../../../src/domain/pending-status.ts'
 import { schedulesLevel } from '../../../../src/base/versions.ts'
 import type { RecordInput } from '../../../../src/record/records.ts'
+import { override } from '../../../support/override.ts'
 import type { PartitionCluster, PartitionClusterOptions, Replying } from '../replicated-kit.ts'
 import { setUp as setUpTransactions } from '../transactions-kit.ts'
-import { override } from '../../../support/override.ts'
-import { append, ask, done, put, values } from './kit.ts'
+import { append, ask, done, put, record, values } from './kit.ts'
 
-/** A record with headers whose names follow `ringmq-delay-`. */
-const record = (value: string | null, headers: Readonly<Record<string, string | number>>): RecordInput => ({
-  value,
-  headers: Object.entries(headers).map(([name, value]) => ({ key: `ringmq-delay-${name}`, value: String(value) }))
-})
 const askByKey = (action: PendingCommand['action'], ownId: string): object => ({
   kind: 'pending-command',
   action,

@@ -1,0 +1,177 @@
+/** The bounds on deliveries and copies in flight, the reads of their bodies, and the search for overdue messages. */
+import t from 'tap'
+import { deliveryLimits } from '../../../../src/actors/partition/pending/deliveries.ts'
+import { OverdueWatch } from '../../../../src/actors/partition/pending/overdue.ts'
+import type { PendingReplica } from '../../../../src/actors/partition/pending/ports.ts'
+import type { PendingReads } from '../../../../src/actors/partition/pending/reads.ts'
+import { readBodies, reportUnread } from '../../../../src/actors/partition/pending/row-bodies.ts'
+import { windowLimits } from '../../../../src/actors/partition/pending/write-window.ts'
+import type { Term } from '../../../../src/base/ids.ts'
+import { Rows, RowState, shrinkLimits } from '../../../../src/pending/rows.ts'
+import { PendingStore } from '../../../../src/pending/store.ts'
+import type { Outbox } from '../../../../src/runtime/actor.ts'
+import { override } from '../../../support/override.ts'
+import type { Site } from './model/site.ts'
+import { addRow, arrive, commitAll, leaderWith, makeDue } from './site-kit.ts'
+
+const bodiesRead = 'pending-bodies-read'
+const readsOf = ({ bag }: Site): number[] => [...bag.keys()].filter(index => bag[index]!.kind === bodiesRead)
+
+/** Returns a leader whose messages are due, and whose reads have not ended. */
+function reading (texts: string): Site {
+  const site = leaderWith(texts)
+  makeDue(site)
+  arrive(site, bodiesRead)
+  return site
+}
+
+t.test('two deliveries are in flight, and the second waits for the first', async t => {
+  const site = reading('abc')
+  const end = site.log.logEndOffset
+  t.same([readsOf(site).length, site.pending.isDelivering], [2, true])
+  site.receive(readsOf(site)[1]!)
+  t.equal(site.log.logEndOffset, end)
+  site.receive(readsOf(site)[0]!)
+  t.equal(site.log.logEndOffset, end + 4)
+  commitAll(site)
+  t.same([site.rows, site.pending.isDelivering, site.pending.mustStay], ['', false, false])
+})
+
+t.test('deliveries wait while too many rows are locked, or too many bytes are in flight', async t => {
+  override(t, deliveryLimits, { busyRowsMax: 1 })
+  const site = reading('ab')
+  t.equal(readsOf(site).length, 1)
+  arrive(site)
+  t.same([readsOf(site).length, site.rows], [0, '1 due 5: a; 2 due 5: b'])
+  commitAll(site)
+  t.equal(site.rows, '2 due 5: b')
+  deliveryLimits.busyRowsMax = 9
+  override(t, windowLimits, { threadBytesMax: 2 })
+  const other = reading('ab')
+  t.same([readsOf(other).length, other.bag.length], [1, 2], 'one timer resumes them')
+  commitAll(other)
+  t.equal(other.rows, '')
+})
+
+t.test("a producer's commit is delivered although it reaches the limit on locked rows", async t => {
+  override(t, deliveryLimits, { busyRowsMax: 1 })
+  const site = leaderWith('')
+  site.prepare('a')
+  commitAll(site)
+  site.ask('commit', 1, false)
+  site.confirm()
+  commitAll(site)
+  t.same([site.rows, site.told.at(-1)], ['', 'delivered 1 3'])
+})
+
+t.test('a message whose read has failed is delivered later, unless its leader was deposed', async t => {
+  const site = reading('a')
+  const end = site.log.logEndOffset
+  site.receive(readsOf(site)[0]!, 'unread')
+  t.same([site.log.logEndOffset, site.pending.isDelivering], [end, false])
+  arrive(site, bodiesRead)
+  site.handOver(2 as Term)
+  arrive(site)
+  site.endHandOver()
+  t.same([site.log.logEndOffset, site.pending.isDelivering], [end, false])
+  site.lead(3 as Term)
+  commitAll(site)
+  commitAll(site)
+  t.equal(site.rows, '')
+})
+
+t.test('the rows that outlive a burst are renumbered, and still delivered', async t => {
+  override(t, shrinkLimits, { keptSizeMax: 0, stepMoves: 1 })
+  const site = leaderWith('abcd')
+  for (const offset of [1, 2]) site.ask('cancel', offset, false)
+  site.confirm()
+  commitAll(site)
+  site.deleteRecords()
+  site.pending.shrink(site.out)
+  t.same([site.pending.store!.rows.end, site.pending.needsMaintenance], [3, true])
+  for (let left = 2; left > 0; left--) site.pending.releaseFiles(site.out)
+  t.same([site.pending.store!.rows.end, site.pending.needsMaintenance], [2, false])
+  makeDue(site)
+  for (let left = 2; left > 0; left--) commitAll(site)
+  t.equal(site.rows, '')
+})
+
+t.test('the messages of old files are copied once, and stay locked until the copy is committed', async t => {
+  const site = leaderWith(['a', 'b', 'dead'.repeat(200)], { hasSmallFiles: true })
+  site.ask('cancel', 3, false)
+  site.confirm()
+  commitAll(site)
+  const end = site.log.logEndOffset
+  const { rows } = site.pending.store!
+  for (let left = 2; left > 0; left--) site.deleteRecords()
+  t.same(site.pending.isDelivering, true)
+  arrive(site)
+  site.deleteRecords()
+  arrive(site)
+  t.same([site.log.logEndOffset, site.pending.isDelivering], [end + 1, true])
+  commitAll(site)
+  t.same([rows.oldestSegment, site.rows, site.pending.isDelivering], [end, '1 due 5: a; 2 due 5: b', false])
+})
+
+/** Returns the reads for bodies at `[segment, position, bytes]`, and the memory for the gaps between them. */
+function readsFor (...places: Array<[number, number, number]>): [string[], number] {
+  const store = new PendingStore(0)
+  const rows = places.map(([segment, position, bytes]) => addRow(store.rows, segment, bytes, position))
+  const replica = { log: { readStored: (segmentBase: number) => ({ segmentBase }) } } as unknown as PendingReplica
+  const reads: string[] = []
+  const pieces: PendingReads['pieces'] = ({ segmentBase }, pieces) =>
+    reads.push(...pieces.map(({ position, bytes }) => `${segmentBase}:${position}+${bytes}`))
+  const read = readBodies({ rows, bodies: [] }, store, replica, { pieces } as PendingReads, { kind: 'read' })
+  read.run(() => {})
+  return [reads, read.gapsBytes]
+}
+
+t.test('bodies that lie close together share a read, up to 1 MiB for a read and for all gaps', async t => {
+  const mib = 2 ** 20
+  t.same(readsFor([9, 0, 10], [1, 8302, 10], [1, 100, 10], [1, 16_505, 10], [1, 16_515, 5]), [['1:100+8212', '1:16505+15', '9:0+10'], 8192])
+  t.same(readsFor([1, 0, mib - 20], [1, mib - 10, 10]), [[`1:0+${mib}`], 10])
+  t.same(readsFor([1, 0, mib - 20], [1, mib - 10, 11]), [[`1:0+${mib - 20}`, `1:${mib - 10}+11`], 0])
+  const pairs = Array.from({ length: 2 * 130 }, (_, i): [number, number, number] => [i >> 1, i % 2 * 8193, 1])
+  const [reads, gapsBytes] = readsFor(...pairs)
+  t.same([reads.length, gapsBytes], [128 + 2 * 2, mib])
+})
+
+t.test('damage is reported at the offset of a delayed message, and otherwise at its segment', async t => {
+  const rows = new Rows()
+  const unread = [0, 1].map(() => addRow(rows, 70, 1))
+  rows.setState(1, RowState.prepared)
+  const offsets: number[] = []
+  reportUnread(unread, rows, { cannotRead: offset => void offsets.push(offset) } as PendingReplica, {} as Outbox)
+  t.same(offsets, [0, 70])
+})
+
+t.test('a message is overdue from when a search finds it due, until it leaves or changes', async t => {
+  const rows = new Rows()
+  for (const due of [5000, 1000, 5000]) addRow(rows, 0, 1, 0, due)
+  const watch = new OverdueWatch()
+  t.same([999, 1000, 1500, 1200].map(dateMs => watch.measure(rows, dateMs)), [0, 0, 500, 200])
+  const columns = rows.columns(1)
+  rows.remove(1)
+  rows.set(9, columns, rows.place(0))
+  t.same([2000, 2100].map(dateMs => watch.measure(rows, dateMs)), [0, 100], 'another message has its row')
+  rows.setState(1, RowState.held)
+  t.same([2200, 2300].map(dateMs => watch.measure(rows, dateMs)), [0, 0])
+})
+
+t.test('a search for overdue messages looks at 64 rows in a call, or at a thirtieth of them', async t => {
+  for (const [count, row, calls] of [[200, 64, 1], [200, 65, 2], [200, 0, 4], [3000, 200, 2], [3000, 201, 3]] as const) {
+    const rows = new Rows()
+    while (rows.end < count) addRow(rows, 0, 1, 0, rows.end === row ? 0 : Infinity)
+    const watch = new OverdueWatch()
+    t.equal([1, 2, 3, 4, 5].findIndex(dateMs => watch.measure(rows, dateMs) > 0), calls)
+  }
+})
+
+t.test('only a leader that has replayed its log reports its messages', async t => {
+  const site = reading('a')
+  t.same([[10, 30].map(dateMs => site.pending.measureOverdueMs(dateMs)), site.pending.size.messages], [[0, 20], 1])
+  t.same([site.pending.scheduleCount, site.pending.isIdle], [0, true])
+  site.handOver(2 as Term)
+  site.endHandOver()
+  t.same([site.pending.measureOverdueMs(40), site.pending.size.messages, site.pending.scheduleCount], [0, 0, undefined])
+})

@@ -1,0 +1,169 @@
+/** What a leader says about its pending messages, and which requests and batches it refuses. */
+import t from 'tap'
+import { spaceLimits } from '../../../../src/actors/partition/pending/disk-space.ts'
+import { AppendProblem } from '../../../../src/domain/append-problem.ts'
+import { ErrorCode } from '../../../../src/domain/error-code.ts'
+import { PendingStatus } from '../../../../src/domain/pending-status.ts'
+import { bodyHeadBytes } from '../../../../src/pending/body.ts'
+import { Codec, compress } from '../../../../src/record/compression.ts'
+import { encodeRecords, frameBatch, type RecordInput } from '../../../../src/record/records.ts'
+import { half } from '../../../broker/halves.ts'
+import { recordsIn } from '../../../broker/requests.ts'
+import { clientId, directory } from '../../../replica/kit.ts'
+import type { PartitionClusterOptions } from '../replicated-kit.ts'
+import { append, ask, done, later, put, record, setUp, values } from './kit.ts'
+
+const { NONE, THROTTLING_QUOTA_EXCEEDED, KAFKA_STORAGE_ERROR, POLICY_VIOLATION, DUPLICATE_RESOURCE } = ErrorCode
+const list = { kind: 'pending-list', fromMs: 0, untilMs: -1, afterOffset: -1, limit: 10 }
+const poll = { kind: 'half-poll', group: 'shop', limit: 1000 }
+const times = <T>(length: number, make: (index: number) => T): T[] => Array.from({ length }, (_, index) => make(index))
+const command = (action: string, names: Array<number | string>, more = {}): object => ({
+  kind: 'pending-command',
+  action,
+  messages: names.map(name => typeof name === 'string' ? { offset: -1, ownId: name } : { offset: name, ownId: null }),
+  ...more
+})
+
+async function open (options: PartitionClusterOptions = {}) {
+  const { cluster, leader } = await setUp({ initial: [1], ...options })
+  const call = async (request: object): Promise<any> => await cluster.call(leader, request)
+  const prepare = async (...records: RecordInput[]): Promise<any> => await call({ ...append(...records), prepares: true })
+  /** Sends the requests in one turn. */
+  const callAll = async (requests: object[]): Promise<any[]> => {
+    const sent = requests.map(request => cluster.ask(leader, request))
+    await cluster.run(50)
+    const replies = new Map(leader.replies.map(reply => [reply.correlation, reply]))
+    return sent.map(correlation => replies.get(correlation))
+  }
+  return { cluster, leader, call, callAll, prepare, partition: cluster.partitions.get(leader.member)! }
+}
+
+t.test('a list has the conditions of each message, and counts what has become of the others', async t => {
+  const { cluster, leader, call, prepare, partition } = await open()
+  t.hasStrict(await call(list), { pending: 0, pendingBytes: 0, nextDueMs: -1, messages: [] })
+  t.equal((await call({ kind: 'find-pending-keys' })).hasKeys, false)
+  const [, cancelled] = await put(
+    cluster,
+    leader,
+    later('now', 0),
+    later('cancelled', 9000),
+    record('plain', { ms: 10_000, id: 'a' }),
+    record('urgent', { ms: 20_000, priority: 7, cancel: 'x' }),
+    record('chained', { ms: 30_000, release: 'y' }),
+    record('held', { 'hold-ms': 40_000, ms: 70, id: 'h' })
+  )
+  const { baseOffset } = await prepare(half('shop/a', 'a'), half('shop/b', 'b'))
+  await call(ask('cancel', cancelled!))
+  await call(ask('roll-back', baseOffset))
+  const { messages, ...totals } = await call(list)
+  t.hasStrict(totals, { pending: 4, delivered: 1, cancelled: 1, failed: 0, nextDueMs: messages[0].dueMs })
+  t.same(messages.map((one: any) => [one.ownId, one.priority, one.cancels, one.releases, one.afterReleaseMs].join()), [
+    'a,,,,',
+    ',7,x,,',
+    ',,,y,',
+    'h,,,,70'
+  ])
+  const halves = await call({ kind: 'half-list', afterOffset: -1, limit: 10, inDoubtOnly: false })
+  t.hasStrict(halves, { prepared: 1, inDoubt: 0, messages: [{ ownId: 'shop/b', state: PendingStatus.prepared }] })
+  const bytes = [...messages, ...halves.messages].reduce((sum, one) => sum + one.bytes + bodyHeadBytes, 0)
+  t.same([totals.pendingBytes, partition.pendingSize], [bytes, { messages: 5, inDoubt: 0, held: 1, signals: 0, bytes, keptBytes: 0 }])
+  t.same([(await call({ ...list, limit: 2 })).messages.length, (await call({ kind: 'find-pending-keys' })).hasKeys], [2, true])
+  await done(cluster)
+})
+
+t.test('a key that a delayed and a half message share names the one that the action suits', async t => {
+  const { cluster, leader, call, prepare } = await open()
+  const statesOf = async (action: string, ...names: string[]): Promise<string[]> =>
+    (await call(command(action, names))).messages.map(({ state }: any) => Object.keys(PendingStatus)[state])
+  await put(cluster, leader, ...['shop/a', 'shop/b', 'shop/c'].map(key => later('delayed', 9000, key)))
+  await prepare(half('shop/a', 'a'), half('shop/b', 'b'), half('shop/d', 'd'))
+  t.same(await statesOf('query', 'shop/a', 'shop/d', 'other'), ['waiting', 'prepared', 'unknown'])
+  t.same(await statesOf('commit', 'shop/a', 'shop/c'), ['delivered', 'waiting'])
+  t.same([await statesOf('roll-back', 'shop/b'), await statesOf('cancel'), values(leader)], [['rolledBack'], [], ['a']])
+  await done(cluster)
+})
+
+t.test('a query returns contents up to 1 MiB, and says why one is missing', async t => {
+  const { cluster, leader, callAll } = await open()
+  const [gone, small, damaged] = await put(cluster, leader, later('gone', 0), later('small', 9000), later('broken', 9000))
+  const [large] = await put(cluster, leader, later('x'.repeat(400_000), 9000))
+  const path = `${directory}/00000000000000000000.log`
+  leader.disk.flip(path, Buffer.from(leader.disk.peek(path)).indexOf('broken'))
+  const queries = [[gone!], [gone!, small!, damaged!], [large!, large!, large!], [small!]]
+  const replies = await callAll(queries.map(offsets => command('query', offsets, { withContent: true })))
+  const contentOf = ({ content, contentError }: any): unknown => contentError ?? (content && recordsIn(content)[0]!.value.slice(0, 5))
+  t.same(replies.map(({ messages }) => messages.map(contentOf)), [
+    [undefined],
+    [undefined, 'small', KAFKA_STORAGE_ERROR],
+    ['xxxxx', 'xxxxx', THROTTLING_QUOTA_EXCEEDED],
+    ['small']
+  ])
+  await done(cluster)
+})
+
+t.test('a poll gets a hundred overdue messages at most, and ends empty only for its sender', async t => {
+  const { cluster, leader, call, prepare } = await open()
+  await prepare(...times(103, index => half(`shop/${index}`, 'x')))
+  await cluster.run(1100)
+  const first = await call(poll)
+  const [{ attempts, dueMs }] = first.messages
+  t.same([first.messages.length, attempts, dueMs > cluster.scheduler.clock.wallMs()], [100, 1, true])
+  t.same([(await call({ ...poll, limit: 2 })).messages.length, (await call(poll)).messages.length], [2, 1])
+  const polls = times(3, () => cluster.ask(leader, poll))
+  for (const [replyTo, correlation] of [[clientId + 1, polls[0]], [clientId, polls[1]], [clientId, polls[1]]]) {
+    leader.tell({ kind: 'half-poll-end', group: 'shop', replyTo, correlation })
+  }
+  await cluster.run(10)
+  t.same(polls.map(correlation => cluster.respond(leader, correlation)?.messages), [undefined, [], undefined])
+  await done(cluster)
+})
+
+t.test('a leader holds a thousand polls', async t => {
+  const { cluster, callAll } = await open()
+  t.same((await callAll(times(1001, () => poll))).slice(-2).map(reply => reply?.errorCode), [undefined, THROTTLING_QUOTA_EXCEEDED])
+  await done(cluster)
+})
+
+t.test('the limit on messages and the keys count the batches that are not committed yet', async t => {
+  const { cluster, callAll, prepare } = await open({ settings: { 'ringmq.pending.max': '4' } })
+  const problemsOf = async (...batches: RecordInput[][]): Promise<number[]> =>
+    (await callAll(batches.map(records => append(...records)))).map(({ errorCode }) => errorCode)
+  const keyed = (...keys: string[]): RecordInput[] => keys.map(key => later('x', 9000, key))
+  t.same(await problemsOf(keyed('a')), [NONE])
+  t.same(await problemsOf(keyed('b'), keyed('b'), keyed('a'), keyed('c', 'c')), [NONE, ...times(3, () => DUPLICATE_RESOURCE)])
+  t.hasStrict(await prepare(half('shop/a', 'a'), half('shop/a', 'b')), { problem: AppendProblem.transactionTaken, badRecords: [1] })
+  t.same(await problemsOf(keyed('c'), keyed('d', 'e'), keyed('d'), keyed('e')), [NONE, POLICY_VIOLATION, NONE, POLICY_VIOLATION])
+  await done(cluster)
+})
+
+t.test('a batch whose records cannot be read is refused, and a mixed one keeps its offsets', async t => {
+  const { cluster, leader, call } = await open()
+  const records = [later('later', 50)]
+  const packed = compress(Codec.gzip, encodeRecords(records).subarray(0, -1))
+  for (const payload of [packed, packed.subarray(0, 20)]) {
+    const batch = frameBatch({ records, attributes: Codec.gzip, timestamp: 1_700_000_000_000 }, payload)
+    t.not((await call({ kind: 'append', acks: -1, records: batch })).errorCode, NONE)
+  }
+  const [, offset] = await put(cluster, leader, { value: 'now' }, ...records)
+  await cluster.run(100)
+  t.same([values(leader), (await call(ask('query', offset!))).messages[0].deliveredOffset], [['now', 'later'], leader.log.logEndOffset - 1])
+  await done(cluster)
+})
+
+t.test('a nearly full disk takes no message, and a fuller one delivers none until there is room', async t => {
+  const { cluster, leader, call, prepare } = await open()
+  const { baseOffset } = await prepare(half('shop/a', 'a'))
+  await put(cluster, leader, later('first', 3000), later('second', 6000))
+  const leave = async (part: number): Promise<void> => {
+    leader.disk.capacity = leader.disk.usedBytes + part * spaceLimits.floorBytesMin
+    await cluster.run(3500)
+  }
+  await leave(0.9)
+  t.same([(await call(append(later('x', 1)))).errorCode, values(leader)], [KAFKA_STORAGE_ERROR, ['first']])
+  await leave(0.4)
+  t.hasStrict(await call(ask('commit', baseOffset)), { messages: [{ errorCode: KAFKA_STORAGE_ERROR }] })
+  t.same([values(leader), (await call(list)).failed], [['first'], 1])
+  await leave(2)
+  t.same(values(leader), ['first', 'second'])
+  await done(cluster)
+})
