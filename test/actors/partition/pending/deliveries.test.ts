@@ -128,7 +128,11 @@ function readsFor (...places: Array<[number, number, number]>): [string[], numbe
 
 t.test('bodies that lie close together share a read, up to 1 MiB for a read and for all gaps', async t => {
   const mib = 2 ** 20
-  t.same(readsFor([9, 0, 10], [1, 8302, 10], [1, 100, 10], [1, 16_505, 10], [1, 16_515, 5]), [['1:100+8212', '1:16505+15', '9:0+10'], 8192])
+  t.same(readsFor([9, 0, 10], [1, 8302, 10], [1, 100, 10], [1, 16_505, 10], [1, 16_515, 5]), [[
+    '1:100+8212',
+    '1:16505+15',
+    '9:0+10'
+  ], 8192])
   t.same(readsFor([1, 0, mib - 20], [1, mib - 10, 10]), [[`1:0+${mib}`], 10])
   t.same(readsFor([1, 0, mib - 20], [1, mib - 10, 11]), [[`1:0+${mib - 20}`, `1:${mib - 10}+11`], 0])
   const pairs = Array.from({ length: 2 * 130 }, (_, i): [number, number, number] => [i >> 1, i % 2 * 8193, 1])
@@ -141,7 +145,12 @@ t.test('damage is reported at the offset of a delayed message, and otherwise at 
   const unread = [0, 1].map(() => addRow(rows, 70, 1))
   rows.setState(1, RowState.prepared)
   const offsets: number[] = []
-  reportUnread(unread, rows, { cannotRead: offset => void offsets.push(offset) } as PendingReplica, {} as Outbox)
+  reportUnread(
+    unread,
+    rows,
+    { cannotRead: (offset: number) => offsets.push(offset) } as unknown as PendingReplica,
+    {} as Outbox
+  )
   t.same(offsets, [0, 70])
 })
 
@@ -159,7 +168,9 @@ t.test('a message is overdue from when a search finds it due, until it leaves or
 })
 
 t.test('a search for overdue messages looks at 64 rows in a call, or at a thirtieth of them', async t => {
-  for (const [count, row, calls] of [[200, 64, 1], [200, 65, 2], [200, 0, 4], [3000, 200, 2], [3000, 201, 3]] as const) {
+  for (
+    const [count, row, calls] of [[200, 64, 1], [200, 65, 2], [200, 0, 4], [3000, 200, 2], [3000, 201, 3]] as const
+  ) {
     const rows = new Rows()
     while (rows.end < count) addRow(rows, 0, 1, 0, rows.end === row ? 0 : Infinity)
     const watch = new OverdueWatch()

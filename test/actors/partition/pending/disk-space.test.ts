@@ -7,6 +7,7 @@ import type { PendingReads } from '../../../../src/actors/partition/pending/read
 import { planRelocation, slackLimits } from '../../../../src/actors/partition/pending/relocation-plan.ts'
 import { TurnShare } from '../../../../src/actors/partition/pending/turn-share.ts'
 import { windowLimits, WriteWindow } from '../../../../src/actors/partition/pending/write-window.ts'
+import type { Effect } from '../../../../src/base/effect.ts'
 import { Rows, RowState } from '../../../../src/pending/rows.ts'
 import { PendingStore } from '../../../../src/pending/store.ts'
 import type { Outbox } from '../../../../src/runtime/actor.ts'
@@ -26,8 +27,8 @@ class Disk {
   readonly #results: DiskSpaceMessage[] = []
   readonly out = {
     timer: (delayMs: number) => this.timers.push(delayMs),
-    effect: ({ run }) => run(result => this.#results.push(result as never))
-  } as Outbox
+    effect: ({ run }: Effect) => run(result => this.#results.push(result as never))
+  } as unknown as Outbox
 
   constructor (largest = 4000) {
     const freeBytes = async (): Promise<number> => {
@@ -100,7 +101,14 @@ t.test('the space is measured each second, and sooner if the log has grown or a 
     await disk.settle(now)
   }
   t.equal(disk.measurements, 2)
-  const steps = [[101, false, 2004], [100, true, 2005], [101, false, 2005], [201, false, 2100], [201, false, 5000], [201, true, 5000]] as const
+  const steps = [
+    [101, false, 2004],
+    [100, true, 2005],
+    [101, false, 2005],
+    [201, false, 2100],
+    [201, false, 5000],
+    [201, true, 5000]
+  ] as const
   const measured = []
   for (const [appendedBytes, isWriting, now] of steps) measured.push(await disk.watch(appendedBytes, isWriting, now))
   t.same(measured, [false, false, true, false, false, true])
@@ -145,20 +153,30 @@ t.test("a partition's writes take half of the thread's window, and leave it when
 })
 
 /** Plans for files of `[size, live bytes]`, which lie below the log start. Each message has 10 bytes of entries. */
-function plan (files: Array<[number, number]>, more: { isShort?: boolean, roundBytes?: number, logStartOffset?: number } = {}) {
+function plan (
+  files: Array<[number, number]>,
+  more: { isShort?: boolean, roundBytes?: number, logStartOffset?: number } = {}
+) {
   const { isShort = false, roundBytes = Infinity, logStartOffset = 10 * files.length } = more
   const rows = new Rows()
   for (const [index, [, live]] of files.entries()) if (live > 0) addRow(rows, 10 * index, live - 10)
   const segments = segmentsOf(...files.map(([size]) => size), 0)
   const log = { segments, logStartOffset, config: { segmentBytesMax: 100 } } as unknown as PendingLog
-  return { rows, ends: (isCompacted = false) => planRelocation(log, rows, { isShort, roundBytes, floorBytes: 800 }, 10, isCompacted) }
+  return {
+    rows,
+    ends: (isCompacted = false) => planRelocation(log, rows, { isShort, roundBytes, floorBytes: 800 }, 10, isCompacted)
+  }
 }
 
 t.test('the oldest files are emptied as far as that gains most, if it gains more than the slack', async t => {
   t.same([plan([[500, 50]]).ends(), plan([[501, 50]]).ends()], [[], [10]])
   t.same(plan([[600, 50], [200, 150], [200, 50], [300, 99], [200, 101]]).ends(), [10, 20, 30, 40])
   t.same(plan([[900, 0], [500, 50]]).ends(), [], 'a file without messages goes anyway')
-  t.same(plan([[1, 20], [1, 0], [1, 0], [1, 0], [1, 0]]).ends().length, 5, 'a tiny file counts as a quarter of the slack')
+  t.same(
+    plan([[1, 20], [1, 0], [1, 0], [1, 0], [1, 0]]).ends().length,
+    5,
+    'a tiny file counts as a quarter of the slack'
+  )
   t.same(plan([[900, 20], [900, 20]], { logStartOffset: 19 }).ends(), [10], 'consumers still read the second file')
   override(t, slackLimits, { bytesMax: 50 })
   t.same(plan([[151, 50]]).ends(), [10])

@@ -27,7 +27,8 @@ const command = (action: string, names: Array<number | string>, more = {}): obje
 async function open (options: PartitionClusterOptions = {}) {
   const { cluster, leader } = await setUp({ initial: [1], ...options })
   const call = async (request: object): Promise<any> => await cluster.call(leader, request)
-  const prepare = async (...records: RecordInput[]): Promise<any> => await call({ ...append(...records), prepares: true })
+  const prepare = async (...records: RecordInput[]): Promise<any> =>
+    await call({ ...append(...records), prepares: true })
   /** Sends the requests in one turn. */
   const callAll = async (requests: object[]): Promise<any[]> => {
     const sent = requests.map(request => cluster.ask(leader, request))
@@ -66,8 +67,14 @@ t.test('a list has the conditions of each message, and counts what has become of
   const halves = await call({ kind: 'half-list', afterOffset: -1, limit: 10, inDoubtOnly: false })
   t.hasStrict(halves, { prepared: 1, inDoubt: 0, messages: [{ ownId: 'shop/b', state: PendingStatus.prepared }] })
   const bytes = [...messages, ...halves.messages].reduce((sum, one) => sum + one.bytes + bodyHeadBytes, 0)
-  t.same([totals.pendingBytes, partition.pendingSize], [bytes, { messages: 5, inDoubt: 0, held: 1, signals: 0, bytes, keptBytes: 0 }])
-  t.same([(await call({ ...list, limit: 2 })).messages.length, (await call({ kind: 'find-pending-keys' })).hasKeys], [2, true])
+  t.same(
+    [totals.pendingBytes, partition.pendingSize],
+    [bytes, { messages: 5, inDoubt: 0, held: 1, signals: 0, bytes, keptBytes: 0 }]
+  )
+  t.same(
+    [(await call({ ...list, limit: 2 })).messages.length, (await call({ kind: 'find-pending-keys' })).hasKeys],
+    [2, true]
+  )
   await done(cluster)
 })
 
@@ -85,13 +92,20 @@ t.test('a key that a delayed and a half message share names the one that the act
 
 t.test('a query returns contents up to 1 MiB, and says why one is missing', async t => {
   const { cluster, leader, callAll } = await open()
-  const [gone, small, damaged] = await put(cluster, leader, later('gone', 0), later('small', 9000), later('broken', 9000))
+  const [gone, small, damaged] = await put(
+    cluster,
+    leader,
+    later('gone', 0),
+    later('small', 9000),
+    later('broken', 9000)
+  )
   const [large] = await put(cluster, leader, later('x'.repeat(400_000), 9000))
   const path = `${directory}/00000000000000000000.log`
   leader.disk.flip(path, Buffer.from(leader.disk.peek(path)).indexOf('broken'))
   const queries = [[gone!], [gone!, small!, damaged!], [large!, large!, large!], [small!]]
   const replies = await callAll(queries.map(offsets => command('query', offsets, { withContent: true })))
-  const contentOf = ({ content, contentError }: any): unknown => contentError ?? (content && recordsIn(content)[0]!.value.slice(0, 5))
+  const contentOf = ({ content, contentError }: any): unknown =>
+    contentError ?? (content && recordsIn(content)[0]!.value.slice(0, 5))
   t.same(replies.map(({ messages }) => messages.map(contentOf)), [
     [undefined],
     [undefined, 'small', KAFKA_STORAGE_ERROR],
@@ -120,7 +134,10 @@ t.test('a poll gets a hundred overdue messages at most, and ends empty only for 
 
 t.test('a leader holds a thousand polls', async t => {
   const { cluster, callAll } = await open()
-  t.same((await callAll(times(1001, () => poll))).slice(-2).map(reply => reply?.errorCode), [undefined, THROTTLING_QUOTA_EXCEEDED])
+  t.same((await callAll(times(1001, () => poll))).slice(-2).map(reply => reply?.errorCode), [
+    undefined,
+    THROTTLING_QUOTA_EXCEEDED
+  ])
   await done(cluster)
 })
 
@@ -130,9 +147,20 @@ t.test('the limit on messages and the keys count the batches that are not commit
     (await callAll(batches.map(records => append(...records)))).map(({ errorCode }) => errorCode)
   const keyed = (...keys: string[]): RecordInput[] => keys.map(key => later('x', 9000, key))
   t.same(await problemsOf(keyed('a')), [NONE])
-  t.same(await problemsOf(keyed('b'), keyed('b'), keyed('a'), keyed('c', 'c')), [NONE, ...times(3, () => DUPLICATE_RESOURCE)])
-  t.hasStrict(await prepare(half('shop/a', 'a'), half('shop/a', 'b')), { problem: AppendProblem.transactionTaken, badRecords: [1] })
-  t.same(await problemsOf(keyed('c'), keyed('d', 'e'), keyed('d'), keyed('e')), [NONE, POLICY_VIOLATION, NONE, POLICY_VIOLATION])
+  t.same(await problemsOf(keyed('b'), keyed('b'), keyed('a'), keyed('c', 'c')), [
+    NONE,
+    ...times(3, () => DUPLICATE_RESOURCE)
+  ])
+  t.hasStrict(await prepare(half('shop/a', 'a'), half('shop/a', 'b')), {
+    problem: AppendProblem.transactionTaken,
+    badRecords: [1]
+  })
+  t.same(await problemsOf(keyed('c'), keyed('d', 'e'), keyed('d'), keyed('e')), [
+    NONE,
+    POLICY_VIOLATION,
+    NONE,
+    POLICY_VIOLATION
+  ])
   await done(cluster)
 })
 
@@ -146,7 +174,10 @@ t.test('a batch whose records cannot be read is refused, and a mixed one keeps i
   }
   const [, offset] = await put(cluster, leader, { value: 'now' }, ...records)
   await cluster.run(100)
-  t.same([values(leader), (await call(ask('query', offset!))).messages[0].deliveredOffset], [['now', 'later'], leader.log.logEndOffset - 1])
+  t.same(
+    [values(leader), (await call(ask('query', offset!))).messages[0].deliveredOffset],
+    [['now', 'later'], leader.log.logEndOffset - 1]
+  )
   await done(cluster)
 })
 

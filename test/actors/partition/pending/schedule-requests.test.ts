@@ -11,7 +11,7 @@ import { done, setUp, values } from './kit.ts'
 const { NONE, INVALID_REQUEST, INVALID_RECORD, POLICY_VIOLATION, MESSAGE_TOO_LARGE } = ErrorCode
 const denied = ErrorCode.TOPIC_AUTHORIZATION_FAILED
 const plain = { key: null, headers: [], tube: '', priority: 0, ttrMs: 0, jobKey: '', keepMs: 0 }
-const rarely = { every: '3650d' }
+const rarely = { every: '3650d' } as const
 const set = (name: string, template: Record<string, unknown> = {}, timing: JobScheduleTiming = rarely) => ({
   kind: 'set-schedule',
   name,
@@ -26,7 +26,14 @@ const namesOf = ({ schedules }: any): string => schedules.map(({ name, tube }: a
 
 t.test('a schedule of messages has a valid name, no options of jobs, no delay, and fits into a batch', async t => {
   const { cluster, leader } = await setUp({ initial: [1] })
-  const jobOptions = [{ priority: 1 }, { ttrMs: 1 }, { keepMs: 1 }, { jobKey: 'k' }, { keepFailedMs: 1 }, { onChildFailure: 1 }]
+  const jobOptions = [
+    { priority: 1 },
+    { ttrMs: 1 },
+    { keepMs: 1 },
+    { jobKey: 'k' },
+    { keepFailedMs: 1 },
+    { onChildFailure: 1 }
+  ]
   const cases: Array<[object, number]> = [
     [set(''), INVALID_REQUEST],
     [{ ...set('a'), timing: timingOf({ ...rarely, overlap: 'skip' }, 'jobs') }, INVALID_REQUEST],
@@ -56,18 +63,27 @@ t.test('a schedule is shown, triggered, paused, resumed and deleted', async t =>
   t.hasStrict(partition.scheduleStatus, { count: 1, suspended: 0, nextTickMs: nextTicks[0].atMs })
   t.match([...partition.scheduleStatus!.ownerWarnings('orders')], { length: 1, 0: /beat of topic orders has no owner/ })
   const shown = await call(control('show', 'beat'))
-  t.same([String(Buffer.from(shown.template.value)), shown.schedules[0].lastTick.atMs, shown.schedules[0].lastRun], ['beat', -1, -1])
+  t.same(
+    [String(Buffer.from(shown.template.value)), shown.schedules[0].lastTick.atMs, shown.schedules[0].lastRun],
+    ['beat', -1, -1]
+  )
   const { run, schedules: [triggered] } = await call(control('trigger', 'beat'))
   t.same([run, triggered.lastRun, values(leader)], [leader.log.logEndOffset - 1, run, ['beat']])
   await call(control('pause', 'beat'))
   await cluster.run(25_000)
-  t.same([values(leader).length, partition.scheduleStatus!.nextTickMs, partition.pendingSize.messages], [1, Infinity, 0])
+  t.same(
+    [values(leader).length, partition.scheduleStatus!.nextTickMs, partition.pendingSize.messages],
+    [1, Infinity, 0]
+  )
   const [resumed] = (await call(control('resume', 'beat'))).schedules
   await cluster.run(resumed.nextTicks[0].atMs - cluster.scheduler.clock.wallMs() - 1)
   t.equal(values(leader).length, 1)
   await cluster.run(5)
   t.equal(values(leader).length, 2, 'it runs on time')
-  t.same([namesOf(await call(remove('beat'))), namesOf(await call(remove('beat'))), partition.scheduleStatus], ['beat/', '', undefined])
+  t.same(
+    [namesOf(await call(remove('beat'))), namesOf(await call(remove('beat'))), partition.scheduleStatus],
+    ['beat/', '', undefined]
+  )
   await done(cluster)
 })
 
@@ -80,13 +96,17 @@ t.test('many requests for one schedule take turns, and an unreadable body fails 
   const requests = [...names, names[1]!].map(name => control('show', name)).concat(control('pause', names[0]!))
   const sent = requests.map(request => cluster.ask(leader, request))
   await cluster.run(50)
-  t.same(sent.map(correlation => cluster.respond(leader, correlation).errorCode), [ErrorCode.KAFKA_STORAGE_ERROR, ...Array(7).fill(NONE)])
+  t.same(sent.map(correlation => cluster.respond(leader, correlation).errorCode), [
+    ErrorCode.KAFKA_STORAGE_ERROR,
+    ...Array(7).fill(NONE)
+  ])
   await done(cluster)
 })
 
 t.test('a tick whose body cannot be read is tried again after a second', async t => {
   const { cluster, leader } = await setUp({ initial: [1] })
-  const [{ nextTicks }] = (await cluster.call(leader, set('beat', { value: Buffer.from('precious') }, { every: '10s' }))).schedules
+  const [{ nextTicks }] =
+    (await cluster.call(leader, set('beat', { value: Buffer.from('precious') }, { every: '10s' }))).schedules
   const path = `${directory}/00000000000000000000.log`
   const at = Buffer.from(leader.disk.peek(path)).indexOf('precious')
   leader.disk.flip(path, at)
@@ -102,16 +122,23 @@ t.test('a tick whose body cannot be read is tried again after a second', async t
 t.test('a name may be used in several tubes, and is then ambiguous without its tube', async t => {
   const jobs = await setUpJobs({ initial: [1] })
   const otherTubes = []
-  for (const [name, tube] of ['by', 'bx', 'ax', 'cx', 'bx']) otherTubes.push((await jobs.call(setJob(name!, tube!))).otherTube)
+  for (const [name, tube] of ['by', 'bx', 'ax', 'cx', 'bx']) {
+    otherTubes.push((await jobs.call(setJob(name!, tube!))).otherTube)
+  }
   t.same(otherTubes, ['', 'y', '', '', ''])
   const pages = []
-  for (const page of [{}, { tube: 'y' }, { after: 'b' }, { after: 'b', afterTube: 'x' }, { after: 'b', afterTube: '' }]) {
+  for (
+    const page of [{}, { tube: 'y' }, { after: 'b' }, { after: 'b', afterTube: 'x' }, { after: 'b', afterTube: '' }]
+  ) {
     pages.push(namesOf(await jobs.call({ ...list, ...page })))
   }
   t.same(pages, ['a/x b/x b/y c/x', 'b/y', 'c/x', 'b/y c/x', 'b/x b/y c/x'])
   t.match(await jobs.call(remove('b')), { errorCode: INVALID_REQUEST, errorMessage: /x.*y/ })
   t.same([namesOf(await jobs.call(remove('b', 'y'))), namesOf(await jobs.call(remove('b')))], ['b/y', 'b/x'])
-  t.match([...jobs.cluster.partitions.get(jobs.leader.member)!.scheduleStatus!.ownerWarnings('')], [/a of tube x/, /c of tube x/])
+  t.match(
+    [...jobs.cluster.partitions.get(jobs.leader.member)!.scheduleStatus!.ownerWarnings('')],
+    [/a of tube x/, /c of tube x/]
+  )
   await jobs.done()
 })
 
@@ -134,7 +161,11 @@ t.test('a client needs the right for its action, and learns only of the schedule
   let rights: Operation[] = [Write]
   let isCurrent = true
   const shows: TubeRights['shows'] = (_, operation, tube) => tube !== 'secret' && rights.includes(operation)
-  const tubeRights: TubeRights = { canDecide: () => isCurrent, shows, allows: (caller, _, ...rest) => shows(caller, ...rest) }
+  const tubeRights: TubeRights = {
+    canDecide: () => isCurrent,
+    shows,
+    allows: (caller, _, ...rest) => shows(caller, ...rest)
+  }
   const jobs = await setUpJobs({ initial: [1], jobs: { tubeRights } })
   const outcomeOf = async (request: object, granted: Operation[], principal = 'User:other'): Promise<unknown> => {
     rights = granted
@@ -142,7 +173,9 @@ t.test('a client needs the right for its action, and learns only of the schedule
     return reply.errorCode || namesOf(reply)
   }
   const owned = { ...setJob('a', 'x'), sender: { principal: 'User:shop' } }
-  const flow = setJob('flow', 'x', { descendants: [{ tube: 'secret', priority: 0, ttrMs: 1000, delayMs: 0, body: Buffer.alloc(1), parent: 1 }] })
+  const flow = setJob('flow', 'x', {
+    descendants: [{ tube: 'secret', priority: 0, ttrMs: 1000, delayMs: 0, body: Buffer.alloc(1), parent: 1 }]
+  })
   await jobs.call(owned)
   t.equal(await outcomeOf(flow, [Write]), denied)
   await jobs.call(flow)
@@ -160,7 +193,13 @@ t.test('a client needs the right for its action, and learns only of the schedule
     [remove('flow'), [Delete], 'flow/x']
   ]
   for (const [request, granted, expected] of cases) t.equal(await outcomeOf(request, granted), expected)
-  t.same([await outcomeOf(control('resume', 'a', 'x'), [Write], 'User:shop'), await outcomeOf(remove('a', 'x'), [], 'User:shop')], [denied, denied])
+  t.same(
+    [
+      await outcomeOf(control('resume', 'a', 'x'), [Write], 'User:shop'),
+      await outcomeOf(remove('a', 'x'), [], 'User:shop')
+    ],
+    [denied, denied]
+  )
   t.equal(await outcomeOf(remove('a'), [Write], 'User:shop'), 'a/x', 'an owner deletes with the right to create')
   isCurrent = false
   t.equal(await outcomeOf(list, [Read]), ErrorCode.NOT_LEADER_OR_FOLLOWER)

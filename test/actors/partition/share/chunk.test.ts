@@ -22,7 +22,12 @@ const summaryOf = (chunk: Chunk): string =>
 
 t.test('a chunk covers whole batches up to its limit, without control batches and removed records', async t => {
   const log = logOf('a.b', leaderChangeBatch(1, [1]), 'c', 'd')
-  t.same([3, 4, 5, 9].map(endMax => summaryOf(open(log, 1, endMax))), ['0-3: 0,2', '0-4: 0,2', '0-5: 0,2,4', '0-6: 0,2,4,5'])
+  t.same([3, 4, 5, 9].map(endMax => summaryOf(open(log, 1, endMax))), [
+    '0-3: 0,2',
+    '0-4: 0,2',
+    '0-5: 0,2,4',
+    '0-6: 0,2,4,5'
+  ])
   t.equal(summaryOf(open(log.slice(2), 3, 4)), '3-4: ', 'a batch beyond the limit belongs to the next chunk')
   t.equal(summaryOf(open([log[0]!, log[0]!])), '0-3: 0,2', 'a base offset that goes back is damaged')
 })

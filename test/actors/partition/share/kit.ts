@@ -277,13 +277,22 @@ export class Leader {
         gone: request.holders.overdue.filter(id => this.gone.includes(id)),
         renewing: request.holders.overdue.filter(id => this.renewing.includes(id))
       }
-    const status = { correlation, holders, errorCode: 0, settings: this.settings, members: this.members, isFull: this.isCoordinatorFull }
+    const status = {
+      correlation,
+      holders,
+      errorCode: 0,
+      settings: this.settings,
+      members: this.members,
+      isFull: this.isCoordinatorFull
+    }
     if (request.kind !== 'open-share-state') {
       if (request.stateEpoch !== this.stateEpoch) status.errorCode = ErrorCode.FENCED_STATE_EPOCH
       else if (request.kind === 'save-share-state') this.saves.push(request)
       return { kind: 'share-state-checked', ...status }
     }
-    if (this.isGroupUnknown || (this.isGroupEmpty && request.needsNoMember !== true)) status.errorCode = ErrorCode.GROUP_ID_NOT_FOUND
+    if (this.isGroupUnknown || (this.isGroupEmpty && request.needsNoMember !== true)) {
+      status.errorCode = ErrorCode.GROUP_ID_NOT_FOUND
+    }
     const last = this.saves.at(-1)
     const whole = this.saves.findLast(save => save.sequence === save.wholeSequence)
     assert.equal(last?.wholeSequence, whole?.sequence)

@@ -61,7 +61,9 @@ t.test('the cache evicts the least recently used chunks, and no more than it mus
 t.test('windows are kept small while the thread or the coordinator is short of memory', async t => {
   const { shortWindowBytes, windowBytesMax } = shareLimits
   const states = [shortWindowBytes - 1, shortWindowBytes, windowBytesMax - 1, windowBytesMax]
-    .map(windowBytes => Object.assign(new ShareMemory(), { windowBytes })).map(({ isShort, isFull }) => [isShort, isFull])
+    .map(windowBytes => Object.assign(new ShareMemory(), { windowBytes })).map((
+      { isShort, isFull }
+    ) => [isShort, isFull])
   t.same(states, [[false, false], [true, false], [true, false], [true, true]])
   const leader = Object.assign(new Leader('none'), { isCoordinatorFull: true }).append('-'.repeat(150))
   t.equal(leader.take('A').length, 100)

@@ -104,8 +104,9 @@ function setUp (keys: string, isOrdered = true, records = new Map<number, Record
   const refill = new Refill(window, reader, pace, isOrdered)
   const reads: ChunkRead[] = []
   const out = { effect: ({ run }) => run(read => reads.push(read as never)) } as Outbox
-  const rows = (): number[] => range(window.firstRow, window.rowEnd).map(row => window.offsetAt(row))
-    .filter(offset => window.stateOf(offset) !== finished)
+  const rows = (): number[] =>
+    range(window.firstRow, window.rowEnd).map(row => window.offsetAt(row))
+      .filter(offset => window.stateOf(offset) !== finished)
   /** Returns the offsets that get rows. */
   const advance = (windowMax: number, now: number): number[] => {
     const before = rows()

@@ -7,8 +7,12 @@ import { batchOf, Leader, lowerLimits } from './kit.ts'
 
 const { NONE, REQUEST_TIMED_OUT, NOT_LEADER_OR_FOLLOWER, INVALID_RECORD_STATE, GROUP_ID_NOT_FOUND } = ErrorCode
 const codesOf = (replies: ReadonlyArray<Record<string, any>>): unknown[] => replies.map(({ errorCode }) => errorCode)
-const askAll = (leader: Leader) =>
-  [leader.acknowledge('A', 'accept', [0]), leader.skip(0), leader.acquire('A'), leader.watch('A')]
+const askAll = (leader: Leader) => [
+  leader.acknowledge('A', 'accept', [0]),
+  leader.skip(0),
+  leader.acquire('A'),
+  leader.watch('A')
+]
 const unopened = (): Leader => Object.assign(new Leader('key'), { coordinator: 'slow' }).append('a')
 
 t.test('each request waits four seconds for the open, and a fetch then ends without an error', async t => {
@@ -61,7 +65,10 @@ t.test('a group without members opens only for a skip or a late acknowledgement'
   const old = Object.assign(new Leader('key'), { isGroupEmpty: true, featureLevel: 14 }).append('a')
   t.equal(old.acknowledge('A', 'accept', [0]).errorCode, INVALID_RECORD_STATE)
   const unknown = Object.assign(new Leader('key'), { isGroupUnknown: true }).append('a')
-  t.same(codesOf([unknown.skip(0), unknown.acknowledge('A', 'accept', [0])]), [GROUP_ID_NOT_FOUND, INVALID_RECORD_STATE])
+  t.same(codesOf([unknown.skip(0), unknown.acknowledge('A', 'accept', [0])]), [
+    GROUP_ID_NOT_FOUND,
+    INVALID_RECORD_STATE
+  ])
 })
 
 t.test('a closing session ends its own waiting fetches only', async t => {

@@ -42,7 +42,13 @@ t.test('a state has the second form only if it needs it, and every broker can re
 })
 
 t.test('parked keys keep their deletions, and a save of changes lists only those that have changed', async t => {
-  const ranges = [1, 2].map(hash => ({ hash, first: 5, end: 50, count: 9, deletion: { reported: hash, mark: 40, marked: 7 } }))
+  const ranges = [1, 2].map(hash => ({
+    hash,
+    first: 5,
+    end: 50,
+    count: 9,
+    deletion: { reported: hash, mark: 40, marked: 7 }
+  }))
   const window = new Window(50, new Map(), ranges)
   window.add(1)
   const whole = encodeState(window, true, 1, 0)
@@ -51,13 +57,19 @@ t.test('parked keys keep their deletions, and a save of changes lists only those
   window.unpark(new Map())
   const changes = encodeState(window, false, 1, 0)
   t.same([window.trackedEnd, [...decodeState(changes, none, 0).parked.keys()]], [51, [2]])
-  t.same([...decodeState(whole, changes, 0).parked.values()], ranges.map(one => ({ ...one, end: 50 + one.hash, count: 10 })))
+  t.same(
+    [...decodeState(whole, changes, 0).parked.values()],
+    ranges.map(one => ({ ...one, end: 50 + one.hash, count: 10 }))
+  )
 })
 
 t.test('a state may have more runs than the encoder has room for at first', async t => {
   const states = range(0, 17_000).map(offset => offset % 2 === 0 ? locked : undelivered)
   const { records } = decodeState(encodeState(windowWith(states), true, 1, 0), none, 0)
-  t.same([records.size, records.entries().every(([offset, { deliveryCount }]) => deliveryCount + offset % 2 === 1)], [17_000, true])
+  t.same(
+    [records.size, records.entries().every(([offset, { deliveryCount }]) => deliveryCount + offset % 2 === 1)],
+    [17_000, true]
+  )
 })
 
 t.test('a restored state keeps its term, unless the restored log has not reached it', async t => {

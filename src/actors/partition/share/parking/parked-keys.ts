@@ -3,8 +3,8 @@
  * is unfinished and has never been delivered. All rows of the key lie before that range.
  */
 import { assert } from '../../../../base/assert.ts'
+import type { KeyChains } from '../key-chains.ts'
 import { shareLimits } from '../limits.ts'
-import type { Window } from '../window.ts'
 
 export interface ParkedRange {
   readonly hash: number
@@ -165,12 +165,12 @@ export class ParkedKeys {
   }
 
   /** @param scanned  the window's unfinished rows whose keys are known */
-  checkInvariants (window: Window, scanned: readonly number[]): void {
+  checkInvariants (window: { chains: KeyChains, offsets: Float64Array, progressEnd: number }, scanned: number[]): void {
     const rowCounts = new Map<ParkedKey, number>()
     for (const row of this.#keys.size > 0 ? scanned : []) {
       const key = this.#keys.get(window.chains.keyAt(row))
       if (key === undefined) continue
-      assert(window.offsetAt(row) < key.first, 'all rows of a parked key lie before its range')
+      assert(window.offsets[row]! < key.first, 'all rows of a parked key lie before its range')
       rowCounts.set(key, (rowCounts.get(key) ?? 0) + 1)
     }
     let count = 0
