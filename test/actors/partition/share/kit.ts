@@ -18,16 +18,15 @@ import { stalePosition } from '../../../../src/log/reading/stale-plans.ts'
 import { baseOffsetOf, batchHeaderBytes, nextOffsetOf, setInt32, stamp } from '../../../../src/record/record-batch.ts'
 import { buildBatch, encodeRecords, frameBatch } from '../../../../src/record/records.ts'
 import { type Outbox, type Reply, undeliverable } from '../../../../src/runtime/actor.ts'
+import { override } from '../../../support/override.ts'
 
 /** Empty until the reply has arrived. */
 type LaterReply = Record<string, any>
 
-const defaultLimits = { ...shareLimits }
 export const clientId = 1 as ActorId
 
 export function lowerLimits (t: Test, limits: Partial<typeof shareLimits>): void {
-  Object.assign(shareLimits, limits)
-  t.teardown(() => Object.assign(shareLimits, defaultLimits))
+  override(t, shareLimits, limits)
 }
 
 export function offsetsOf ({ ranges }: LaterReply): number[] {
