@@ -359,3 +359,33 @@ t.test('a listed group is idle since its last member or commit', t => {
   t.equal(idleMs(), 2000)
   t.end()
 })
+
+t.test('generation 0 is a generation, and needs a member', async t => {
+  const kit = new GroupKit()
+  t.equal(kit.commit({ generation: 0 }), ErrorCode.ILLEGAL_GENERATION)
+  kit.sendJoin()
+  t.equal(kit.commit({ generation: 0 }), ErrorCode.UNKNOWN_MEMBER_ID)
+})
+
+t.test('offsets and groups expire exactly after their retention, and other checks write nothing', async t => {
+  const kit = new LogKit({ offsetsRetentionMs: 120_000 })
+  for (const groupId of ['g', 'h']) kit.commit({ groupId })
+  kit.advance(1)
+  kit.commit({ topic: 'later' })
+  kit.advance(119_998)
+  t.equal(kit.log.entries.length, 3)
+  kit.advance(1)
+  t.same([kit.committed(), kit.state('h')], [['later-0=5'], 'Dead'])
+})
+
+t.test('requests that change no offset write nothing', async t => {
+  const kit = new LogKit({ offsetsRetentionMs: 1000 })
+  const { memberId, generation } = consumer(kit)
+  kit.commit({ memberId, generation, topic: 'read' })
+  const { length } = kit.log.entries
+  kit.commit({ memberId: 'stranger', generation })
+  kit.send({ kind: 'offset-delete', groupId: 'g', topics: [{ id: t0, name: 't', partitions: [] }] })
+  kit.advance(2000)
+  kit.deliver({ kind: 'topics-named', names: [['read' as TopicId, 'read']] })
+  t.equal(kit.log.entries.length, length)
+})

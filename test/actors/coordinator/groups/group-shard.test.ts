@@ -14,51 +14,63 @@ import { isGroupMessage } from '../../../../src/actors/coordinator/groups/messag
 import { CoordinatorShard } from '../../../../src/actors/coordinator/coordinator-shard.ts'
 import { LogEntries } from '../../../../src/replica/log-entries.ts'
 import { Cluster, clientId, type ClusterOptions, controllerId, type Node } from '../../../replica/kit.ts'
+import { ActorKit, KitOutbox } from '../../../runtime/kit.ts'
 import { joinFields, text } from './group-kit.ts'
 
 // A busy machine is no failure.
 t.setTimeout(600_000)
 
 type State = LogEntries<GroupEntry, GroupTable>
+type GroupShard = CoordinatorShard<GroupEntry, GroupTable, GroupCoordinator>
 const topic = 't' as TopicId
 
 class Shard {
   readonly leads = new Set<number>()
-  /** Why logs took nothing, as operators are told. */
+  /** Why logs took nothing, as operators are told, and `none` when one accepts writes again. */
   readonly rejections: string[] = []
+  readonly actors = new Map<number, GroupShard>()
   #correlation = 0
   readonly cluster: Cluster<State>
 
   constructor (options: ClusterOptions = {}) {
     this.cluster = new Cluster<State>({
       state: () => new LogEntries<GroupEntry, GroupTable>(new GroupTable()),
-      actor: ({ replica, state, node, config }) => new CoordinatorShard({
-        replica,
-        entries: state,
-        topicId: '000102030405060708090a0b0c0d0e0f' as TopicId,
-        partition: 0 as PartitionIndex,
-        controller: controllerId,
-        coordinate: host => new GroupCoordinator({
-          table: host.machine,
-          decisions: host,
-          controller: controllerId,
-          random: seededRandom(node.member),
-          wallMs: now => 1e12 + now,
-          config: { initialRebalanceDelayMs: 0 }
-        }),
-        takes: isGroupMessage,
-        needsNoLog: ({ kind }) => kind === 'heartbeat',
-        configOf: () => config,
-        metrics: {
-          leading: leads => {
-            if (leads) this.leads.add(node.member)
-            else this.leads.delete(node.member)
-          },
-          rejecting: reason => this.rejections.push(reason),
-          accepting: () => {}
-        }
-      })
+      actor: ({ replica, state, node, config }) =>
+        this.#keep(
+          node,
+          new CoordinatorShard({
+            replica,
+            entries: state,
+            topicId: '000102030405060708090a0b0c0d0e0f' as TopicId,
+            partition: 0 as PartitionIndex,
+            controller: controllerId,
+            coordinate: host => new GroupCoordinator({
+              table: host.machine,
+              decisions: host,
+              controller: controllerId,
+              random: seededRandom(node.member),
+              wallMs: now => 1e12 + now,
+              config: { initialRebalanceDelayMs: 0 }
+            }),
+            takes: isGroupMessage,
+            needsNoLog: ({ kind }) => kind === 'heartbeat',
+            configOf: () => config,
+            metrics: {
+              leading: leads => {
+                if (leads) this.leads.add(node.member)
+                else this.leads.delete(node.member)
+              },
+              rejecting: reason => this.rejections.push(reason),
+              accepting: () => this.rejections.push('none')
+            }
+          })
+        )
     }, options)
+  }
+
+  #keep ({ member }: Node<State>, actor: GroupShard): GroupShard {
+    this.actors.set(member, actor)
+    return actor
   }
 
   ask (node: Node<State>, message: object): number {
@@ -207,10 +219,60 @@ t.test('what is asked of ordinary partitions is refused, but for its size', asyn
   for (const kind of ['append', 'fetch', 'list-offset', 'epoch-end', 'delete-records', 'describe-producers']) {
     t.equal((await ask({ kind })).errorCode, ErrorCode.TOPIC_AUTHORIZATION_FAILED, kind)
   }
+  await shard.join()
   t.match(await ask({ kind: 'describe-log' }), { errorCode: 0, lag: 0 })
   const follower = shard.cluster.followers[0]!
   const correlation = shard.ask(follower, joinFields())
   await shard.cluster.run(10)
   t.match(shard.respond(follower, correlation), { kind: 'undeliverable', reason: 'restarting' })
   await shard.cluster.close()
+})
+
+t.test('a full disk fails the commit, and the metrics learn when the log rejects and accepts writes', async t => {
+  const shard = new Shard({ initial: [1] })
+  const { cluster } = shard
+  const joined = await shard.join()
+  const leader = cluster.leader!
+  leader.disk.fault = (operation, path) => operation === 'write' && path.endsWith('.log') ? 'ENOSPC' : undefined
+  const failed = shard.ask(leader, shard.commit(joined, 5))
+  await cluster.until(() => shard.respond(leader, failed) !== undefined, 'an answer')
+  t.equal(shard.respond(leader, failed).kind, 'undeliverable')
+  leader.disk.fault = undefined
+  t.same([await shard.committed(), shard.rejections], [-1, ['full', 'none']])
+  await cluster.close()
+})
+
+t.test('a shard is not idle while it holds requests, and only its coordinator follows the date', async t => {
+  const shard = new Shard()
+  const { cluster } = shard
+  const joined = await shard.join()
+  await cluster.even()
+  const [leader, follower] = [cluster.leader!, cluster.followers[0]!]
+  const actor = shard.actors.get(leader.member)!
+  const follow = ({ member }: Node<State>): boolean =>
+    shard.actors.get(member)!.followDate(new KitOutbox(new ActorKit(actor)), cluster.scheduler.clock.monotonicMs())
+  t.same([follow(leader), follow(leader), follow(follower), actor.idle()], [true, false, false, true])
+  cluster.links.apart.add(follower.member)
+  leader.tell({ kind: 'transfer-leader', to: follower.member })
+  shard.ask(leader, shard.commit(joined, 5))
+  await cluster.run(10)
+  t.same([follow(leader), actor.idle()], [false, false], 'during a transfer')
+  await cluster.close()
+})
+
+t.test('a follower drops what was meant for a coordinator, and a leader with uncommitted entries has no lag', async t => {
+  const shard = new Shard()
+  const { cluster } = shard
+  const joined = await shard.join()
+  const leader = cluster.leader!
+  for (const message of [{ kind: 'transaction-joined', correlation: 999 }, { kind: 'forget-topic', id: topic }]) {
+    cluster.followers[0]!.tell(message)
+  }
+  cluster.links.apart.add(leader.member)
+  shard.ask(leader, shard.commit(joined, 5))
+  await cluster.run(10)
+  const describing = shard.ask(leader, { kind: 'describe-log' })
+  await cluster.run(10)
+  t.same([leader.state.uncommittedCount, shard.respond(leader, describing).lag, cluster.crashes], [1, 0, []])
+  await cluster.close()
 })

@@ -1,4 +1,5 @@
 /** The migration of in-memory groups into the partitions of `__consumer_offsets`. */
+import assert from 'node:assert/strict'
 import t from 'tap'
 import { GroupsInMemory, groupsInMemory } from '../../../../src/actors/coordinator/groups/groups-in-memory.ts'
 import type { Joined, OffsetCommit, OffsetsFetched } from '../../../../src/actors/coordinator/groups/messages.ts'
@@ -6,7 +7,7 @@ import { groupPartition } from '../../../../src/domain/group-partition.ts'
 import type { ActorId, TopicId } from '../../../../src/base/ids.ts'
 import { seededRandom } from '../../../../src/base/prng.ts'
 import type { Message } from '../../../../src/runtime/actor.ts'
-import { ActorKit, type KitOutbox } from '../../../runtime/kit.ts'
+import { ActorKit, KitOutbox } from '../../../runtime/kit.ts'
 
 const client = 50 as ActorId
 const controller = 51 as ActorId
@@ -72,7 +73,7 @@ t.test("each group's offsets are committed in its partition; who waits, or comes
     done.push(...out.toldTo(controller))
     for (const { to, message } of out.requested) {
       const { correlation, groupId } = message as OffsetCommit
-      t.equal(to, 10 + groupPartition(groupId, 3))
+      assert.equal(to, 10 + groupPartition(groupId, 3))
       const [reply] = partitions.get(to)!.feed(message).told
       carry(
         kit.feed(
@@ -101,7 +102,8 @@ t.test("each group's offsets are committed in its partition; who waits, or comes
       groups: [{ groupId, topics: null, isPartial: false }]
     }).told
     const [{ topics: fetched }] = (reply!.message as OffsetsFetched).groups as [OffsetsFetched['groups'][number]]
-    t.strictSame(
+    // Unlike tap, this compares thousands of offsets quickly.
+    assert.deepEqual(
       fetched.toSorted((a, b) => a.id < b.id ? -1 : 1),
       topics(index, index === 7 ? 2500 : 1).map(({ id, partitions }) => ({
         id,
@@ -140,7 +142,7 @@ t.test('what a partition goes on refusing is given up at last', t => {
   ]
   let requested = 0
   while (carry(kit.feed(handOver)).length === 0 && requested < 100) requested++
-  t.ok(requested > 5 && requested < 100, `after ${requested} times`)
+  t.equal(requested, 10)
   t.match(notes, [{ commits: 2, groups: ['large'] }, { commits: 2, groups: ['large'] }])
   const again = kit.feed(handOver)
   t.match(again.toldTo(controller), [{ kind: 'groups-handed-over', isLost: false }], 'asked again')
@@ -235,4 +237,31 @@ t.test('where there are none it is over at once', async t => {
   const kit = new ActorKit(new GroupsInMemory(options))
   t.match(kit.feed(handOver).told, [{ to: controller, message: { kind: 'groups-handed-over' } }])
   t.match(kit.feed(handOver).told, [{ to: controller, message: { kind: 'groups-handed-over' } }])
+})
+
+t.test('the groups migrate only if the fullest partition can hold its members and offsets', async t => {
+  const migrates = (partitionBytesMax: number): boolean => {
+    const config = { initialRebalanceDelayMs: 0 }
+    const kit = new ActorKit(new GroupsInMemory({ ...options, config, partitionBytesMax }))
+    kit.feed(commit('live', 1))
+    kit.feed(join(''))
+    return kit.feed(handOver).requested.length > 0
+  }
+  // The group, two topics with one offset each, and the member.
+  const bytes = 512 + 4 + 2 * (256 + 32 + 1) + 512 + 2 + 128 + 6
+  t.same([bytes, bytes - 1].map(migrates), [true, false])
+})
+
+t.test('a migration that meets no obstacle sends full commits, and warns of nothing', async t => {
+  notes.length = 0
+  const kit = new ActorKit(new GroupsInMemory(options))
+  kit.feed(commit('g', 1, 1000))
+  const follow = (): boolean => (kit.actor as GroupsInMemory).followDate(new KitOutbox(kit), kit.now)
+  t.same([follow(), follow()], [true, false])
+  const { requested } = kit.feed(handOver)
+  const told = requested.flatMap(({ message }) =>
+    kit.feed({ ...message, kind: 'offsets-committed', errorCodes: [0] } as Message).toldTo(controller)
+  )
+  new ActorKit(new GroupsInMemory(options)).feed({ ...handOver, to: [] } as Message)
+  t.same([requested.length, told.length, notes], [2, 1, []])
 })

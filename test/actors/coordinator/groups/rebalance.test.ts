@@ -621,3 +621,73 @@ t.test('what a request lends is copied', t => {
   t.match(groups[1], { state: 'Dead', errorCode: 0, members: [] })
   t.end()
 })
+
+t.test('a rebalance ends when the last client that it awaited is rejected', async t => {
+  const { kit, a, b } = pair(new GroupKit({ membersMax: 2 }))
+  const c = kit.ask('joined', joinFields())
+  const again = [a, b].map(memberId => kit.sendJoin({ memberId }))
+  t.equal(kit.ask('joined', joinFields({ memberId: c.memberId })).errorCode, ErrorCode.GROUP_MAX_SIZE_REACHED)
+  t.same(again.map(joining => kit.respond('joined', joining).generation), [3, 3])
+})
+
+t.test('a first join needs a protocol type, a protocol, and a session timeout within the bounds', async t => {
+  const cases = [{ protocolType: '' }, { protocols: [] }, { sessionTimeoutMs: 6000 }, { sessionTimeoutMs: 1_800_000 }]
+  const { INCONSISTENT_GROUP_PROTOCOL: inconsistent, MEMBER_ID_REQUIRED: accepted } = ErrorCode
+  const errorCodes = cases.map(fields => new GroupKit().ask('joined', joinFields(fields)).errorCode)
+  t.same(errorCodes, [inconsistent, inconsistent, accepted, accepted])
+})
+
+t.test('a join is a repetition only if all of its protocols and their bytes are the same', async t => {
+  const kit = new GroupKit()
+  const protocolsOf = (last: string) => [
+    { name: 'range', metadata: bytes('m') },
+    { name: 'robin', metadata: bytes(last) }
+  ]
+  const { memberId } = kit.enter({ protocols: protocolsOf('x') })
+  const generations = ['x', 'y', 'yy']
+    .map(last => kit.ask('joined', joinFields({ memberId, protocols: protocolsOf(last) })).generation)
+  t.same(generations, [1, 2, 3])
+})
+
+t.test('the longest-standing member breaks a tie between protocols', async t => {
+  const kit = new GroupKit({ initialRebalanceDelayMs: 10 })
+  const [first] = [['robin', 'range'], ['range', 'robin']]
+    .map(names => kit.enter({ protocols: names.map(name => ({ name, metadata: bytes(name) })) }))
+  kit.advance(20)
+  t.equal(kit.respond('joined', first!.joining).protocolName, 'robin')
+})
+
+t.test("a new member's heartbeat does not shorten the time that its first join may wait", async t => {
+  const kit = new GroupKit()
+  const { generation } = kit.respond('joined', kit.enter({ sessionTimeoutMs: 60_000 }).joining)
+  const { memberId, joining } = kit.enter()
+  kit.heartbeat({ memberId, generation })
+  kit.advance(20_000)
+  t.ok(kit.waits(joining))
+})
+
+t.test('a restarted static follower stays a follower, also if its subscription cannot be compared', async t => {
+  const kit = new GroupKit({ initialRebalanceDelayMs: 10 })
+  const protocols = [{ name: 'range', metadata: subscription('t') }]
+  const joins = [kit.sendJoin({ instanceId: 'i' }), kit.sendJoin({ instanceId: 'j' })]
+  kit.advance(20)
+  const leader = kit.respond('joined', joins[0]!)
+  kit.sync(leader)
+  for (const fields of [{ protocols }, {}]) {
+    const joined = kit.ask('joined', joinFields({ instanceId: 'j', ...fields }))
+    t.same([joined.generation, joined.leader, joined.members], [1, leader.memberId, []])
+  }
+})
+
+for (const rebalanceTimeoutMs of [0, 2000]) {
+  t.test(`a rebalance with a timeout of ${rebalanceTimeoutMs} ms goes on while only absent static members remain`, async t => {
+    const kit = new GroupKit()
+    const protocols = [{ name: 'range', metadata: bytes('new') }]
+    const { memberId } = kit.ask('joined', joinFields({ instanceId: 'i', rebalanceTimeoutMs }))
+    kit.sendJoin({ instanceId: 'j', rebalanceTimeoutMs })
+    kit.leave({ memberId: '', instanceId: 'j' })
+    kit.advance(rebalanceTimeoutMs + 1)
+    t.same([kit.state(), [...kit.timers.values()].every(({ dueMs }) => dueMs > kit.now)], ['PreparingRebalance', true])
+    t.equal(kit.ask('joined', joinFields({ memberId, instanceId: 'i', protocols })).generation, 2)
+  })
+}

@@ -407,3 +407,13 @@ t.test('after a take-over, a first commit shortens no session, and later commits
   t.equal(kit.state(), 'Stable')
   t.end()
 })
+
+t.test('a rebalance that a new coordinator takes over has its whole timeout', async t => {
+  const kit = new LogKit()
+  kit.enter({ rebalanceTimeoutMs: 5000 })
+  kit.takeOver()
+  kit.advance(4999)
+  t.equal(kit.state(), 'PreparingRebalance')
+  kit.advance(1)
+  t.equal(kit.state(), 'Empty')
+})

@@ -389,3 +389,13 @@ t.test('bounds, and groups in memory', t => {
   t.match(inMemory.replies.get(send(inMemory)), { kind: 'undeliverable' })
   t.end()
 })
+
+t.test('an empty commit does not move its producer to its connection', async t => {
+  const kit = new LogKit()
+  const producer = { transactionalId: 'of 7', producerId: 7, epoch: 2, connection: 9, adds: false }
+  const member = { groupId: 'g', generation: -1, memberId: '', instanceId: null }
+  kit.send({ kind: 'transaction-offset-commit', ...producer, ...member, topics: [] })
+  kit.reply()
+  t.equal(commit(kit, { connection: 5 }), NONE)
+  t.notOk(kit.coordinator.onReply({ kind: 'outcome-known', correlation: 99 }, kit.outbox, kit.now), 'a foreign reply')
+})

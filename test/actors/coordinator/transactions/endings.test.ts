@@ -1,7 +1,9 @@
 /** Markers are sent until every participant has confirmed them. A participant that does not reply delays no other. */
 import t from 'tap'
+import { seededRandom } from '../../../../src/base/prng.ts'
 import { ErrorCode } from '../../../../src/domain/error-code.ts'
 import type { Reply } from '../../../../src/runtime/actor.ts'
+import { testSeeds } from '../../../seeds.ts'
 import { parts, TransactionKit, written } from './transaction-kit.ts'
 
 const rejection = (...errorCodes: number[]): Omit<Reply, 'correlation'> =>
@@ -131,4 +133,27 @@ t.test('nobody waits for an entry that says that a transaction has ended everywh
   kit.advance(10_000)
   t.equal(count(), 1)
   t.end()
+})
+
+t.test('all transactions end within the bounds, however participants reply', async t => {
+  for (const seed of testSeeds(10)) {
+    const random = seededRandom(seed)
+    const roll = (sides: number): number => random.uint32() % sides
+    const limits = {
+      requestsMax: 2 + roll(4),
+      participantRequestsMax: 1 + roll(2),
+      retriesMax: 2,
+      markersMax: 1 + roll(2)
+    }
+    const kit = new TransactionKit({ limits })
+    kit.participant = undefined
+    const ids = Array.from({ length: 12 }, (_, index) => `t${index}`)
+    for (let step = 0; step < 200; step++) {
+      if (step < ids.length) endAll(kit, [ids[step]!], 'a', roll(2), 2 + roll(3))
+      const request = kit.requests[roll(kit.requests.length + 1)]
+      if (request === undefined) kit.advance(step < 50 ? 40 : 1000)
+      else kit.reply(request, step < 50 && roll(2) === 0 ? lost : undefined)
+    }
+    t.same(ids.filter(id => kit.state(id) !== 'CompleteCommit'), [], `seed ${seed}`)
+  }
 })

@@ -170,7 +170,7 @@ t.test('what operators are told', t => {
     ).transactions.map(({ transactionalId }) => transactionalId)
   t.same(listed({}), ['t1', 't2'])
   t.same(listed({ states: ['PrepareAbort', 'Empty'] }), ['t2'])
-  t.same(listed({ openForMs: 4000 }), ['t1'])
+  t.same([4999, 5000].map(openForMs => listed({ openForMs })), [['t1'], []])
   kit.reply(kit.requests[0]!)
   t.same(listed({ openForMs: 0 }), ['t1'])
   t.end()
@@ -205,4 +205,17 @@ t.test('a participant asks how a transaction has ended, and waits for no other r
   kit.takeOver()
   t.ok(kit.isSentOn(requesting), 'a deposed coordinator knows nothing for certain')
   t.end()
+})
+
+t.test('the metrics get the open transactions, and each ended one once', async t => {
+  const kit = new TransactionKit()
+  const startMs = 1e12 + kit.now
+  for (const [transactionalId, isCommit] of [['a'], ['b', true], ['c', true], ['d', false], ['e']] as const) {
+    const producer = kit.begin(transactionalId)
+    kit.join(producer, { transactionalId })
+    if (isCommit !== undefined) kit.end(producer, { transactionalId, isCommit })
+    kit.advance(10)
+  }
+  t.same(kit.coordinator.takeCounts(), { open: 2, oldestAt: startMs, committed: 2, aborted: 1 })
+  t.same(kit.coordinator.takeCounts(), { open: 2, oldestAt: startMs, committed: 0, aborted: 0 })
 })

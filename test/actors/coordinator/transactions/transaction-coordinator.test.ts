@@ -302,7 +302,9 @@ t.test('requests that make no sense', t => {
   for (const timeoutMs of [0, -1, 60 * 60_000 + 1, NaN]) {
     t.same(kit.init({ timeoutMs }), rejected(INVALID_TRANSACTION_TIMEOUT))
   }
-  t.same(kit.init({ timeoutMs: 60 * 60_000 }).errorCode, NONE)
+  for (const fields of [{ timeoutMs: 1 }, { timeoutMs: 60 * 60_000 }, { transactionalId: 'x'.repeat(1024) }]) {
+    t.equal(kit.init(fields).errorCode, NONE)
+  }
   for (const transactionalId of ['', 'x'.repeat(1025)]) t.same(kit.init({ transactionalId }), rejected(INVALID_REQUEST))
   t.end()
 })
@@ -497,4 +499,42 @@ t.test('a process that stood still gives producers the time that it lost', t => 
   t.equal(kit.state(), 'Ongoing')
   t.same(kit.end(producer), told(producer))
   t.end()
+})
+
+t.test('a timer that is a second late shows a stall', async t => {
+  const stateAfter = (lateMs: number): string => {
+    const kit = new TransactionKit()
+    kit.join(kit.begin())
+    kit.now += 60_000 + lateMs
+    kit.advance(0)
+    return kit.state()
+  }
+  t.same([999, 1000].map(stateAfter), ['CompleteAbort', 'Ongoing'])
+})
+
+t.test('only the verification of a participant overtakes the entries in flight', async t => {
+  const kit = new TransactionKit()
+  const producer = kit.begin()
+  kit.join(producer)
+  kit.commits = false
+  kit.sendJoin(producer, { topics: parts('a', 1) })
+  const verifying = kit.sendJoin(producer, { topics: parts('a', 1), adds: false })
+  kit.sendJoin(next(producer), { adds: false })
+  t.equal(kit.log.pending.length, 1)
+  kit.commitAll()
+  t.same(kit.respond('transaction-joined', verifying).missing, [])
+})
+
+t.test('a new epoch cannot repeat the commit of the previous one', async t => {
+  const kit = new TransactionKit()
+  const first = kit.begin()
+  kit.join(first)
+  t.same(kit.end(kit.end(first, { raisesEpoch: true })), rejected(INVALID_TXN_STATE))
+})
+
+t.test('no producer gets the id 0, which some clients take for none', async t => {
+  const kit = new TransactionKit()
+  kit.nextProducerId = 0
+  kit.takeOver()
+  t.ok(kit.begin().producerId > 0)
 })

@@ -79,7 +79,8 @@ export class TransactionKit {
         if (to !== requester || this.replies.has(reply.correlation)) throw new Error('an answer that nobody asked for')
         this.replies.set(reply.correlation, reply)
       },
-      ask: (to, request: Message) => {
+      ask: (to, request: Message, deadlineMs) => {
+        if (to === network && deadlineMs <= (request as AskLeader).waitMs) throw new Error('no time for the reply')
         const correlation = ++this.#requested
         if (to === controller) this.#respondAsController(correlation)
         else if (to === network) this.#askParticipant(correlation, request as AskLeader)

@@ -6,6 +6,7 @@ import type {
 import type { Partitions } from '../../../../../src/actors/coordinator/groups/assigned/partitions.ts'
 import type { GroupConfig } from '../../../../../src/actors/coordinator/groups/group-config.ts'
 import type { TopicId } from '../../../../../src/base/ids.ts'
+import { seededRandom } from '../../../../../src/base/prng.ts'
 import { LogKit } from '../log-kit.ts'
 
 export type Fields = Partial<Omit<MemberHeartbeat, 'replyTo' | 'correlation'>>
@@ -124,4 +125,9 @@ export class TestMember {
 
 export function labels (list: readonly Partitions[] | null): string[] {
   return (list ?? []).flatMap(({ id, partitions }) => partitions.map(partition => `${id}${partition}`)).sort()
+}
+
+export function dice (seed: number): (sides: number) => number {
+  const random = seededRandom(seed)
+  return sides => random.uint32() % sides
 }

@@ -303,3 +303,37 @@ t.test('invalid heartbeats and those beyond a limit leave nothing behind', async
     )
   }
 })
+
+t.test('a revocation has its whole timeout, whatever the member changes and however slow the log is', async t => {
+  const { kit, a } = pair()
+  a.beat()
+  kit.advance(4000)
+  kit.commits = false
+  a.send({ owned: null, rackId: 'other' })
+  kit.advance(1000)
+  kit.commits = true
+  kit.commitAll()
+  kit.advance(5999)
+  t.equal(kit.coordinator.memberCount, 2)
+  kit.advance(1)
+  t.equal(kit.coordinator.memberCount, 1)
+})
+
+t.test('only a transaction that names no member at all may commit without one', async t => {
+  const { kit } = pair()
+  const topics = [{ id, partitions: [{ partition: 0, offset: 9, leaderEpoch: 0, metadata: null }] }]
+  const producer = { transactionalId: 'x', producerId: 1, epoch: 0, connection: kit.now, adds: true }
+  const anonymous = { groupId: 'g', generation: -1, memberId: '', instanceId: null }
+  const errorCodes = [{}, { generation: 0 }, { memberId: 'x' }, { instanceId: 'i' }].flatMap(fields => {
+    const sent = kit.send({ kind: 'transaction-offset-commit', ...anonymous, ...producer, topics, ...fields })
+    kit.reply()
+    return kit.respond('offsets-committed', sent).errorCodes
+  })
+  t.same(errorCodes, [0, ...Array(3).fill(ErrorCode.UNKNOWN_MEMBER_ID)])
+})
+
+t.test('an empty consumer group takes commits without a member, and needs the newest snapshot format', async t => {
+  const kit = new MemberKit()
+  kit.join('a').beat({ epoch: -1 })
+  t.same([kit.commit(), kit.log.table.form], [0, 'groups-3'])
+})

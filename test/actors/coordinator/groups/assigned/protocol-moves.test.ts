@@ -51,5 +51,6 @@ for (const hasLeft of [true, false]) {
 t.test('the oldest replaced members are forgotten', async t => {
   const replaced = new ReplacedMembers()
   for (let index = 0; index < 10_000; index++) replaced.add('g', String(index))
+  replaced.checkInvariants()
   t.same(['0', '9000'].map(memberId => replaced.has({ groupId: 'g', memberId })), [false, true])
 })

@@ -1,92 +1,11 @@
 /** The coordinator stores share states and settings, whatever the order in which requests and commits happen. */
 import t from 'tap'
-import { noCatalog } from '../../../../../src/actors/coordinator/groups/assigned/topic-index.ts'
-import type { GroupConfig } from '../../../../../src/actors/coordinator/groups/group-config.ts'
 import { remoteGroupKinds } from '../../../../../src/actors/coordinator/groups/share/remote-kinds.ts'
 import type { TopicId } from '../../../../../src/base/ids.ts'
 import { ErrorCode } from '../../../../../src/domain/error-code.ts'
-import { LogKit } from '../log-kit.ts'
+import { groupId, join, key, Kit, leave, open, reset, save, type Sent, set, topicId } from './share-kit.ts'
 
 const { NONE, FENCED_STATE_EPOCH, GROUP_ID_NOT_FOUND, NON_EMPTY_GROUP, COORDINATOR_NOT_AVAILABLE } = ErrorCode
-const topicId = 'a'.repeat(32) as TopicId
-const groupId = 'g'
-const key = { groupId, topicId, partition: 0 }
-const topics = [{ id: topicId, name: 'orders', partitionCount: 2 }]
-const catalog = {
-  ...noCatalog,
-  revision: () => topics,
-  topics: () => topics,
-  leaderOf: (_id: TopicId, partition: number) => `${partition}`
-}
-const open = { kind: 'open-share-state', ...key } as const
-const reset = { kind: 'reset-share-offsets', groupId, topics: [[topicId, [[0, 3]]]] } as const
-
-const save = (stateEpoch: number, sequence: number, text: string, wholeSequence = sequence) => ({
-  kind: 'save-share-state' as const,
-  ...key,
-  stateEpoch,
-  sequence,
-  wholeSequence,
-  startOffset: 10 * sequence,
-  finishedCount: sequence,
-  bytes: Buffer.from(text)
-})
-
-const set = (values: Record<string, string | null>) => ({
-  kind: 'alter-group-settings' as const,
-  groupId,
-  changes: Object.entries(values).map(([name, value]) => ({ name, value })),
-  replaces: false,
-  validateOnly: false
-})
-
-const join = {
-  kind: 'member-heartbeat',
-  type: 'share',
-  groupId,
-  memberId: 'm',
-  epoch: 0,
-  instanceId: null,
-  rackId: null,
-  clientId: '',
-  clientHost: '',
-  caller: null,
-  assignor: null,
-  rebalanceTimeoutMs: null,
-  topics: ['orders'],
-  pattern: null,
-  owned: null
-} as const
-const leave = { ...join, epoch: -1 }
-
-type Sent = Parameters<LogKit['send']>[0]
-
-class Kit extends LogKit {
-  constructor (config: Partial<GroupConfig> = {}) {
-    super(config, { catalog })
-  }
-
-  /** Commits the requests' entries only after all have arrived, and returns their error codes. */
-  codes (...requests: Sent[]): number[] {
-    this.commits = false
-    const sent = requests.map(request => this.send(request))
-    this.commits = true
-    this.commitAll()
-    return sent.map(correlation => (this.replies.get(correlation) as { errorCode: number }).errorCode)
-  }
-
-  /** Lets a member join, and returns the epoch of the opened state. */
-  start (): number {
-    this.send(join)
-    return this.ask('share-state-opened', open).stateEpoch
-  }
-
-  /** Returns what the next leader finds. */
-  reopen (partition = 0): [startOffset: number, whole: string, changes: string] {
-    const { startOffset, whole, changes } = this.ask('share-state-opened', { ...open, partition })
-    return [startOffset, Buffer.from(whole).toString(), Buffer.from(changes).toString()]
-  }
-}
 
 t.test('a state opens only for a subscribed topic, and a later partition starts at 0', async t => {
   const kit = new Kit()
@@ -231,9 +150,25 @@ t.test('other brokers accept all replies, and reject malformed saves', async t =
   t.ok(isValid(kit.ask('share-state-opened', open)))
   const valid = save(kit.start(), 1, '')
   t.ok([valid, kit.ask('share-state-checked', valid), kit.ask('share-state-opened', open)].every(isValid))
-  for (const wrong of [{ stateEpoch: 0 }, { startOffset: -1 }, { bytes: 'text' }, { topicId: 'orders' }]) {
+  t.ok(isValid({ ...valid, partition: 2 ** 31 - 1 } as typeof valid))
+  for (const wrong of [
+    { stateEpoch: 0 },
+    { partition: 2 ** 31 },
+    { startOffset: -1 },
+    { bytes: 'text' },
+    { topicId: 'orders' }
+  ]) {
     t.notOk(isValid({ ...valid, ...wrong }))
   }
+})
+
+t.test('other brokers accept settings only as texts', async t => {
+  const accepted = (kind: string, messages: object[]): boolean[] =>
+    messages.map(message => remoteGroupKinds.get(kind)!.isValid({ ...message, kind }))
+  const changes = ['1', null, 1].map(value => set({ a: value as string }))
+  t.same(accepted('alter-group-settings', changes), [true, true, false])
+  const described = [{ a: '1' }, { a: 1 }, null, 'text'].map(values => ({ values }))
+  t.same(accepted('group-settings-described', described), [true, false, false, false])
 })
 
 t.test('a leader that asks learns how many leaders its members have, and which have left or renew', async t => {
