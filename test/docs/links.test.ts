@@ -49,3 +49,9 @@ t.test('every page is in an index', async t => {
   const listed = ['CHANGELOG.md', ...manual.filter(page => page.endsWith('/README.md'))].flatMap(linkedFrom)
   t.strictSame(manual.filter(page => !['README.md', 'docs/README.md', ...listed].includes(page)), [])
 })
+
+t.test('the architecture links to the README of each source folder', async t => {
+  const listed = linkedFrom('docs/internals/architecture.md')
+  t.ok(sourcePages.length > 0)
+  t.strictSame(sourcePages.filter(page => !listed.includes(page)), [])
+})
