@@ -77,7 +77,7 @@ export class BrokenRuns {
       this.#holes.push({ start: baseOffsetOf(batch, 0) + Number(followsJoined), end: nextOffsetOf(batch, 0) })
     }
     if (!belongsToTransaction(batch)) return
-    const growing = this.#growingRun(producerIdOf(batch, 0))
+    const growing = this.#continueOrCloseRun(producerIdOf(batch, 0))
     if (isMarker(batch, 0)) return this.#readMarker(batch, growing, producers)
     const run = growing ?? this.#beginRun(batch, producers)
     run.end = nextOffsetOf(batch, 0)
@@ -88,7 +88,7 @@ export class BrokenRuns {
    * Returns the run that a batch of the producer continues. If a hole has interrupted its last run, there is none, and
    * that run learns which holes lie before the batch: only those can take its marker.
    */
-  #growingRun (producerId: number): Run | undefined {
+  #continueOrCloseRun (producerId: number): Run | undefined {
     const last = this.#unmarked.get(producerId)?.at(-1)
     if (last === undefined || last.nextHole === this.#holes.length) return last
     last.holesEnd = this.#holes.length

@@ -38,6 +38,7 @@ export class RunEndings {
 
   /** Call it once. */
   decide (runs: readonly Run[]): Decided {
+    // A producer has at most one broken run before each hole, so the order of holes is also the order of its runs.
     // Among the runs before one hole, commits come first, because a dropped commit loses messages.
     const lastToFirst = runs.map(run => ({ run, proved: run.search.isCommit }))
       .sort((a, b) => b.run.nextHole - a.run.nextHole || Number(b.proved === true) - Number(a.proved === true))
@@ -60,8 +61,9 @@ export class RunEndings {
     if (inheritsWrongOutcome || needsEarlyMarker) {
       const offset = this.#takeOffsetAfter(run)
       if (offset === undefined) return this.#drop(run, proved)
-      const { producerId, epoch, first: number } = run.search
-      this.#markers.push({ offset, producerId, epoch, number, isCommit })
+      // The exact number may be unknown. The lowest possible one cannot pass for the end of a later transaction.
+      const { producerId, epoch, first } = run.search
+      this.#markers.push({ offset, producerId, epoch, number: first, isCommit })
     } else if (inherited === undefined && isCommit) {
       // The restore ends what is open at the log's end: it commits the listed producers, and aborts all others.
       this.#committedAtEnd.push(run.search.producerId)
