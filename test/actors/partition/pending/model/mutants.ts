@@ -28,12 +28,12 @@ export const mutants: Readonly<Record<string, Mutant>> = {
       )
     ],
     scenario: 'a cancelled message',
-    found: /there is another entry about it/
+    found: /is locked while it is delivered/
   },
   'a new leader delivers before it has taken in its log': {
     changes: change('pending.ts', 'hasReached(this.#ledFrom)', 'hasReached(0)'),
     scenario: 'slow reads of the log',
-    found: /is delivered, and there is another entry/
+    found: /is locked while it is delivered/
   },
   'a read of an earlier term counts': {
     changes: change(
@@ -43,7 +43,7 @@ export const mutants: Readonly<Record<string, Mutant>> = {
     ),
     scenario: 'elected again',
     budget: { tick: 1, lead: 2 },
-    found: /is delivered, and there is another entry/
+    found: /count against their thread/
   },
   'joined entries count alone': {
     changes: change('store.ts', 'joined.term === term && ', ''),
@@ -134,7 +134,7 @@ export const mutants: Readonly<Record<string, Mutant>> = {
   'what a transaction puts counts at once': {
     changes: change('store.ts', 'this.rows.setState(row, RowState.open)', 'this.watcher?.set(row)'),
     scenario: 'a transaction',
-    found: /has other rows than its log says/
+    found: /stay open until it ends/
   },
   'a file of rows begins in the middle of a transaction': {
     changes: change(
@@ -162,6 +162,6 @@ export const mutants: Readonly<Record<string, Mutant>> = {
   'the lead is lost and rows stay busy': {
     changes: change('pending.ts', 'this.busy.clear()\n', '\n'),
     scenario: 'elected again',
-    found: /never comes|waits for ever/
+    found: /only a ready leader changes rows/
   }
 }
