@@ -3,6 +3,7 @@ import t, { type Test } from 'tap'
 import { ErrorCode } from '../../../../src/domain/error-code.ts'
 import { bodyHeadBytes } from '../../../../src/pending/body.ts'
 import { finishRequest, jobOf, type Jobs, limitsRequest, open, textsOf } from './kit.ts'
+import { waitRequest } from './results-kit.ts'
 
 const idsOf = (claimed: ReadonlyArray<{ id: number }>): number[] => claimed.map(({ id }) => id)
 
@@ -139,4 +140,24 @@ t.test('jobs return in the millisecond in which they are due, and a pause ends i
     await waitedMs({ kind: 'pause-tube', tube: 'default', pauseMs: 80 })
   ]
   t.same(waits, [31, 51, 81], 'each commit takes a part of a millisecond')
+})
+
+t.test('claims and waits that have ended leave no timer behind', async t => {
+  const jobs = await open(t)
+  await jobs.call(limitsRequest({ rate: 1, perMs: 60_000 }))
+  await jobs.call({ kind: 'put-jobs', jobs: [jobOf('a'), jobOf('b')] })
+  await jobs.claim()
+  const timers = async (): Promise<number> => {
+    await jobs.cluster.run(3000)
+    return jobs.leader.system.stats().timers
+  }
+  const before = await timers()
+  for (const token of [7, 8]) jobs.send(jobs.claimRequest({ waitMs: 60_000, token }))
+  await jobs.call(waitRequest(9, [2], { waitMs: 0 }))
+  jobs.send(waitRequest(9, [], { isNew: false }))
+  t.equal(await timers() - before, 4, 'each has one, and so has the rate')
+  for (const token of [7, 8]) jobs.leader.tell({ kind: 'end-claim', token })
+  jobs.leader.tell({ kind: 'end-wait', token: 9 })
+  await jobs.call(limitsRequest({}))
+  t.equal(await timers(), before)
 })

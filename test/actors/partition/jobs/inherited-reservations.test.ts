@@ -1,6 +1,6 @@
 import t, { type Test } from 'tap'
 import { jobControlLevel } from '../../../../src/base/versions.ts'
-import { type Jobs, setUp } from './kit.ts'
+import { type Jobs, open, setUp } from './kit.ts'
 
 const ttrMs = 20_000
 
@@ -48,4 +48,21 @@ t.test('nothing is recorded that older brokers could not read', async t => {
   const end = jobs.leader.log.logEndOffset
   await jobs.cluster.run(ttrMs / 2)
   t.equal(jobs.leader.log.logEndOffset, end)
+})
+
+t.test('a new leader records the elapsed time at growing intervals', async t => {
+  const jobs = await open(t)
+  await jobs.put('x', { ttrMs })
+  await jobs.claim()
+  const { cluster, leader } = jobs
+  await leader.stop()
+  leader.start()
+  await cluster.elected()
+  const writes: number[] = []
+  for (let ms = 100; ms <= 2000; ms += 100) {
+    const end = leader.log.logEndOffset
+    await cluster.run(100)
+    if (leader.log.logEndOffset > end) writes.push(ms)
+  }
+  t.same(writes, [300, 500, 800, 1200, 1700])
 })

@@ -10,7 +10,7 @@ t.test('jobs in every state, flows, keys, limits and receipts follow their rows'
   jobs.send({ kind: 'put-jobs', jobs: Array(shrinkLimits.keptSizeMax).fill(jobOf('', { debounceId: 'd' })) })
   const flow = flowRequest([{ name: 'root', children: [{ name: 'middle', children: leaves('a', 'b', 'c') }] }])
   const singles = [
-    ...Array.from('kkll', key => jobOf(key, { tube: 'keys', key })),
+    ...Array.from('kkll', key => jobOf(key, { tube: 'keys', key, priority: 1024 })),
     jobOf('', { tube: 'kept', keepMs: 62_000 }),
     jobOf('', { tube: 'failing', keepFailedMs: 62_000 }),
     jobOf('', { tube: 'later', delayMs: 62_000 }),
