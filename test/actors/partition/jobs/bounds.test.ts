@@ -1,6 +1,8 @@
 /** Both sides of the bounds on what is kept about a job: results, progress, errors, receipts and feature levels. */
 import t from 'tap'
 import { Progress } from '../../../../src/actors/partition/jobs/flows/progress.ts'
+import { UnreadableResults } from '../../../../src/actors/partition/jobs/flows/unreadable-results.ts'
+import { QueueTime } from '../../../../src/actors/partition/jobs/queue-time.ts'
 import { debouncedBurialsLevel, jobControlLevel, jobCrashesLevel } from '../../../../src/base/versions.ts'
 import { ErrorCode } from '../../../../src/domain/error-code.ts'
 import { jobBounds } from '../../../../src/domain/job-bounds.ts'
@@ -164,4 +166,17 @@ t.test('a replaced job is cancelled from the moment in which its successor is co
     t.same([await statuses(jobs, id), deleted().isDone], [[keepMs === undefined ? 'unknown' : 'cancelled'], false])
   }
   t.equal((await take(jobs, 'default')).id, 4)
+})
+
+t.test('the search for an intact result starts again after 15 s under another leader, or ten minutes', async t => {
+  const [time, searches] = [new QueueTime(), [] as string[]]
+  const replica = { term: 1, cannotRead: (_segment: number, _out: unknown, search: string) => searches.push(search) }
+  const unreadable = new UnreadableResults({ replica: replica as never, time })
+  const failures = [[1, 1000], [1, 20_000], [2, 35_000], [3, 50_001], [3, 650_001], [3, 650_002]] as const
+  for (const [term, now] of failures) {
+    replica.term = term
+    time.now = now
+    unreadable.report(7, 0, undefined as never)
+  }
+  t.same(searches, [1000, 1000, 1000, 50_001, 50_001, 650_002].map(startMs => `result 7 ${startMs}`))
 })

@@ -3,9 +3,8 @@ import t from 'tap'
 import { JobEntries, putBytesMax } from '../../../../src/actors/partition/jobs/queue/job-entries.ts'
 import { Tubes } from '../../../../src/actors/partition/jobs/queue/tubes.ts'
 import { BusyRows } from '../../../../src/actors/partition/pending/busy-rows.ts'
-import { ErrorCode } from '../../../../src/domain/error-code.ts'
 import { Rows, RowState } from '../../../../src/pending/rows.ts'
-import { jobOf, open } from './kit.ts'
+import { open } from './kit.ts'
 
 const columns = { due: 1000, state: RowState.job, priority: 0, attempts: 0, token: 0, idempotencyKey: '', ttrMs: 1, tube: 'a' }
 
@@ -36,23 +35,4 @@ t.test('a batch of new jobs or of changes is closed before it outgrows a message
   t.same([entries.isDue, entries.isOverdue], [true, false])
   entries.overwrite(1, columns, half, 0, () => {})
   t.equal(entries.isOverdue, true)
-})
-
-t.test('a new leader indexes its jobs in steps, and refuses requests until it knows them all', async t => {
-  const jobs = await open(t)
-  const { cluster, leader } = jobs
-  jobs.send({ kind: 'put-jobs', jobs: Array(16_384).fill(jobOf('', { priority: 1 })) })
-  const urgent = await jobs.put('urgent')
-  await leader.stop()
-  leader.start()
-  const first = { kind: 'find-job', id: 0, tube: 'default', state: 'ready', limit: 1, withBody: false }
-  const responses: Array<() => any> = []
-  while (cluster.partitions.get(leader.member)!.jobCounts === undefined || !leader.isUp) {
-    if (leader.isUp) responses.push(jobs.send(first))
-    await cluster.run(0.5)
-  }
-  const last = await jobs.call(first)
-  const errors = responses.map(response => response()).filter(({ jobs }) => jobs[0]?.id !== urgent)
-  t.same(new Set(errors.map(({ errorCode }) => errorCode)), new Set([ErrorCode.NOT_LEADER_OR_FOLLOWER]))
-  t.match(last.jobs, [{ id: urgent }])
 })

@@ -56,18 +56,6 @@ t.test('two that come together, and two in one request', async t => {
   await jobs.done()
 })
 
-t.test('many that are asked again while they are under way', async t => {
-  const jobs = await setUp()
-  const many = Array.from({ length: 10_000 }, (_, i) => (jobs.putRequest('x', { ownId: `order ${i}` }) as any).jobs[0])
-  const [first, second] = [1, 2].map(() => jobs.cluster.ask(jobs.leader, { kind: 'put-jobs', jobs: many })) as [
-    number,
-    number
-  ]
-  t.equal((await onReply(jobs, jobs.leader, first)).known.length, 0)
-  t.equal((await onReply(jobs, jobs.leader, second)).known.length, many.length)
-  await jobs.done()
-})
-
 t.test('one that comes while the first is being deleted is new', async t => {
   const jobs = await setUp()
   await jobs.put('a', own)

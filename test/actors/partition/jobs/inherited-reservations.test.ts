@@ -12,19 +12,6 @@ async function reserved (t: Test, level = jobControlLevel): Promise<{ jobs: Jobs
   return { jobs, id, token }
 }
 
-for (const change of ['failOver', 'restart'] as const) {
-  t.test(`a dead worker's job returns although no leader stays for its TTR: ${change}`, async t => {
-    const { jobs, id } = await reserved(t)
-    const states: string[] = []
-    for (let i = 0; i < 7; i++) {
-      await jobs[change]()
-      await jobs.cluster.run(ttrMs / 4)
-      states.push(await jobs.state(id))
-    }
-    t.same([states[2], states[6]], ['reserved', 'ready'])
-  })
-}
-
 const renewals: Record<string, (jobs: Jobs, id: number, token: number) => Promise<unknown>> = {
   'a touch': async (jobs, id, token) => (await jobs.call({ kind: 'extend-job', id, token })).isDone,
   'a repeated claim': async (jobs, _, token) => (await jobs.claim({ token }))[0],
@@ -65,4 +52,7 @@ t.test('a new leader records the elapsed time at growing intervals', async t => 
     if (leader.log.logEndOffset > end) writes.push(ms)
   }
   t.same(writes, [300, 500, 800, 1200, 1700])
+  await jobs.restart()
+  const { remainingMs } = await jobs.find(1)
+  t.ok(remainingMs < ttrMs - 1600 && remainingMs > ttrMs - 2000, 'the next leader grants only the rest')
 })

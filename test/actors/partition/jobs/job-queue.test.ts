@@ -3,7 +3,7 @@ import t from 'tap'
 import { setUp, textsOf } from './kit.ts'
 
 t.test('a job is put, reserved and deleted', async t => {
-  const jobs = await setUp()
+  const jobs = await setUp({ initial: [1] })
   t.equal(await jobs.put('first'), 1)
   t.equal(await jobs.put('second'), 2)
   const [first] = await jobs.claim()
@@ -19,7 +19,7 @@ t.test('a job is put, reserved and deleted', async t => {
 })
 
 t.test('the smallest priority of all tubes goes first, then the smallest id', async t => {
-  const jobs = await setUp()
+  const jobs = await setUp({ initial: [1] })
   await jobs.put('a', { tube: 'one', priority: 5 })
   await jobs.put('b', { tube: 'two', priority: 3 })
   await jobs.put('c', { tube: 'one', priority: 3 })
@@ -29,7 +29,7 @@ t.test('the smallest priority of all tubes goes first, then the smallest id', as
 })
 
 t.test('who waits gets the next job; others of the tube go on waiting', async t => {
-  const jobs = await setUp()
+  const jobs = await setUp({ initial: [1] })
   const waiting = [1, 2].map(() => {
     const request = jobs.claimRequest({ waitMs: 30_000 })
     return { token: request.token, correlation: jobs.cluster.ask(jobs.leader, request) }
@@ -49,7 +49,7 @@ t.test('who waits gets the next job; others of the tube go on waiting', async t 
 })
 
 t.test('delayed, buried, kicked, released', async t => {
-  const jobs = await setUp()
+  const jobs = await setUp({ initial: [1] })
   await jobs.put('later', { delayMs: 5000 })
   t.equal(await jobs.state(1), 'delayed')
   t.same(await jobs.claim(), [])
@@ -68,7 +68,7 @@ t.test('delayed, buried, kicked, released', async t => {
 })
 
 t.test('a job goes back when its time to run is over, or its worker is gone', async t => {
-  const jobs = await setUp()
+  const jobs = await setUp({ initial: [1] })
   await jobs.put('x', { ttrMs: 2000 })
   const [job] = await jobs.claim()
   const [second] = await jobs.claim({ waitMs: 10_000 })
@@ -82,7 +82,7 @@ t.test('a job goes back when its time to run is over, or its worker is gone', as
 })
 
 t.test('a paused tube keeps its jobs', async t => {
-  const jobs = await setUp()
+  const jobs = await setUp({ initial: [1] })
   await jobs.put('x')
   t.match(await jobs.call({ kind: 'pause-tube', tube: 'default', pauseMs: 3000 }), { isDone: true })
   t.same(await jobs.claim(), [])
@@ -108,7 +108,7 @@ t.test('another leader knows all jobs, who has them, and the next number', async
 })
 
 t.test('the jobs that leave a state of a tube first are shown in their order', async t => {
-  const jobs = await setUp()
+  const jobs = await setUp({ initial: [1] })
   const idsIn = async (state: string, limit = 1000): Promise<number[]> => {
     const { errorCode, jobs: found } = await jobs.call({
       kind: 'find-job',
@@ -141,7 +141,7 @@ t.test('the jobs that leave a state of a tube first are shown in their order', a
 })
 
 t.test('a tube says how long its oldest ready job has been so', async t => {
-  const jobs = await setUp()
+  const jobs = await setUp({ initial: [1] })
   const oldestMs = async (): Promise<number> =>
     (await jobs.call({ kind: 'list-tubes', tube: 'default', limit: 1 })).tubes[0].oldestReadyMs
   await jobs.put('a', { priority: 5 })

@@ -1,5 +1,6 @@
 /** Results, waits and flows on top of the jobs' kit. */
 import type { JobStatus } from '../../../../src/actors/partition/jobs/messages.ts'
+import { directory } from '../../../replica/kit.ts'
 import type { Jobs } from './kit.ts'
 
 export interface Tree {
@@ -72,3 +73,9 @@ export function waitRequest (token: number, add: readonly number[], more: object
 
 /** The counts of the leader, as its metrics show them. */
 export const countsOf = (jobs: Jobs): any => jobs.cluster.partitions.get(jobs.leader.member)!.jobCounts
+
+/** Damages the stored result `precious`. */
+export function flipResult ({ disk }: Pick<Jobs['leader'], 'disk'>): void {
+  const path = `${directory}/00000000000000000000.log`
+  disk.flip(path, Buffer.from(disk.peek(path)).indexOf('precious'))
+}

@@ -9,21 +9,8 @@ import { ErrorCode } from '../../../../src/domain/error-code.ts'
 import { schedulesLevel } from '../../../../src/base/versions.ts'
 import { expiredText } from '../../../../src/jobs/storage/storage.ts'
 import { deletionWaitMs } from '../../../clock/kit.ts'
-import { directory } from '../../../replica/kit.ts'
 import { type Jobs, setUp } from './kit.ts'
-import {
-  bury,
-  childrenOf,
-  complete,
-  countsOf,
-  hourMs,
-  leaves,
-  putTree,
-  statuses,
-  take,
-  waitRequest,
-  wordsOf
-} from './results-kit.ts'
+import { bury, childrenOf, complete, countsOf, flipResult, hourMs, leaves, putTree, statuses, take, waitRequest, wordsOf } from './results-kit.ts'
 
 async function open (t: Test, settings: JobSettings = {}, initial = [1]): Promise<Jobs> {
   const jobs = await setUp({ jobs: settings, initial })
@@ -127,56 +114,6 @@ t.test('a leader that cannot read a result hands over to a replica that can', as
   await cluster.run(500)
   jobs.leader = await cluster.elected()
   t.same(await statuses(jobs, id), ['completed precious'])
-})
-
-/** Reads a result twice a second, from whichever replica leads. @returns whether it succeeded */
-async function readsResult (jobs: Jobs, id: number): Promise<boolean> {
-  for (let i = 0; i < 40; i++) {
-    jobs.leader = await jobs.cluster.elected()
-    if ((await jobs.call(waitRequest(1, [id]))).errorCode === ErrorCode.NONE) return true
-    await jobs.cluster.run(500)
-  }
-  return false
-}
-
-async function uncachedResult (jobs: Jobs): Promise<number> {
-  const id = await kept(jobs, 'a')
-  await complete(jobs, 'a', 'precious')
-  await jobs.failOver()
-  await jobs.cluster.even()
-  return id
-}
-
-function flipResult ({ disk }: Pick<Jobs['leader'], 'disk'>): void {
-  const path = `${directory}/00000000000000000000.log`
-  disk.flip(path, Buffer.from(disk.peek(path)).indexOf('precious'))
-}
-
-t.test('a result that is damaged everywhere is searched for only once in ten minutes', async t => {
-  const jobs = await open(t, {}, [1, 2, 3])
-  const id = await uncachedResult(jobs)
-  for (const node of jobs.cluster.live) flipResult(node)
-  t.notOk(await readsResult(jobs, id))
-  const { term } = jobs.leader.replica
-  for (let i = 0; i < 3; i++) {
-    await jobs.cluster.run(20_000)
-    await readsResult(jobs, id)
-  }
-  t.equal(jobs.leader.replica.term, term)
-  await jobs.cluster.run(480_000)
-  await readsResult(jobs, id)
-  t.ok(jobs.leader.replica.term > term)
-})
-
-t.test('the only intact result is found again whenever a damaged replica has taken over', async t => {
-  const jobs = await open(t, {}, [1, 2, 3])
-  const id = await uncachedResult(jobs)
-  for (const node of [jobs.leader, jobs.cluster.followers[0]!]) flipResult(node)
-  for (let i = 0; i < 5; i++) {
-    t.ok(await readsResult(jobs, id))
-    await jobs.cluster.run(20_000)
-    await jobs.failOver()
-  }
 })
 
 t.test('beyond their budget, the oldest results go, but not those that a parent needs', async t => {

@@ -118,7 +118,7 @@ t.test('a rate allows one burst, which neither setting it again nor a failover r
 })
 
 t.test('the leader buries a job whose last attempt ends without its worker', async t => {
-  const jobs = await setUp()
+  const jobs = await setUp({ initial: [1] })
   await jobs.call(limitsRequest({ attemptsMax: 2 }))
   const id = await jobs.put('x', { ttrMs: 200 })
   const lose = async (postpone: boolean): Promise<string> => {
