@@ -6,7 +6,16 @@ import { BusyRows } from '../../../../src/actors/partition/pending/busy-rows.ts'
 import { Rows, RowState } from '../../../../src/pending/rows.ts'
 import { open } from './kit.ts'
 
-const columns = { due: 1000, state: RowState.job, priority: 0, attempts: 0, token: 0, idempotencyKey: '', ttrMs: 1, tube: 'a' }
+const columns = {
+  due: 1000,
+  state: RowState.job,
+  priority: 0,
+  attempts: 0,
+  token: 0,
+  idempotencyKey: '',
+  ttrMs: 1,
+  tube: 'a'
+}
 
 function rowsOf (count: number): Rows {
   const rows = new Rows(true)

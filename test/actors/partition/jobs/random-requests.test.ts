@@ -143,9 +143,13 @@ function disturb ({ cluster, leader }: Jobs, clients: Clients): void {
   for (const { disk } of cluster.live) disk.fault = undefined
   clients.of<() => unknown>(
     () => {},
-    () => cluster.links.delayMs = () => 20,
+    () => {
+      cluster.links.delayMs = () => 20
+    },
     () => leader.tell({ kind: 'transfer-leader', to }),
-    () => leader.disk.fault = operation => operation === 'read' && clients.of(true, false) ? 'EIO' : undefined,
+    () => {
+      leader.disk.fault = operation => operation === 'read' && clients.of(true, false) ? 'EIO' : undefined
+    },
     () => {
       cluster.links.lose = ({ kind }) => kind === 'timeout-now'
       leader.tell({ kind: 'transfer-leader', to })

@@ -30,7 +30,11 @@ t.test('a result and a progress report are copied before their request waits for
     if (text === '42') await jobs.finish(id, 7, 'ready')
     jobs.send({ kind: 'claim-job', id, token: 7 })
     const held = { id, token: 7 }
-    jobs.send(text === '42' ? finishRequest(held, 'deleted', { result: bytes }) : { kind: 'extend-job', ...held, progress: bytes })
+    jobs.send(
+      text === '42'
+        ? finishRequest(held, 'deleted', { result: bytes })
+        : { kind: 'extend-job', ...held, progress: bytes }
+    )
     await jobs.cluster.run(0)
     bytes.fill(0)
     await jobs.cluster.run(10)

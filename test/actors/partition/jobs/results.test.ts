@@ -10,7 +10,20 @@ import { schedulesLevel } from '../../../../src/base/versions.ts'
 import { expiredText } from '../../../../src/jobs/storage/storage.ts'
 import { deletionWaitMs } from '../../../clock/kit.ts'
 import { type Jobs, setUp } from './kit.ts'
-import { bury, childrenOf, complete, countsOf, flipResult, hourMs, leaves, putTree, statuses, take, waitRequest, wordsOf } from './results-kit.ts'
+import {
+  bury,
+  childrenOf,
+  complete,
+  countsOf,
+  flipResult,
+  hourMs,
+  leaves,
+  putTree,
+  statuses,
+  take,
+  waitRequest,
+  wordsOf
+} from './results-kit.ts'
 
 async function open (t: Test, settings: JobSettings = {}, initial = [1]): Promise<Jobs> {
   const jobs = await setUp({ jobs: settings, initial })
