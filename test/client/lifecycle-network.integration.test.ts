@@ -11,7 +11,8 @@ import { RedisServer, withoutRedis } from '../jobs/redis-server.ts'
 import { Site } from '../late-network/site.ts'
 import { serve } from './kit.ts'
 import { type Cell, jobCells, messageCells, type Prepared } from './lifecycle-network-cells.ts'
-import { blockEventLoop, OutageProxy } from './outage-kit.ts'
+import { blockEventLoop } from './outage-kit.ts'
+import { OutageProxy } from '../support/outage-proxy.ts'
 
 t.setTimeout(600_000)
 

@@ -3,14 +3,13 @@
  * Mounted paths are replaced by folders of the test, and published ports by proxies. Use it only inside namespaces.
  */
 import { execFileSync } from 'node:child_process'
-import { once } from 'node:events'
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs'
-import { connect, createServer } from 'node:net'
 import { dirname, join } from 'node:path'
 import { projectRoot } from '../../bench/harness.ts'
 import { runProgram, Server } from '../../bench/process-stats.ts'
 import { startCommand } from '../support/start-command.ts'
 import { formatAddress } from '../../src/base/address.ts'
+import { OutageProxy } from '../support/outage-proxy.ts'
 import { run } from './tools.ts'
 
 export interface Hosts {
@@ -131,11 +130,8 @@ export class Container {
 
   async #publish (): Promise<void> {
     for (const [port, target] of Object.entries(this.#spec.published)) {
-      const proxy = createServer(client => {
-        const server = connect(target, this.#address)
-        client.on('error', () => server.destroy()).pipe(server.on('error', () => client.destroy())).pipe(client)
-      })
-      await once(proxy.listen(Number(port), '127.0.0.1').unref(), 'listening')
+      const listener = await new OutageProxy(target, this.#address).listen(Number(port))
+      listener.unref()
     }
   }
 }

@@ -4,7 +4,8 @@ import { clusterAt } from '../../src/client/cluster/cluster-options.ts'
 import { Cluster } from '../../src/client/cluster/cluster.ts'
 import { BrokerStorage, storageOn } from '../../src/jobs/broker/broker-storage.ts'
 import { JobQueue } from '../../src/jobs/job-queue.ts'
-import { openProxiedBroker, type OutageProxy } from '../client/outage-kit.ts'
+import { openProxiedBroker } from '../client/outage-kit.ts'
+import type { OutageProxy } from '../support/outage-proxy.ts'
 import { until } from '../until.ts'
 
 const job = { topic: 'a', body: Buffer.from('x'), priority: 0, delayMs: 0, ttrMs: 600_000 }

@@ -1,8 +1,7 @@
-import { once } from 'node:events'
-import { type AddressInfo, connect, createServer, type Socket } from 'node:net'
 import t from 'tap'
 import { RedisStorage } from '../../src/jobs/redis/storage.ts'
 import { until } from '../until.ts'
+import { OutageProxy } from '../support/outage-proxy.ts'
 import { conformance } from './conformance.ts'
 import { newJob } from './kit.ts'
 import { RedisCluster } from './redis-cluster.ts'
@@ -124,32 +123,19 @@ for (const isCluster of [false, true]) {
     `a response is lost: the call is repeated, and gets its first result${isCluster ? ', in a cluster' : ''}`,
     options,
     async t => {
-      const sockets = new Set<Socket>()
-      let isDeaf = false
-      const proxy = createServer(client => {
-        const server = connect(redis.port, '127.0.0.1')
-        for (const socket of [client, server]) sockets.add(socket.on('error', () => {}))
-        client.pipe(server)
-        server.on('data', bytes => {
-          if (!isDeaf) client.write(bytes)
-        })
-        server.on('close', () => client.destroy())
-        client.on('close', () => server.destroy())
-      }).listen(0, '127.0.0.1')
-      await once(proxy, 'listening')
-      t.teardown(() => proxy.close())
-      const { port } = proxy.address() as AddressInfo
-      const redis = await RedisServer.start(t, { isCluster, announcedPort: port })
-      const storage = new RedisStorage({ url: `redis://127.0.0.1:${port}`, isCluster })
+      const proxy = await OutageProxy.open(t)
+      const redis = await RedisServer.start(t, { isCluster, announcedPort: proxy.port })
+      proxy.targetPort = redis.port
+      const storage = new RedisStorage({ url: `redis://${proxy.address}`, isCluster })
       await storage.open()
       t.teardown(async () => await storage.close())
       await storage.put([newJob('a'), newJob('a')])
       const [job] = await storage.claim(['a'], 1, 'token')
-      isDeaf = true
+      proxy.dropResponses()
       const finishing = storage.finish(job!, 'token', { to: 'deleted' })
       await until(async () => await redis.call('HLEN', 'ringmq:{topic:a}:jobs') === ':1')
-      isDeaf = false
-      for (const socket of sockets) socket.destroy()
+      proxy.goAway()
+      proxy.recover()
       t.equal(await finishing, true)
       await until(
         async () => (await storage.claim(['a'], 1, 'next').catch(() => [])).length === 1,

@@ -3,7 +3,7 @@ import type { Socket } from 'node:net'
 import { RingMQ } from '../../src/index.ts'
 import type { Teardowns } from '../broker/kit.ts'
 import { serve } from '../client/kit.ts'
-import { OutageProxy } from '../client/outage-kit.ts'
+import { OutageProxy } from '../support/outage-proxy.ts'
 import { BrokerProcess } from '../support/broker-process.ts'
 import { type SecurityFolder, securityFolder } from '../security/kit.ts'
 

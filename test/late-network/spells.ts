@@ -1,6 +1,6 @@
 /** The spells of trouble that a process of the trial goes through. Each resolves when new connections work again. */
 import { setTimeout as sleep } from 'node:timers/promises'
-import type { OutageProxy } from '../client/outage-kit.ts'
+import type { OutageProxy } from '../support/outage-proxy.ts'
 
 export interface Victim {
   readonly network: OutageProxy

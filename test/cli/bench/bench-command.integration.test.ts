@@ -1,7 +1,4 @@
 /** Tests the examples, the measurements and the cleanup of `ringmq bench`. */
-import { once } from 'node:events'
-import { type AddressInfo, connect, createServer } from 'node:net'
-import { pipeline } from 'node:stream'
 import t from 'tap'
 import { openBroker, openClient, temporaryFolder } from '../../broker/kit.ts'
 import { metadata } from '../../../src/protocol/apis/metadata.ts'
@@ -9,6 +6,7 @@ import { Counted, sharedCounts, ThreadCounts } from '../../../src/cli/bench/coun
 import { freePort } from '../../ports.ts'
 import { examples } from '../help-examples.ts'
 import { type Output, runHere } from '../in-process.ts'
+import { OutageProxy } from '../../support/outage-proxy.ts'
 
 t.setTimeout(600_000)
 
@@ -107,16 +105,11 @@ t.test('a port of another protocol gets no topic', async t => {
 })
 
 t.test('a connection that is cut during the run is named in words', async t => {
-  const proxy = createServer(client => {
-    const server = connect(broker.jobsPort, '127.0.0.1')
-    pipeline(client, server, client, () => {})
-    client.on('data', bytes => {
-      if (bytes.includes('delete ')) client.destroy()
-    })
-  })
-  await once(proxy.listen(0, '127.0.0.1'), 'listening')
-  t.teardown(() => proxy.close())
-  t.match(await run(`bench jobs --duration 1h --jobs-port ${(proxy.address() as AddressInfo).port}`), {
+  const proxy = await OutageProxy.open(t, broker.jobsPort)
+  proxy.onRequest = (bytes, client) => {
+    if (bytes.includes('delete ')) client.destroy()
+  }
+  t.match(await run(`bench jobs --duration 1h --jobs-port ${proxy.port}`), {
     code: 5,
     stderr: /failed during the run/
   })

@@ -6,7 +6,8 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import t, { type Test } from 'tap'
 import { type Duration, RingMQ, type RingMQError, type TransactionListener } from '../../../src/index.ts'
 import { until } from '../../until.ts'
-import { blockEventLoop, openProxiedBroker, type OutageProxy } from '../outage-kit.ts'
+import { blockEventLoop, openProxiedBroker } from '../outage-kit.ts'
+import type { OutageProxy } from '../../support/outage-proxy.ts'
 
 interface Subject {
   /** Makes one call that stores `value` in the topic, or changes or reads something of that name. */

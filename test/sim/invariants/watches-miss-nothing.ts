@@ -1,4 +1,7 @@
-/** A fetch session does not stay silent about a partition that has new records, new offsets or another leader. */
+/**
+ * A fetch session does not stay silent about a partition that has new records, new offsets or another leader. A
+ * scenario also checks that it gets nothing after it has lost its right.
+ */
 import type { GroupView } from '../group-view.ts'
 import type { Invariant, Violate } from '../invariant.ts'
 import type { SessionSeen } from '../offset-observations.ts'
