@@ -1,7 +1,7 @@
 /** The schemas of the messages with which a broker asks about a partition that another broker leads. */
 import { type Guard, integerOf, isBoolean, optional } from '../../base/encoding/guards.ts'
 import type { RemoteKinds } from '../../replica/link-messages.ts'
-import { remoteKind } from '../../replica/remote-kind.ts'
+import { isErrorCode, remoteKind } from '../../replica/remote-kind.ts'
 import {
   type FindPendingKeys,
   type ListedOffset,
@@ -11,7 +11,6 @@ import {
 } from './messages.ts'
 
 const isNull: Guard<null> = value => value === null
-const isErrorCode = integerOf(-1, 2 ** 15 - 1)
 
 export const remotePartitionKinds: RemoteKinds = new Map([
   // Only `earliest` and `latest` are allowed: a search by time needs the requester to read this broker's files.

@@ -51,6 +51,7 @@ type MetadataReplica = Pick<
   'start' |
   'snapshot' |
   'append' |
+  'checkInvariants' |
   'receive' |
   'setTarget' |
   'transfer' |
@@ -142,6 +143,8 @@ export class FakeReplica implements MetadataReplica {
     return this.node.entries.snapshot()
   }
   async close (): Promise<void> {}
+  checkInvariants (): void {}
+
   receive (_message: ReplicaMessage, _out: Outbox): 'none' {
     return 'none'
   }
