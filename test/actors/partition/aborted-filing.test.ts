@@ -10,7 +10,6 @@ import { buildBatch } from '../../../src/record/records.ts'
 import { markerBatch } from '../../../src/record/transaction-marker.ts'
 import { isAbortMarker, readOnce } from '../../log/kit.ts'
 import { directory } from '../../replica/kit.ts'
-import { override } from '../../support/override.ts'
 import { PartitionCluster, type Replying } from './replicated-kit.ts'
 
 class Kit extends PartitionCluster {
@@ -77,11 +76,20 @@ t.test('they go into files as segments close; an open transaction keeps those be
 })
 
 t.test('a segment ends early where many small transactions are aborted, also if nothing is written any more', async t => {
-  override(t, filingPace, { rangesMax: 5 })
   const cluster = new Kit({ initial: [1] })
   await cluster.elected()
   for (let i = 0; i < 6; i++) cluster.end(7, false)
+  const transactions = cluster.leader!.state.transactions!
+  const setCount = (value: number): unknown =>
+    Object.defineProperty(transactions, 'abortedCount', { value, configurable: true })
+  setCount(filingPace.rangesMax - 1)
+  await cluster.run(40_000)
+  t.equal(cluster.leader!.log.segments.length, 1)
+  setCount(filingPace.rangesMax)
+  await cluster.until(() => cluster.leader!.log.segments.length > 1, 'the segment ends', 100_000)
+  Reflect.deleteProperty(transactions, 'abortedCount')
   await cluster.until(() => cluster.counts()[0] === 0, 'they are in a file', 100_000)
+  t.same(transactions.filedRanges, [0, 6])
   t.equal(cluster.leader!.log.segments.length, 2)
   cluster.write(7)
   cluster.end(7, true)

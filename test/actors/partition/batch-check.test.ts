@@ -169,11 +169,14 @@ t.test('of usual compressed batches some are opened, and after an unsound one al
 
 t.test('a batch that unpacks to more than is opened here counts from its arrival', async t => {
   const value = new Uint8Array(17 * 1024 * 1024)
-  t.equal(taken(new BatchCheck(wallMs => wallMs), batch({ timestamp: now - week, records: [{ value }] }, zstd)), now)
-  t.equal(
-    taken(new BatchCheck(wallMs => wallMs), batch({ timestamp: now + week, records: [{ value }] }, gzip)),
-    'INVALID_TIMESTAMP'
-  )
+  const payload = compress(zstd, encodeRecords([{ value }]))
+  const check = (timestamp: number, count = 1): number | string => {
+    const bytes = frameBatch({ timestamp, records: [{}], attributes: zstd }, payload)
+    new DataView(bytes.buffer, bytes.byteOffset).setInt32(57, count)
+    return taken(new BatchCheck(wallMs => wallMs), bytes)
+  }
+  t.same([check(now - week), check(now + hour), check(now + hour + 1)], [now, now + hour, 'INVALID_TIMESTAMP'])
+  t.equal(check(now, 3_000_000), 'INVALID_RECORD', 'so many records would not fit')
 })
 
 t.test('a compacted topic checks every record of every batch', async t => {
@@ -203,5 +206,52 @@ t.test('a compacted topic checks every record of every batch', async t => {
       check({ timestamp: now, records: [{ key: 'k', value: new Uint8Array(16 << 20) }] }, codec),
       { errorCode: ErrorCode.MESSAGE_TOO_LARGE, problem: AppendProblem.tooLargeToCompact }
     )
+  }
+})
+
+t.test('the header is trusted only for large or unchecked batches whose times are recent', async t => {
+  /** The records are of `timestamp`, but the header claims `claimed`. */
+  const isTrusted = (timestamp: number, claimed: number, count = 17, more: Partial<typeof limits> = {}): boolean => {
+    const check = new BatchCheck(wallMs => wallMs)
+    check.readClock(now)
+    const records = Array.from({ length: count }, () => ({ value: 'x' }))
+    return taken(check, batch({ timestamp, records }, none, claimed), more) === claimed
+  }
+  const recent = now - 60_000
+  t.same([isTrusted(recent, now), isTrusted(now, recent), isTrusted(now, now + hour)], [true, true, true])
+  t.same(
+    [isTrusted(recent - 1, now), isTrusted(now, recent - 1), isTrusted(now, now + hour + 1)],
+    [false, false, false]
+  )
+  t.same([isTrusted(recent, now, 16), isTrusted(recent, now, 16, { checkRecords: false })], [false, true])
+  t.same([now, now - 1].map(timestampBeforeMaxMs => isTrusted(recent, now, 17, { timestampBeforeMaxMs })), [
+    true,
+    false
+  ])
+})
+
+t.test('the gaps between opened batches double up to 63', async t => {
+  const check = new BatchCheck(wallMs => wallMs)
+  const sound = batch({ timestamp: now, records: [{ value: 'x' }] }, snappy, now + 1)
+  const opened = Array.from({ length: 200 }, (_, i) => i).filter(() => taken(check, sound.slice()) === now)
+  t.same(opened, [0, 2, 6, 14, 30, 62, 126, 190])
+})
+
+t.test('the clock is read only for a batch that lies ahead of its last reading', async t => {
+  for (const count of [1, 17]) {
+    let readings = 0
+    const check = new BatchCheck(wallMs => [wallMs, readings++][0]!, wallMs => wallMs)
+    const records = Array.from({ length: count }, () => ({ value: 'x' }))
+    for (const timestamp of [now, now, now + hour]) {
+      t.equal(taken(check, batch({ timestamp, records }, none)), timestamp)
+    }
+    t.equal(readings, 1)
+  }
+})
+
+t.test("a record may be as far ahead as either the broker's clock or its machine's allows", async t => {
+  for (const [wallMs, machineMs] of [[now, now - week], [now - week, now]] as const) {
+    const check = new BatchCheck(() => wallMs, () => machineMs)
+    t.equal(taken(check, batch({ timestamp: now + hour, records: [{ value: 'x' }] }, none)), now + hour)
   }
 })

@@ -53,7 +53,7 @@ const plan = {
 
 t.test('a fetch', async t => {
   t.strictSame(through(fetch), fetch)
-  const continued = { ...fetch, passed: { hiddenFrom: 2 ** 40, end: 2 ** 41, term: 3 } }
+  const continued = { ...fetch, passed: { hiddenFrom: 2 ** 40, end: 2 ** 41, term: 0 } }
   t.strictSame(through(continued), continued)
   t.strictSame(through({ ...fetch, lastFetchedEpoch: 4, replicaOk: true }), {
     ...fetch,
@@ -67,6 +67,11 @@ t.test('a fetch', async t => {
     { ...short, lastFetchedEpoch, replicaOk, committedOnly },
     'what is left out is the default'
   )
+})
+
+t.test('its cancellation', async t => {
+  const unwatch = { kind: 'unwatch', replyTo: 7, correlation: 0xfffffffe }
+  t.strictSame(through(unwatch), unwatch)
 })
 
 t.test('its answer', async t => {

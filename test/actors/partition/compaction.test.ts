@@ -279,3 +279,52 @@ t.test('delayed messages from before a policy change hold compaction, and are de
   t.equal(cluster.partitions.get(added.member)!.pendingSize.messages, 0)
   await cluster.end()
 })
+
+/** Each batch gets its own segment, and retention is checked only every 30 s. */
+const rarelyChecked = { initial: [1], config: { segmentMs: dayMs, segmentBytesMax: 1 } }
+
+/** Lets time pass in small steps, because the promises of a round settle only between two of them. */
+async function pass (cluster: CompactedCluster, ms: number): Promise<void> {
+  for (let left = ms; left > 0; left -= 50) await cluster.run(50)
+}
+
+t.test('rounds follow each other without a retention check, each after its snapshot', async t => {
+  const cluster = new CompactedCluster(rarelyChecked)
+  const node = cluster.at(1)
+  for (const index of [0, 1]) {
+    await cluster.put('a=1', 'a=2', 'a=3')
+    await pass(cluster, 8000)
+    t.same(recordsOf(node), ['a=2', 'a=3'])
+    t.same(cluster.rounds.map(({ outcome }) => outcome.state), Array(index + 1).fill('done'))
+    t.ok(node.log.snapshotOffset > node.state.compactions.committed.offset)
+  }
+  t.equal(node.system.stats().timers, 1, 'only the retention check is left')
+  await cluster.end()
+})
+
+t.test('a failed round needs no maintenance until the next retention check repeats it', async t => {
+  const cluster = new CompactedCluster(rarelyChecked)
+  const node = cluster.at(1)
+  await cluster.put('a=1', 'a=2', 'b=1')
+  cluster.delayCleaning(node)
+  await pass(cluster, 8000)
+  t.same([cluster.rounds.length, node.system.stats().timers], [1, 1])
+  cluster.delayCleaning(node, false)
+  await cluster.put('c=1')
+  await pass(cluster, 15_000)
+  t.equal(cluster.rounds.length, 1)
+  await pass(cluster, 8000)
+  t.equal(cluster.rounds[1]?.outcome.state, 'done')
+  await cluster.end()
+})
+
+t.test('a compacted segment keeps its file of aborted ranges while it keeps an abort marker', async t => {
+  const cluster = new CompactedCluster({ initial: [1] })
+  const node = await cluster.elected()
+  await cluster.begin(node, 1, { records: [recordOf('a=aborted')] })
+  await cluster.errorOf(node, cluster.mark(node, 1, { isCommit: false }))
+  await cluster.put('b=1')
+  await cluster.hold(['b=1'])
+  t.same(node.state.transactions!.filedRanges, [0, 3])
+  await cluster.end()
+})

@@ -67,7 +67,7 @@ t.test('a nearly full disk ends only a hold that costs space', async t => {
   t.match(await step('renew'), { errorCode: RESOURCE_NOT_FOUND })
 })
 
-t.test('holds are limited in number and size', async t => {
+t.test('holds are limited in number', async t => {
   const { step } = await filled(t, [1])
   const renew = (...ids: number[]): Promise<number[]> =>
     Array.fromAsync(ids, async id => (await step('renew', id)).errorCode)
@@ -75,9 +75,6 @@ t.test('holds are limited in number and size', async t => {
   await renew(1)
   await step('hold', 100)
   t.same(await renew(1, 2, 3, 100), [NONE, RESOURCE_NOT_FOUND, NONE, NONE])
-  t.intercept(cutLimits, 'snapshotBytesMax', { value: 1 })
-  await step('hold', 101)
-  t.same(await renew(100, 101), [RESOURCE_NOT_FOUND, NONE])
 })
 
 t.test('a leader that is cut off cannot confirm, and serves its hold until its log is reset', async t => {
@@ -125,4 +122,35 @@ t.test('a compaction round in flight finishes, but no later value replaces one o
   t.same(await errorsOf('confirm', 'release'), [NONE, NONE])
   await cluster.hold(['a=3'])
   await cluster.end()
+})
+
+t.test('a read returns the stored batches of the cut, and the term before them', async t => {
+  const { cluster, leader, step } = await filled(t, [1])
+  await step('hold')
+  await step('mark')
+  await cluster.fill(1)
+  const read = (offset: number, end: number): Promise<any> =>
+    cluster.call(leader, { kind: 'backup-read', cutId: 1, isSnapshot: false, offset, end, bytesMax: 1000 })
+  const { term } = leader.replica
+  const first = await read(0, 1)
+  t.has(first, { errorCode: NONE, end: 6, previousTerm: -1, plan: { offset: 0, endOffset: 1 } })
+  t.equal(first.plan.memory, undefined)
+  t.has(await read(5, 100), { previousTerm: term, plan: { offset: 5, endOffset: 6 } })
+  for (const [offset, previousTerm] of [[6, term], [7, -1]]) {
+    const reply = await read(offset!, 100)
+    t.strictSame([reply.errorCode, reply.previousTerm, reply.plan], [NONE, previousTerm, undefined])
+  }
+  t.has(await read(7, 7), { errorCode: NONE })
+})
+
+t.test('a hold that costs space ends only below the minimum of free space', async t => {
+  const { cluster, leader, step, deleteAll } = await filled(t, [1])
+  await step('hold')
+  await deleteAll()
+  const neededBytes = cutLimits.freeBytesMin
+  for (const [freeBytes, errorCode] of [[neededBytes, NONE], [neededBytes - 1, RESOURCE_NOT_FOUND]] as const) {
+    leader.log.freeBytes = async () => freeBytes
+    await cluster.run(3000)
+    t.has(await step('renew'), { errorCode })
+  }
 })

@@ -12,7 +12,10 @@ import {
   batchHeaderBytes,
   isControl,
   lastOffsetDeltaOf,
+  maxTimestampOf,
   recordCountOf,
+  setLogAppendTime,
+  setMaxTimestamp,
   stamp,
   validateStoredBatch
 } from '../../../src/record/record-batch.ts'
@@ -485,4 +488,58 @@ t.test('a transaction is neither compared nor remembered', async t => {
   stamp(marker, 0, 1, 1)
   state.apply(marker)
   t.equal(state.dedup!.take(batchOf([withId('a')]), 2, nowMs), undefined, 'it was aborted, and is sent again')
+})
+
+t.test("a message counts with its own time, or with its batch's if it has none or the broker sets it", async t => {
+  /** Returns whether the message is still known exactly one TTL after `timeMs`, and no longer. */
+  const isOf = (timeMs: number, batch: Uint8Array): boolean => {
+    const dedup = new Deduplication(byId)
+    dedup.remember(batch, 0)
+    dedup.expire(timeMs + hourMs)
+    const { size } = dedup
+    dedup.expire(timeMs + hourMs + 1)
+    return size === 1 && dedup.size === 0
+  }
+  const timed = (timestamp: number, set: (batch: Uint8Array) => void = () => {}): Uint8Array => {
+    const batch = batchOf([{ ...withId('a'), timestampDelta: 5 }], { timestamp })
+    set(batch)
+    return batch
+  }
+  t.ok(isOf(nowMs + 5, timed(nowMs)))
+  t.ok(isOf(0, timed(-5, batch => setMaxTimestamp(batch, 0, 900))))
+  t.ok(isOf(900, timed(-6, batch => setMaxTimestamp(batch, 0, 900))))
+  t.ok(isOf(900, timed(nowMs, batch => setLogAppendTime(batch, 900))))
+})
+
+t.test('the rest of a compressed batch has the time of its youngest message', async t => {
+  const dedup = new Deduplication(byId)
+  dedup.remember(batchOf([withId('a')]), 0)
+  const records = [{ ...withId('b'), timestampDelta: 7 }, withId('c'), { ...withId('a'), timestampDelta: 9 }]
+  const batch = frameBatch(
+    { records, timestamp: nowMs, attributes: Codec.lz4 },
+    compress(Codec.lz4, encodeRecords(records))
+  )
+  t.equal(maxTimestampOf(dedup.take(batch, 1, nowMs)!.batch!, 0), nowMs + 7)
+})
+
+t.test('only a header with the right name and a value is an id, and only in a sound record', async t => {
+  const sizeAfter = (batch: Uint8Array): number => {
+    const dedup = new Deduplication(byId)
+    dedup.remember(batch, 0)
+    return dedup.size
+  }
+  const headed = (key: string, value: string): Uint8Array =>
+    batchOf([{ value: 'x', headers: [{ key: '', value: '' }, { key, value }] }])
+  t.same([headed('ringmq-id', 'a'), headed('ringmq-id', ''), headed('ringmq-ix', 'a')].map(sizeAfter), [1, 0, 0])
+  const [longHeader, farOffset] = [headed('ringmq-id', 'a'), headed('ringmq-id', 'a')]
+  longHeader[longHeader.length - 2] = 4
+  farOffset[batchHeaderBytes + 3] = 2
+  t.same([longHeader, farOffset].map(sizeAfter), [0, 0])
+})
+
+t.test('another kind of id alone empties the table', async t => {
+  const dedup = new Deduplication(byId)
+  dedup.remember(batchOf([withId('a')]), 0)
+  dedup.configure(byContent)
+  t.equal(dedup.size, 0)
 })

@@ -376,3 +376,79 @@ for (const learner of [false, true]) {
     await done(cluster)
   })
 }
+
+t.test('a topic that is only compacted allows no deletion, and a follower refuses one first', async t => {
+  for (
+    const [policy, errorCode] of [['compact', ErrorCode.POLICY_VIOLATION], ['compact,delete', 0], ['', 0]] as const
+  ) {
+    const { cluster, leader, one } = await setUp({ settings: { 'cleanup.policy': policy } }, 0)
+    const request = { kind: 'delete-records', offset: 0 }
+    t.has(await cluster.call(leader, request), { errorCode })
+    t.has(await cluster.call(one, request), { errorCode: ErrorCode.NOT_LEADER_OR_FOLLOWER })
+    await done(cluster)
+  }
+})
+
+t.test('a new leader makes clients retry an offset that may be committed', async t => {
+  const { cluster, leader, one } = await setUp()
+  cluster.links.lose = message => message.kind === 'append-entries' && message.from === one.member
+  leader.tell({ kind: 'transfer-leader', to: one.member })
+  await cluster.until(() => one.replica.role === 'leader', 'it leads')
+  const errorOf = (offset: number): number | undefined =>
+    cluster.respond(one, cluster.ask(one, { kind: 'delete-records', offset }))?.errorCode
+  t.same(
+    [errorOf(7), errorOf(6), errorOf(-2)],
+    [ErrorCode.OFFSET_NOT_AVAILABLE, undefined, ErrorCode.OFFSET_OUT_OF_RANGE]
+  )
+  await done(cluster)
+})
+
+t.test('a thousand deletions may wait, and each gets one reply', async t => {
+  const { cluster, leader } = await setUp({ initial: [1] })
+  leader.replies.length = 0
+  for (let i = 0; i <= 1000; i++) cluster.ask(leader, { kind: 'delete-records', offset: 3 })
+  t.match(leader.replies.splice(0), { length: 1, 0: { errorCode: ErrorCode.NOT_ENOUGH_REPLICAS } })
+  await cluster.run(100)
+  await cluster.call(leader, { kind: 'delete-records', offset: 4 })
+  t.equal(leader.replies.length, 1001)
+  await done(cluster)
+})
+
+t.test('a request that only frees space does nothing with room, and removes whole files of a full disk', async t => {
+  const { cluster, leader, one } = await setUp({ config: { segmentBytesMax: 200 } })
+  const request = { kind: 'delete-records', offset: 3, onlyFreesSpace: true }
+  t.has(await cluster.call(one, request), { errorCode: 0 })
+  await cluster.run(100)
+  t.same(starts(cluster), [0, 0, 0])
+  one.disk.fault = (operation, path) => operation === 'write' && path.endsWith('.log') ? 'ENOSPC' : undefined
+  one.log.freeBytes = async () => 0
+  cluster.produce(leader, ['x'])
+  await cluster.until(() => one.log.rejection === 'full', 'the disk is full')
+  t.not((await cluster.call(one, { kind: 'delete-records', offset: 3 })).errorCode, 0, 'a follower takes no deletion')
+  t.has(await cluster.call(one, request), { errorCode: 0 })
+  await cluster.run(100)
+  t.same([one.log.logStartOffset, leader.log.logStartOffset], [2, 0])
+  one.disk.fault = undefined
+  await done(cluster)
+})
+
+t.test('the active segment is closed when all of its records are deleted, if that frees a mebibyte', async t => {
+  for (const [bytes, offset, isClosed] of [[600_000, 2, true], [600_000, 1, false], [100, 2, false]] as const) {
+    const cluster = new PartitionCluster({ initial: [1] })
+    await cluster.fill(2, 1, bytes)
+    await cluster.call(cluster.leader!, { kind: 'delete-records', offset })
+    t.equal(cluster.leader!.log.segments.at(-1)!.base, isClosed ? 2 : 0)
+    await done(cluster)
+  }
+})
+
+t.test('a sole replica deletes on a full disk, where it could not append', async t => {
+  const { cluster, leader } = await setUp({ initial: [1] })
+  leader.disk.fault = (operation, path) => operation === 'write' && path.endsWith('.log') ? 'ENOSPC' : undefined
+  leader.log.freeBytes = async () => 0
+  cluster.produce(leader, ['x'])
+  await cluster.until(() => leader.log.rejection === 'full', 'the disk is full')
+  t.has(await cluster.call(leader, { kind: 'delete-records', offset: 3 }), { errorCode: 0, logStartOffset: 3 })
+  leader.disk.fault = undefined
+  await done(cluster)
+})

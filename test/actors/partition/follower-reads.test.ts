@@ -40,3 +40,13 @@ for (const [name, fail] of Object.entries(faults)) {
     await cluster.close()
   })
 }
+
+t.test('a fetch at the start of an empty log waits for its first record', async t => {
+  const cluster = new PartitionCluster({ initial: [1] })
+  const leader = await cluster.elected()
+  const waiting = cluster.ask(leader, { kind: 'fetch', offset: 0, beyond: 0, bytesMax: 1000, leaderEpoch: -1 })
+  t.equal(cluster.respond(leader, waiting), undefined)
+  await cluster.fill(1)
+  t.has(cluster.respond(leader, waiting), { highWatermark: 1, plan: { offset: 0 } })
+  await cluster.close()
+})

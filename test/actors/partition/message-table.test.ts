@@ -3,7 +3,8 @@ import t from 'tap'
 import fc from '../../properties.ts'
 import { MessageTable } from '../../../src/actors/partition/writing/message-table.ts'
 
-const hashOf = (id: number): Uint32Array => Uint32Array.of(id * 0x100, id, 7, ~id)
+/** Many of these share a bucket, and differ in only one word. */
+const hashOf = (id: number): Uint32Array => Uint32Array.of(id % 5 * 0x181, id >> 1 & 1, id & 1, Math.floor(id / 20))
 
 /** All messages that ever stood in the log, and how many of the newest are known. */
 class PlainTable {
@@ -62,9 +63,11 @@ t.test('finds the newest message with a hash, whatever was added, cut, forgotten
           }
         }
         if (table.count !== plain.messages.length) return false
+        table.checkInvariants(end)
+        const newest = new Map(plain.messages.map(message => [message.id, message]))
         for (let id = 0; id <= 150; id++) {
           const place = table.find(hashOf(id))
-          const expected = plain.messages.findLast(message => message.id === id)
+          const expected = newest.get(id)
           if (
             expected === undefined
               ? place !== -1
@@ -73,7 +76,8 @@ t.test('finds the newest message with a hash, whatever was added, cut, forgotten
         }
       }
       return true
-    })
+    }),
+    { numRuns: 25 }
   )
 })
 
@@ -91,7 +95,17 @@ t.test('bytes from anywhere in a larger message can be restored', async t => {
 t.test('the memory of a burst is freed when its messages expire', async t => {
   const table = new MessageTable(100_000)
   for (let id = 0; id < 10_000; id++) table.add(hashOf(id), id, id)
+  table.expire(8976)
+  t.equal(table.capacity, 2048, 'a quarter or less is halved')
   table.expire(9990)
   t.equal(table.capacity, 256)
   t.same([table.find(hashOf(9989)), table.offsetAt(table.find(hashOf(9990)))], [-1, 9990])
+})
+
+t.test('a snapshot of a ring that has wrapped has its messages in order', async t => {
+  const [wrapped, straight] = [new MessageTable(200), new MessageTable(200)]
+  for (let offset = 0; offset < 400; offset++) {
+    for (const table of offset < 200 ? [wrapped] : [wrapped, straight]) table.add(hashOf(offset), offset, offset)
+  }
+  for (const below of [0, 230, 300, Infinity]) t.ok(Buffer.from(wrapped.toBytes(below)).equals(straight.toBytes(below)))
 })

@@ -221,3 +221,36 @@ t.test('a marker alone: the producer begins at 0, unless it had been forgotten',
   state.apply(at(1, marker(4, true)))
   t.same([0, 50].map(sequence => state.producers.check(5, 0, sequence, 0).kind), ['next', 'next'])
 })
+
+t.test('the first pending message and the agreement count only below the end of a snapshot or a truncation', async t => {
+  const state = new PartitionState()
+  state.pendingFrom = 5 as Offset
+  state.apply(at(5, logStartBatch(0, { start: 3, end: 5 })))
+  const facts = (one: PartitionState): unknown => [one.pendingFrom, one.starts.agreement?.at]
+  for (const [end, expected] of [[6, [5, 5]], [5, [undefined, undefined]]] as const) {
+    const copy = new PartitionState()
+    copy.restore(state.snapshot(end))
+    state.truncate(end as Offset)
+    t.strictSame([facts(copy), facts(state)], [expected, expected])
+  }
+  state.highestJob = 9
+  state.restore(state.snapshot(4))
+  t.same([state.pendingFrom, state.highestJob], [4, 9])
+})
+
+t.test('files are kept from the older of the snapshot and the first pending message', async t => {
+  const state = Object.assign(new PartitionState(), { savedEnd: 20, bodiesFrom: 10 })
+  t.equal(state.keptFrom, 20)
+  state.pendingFrom = 0 as Offset
+  t.equal(state.keptFrom, 10)
+})
+
+t.test('a snapshot has a gap of forgotten producers without a compaction command, and the reverse', async t => {
+  const [passed, ordered, copy] = [new PartitionState(), new PartitionState(), new PartitionState()]
+  passed.producers.passGap(7, 3)
+  ordered.compactions.add(9, { cleanTo: 5, purgeTo: 0 })
+  copy.restore(passed.snapshot())
+  t.equal(copy.producers.forgottenAt, 7)
+  copy.restore(ordered.snapshot())
+  t.equal(copy.compactions.last.offset, 9)
+})

@@ -7,8 +7,10 @@ import { PartitionState } from '../../../src/actors/partition/partition-state.ts
 import { Reads } from '../../../src/actors/partition/reading/reads.ts'
 import type { Replica } from '../../../src/replica/replica.ts'
 import { ErrorCode } from '../../../src/domain/error-code.ts'
-import type { ActorId } from '../../../src/base/ids.ts'
+import type { ActorId, Offset } from '../../../src/base/ids.ts'
 import type { Outbox } from '../../../src/runtime/actor.ts'
+import { Fetches } from '../../../src/actors/partition/reading/fetches.ts'
+import { remotePartitionKinds } from '../../../src/actors/partition/remote-kinds.ts'
 
 const requested = { replyTo: 1 as ActorId, correlation: 1 }
 
@@ -41,8 +43,11 @@ function kit (change: Record<string, unknown> = {}, state = new PartitionState()
     highWatermark: 100,
     ...change
   } as unknown as Replica
+  const offsets = new ClientOffsets(replica, state, featureRange.max)
   return {
-    reads: new Reads(replica, state, new ClientOffsets(replica, state, featureRange.max)),
+    log,
+    offsets,
+    reads: new Reads(replica, state, offsets),
     replies,
     out: {
       tell: (_to: ActorId, message: Record<string, unknown>) => {
@@ -119,5 +124,101 @@ t.test('a leader that does not know yet what is committed looks for no moment, a
     ErrorCode.OFFSET_NOT_AVAILABLE,
     ErrorCode.OFFSET_NOT_AVAILABLE,
     ErrorCode.NONE
+  ])
+})
+
+t.test('a session has news when the start, the end or the history that it knows has changed', async t => {
+  const known = { offset: 100, beyond: 100, knownStart: 10, knownEnd: 100 }
+  const changes = [{}, { knownStart: 0 }, { knownEnd: 99 }, { lastFetchedEpoch: 5 }, { knownStart: -1, knownEnd: 99 }]
+  t.same(changes.map(change => kit().reads.hasNews(fetch({ ...known, ...change }))), [false, true, true, true, false])
+})
+
+t.test('only a confirmed leader says that an offset lies beyond its log', async t => {
+  const errorOf = (offset: number, confirmed: boolean, change = {}, more = {}): unknown => {
+    const { reads, replies, out } = kit(change)
+    reads.respondToFetch(fetch({ offset, ...more }), out, confirmed)
+    return replies[0]!.errorCode
+  }
+  t.same([errorOf(100, true), errorOf(101, false), errorOf(101, true)], [0, 0, ErrorCode.OFFSET_OUT_OF_RANGE])
+  t.equal(errorOf(101, true, { readable: false, role: 'follower' }), ErrorCode.NONE)
+  t.equal(errorOf(101, true, {}, { lastFetchedEpoch: 5 }), ErrorCode.NONE, 'it is told where it has diverged')
+})
+
+t.test('a read continues after the batches that it has passed, unless they were replaced', async t => {
+  const log = { ...kit().log, noteHidden: () => {}, read: (offset: number) => ({ offset }) }
+  const offsetOf = (term: number): unknown =>
+    kit({ log }).reads.plan({ offset: 20, bytesMax: 1, passed: { hiddenFrom: 20, end: 60, term } }, 100 as Offset)
+      ?.offset
+  t.same([offsetOf(5), offsetOf(6)], [60, 20])
+})
+
+t.test('a leader that cannot commit reports a stale end only to clients that accept one', async t => {
+  const offsetOf = (acceptsStale: boolean, isStuck: boolean, rejection?: string): unknown => {
+    const { reads, replies, out } = kit({ established: false, isStuck, log: { ...kit().log, rejection } })
+    reads.listOffset({ kind: 'list-offset', ...requested, timestamp: -1, leaderEpoch: -1, acceptsStale }, out)
+    return replies[0]!.offset
+  }
+  t.same([offsetOf(true, true), offsetOf(true, false, 'full')], [100, 100])
+  t.same([offsetOf(true, false), offsetOf(false, true, 'full')], [-1, -1])
+})
+
+t.test('only a search by time reads files, and waits for them at a leader', async t => {
+  const request = (timestamp: number) => ({ kind: 'list-offset', ...requested, timestamp, leaderEpoch: -1 } as const)
+  const { reads, replies, out } = kit()
+  t.same([0, -3, -1].map(timestamp => reads.searchedEnd(request(timestamp))), [100, 100, 0])
+  t.equal(kit({ role: 'follower' }).reads.searchedEnd(request(0)), 0)
+  for (const timestamp of [5, -3]) reads.listOffset(request(timestamp), out)
+  t.same(replies.map(({ plan }) => plan), [{ timestamp: 5, end: 100 }, { timestamp: Infinity, end: 100 }])
+  const fromZero = kit({ log: { ...kit().log, logStartOffset: 0, visibleStart: 0 } })
+  fromZero.reads.listOffset(request(-2), fromZero.out)
+  t.has(fromZero.replies, [{ offset: 0, leaderEpoch: 5 }])
+})
+
+t.test('a refused request for the end of an epoch tells no offset', async t => {
+  const { reads, replies, out } = kit()
+  reads.epochEnd({ kind: 'epoch-end', ...requested, leaderEpoch: 5, currentLeaderEpoch: 5 }, out)
+  t.has(replies, [{ errorCode: ErrorCode.FENCED_LEADER_EPOCH, endOffset: -1 }])
+})
+
+t.test('a replica lags by the committed offsets that its log lacks', async t => {
+  t.same([130, 90].map(highWatermark => kit({ highWatermark }).reads.size.lag), [30, 0])
+})
+
+t.test('the end follows a start that is ahead of the disk, up to the high watermark', async t => {
+  const endOf = (end: number, visibleStart: number): number => {
+    const log = { ...kit().log, visibleStart, durableEndOffset: 50 }
+    return kit({ log, highWatermark: 70 }).offsets.visibleEnd(end as Offset)
+  }
+  t.same([endOf(40, 60), endOf(50, 60), endOf(50, 80)], [40, 60, 70])
+})
+
+t.test('until an agreement is committed, only a compacted topic leaves internal batches out of its end', async t => {
+  const endOf = (at: number, isCompacted: boolean, logStartOffset = 10): number => {
+    const state = new PartitionState()
+    state.starts.add(at, 0, { start: 80, end: 90 })
+    const log = { ...kit().log, config: { isCompacted }, logStartOffset, visibleEnd: () => 90 }
+    return kit({ log }, state).offsets.reportedEnd(100 as Offset)
+  }
+  t.same([endOf(99, false), endOf(100, false), endOf(100, true), endOf(100, true, 95)], [80, 100, 80, 95])
+})
+
+t.test('a thousand searches by time wait for the disk, and further ones must retry', async t => {
+  const { reads, replies, out, log } = kit({ highWatermark: 110 })
+  const fetches = new Fetches(reads, undefined as never)
+  for (let i = 0; i <= 1000; i++) {
+    fetches.listOffset({ kind: 'list-offset', ...requested, timestamp: 5, leaderEpoch: -1 }, out)
+  }
+  t.same(replies.splice(0).map(({ errorCode }) => errorCode), [ErrorCode.OFFSET_NOT_AVAILABLE])
+  log.durableEndOffset = 110
+  fetches.advanced(out)
+  t.equal(replies.length, 1000)
+})
+
+t.test('another broker may ask for the start or the end, and gets no plan', async t => {
+  const isValid = (kind: string, fields: object): boolean => remotePartitionKinds.get(kind)!.isValid(fields)
+  t.same([-1, 5].map(timestamp => isValid('list-offset', { timestamp, leaderEpoch: -1 })), [true, false])
+  t.same([null, {}].map(plan => isValid('listed-offset', { errorCode: 0, offset: 1, leaderEpoch: 1, plan })), [
+    true,
+    false
   ])
 })

@@ -49,6 +49,9 @@ export interface PartitionClusterOptions extends ClusterOptions {
   /** It is `__jobs`. */
   readonly holdsJobs?: boolean
   readonly jobs?: JobSettings
+  /** These two replace what the kit would choose. */
+  readonly topic?: Partial<PartitionConfig>
+  readonly partition?: Partial<PartitionOptions>
 }
 
 interface Store {
@@ -56,7 +59,7 @@ interface Store {
   readonly batch: Uint8Array
 }
 
-/** Its leader also takes batches that no client may write. It checks its invariants after every message. */
+/** Its leader also takes batches that no client may write. */
 class StoringPartition extends Partition {
   readonly #store: (batch: Uint8Array, out: Outbox) => void
   readonly #violations: unknown[]
@@ -113,6 +116,10 @@ export class PartitionCluster extends Cluster<PartitionState> {
   rejections = 0
   /** The compaction rounds that have ended. */
   readonly rounds: Array<{ readonly member: number, readonly outcome: RoundOutcome }> = []
+  /** What the leaders appended in each turn. */
+  readonly appended: Array<[batches: number, records: number, bytes: number]> = []
+  /** Why logs began to reject writes, and when they accepted them again. */
+  readonly logStates: string[] = []
   readonly scheduleWarnings: string[] = []
   /** How many attempts it takes to load the code of schedules. */
   loadsNeeded = 0
@@ -148,7 +155,8 @@ export class PartitionCluster extends Cluster<PartitionState> {
           waitingCodec: partitionConfig(brokerConfig(), more).waitingCodec,
           delayMsMax: Infinity,
           pendingRowsMax: Number(more['ringmq.pending.max'] ?? 100_000),
-          retentionBytes: Number(more['retention.bytes'] ?? config.retentionBytes)
+          retentionBytes: Number(more['retention.bytes'] ?? config.retentionBytes),
+          ...options.topic
         })
         const wallMs = (): number => this.scheduler.clock.wallMs() + this.aheadMs
         const { clock, tick } = singleBrokerClock({ wallMs, monotonicMs: () => this.scheduler.clock.monotonicMs() })
@@ -182,7 +190,9 @@ export class PartitionCluster extends Cluster<PartitionState> {
           loadShareGroups: async () => undefined,
           controller: controllerId,
           metrics: {
-            appended: () => {},
+            appended: (...totals) => {
+              this.appended.push(totals)
+            },
             replicated: () => {},
             leading: leads => {
               if (leads) this.leads.add(node.member)
@@ -205,8 +215,12 @@ export class PartitionCluster extends Cluster<PartitionState> {
             rejectingTransactions: () => {
               this.rejections++
             },
-            rejecting: () => {},
-            accepting: () => {}
+            rejecting: reason => {
+              this.logStates.push(reason)
+            },
+            accepting: () => {
+              this.logStates.push('accepting')
+            }
           },
           pendingBytesMax: 64 << 20,
           Jobs: options.holdsJobs === true ? PendingJobs : undefined,
@@ -232,7 +246,8 @@ export class PartitionCluster extends Cluster<PartitionState> {
           share: new TurnShare(() => node.system.turn),
           leaders: controllerId,
           joinCapacity: this.joinCapacity,
-          wallMs
+          wallMs,
+          ...options.partition
         })
         this.partitions.set(node.member, partition)
         return partition

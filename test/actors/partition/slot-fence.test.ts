@@ -5,6 +5,7 @@ import { ErrorCode } from '../../../src/domain/error-code.ts'
 import type { Offset } from '../../../src/base/ids.ts'
 import { buildBatch } from '../../../src/record/records.ts'
 import { setSlotGeneration } from '../../../src/domain/slot-generation.ts'
+import { done, setUp } from './transactions-kit.ts'
 import { PartitionCluster } from './replicated-kit.ts'
 
 function batchOf (baseSequence: number, generation?: number): Uint8Array {
@@ -52,4 +53,27 @@ t.test('snapshots and truncations keep the fences below their offset', async t =
   const copy = restored(10)
   copy.truncate(9 as Offset)
   t.equal(copy.slotFence?.generation, 1)
+})
+
+t.test('one fence is written at a time, and its reply says what the partition still holds', async t => {
+  const { cluster, leader } = await setUp({ delays: true })
+  const fence = (generation: number): any =>
+    cluster.respond(leader, cluster.ask(leader, { kind: 'fence-slots', generation }))
+  const records = buildBatch({ records: [{ value: 'x', headers: [{ key: 'ringmq-delay-ms', value: '60000' }] }] })
+  await cluster.call(leader, { kind: 'append', acks: -1, records })
+  const end = leader.log.logEndOffset
+  for (const generation of [1, 2]) t.has(fence(generation), { errorCode: ErrorCode.OFFSET_NOT_AVAILABLE })
+  await cluster.run(100)
+  await cluster.begin(leader, 1)
+  t.has(fence(1), { errorCode: ErrorCode.NONE, pending: 1, hasOpenTransaction: true })
+  await cluster.errorOf(leader, cluster.mark(leader, 1))
+  t.has(fence(1), { errorCode: ErrorCode.NONE, hasOpenTransaction: false })
+  t.equal(leader.log.logEndOffset, end + 3, 'the fence, the batch and the marker')
+  await done(cluster)
+})
+
+t.test('a fence of the same generation changes nothing', async t => {
+  const state = new PartitionState()
+  for (const offset of [5, 9]) state.fence(offset, 1)
+  t.same(state.slotFence!.snapshot(10), [0, 1, 5])
 })

@@ -35,3 +35,24 @@ t.test('it stays when the requests are few, spread, its own, or change their thr
   t.equal(firstMove(() => [77]), undefined, 'no thread has that index')
   t.end()
 })
+
+t.test('two windows with nine tenths of 200 requests a second move a partition, and one request less does not', async t => {
+  /** Returns what the last of 1,280 requests yields in each window. */
+  const moves = (windowMs: number, ownCount: number, now = 0): unknown[] => {
+    const traffic = new Traffic({ own: 0 as ThreadIndex, threads: 2, now, fresh: true })
+    return [1, 2].map(window => {
+      for (let i = 1; i < 1280; i++) traffic.count(i <= ownCount ? 0 : 1, now + (window - 1) * windowMs)
+      traffic.count(2, now)
+      return traffic.count(1, now + window * windowMs)
+    })
+  }
+  t.same([moves(6400, 128), moves(250, 0)], [[undefined, 1], [undefined, 1]])
+  t.same([moves(6401, 128), moves(6400, 129), moves(249, 0)].flat().filter(to => to !== undefined), [])
+})
+
+t.test('the work counts each request, and each 4 KiB as another', async t => {
+  const traffic = new Traffic({ own: 0 as ThreadIndex, threads: 1, now: 0, fresh: true })
+  traffic.count(0, 0, 8192)
+  traffic.count(5, 0)
+  t.same([traffic.takeWork(), traffic.takeWork()], [4, 0])
+})

@@ -5,12 +5,13 @@
 import t from 'tap'
 import { JoinCapacity } from '../../../src/actors/partition/transactions/join-capacity.ts'
 import { Transactions } from '../../../src/actors/partition/transactions/transactions.ts'
-import { hangingPace } from '../../../src/actors/common/participants/outcomes.ts'
 import type { TransactionJoined } from '../../../src/actors/coordinator/transactions/messages.ts'
 import { ErrorCode } from '../../../src/domain/error-code.ts'
 import { transactionsTopic } from '../../../src/domain/internal-topics.ts'
 import { buildBatch } from '../../../src/record/records.ts'
-import { override } from '../../support/override.ts'
+import { Outcomes } from '../../../src/actors/common/participants/outcomes.ts'
+import type { ActorId } from '../../../src/base/ids.ts'
+import { ActorKit, KitOutbox } from '../../runtime/kit.ts'
 import { done, setUp } from './transactions-kit.ts'
 
 t.test('the first batch of a transaction waits for the coordinator, the others behind it, and later ones for nobody', async t => {
@@ -288,12 +289,12 @@ t.test('a new leader that knows nothing else of the producer asks which transact
 })
 
 t.test('a transaction that hangs ends as its coordinator says; if all are certain that they do not know it, it is aborted', async t => {
-  // The kit allows transactions of 15 minutes, so they hang after one.
-  override(t, hangingPace, { graceMs: -14 * 60_000 })
-  const { cluster, leader } = await setUp()
+  const { cluster, leader } = await setUp({ topic: { transactionTimeoutMsMax: 0 } })
   for (const producerId of [7, 8, 9]) await cluster.begin(leader, 4, { producerId })
   t.equal(await cluster.errorOf(leader, cluster.mark(leader, 4, { producerId: 9 })), ErrorCode.NONE)
   const requested = (): number => cluster.requests(leader).filter(({ body }) => body.kind === 'find-outcome').length
+  await cluster.run(85_000)
+  t.equal(requested(), 0, 'the first check saw them after 30 s, and they have a minute of grace')
   await cluster.until(() => requested() === 2 * transactionsTopic.partitions, 'it asks for both', 100_000)
   cluster.tellOutcome(leader, { 0: { errorCode: ErrorCode.NOT_COORDINATOR } })
   await cluster.run(6000)
@@ -403,9 +404,9 @@ t.test('with too many aborted transactions in memory no new ones are taken, and 
   t.equal(cluster.rejections, 0)
   setAbortedCount(100_000)
   for (const producerId of [8, 9]) {
-    t.equal(await cluster.errorOf(leader, cluster.write(leader, { producerId })), ErrorCode.NOT_ENOUGH_REPLICAS)
+    t.equal(cluster.respond(leader, cluster.write(leader, { producerId })).errorCode, ErrorCode.NOT_ENOUGH_REPLICAS)
+    t.equal(cluster.rejections, 1)
   }
-  t.equal(cluster.rejections, 1)
   t.equal(await cluster.errorOf(leader, cluster.write(leader, { sequence: 1 })), ErrorCode.NONE, 'the open one goes on')
   await done(cluster)
 })
@@ -427,4 +428,68 @@ t.test('what has ended behind a transaction that stays open is forgotten', async
   transactions.ended(1, 0, transactions.settledEnd, true)
   transactions.settle(transactions.settledEnd + 1)
   t.equal(transactions.lastStableOffset(1e9), 1e9)
+})
+
+t.test('a batch waits for 6 s in all, and each request leaves its reply the time to travel', async t => {
+  const { cluster, leader } = await setUp()
+  await cluster.errorOf(leader, cluster.mark(leader, 5))
+  const waits = (): number[] =>
+    cluster.requests(leader).slice(-1).flatMap(({ waitMs, body }) => [waitMs, (body as any).waitMs])
+  cluster.write(leader)
+  t.same(waits(), [5000, 4000])
+  await cluster.run(1500)
+  cluster.join(leader, 5)
+  t.same(waits(), [3500, 2500])
+  cluster.join(leader, 5)
+  const late = cluster.write(leader)
+  await cluster.run(4000)
+  cluster.join(leader, 5)
+  t.has(cluster.respond(leader, late), { errorCode: ErrorCode.NOT_ENOUGH_REPLICAS })
+  await done(cluster)
+})
+
+t.test('a batch of an older epoch does not abort the open transaction', async t => {
+  const { cluster, leader } = await setUp()
+  await cluster.begin(leader, 2, { epoch: 1 })
+  const old = cluster.write(leader, { adds: true })
+  cluster.join(leader, 3)
+  t.same([await cluster.errorOf(leader, old), cluster.lost], [ErrorCode.NOT_ENOUGH_REPLICAS, []])
+  await done(cluster)
+})
+
+t.test("an operator's abort of an inherited transaction takes the next number, and waits for the commit", async t => {
+  const { cluster, leader } = await setUp({ initial: [1, 2, 3] })
+  await cluster.errorOf(leader, cluster.mark(leader, 4))
+  await cluster.begin(leader, 9)
+  const next = cluster.followers[0]!
+  leader.tell({ kind: 'transfer-leader', to: next.member })
+  await cluster.until(() => next.replica.established && cluster.leader === next && cluster.isEven, 'it leads')
+  const abort = cluster.ask(next, { kind: 'abort-transaction', producerId: 7, epoch: 0, coordinatorTerm: 1 })
+  cluster.tellOutcome(next)
+  t.same([next.state.producers.endedOf(7)?.number, cluster.respond(next, abort)], [5, undefined])
+  await cluster.even()
+  t.has(cluster.respond(next, abort), { kind: 'transaction-aborted', errorCode: ErrorCode.NONE })
+  await done(cluster)
+})
+
+t.test('a hundred searches for outcomes may run, and only for open transactions', async t => {
+  const outcomes = new Outcomes(2 as ActorId, () => {})
+  const transactions = new Transactions()
+  const out = new KitOutbox(new ActorKit({ receive: () => {} }))
+  t.notOk(outcomes.search(0, transactions, out))
+  const begun = Array.from({ length: 101 }, (_, producerId) => {
+    transactions.wrote(producerId, 0, producerId)
+    return outcomes.search(producerId, transactions, out)
+  })
+  t.equal(begun.indexOf(false), 100)
+  outcomes.checkInvariants()
+})
+
+t.test('the capacity for waiting batches may be filled exactly, and its buffers are all kept', async t => {
+  const capacity = new JoinCapacity(2048)
+  const take = (): Uint8Array | undefined => capacity.take(new Uint8Array(1024))
+  const [first, second, third] = [take()!, take()!, take()]
+  t.equal(third, undefined)
+  for (const copy of [first, second]) capacity.release(copy)
+  t.ok(take()!.buffer === second.buffer && take()!.buffer === first.buffer)
 })

@@ -1,0 +1,134 @@
+/** When a partition saves checkpoints and snapshots, and how a test's manual clock drives its retention. */
+import t from 'tap'
+import { CheckpointPace } from '../../../src/actors/partition/checkpoint-pace.ts'
+import { CompactedCluster, recordsOf } from './compaction-kit.ts'
+import type { PartitionClusterOptions } from './replicated-kit.ts'
+import { done, setUp } from './transactions-kit.ts'
+
+const [mebibyte, hourMs] = [2 ** 20, 3_600_000]
+
+/** Starts an idle partition at a known time, and notes when its log is maintained and asked for checkpoints. */
+async function start (options: PartitionClusterOptions = {}) {
+  const { cluster, leader } = await setUp(options)
+  await cluster.run(5030 - cluster.scheduler.now)
+  const { log } = leader
+  const [rounds, checkpoints]: [number[], number[]] = [[], []]
+  const [maintain, checkpoint] = [log.maintain.bind(log), log.checkpoint.bind(log)]
+  log.maintain = (...args) => {
+    rounds.push(cluster.scheduler.now)
+    maintain(...args)
+  }
+  log.checkpoint = (...args) => {
+    checkpoints.push(cluster.scheduler.now)
+    checkpoint(...args)
+  }
+  /** Counts bytes as a follower does, so that the test need not write them. */
+  const count = (length: number): void =>
+    cluster.partitions.get(leader.member)!.appended(
+      Object.defineProperty(new Uint8Array(100), 'length', { value: length })
+    )
+  return { cluster, leader, rounds, checkpoints, count }
+}
+
+t.test('rounds begin with an append, lie on a grid unless they sync, and end one round after the last', async t => {
+  const cases = [
+    [{}, [6000, 7000], [6000]],
+    [{ flush: 'interval' }, [6030, 7030], [6030]],
+    [{ flush: 'interval', flushIntervalMs: 450 }, [5480, 5930, 6380, 6830], [5480]],
+    [{ flushIntervalMs: 500 }, [5530, 6030, 6530], [5530]]
+  ] as const
+  for (const [config, expected, checkpointed] of cases) {
+    const { cluster, leader, rounds, checkpoints } = await start({ config })
+    cluster.produce(leader, ['x'])
+    await cluster.run(10_000)
+    t.same(rounds, expected)
+    t.equal(checkpoints[0], checkpointed[0])
+    t.same([leader.log.needsCheckpoint, leader.log.snapshotOffset], [false, 0])
+    await done(cluster)
+  }
+})
+
+t.test('a checkpoint waits for its one place among those of the thread, unless it spares much recovery', async t => {
+  const pace = new CheckpointPace()
+  const { cluster, leader, checkpoints, count } = await start({ partition: { checkpoints: pace } })
+  for (let i = 0; i < 249; i++) pace.reserve(6000)
+  cluster.produce(leader, ['x'])
+  await cluster.run(10_000)
+  t.same(checkpoints.splice(0), [9000])
+  for (const [bytes, isPrompt] of [[mebibyte - 1, false], [mebibyte, true]] as const) {
+    for (let i = 0; i < 249; i++) pace.reserve(cluster.scheduler.now)
+    await cluster.fill(1)
+    count(bytes - leader.batches().at(-1)!.bytes.length)
+    await cluster.run(1500)
+    t.equal(checkpoints.length, Number(isPrompt))
+    await cluster.run(5000)
+    checkpoints.length = 0
+  }
+  await done(cluster)
+})
+
+t.test('a snapshot is saved after 64 MiB, which include the bytes that a start has replayed, and at a stop', async t => {
+  const { cluster, leader, count } = await start({ config: { segmentBytesMax: 1 } })
+  await cluster.fill(2)
+  await leader.stop()
+  leader.start()
+  await cluster.elected()
+  t.equal(leader.log.snapshotOffset, 2)
+  await cluster.fill(3)
+  leader.crash(false)
+  leader.start()
+  await cluster.elected()
+  const replayed = leader.batches().slice(2).reduce((sum, { bytes }) => sum + bytes.length, 0)
+  count(64 * mebibyte - replayed - 1)
+  await cluster.run(3000)
+  t.equal(leader.log.snapshotOffset, 2)
+  count(1)
+  await cluster.fill(1)
+  await cluster.run(3000)
+  t.equal(leader.log.snapshotOffset, 5)
+  await done(cluster)
+})
+
+t.test('a producer is remembered for a day after its last timestamp, and ten minutes after its last batch', async t => {
+  const { cluster, leader } = await setUp()
+  const write = (producerId: number): Promise<number> =>
+    cluster.errorOf(leader, cluster.produce(leader, ['x'], { producerId, producerEpoch: 0, baseSequence: 0 }))
+  const known = (): number[] => leader.state.describeProducers().map(({ producerId }) => producerId)
+  await write(1)
+  cluster.aheadMs = 23 * hourMs
+  await cluster.run(25 * 60_000)
+  t.same(known(), [1])
+  await write(2)
+  cluster.aheadMs = 24 * hourMs
+  await cluster.run(11 * 60_000)
+  t.same(known(), [2])
+  await cluster.run(10 * 60_000)
+  t.same(known(), [])
+  await done(cluster)
+})
+
+/** Follows the date as the test helpers do, without the time that timers would need. */
+async function followDate (cluster: CompactedCluster): Promise<void> {
+  for (let left = 50; cluster.at(1).system.followDate(); left--) {
+    if (left === 0) throw new Error('the work does not end')
+    await cluster.run(1)
+  }
+}
+
+t.test('after the date was set ahead, a partition is busy until its retention is complete', async t => {
+  const cluster = new CompactedCluster({ initial: [1], settings: {}, config: { retentionMs: hourMs } })
+  await cluster.append(['a=1'], { producerId: 7, baseSequence: 0 })
+  cluster.aheadMs = 2 * hourMs
+  await followDate(cluster)
+  t.equal(cluster.at(1).log.logStartOffset, 1)
+  await cluster.end()
+})
+
+t.test('after the date was set ahead, a partition is busy until its compaction is complete', async t => {
+  const cluster = new CompactedCluster({ initial: [1], config: { segmentMs: hourMs } })
+  await cluster.put('a=1', 'a=2')
+  cluster.aheadMs = 2 * hourMs
+  await followDate(cluster)
+  t.same(recordsOf(cluster.at(1)), ['a=2'])
+  await cluster.end()
+})
