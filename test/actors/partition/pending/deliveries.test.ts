@@ -45,7 +45,7 @@ t.test('deliveries wait while too many rows are locked, or too many bytes are in
   t.same([readsOf(site).length, site.rows], [0, '1 due 5: a; 2 due 5: b'])
   commitAll(site)
   t.equal(site.rows, '2 due 5: b')
-  deliveryLimits.busyRowsMax = 9
+  override(t, deliveryLimits, { busyRowsMax: 9 })
   override(t, windowLimits, { threadBytesMax: 2 })
   const other = reading('ab')
   t.same([readsOf(other).length, other.bag.length], [1, 2], 'one timer resumes them')

@@ -35,7 +35,7 @@ t.test('a file of rows is written when the log has grown enough, also in relatio
   const putBytes = site.log.batches[1]!.length
   override(t, replayLimits, { fileEveryBytes: 4 * putBytes, fileTimes: 0 })
   t.same(putAll(6), [undefined, 4, 4, 4, 4, 8])
-  replayLimits.fileTimes = 6.5 * putBytes / site.log.rows!.bytes.length
+  override(t, replayLimits, { fileTimes: 6.5 * putBytes / site.log.rows!.bytes.length })
   t.same(putAll(7), [8, 8, 8, 8, 8, 8, 15])
 })
 
