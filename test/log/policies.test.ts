@@ -12,6 +12,7 @@ import { ThreadJournals } from '../../src/log/journal/thread-journals.ts'
 import { defaultLogConfig, type LogConfig } from '../../src/log/log.ts'
 import { expiredSegments, isDue, youngestMs } from '../../src/log/segments/retention.ts'
 import { Segment } from '../../src/log/segments/segment.ts'
+import { Padding } from '../../src/log/writing/padding.ts'
 import { FaultyDisk } from '../disk/faulty-disk.ts'
 import { firstSeed } from '../seeds.ts'
 
@@ -85,6 +86,32 @@ t.test('a checkpoint gets the first of the longest hidden runs above the log sta
   const runs = new HiddenRuns()
   for (const [start, end] of [[5, 10_006], [20_000, 30_001]] as const) runs.add(start, end)
   t.same([0, 6, 20_001].map(start => runs.longest(start)?.start), [5, 20_000, undefined])
+})
+
+t.test('hidden runs are pruned each time they have doubled, to the newest, the longest and the needed', async t => {
+  const runs = new HiddenRuns()
+  /** Adds runs at multiples of ten until pruning is due. Every third is longer. */
+  const fill = (from: number): number => {
+    for (let i = from; !runs.needsPruning; i++) runs.add(10 * i, 10 * i + (i % 3 === 0 ? 2 : 1))
+    return runs.count
+  }
+  t.equal(fill(0), 641)
+  runs.prune(0, 1000, [])
+  t.same([runs.count, fill(641)], [641, 1283])
+  runs.prune(3000, Infinity, [11])
+  t.same([runs.count, runs.completeFrom], [64 + 256 + 1, 12_182])
+  t.same([10, 2970, 3000, 3010, 12_180, 12_190].map(offset => runs.skip(offset) - offset), [1, 0, 2, 0, 0, 1])
+})
+
+t.test('a write is padded to whole units if it has at most four, and the last unit took at most 100 ms', async t => {
+  const unit = 65_536
+  const padded = (start: number, bytes: number, nowMs = 100): number => {
+    const padding = new Padding()
+    padding.bytesAfter(0, 1, 0)
+    return padding.bytesAfter(start, start + bytes, nowMs)
+  }
+  t.same([padded(unit + 1, unit), padded(unit + 1, unit, 101), padded(unit, unit + 1)], [unit - 1, 0, 0])
+  t.same([padded(unit + 1, 4 * unit), padded(unit + 1, 4 * unit + 1), padded(unit + 1, unit - 2)], [unit - 1, 0, 0])
 })
 
 t.test('aborted ranges on several pages equal a sorted list, as they are added, forgotten and restored', async t => {

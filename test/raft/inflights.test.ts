@@ -78,3 +78,26 @@ t.test('the window fills a distant link, and builds no queue on a slow one', asy
   }
   t.same([stream(60, 2), stream(1500, 2), stream(1, 200), stream(60, 2)], [12, 12, 2, 12])
 })
+
+t.test('a message is large above half the limit, and at most 32 of those are not counted', async t => {
+  const window = { hasCapacity: () => true, sending: () => 0, acknowledged: () => {} }
+  const capacity = (bytes: number): number => {
+    const inflights = new Inflights({ ...limits, messageBytesMax: 100 }, window)
+    while (!inflights.full) inflights.add(inflights.count + 1 as Offset, bytes)
+    inflights.checkInvariants(inflights.count as Offset)
+    return inflights.count
+  }
+  t.same([50, 51].map(capacity), [2, 34])
+})
+
+t.test('appended bytes are a backlog only for followers that are in sync, until they are sent', async t => {
+  const group = new Group([1, 2, 3])
+  const leader = group.elect(1)
+  const { leading } = leader.raft
+  const backlogs = (): number[] => [...leading!.progress.values()].map(({ inflights }) => inflights.backlogBytes)
+  leader.raft.peerStatus(3 as MemberId, false)
+  leading!.grew(130)
+  t.same(backlogs(), [130, 0])
+  leader.propose('a')
+  t.same(backlogs(), [30, 0])
+})

@@ -539,3 +539,17 @@ t.test('a target is reached with exactly its voters, its learners and its genera
   ]
   t.same(changes.map(change => isReached({ ...present, ...change }, present)), [true, true, false, false, false])
 })
+
+t.test('configurations are kept from the newest committed one on, and each change has a higher version', async t => {
+  const configurations = Configurations.initial(votersOnly([1 as MemberId]))
+  const after = (change: () => unknown): string => {
+    const { version } = configurations
+    change()
+    configurations.checkInvariants()
+    return `${configurations.entries.map(({ offset }) => offset)} +${configurations.version - version}`
+  }
+  const append = (offset: number) => () => configurations.append(offset as Offset, configurations.current)
+  t.same([3, 3, 5, 7].map(append).map(after), ['-1,3 +1', '-1,3 +0', '-1,3,5 +1', '-1,3,5,7 +1'])
+  t.same([3, 4].map(end => after(() => configurations.commit(end as Offset))), ['-1,3,5,7 +0', '3,5,7 +1'])
+  t.same([8, 7, 0].map(end => after(() => configurations.truncate(end as Offset))), ['3,5,7 +0', '3,5 +1', '3 +1'])
+})

@@ -7,7 +7,7 @@
  * ```
  * A message has its numbers in the order of its fields, and a `!` if it is lost.
  */
-import type { MemberId } from '../../src/base/ids.ts'
+import type { MemberId, Offset } from '../../src/base/ids.ts'
 import type { RaftMessage } from '../../src/raft/messages.ts'
 import type { RaftLinks } from '../../src/raft/ports.ts'
 import { Group, type GroupOptions, type Member, unlimitedLinks } from './kit.ts'
@@ -191,6 +191,73 @@ function move (): Timeline {
   return line
 }
 
+function slowDisks (): Timeline {
+  const line = new Timeline({})
+  const stall = (id: number, ticks: number): void => {
+    const member = Object.assign(line.group.at(id), { synced: () => {} })
+    line.step(`a write that the disk of member ${id} holds up`, ticks, write)
+    Reflect.deleteProperty(member, 'synced')
+    line.step('the disk has it', 4)
+  }
+  stall(1, 5)
+  stall(2, 10)
+  line.step('entries are only in the files, and member 3 is throttled', 5, group => {
+    Object.assign(group.at(1), { isThrottled: (to: MemberId) => to === three, admit: () => 200 })
+    group.at(1).log.memoryStart = group.at(1).log.endOffset + 2 as Offset
+    for (let i = 0; i < 6; i++) write(group)
+  })
+  line.step('the throttle ends, but the link admits nothing', 2, group => {
+    Object.assign(group.at(1), { isThrottled: undefined, admit: () => 0 })
+  })
+  line.step('the link admits two batches at a time', 4, group => Object.assign(group.at(1), { admit: () => 200 }))
+  return line
+}
+
+function fullLeader (): Timeline {
+  const line = new Timeline({}, {}, [1, 2, 3, 4, 5])
+  line.arrives = message => message.kind !== 'timeout-now' && without(4 as MemberId)(message)
+  line.step('member 4 misses a write, and 5 is reported down', 3, group => {
+    write(group)
+    group.at(1).raft.peerStatus(5 as MemberId, false)
+  })
+  line.arrives = ({ kind, to }) => kind !== 'timeout-now' && to < 4
+  line.step("the leader's disk is full, and its offers are lost", 78, group => {
+    Object.assign(group.at(1).log, { writable: false, full: true })
+  })
+  line.step('after a cut, it asks the most advanced voter', 0, group => group.at(1).raft.cut())
+  return line
+}
+
+function slowVotes (): Timeline {
+  const timing = { heartbeatTicks: 3, electionTicks: 3 }
+  const line = new Timeline({ mayRetry: () => false }, { timing })
+  line.arrives = message => without(one)(message) && message.kind !== 'voted'
+  line.step('the leader dies, and the votes for member 2 do not arrive', 110, group => {
+    group.at(1).crash()
+    // Its timer stands still, so that only one member campaigns.
+    Object.assign(group.at(3).raft, { tick: () => {} })
+    line.report(one, false)
+  })
+  return line
+}
+
+function succession (): Timeline {
+  const line = new Timeline({})
+  line.arrives = without(three)
+  line.step('member 3 misses two writes, and all are announced as in sync', 2, group => {
+    for (const { raft } of group.members.values()) raft.inSync.announced = [one, two, three]
+    for (let i = 0; i < 2; i++) write(group)
+  })
+  line.arrives = message => message.to !== three || message.kind !== 'append-entries' || message.batches.length === 0
+  line.step('member 2 takes over, and member 3 gets no batches', 8, group => group.at(1).raft.leading!.transferToAny())
+  line.arrives = all
+  line.step('the leader deletes its log, and member 3 is reset', 12, group => {
+    group.at(2).retainFrom(group.at(2).log.endOffset)
+    write(group)
+  })
+  return line
+}
+
 export const timelines: Readonly<Record<string, () => { readonly lines: readonly string[] }>> = {
   losses: () => losses({}),
   'losses-without-follower-reads': () => losses({ hasFollowerReads: false }),
@@ -199,5 +266,9 @@ export const timelines: Readonly<Record<string, () => { readonly lines: readonly
   'reports-beside-older-brokers': () => reports({ allRely: false }),
   silence,
   unwell,
+  'slow-disks': slowDisks,
+  'full-leader': fullLeader,
+  'slow-votes': slowVotes,
+  succession,
   move
 }
