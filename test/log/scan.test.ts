@@ -6,7 +6,9 @@ import { Checkpoint, type CheckpointState, readCheckpoint } from '../../src/log/
 import { copyRange } from '../../src/log/recovery/file-copy.ts'
 import { scanFile, type ScanRequest, walkBatches, walkValidBatches } from '../../src/log/recovery/scan.ts'
 import { restoreTail } from '../../src/log/recovery/segment-tail.ts'
-import { offsetName, segmentPath } from '../../src/log/segments/segment.ts'
+import { saveOnFullDisk } from '../../src/log/recovery/snapshot-room.ts'
+import { StateSnapshots } from '../../src/log/recovery/state-snapshots.ts'
+import { offsetName, Segment, segmentPath } from '../../src/log/segments/segment.ts'
 import { stamp } from '../../src/record/record-batch.ts'
 import { buildBatch } from '../../src/record/records.ts'
 import { FaultyDisk } from '../disk/faulty-disk.ts'
@@ -168,4 +170,22 @@ t.test('a checkpoint alternates between its slots, and holds its file only while
   t.same([checkpoint.closeSpare(), checkpoint.isOpen], [false, true])
   await writing
   t.same([checkpoint.closeSpare(), checkpoint.isOpen], [true, false])
+})
+
+t.test('a snapshot borrows from the reserve only what the deletion that waits for it gives back', async t => {
+  const borrows = async (bytes: number): Promise<boolean> => {
+    const [disk, borrowing] = [new FaultyDisk(), new FaultyDisk()]
+    const snapshots = await StateSnapshots.open(disk, '/d', at(0), 'snapshot', [])
+    const segments = [0, 5, 9].map(base => Object.assign(new Segment(at(base), 0), { size: 100 }))
+    const log = {
+      disk,
+      borrowing,
+      snapshots,
+      start: at(9),
+      files: { directory: '/d', segments, snapshotOffset: at(0) }
+    }
+    await saveOnFullDisk(log, { offset: at(9), bytes: new Uint8Array(bytes) })
+    return borrowing.usedBytes > 0
+  }
+  t.same([await borrows(200), await borrows(201)], [true, false])
 })

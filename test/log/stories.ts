@@ -17,7 +17,7 @@ import { offsetName, segmentPath } from '../../src/log/segments/segment.ts'
 import { BlockPool } from '../../src/log/writing/block-pool.ts'
 import { adjust } from '../sim/undo.ts'
 import { keyed, marker, roundOf } from './compaction-kit.ts'
-import { batchOf, hiddenBatchOf, LogHost, readOnce } from './kit.ts'
+import { batchOf, hiddenBatchOf, LogHost, readOnce, readPlan } from './kit.ts'
 import { directory, type Transcript } from './transcript.ts'
 
 type Story = (story: Transcript) => Promise<void>
@@ -276,6 +276,21 @@ const reads: Story = async story => {
       async ({ log }) => await findTimestamp(story.disk, log.timestampPlan(Infinity, at(end)))
     )
   }
+  await story.step('reads that find nothing, and the files and buffers that the reader then holds', async ({ log }) => {
+    const plan = log.read(at(5), 1, at(48))!
+    for (let i = 0; i < 3; i++) await readPlan(reader, directory, plan, 1, false)
+    await readPlan(reader, directory, { ...plan, position: 241_620, bytes: 60, indexed: true }, 1)
+    return [reader.openFiles, reader.bufferBytes]
+  })
+  await story.step(
+    'a filler has at most 31 bits of offsets',
+    ({ log }) => planFiller(at(1), at(2 ** 32), log).endOffset
+  )
+  await story.step('pieces of a file that is not open', async ({ log }) => {
+    reader.forget(directory)
+    const [plan, pieces] = [log.read(at(0), 1, at(48))!, [{ position: 10_077, bytes: 1 }]]
+    return (await new Promise<Uint8Array>(resolve => reader.readPieces(directory, plan, pieces, resolve))).join()
+  })
   story.disk.flip(segmentPath(directory, 24, 'log'), 25_000)
   for (const bytes of [241_679, 241_680]) {
     await story.step(`scrub from byte ${bytes}, with damage at 26`, async ({ log }) => {
@@ -337,6 +352,11 @@ const compaction: Story = async story => {
     await story.step(
       `round ${JSON.stringify(changes)}`,
       host => host.log.compaction.start(roundOf(host, changes), host)
+    )
+    await story.step(
+      'segments that are read from memory',
+      ({ log }) =>
+        log.segments.flatMap(({ base }) => log.readStored(base, 1, log.logEndOffset)?.memory === undefined ? [] : base)
     )
     await story.step(
       'outcome',
@@ -428,6 +448,10 @@ const busyLog: Story = async story => {
   await story.append(6, 100)
   story.disk.fault = undefined
   await story.step('a checkpoint writes the missing indexes', host => host.log.checkpoint(host))
+  await story.step('unwritten batches of two segments are read from memory, a block at a time', host => {
+    for (let i = 0; i < 7; i++) host.append(batchOf(1, 100))
+    return [18, 19, 20, 24].map(offset => host.log.readStored(at(offset), 10_000, at(26))?.memory?.length)
+  })
   await story.step('start anew while a sync runs', host => {
     host.log.maintain(story.nowMs += 1000, host)
     host.log.restart({ offset: at(50), previousTerm: 1 as Term, states: Uint8Array.of(50) }, host)
