@@ -20,6 +20,9 @@ async function map (changes: Partial<MapRequest>, readsPerSecond = Infinity, har
   const disk = new FaultyDisk()
   disk.poke(segmentPath('/d', 0, 'log'), bytes)
   const sleeps: number[] = []
+  const sleep = async (delayMs: number): Promise<void> => {
+    sleeps.push(Math.round(delayMs))
+  }
   const cleaning = new Cleaning(
     {
       memoryBytes: 1024,
@@ -27,7 +30,7 @@ async function map (changes: Partial<MapRequest>, readsPerSecond = Infinity, har
       seed: 1,
       stop: new Uint8Array(new SharedArrayBuffer(1))
     },
-    { disk, clock: { monotonicMs: () => 1000 }, sleep: async delayMs => void sleeps.push(Math.round(delayMs)) }
+    { disk, clock: { monotonicMs: () => 1000 }, sleep }
   )
   const result = await cleaning.map({
     directory: '/d',

@@ -138,7 +138,8 @@ export class Transcript {
 
   async maintainAt (...times: number[]): Promise<void> {
     for (const nowMs of times) {
-      await this.step(`maintain at ${nowMs}`, host => host.log.maintain(this.nowMs = nowMs, host))
+      this.nowMs = nowMs
+      await this.step(`maintain at ${nowMs}`, host => host.log.maintain(nowMs, host))
     }
   }
 

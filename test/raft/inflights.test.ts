@@ -101,3 +101,29 @@ t.test('appended bytes are a backlog only for followers that are in sync, until 
   leader.propose('a')
   t.same(backlogs(), [30, 0])
 })
+
+t.test('a late acknowledgement does not end a probe, and one of unsynced appends frees none of them', async t => {
+  const group = new Group([1, 2])
+  const leader = group.elect(1)
+  const progress = leader.raft.leading!.progress.get(2 as MemberId)!
+  const acknowledge = (verified: number): string => {
+    const [offset, endOffset] = [verified, 0] as [Offset, Offset]
+    const { term, self: to } = leader.raft
+    const flags = { rejected: false, amnesia: false }
+    leader.step({
+      kind: 'entries-appended',
+      from: progress.member,
+      to,
+      term,
+      offset,
+      endOffset,
+      hintTerm: term,
+      ...flags
+    })
+    return `${progress.state} ${progress.inflights.count}`
+  }
+  for (const text of 'ab') leader.propose(text)
+  t.equal(acknowledge(2), 'replicate 2')
+  progress.becomeProbe(2 as Offset)
+  t.same([1, 2].map(acknowledge), ['probe 0', 'replicate 0'])
+})

@@ -100,7 +100,7 @@ function losses (links: Partial<RaftLinks> | undefined): Timeline {
   line.arrives = without(three)
   line.step('member 3 misses a write', 7, write)
   line.arrives = ({ kind, from }) => kind !== 'heartbeat-response' || from !== three
-  line.step('a read that member 3 does not confirm', 4, group => void group.at(1).raft.leading!.readIndex())
+  line.step('a read that member 3 does not confirm', 4, group => group.at(1).raft.leading!.readIndex())
   line.step('a write meanwhile', 4, write)
   line.arrives = all
   line.step('the links work', 20)
