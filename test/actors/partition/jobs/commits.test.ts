@@ -2,6 +2,7 @@
 import t from 'tap'
 import { ErrorCode } from '../../../../src/domain/error-code.ts'
 import { setUp } from './kit.ts'
+import { waitRequest, wordsOf } from './results-kit.ts'
 
 const pause = (pauseMs: number): object => ({ kind: 'pause-tube', tube: 'default', pauseMs })
 const kick = { kind: 'kick-jobs', tube: 'default', limit: 10 }
@@ -168,5 +169,14 @@ t.test('a claim is not empty if a job became ready before the last one was taken
   await commit()
   await jobs.cluster.until(() => claims.every(reply => reply() !== undefined), 'both have a response')
   t.same(claims.map(reply => reply().jobs[0]?.id), [1, 2])
+  await jobs.done()
+})
+
+t.test('a leader that is cut off reports a done job to a wait, because that cannot change', async t => {
+  const jobs = await setUp()
+  const id = await jobs.put('x', { keepMs: 60_000 })
+  await jobs.finish(id, 0, 'deleted')
+  jobs.cluster.links.apart.add(jobs.leader.member)
+  t.same((await jobs.call(waitRequest(1, [id, id + 1]))).jobs.map(wordsOf), ['cancelled'])
   await jobs.done()
 })

@@ -5,6 +5,7 @@ import type { JobCaller } from '../../../../src/actors/partition/jobs/messages.t
 import { nameIn, Operation } from '../../../../src/domain/acl.ts'
 import { ErrorCode } from '../../../../src/domain/error-code.ts'
 import { finishRequest, setUp, textsOf } from './kit.ts'
+import { waitRequest } from './results-kit.ts'
 
 const callerNamed = (principal: string): JobCaller => ({ principal, host: '10.0.0.1', listener: 'default' })
 const alice = callerNamed('alice')
@@ -122,4 +123,14 @@ t.test('a worker cannot force a delayed job to run', async t => {
   const { jobs } = await open(t, 'eve Read default')
   const id = await jobs.put('x', { delayMs: 60_000 })
   t.same((await jobs.call({ kind: 'claim-job', id, token: 5, caller: eve })).jobs, [])
+})
+
+t.test('a wait learns nothing about a job whose tube it may no longer read', async t => {
+  const { jobs, acls } = await open(t, 'alice Read default')
+  const id = await jobs.put('x')
+  const ended = jobs.send(waitRequest(1, [id], { caller: alice }))
+  await jobs.cluster.run(10)
+  acls.granted.clear()
+  await jobs.finish(id, 0, 'deleted')
+  t.same(ended().jobs, [{ id, state: 'unknown', tube: '' }])
 })

@@ -189,3 +189,21 @@ t.test('the pauses and limits of a new leader leave those of its predecessor alo
   }
   t.match(await jobs.tubes(), Array(4).fill({ pauseMs: endlessPauseMs, limits: { concurrency: 1 } }))
 })
+
+t.test('the statistics of a job that has ended are forgotten, however old they are', async t => {
+  const histories = new JobHistories(2)
+  for (const id of [1, 2, 3, 4, 5]) histories.of(id)
+  for (const id of [3, 5]) histories.delete(id)
+  t.same([1, 2, 3, 4, 5].filter(id => histories.find(id) !== undefined), [4])
+})
+
+t.test('no text is stored once its budget is reached', async t => {
+  for (const limit of ['errorsBytesMax', 'stacksBytesMax', 'tracesBytesMax']) {
+    const jobs = await open(t, { [limit]: 0 })
+    await jobs.put('x', { trace: 'trace' })
+    const [{ id, token, trace }] = await jobs.claim()
+    await jobs.finish(id, token, 'buried', { error: 'error', stack: 'stack' })
+    const { stack } = await jobs.find(id)
+    t.same([trace === undefined, stack === undefined], [limit === 'tracesBytesMax', limit !== 'tracesBytesMax'])
+  }
+})

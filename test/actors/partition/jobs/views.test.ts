@@ -174,3 +174,16 @@ t.test('a page of statuses ends at 1 MiB of results, errors and progress', async
   const { jobs: settled, hasMore } = await jobs.call(waitRequest(1, [1, 2, 3]))
   t.same([idsOf(settled), hasMore], [[1, 2], false])
 })
+
+t.test('only an expired TTR counts as a timeout of the tube', async t => {
+  const jobs = await open(t)
+  await jobs.put('x')
+  await jobs.call({ kind: 'abandon-jobs', tokens: [(await jobs.claim())[0].token] })
+  t.match(await jobs.tubes(), [{ ready: 1, timeouts: 0 }])
+})
+
+t.test('a job larger than a response is listed alone', async t => {
+  const jobs = await open(t)
+  for (const bytes of [2 ** 20, 1]) await jobs.put('', { body: Buffer.alloc(bytes) })
+  t.same(idsOf(await find(jobs, { withBody: false })), [1])
+})
