@@ -90,7 +90,9 @@ t.test('the state always equals what the log says', async t => {
       }
       state.checkInvariants(log.length)
       const [actual, expected] = [actualOf(state, log, settledEnd), expectedOf(log, settledEnd)]
-      if (JSON.stringify(actual) !== JSON.stringify(expected)) return void t.same(actual, expected, `step ${step}`)
+      if (JSON.stringify(actual) === JSON.stringify(expected)) continue
+      t.same(actual, expected, `step ${step}`)
+      return
     }
     t.ok(settledEnd > 100)
   }
