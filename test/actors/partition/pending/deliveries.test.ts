@@ -4,6 +4,7 @@ import { deliveryLimits } from '../../../../src/actors/partition/pending/deliver
 import { OverdueWatch } from '../../../../src/actors/partition/pending/overdue.ts'
 import type { PendingReplica } from '../../../../src/actors/partition/pending/ports.ts'
 import type { PendingReads } from '../../../../src/actors/partition/pending/reads.ts'
+import type { PendingRelocationRead } from '../../../../src/actors/partition/pending/relocation.ts'
 import { readBodies, reportUnread } from '../../../../src/actors/partition/pending/row-bodies.ts'
 import { windowLimits } from '../../../../src/actors/partition/pending/write-window.ts'
 import type { Term } from '../../../../src/base/ids.ts'
@@ -185,4 +186,43 @@ t.test('only a leader that has replayed its log reports its messages', async t =
   site.handOver(2 as Term)
   site.endHandOver()
   t.same([site.pending.measureOverdueMs(40), site.pending.size.messages, site.pending.scheduleCount], [0, 0, undefined])
+})
+
+/** Returns a leader that has begun to copy these messages, each of which has an old file of its own. */
+function copying (count: number): Site {
+  const site = leaderWith([...'a'.repeat(count), 'dead'.repeat(200 * count)], { hasSmallFiles: true })
+  site.ask('cancel', count + 1, false)
+  site.confirm()
+  commitAll(site)
+  for (let left = 2; left > 0; left--) site.deleteRecords()
+  arrive(site, 'pending-relocation-read')
+  return site
+}
+
+const copiesOf = ({ bag }: Site) => bag.flatMap(event => (event as Partial<PendingRelocationRead>).relocated ?? [])
+
+t.test('one batch of copies is read at a time, from at most 32 files', async t => {
+  const site = copying(33)
+  site.deleteRecords()
+  t.same(copiesOf(site).map(({ rows }) => rows.length), [32])
+  site.receive(0)
+  site.receive(0, 'again')
+  site.receive(0)
+  t.same(copiesOf(site).map(({ rows }) => rows.length), [1])
+})
+
+t.test('a message whose body cannot be read is not copied, and a later pass tries it again', async t => {
+  const site = copying(2)
+  const end = site.log.logEndOffset
+  const { rows } = site.pending.store!
+  copiesOf(site)[0]!.bodies[0] = undefined
+  commitAll(site)
+  t.same([rows.segment(0), rows.segment(1), site.pending.isDelivering], [1, end, false])
+  site.deleteRecords()
+  copiesOf(site)[0]!.bodies.length = 0
+  commitAll(site)
+  t.same([site.log.logEndOffset, site.pending.isDelivering], [end + 1, false])
+  site.deleteRecords()
+  commitAll(site)
+  t.equal(rows.segment(0), end + 1)
 })

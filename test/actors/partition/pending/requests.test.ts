@@ -198,3 +198,26 @@ t.test('a nearly full disk takes no message, and a fuller one delivers none unti
   t.same(values(leader), ['first', 'second'])
   await done(cluster)
 })
+
+t.test('messages that wait compressed are read singly, and delivered in any order', async t => {
+  const { cluster, leader, call, partition } = await open()
+  const texts = times(20, index => `${index} `.repeat(50))
+  const records = texts.map((text, index) => later(text, 1000 - 30 * index))
+  const input = { records, attributes: Codec.gzip, timestamp: 1_700_000_000_000 }
+  const batch = frameBatch(input, compress(Codec.gzip, encodeRecords(records)))
+  const { baseOffset } = await call({ kind: 'append', acks: -1, records: batch })
+  const { messages: [{ content }] } = await call(command('query', [baseOffset + 7], { withContent: true }))
+  t.same([recordsIn(content)[0]!.value, partition.pendingSize.bytes < texts.join().length / 2], [texts[7], true])
+  await cluster.run(1100)
+  t.same(values(leader), texts.toReversed())
+  await done(cluster)
+})
+
+t.test('a batch names its first record if that is refused, and a list of half messages keeps to its limit', async t => {
+  const { cluster, leader, call, prepare } = await open()
+  await put(cluster, leader, later('x', 9000, 'a'))
+  t.hasStrict(await call(append(later('y', 9000, 'a'))), { errorCode: DUPLICATE_RESOURCE, badRecords: [0] })
+  await prepare(half('shop/a', 'a'), half('shop/b', 'b'))
+  t.equal((await call({ kind: 'half-list', afterOffset: -1, limit: 1, inDoubtOnly: false })).messages.length, 1)
+  await done(cluster)
+})

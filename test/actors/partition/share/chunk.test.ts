@@ -121,3 +121,9 @@ t.test('the scan reads no further than a fetch needs', async t => {
   }
   t.same([1, 2, 3].map(scanned), [2, 2, 4])
 })
+
+t.test("a compressed batch is charged its records' full size, and its header", async t => {
+  const records = range(0, 3).map(() => ({ value: 'x'.repeat(50) }))
+  const bytes = batchHeaderBytes + encodeRecords(records.slice(1)).length
+  t.same([bytes - 1, bytes].map(max => new Leader('none').append(gzipped(records)).take('A', 9, max).length), [1, 2])
+})

@@ -212,3 +212,40 @@ t.test('a smaller count of leaders applies after the durations of the larger one
   const results = steps.map(([leaders, now]) => [durations.update(leaders, 100, now), durations.countFor(0)])
   t.same(results, [[0, 4], [0, 4], [0, 4], [0, 1], [2, 3], [0, 3]])
 })
+
+t.test('an accept still finishes the other records of a member that may have lost one with its session', async t => {
+  const leader = ordered('aba')
+  leader.take('anna', 1)
+  leader.acknowledge('anna', 'accept', [], true)
+  t.same([leader.take('ben', 1), leader.take('anna')], [[0], [1]])
+  t.same([leader.acknowledge('anna', 'accept', [0, 1]).errorCode, leader.describe().windowCount], [refused, 2])
+})
+
+t.test('a late accept gives the next holder more time only from the second lapse on', async t => {
+  for (const [holders, seconds] of [[['ben'], 10], [['carl', 'ben'], 30]] as const) {
+    const leader = afterExpiry('a')
+    for (const holder of holders.slice(0, -1)) {
+      leader.take(holder)
+      leader.pass(lockMs)
+    }
+    leader.take('ben')
+    leader.acknowledge('anna', 'accept', [0])
+    t.equal(leader.skip(0, 'cancel').deliveryCount, holders.length + 1)
+    leader.pass(1000 * seconds - 1)
+    t.equal(leader.describe().lockCount, 1)
+    leader.pass(1)
+    t.equal(leader.describe().lockCount, 0)
+  }
+})
+
+t.test('locks that end within 10 ms of a sweep wait for the next', async t => {
+  const leader = ordered('ab')
+  leader.take('anna', 1)
+  leader.pass(1)
+  leader.take('anna', 1)
+  const counts = [lockMs - 1, 9, 1].map(ms => {
+    leader.pass(ms)
+    return leader.describe().lockCount
+  })
+  t.same(counts, [1, 1, 0])
+})

@@ -149,3 +149,20 @@ t.test("the monitor's messages pass the checks between brokers, unless a field i
   const replies = [reply, withKey({ failingMs: 5 }), withKey({ failingMs: -2 }), withKey({ memberId: 7 })]
   t.same(replies.map(one => isValid(one)), [true, true, false, false])
 })
+
+t.test('a fetch yields only if ordered records wait behind those that its member holds', async t => {
+  for (const [order, keys, count] of [['key', 'aa', 0], ['key', 'a', undefined], ['none', 'aa', undefined]] as const) {
+    const leader = new Leader(order, { backoffMs: 1000 }).append(keys)
+    leader.acknowledge('A', 'release', leader.take('A').slice(1))
+    const watch = leader.watch('A')
+    leader.pass(10)
+    t.equal(watch.count, count)
+  }
+})
+
+t.test("the monitor does not repeat an open that has failed", async t => {
+  const leader = Object.assign(new Leader('key'), { isGroupEmpty: true }).append('a')
+  leader.describe(true)
+  leader.pass(10_000)
+  t.same([leader.requests.length, leader.groups.count], [1, 0])
+})

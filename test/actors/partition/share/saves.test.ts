@@ -4,6 +4,7 @@ import { HolderNews } from '../../../../src/actors/partition/share/holder-news.t
 import { noKey } from '../../../../src/actors/partition/share/key-chains.ts'
 import { LeaderReports } from '../../../../src/actors/partition/share/leader-reports.ts'
 import { finished, type RecordState, undelivered } from '../../../../src/actors/partition/share/record-state.ts'
+import { encodeRuns, readRuns } from '../../../../src/actors/partition/share/runs.ts'
 import { clippedState, decodeState, encodeState } from '../../../../src/actors/partition/share/saved-state.ts'
 import { StateStore } from '../../../../src/actors/partition/share/state-store.ts'
 import { Window } from '../../../../src/actors/partition/share/window.ts'
@@ -173,4 +174,27 @@ t.test('news about holders is passed on once', async t => {
   news.receive(facts)
   news.receive({ leaders: 3, gone: [], renewing: [] })
   t.same([news.unread, news.leaders], [facts, 3])
+})
+
+t.test('neighbours with the same state are one run, and a clipped state ends before its limit', async t => {
+  const window = new Window(9, new Map([0, 1, 2, 4, 5].map(offset => [offset, locked])))
+  t.same([...readRuns(encodeRuns(window, -1).bytes)], [[3, 3], [1, 1], [2, 3], [3, 1]])
+  const clipped = clippedState(encodeState(window, true, 1, 0), none, 5, 1)
+  t.same([...decodeState(clipped.bytes, none, 0).records.keys()], [0, 1, 2, 4])
+})
+
+t.test('offsets without records need a save only if the progress passes them', async t => {
+  const [idle, busy] = [windowWith([]), windowWith([])]
+  busy.add(noKey)
+  for (const window of [idle, busy]) window.skipTo(5)
+  t.same([idle.isUnsaved, busy.isUnsaved], [true, false])
+})
+
+t.test("a new state starts at the coordinator's offset, unless the log has not reached it", async t => {
+  const leader = new Leader('none').append('abcd')
+  Object.assign(leader.visible, { visibleStart: 1, visibleEnd: 3 })
+  const store = Object.assign(new StateStore('workers', leader.ports), { settings: leader.settings })
+  t.same([-1, 0, 4, 5].map(offset => store.chooseStart(offset)), [1, 0, 4, 3])
+  store.settings = { ...store.settings, deliveryLimit: 0 }
+  t.hasStrict(store.inherit(locked), { memberId: null, deliveryCount: 1 }, 'without a limit, a freed lock stays counted')
 })

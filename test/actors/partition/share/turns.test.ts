@@ -184,3 +184,11 @@ t.test('keys take turns from the record that follows a failure on, and their lin
   t.same(leader.take('A', 3), [2, 3])
   t.equal(leader.memory.windowBytes, before)
 })
+
+t.test("a group of suspects takes at most half of the SDK's handlers", async t => {
+  const leader = withSuspects(40)
+  leader.take('A')
+  crash(leader)
+  leader.changeLeader()
+  t.match(leader.acquireWith('A', { ...asSdk, handlers: 5 }), { ranges: [0, 2, 4], suspectsMax: 3 })
+})
