@@ -121,6 +121,9 @@ export class PartitionCluster extends Cluster<PartitionState> {
   /** Why logs began to reject writes, and when they accepted them again. */
   readonly logStates: string[] = []
   readonly scheduleWarnings: string[] = []
+  readonly ticks: Array<[runs: number, dropped: number]> = []
+  /** How late each pending message was delivered. */
+  readonly lateness: number[] = []
   /** How many attempts it takes to load the code of schedules. */
   loadsNeeded = 0
   readonly partitions = new Map<MemberId, Partition>()
@@ -202,7 +205,7 @@ export class PartitionCluster extends Cluster<PartitionState> {
             repeated: count => {
               this.repeated += count
             },
-            delivered: () => {},
+            delivered: lateMs => this.lateness.push(lateMs),
             compacted: outcome => {
               this.rounds.push({ member: node.member, outcome })
             },
@@ -240,7 +243,11 @@ export class PartitionCluster extends Cluster<PartitionState> {
             },
             featureLevel: () => featureLevel,
             ownerRights: options.ownerRights,
-            events: { ticked: () => {}, missed: () => {}, warn: (_, problem) => this.scheduleWarnings.push(problem) }
+            events: {
+              ticked: (runs, dropped) => this.ticks.push([runs, dropped]),
+              missed: () => {},
+              warn: (_, problem) => this.scheduleWarnings.push(problem)
+            }
           },
           reads: readsOf(new SegmentReader({ disk: node.disk, clock: this.scheduler.clock }), directory),
           share: new TurnShare(() => node.system.turn),

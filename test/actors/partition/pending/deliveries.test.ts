@@ -8,10 +8,13 @@ import type { PendingRelocationRead } from '../../../../src/actors/partition/pen
 import { readBodies, reportUnread } from '../../../../src/actors/partition/pending/row-bodies.ts'
 import { windowLimits } from '../../../../src/actors/partition/pending/write-window.ts'
 import type { Term } from '../../../../src/base/ids.ts'
+import { ErrorCode } from '../../../../src/domain/error-code.ts'
 import { Rows, RowState, shrinkLimits } from '../../../../src/pending/rows.ts'
 import { PendingStore } from '../../../../src/pending/store.ts'
+import { buildBatch } from '../../../../src/record/records.ts'
 import type { Outbox } from '../../../../src/runtime/actor.ts'
 import { override } from '../../../support/override.ts'
+import { later } from './kit.ts'
 import type { Site } from './model/site.ts'
 import { addRow, arrive, commitAll, leaderWith, makeDue } from './site-kit.ts'
 
@@ -83,9 +86,10 @@ t.test('a message whose read has failed is delivered later, unless its leader wa
 
 t.test('the rows that outlive a burst are renumbered, and still delivered', async t => {
   override(t, shrinkLimits, { keptSizeMax: 0, stepMoves: 1 })
-  const site = leaderWith('abcd')
-  for (const offset of [1, 2]) site.ask('cancel', offset, false)
-  site.confirm()
+  const site = leaderWith('ab')
+  makeDue(site)
+  for (const text of 'cd') site.put(text, false)
+  site.commit(site.log.logEndOffset)
   commitAll(site)
   site.deleteRecords()
   site.pending.shrink(site.out)
@@ -225,4 +229,33 @@ t.test('a message whose body cannot be read is not copied, and a later pass trie
   site.deleteRecords()
   commitAll(site)
   t.equal(rows.segment(0), end + 1)
+})
+
+t.test("the partition's state learns the offset of each batch for consumers, and the replay its size", async t => {
+  const site = leaderWith('a')
+  const offsets: number[] = []
+  site.state.remember = (_batch, offset) => offsets.push(offset)
+  site.put('b', true)
+  commitAll(site)
+  makeDue(site)
+  commitAll(site)
+  t.same(offsets, [3, 6, 8])
+  t.equal(site.pending['replay']!.appendedBytes, Buffer.concat(site.log.batches.slice(2)).length)
+})
+
+t.test('the messages in files that consumers no longer read do not count towards retention', async t => {
+  const site = leaderWith('ab', { hasSmallFiles: true })
+  site.deleteRecords()
+  site.put('c', false)
+  commitAll(site)
+  t.equal(site.pending.hiddenBytes, site.pending.store!.rows.bytes / 3)
+})
+
+t.test('a taken key is refused for good, also in a transaction, once the store has applied the log', async t => {
+  const site = leaderWith('')
+  site.put('a', false, 'key')
+  commitAll(site)
+  const records = [later('b', 5, 'key')]
+  const batch = buildBatch({ records, attributes: 0x10, producerId: 7, producerEpoch: 0, baseSequence: 0 })
+  t.equal(site.pending.take(batch, false, 0, site.out)!.errorCode, ErrorCode.DUPLICATE_RESOURCE)
 })

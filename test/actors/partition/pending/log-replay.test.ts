@@ -72,9 +72,11 @@ t.test('a truncation resets the store only if it takes back what the store has a
   const site = leaderWith('ab')
   site.put('c', false)
   const { store } = site.pending
+  site.state.bodiesFrom = 1
   site.cut(3)
-  t.equal(site.pending.store, store)
+  t.same([site.pending.store === store, site.state.bodiesFrom], [true, 1])
   site.cut(2)
+  t.equal(site.state.bodiesFrom, 0)
   arrive(site)
   t.same([site.pending.store === store, site.rows], [false, '1 due 5: a'])
 })

@@ -25,5 +25,8 @@ t.test('the oldest unlocked receipt makes room, and a retry that may be older th
   t.equal(receipts.find(callOf(-1), 5000), 'new', 'a first attempt has no earlier one')
   busy.add(0)
   receipts.write(callOf(-1), { id: 20_000, tube: '', run: 0 }, 5000)
-  t.same([receipts.count, outcomesOf(callOf(-1), callOf(0), callOf(1), callOf(2))], [10_000, ['in-flight', 0, 'new', 2]])
+  t.same(
+    [receipts.count, outcomesOf(callOf(-1), callOf(0), callOf(1), callOf(2))],
+    [10_000, ['in-flight', 0, 'new', 2]]
+  )
 })

@@ -1,15 +1,18 @@
 /** What a leader says about its pending messages, and which requests and batches it refuses. */
 import t from 'tap'
 import { spaceLimits } from '../../../../src/actors/partition/pending/disk-space.ts'
+import { signalLimits } from '../../../../src/actors/partition/pending/signals.ts'
 import { AppendProblem } from '../../../../src/domain/append-problem.ts'
 import { ErrorCode } from '../../../../src/domain/error-code.ts'
 import { PendingStatus } from '../../../../src/domain/pending-status.ts'
 import { bodyHeadBytes } from '../../../../src/pending/body.ts'
 import { Codec, compress } from '../../../../src/record/compression.ts'
+import { isLogAppendTime } from '../../../../src/record/record-batch.ts'
 import { encodeRecords, frameBatch, type RecordInput } from '../../../../src/record/records.ts'
 import { half } from '../../../broker/halves.ts'
 import { recordsIn } from '../../../broker/requests.ts'
 import { clientId, directory } from '../../../replica/kit.ts'
+import { override } from '../../../support/override.ts'
 import type { PartitionClusterOptions } from '../replicated-kit.ts'
 import { append, ask, done, later, put, record, setUp, values } from './kit.ts'
 
@@ -219,5 +222,25 @@ t.test('a batch names its first record if that is refused, and a list of half me
   t.hasStrict(await call(append(later('y', 9000, 'a'))), { errorCode: DUPLICATE_RESOURCE, badRecords: [0] })
   await prepare(half('shop/a', 'a'), half('shop/b', 'b'))
   t.equal((await call({ kind: 'half-list', afterOffset: -1, limit: 1, inDoubtOnly: false })).messages.length, 1)
+  await done(cluster)
+})
+
+t.test('a delivery is late from its due time on, and has the timestamp type of its topic', async t => {
+  const { cluster, leader, call, prepare } = await open()
+  await put(cluster, leader, later('x', 60_000))
+  await call(ask('commit', (await prepare(half('shop/a', 'a'))).baseOffset))
+  cluster.aheadMs = 100_000
+  await cluster.until(() => values(leader).length === 2, 'it is delivered')
+  t.same([cluster.lateness[0], Math.floor(cluster.lateness[1]! / 10_000)], [0, 4])
+  t.notOk(isLogAppendTime(leader.batches().at(-1)!.bytes, 0))
+  await done(cluster)
+})
+
+t.test('a turn carries out a bounded number of signals', async t => {
+  override(t, signalLimits, { turnMax: 2 })
+  const { cluster, leader } = await open()
+  const offsets = await put(cluster, leader, ...[...'aabbcc'].map(cancel => record(null, { cancel })))
+  await cluster.run(100)
+  t.equal(leader.log.logEndOffset, offsets.at(-1)! + 1 + 3)
   await done(cluster)
 })

@@ -65,6 +65,9 @@ t.test('a flow is suspended without the right on any of its tubes, under every l
     await jobs.cluster.run(3000)
     t.match(await list(), [{ owner: 'User:shop', suspension: /lacks Write/, lastRun: -1 }], deniedTube)
     t.match(await jobs.call(trigger('close')), { errorCode: ErrorCode.POLICY_VIOLATION, errorMessage: /suspended/ })
+    const place = deniedTube === 'close' ? /on the tube$/ : /on a tube of its flow$/
+    t.match(jobs.cluster.scheduleWarnings.at(-1), place)
+    t.ok(jobs.cluster.scheduleWarnings.length <= 3, 'each leader logs it once')
     state.deniedTube = ''
     await jobs.cluster.run(1500)
     t.has(await list(), [{ suspension: '', droppedTicks: 0 }])

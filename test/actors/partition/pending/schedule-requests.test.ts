@@ -4,6 +4,7 @@ import type { TubeRights } from '../../../../src/actors/partition/jobs/job-acces
 import { type JobScheduleTiming, timingOf } from '../../../../src/client/schedule-timing.ts'
 import { Operation } from '../../../../src/domain/acl.ts'
 import { ErrorCode } from '../../../../src/domain/error-code.ts'
+import { isLogAppendTime } from '../../../../src/record/record-batch.ts'
 import { directory } from '../../../replica/kit.ts'
 import { setUp as setUpJobs } from '../jobs/kit.ts'
 import { done, setUp, values } from './kit.ts'
@@ -217,5 +218,27 @@ t.test('an attempt that arrives after its retry is refused, and a receipt lasts 
   t.equal((await attempt(set('a'), 6)).isRepeated, true)
   await cluster.run(60_000)
   t.equal(cluster.partitions.get(leader.member)!.scheduleStatus, undefined)
+  await done(cluster)
+})
+
+t.test('a schedule with a backlog runs once before a request for it is served', async t => {
+  const { cluster, leader } = await setUp({ initial: [1] })
+  await cluster.call(leader, set('beat', {}, { every: '10s', window: '1h' }))
+  cluster.aheadMs = 50_000
+  await cluster.call(leader, remove('beat'))
+  t.same([values(leader), cluster.ticks.filter(([runs]) => runs > 0)], [['beat'], [[1, 0]]])
+  t.same([leader.batches().some(({ bytes }) => isLogAppendTime(bytes, 0)), cluster.loadsNeeded], [false, 0])
+  await done(cluster)
+})
+
+t.test('a leader holds a thousand requests', async t => {
+  const { cluster, leader } = await setUp({ initial: [1] })
+  await cluster.call(leader, set('a'))
+  leader.disk.delayMs = () => 50
+  cluster.ask(leader, control('pause', 'a'))
+  const sent = Array.from({ length: 1000 }, () => cluster.ask(leader, remove('a')))
+  await cluster.run(1)
+  const codes = sent.slice(-2).map(correlation => cluster.respond(leader, correlation)?.errorCode)
+  t.same(codes, [undefined, ErrorCode.THROTTLING_QUOTA_EXCEEDED])
   await done(cluster)
 })

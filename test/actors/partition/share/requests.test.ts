@@ -160,7 +160,7 @@ t.test('a fetch yields only if ordered records wait behind those that its member
   }
 })
 
-t.test("the monitor does not repeat an open that has failed", async t => {
+t.test('the monitor does not repeat an open that has failed', async t => {
   const leader = Object.assign(new Leader('key'), { isGroupEmpty: true }).append('a')
   leader.describe(true)
   leader.pass(10_000)

@@ -196,5 +196,9 @@ t.test("a new state starts at the coordinator's offset, unless the log has not r
   const store = Object.assign(new StateStore('workers', leader.ports), { settings: leader.settings })
   t.same([-1, 0, 4, 5].map(offset => store.chooseStart(offset)), [1, 0, 4, 3])
   store.settings = { ...store.settings, deliveryLimit: 0 }
-  t.hasStrict(store.inherit(locked), { memberId: null, deliveryCount: 1 }, 'without a limit, a freed lock stays counted')
+  t.hasStrict(
+    store.inherit(locked),
+    { memberId: null, deliveryCount: 1 },
+    'without a limit, a freed lock stays counted'
+  )
 })
