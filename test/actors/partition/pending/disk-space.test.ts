@@ -199,7 +199,8 @@ t.test('a file is released once its last message has gone, and that is synced', 
   const log = { firstOffset: 0, logStartOffset: 0, syncedEndOffset: 25, segments: segmentsOf(1, 1, 1, 1) }
   const state = { bodiesFrom: 0 }
   let closes = 0
-  const files = new KeptFiles(log as unknown as PendingLog, { closeFiles: () => void closes++ } as PendingReads, state)
+  const reads = { closeFiles: () => closes++ } as unknown as PendingReads
+  const files = new KeptFiles(log as unknown as PendingLog, reads, state)
   const store = new PendingStore(25)
   const rows = [10, 20].map(segment => addRow(store.rows, segment, 1))
   const release = (isCompacted = false): unknown[] => {
