@@ -203,7 +203,8 @@ function copying (count: number): Site {
   return site
 }
 
-const copiesOf = ({ bag }: Site) => bag.flatMap(event => (event as Partial<PendingRelocationRead>).relocated ?? [])
+const copiesOf = ({ bag }: Site) =>
+  bag.flatMap(event => (event as object as Partial<PendingRelocationRead>).relocated ?? [])
 
 t.test('one batch of copies is read at a time, from at most 32 files', async t => {
   const site = copying(33)
