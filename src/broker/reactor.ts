@@ -2,6 +2,7 @@
  * The program of one reactor thread: the services that its actors share (disk, append memory, readers, logger), and the
  * factory for each kind of actor. Only this file and broker.ts see all layers.
  */
+import { isDiskFull } from '../disk/disk.ts'
 import { leaveMs, leaveMsMax } from '../domain/stop-times.ts'
 import { limitGarbage } from '../runtime/threads/start-garbage.ts'
 import { Openings } from '../maintenance/openings.ts'
@@ -352,7 +353,11 @@ class Reactor {
           return await this.#openings.run(!fresh || isInternal(spec), async () => {
             if (isStopped()) throw new Error(stoppedBeforeStart)
             return await this.#partitions.make(self, spec, fresh, this.#gateway?.metadata.byId(spec.topicId)?.config)
-          }).catch((error: unknown) => this.#logs.postponeIfFull(spec, error))
+          }).catch((error: unknown) => {
+            // The next measurement would come too late, because a broker that has been ready once stays ready.
+            if (isDiskFull(error) && !wasPostponed) this.#partitions.countPostponed(1)
+            return this.#logs.postponeIfFull(spec, error)
+          })
         }
       },
       onEvent: event => {

@@ -91,6 +91,7 @@ await t.test('a full broker', { skip: typeof disk === 'string' && `no mount name
     const create = () => admin.createTopic({ name: `new-${++created}`, partitions: 1, replicas: 3 })
     await repeatWhileFull(create, hasLogged('it waits for free disk space'))
     t.notMatch(full.process!.output, 'actor crashed')
+    await until(async () => /^ringmq_opening_partitions\S* [1-9]/m.test(await page('/metrics')), 'it counts as opening')
   })
 
   await t.test('removes a deleted topic when its reserve is used up', async () => {

@@ -120,6 +120,7 @@ export class PartitionFactory {
   #begun = 0
   /** The number of partitions that could not reopen their logs, at the last measurement. */
   #unrecovered = 0
+  #postponed = 0
   #unmeasuredSeconds = 0
 
   constructor (options: PartitionFactoryOptions) {
@@ -133,13 +134,20 @@ export class PartitionFactory {
 
   /** Updates the gauges of the partitions. Call it once a second. */
   measure (): void {
-    const { context: { system: { unrecoveredCount } }, metrics: row } = this.#options
+    const { context: { system: { unrecoveredCount, postponedCount } }, metrics: row } = this.#options
     row.set(metrics.stalledPartitions, this.#stalls.check())
     row.add(metrics.refusingPartitions, unrecoveredCount - this.#unrecovered)
     this.#unrecovered = unrecoveredCount
+    this.countPostponed(postponedCount - this.#postponed)
     if (++this.#unmeasuredSeconds < Math.min(unmeasuredSecondsMax, this.#count / measuredPerSecond)) return
     this.#unmeasuredSeconds = 0
     this.#measureAll()
+  }
+
+  /** A partition that waits for space is still opening, so a broker that starts with one is not ready. */
+  countPostponed (change: number): void {
+    this.#postponed += change
+    this.#options.metrics.add(metrics.openingPartitions, change)
   }
 
   #measureAll (): void {

@@ -182,13 +182,16 @@ export class ActorLifecycle {
   }
 
   #retry (cell: Cell, thrown: unknown): void {
-    const { limits, onEvent } = this.#host
+    const { limits, onEvent, placement, thread } = this.#host
     const error = isError(thrown) ? thrown : new Error(String(thrown))
     cell.isPostponed = error instanceof Postponed
     if (cell.isPostponed) {
       // The wait has no limit, and nobody could stop the actor while its start is in flight.
       cell.onStarted?.()
       cell.onStarted = undefined
+      if (stateOf(placement.lookup(cell.self)) === ActorState.moving) {
+        placement.set(cell.self, thread, ActorState.restarting)
+      }
       return this.#launchAfter(postponedMs, cell)
     }
     const attempt = ++cell.attempt

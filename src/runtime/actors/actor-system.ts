@@ -267,6 +267,10 @@ export class ActorSystem implements CellHost {
     for (const cell of this.#cells) if (cell?.state === ActorState.running) cell.actor!.checkInvariants?.()
   }
 
+  get postponedCount (): number {
+    return this.#cells.filter(cell => cell?.isPostponed).length
+  }
+
   /** The number of actors that are down because their files could not be closed or recovered, or that are postponed. */
   get unrecoveredCount (): number {
     return this.#lifecycle.cells.filter(cell => cell && (cell.isPostponed || (cell.isUnclosed && cell.attempt > 0)))
