@@ -1,7 +1,7 @@
 /**
  * Hands out jobs to claims, which are workers' requests to reserve jobs. Across all tubes of a claim, the lowest
- * priority value goes first, then the lowest id. Jobs that a limit holds back count as not ready. The claims that wait in
- * a tube are served in the order of their arrival.
+ * priority value goes first, then the lowest id. Jobs that a limit holds back count as not ready. The claims that wait
+ * in a tube are served in the order of their arrival.
  *
  * ```
  *  claim -> picked: busy -> body loaded -> reservation appended -> committed in this term -> response
