@@ -124,6 +124,8 @@ export class PartitionCluster extends Cluster<PartitionState> {
   readonly ticks: Array<[runs: number, dropped: number]> = []
   /** How late each pending message was delivered. */
   readonly lateness: number[] = []
+  /** Whether each signal has found its message. */
+  readonly signalTargets: boolean[] = []
   /** How many attempts it takes to load the code of schedules. */
   loadsNeeded = 0
   readonly partitions = new Map<MemberId, Partition>()
@@ -211,7 +213,7 @@ export class PartitionCluster extends Cluster<PartitionState> {
             },
             cancelled: () => {},
             undelivered: () => {},
-            signalled: () => {},
+            signalled: (_action, hasTarget) => this.signalTargets.push(hasTarget),
             abortedLost: producerId => {
               this.lost.push(producerId)
             },

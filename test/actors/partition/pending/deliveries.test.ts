@@ -206,16 +206,6 @@ function copying (count: number): Site {
 const copiesOf = ({ bag }: Site) =>
   bag.flatMap(event => (event as object as Partial<PendingRelocationRead>).relocated ?? [])
 
-t.test('one batch of copies is read at a time, from at most 32 files', async t => {
-  const site = copying(33)
-  site.deleteRecords()
-  t.same(copiesOf(site).map(({ rows }) => rows.length), [32])
-  site.receive(0)
-  site.receive(0, 'again')
-  site.receive(0)
-  t.same(copiesOf(site).map(({ rows }) => rows.length), [1])
-})
-
 t.test('a message whose body cannot be read is not copied, and a later pass tries it again', async t => {
   const site = copying(2)
   const end = site.log.logEndOffset
@@ -259,4 +249,13 @@ t.test('a taken key is refused for good, also in a transaction, once the store h
   const records = [later('b', 5, 'key')]
   const batch = buildBatch({ records, attributes: 0x10, producerId: 7, producerEpoch: 0, baseSequence: 0 })
   t.equal(site.pending.take(batch, false, 0, site.out)!.errorCode, ErrorCode.DUPLICATE_RESOURCE)
+})
+
+t.test('one batch of copies is read at a time, from at most 32 files, even if a step arrives twice', async t => {
+  const site = copying(65)
+  site.deleteRecords()
+  site.receive(0)
+  site.receive(0, 'again')
+  site.receive(0)
+  t.same(copiesOf(site).map(({ rows }) => [rows[0], rows.length]), [[32, 32]])
 })

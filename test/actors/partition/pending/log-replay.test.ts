@@ -80,3 +80,12 @@ t.test('a truncation resets the store only if it takes back what the store has a
   arrive(site)
   t.same([site.pending.store === store, site.rows], [false, '1 due 5: a'])
 })
+
+t.test('a replica that stops while it loads its file of rows keeps that file', async t => {
+  override(t, replayLimits, { unsavedBytesMax: 0 })
+  const site = leaderWith('a')
+  site.restart(true)
+  const { rows } = site.log
+  site.restart(true)
+  t.equal(site.log.rows, rows)
+})

@@ -242,3 +242,14 @@ t.test('a leader holds a thousand requests', async t => {
   t.same(codes, [undefined, ErrorCode.THROTTLING_QUOTA_EXCEEDED])
   await done(cluster)
 })
+
+t.test('a new timing keeps the newest overdue run, unless an older broker may lead', async t => {
+  for (const [featureLevel, every, dropped] of [[13, '20s', 4], [13, '10s', 0], [14, '20s', 3]] as const) {
+    const { cluster, leader } = await setUp({ initial: [1], featureLevel })
+    await cluster.call(leader, set('beat', {}, { every: '10s', window: '1h' }))
+    cluster.aheadMs = 50_000
+    const { schedules } = await cluster.call(leader, set('beat', {}, { every, window: '1h' }))
+    t.equal(schedules[0].droppedTicks, dropped)
+    await done(cluster)
+  }
+})

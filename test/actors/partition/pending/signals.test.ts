@@ -48,6 +48,7 @@ t.test('the signals of a batch act in order, also across turns, and leave no row
   )
   await cluster.run(2000)
   t.same(values(leader), ['paid', 'third'])
+  t.same(cluster.signalTargets.toSorted(), [false, false, true, true, true, true])
   t.same(
     await statesOf(cluster, leader, offsets),
     ['replaced', 'cancelled', 'unknown', 'delivered', 'unknown', 'unknown', 'unknown']
