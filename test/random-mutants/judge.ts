@@ -28,6 +28,8 @@ const noVerdict = /must have exactly once|has changed during the trial/
 async function run (unit: Unit, cpuSecondsMax: number, env: NodeJS.ProcessEnv): Promise<string | undefined> {
   const scratch = mkdtempSync(join(tmpdir(), 'mutant-'))
   const words = typeof unit === 'string' ? [unit] : [join(scripts, 'test-together.ts'), ...unit]
+  // A function that V8 has optimized no longer counts its calls, so later files would seem not to run it.
+  if (env.MUTANT_COVERAGE !== undefined) words.unshift('--no-opt', '--no-maglev')
   const limits = `ulimit -c 0; ulimit -t ${Math.ceil(cpuSecondsMax)}; ulimit -d ${memoryKiBMax}; exec "$@" 2>&1`
   const child = spawn('sh', ['-c', limits, 'sh', process.execPath, ...nodeFlags, ...words], {
     // Without a current build, threads load the sources and with them the mutant.
