@@ -48,7 +48,8 @@ t.test('the signals of a batch act in order, also across turns, and leave no row
   )
   await cluster.run(2000)
   t.same(values(leader), ['paid', 'third'])
-  t.same(cluster.signalTargets.toSorted(), [false, false, true, true, true, true])
+  // The second replacement, the second release and the last cancel find nothing to act on.
+  t.same(cluster.signalTargets.toSorted(), [false, false, false, true, true, true])
   t.same(
     await statesOf(cluster, leader, offsets),
     ['replaced', 'cancelled', 'unknown', 'delivered', 'unknown', 'unknown', 'unknown']
