@@ -48,7 +48,7 @@ t.test('the signals of a batch act in order, also across turns, and leave no row
   )
   await cluster.run(2000)
   t.same(values(leader), ['paid', 'third'])
-  // The second replacement, the second release and the last cancel find nothing to act on.
+  // The second replacement and the last cancel find no message. Nor does the second release, a turn after the delivery.
   t.same(cluster.signalTargets.toSorted(), [false, false, false, true, true, true])
   t.same(
     await statesOf(cluster, leader, offsets),
