@@ -80,7 +80,9 @@ async function loadReleased<Module> (file: string): Promise<Module> {
   const hooks = registerHooks({
     resolve (specifier, context, next) {
       if (!context.parentURL?.endsWith('?released')) return next(specifier, context)
-      return specifier.startsWith('./') ? next(`${specifier}?released`, context) : next(specifier, { parentURL })
+      if (specifier.startsWith('./')) return next(`${specifier}?released`, context)
+      // That version has its recovery in src/broker.
+      return next(specifier.replace('/src/recovery/', '/src/broker/'), { parentURL })
     }
   })
   return await import(`${file}?released`).finally(() => hooks.deregister())
