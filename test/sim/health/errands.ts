@@ -34,7 +34,14 @@ export async function prepareErrands (cluster: Cluster): Promise<Map<string, Err
   const caller = (name: string, of = topic): Caller => connect(cluster, `errand-${name}`, of)
   const reader = (name: string, isolationLevel = 0): Reader => new Reader(caller(`${name}-reader`), isolationLevel)
   await createTopic(cluster, caller('admin'), indexes.length, { 'ringmq.delay': true })
-  const delay = [{ key: 'ringmq-delay-ms', value: '300' }]
+  // After a blackout, two brokers that meet first cannot know whose clock is wrong. A delay that counts from the later
+  // one is rightly late, so the errand then names its date.
+  const namesDate = cluster.shape.endless?.clocks?.faults.includes('blackout') === true
+  const delay = (): RecordInput['headers'] => [
+    namesDate
+      ? { key: 'ringmq-deliver-at', value: String(beginningMs + Math.floor(cluster.world.nowMs) + 300) }
+      : { key: 'ringmq-delay-ms', value: '300' }
+  ]
   const errands = new Map<string, Errand>([
     ...indexes.map(index =>
       [`send-${index}`, send(caller(`send-${index}`), reader(`send-${index}`), [index])] as const
@@ -56,10 +63,10 @@ export async function useNewTopic (cluster: Cluster, first: Server): Promise<voi
   await send(caller, new Reader(caller, 0), [0])(0)
 }
 
-function send (caller: Caller, reader: Reader, among: readonly number[], headers: RecordInput['headers'] = []): Errand {
+function send (caller: Caller, reader: Reader, among: readonly number[], headers = (): RecordInput['headers'] => []): Errand {
   return async number => {
     const [index, text] = [caller.client.pick(...among), `${caller.name} ${number}`]
-    await Promise.all([caller.write(index, text, headers), reader.awaitText(index, text)])
+    await Promise.all([caller.write(index, text, headers()), reader.awaitText(index, text)])
   }
 }
 
