@@ -52,8 +52,10 @@ async function run (unit: Unit, cpuSecondsMax: number, env: NodeJS.ProcessEnv): 
     } catch {} // it has ended
   }
   const timer = setTimeout(stop, (30 + 5 * cpuSecondsMax) * 1000, 'a hang')
+  let subtest = ''
   createInterface(child.stdout).on('line', line => {
-    if (noVerdict.test(line) || /^\s*not ok (?!.*# TO.O)/.test(line)) stop(line.trim())
+    subtest = /# Subtest: (.*)/.exec(line)?.[1] ?? subtest
+    if (noVerdict.test(line) || /^\s*not ok (?!.*# TO.O)/.test(line)) stop(`${subtest}: ${line.trim()}`)
   })
   const [code, signal] = await once(child, 'close') as [number | null, string | null]
   clearTimeout(timer)
