@@ -1,5 +1,5 @@
 /** One of three broker processes has a full disk, and each way to delete data frees it without a restart. */
-import { existsSync, readdirSync, statSync, truncateSync } from 'node:fs'
+import { existsSync, globSync, statSync, truncateSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
 import { RingMQ } from '../../src/index.ts'
@@ -38,8 +38,9 @@ await t.test('a full broker', { skip: typeof disk === 'string' && `no mount name
   const send = (topic: string, bytes: number) => producer.send({ topic, value: Buffer.alloc(bytes, 1) })
   const topicsBytes = (): number => {
     const topics = join(dataDir, 'topics')
-    return readdirSync(topics, { recursive: true, encoding: 'utf8' })
-      .filter(name => name.endsWith('.log') && !name.startsWith('0'.repeat(16)))
+    // Unlike a recursive listing, this skips a folder that the broker removes meanwhile.
+    return globSync('*/*.log', { cwd: topics })
+      .filter(name => !name.startsWith('0'.repeat(16)))
       .reduce((sum, name) => sum + (statSync(join(topics, name), { throwIfNoEntry: false })?.size ?? 0), 0)
   }
   const frees = async (deletion: () => Promise<unknown>): Promise<void> => {
@@ -89,6 +90,10 @@ await t.test('a full broker', { skip: typeof disk === 'string' && `no mount name
     disk.fill()
     await cluster.start(2, ['--logging-level', 'info'])
     const create = () => admin.createTopic({ name: `new-${++created}`, partitions: 1, replicas: 3 })
+    await until(async () => {
+      disk.fill()
+      return JSON.parse(await page('/health')).diskFull === true
+    }, 'the broker reports its disk without a write')
     await repeatWhileFull(create, hasLogged('it waits for free disk space'))
     t.notMatch(full.process!.output, 'actor crashed')
     await until(async () => /^ringmq_opening_partitions\S* [1-9]/m.test(await page('/metrics')), 'it counts as opening')
