@@ -26,7 +26,7 @@ groups:
           severity: critical
         annotations:
           summary: A broker is unfit to lead, because of its disk, its clock or its links to other brokers
-          description: Repair the disk, the clock or the network. For a link, the log names both ends.
+          description: Free or repair the disk, or repair the clock or the network. For a link, the log names both ends.
       - alert: RingMQDiskStalled
         expr: ringmq_disk_wait_seconds >= 10
         labels:

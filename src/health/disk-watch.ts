@@ -96,6 +96,7 @@ export class DiskWatch implements DiskHealth {
     this.#options.disk.freeBytes(this.#options.dataDir).catch(() => undefined).then(freeBytes => {
       this.#isMeasuring = false
       this.#lacksSpace = freeBytes !== undefined && freeBytes < fullBelowBytes
+      this.#options.row.set(metrics.diskFull, Number(this.#lacksSpace))
       this.#space = { freeBytes: freeBytes ?? 0, measuredAt: this.#checks }
     })
   }
@@ -131,7 +132,8 @@ export class DiskWatch implements DiskHealth {
   #checkSpace (): void {
     const bytes = Math.max(...this.#options.rows.map(row => row.at(metrics.diskNeededBytes)))
     if (bytes > 0 || this.#checks - this.#lastNeed.seenAt > needChecks) this.#lastNeed = { bytes, seenAt: this.#checks }
-    if (this.#lastNeed.bytes > 0 || this.#checks % measureEveryChecks === 1) this.measureSpace()
+    const isShort = this.#lacksSpace || this.#lastNeed.bytes > 0
+    if (isShort || this.#checks % measureEveryChecks === 1) this.measureSpace()
   }
 
   async #writeProbe (): Promise<void> {

@@ -73,7 +73,7 @@ export function alertRules (config: MonitorConfig): Readonly<Record<RuleName, Ru
       resource: 'broker',
       reporter: 'controller',
       condition: 'A broker is unfit to lead, because of its disk, its clock or its links to other brokers',
-      remedy: 'Repair the disk, the clock or the network. For a link, the log names both ends.',
+      remedy: 'Free or repair the disk, or repair the clock or the network. For a link, the log names both ends.',
       forMs: 0,
       promql: 'max by (job, broker, cause) (ringmq_broker_unfit) > 0',
       check: above('unfit.broker', 0),

@@ -256,6 +256,7 @@ export const metrics = {
     'deletion_lag_seconds',
     'How far the date of retention and expiry is behind, after a downtime or a jump, or while clocks disagree'
   ),
+  diskFull: gauge('disk_full', 'Whether the data folder has less than 1 MiB of free space', { isMax: true }),
   diskNeededBytes: gauge(
     'disk_needed_bytes',
     'Free space that delayed messages and jobs need, while the disk has less',

@@ -65,6 +65,7 @@ export class BrokerPages implements HttpPages {
       refusingPartitions: total(metrics.refusingPartitions),
       crashingActors: total(metrics.crashingActors),
       diskWaitSeconds: this.#options.disk.waitSeconds,
+      isDiskFull: total(metrics.diskFull) > 0,
       stalledPartitions: total(metrics.stalledPartitions)
     })
   }

@@ -19,6 +19,8 @@ export interface HealthFacts {
   readonly crashingActors?: number
   /** The age of the oldest unfinished disk operation. */
   readonly diskWaitSeconds?: number
+  /** A partition notices a full disk only when a write fails, and a job queue then begins none. */
+  readonly isDiskFull?: boolean
 }
 
 interface ReadinessFacts extends Pick<HealthFacts, 'node' | 'metadata' | 'admitsUsers'> {
@@ -50,6 +52,7 @@ export function healthOf (facts: HealthFacts): Health {
     ...stalledPartitions > 0 && { stalledPartitions },
     ...crashingActors > 0 && { crashingActors },
     ...diskWaitSeconds >= diskStalledSeconds && { diskWaitSeconds },
+    ...facts.isDiskFull === true && { diskFull: true },
     ...unfit !== undefined && { unfit }
   }
   // In a cluster, an election may depend on other brokers, so a missing leader does not make this broker unhealthy.
