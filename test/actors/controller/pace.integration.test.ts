@@ -251,6 +251,18 @@ t.test('a move that would leave no live majority says for which broker it waits,
   t.same([movingIn(cluster, '__jobs'), waits(cluster)], [0, ['1 down 3']], 'an internal topic does not shrink either')
 })
 
+t.test('a move that would make a partition depend on a full broker waits, and can be cancelled', async t => {
+  const cluster = clusterWith(3, { orders: [1, 2, 3] }, 1)
+  setFull(cluster, 3)
+  reassign(cluster, movesOf('orders', [1, 3], 1))
+  t.same([listsOf(cluster, 'orders'), waits(cluster)], [['123'], ['1 full 3']])
+  t.match(reassign(cluster, movesOf('orders', null, 1)).results, [{ errorCode: ErrorCode.NONE }])
+  t.same(listed(cluster), [])
+  reassign(cluster, movesOf('orders', [1, 3], 1))
+  setFull(cluster, 3, false)
+  t.same(listsOf(cluster, 'orders'), ['13'])
+})
+
 t.test("Kafka's reassignments share the places, go first, and are listed and cancelled while they wait", async t => {
   const cluster = clusterWith(4, { orders: [1, 2, 3], planned: [1, 2, 3] })
   reassign(cluster, movesOf('orders', [1, 2, 4]))

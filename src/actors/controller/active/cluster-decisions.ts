@@ -189,11 +189,12 @@ export function decideReassignments (
     }
     const record = moveTo({ id, partition }, assignment, members)
     const isCopy = record !== undefined && record.adding.length > 0
-    const isPaced = isCopy && state.featureLevel >= pacedMovesLevel
     const move = { id, partition, assignment, target: members }
+    const isHarmful = record !== undefined && pace.reliesOnFullDisk(move)
+    const isPaced = (isCopy || isHarmful) && state.featureLevel >= pacedMovesLevel
     // A drain corrects only running moves.
     const namesDrained = replicas.some(node => state.brokers.get(node)!.draining)
-    const waits = isPaced && assignment.origin === null && !namesDrained && !pace.admits(move, true)
+    const waits = isPaced && (isHarmful || (assignment.origin === null && !namesDrained && !pace.admits(move, true)))
     if (record !== undefined && !waits) records.push(record)
     // A new preferred leader for a waiting move needs no copy, and so no place.
     if (waits && isPlanned && assignment.replicas.indexOf(members[0]!) > 0) {

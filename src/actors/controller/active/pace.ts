@@ -88,6 +88,7 @@ export class Pace {
    */
   admits (move: Move, isUrgent = false): boolean {
     const { assignment } = move
+    if (!isUrgent && this.reliesOnFullDisk(move)) return false
     const wait = this.waitOf(move)
     const isMoving = assignment.origin !== null
     if (wait !== undefined) {
@@ -103,6 +104,16 @@ export class Pace {
     }
     this.#count(move, wait)
     return true
+  }
+
+  /**
+   * Whether the move would make a working partition depend on a full broker. Its leader cannot hold such a move back,
+   * because that broker may well store the few entries of the move, and fail only afterwards.
+   */
+  reliesOnFullDisk ({ assignment, target }: Move): boolean {
+    const missed = this.#missedBy(target)
+    return missed !== undefined && this.troubleOf(missed) === 'full' &&
+      this.#missedBy(originOf(assignment)) === undefined
   }
 
   /** A repair restores the replicas of a replaced folder, or of a drained broker that is down. */
