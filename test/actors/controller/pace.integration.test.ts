@@ -253,6 +253,7 @@ t.test('a move that would leave no live majority says for which broker it waits,
 
 t.test('a move that would make a partition depend on a full broker waits, and can be cancelled', async t => {
   const cluster = clusterWith(3, { orders: [1, 2, 3] }, 1)
+  hold(cluster)
   setFull(cluster, 3)
   reassign(cluster, movesOf('orders', [1, 3], 1))
   t.same([listsOf(cluster, 'orders'), waits(cluster)], [['123'], ['1 full 3']])
