@@ -63,7 +63,12 @@ export async function useNewTopic (cluster: Cluster, first: Server): Promise<voi
   await send(caller, new Reader(caller, 0), [0])(0)
 }
 
-function send (caller: Caller, reader: Reader, among: readonly number[], headers = (): RecordInput['headers'] => []): Errand {
+function send (
+  caller: Caller,
+  reader: Reader,
+  among: readonly number[],
+  headers = (): RecordInput['headers'] => []
+): Errand {
   return async number => {
     const [index, text] = [caller.client.pick(...among), `${caller.name} ${number}`]
     await Promise.all([caller.write(index, text, headers()), reader.awaitText(index, text)])
