@@ -264,6 +264,14 @@ t.test('a move that would make a partition depend on a full broker waits, and ca
   t.same(listsOf(cluster, 'orders'), ['13'])
 })
 
+t.test('a move that waits for a full broker leaves the running move of its partition alone', async t => {
+  const cluster = clusterWith(4, { orders: [1, 2, 3] }, 1)
+  reassign(cluster, movesOf('orders', [1, 2, 4], 1))
+  setFull(cluster, 3)
+  reassign(cluster, movesOf('orders', [2, 3], 1))
+  t.match(partitionsOf(cluster, 'orders'), [{ replicas: [1, 2, 4, 3], removing: [3] }])
+})
+
 t.test("Kafka's reassignments share the places, go first, and are listed and cancelled while they wait", async t => {
   const cluster = clusterWith(4, { orders: [1, 2, 3], planned: [1, 2, 3] })
   reassign(cluster, movesOf('orders', [1, 2, 4]))

@@ -197,7 +197,7 @@ export function decideReassignments (
     const waits = isPaced && (isHarmful || (assignment.origin === null && !namesDrained && !pace.admits(move, true)))
     if (record !== undefined && !waits) records.push(record)
     // A new preferred leader for a waiting move needs no copy, and so no place.
-    if (waits && isPlanned && assignment.replicas.indexOf(members[0]!) > 0) {
+    if (waits && isPlanned && assignment.origin === null && assignment.replicas.indexOf(members[0]!) > 0) {
       records.push(moveTo(move, assignment, [...new Set([members[0]!, ...assignment.replicas])])!)
     }
     respond(ErrorCode.NONE, null)
