@@ -31,6 +31,8 @@ export interface MovablePartition {
   /** The partition's name in log messages. */
   readonly name: string
   canMove(): boolean
+  /** Returns the partition's memory in units of a plain partition: 1, plus 1 for each 1,000 pending messages. */
+  size(): number
   /** Returns an estimate of the work that the partition has done since the last call. */
   takeWork(): number
   /** Resolves when the move has ended, also if it has failed. */

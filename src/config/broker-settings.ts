@@ -93,6 +93,13 @@ export const settings = {
     integer(0, 256),
     'Threads that serve clients and partitions; 0: one per core, as far as they fit into memory'
   ),
+  threadPlacement: setting(
+    'thread_placement',
+    'packed',
+    oneOf('packed', 'spread'),
+    '`packed` runs busy partitions on as few threads as the load needs; `spread`, which `thread_addresses` implies, ' +
+      'divides them among all threads'
+  ),
   io: setting(
     'io',
     'auto',

@@ -31,7 +31,7 @@ function open (timesGiven = 0, isNew = false) {
     const move = async (_to: number, reason: string): Promise<void> => {
       moves.push(`${reason} at ${now / 1000}`)
     }
-    balancer.add({ id, name: '', canMove: () => true, takeWork: () => 100, move }, isNew)
+    balancer.add({ id, name: '', canMove: () => true, size: () => 1, takeWork: () => 100, move }, isNew)
   }
   /** @param other  the load that thread 1 reports, if it does */
   const run = async (seconds: number, own: number, other?: number, follows = false): Promise<string[]> => {

@@ -114,6 +114,7 @@ export class Machine {
       id,
       name: String(id),
       canMove: () => !isPinned,
+      size: () => 1,
       takeWork: () => traffic.takeWork(),
       move: async (to, reason) => {
         this.moves.push({ at: this.now, partition: id, from: thread, to, reason })

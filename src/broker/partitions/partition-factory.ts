@@ -405,6 +405,7 @@ export class PartitionFactory {
         id,
         name: `${topic}-${partition}`,
         canMove: () => actor.canMove,
+        size: () => 1,
         takeWork: () => traffic.takeWork(),
         move: moverOf(spec, this.#options)
       }, fresh)

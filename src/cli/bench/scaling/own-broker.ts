@@ -73,6 +73,7 @@ function brokerArguments (threads: number, folder: string, { flush, threadAddres
   const main = fileURLToPath(entryUrl('cli/main'))
   const settings = {
     threads,
+    'thread-placement': 'spread',
     'thread-addresses': threadAddresses,
     'data-dir': folder,
     'log-flush': flush,
