@@ -346,13 +346,14 @@ class Reactor {
           await (await this.#ports.openPeers())(this.#parts, listen, context.self, this.#acceptDelegated),
         groups: async () => (this.#groups = (await this.#ports.controlActors()).openGroups(this.#parts)),
         wheel: async () => (this.#wheel = this.#makeWheel()),
-        partition: async (spec: PartitionSpec, { self, fresh, wasPostponed, isStopped, mustRecover }: ActorContext) => {
+        partition: async (spec: PartitionSpec, context: ActorContext) => {
+          const { fresh, wasPostponed, isStopped, mustRecover } = context
           if (!fresh || this.#context.init.wasUnclean === true) mustRecover()
           if (wasPostponed) await this.#logs.checkSpace()
           // Clients are waiting for a partition that has run before, and for those of groups, transactions and jobs.
           return await this.#openings.run(!fresh || isInternal(spec), async () => {
             if (isStopped()) throw new Error(stoppedBeforeStart)
-            return await this.#partitions.make(self, spec, fresh, this.#gateway?.metadata.byId(spec.topicId)?.config)
+            return await this.#partitions.make(context, spec, this.#gateway?.metadata.byId(spec.topicId)?.config)
           }).catch((error: unknown) => {
             // The next measurement would come too late, because a broker that has been ready once stays ready.
             if (isDiskFull(error) && !wasPostponed) this.#partitions.countPostponed(1)

@@ -66,6 +66,16 @@ export class Follower {
     this.#established = false
   }
 
+  get verified (): Offset {
+    return this.#verified
+  }
+
+  /** Goes on following the same leader in the same term; see {@link RaftHandover}. */
+  resume (verified: Offset): void {
+    this.#verified = verified
+    this.#established = true
+  }
+
   append (message: AppendEntries): void {
     const { log, port } = this.#raft
     this.#raft.wake()

@@ -44,3 +44,18 @@ export interface RaftOptions {
   /** The members that the controller has assigned to the group; see {@link Raft.intendedMembers}. Empty by default. */
   readonly intendedMembers?: readonly MemberId[]
 }
+
+/** The role that a member keeps through a move; see handover.ts. It is valid for one start only. */
+export interface RaftHandover {
+  /** The term and the vote are durable. */
+  readonly term: Term
+  readonly vote: MemberId
+  readonly leader: MemberId
+  readonly endOffset: Offset
+  readonly highWatermark: Offset
+  readonly inSync: readonly MemberId[]
+  readonly role:
+    /** The rounds of ReadIndex go on, or a late response to an earlier round would confirm a new read. */
+    { readonly termStart: Offset, readonly readRound: number } |
+    { readonly verified: Offset, readonly isAsleep: boolean }
+}

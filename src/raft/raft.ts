@@ -33,7 +33,7 @@ import { Leader } from './leader.ts'
 import { isLonger } from './log-end.ts'
 import type { Member, Role } from './member.ts'
 import type { Heartbeat, PreVote, PreVoted, RaftMessage, Vote, Voted } from './messages.ts'
-import type { RaftLimits, RaftOptions, RaftTiming } from './options.ts'
+import type { RaftHandover, RaftLimits, RaftOptions, RaftTiming } from './options.ts'
 import type { RaftLog, RaftPort } from './ports.ts'
 
 /**
@@ -124,6 +124,16 @@ export class Raft implements Member {
 
   get vote (): MemberId {
     return this.#hardState.vote
+  }
+
+  /** Whether the term or the vote is not durable yet. */
+  get isSaving (): boolean {
+    return this.#hardState.isUnsaved
+  }
+
+  /** How far a follower's log is known to match its leader's. */
+  get verified (): Offset {
+    return this.#follower.verified
   }
 
   /** The leader's state; undefined unless this member leads. */
@@ -225,6 +235,17 @@ export class Raft implements Member {
    */
   campaignSoon (): void {
     if (this.role === 'follower' && this.leader === noMember) this.#timeout = this.#elapsed + 1
+  }
+
+  /** Takes up the role that was handed over. The member has just been created with that term and vote. */
+  resume ({ leader, inSync, role }: RaftHandover): void {
+    this.inSync.announced = inSync
+    if ('termStart' in role) return this.#becomeLeader(new Leader(this, role.termStart, role.readRound))
+    // A report that the leader is down comes only once, and may have come during the pause.
+    if (this.isDown(leader)) return this.#forgetLeader(this.#drawShortTimeout())
+    this.#follow(leader)
+    this.#follower.resume(role.verified)
+    if (role.isAsleep) this.sleep()
   }
 
   step (message: RaftMessage): void {
@@ -604,13 +625,13 @@ export class Raft implements Member {
     this.#candidacy.withdraw()
   }
 
-  #becomeLeader (): void {
+  #becomeLeader (leading = new Leader(this)): void {
     this.role = 'leader'
     this.leader = this.self
     this.#leaderlessTimeouts = 0
     this.#candidacy.decided()
-    this.#leading = new Leader(this)
-    this.#leading.begin()
+    this.#leading = leading
+    leading.begin()
   }
 
   // ---- messages from other members

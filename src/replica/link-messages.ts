@@ -2,7 +2,7 @@
 import type { Message } from '../base/effect.ts'
 import type { ActorId, RaftGroupKey, MemberId, NodeId, TopicId } from '../base/ids.ts'
 import type { RaftMessage } from '../raft/messages.ts'
-import type { Reply, Request } from '../runtime/actor.ts'
+import type { Reply, Request, Response } from '../runtime/actor.ts'
 
 export type { RaftMessage } from '../raft/messages.ts'
 
@@ -15,7 +15,7 @@ export interface RaftOut extends Message {
 }
 
 /** Delivers a Raft message to the group's actor, on whichever thread it runs. */
-export interface RaftIn extends Message {
+export interface RaftIn extends Response {
   readonly kind: 'raft-in'
   /** The bytes are valid only inside `receive`. */
   readonly message: RaftMessage

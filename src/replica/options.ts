@@ -3,7 +3,7 @@ import type { LinkCredit } from './catch-up/link-credit.ts'
 import type { ActorId, RaftGroupKey, MemberId } from '../base/ids.ts'
 import type { RandomSource } from '../base/prng.ts'
 import type { Log } from '../log/log.ts'
-import type { RaftLimits, RaftTiming } from '../raft/options.ts'
+import type { RaftHandover, RaftLimits, RaftTiming } from '../raft/options.ts'
 import type { ThreadLinks } from './pacing/thread-links.ts'
 import type { ReplicaState } from './replica-state.ts'
 import type { OnDamage } from './damage.ts'
@@ -38,6 +38,8 @@ export interface ReplicaOptions {
   readonly isInternal?: boolean
   /** Whether the replica is opened because its broker has started, so that it may have missed writes. */
   readonly wasAway?: boolean
+  /** The role in which the replica goes on after a move. Its log must end where it did before. */
+  readonly handover?: RaftHandover | undefined
   /** Called when the replica begins or ceases to be behind by its own judgement; see {@link OwnProgress}. */
   readonly onBehind?: (isBehind: boolean) => void
   /** Called when the replica becomes a candidate. */

@@ -12,7 +12,7 @@
  * The actor owns the {@link Replica} and is its {@link PlacedOwner}:
  *
  * ```ts
- * started (out) { replica.start(out); placed.started(out) }
+ * started (out, now) { replica.start(out); placed.started(out, now) }
  * receive (message, out, now) {
  *   if (placed.receive(message, out, now)) return  // first: requests may have to wait
  *   …                                              // the actor's own messages
@@ -61,6 +61,8 @@ export interface PlacedOwner extends Actor {
 
 export interface PlacedReplicaOptions extends AnnouncementsOptions {
   readonly owner: PlacedOwner
+  /** The assignment from before a move. Without it, a leader would report that its group follows none. */
+  readonly assignment?: PartitionAssigned | undefined
   /** Called when the replica gains or loses leadership. */
   readonly onLeading: (leads: boolean) => void
 }
@@ -68,6 +70,13 @@ export interface PlacedReplicaOptions extends AnnouncementsOptions {
 /** Each batch causes about a dozen of these messages on its three replicas, and only three of them commit it. */
 const isFrequent = (kind: string): boolean =>
   kind === 'raft-in' || kind === 'turn-end' || kind === 'log-written' || kind === 'raft-tick'
+
+const targetOf = ({ voters, generation, settled }: PartitionAssigned): Target => ({
+  voters,
+  learners: [],
+  generation,
+  settled
+})
 
 export class PlacedReplica {
   readonly #options: PlacedReplicaOptions
@@ -77,7 +86,7 @@ export class PlacedReplica {
   readonly #drain = new Drain(() => this.#awaitsAcknowledgements())
   /** What waits for the drain: a transfer, this leader's removal from the voters, and the broker's stop. */
   #planned: { to?: MemberId | undefined, isRemoved?: boolean, stops?: boolean } = {}
-  #target: Target | undefined
+  #assignment: PartitionAssigned | undefined
   #leads = false
   #commitStamp = -1
   #isStuck = false
@@ -127,9 +136,22 @@ export class PlacedReplica {
     return this.#held.count
   }
 
-  started (out: Outbox): void {
-    const { controller, topicId, partition } = this.#options
-    out.tell(controller, { kind: 'partition-started', topicId, partition } as PartitionStarted)
+  /** Whether the replica could move to another thread without an election or a failed request. */
+  get isSteady (): boolean {
+    return this.#replica.isSteady && !this.#held.holds && !this.#drain.isActive
+  }
+
+  started (out: Outbox, now: number): void {
+    const { controller, topicId, partition, assignment } = this.#options
+    const leads = this.#replica.role === 'leader'
+    out.tell<PartitionStarted>(controller, { kind: 'partition-started', topicId, partition, ...leads && { leads } })
+    if (assignment !== undefined) this.#assign(assignment, out, now)
+    if (leads) this.#release(out, now)
+  }
+
+  /** Returns the {@link PlacedReplicaOptions.assignment} for the replica's next start. */
+  handOver (): PartitionAssigned | undefined {
+    return this.#assignment && { ...this.#assignment, certain: false }
   }
 
   /** @returns true if the message came from the controller, or is a request that now waits for a leader */
@@ -250,13 +272,15 @@ export class PlacedReplica {
    * Sets the partition's desired replicas. The leader then changes the group's membership step by step to match them.
    * An assignment with an older generation is ignored.
    */
-  #assign ({ voters, generation, settled, certain }: PartitionAssigned, out: Outbox, now: number): void {
+  #assign (assignment: PartitionAssigned, out: Outbox, now: number): void {
+    const { voters, generation, settled, certain } = assignment
     this.#isConfirmed ||= certain
     if (generation < this.#announcements.generation) return
     this.#replica.setCertainVoters(settled && certain ? voters : [])
     if (generation === this.#announcements.generation) return
     this.#announcements.generation = generation
-    this.#replica.setTarget(this.#target = { voters, learners: [], generation, settled }, out)
+    this.#assignment = assignment
+    this.#replica.setTarget(targetOf(assignment), out)
     this.follow(out, now, true)
     this.resumeHandOver(out, now)
   }
@@ -283,7 +307,7 @@ export class PlacedReplica {
     this.#planned = {}
     if (stops === true) out.tell<PartitionDrained>(controller, { kind: 'partition-drained', topicId, partition })
     if (to !== undefined) this.#handOver(to, out, now)
-    if (isRemoved === true) replica.setTarget(this.#target!, out)
+    if (isRemoved === true) replica.setTarget(targetOf(this.#assignment!), out)
     const isChanging = replica.role === 'leader' &&
       (this.#held.holds || replica.undecided || !replica.configuration.voters.includes(replica.self))
     if (this.#drain.maybeEnd(isChanging, now)) this.follow(out, now)

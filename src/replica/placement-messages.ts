@@ -13,6 +13,8 @@ export interface PartitionStarted extends Message {
   readonly kind: 'partition-started'
   readonly topicId: TopicId
   readonly partition: PartitionIndex
+  /** Whether the replica has come from another thread, and goes on leading. */
+  readonly leads?: boolean
 }
 
 /**

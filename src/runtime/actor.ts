@@ -30,6 +30,16 @@ export function isReply (message: Message): message is Reply {
   return replyTo === undefined && correlation !== undefined
 }
 
+/**
+ * A message that completes earlier work of its receiver, and may be lost or reordered. Like a reply, it is not held for
+ * an actor that moves, because the move waits for that work.
+ */
+export interface Response extends Message {
+  readonly isResponse?: boolean
+}
+
+export const isResponse = (message: Message): boolean => isReply(message) || (message as Response).isResponse === true
+
 export interface Undeliverable extends Reply {
   readonly kind: 'undeliverable'
   readonly reason: 'dead' | 'restarting' | 'moved' | 'mailbox-full' | 'expired'
@@ -95,6 +105,11 @@ export interface Actor<M extends Message = Message> {
    * true. Requests that only wait for another party need not count as work, because they can wait on the new thread.
    */
   idle?(): boolean
+  /**
+   * Returns what the actor's next instance cannot learn from its files, as plain data. It is called when the actor
+   * leaves its thread, between the last `receive` and `close`. See `ActorContext.handover`.
+   */
+  handOver?(): unknown
   /**
    * Throws if the actor's state contradicts itself. Tests call it between two messages, and production never does, so
    * it may visit the whole state. It changes nothing.

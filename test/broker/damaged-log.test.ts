@@ -3,6 +3,7 @@
  */
 import t, { type Test } from 'tap'
 import { type DerivedState, ReplicaState } from '../../src/replica/replica-state.ts'
+import type { ActorContext } from '../../src/runtime/actors/cell.ts'
 import type { ActorId, MemberId, Offset, Term } from '../../src/base/ids.ts'
 import type { GroupEntry } from '../../src/actors/coordinator/groups/group-entry.ts'
 import { GroupTable } from '../../src/actors/coordinator/groups/group-table.ts'
@@ -93,9 +94,8 @@ async function made (
     }
   } as unknown as PartitionFactoryOptions)
   await factory.make(
-    0 as ActorId,
-    { topicId: 'a', topic: 'a', partition: 0, config: {}, mayBegin: true, ...spec } as PartitionSpec,
-    fresh
+    { self: 0 as ActorId, fresh } as ActorContext,
+    { topicId: 'a', topic: 'a', partition: 0, config: {}, mayBegin: true, ...spec } as PartitionSpec
   ).catch((error: Error) => told.push(error.message))
   t.comment((await disk.list('/d/topics')).join(' '))
   return told

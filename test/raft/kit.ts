@@ -6,6 +6,7 @@ import { assert } from '../../src/base/assert.ts'
 import type { MemberId, Offset, Term } from '../../src/base/ids.ts'
 import { type Configuration, noMember, votersOnly } from '../../src/raft/configuration.ts'
 import { type ConfigurationEntry, Configurations } from '../../src/raft/configurations.ts'
+import { handoverOf } from '../../src/raft/handover.ts'
 import type { RaftMessage } from '../../src/raft/messages.ts'
 import type { LogSnapshot, RaftLinks, RaftPort } from '../../src/raft/ports.ts'
 import { Raft } from '../../src/raft/raft.ts'
@@ -314,6 +315,20 @@ export class Member implements RaftPort {
     log.writable = true
     log.full = false
     this.raft = this.start(options.highWatermark ?? log.startOffset, options.amnesia)
+  }
+
+  /**
+   * Closes and reopens the member, as a move to another thread does.
+   * @returns whether it has kept its role
+   */
+  move (): boolean {
+    const handover = handoverOf(this.raft)
+    if (handover === undefined) return false
+    this.loads = []
+    this.log.memoryStart = this.log.endOffset
+    this.raft = this.start(handover.highWatermark)
+    this.raft.resume(handover)
+    return true
   }
 
   /**

@@ -1,6 +1,7 @@
 /**
- * A random run with lost, duplicated and delayed messages, crashes, disk failures, retention, membership changes and
- * leadership transfers. The invariants must hold after each step, and the group must converge once the faults end.
+ * A random run with lost, duplicated and delayed messages, crashes, disk failures, retention, membership changes,
+ * leadership transfers and moves between threads. The invariants must hold after each step, and the group must converge
+ * once the faults end.
  */
 import type { MemberId } from '../../src/base/ids.ts'
 import { type RandomSource, seededRandom } from '../../src/base/prng.ts'
@@ -107,6 +108,7 @@ export class Run {
     else if (roll < 0.9) member.raft.leading?.transfer(this.pick([...group.members.keys()]))
     else if (roll < 0.92) member.raft.peerStatus(this.pick([...group.members.keys()]), random.next() < 0.5, roll < 0.91)
     else if (roll < 0.95) member.raft.leading?.readIndex()
+    else if (roll < 0.98 && member.move()) this.count('moves')
     group.collect()
     for (let i = 0; i < 6; i++) this.message()
   }

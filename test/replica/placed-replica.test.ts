@@ -49,9 +49,9 @@ class Placed implements PlacedOwner {
     })
   }
 
-  started (out: Outbox): void {
+  started (out: Outbox, now: number): void {
     this.#host.started(out)
-    this.#placed.started(out)
+    this.#placed.started(out, now)
   }
 
   receive (message: Message, out: Outbox, now: number): void {

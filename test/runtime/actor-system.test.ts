@@ -524,6 +524,39 @@ t.test('a request gets its response if the target begins to move while the reque
   t.same(client.kinds(), ['pong'])
 })
 
+t.test('an actor that leaves gets responses until it is idle, and its successor gets all other messages', async t => {
+  const { system, scheduler, start } = setup()
+  const before = await start(1, Object.assign(new Probe(), { idle: () => before.kinds().length > 0 }))
+  system.placement.set(id(1), 0 as ThreadIndex, ActorState.moving)
+  const left = system.leave(id(1))
+  system.tell(id(1), { kind: 'new' })
+  await scheduler.advance(100)
+  system.tell(id(1), { kind: 'acknowledged', isResponse: true } as Message)
+  await scheduler.advance(5)
+  await left
+  system.tell(id(1), { kind: 'late', isResponse: true } as Message)
+  const after = await start(1, new Probe())
+  t.same([before.kinds(), after.kinds()], [['acknowledged'], ['new']])
+})
+
+t.test('what an actor hands over reaches only the first attempt to start, and only after a clean close', async t => {
+  const { system, scheduler, start } = setup()
+  const leave = async (actor: number, close: () => Promise<void>): Promise<unknown> => {
+    await start(actor, Object.assign(new Probe(), { handOver: () => 'state', close }))
+    system.placement.set(id(actor), 0 as ThreadIndex, ActorState.moving)
+    return await system.leave(id(actor))
+  }
+  t.equal(await leave(2, async () => await Promise.reject(new Error('EIO'))), undefined)
+  const received: unknown[] = []
+  const started = system.start(id(1), async ({ handover }) => {
+    if (received.push(handover) === 1) throw new Error('EIO')
+    return new Probe()
+  }, await leave(1, async () => {}))
+  await scheduler.advance(1000)
+  await started
+  t.same(received, ['state', undefined])
+})
+
 t.test('all that clients may have in flight is held during a slow move, and arrives in order', async t => {
   const { system, scheduler, start } = setup()
   system.placement.set(id(1), 0 as ThreadIndex, ActorState.moving)

@@ -245,7 +245,7 @@ export class Controller implements Actor<ControllerMessage> {
         this.#claims.expire(message, out, now)
         break
       case 'partition-started':
-        this.#claims.ended(message, out)
+        if (message.leads !== true) this.#claims.ended(message, out)
         this.#tellIntent(message.topicId, message.partition)
         break
       case 'partitions-placed':

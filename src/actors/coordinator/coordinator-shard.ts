@@ -136,9 +136,9 @@ export class CoordinatorShard<Entry, Machine extends Table<Entry>, Coordinator e
     return this.#coordinator
   }
 
-  started (out: Outbox): void {
+  started (out: Outbox, now: number): void {
     this.#host.started(out)
-    this.#placed.started(out)
+    this.#placed.started(out, now)
   }
 
   receive (message: Message, out: Outbox, now: number): void {

@@ -21,6 +21,8 @@ const firstStayMs = 500
 const stayMs = 10_000
 /** Appending this many bytes costs about as much as handling a small request. */
 const bytesPerRequest = 4096
+/** A follower neither parses nor answers a client's request. */
+const replicatedWork = 0.5
 
 export class Traffic {
   readonly #own: ThreadIndex
@@ -51,6 +53,11 @@ export class Traffic {
     this.#counts[thread]! += 1
     if (++this.#total % requestsPerCheck !== 0 || now - this.#windowStart < windowMs) return undefined
     return this.#chooseThread(now)
+  }
+
+  /** Counts a batch that a follower has appended. */
+  countReplicated (bytes: number): void {
+    this.#work += replicatedWork + bytes / bytesPerRequest
   }
 
   /** Estimates how much work the partition has done since the last call. One unit equals one small request. */

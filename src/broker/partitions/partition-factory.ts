@@ -16,7 +16,7 @@ import { debouncedKickText } from '../../domain/debounced-kicks.ts'
 import { PendingStatus } from '../../domain/pending-status.ts'
 import { deliveryShare } from '../reactor/delivery-share.ts'
 import { JoinCapacity } from '../../actors/partition/transactions/join-capacity.ts'
-import { Partition, type PartitionMetrics } from '../../actors/partition/partition.ts'
+import { Partition, type PartitionHandover, type PartitionMetrics } from '../../actors/partition/partition.ts'
 import type { PartitionConfig } from '../../actors/partition/messages.ts'
 import { PartitionState } from '../../actors/partition/partition-state.ts'
 import { QuarantinedPartition } from '../../actors/partition/quarantined.ts'
@@ -47,6 +47,7 @@ import type { ReactorLogs } from './reactor-logs.ts'
 import type { ReplicaFactory } from './replica-factory.ts'
 import { RetentionReport, type RetentionReportOptions } from '../../maintenance/retention-lines.ts'
 import type { Actor } from '../../runtime/actor.ts'
+import type { ActorContext } from '../../runtime/actors/cell.ts'
 import { heapBytesMax } from '../../runtime/threads/heap-guard.ts'
 import type { ThreadContext } from '../../runtime/program.ts'
 import type { Scans } from '../../maintenance/scans.ts'
@@ -257,24 +258,23 @@ export class PartitionFactory {
   }
 
   /**
-   * @param fresh   whether the partition has not run before in this process
    * @param config  the topic's settings as this thread knows them. The state is rebuilt with these, because the spec's
    *   settings may be outdated after a move or a restart. Without `ringmq.dedup`, for example, the partition would
    *   forget the messages that it has seen.
    * @throws Error  if too few file descriptors are free
    */
-  async make (id: ActorId, spec: PartitionSpec, fresh: boolean, config = spec.config): Promise<Actor> {
+  async make ({ self, fresh, handover }: ActorContext, spec: PartitionSpec, config = spec.config): Promise<Actor> {
     const { descriptors } = this.#options
     const shortage = descriptors?.shortageFor(++this.#begun, descriptors.keptLast)
     try {
       if (shortage !== undefined) throw new Error(shortage)
-      return await this.#make(id, fresh ? spec : { ...spec, config }, fresh)
+      return await this.#make(self, fresh ? spec : { ...spec, config }, fresh, handover as PartitionHandover)
     } finally {
       this.#begun--
     }
   }
 
-  async #make (id: ActorId, spec: PartitionSpec, fresh: boolean): Promise<Actor> {
+  async #make (id: ActorId, spec: PartitionSpec, fresh: boolean, handover?: PartitionHandover): Promise<Actor> {
     const { balancer, context, clock, logs, logger, metrics: row, replicas, scans, topics } = this.#options
     const { topicId, topic, partition } = spec
     // Clients stamp messages with the real time, which runs ahead of a manual clock, so allow future timestamps.
@@ -352,7 +352,8 @@ export class PartitionFactory {
       {
         quotaOf: follower => replicas.quotas.of(topicId, partition, follower),
         isInternal: isInternal(spec),
-        wasAway: fresh && !spec.mayBegin
+        wasAway: fresh && !spec.mayBegin,
+        handover: handover?.raft
       }
     )
     let closes = false
@@ -382,6 +383,7 @@ export class PartitionFactory {
         pendingBytesMax,
         returningIdEnd: spec.returningIdEnd,
         traffic,
+        handover,
         Jobs,
         jobLimits,
         tubeRights: this.#options.tubeRights,

@@ -96,9 +96,10 @@ export class ReplicaFactory {
       acceptsLoss?: () => boolean
     },
     intendedMembers: readonly MemberId[] = [],
-    catchUp: Pick<ReplicaOptions, 'quotaOf' | 'isInternal' | 'wasAway'> = { isInternal: true }
+    catchUp: Pick<ReplicaOptions, 'quotaOf' | 'isInternal' | 'wasAway' | 'handover'> = { isInternal: true }
   ): Replica {
     const { init, thread, random, reader, throttle, metrics: row, logger } = this.#options
+    const isWhole = amnesia === undefined && log.logEndOffset === catchUp.handover?.endOffset
     return new Replica({
       log,
       state,
@@ -118,6 +119,7 @@ export class ReplicaFactory {
       readEntries: entriesReader(log.directory, reader, group === metadataGroupKey ? undefined : throttle),
       isUnfit: this.#isUnfit,
       ...catchUp,
+      handover: isWhole ? catchUp.handover : undefined,
       creditTo: this.#creditTo,
       onBehind: isBehind => row.add(metrics.catchingUpReplicas, isBehind ? 1 : -1),
       onElection: () => row.add(metrics.elections),
@@ -136,7 +138,7 @@ export class ReplicaFactory {
       },
       intendedMembers,
       alwaysSynced: group === metadataGroupKey,
-      amnesia: amnesia ?? (init.amnesia && log.config.flush !== 'always' ? 'maybe' : undefined),
+      amnesia: amnesia ?? (init.amnesia && !isWhole && log.config.flush !== 'always' ? 'maybe' : undefined),
       notes,
       acceptsLoss,
       noted: amnesia !== undefined

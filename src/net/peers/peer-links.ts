@@ -370,8 +370,9 @@ export class PeerLinks implements Actor<PeersMessage>, ReceptionHost {
       throw new ProtocolError(`a Raft message from ${message.from} to ${message.to}`)
     }
     const actor = this.#groups.actorAt(bytes, start)
-    if (actor === undefined) this.#drop(Drop['no-group'])
-    else this.#parts.runtime.tell<RaftIn>(actor, { kind: 'raft-in', message })
+    if (actor === undefined) return this.#drop(Drop['no-group'])
+    const isResponse = message.kind === 'entries-appended' || message.kind === 'heartbeat-response'
+    this.#parts.runtime.tell<RaftIn>(actor, { kind: 'raft-in', message, isResponse })
   }
 
   #receiveController (from: MemberId, packed: Uint8Array): void {

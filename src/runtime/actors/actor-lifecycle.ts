@@ -60,7 +60,7 @@ export class ActorLifecycle {
     this.#host = host
   }
 
-  async start (cell: Cell): Promise<void> {
+  async start (cell: Cell, handover: unknown): Promise<void> {
     const { placement, thread } = this.#host
     assert(this.cells[cell.self] === undefined, 'actor id is taken on this thread')
     this.cells[cell.self] = cell
@@ -69,7 +69,7 @@ export class ActorLifecycle {
     placement.set(cell.self, thread, moving ? ActorState.moving : ActorState.starting)
     await new Promise<void>((resolve, reject) => {
       cell.onStarted = error => error === undefined ? resolve() : reject(error)
-      cell.launching = this.#launch(cell)
+      cell.launching = this.#launch(cell, handover)
     })
   }
 
@@ -101,7 +101,7 @@ export class ActorLifecycle {
     return !cells.some(cell => cell.isUnclosed)
   }
 
-  async leave (id: ActorId): Promise<void> {
+  async leave (id: ActorId): Promise<unknown> {
     const cell = this.cells[id]
     assert(cell !== undefined, 'no such actor to leave this thread')
     if (cell.state === ActorState.running) cell.state = ActorState.moving
@@ -112,10 +112,12 @@ export class ActorLifecycle {
       this.#maybeLeft(id)
     })
     await this.#settle(cell)
+    const handover = cell.actor?.handOver?.()
     this.#end(cell, ActorState.moving, 'moved')
     this.#leaving.delete(id)
     await this.#close(cell)
     if (this.cells[id] === cell) this.cells[id] = undefined
+    return cell.isUnclosed ? undefined : handover
   }
 
   /** Records that thread `from` will send nothing more here for an actor that is moving to another thread. */
@@ -143,7 +145,7 @@ export class ActorLifecycle {
     })
   }
 
-  async #launch (cell: Cell): Promise<void> {
+  async #launch (cell: Cell, handover?: unknown): Promise<void> {
     const { placement, thread, onEvent } = this.#host
     const { effectEpoch } = cell
     let actor: Actor
@@ -155,6 +157,7 @@ export class ActorLifecycle {
         incarnation: cell.incarnation,
         attempt: cell.attempt,
         fresh: version === 1,
+        handover,
         wasPostponed: cell.isPostponed,
         isStopped: () => cell.effectEpoch !== effectEpoch,
         mustRecover: () => {
@@ -270,7 +273,7 @@ export class ActorLifecycle {
     return leaving
   }
 
-  /** Waits up to `settleMs` for a moving actor to reply to the requests it has accepted. It gets no new ones. */
+  /** Waits up to `settleMs` for a moving actor to reply to the requests it has accepted. It gets only responses. */
   async #settle (cell: Cell): Promise<void> {
     const { scheduler, limits } = this.#host
     const end = scheduler.clock.monotonicMs() + limits.settleMs

@@ -23,6 +23,7 @@ import type { ActorId, ThreadIndex } from '../../base/ids.ts'
 import {
   type Actor,
   isReply,
+  isResponse,
   turnEnd,
   undeliverable,
   type Request,
@@ -182,11 +183,12 @@ export class ActorSystem implements CellHost {
 
   /**
    * Starts an actor on this thread, and resolves when it runs. Failed starts are retried with back-off.
+   * @param handover  the result of {@link leave} on the actor's previous thread
    * @throws if the actor was stopped before it ran, or the runtime gave up trying to start it
    */
-  async start (id: ActorId, factory: ActorFactory): Promise<void> {
+  async start (id: ActorId, factory: ActorFactory, handover?: unknown): Promise<void> {
     assert(!this.#closed, 'actor system is closed')
-    await this.#lifecycle.start(new Cell(id, factory, this, this.#limits.mailboxMax))
+    await this.#lifecycle.start(new Cell(id, factory, this, this.#limits.mailboxMax), handover)
   }
 
   /** Stops an actor permanently. Requests that wait for it are rejected, and its `close` is awaited. */
@@ -198,9 +200,10 @@ export class ActorSystem implements CellHost {
    * Ends an actor on this thread so that it can start on another. The placement table already shows it as `moving`.
    * Resolves when every other thread has confirmed with {@link markEnd} that it will send the actor nothing more here,
    * and the actor's `close` has completed.
+   * @returns the result of {@link Actor.handOver}
    */
-  async leave (id: ActorId): Promise<void> {
-    await this.#lifecycle.leave(id)
+  async leave (id: ActorId): Promise<unknown> {
+    return await this.#lifecycle.leave(id)
   }
 
   /** Called while `actor` is leaving the given thread. Promises that thread no more messages for it from this one. */
@@ -363,10 +366,12 @@ export class ActorSystem implements CellHost {
     }
     place ??= this.placement.lookup(to)
     const state = stateOf(place)
-    // Messages to a moving actor are buffered, except replies: the actor's open requests do not survive the move.
-    if (!isReply(message) && (state === ActorState.moving || this.#held.has(to))) {
+    // Messages to a moving actor are buffered. Responses go to its old instance, or are dropped if that has ended.
+    if ((state === ActorState.moving || this.#held.has(to)) && !isResponse(message)) {
       if (!this.#held.push(to, message, this.now)) this.#reject(message, 'moved')
-    } else if (state === ActorState.running) {
+    } else if (cell?.state === ActorState.moving) {
+      this.#deliver(cell, message)
+    } else if (state === ActorState.running || state === ActorState.moving) {
       const link = this.#links.get(threadOf(place))
       if (link === undefined) this.#reject(message, 'restarting')
       else if (!link.send(to, message, isReply(message))) {

@@ -119,15 +119,13 @@ function actorControl (
   running: () => RunningProgram
 ): Pick<ThreadControl, 'start' | 'stop' | 'leave'> {
   return {
-    start: async (id, spec) => {
-      await system.start(id, factoryOf(running(), spec))
+    start: async (id, spec, handover) => {
+      await system.start(id, factoryOf(running(), spec), handover)
     },
     stop: async id => {
       await system.stop(id)
     },
-    leave: async id => {
-      await system.leave(id)
-    }
+    leave: async id => await system.leave(id)
   }
 }
 

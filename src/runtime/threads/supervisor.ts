@@ -487,9 +487,9 @@ export class Supervisor implements SupervisorControl {
   // ---- Starting and moving actors
 
   /** Starts an actor on its thread. If the thread is being replaced, does nothing: the new one will start the actor. */
-  async #startActor ({ id, spec, thread }: Placed): Promise<void> {
+  async #startActor ({ id, spec, thread }: Placed, handover?: unknown): Promise<void> {
     if (!this.#slots[thread]!.running) return
-    await this.#call(thread, this.#options.startMs, control => control.start(id, spec)).catch(ignoreGone)
+    await this.#call(thread, this.#options.startMs, control => control.start(id, spec, handover)).catch(ignoreGone)
   }
 
   /**
@@ -536,7 +536,7 @@ export class Supervisor implements SupervisorControl {
     placed.thread = to
     this.#counts.add(placed, 1)
     this.placement.set(id, to, ActorState.moving)
-    if (!this.#closesActors) await this.#startActor(placed)
+    if (!this.#closesActors) await this.#startActor(placed, await left)
   }
 
   #leastLoaded ({ family }: ActorSpec): ThreadIndex {

@@ -53,9 +53,9 @@ export interface ThreadStats {
 export interface ThreadControl {
   /** Opens the program on this thread with the start-up data `init`, and resolves when it is open. */
   open(init: unknown): Promise<void>
-  start(id: ActorId, spec: ActorSpec): Promise<void>
+  start(id: ActorId, spec: ActorSpec, handover?: unknown): Promise<void>
   stop(id: ActorId): Promise<void>
-  leave(id: ActorId): Promise<void>
+  leave(id: ActorId): Promise<unknown>
   markEnd(id: ActorId, to: ThreadIndex): Promise<void>
   connect(ends: LinkEnds): Promise<void>
   disconnect(thread: ThreadIndex): Promise<void>

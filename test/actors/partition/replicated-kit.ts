@@ -230,7 +230,7 @@ export class PartitionCluster extends Cluster<PartitionState> {
           pendingBytesMax: 64 << 20,
           Jobs: options.holdsJobs === true ? PendingJobs : undefined,
           ...options.jobs,
-          traffic: { count: () => this.wantsMove ? 1 : undefined } as unknown as Traffic,
+          traffic: { count: () => this.wantsMove ? 1 : undefined, countReplicated: () => {} } as unknown as Traffic,
           move: () => {
             this.moves++
             return { run: () => {} }
