@@ -251,7 +251,7 @@ t.test('earlier versions cannot read the identity of a folder that has had a jou
   await t.rejects(folder.openDirectory(), /a newer version of RingMQ has used \/d/)
 })
 
-t.test('a journal stays while it is used, is deleted after an unused minute, and returns when needed', async t => {
+t.test('a journal stays while it is used, is deleted after an unused minute, and returns at once', async t => {
   const folder = await Folder.open(t)
   await folder.write(30)
   for (let i = 0; i < 3; i++) {
@@ -259,7 +259,7 @@ t.test('a journal stays while it is used, is deleted after an unused minute, and
     t.equal(folder.files('.ticket').length, 4)
     await folder.write(1)
   }
-  await folder.tick(journalPace.unusedTicks + journalPace.retryTicks + 10)
+  await folder.tick(journalPace.unusedTicks + 3)
   t.same([...folder.files('journal-'), ...folder.files('.ticket')], [])
   await folder.write(40)
   t.equal(folder.files('.ticket').length, 4)
@@ -267,15 +267,18 @@ t.test('a journal stays while it is used, is deleted after an unused minute, and
   t.equal((await folder.openLog(0)).log.logEndOffset, 73)
 })
 
-t.test('a failed journal is replaced, and no group is rejected', async t => {
+t.test('a failed journal is replaced after a pause, and no group is rejected', async t => {
   const folder = await Folder.open(t)
   await folder.write(30)
+  await folder.tick(journalPace.retryTicks)
   const failed = folder.files('journal-')
   folder.disk.fault = (operation, path) => operation === 'sync' && failed.includes(path) ? 'EIO' : undefined
   await folder.write(5)
   t.same(folder.files('.ticket'), [])
-  await folder.tick(journalPace.retryTicks + 1)
+  await folder.tick(journalPace.retryTicks - 1)
+  await folder.write(40)
   t.same(folder.files('journal-'), [])
+  await folder.tick(1)
   await folder.write(40)
   t.equal(folder.files('.ticket').length, 4)
   t.notOk(folder.hosts.some(({ events }) => events.includes('cut')))

@@ -34,6 +34,7 @@ export const journalPace = {
   idleTicks: 5,
   /** A journal is closed after this many seconds without a write, so that it does not take disk space for ever. */
   unusedTicks: 60,
+  /** The pause after a journal has failed, or could not be created. */
   retryTicks: 30
 }
 /**
@@ -126,7 +127,7 @@ export class ThreadJournals {
   request (): Journal | undefined {
     if (this.#journal !== undefined) return this.#journal.isOpen ? this.#journal : undefined
     if (this.#work === undefined && this.#ticks >= this.#createAtTick && this.#options.isAllowed()) {
-      this.#createAtTick = this.#ticks + journalPace.retryTicks
+      this.#delayCreation()
       this.#start(this.#create())
     }
     return undefined
@@ -154,6 +155,10 @@ export class ThreadJournals {
     await this.#work
   }
 
+  #delayCreation (): void {
+    this.#createAtTick = Math.max(this.#createAtTick, this.#ticks + journalPace.retryTicks)
+  }
+
   #start (work: Promise<void>): void {
     this.#work = work.catch(this.#options.onFailure).finally(() => {
       this.#work = undefined
@@ -171,7 +176,7 @@ export class ThreadJournals {
   }
 
   async #create (): Promise<void> {
-    const { disk, thread, run, random, onRecord, onFailure } = this.#options
+    const { disk, thread, run, random, onRecord } = this.#options
     const { fileBytes, recordBytes, burstRecordsMax } = journalPace
     const folder = this.#folder
     if (await this.#fileBytesMax() < fileBytes) return
@@ -181,13 +186,16 @@ export class ThreadJournals {
     const id = journalIdOf(this.#options, random.uint32())
     const recordBytesMax = Math.min(this.#growth * recordBytes, fileBytes)
     const limits = { fileBytes, fileBytesMax: this.#fileBytesMax, recordBytesMax, burstRecordsMax }
+    const onFailure = (error: unknown): void => {
+      this.#delayCreation()
+      this.#options.onFailure(error)
+    }
     this.#journal = new Journal({ disk, folder, id, ...limits, onRecord, onFailure })
   }
 
   async #retire (journal: Journal): Promise<void> {
     await journal.close()
     this.#journal = undefined
-    this.#createAtTick = Math.max(this.#createAtTick, this.#ticks + journalPace.retryTicks)
     this.#sweepAtTick = 0
     this.#sweepTicks = 1
     if (!journal.hasOrphans && !journal.hasTickets) await removeJournal(this.#options.disk, this.#folder, journal.id)
