@@ -10,9 +10,9 @@
 
 /**
  * The supported versions of the peer protocol, both inclusive. After the hello that opens a connection, two brokers use
- * the highest version that both support.
+ * the highest version that both support. From version 2 on, the welcome names the thread that accepted the connection.
  */
-export const protocolRange = { min: 1, max: 1 } as const
+export const protocolRange = { min: 1, max: 2 } as const
 
 /** The name under which ApiVersions and UpdateFeatures expose the cluster's feature level to Kafka's clients. */
 export const levelFeature = 'ringmq.version'

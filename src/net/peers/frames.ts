@@ -5,7 +5,7 @@
  * ```
  *  length:int32  key:int16  version:int16  correlation:int32  body …     big-endian; the length excludes itself
  * ```
- * The frames that open a connection (hello, discover, join) and their responses never change their layout, so that
+ * The frames that open a connection (hello, discover, join) and their responses only ever grow at their end, so that
  * brokers of any two versions can report a version mismatch to each other.
  */
 import type { MemberId } from '../../base/ids.ts'
@@ -32,6 +32,8 @@ export const FrameKey = {
 
 /** The fixed version of the handshake frames. Later frames use a version in `protocolRange` of base/versions.ts. */
 const openingVersion = 0
+/** The first protocol version whose welcome has an {@link Acceptor}. */
+const acceptorVersion = 2
 
 export const lengthBytes = 4
 /** The size of the key, version and correlation. */
@@ -83,10 +85,20 @@ export interface Hello {
   readonly caller?: Caller
 }
 
+/** The thread that accepted a connection, and how many of its broker's threads listen. */
+export interface Acceptor {
+  readonly thread: number
+  readonly threads: number
+}
+
+/** Describes a broker of which one thread listens, and stands in for one that does not say. */
+export const soleAcceptor: Acceptor = { thread: 0, threads: 1 }
+
 export interface Welcome {
   /** The protocol version of all later frames. */
   readonly version: number
   readonly member: MemberId
+  readonly acceptor: Acceptor
 }
 
 export interface Rejection {
@@ -137,15 +149,18 @@ function readCaller (reader: Reader): Caller {
 }
 
 export function readWelcome (reader: Reader): Welcome {
-  return { version: reader.int16(), member: reader.int32() as MemberId }
+  const version = reader.int16()
+  const member = reader.int32() as MemberId
+  const acceptor = version < acceptorVersion ? soleAcceptor : { thread: reader.int16(), threads: reader.int16() }
+  return { version, member, acceptor }
 }
 
 export function readRejection (reader: Reader): Rejection {
   return { code: reader.int16(), reason: reader.string() }
 }
 
-export function helloFrame (hello: Hello): Uint8Array {
-  return frame(FrameKey.hello, openingVersion, 0, writer => {
+export function helloFrame (hello: Hello, correlation = 0): Uint8Array {
+  return frame(FrameKey.hello, openingVersion, correlation, writer => {
     writer.int32(magic)
     writer.int16(hello.versionMin)
     writer.int16(hello.versionMax)
@@ -163,10 +178,13 @@ export function helloFrame (hello: Hello): Uint8Array {
   })
 }
 
-export function welcomeFrame (correlation: number, { version, member }: Welcome): Uint8Array {
+export function welcomeFrame (correlation: number, { version, member, acceptor }: Welcome): Uint8Array {
   return frame(FrameKey.welcome, openingVersion, correlation, writer => {
     writer.int16(version)
     writer.int32(member)
+    if (version < acceptorVersion) return
+    writer.int16(acceptor.thread)
+    writer.int16(acceptor.threads)
   })
 }
 

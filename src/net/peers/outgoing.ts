@@ -11,6 +11,10 @@
  * ```
  * Frames are dropped until the peer answers the hello with a welcome, because that sets the protocol version. Unsent
  * frames are also dropped when a connection ends, because it is unknown how many of them arrived.
+ *
+ * An open link may try one more connection each second, to reach another thread of the peer (see pairing.ts). If that
+ * succeeds, new frames wait in the new connection's queue until the peer has answered a last probe on the old one. So
+ * the switch loses no frame. Until then the old connection is checked as usual, and if either ends, both do.
  */
 import { backOffMs } from '../../base/back-off.ts'
 import type { PeerAddress } from '../../replica/link-messages.ts'
@@ -19,6 +23,7 @@ import { Reader } from '../../protocol/reader.ts'
 import type { TimerId } from '../../runtime/actor.ts'
 import type { FramePool } from '../frame-pool.ts'
 import {
+  type Acceptor,
   FrameKey,
   helloFrame,
   Purpose,
@@ -27,8 +32,10 @@ import {
   readWelcome,
   RejectReason,
   rejectReasonNames,
+  soleAcceptor,
   type Hello
 } from './frames.ts'
+import { Pairing } from './pairing.ts'
 import { type Chunk, SendQueue, type SendLimits } from './send-queue.ts'
 import type { CloseReason, FrameConnection, FrameHandler } from './transport.ts'
 
@@ -46,10 +53,13 @@ const stableMs = 1000
  * response. Probes are sent only while the send queue is empty, so at most the kernel's buffers can delay them.
  */
 const unacknowledgedHellosMax = 30
+/** The correlation id of the probes that follow a connection's last message. All other hellos have 0. */
+const lastProbe = 1
 
 export interface OutgoingHost {
   /** The monotonic time in milliseconds, cached during this event loop turn or the previous one. */
   readonly now: number
+  readonly thread: number
   readonly pool: FramePool
   readonly sendLimits: SendLimits
   /** How long a peer may be silent before it counts as down. */
@@ -79,6 +89,7 @@ export interface OutgoingHost {
 export class Outgoing {
   readonly peer: PeerAddress
   readonly purpose: Purpose
+  readonly pairing: Pairing
   /** Set by `PeerLinks` while this link has new frames to flush at the end of the event loop turn. */
   isDirty = false
   readonly #host: OutgoingHost
@@ -86,6 +97,8 @@ export class Outgoing {
   #attempt: Attempt | undefined
   /** A replaced connection for beats. Its late responses count until the new one is open or has failed. */
   #replaced: Attempt | undefined
+  /** The connection that may succeed the open one. Once it is open itself, it queues all new frames. */
+  #next: Attempt | undefined
   #failures = 0
   #retry: TimerId | undefined
   #closed = false
@@ -98,6 +111,7 @@ export class Outgoing {
     this.#host = host
     this.peer = peer
     this.purpose = purpose
+    this.pairing = new Pairing(host.thread)
     this.#chunkBytes = chunkBytes
   }
 
@@ -108,6 +122,10 @@ export class Outgoing {
   /** The agreed protocol version, while the link is open. */
   get version (): number {
     return this.#attempt?.version ?? 0
+  }
+  /** The peer's thread that reads the connection, or 0 if the peer does not say. */
+  get peerThread (): number {
+    return this.#attempt?.acceptor.thread ?? 0
   }
   get openedAt (): number {
     return this.#attempt?.openedAt ?? 0
@@ -126,7 +144,7 @@ export class Outgoing {
    * @returns undefined if the frame must be dropped
    */
   add (bytes: number): Chunk | undefined {
-    return this.#attempt?.add(bytes)
+    return (this.#next?.isOpen === true ? this.#next : this.#attempt)?.add(bytes)
   }
 
   flush (): void {
@@ -140,6 +158,9 @@ export class Outgoing {
    */
   check (silentChecksMax: number): void {
     this.#attempt?.check(silentChecksMax)
+    if (this.isOpen && this.#next === undefined && this.pairing.takeDial(this.#host.now)) {
+      this.#next = new Attempt(this, this.#host, this.#chunkBytes)
+    }
   }
 
   /** Ends the current connection, which may be dead without any error, and opens another at once. */
@@ -147,15 +168,41 @@ export class Outgoing {
     const attempt = this.#attempt
     if (this.#closed || attempt === undefined || !attempt.isOpen) return
     this.#attempt = undefined
+    this.#endNext()
     if (this.purpose === Purpose.beat) this.#replaced = attempt
     else attempt.abandon(reason)
     this.connect()
   }
 
   /** Called when the handshake of an attempt is complete. */
-  opened (): void {
+  opened (attempt: Attempt): void {
+    if (attempt !== this.#next) this.#use(attempt)
+    else if (attempt.version !== this.version || !this.pairing.canSwitchTo(attempt.acceptor, this.#host.now)) {
+      this.#endNext()
+    } else this.#attempt!.drain()
+  }
+
+  /** Called when the peer has read every message of the current connection, so that the next one can take over. */
+  drained (): void {
+    const next = this.#next
+    if (next?.isOpen !== true) return
+    this.#next = undefined
+    this.#failures = 0
+    this.#replaced = this.#attempt
+    this.#use(next)
+    next.flush()
+  }
+
+  #use (attempt: Attempt): void {
+    this.#attempt = attempt
     this.#endReplaced()
+    this.pairing.reached(attempt.acceptor)
     this.#host.opened(this)
+  }
+
+  #endNext (): void {
+    this.#next?.abandon('not needed')
+    this.#next = undefined
   }
 
   #endReplaced (): void {
@@ -167,6 +214,7 @@ export class Outgoing {
   close (reason: string): void {
     this.#closed = true
     this.#endReplaced()
+    this.#endNext()
     if (this.#retry !== undefined) this.#host.cancel(this.#retry)
     this.#attempt?.abandon(reason)
     this.#attempt = undefined
@@ -174,9 +222,15 @@ export class Outgoing {
 
   /** Called when an attempt ends. Schedules a retry with exponential back-off and jitter. */
   ended (attempt: Attempt, reason: string, absent: boolean): void {
+    if (attempt === this.#next) {
+      this.#next = undefined
+      // Its queued frames are lost, which only the end of the link can report.
+      if (attempt.isOpen) this.#attempt!.abandon(reason)
+    }
     if (this.#attempt !== attempt) return
     this.#attempt = undefined
     this.#endReplaced()
+    this.#endNext()
     const wasOpen = attempt.isOpen
     if (wasOpen && this.#host.now - attempt.openedAt > stableMs) this.#failures = 0
     const retryMs = backOffMs(retryBackOff, ++this.#failures)
@@ -197,11 +251,14 @@ class Attempt implements FrameHandler {
   readonly #deadline: TimerId
   readonly #reader = new Reader()
   version = 0
+  acceptor: Acceptor = soleAcceptor
   isOpen = false
   openedAt = 0
   #isAbandoned = false
   #absent = false
   #helloSent = false
+  /** Whether the link has stopped adding frames. */
+  #isDraining = false
   /**
    * The number of probes (repeated hellos) since the peer last responded to one. It is -Infinity until the first such
    * response, because older versions never respond to probes and must not be disconnected for that.
@@ -243,10 +300,20 @@ class Attempt implements FrameHandler {
       this.#unacknowledgedHellos = Math.min(this.#unacknowledgedHellos, 0)
       return
     }
-    if (this.#unacknowledgedHellos === unacknowledgedHellosMax) {
+    if (this.#unacknowledgedHellos >= unacknowledgedHellosMax) {
       return this.#connection.destroy(`${unacknowledgedHellosMax} hellos got no response`)
     }
-    const hello = helloFrame(this.#host.hello(this.#link.peer, this.#link.purpose))
+    this.#probe()
+  }
+
+  /** Asks the peer to confirm that it has read everything. If the queue is full, the next check asks. */
+  drain (): void {
+    this.#isDraining = true
+    this.#probe()
+  }
+
+  #probe (): void {
+    const hello = helloFrame(this.#host.hello(this.#link.peer, this.#link.purpose), this.#isDraining ? lastProbe : 0)
     const chunk = this.add(hello.length)
     if (chunk === undefined) return
     chunk.bytes.set(hello, chunk.filled - hello.length)
@@ -275,6 +342,7 @@ class Attempt implements FrameHandler {
         this.#onHelloResponse(key, reader)
       } else if (key === FrameKey.welcome) {
         this.#unacknowledgedHellos = this.#silentChecks = 0
+        if (correlation === lastProbe) this.#link.drained()
       } else {
         if (version !== this.version) throw new ProtocolError(`a frame of version ${version}`)
         this.#host.onResponse(this.#link, key, reader, correlation)
@@ -293,16 +361,17 @@ class Attempt implements FrameHandler {
       return
     }
     if (key !== FrameKey.welcome) throw new ProtocolError(`key ${key} instead of a welcome`)
-    const { version, member } = readWelcome(reader)
+    const { version, member, acceptor } = readWelcome(reader)
     const { versionMin, versionMax } = this.#host.hello(this.#link.peer, this.#link.purpose)
     if (member !== this.#link.peer.member || version < versionMin || version > versionMax) {
       throw new ProtocolError(`welcomed by member ${member} in version ${version}`)
     }
     this.version = version
+    this.acceptor = acceptor
     this.isOpen = true
     this.openedAt = this.#host.now
     this.#host.cancel(this.#deadline)
-    this.#link.opened()
+    this.#link.opened(this)
   }
 
   taken (): void {

@@ -11,7 +11,7 @@
  * Connections are one-way: a peer responds over a connection that it opened itself. A message between the replicas of a
  * Raft group can thus go from any thread to any thread, and stays in order while the connection lasts. There is no
  * other guarantee. Messages are dropped when there is no connection, the send queue is full or the group is not on this
- * broker, and Raft resends what matters.
+ * broker, and Raft resends what matters. pairing.ts decides on which of the peer's threads a connection should end.
  */
 import type { SubscribePeers } from '../../actors/controller/messages.ts'
 import type {
@@ -96,7 +96,8 @@ export class PeerLinks implements Actor<PeersMessage>, ReceptionHost {
     this.identity = options.identity
     this.acceptClient = parts.acceptClient
     this.#frameBytesMax = options.limits.frameBytesMax
-    this.#reception = new Reception(this, options.limits)
+    const threads = options.listen?.reusePort === true ? options.links.length : 1
+    this.#reception = new Reception(this, options.limits, { thread: options.thread, threads })
     this.#warnings = new RateLimitedLogger(parts.logger)
     this.#peers = new Peers(
       options,
@@ -236,6 +237,7 @@ export class PeerLinks implements Actor<PeersMessage>, ReceptionHost {
     const at = chunk.filled - bytes
     writePrefix(chunk.view, at, bytes, key, link.version)
     if (group !== undefined) chunk.bytes.set(this.#groups.bytesOf(group), at + prefixBytes)
+    if (key === FrameKey.request) link.pairing.requestedAt = this.now
     chunk.bytes.set(packed, chunk.filled - packed.length)
     this.#flushAtTurnEnd(link, this.#out!)
     return true

@@ -55,6 +55,7 @@ export class Peers implements OutgoingHost {
   readonly pool: FramePool
   readonly sendLimits: SendLimits
   readonly silentMsMax: number
+  readonly thread: number
   readonly #options: PeerLinksOptions
   readonly #parts: PeerLinksParts
   readonly #metrics: MetricRow
@@ -84,6 +85,7 @@ export class Peers implements OutgoingHost {
     this.#lost = lost
     this.pool = new FramePool(options.limits.sendMemoryBytes, options.limits.idleMemoryBytes)
     this.sendLimits = options.limits.send
+    this.thread = options.thread
     this.silentMsMax = silenceLimitMs(options.electionTimeoutMs)
     if (options.thread !== 0) return
     const report = (member: MemberId, up: boolean, wasFalseAlarm: boolean): void => {
@@ -288,7 +290,7 @@ export class Peers implements OutgoingHost {
       directoryId,
       to: member,
       purpose,
-      thread: this.#options.thread
+      thread: this.thread
     }
   }
 
@@ -313,10 +315,13 @@ export class Peers implements OutgoingHost {
   }
 
   opened (link: Outgoing): void {
-    const { peer, purpose, version } = link
+    const { peer, purpose, version, peerThread } = link
     if (purpose === Purpose.beat) this.#sendBeat(link)
     this.#count()
-    this.#parts.logger.debug({ member: peer.member, purpose: purposeNames[purpose], version }, 'link to a peer is open')
+    this.#parts.logger.debug(
+      { member: peer.member, purpose: purposeNames[purpose], version, peerThread },
+      'link to a peer is open'
+    )
   }
 
   lost (link: Outgoing, reason: string, { wasOpen, absent }: { wasOpen: boolean, absent: boolean }): void {

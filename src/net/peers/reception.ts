@@ -20,6 +20,7 @@ import { Reader } from '../../protocol/reader.ts'
 import type { Caller } from '../../security/caller.ts'
 import type { PreparedHandle } from '../client-socket.ts'
 import {
+  type Acceptor,
   responseBytesMax,
   beatFrame,
   FrameKey,
@@ -31,6 +32,7 @@ import {
   RejectReason,
   rejectReasonNames,
   rejectionFrame,
+  soleAcceptor,
   welcomeFrame,
   type Hello
 } from './frames.ts'
@@ -88,13 +90,15 @@ export interface ReceptionHost {
 export class Reception {
   readonly host: ReceptionHost
   readonly limits: ReceptionLimits
+  readonly acceptor: Acceptor
   readonly reader = new Reader()
   readonly #connections = new Set<Incoming>()
   #closing = false
 
-  constructor (host: ReceptionHost, limits: ReceptionLimits) {
+  constructor (host: ReceptionHost, limits: ReceptionLimits, acceptor = soleAcceptor) {
     this.host = host
     this.limits = limits
+    this.acceptor = acceptor
   }
 
   get count (): number {
@@ -134,14 +138,13 @@ export class Reception {
   }
 
   /**
-   * Drops the connection that `from` replaces. A peer's thread has one connection per purpose, so the older one is dead
-   * or about to close.
+   * Drops the connections that `from` replaces. A peer's thread uses one connection per purpose, and may try one more
+   * that it never uses (see pairing.ts). Any other is dead or about to close.
    */
-  welcome (from: Incoming): void {
+  dropReplaced (from: Incoming): void {
     for (const other of this.#connections) {
       if (other !== from && other.isReplacedBy(from)) other.drop('replaced by a newer one')
     }
-    this.host.welcomed(from)
   }
 
   leave (incoming: Incoming): void {
@@ -164,6 +167,8 @@ export class Incoming implements FrameHandler {
   /** The peer's handshake frame, which identifies it. Set once this broker has accepted the handshake. */
   #hello: Hello | undefined
   #version = 0
+  /** Whether a frame has followed the handshake. */
+  #isUsed = false
   /** When the timeout began. Cleared when a request arrives or a join is answered; the next `sweep` sets it again. */
   #since: number | undefined
   #waitMsMax = helloMsMax
@@ -217,6 +222,10 @@ export class Incoming implements FrameHandler {
   #receive (hello: Hello, bytes: Uint8Array, start: number, end: number): void {
     const { host, reader } = this.#reception
     const { key, version, correlation } = readHeader(reader.reset(bytes, start, end))
+    if (!this.#isUsed) {
+      this.#isUsed = true
+      this.#reception.dropReplaced(this)
+    }
     if (key === FrameKey.hello) { // a repeated hello probes the connection
       this.#hasProbe = true
       return this.#confirm(correlation)
@@ -237,7 +246,8 @@ export class Incoming implements FrameHandler {
   }
 
   #confirm (correlation: number): void {
-    this.#send(welcomeFrame(correlation, { version: this.#version, member: this.#reception.host.identity!.member }))
+    const { host, acceptor } = this.#reception
+    this.#send(welcomeFrame(correlation, { version: this.#version, member: host.identity!.member, acceptor }))
   }
 
   takeHeard (confirms: boolean): boolean {
@@ -329,34 +339,35 @@ export class Incoming implements FrameHandler {
         correlation
       )
     }
-    if (hello.caller !== undefined) {
-      return this.#delegate(hello.caller, welcomeFrame(correlation, { version, member: identity.member }), correlation)
-    }
+    this.#version = version
+    if (hello.caller !== undefined) return this.#delegate(hello.caller, correlation)
     if (hello.from < 1 || (hello.purpose !== Purpose.bulk && hello.purpose !== Purpose.beat)) {
       return this.close(RejectReason.malformed, `${description} for purpose ${hello.purpose}`, correlation)
     }
     this.#hello = hello
-    this.#version = version
     if (hello.purpose === Purpose.bulk) this.#connection.frameBytesMax = this.#reception.limits.frameBytesMax
-    this.#send(welcomeFrame(correlation, { version, member: identity.member }))
-    this.#reception.welcome(this)
+    this.#confirm(correlation)
+    this.#reception.dropReplaced(this)
+    this.#reception.host.welcomed(this)
   }
 
   /** Lets another broker's console act as the user `caller`. If links use TLS, it must too, to prevent forgery. */
-  #delegate (caller: Caller, welcome: Uint8Array, correlation: number): void {
+  #delegate (caller: Caller, correlation: number): void {
     const { acceptClient } = this.#reception.host
     const handle = acceptClient && this.#connection.delegate?.(caller)
     if (handle === undefined) {
       const reason = "this broker accepts another's console only if both have security.mode migrate or on"
       return this.close(RejectReason.unavailable, reason, correlation)
     }
-    this.#send(welcome)
+    this.#confirm(correlation)
     this.#closed = true
     this.#reception.leave(this)
     acceptClient!(handle)
   }
 
-  isReplacedBy ({ hello }: Incoming): boolean {
+  isReplacedBy (newer: Incoming): boolean {
+    if (this.#isUsed && !newer.#isUsed) return false
+    const { hello } = newer
     const ownHello = this.#hello
     return ownHello !== undefined && hello !== undefined && ownHello.from === hello.from &&
       ownHello.purpose === hello.purpose &&

@@ -46,7 +46,7 @@ t.test('hellos that do not fit are refused with the reason', async t => {
     [{ from: 0 as MemberId }, RejectReason.malformed, /member 0/],
     [{ from: -3 as MemberId }, RejectReason.malformed, /member -3/],
     [{ purpose: 4 as Purpose }, RejectReason.malformed, /purpose 4/],
-    [{ versionMin: 2, versionMax: 5 }, RejectReason.version, /versions 2 to 5; this broker supports 1 to 1/],
+    [{ versionMin: 3, versionMax: 5 }, RejectReason.version, /versions 3 to 5; this broker supports 1 to 2/],
     [{ versionMin: 0, versionMax: 0 }, RejectReason.version, /versions 0 to 0/]
   ]
   for (const [changes, code, reason] of cases) {
@@ -76,7 +76,7 @@ t.test('a broker of a later version that speaks ours too is welcome', async t =>
   peer.write(later)
   const { key, body } = await peer.frame()
   t.equal(key, FrameKey.welcome)
-  t.equal(body.readInt16BE(0), 1)
+  t.equal(body.readInt16BE(0), 2)
 })
 
 t.test('what is no hello is refused or dropped', async t => {
@@ -310,7 +310,13 @@ t.test('a thread of a peer that connects anew takes the place of its connection 
       await (await RawPeer.connect(t, broker)).greet(broker, changes)
     )
   )
+  await first.greet(broker)
+  const unused = await (await RawPeer.connect(t, broker)).greet(broker)
   const second = await (await RawPeer.connect(t, broker)).greet(broker)
+  await unused.until(() => unused.closed)
+  await first.greet(broker)
+  t.notOk(first.closed, 'a hello alone replaces only a connection that is not in use')
+  await second.greet(broker)
   await first.until(() => first.closed)
   // A way there and back, so that what was to be closed is.
   others.at(-1)!.write(beatFrame(1, 0, 5))

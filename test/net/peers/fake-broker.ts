@@ -11,6 +11,7 @@ import {
   readHello,
   RejectReason,
   rejectionFrame,
+  soleAcceptor,
   welcomeFrame
 } from '../../../src/net/peers/frames.ts'
 import { Reader } from '../../../src/protocol/reader.ts'
@@ -69,7 +70,9 @@ export class FakeBroker {
   readonly #server: net.Server
   /** What is answered to a hello or a question; by default it is welcomed. */
   onFrame = (connection: FakeConnection, { key, correlation }: FakeFrame): void => {
-    if (key === FrameKey.hello) connection.socket.write(welcomeFrame(correlation, { version: 1, member: this.member }))
+    if (key === FrameKey.hello) {
+      connection.socket.write(welcomeFrame(correlation, { version: 1, member: this.member, acceptor: soleAcceptor }))
+    }
   }
 
   private constructor (member: number) {

@@ -28,6 +28,8 @@ export class MemoryNetwork {
   withheld: (side: Side, key: number) => boolean = () => false
   /** Pairs `from>to` of ports between which nothing arrives, not even the end of a connection. */
   readonly cut = new Set<string>()
+  /** Returns which of a port's listeners accepts the next connection. */
+  choose = (listeners: number, _port: number): number => this.random.uint32() % listeners
   connects = 0
   /** All that was opened. */
   readonly sides = new Set<Side>()
@@ -78,7 +80,8 @@ export class MemoryNetwork {
       const far = new Side(this, port, from)
       near.other = far
       far.other = near
-      far.handler = accepts[this.random.uint32() % accepts.length]!(far)
+      near.listener = this.choose(accepts.length, port)
+      far.handler = accepts[near.listener]!(far)
       handler.opened()
     })
     return near
@@ -93,6 +96,10 @@ export class Side implements FrameConnection {
   other: Side | undefined
   closed = false
   lost = false
+  /** On the side that connected, the index of the listener that accepted. */
+  listener: number | undefined
+  /** How much longer than the network's delay its frames take. */
+  lateMs = 0
   /** Keys of the frames that it sent. */
   readonly keys = new Set<number>()
   readonly #network: MemoryNetwork
@@ -115,7 +122,7 @@ export class Side implements FrameConnection {
         this.keys.add(key)
         for (let times = random.next() < loss ? 0 : random.next() < twice ? 2 : 1; times > 0; times--) {
           const frame = piece.slice(start - lengthBytes, end)
-          scheduler.later(delayMs, () => {
+          scheduler.later(delayMs + this.lateMs, () => {
             if (!this.#isCut) this.other?.deliver(frame)
           })
         }

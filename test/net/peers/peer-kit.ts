@@ -27,7 +27,7 @@ import { until } from '../../until.ts'
 import type { RuntimeEvent } from '../../../src/runtime/runtime-event.ts'
 
 export const clusterId = 'cluster-1'
-const linksId = (thread: number): ActorId => 10 + thread as ActorId
+const linksId = (thread: number): ActorId => 100 + thread as ActorId
 export const controllerId = 2 as ActorId
 export const groupIds = [20, 21, 22] as ActorId[]
 export const groups = ['a', 'b', 'c'].map((digit, i) => `${digit.repeat(32)}-${i}` as RaftGroupKey)
@@ -38,6 +38,7 @@ export interface Received {
   readonly message: AnyMessage
 }
 export interface Line {
+  readonly thread: number
   readonly level: string
   readonly text: string
   readonly fields: Record<string, unknown>
@@ -46,6 +47,8 @@ export interface Line {
 export interface BrokerOptions {
   readonly member: number
   readonly threads?: number
+  /** False if only thread 0 listens. */
+  readonly sharesPort?: boolean
   readonly clusterId?: string
   readonly port?: number
   readonly limits?: Partial<PeerLinksOptions['limits']>
@@ -97,7 +100,7 @@ export class Broker {
     const { threads = 1, controller = () => {}, partition = () => {}, scheduler } = this.#options
     this.port = this.#options.port ?? (this.port === 0 ? await freePort() : this.port)
     this.system = new ActorSystem({
-      placement: new Placement(createPlacement(64)),
+      placement: new Placement(createPlacement(256)),
       codecs: new Codecs(peersCodecs),
       onEvent: event => this.events.push(event),
       ...(scheduler && { scheduler })
@@ -121,6 +124,7 @@ export class Broker {
   async #startLinks (thread: number, threads: number): Promise<void> {
     const transport = this.#options.transport ?? new SocketTransport({ assemblyBytesMax: 32 << 20 })
     this.transports[thread] = transport
+    const { sharesPort: reusePort = true } = this.#options
     await this.system.start(linksId(thread), async ({ self }) => {
       const links = await PeerLinks.open(
         {
@@ -134,7 +138,7 @@ export class Broker {
           thread: thread as ThreadIndex,
           links: Array.from({ length: threads }, (_, i) => linksId(i)),
           controller: controllerId,
-          listen: { host: '127.0.0.1', port: this.port, reusePort: true },
+          listen: reusePort || thread === 0 ? { host: '127.0.0.1', port: this.port, reusePort } : undefined,
           discovered: () => ({ nodeName: `node-${this.member}` }),
           ...this.#options.readJoin === undefined ? {} : { readJoin: this.#options.readJoin },
           remoteKinds: remoteJobKinds,
@@ -150,7 +154,7 @@ export class Broker {
             this.beatsMs.push((this.#options.scheduler?.clock.monotonicMs() ?? NaN) - sentAt),
           random: seededRandom(this.member + 100 * this.#incarnations++),
           metrics: this.metrics,
-          logger: this.#logger()
+          logger: this.#logger(thread)
         }
       )
       this.links[thread] = links
@@ -158,9 +162,9 @@ export class Broker {
     })
   }
 
-  #logger (): Logger {
+  #logger (thread: number): Logger {
     const line = (level: string) => (fields: Record<string, unknown>, text: string): void => {
-      this.lines.push({ level, text, fields })
+      this.lines.push({ thread, level, text, fields })
     }
     return {
       ...silentLogger,

@@ -305,6 +305,7 @@ t.test('frames that are lost or come twice break nothing', async t => {
 t.test('where partitions rely on the links, a dead connection for batches is replaced within seconds', async t => {
   const { scheduler, network, a, b } = await setUp(t, { threads: 3 })
   a.shared.allRely = b.shared.allRely = true
+  await scheduler.advance(25_000) // the links find their threads
   const before = network.connects
   await scheduler.advance(20_000)
   t.same([network.connects, statuses(a)], [before, ['2 up']])
