@@ -227,6 +227,7 @@ export class Controller implements Actor<ControllerMessage> {
         this.#leave(message)
         break
       case 'controller-in':
+        this.#fitness.heard(message.from)
         this.#onPeerMessage(message.from, message.body as BetweenMessage)
         break
       case 'member-paused':
@@ -354,6 +355,7 @@ export class Controller implements Actor<ControllerMessage> {
       host: this.#host,
       unfitCause: this.#fitness.causeOf,
       isFull: this.#fitness.isFull,
+      isSilent: this.#fitness.isSilent,
       isShaky: this.#fitness.isShaky,
       peers: () => this.#peers.all(),
       publish: () => this.#publish(),

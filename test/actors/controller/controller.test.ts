@@ -2,6 +2,7 @@
 import t from 'tap'
 import { ErrorCode } from '../../../src/domain/error-code.ts'
 import type { TopicId } from '../../../src/base/ids.ts'
+import { healthLevel } from '../../../src/base/versions.ts'
 import { clientId, groupsId } from './broker-node.ts'
 import { Cluster, shown, type AnyMessage, type BrokerNode } from './cluster-kit.ts'
 
@@ -273,6 +274,32 @@ t.test('a new active controller gives everybody a whole session first', async t 
   t.notOk(cluster.node(1).image!.brokers[2]!.fenced)
   cluster.advance(2500)
   t.ok(cluster.node(1).image!.brokers[2]!.fenced)
+})
+
+t.test('new partitions avoid a broker whose controller is silent while its links are up', async t => {
+  const cluster = Cluster.ready({ change: () => ({ features: { min: 1, max: healthLevel } }) })
+  let count = 0
+  const placed = (replicas: number): number[] => {
+    const name = `topic-${count++}`
+    created(cluster, cluster.leader!, create(name, replicas, { partitions: 12 }))
+    const topic = [...cluster.leader!.topics.values()].find(topic => topic.name === name)
+    return [...new Set(shown(topic).flatMap(([, replicas]) => replicas))].sort()
+  }
+  t.same(placed(1), [1, 2, 3], 'a new cluster uses all')
+  cluster.advance(10_000)
+  cluster.elect(2)
+  t.same(placed(1), [1, 2, 3], 'so does a new active controller')
+  cluster.carries = from => from.id !== 3
+  cluster.advance(1000)
+  t.same(placed(1), [1, 2, 3], 'one lost beat means nothing')
+  cluster.advance(2000)
+  t.same(placed(1), [1, 2])
+  cluster.elect(1)
+  t.same(placed(1), [1, 2], 'a new session does not hide the silence')
+  t.same(placed(3), [1, 2, 3], 'it is used where the others are too few')
+  cluster.carries = () => true
+  cluster.advance(1000)
+  t.same(placed(1), [1, 2, 3], 'it is used again once it is heard')
 })
 
 t.test('while one of three brokers is away topics get three replicas all the same; with two away they do not', async t => {

@@ -69,6 +69,8 @@ export interface ActiveParts {
   readonly unfitCause: (member: MemberId) => UnfitCause | undefined
   /** Whether a broker has no space, or refuses writes for another reason. */
   readonly isFull: (member: MemberId) => boolean
+  /** Whether a broker's controller has missed some beats. It can then neither report a fault nor open a replica. */
+  readonly isSilent: (member: MemberId) => boolean
   /** Whether the link to a broker has been too unsteady to return its partitions to it yet. */
   readonly isShaky: (member: MemberId) => boolean
   /** Returns the addresses of all brokers, for the reply to a broker that joins. */
@@ -443,7 +445,8 @@ export class Active {
     for (const { nodeId, member, rack, draining } of this.state.brokers.values()) {
       const trouble = this.#troubleOf(member)
       if (draining || (trouble === 'down') === live) continue
-      candidates.push({ nodeId, member, rack, bytes: this.sessions.bytesOf(nodeId), isTroubled: trouble !== undefined })
+      const isTroubled = trouble !== undefined || this.#parts.isSilent(member)
+      candidates.push({ nodeId, member, rack, bytes: this.sessions.bytesOf(nodeId), isTroubled })
     }
     const { nodeId, member, registration: { rack } } = this.#options
     // A standalone broker is a candidate even if its own registration could not be written to the metadata yet.

@@ -40,6 +40,8 @@ export class Fitness {
   readonly #judge: Judge
   readonly #links = new LinkHistory()
   readonly #reports = new Map<MemberId, FitnessReport & { readonly heardAt: number }>()
+  /** When each broker's controller last sent a message of any kind. */
+  readonly #heardAt = new Map<MemberId, number>()
   #verdict: Verdict = { term: 0, number: 0, faults: [] }
   #causes = new Map<MemberId, UnfitCause>()
   /** See {@link ClusterImage.isInformed}. */
@@ -64,6 +66,13 @@ export class Fitness {
     return state.featureLevel >= pacedMovesLevel &&
       (member === self ? disk : this.#reports.get(member))?.isFull === true
   }
+  /**
+   * Whether a broker's controller, which announces its leaders to all at every beat, has stopped while its links may
+   * still be up. This begins when its last report expires, and unlike a session it outlasts a change of the leader.
+   */
+  readonly isSilent = (member: MemberId): boolean =>
+    this.#parts.state.featureLevel >= healthLevel && member !== this.#parts.options.member &&
+    this.#now - (this.#heardAt.get(member) ?? 0) > reportMs
   readonly isShaky = (member: MemberId): boolean =>
     this.#parts.state.featureLevel >= healthLevel && this.#links.isShaky(member, this.#now)
 
@@ -83,6 +92,10 @@ export class Fitness {
 
   paused (member: MemberId): void {
     this.#links.paused(member, this.#now)
+  }
+
+  heard (member: MemberId): void {
+    this.#heardAt.set(member, this.#now)
   }
 
   receive (from: MemberId, report: FitnessReport): void {
