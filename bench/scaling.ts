@@ -75,6 +75,7 @@ async function start ({ threads, addresses }: CostLoad): Promise<Subject> {
     flush: 'os',
     threads,
     threadAddresses: addresses,
+    flags: ['--thread-placement', 'spread'],
     dataDir: dataFolder(`scaling-${threads}`)
   })
 }

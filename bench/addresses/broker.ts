@@ -45,6 +45,7 @@ export class Broker {
         flush: 'os',
         threads,
         threadAddresses: addresses,
+        flags: ['--thread-placement', 'spread'],
         dataDir: dataFolder(`ringmq-${threads}-${addresses}`)
       }),
       threads

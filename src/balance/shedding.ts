@@ -8,7 +8,7 @@ const gainMin = 0.05
 const threadShareMin = 0.02
 const busiestShareMin = 0.25
 /** A partition that does less work per second (say, for idle consumers) overloads no thread, and so is not moved. */
-const workMin = 20
+export const workMin = 20
 /** Limits how many partitions move at once, because each move syncs a log and writes a checkpoint. */
 export const movesAtOnceMax = 32
 

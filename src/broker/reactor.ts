@@ -39,9 +39,9 @@ import { Gateway } from '../net/gateway/gateway.ts'
 import { firstWarnings } from '../net/gateway/owner-warnings.ts'
 import { BrokerPages } from '../net/http/broker-pages.ts'
 import { KafkaServer } from '../net/kafka/kafka-server.ts'
-import { ThreadLoad } from '../net/kafka/moves/thread-load.ts'
+import { type LoadSample, ThreadLoad } from '../net/kafka/moves/thread-load.ts'
 import type { Balancer } from '../balance/balancer.ts'
-import { openBalancer } from './partitions/partition-moves.ts'
+import { isPacking, openBalancer, reportActiveThreads } from './partitions/partition-moves.ts'
 import { moveOptions } from './reactor/move-options.ts'
 import { openListener } from './reactor/open-listener.ts'
 import type { OpenMonitor, openMonitor } from './reactor/open-monitor.ts'
@@ -268,7 +268,7 @@ class Reactor {
       metrics: this.#metrics,
       logger: this.#logger
     })
-    this.#load = new ThreadLoad(ports.idleCores)
+    this.#load = new ThreadLoad(ports.idleCores, ports.starvedShare)
     this.#balancer = openBalancer(context, clock, this.#logger)
     this.#bulk = new BulkWatch(ports.openBatchPolicy)
     this.#partitions = new PartitionFactory({
@@ -308,9 +308,7 @@ class Reactor {
     const endPressure = memoryPressure && this.#ports.every(memoryPressure.periodMs, () => memoryPressure.check())
     let seconds = 0
     const endWatch = watchLoop(this.#ports, this.#context.system, this.#metrics, load => {
-      this.#load.measure(load, this.#kafka?.connections.moves?.guests ?? 0)
-      this.#metrics.set(metrics.overloaded, Number(this.#load.isOverloaded))
-      if (!this.#draining) this.#balancer.measure(load.utilization, this.#load.shouldShed)
+      this.#balance(load)
       if (seconds % closeUnusedEveryS === 0) {
         this.#reader.closeUnused()
         this.#ports.descriptors?.spares.closeUnused()
@@ -390,6 +388,16 @@ class Reactor {
         await this.#ports.log.close()
       }
     }
+  }
+
+  #balance (sample: LoadSample): void {
+    const { init, thread } = this.#context
+    const { activeThreads } = this.#balancer
+    this.#load.measure(sample, this.#kafka?.connections.moves?.guests ?? 0, isPacking(init) ? activeThreads : 0)
+    this.#metrics.set(metrics.overloaded, Number(this.#load.isOverloaded))
+    if (this.#draining) return
+    this.#balancer.measure(sample.utilization, this.#load.shouldShed, this.#load.spareCores)
+    if (thread === 0) reportActiveThreads(activeThreads, init, this.#metrics, this.#logger)
   }
 
   #logLeaderless (): void {

@@ -47,6 +47,7 @@ export function sampleBroker (sample: Sample, before: Counters, after: Counters,
   sample.set('broker.syncP99', percentile(metrics.syncSeconds, 0.99))
   sample.set('broker.connections', gauge(metrics.connections))
   sample.set('broker.cpu', (after.cpuSeconds - before.cpuSeconds) / seconds)
+  sample.set('broker.activeThreads', gauge(metrics.activeThreads))
   sample.set('broker.logBytes', gauge(metrics.logBytes))
   sample.set('broker.leaders', gauge(metrics.leaderPartitions))
   sample.set('broker.pending', gauge(metrics.pendingMessages))

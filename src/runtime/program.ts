@@ -21,6 +21,8 @@ export interface ActorSpec {
    * evenly over the threads.
    */
   readonly family?: string
+  /** Keeps the actor on the first `threads` of those that have fewer than `actorsMax` actors, if there are any. */
+  readonly packing?: { readonly threads: number, readonly actorsMax: number } | undefined
 }
 
 /** Starts, stops and moves actors on any thread. It is called from effects, never inside `receive`. */

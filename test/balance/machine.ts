@@ -6,7 +6,7 @@ import { Traffic } from '../../src/actors/partition/traffic.ts'
 import type { ActorId, ThreadIndex } from '../../src/base/ids.ts'
 import type { RandomSource } from '../../src/base/prng.ts'
 import { Balancer, type MoveReason } from '../../src/balance/balancer.ts'
-import { createLoadBoard, type LoadBoard } from '../../src/runtime/threads/load-board.ts'
+import { createLoadBoard, LoadBoard } from '../../src/runtime/threads/load-board.ts'
 import { Affinity, itineraryFrom } from '../../src/net/kafka/moves/affinity.ts'
 import { ThreadLoad } from '../../src/net/kafka/moves/thread-load.ts'
 import type { ClientTraits, PartitionTraits, Phase, Scenario } from './scenario.ts'
@@ -17,6 +17,7 @@ const [partitionRequests, clientRequests] = [128, 32]
 const bytesPerThreadStep = 1e10
 /** What a request costs each of its threads in addition, if they differ. */
 const crossingShare = 0.1
+export const sizeMax = 500
 
 export interface Thread {
   readonly load: ThreadLoad
@@ -33,6 +34,7 @@ export interface Partition extends PartitionTraits {
   readonly id: ActorId
   thread: number
   traffic: Traffic
+  size: number
   /** The threads' worth of work that clients cause for it in this step. */
   served: number
   journey?: { readonly to: number, readonly endsAt: number, readonly done: () => void } | undefined
@@ -64,21 +66,37 @@ export class Machine {
   #clients: Client[] = []
   #pauseMs = 0
 
-  constructor (scenario: Scenario, random: RandomSource, Board: typeof LoadBoard) {
+  constructor (scenario: Scenario, random: RandomSource, Board = LoadBoard) {
     this.#scenario = scenario
     this.#random = random
-    const { threads } = scenario
+    const { threads, placement } = scenario
+    const packing = placement !== 'spread' && { sizeMax }
     const board = new Board(createLoadBoard(threads), threads)
     this.threads = Array.from({ length: threads }, (_, thread) => ({
       load: new ThreadLoad(() => this.idleCores),
-      balancer: new Balancer({ thread, threads, board, now: () => this.now, onShed: () => {} }),
+      balancer: new Balancer({ thread, threads, board, ...packing, now: () => this.now, onShed: () => {} }),
       busy: 0,
       reported: 0,
       busyMs: 0,
       sampledAt: 0,
       sampleAt: 1000 * random.next()
     }))
-    this.partitions = scenario.partitions.map((traits, id) => this.#open(traits, id as ActorId, id % threads, true))
+    const threadOf = (id: number): number => (placement === 'packed' ? Math.floor(id / sizeMax) : id) % threads
+    this.partitions = scenario.partitions.map((traits, id) => this.#open(traits, id as ActorId, threadOf(id), true))
+  }
+
+  /** The threads' worth of work that the clients get done in this step. */
+  get rate (): number {
+    return this.partitions.reduce((sum, { served }) => sum + served, 0)
+  }
+
+  async runUntil (end: () => number): Promise<void> {
+    while (this.now < end()) {
+      const isMoving = this.partitions.some(({ journey }) => journey !== undefined)
+      this.#step()
+      // The balancers hear of finished moves through promises.
+      if (isMoving) await new Promise(setImmediate)
+    }
   }
 
   begin ({ clients, pauseMs }: Phase): void {
@@ -89,7 +107,12 @@ export class Machine {
     })
   }
 
-  step (): void {
+  /** Changes the load of each client, which keeps its connection. */
+  setDemand (demand: number): void {
+    this.#clients = this.#clients.map(client => ({ ...client, demand }))
+  }
+
+  #step (): void {
     this.now += stepMs
     for (const partition of this.partitions) {
       const { id, journey, thread } = partition
@@ -107,14 +130,14 @@ export class Machine {
     this.threads.forEach((thread, index) => this.#sample(thread, index))
   }
 
-  #open ({ isPinned, bias }: PartitionTraits, id: ActorId, thread: number, fresh: boolean): Partition {
+  #open (traits: PartitionTraits, id: ActorId, thread: number, fresh: boolean): Partition {
     const traffic = new Traffic({ own: thread as ThreadIndex, threads: this.threads.length, now: this.now, fresh })
-    const partition: Partition = { isPinned, bias, id, thread, traffic, served: 0, journey: undefined }
+    const partition: Partition = { size: 1, ...traits, id, thread, traffic, served: 0, journey: undefined }
     this.threads[thread]!.balancer.add({
       id,
       name: String(id),
-      canMove: () => !isPinned,
-      size: () => 1,
+      canMove: () => !traits.isPinned,
+      size: () => partition.size,
       takeWork: () => traffic.takeWork(),
       move: async (to, reason) => {
         this.moves.push({ at: this.now, partition: id, from: thread, to, reason })
@@ -161,11 +184,13 @@ export class Machine {
 
   #send ({ shares, rate, thread }: Client): void {
     for (const [id, share] of shares) {
-      const { traffic, served, bias, isPinned, thread: own } = this.partitions[id]!
+      const { traffic, served, bias, isPinned, isReplicated, thread: own } = this.partitions[id]!
       const bytes = Math.round(bytesPerThreadStep * served * bias / partitionRequests)
       for (let left = Math.round(partitionRequests * rate * share / served); left > 0; left--) {
         const to = traffic.count(thread, this.now, bytes)
-        if (to !== undefined && !isPinned) this.threads[own]!.balancer.follow(id as ActorId, to)
+        if (to !== undefined && !isPinned && isReplicated !== true) {
+          this.threads[own]!.balancer.follow(id as ActorId, to)
+        }
       }
     }
   }
@@ -203,7 +228,8 @@ export class Machine {
     thread.sampledAt = this.now
     thread.sampleAt = this.now + 1000 + (next() < 0.1 ? this.#scenario.lateMsMax * next() : 0)
     const guests = this.#clients.filter(client => client.thread === index && client.home !== index).length
-    thread.load.measure({ utilization, turnMs: 1 }, guests)
-    thread.balancer.measure(utilization, thread.load.shouldShed)
+    const { load, balancer } = thread
+    load.measure({ utilization, turnMs: 1 }, guests, this.#scenario.placement === 'spread' ? 0 : balancer.activeThreads)
+    balancer.measure(utilization, load.shouldShed, load.spareCores)
   }
 }

@@ -8,7 +8,7 @@ async function runMutant (Board: typeof LoadBoard): Promise<void> {
   for (let seed = 1; seed <= 100; seed++) await runModel(seed, Board)
 }
 
-t.test('moves for load and moves towards clients settle', async t => {
+t.test('moves for load, towards clients and onto fewer threads settle', async t => {
   const reasons = new Set<string>()
   for (const seed of testSeeds(40)) {
     const { moves } = await runModel(seed).catch(cause => {
@@ -16,7 +16,7 @@ t.test('moves for load and moves towards clients settle', async t => {
     })
     for (const { reason } of moves) reasons.add(reason)
   }
-  t.strictSame([...reasons].sort(), ['clients', 'load'])
+  t.strictSame([...reasons].sort(), ['calm', 'clients', 'load'])
 })
 
 t.test('they alternate if a partition that was given away follows its clients like any other', async t => {

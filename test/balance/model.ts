@@ -17,29 +17,25 @@ export interface Outcome {
   readonly settledMs: readonly number[]
 }
 
-/** @param Board  a mutant's board @throws AssertionError */
+/**
+ * @param seed   an even one packs its partitions, and an odd one has `thread_placement: spread`
+ * @param Board  a mutant's board
+ * @throws AssertionError
+ */
 export async function runModel (seed: number, Board = LoadBoard): Promise<Outcome> {
   const random = seededRandom(seed)
-  const scenario = drawScenario(random)
+  const scenario = drawScenario(random, seed % 2 === 0)
   const machine = new Machine(scenario, random, Board)
   const { moves } = machine
-  const runUntil = async (end: () => number): Promise<void> => {
-    while (machine.now < end()) {
-      const isMoving = machine.partitions.some(({ journey }) => journey !== undefined)
-      machine.step()
-      // The balancers hear of finished moves through promises.
-      if (isMoving) await new Promise(setImmediate)
-    }
-  }
   const [gathering, ...phases] = scenario.phases
   machine.begin(gathering!)
-  await runUntil(() => gatherMs)
+  await machine.runUntil(() => gatherMs)
   const settledMs: number[] = []
   for (const phase of phases) {
     const start = machine.now
     const movedAt = (): number => Math.max(start, moves.at(-1)?.at ?? 0)
     machine.begin(phase)
-    await runUntil(() => {
+    await machine.runUntil(() => {
       assert.ok(movedAt() <= start + settleMsMax, 'partitions do not settle')
       assert.ok(machine.connectionMovedAt <= start + settleMsMax, 'connections do not settle')
       return Math.max(movedAt(), machine.connectionMovedAt) + quietMs
@@ -53,6 +49,8 @@ export async function runModel (seed: number, Board = LoadBoard): Promise<Outcom
   const given = moves.filter(({ reason }) => reason === 'load')
   assert.ok(scenario.cores > 1 || given.length === 0, 'a partition moves for load without a free core')
   assert.ok(moves.every(({ partition }) => !scenario.partitions[partition]!.isPinned), 'a pinned partition moves')
+  const isPacked = moves.some(({ reason }) => reason === 'calm')
+  assert.ok(scenario.placement !== 'spread' || !isPacked, 'a partition is packed against the setting')
   checkTakers(given)
   return { moves, settledMs }
 }

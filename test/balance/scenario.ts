@@ -2,8 +2,10 @@
 import type { RandomSource } from '../../src/base/prng.ts'
 
 export interface PartitionTraits {
-  /** It has replicas or pending messages. */
+  /** It cannot move, for example because it is being compacted. */
   readonly isPinned: boolean
+  /** It has replicas, so that it does not follow its clients. */
+  readonly isReplicated?: boolean
   /** The factor by which its counted work misstates its cost. */
   readonly bias: number
 }
@@ -26,6 +28,8 @@ export interface Phase {
 export interface Scenario {
   readonly threads: number
   readonly cores: number
+  /** `restarted` packs too, but begins with the partitions spread. */
+  readonly placement: 'spread' | 'packed' | 'restarted'
   /** The share of a request's cost that falls on the thread of its connection. */
   readonly socketShare: number
   /** The longest time that a move takes, and by which a sample is late. */
@@ -35,18 +39,24 @@ export interface Scenario {
   readonly phases: readonly Phase[]
 }
 
-export function drawScenario ({ next }: RandomSource): Scenario {
+export function drawScenario ({ next }: RandomSource, isPacking: boolean): Scenario {
   const below = (end: number): number => Math.floor(next() * end)
   const oneOf = <T>(...choices: T[]): T => choices[below(choices.length)]!
   const threads = oneOf(2, 3, 4, 4, 8, 16, oneOf(64, 2 + below(63)))
   const [pinnedShare, tlsShare, biasMax] = [oneOf(0, 0, 0.3), oneOf(0, 0.5, 1), oneOf(1, 1, 2)]
+  const replicatedShare = isPacking ? oneOf(0, 0.5, 1) : 0
   const partitions: PartitionTraits[] = []
   const topics = Array.from(
     { length: 1 + below(threads / 4) },
     () =>
       Array.from(
         { length: oneOf(2, 3, 8, 8, 16) },
-        () => partitions.push({ isPinned: next() < pinnedShare, bias: biasMax ** (2 * next() - 1) }) - 1
+        () =>
+          partitions.push({
+            isPinned: next() < pinnedShare,
+            isReplicated: isPacking && next() < replicatedShare,
+            bias: biasMax ** (2 * next() - 1)
+          }) - 1
       )
   )
 
@@ -69,6 +79,7 @@ export function drawScenario ({ next }: RandomSource): Scenario {
   })
   return {
     threads,
+    placement: isPacking ? oneOf('packed', 'restarted') : 'spread',
     cores: oneOf(1, Math.ceil(threads / 2), threads, threads + 2, threads + 2),
     socketShare: 0.1 + 0.4 * next(),
     moveMsMax: oneOf(100, 500, 4000),

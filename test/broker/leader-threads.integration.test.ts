@@ -6,6 +6,7 @@ import type { TopicId } from '../../src/base/ids.ts'
 import type { Logger } from '../../src/base/logging/logger.ts'
 import { partitionName } from '../../src/broker/actor-specs.ts'
 import { partitionPlacer } from '../../src/broker/partitions/partition-placer.ts'
+import { groupsTopic, internalConfig } from '../../src/domain/internal-topics.ts'
 import { stoppedBeforeStart } from '../../src/runtime/actors/actor-lifecycle.ts'
 import type { Placer } from '../../src/runtime/program.ts'
 import { nodeScheduler } from '../../src/runtime/actors/scheduler.ts'
@@ -45,6 +46,32 @@ t.test('each of three threads gets a third of the partitions that one of three b
     supervisor.threadOf(partitionName(topicId, partition))
   )
   t.strictSame(threads.sort(), [0, 0, 0, 1, 1, 1, 2, 2, 2])
+})
+
+t.test('new partitions fill the active threads first, and those with files go to all threads', async t => {
+  const program = new URL('../threads/program-thread.ts', import.meta.url)
+  const supervisor = await Supervisor.start({ threads: 3, program, init: { board: new SharedArrayBuffer(256) } })
+  t.teardown(async () => await supervisor.close())
+  const placer = { place: async (name, spec) => await supervisor.place(name, { ...spec, type: 'echo' }) } as Placer
+  const topicId = 'a'.repeat(32) as TopicId
+  const countsOf = async (length: number, threads: number, hasFiles = false, config = {}): Promise<number[]> => {
+    const files = { exists: async () => hasFiles, remove: async () => {} }
+    const packing = () => ({ threads, actorsMax: 4 })
+    const { place } = partitionPlacer(placer, nodeScheduler, console as unknown as Logger, files, undefined, packing)
+    const names = Array.from({ length }, (_, partition) => partitionName(topicId, partition))
+    const specs = names.map((_, partition) => ({ topicId, partition, config, voters: [1], mayBegin: true }))
+    place(topicId, specs as unknown as PartitionSpec[]).run(() => {})
+    await until(() => names.every(name => supervisor.threadOf(name) !== undefined))
+    const counts = [0, 1, 2].map(thread => names.filter(name => supervisor.threadOf(name) === thread).length)
+    for (const name of names) await supervisor.remove(name)
+    return counts
+  }
+  t.strictSame(await countsOf(4, 1), [4, 0, 0])
+  t.strictSame(await countsOf(4, 2), [2, 2, 0])
+  t.strictSame(await countsOf(6, 1), [4, 2, 0], 'the first thread is full')
+  t.strictSame(await countsOf(18, 1), [6, 6, 6], 'all threads are full')
+  t.strictSame(await countsOf(3, 1, true), [1, 1, 1])
+  t.strictSame(await countsOf(3, 1, false, internalConfig(groupsTopic)), [1, 1, 1], 'coordinators are never packed')
 })
 
 t.test('a partition that cannot open does not hold up the others of its topic', async t => {

@@ -261,7 +261,14 @@ t.test('more in flight than one connection may have: every batch is stored as it
 
 t.test('idempotent producers', async t => {
   const dataDir = await temporaryFolder(t)
-  let broker = await startBroker({ dataDir, port: 0, threads: 2, logFlush: 'os', loggingLevel: 'fatal' })
+  let broker = await startBroker({
+    dataDir,
+    port: 0,
+    threads: 2,
+    threadPlacement: 'spread',
+    logFlush: 'os',
+    loggingLevel: 'fatal'
+  })
   t.teardown(async () => await broker.close())
   let client = await RawClient.connect(broker.address)
   await createTopic(client, 'orders', 2)
@@ -315,7 +322,14 @@ t.test('idempotent producers', async t => {
 
   client.close()
   await broker.close()
-  broker = await startBroker({ dataDir, port: 0, threads: 2, logFlush: 'os', loggingLevel: 'fatal' })
+  broker = await startBroker({
+    dataDir,
+    port: 0,
+    threads: 2,
+    threadPlacement: 'spread',
+    logFlush: 'os',
+    loggingLevel: 'fatal'
+  })
   client = await RawClient.connect(broker.address)
   t.teardown(() => client.close())
   await whenLed(client, 'orders')
@@ -410,7 +424,14 @@ t.test('one more than a thread can have open: what is too much is refused, and n
 
 t.test('a topic that is deleted and made anew never meets its old log', async t => {
   const dataDir = await temporaryFolder(t)
-  let broker = await startBroker({ dataDir, port: 0, threads: 2, logFlush: 'os', loggingLevel: 'fatal' })
+  let broker = await startBroker({
+    dataDir,
+    port: 0,
+    threads: 2,
+    threadPlacement: 'spread',
+    logFlush: 'os',
+    loggingLevel: 'fatal'
+  })
   t.teardown(async () => await broker.close())
   let client = await RawClient.connect(broker.address)
   t.teardown(() => client.close())

@@ -22,7 +22,7 @@ t.test('a leader with a stalled disk hands over, and says so', async t => {
     folder,
     root: process.env.BROKER_ROOT,
     // The long election timeout keeps a pause of the machine from replacing the leader.
-    flags: ['--threads', '2', '--monitor-interval', '1s', '--raft-election-rtt', '60'],
+    flags: ['--threads', '2', '--thread-placement', 'spread', '--monitor-interval', '1s', '--raft-election-rtt', '60'],
     each: index => ({ env: { NODE_OPTIONS: preload, STALL_FILE: join(folder, `stall-${index}`) } })
   })
   t.teardown(async () => await cluster.close())

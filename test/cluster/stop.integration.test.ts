@@ -20,7 +20,7 @@ t.test('a broker stops cleanly beside a client that never understands, and anoth
     network: await openNetwork('plain', 3),
     folder: await temporaryFolder(t),
     // With the default election timeout, a busy machine makes the successors look dead, and nothing is handed over.
-    flags: ['--threads', '2', '--log-flush', 'os', '--raft-election-rtt', '40']
+    flags: ['--threads', '2', '--thread-placement', 'spread', '--log-flush', 'os', '--raft-election-rtt', '40']
   })
   t.teardown(async () => await cluster.close())
   const admin = new ClusterClient({ addresses: cluster.addresses, answerMs: 10_000 })

@@ -72,7 +72,7 @@ export async function breakParts (faults: readonly Fault[], say: (line: string) 
     const dataDir = await mkdtemp(join(tmpdir(), 'ringmq-parts-'))
     const broker = await BrokerProcess.start({
       dataDir,
-      flags: ['--threads', '2', '--log-flush', 'os', '--logging-level', 'warn'],
+      flags: ['--threads', '2', '--thread-placement', 'spread', '--log-flush', 'os', '--logging-level', 'warn'],
       nodeFlags: [...faultFlags, ...(fault === 'heap' ? ['--max-old-space-size=200'] : [])]
     })
     try {

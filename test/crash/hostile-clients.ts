@@ -40,7 +40,18 @@ export async function beHostile (options: HostileOptions): Promise<void> {
   const dataDir = await mkdtemp(join(tmpdir(), 'ringmq-hostile-'))
   const broker = await BrokerProcess.start({
     dataDir,
-    flags: ['--threads', '2', '--log-flush', 'os', '--auto-create-topics', 'false', '--logging-level', 'warn']
+    flags: [
+      '--threads',
+      '2',
+      '--thread-placement',
+      'spread',
+      '--log-flush',
+      'os',
+      '--auto-create-topics',
+      'false',
+      '--logging-level',
+      'warn'
+    ]
   })
   try {
     const client = await RawClient.connect(broker.address)

@@ -67,7 +67,7 @@ export async function startTwice (say: Say): Promise<void> {
  */
 export async function stopUnderLoad (say: Say): Promise<void> {
   await inFolder(async dataDir => {
-    const options = { dataDir, flags: ['--threads', '2', '--log-flush', 'os'] }
+    const options = { dataDir, flags: ['--threads', '2', '--thread-placement', 'spread', '--log-flush', 'os'] }
     let broker = await BrokerProcess.start(options)
     try {
       const client = await RawClient.connect(broker.address)
@@ -153,7 +153,7 @@ export async function fillDisk (say: Say): Promise<void> {
     }
     const broker = await BrokerProcess.start({
       dataDir: join(disk, 'data'),
-      flags: ['--threads', '2', '--log-flush', 'os']
+      flags: ['--threads', '2', '--thread-placement', 'spread', '--log-flush', 'os']
     })
     try {
       await writeUntilFull(broker, join(disk, 'filler'), say)

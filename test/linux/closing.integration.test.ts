@@ -49,7 +49,18 @@ for (const io of ['auto', 'portable']) {
   t.test(`io: ${io}`, { skip: ffiProblem() }, async t => {
     const broker = await BrokerProcess.start({
       dataDir: await temporaryFolder(t),
-      flags: ['--io', io, '--threads', '2', '--log-flush', 'os', '--performance-connection-idle-timeout', '4s']
+      flags: [
+        '--io',
+        io,
+        '--threads',
+        '2',
+        '--thread-placement',
+        'spread',
+        '--log-flush',
+        'os',
+        '--performance-connection-idle-timeout',
+        '4s'
+      ]
     })
     t.teardown(async () => await broker.kill())
     const port = Number(broker.address.split(':')[1])

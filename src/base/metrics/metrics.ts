@@ -376,6 +376,7 @@ export const metrics = {
   jobWaits: gauge('job_waits', 'Open connections that are waiting for a job'),
 
   partitions: gauge('partitions', 'Partitions on this broker', { perThread: true }),
+  activeThreads: gauge('active_threads', 'Threads whose partitions have had work in the last minute, and at least 1'),
   partitionMoves: counter('partition_moves_total', 'Partitions moved to another thread'),
   partitionsShed: counter('partitions_shed_total', 'Partitions that an overloaded thread gave away', {
     perThread: true

@@ -30,6 +30,7 @@ export const seriesKinds = {
   'broker.syncP99': max('seconds', '99th percentile of the time of a write with its sync'),
   'broker.connections': sum('count', 'Open connections'),
   'broker.cpu': sum('ratio', 'CPU time of the process, in cores'),
+  'broker.activeThreads': sum('count', 'Threads whose partitions have had work in the last minute'),
   'broker.memory': sum('bytes', 'Resident memory of the process'),
   'broker.logBytes': sum('bytes', 'Size of the logs'),
   'broker.diskUsed': max('ratio', 'Used share of the disk that holds the data folder'),

@@ -10,6 +10,8 @@ const replicaBytes = 100 * 1024
 /** The descriptors of the process itself, and those of each thread: event loops, listeners, journals and links. */
 const processFiles = 24
 const threadFiles = 12
+/** More partitions than this gain little from sharing a thread, and would take long to spread or to restart. */
+const packedReplicasMax = 500
 
 export interface Resources {
   readonly config: Pick<BrokerConfig, 'dataDir' | 'performanceWriteCacheBytes' | 'performanceReadCacheBytes'>
@@ -27,6 +29,10 @@ export function capacityOf (resources: Resources): Capacity {
     .filter(capacity => capacity !== undefined).sort((a, b) => a.replicasMax - b.replicasMax)
   return { ...least!, replicasMax: Math.max(0, Math.floor(least!.replicasMax)) }
 }
+
+/** Returns how many plain partitions are packed on one thread. They leave at least half of its heap for growth. */
+export const packedSizeMax = (heapBytes: number): number =>
+  Math.min(packedReplicasMax, Math.floor(byHeap({ threads: 1, heapBytes }).replicasMax / 2))
 
 function byFiles ({ config, threads, descriptors: { max, kept }, connections }: Resources): Capacity | undefined {
   if (config.dataDir === 'memory' || max === Infinity) return undefined
@@ -51,7 +57,7 @@ function byMemory ({ config, threads, memoryBytes }: Resources): Capacity | unde
   }
 }
 
-function byHeap ({ threads, heapBytes }: Resources): Capacity {
+function byHeap ({ threads, heapBytes }: Pick<Resources, 'threads' | 'heapBytes'>): Capacity {
   return {
     replicasMax: threads * Math.max(heapBytes / 8, heapBytes - threadBytes) / replicaBytes,
     limit: `its heap memory of ${formatBytes(heapBytes)} per thread, at ${formatBytes(replicaBytes)} each,`,

@@ -4,10 +4,31 @@ import type { Clock } from '../../base/clock.ts'
 import type { ThreadIndex } from '../../base/ids.ts'
 import type { Logger } from '../../base/logging/logger.ts'
 import { type MetricRow, metrics } from '../../base/metrics/metrics.ts'
-import type { ThreadContext } from '../../runtime/program.ts'
+import type { ActorSpec, ThreadContext } from '../../runtime/program.ts'
 import { partitionName, type ReactorInit } from '../actor-specs.ts'
 import { Balancer, type MovablePartition } from '../../balance/balancer.ts'
 import { LoadBoard } from '../../runtime/threads/load-board.ts'
+import { heapBytesMax } from '../../runtime/threads/heap-guard.ts'
+import { packedSizeMax } from '../main/capacity.ts'
+
+/** Whether the broker packs its partitions. Clients of thread addresses expect every thread to have some. */
+export const isPacking = ({ config, threads }: ReactorInit): boolean =>
+  threads > 1 && config.threadPlacement === 'packed' && !config.threadAddresses
+
+/** Returns a function that tells where new partitions go at present, or undefined if they go to all threads. */
+export function packingOf (init: ReactorInit): (() => ActorSpec['packing']) | undefined {
+  if (!isPacking(init)) return undefined
+  const board = new LoadBoard(init.loadBoard, init.threads)
+  return () => ({ threads: board.activeThreads, actorsMax: packedSizeMax(heapBytesMax()) })
+}
+
+/** Publishes the number of active threads, and logs a change. Thread 0 calls it once a second. */
+export function reportActiveThreads (active: number, init: ReactorInit, row: MetricRow, logger: Logger): void {
+  const before = row.at(metrics.activeThreads) || 1
+  row.set(metrics.activeThreads, active)
+  if (active === before || !isPacking(init)) return
+  logger.info({ active, before }, `partitions are active on ${active} of ${init.threads} threads`)
+}
 
 export function openBalancer (
   { init, thread, threads }: ThreadContext<ReactorInit>,
@@ -18,6 +39,7 @@ export function openBalancer (
     thread,
     threads,
     board: new LoadBoard(init.loadBoard, threads),
+    sizeMax: isPacking(init) ? packedSizeMax(heapBytesMax()) : undefined,
     now: () => clock.monotonicMs(),
     onShed: (utilization, moves) =>
       logger.info(

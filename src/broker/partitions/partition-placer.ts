@@ -9,11 +9,11 @@ import type { PartitionSpec } from '../../actors/controller/partition-spec.ts'
 import type { Placer as PartitionPlacer } from '../../actors/controller/options.ts'
 import type { Effect, Post } from '../../base/effect.ts'
 import type { ActorId, PartitionIndex, TopicId } from '../../base/ids.ts'
-import { jobsTopic } from '../../domain/internal-topics.ts'
+import { isInternal, jobsTopic } from '../../domain/internal-topics.ts'
 import type { Logger } from '../../base/logging/logger.ts'
 import { jobsThread, partitionName, type ReactorSpec } from '../actor-specs.ts'
 import { stoppedBeforeStart } from '../../runtime/actors/actor-lifecycle.ts'
-import type { Placer } from '../../runtime/program.ts'
+import type { ActorSpec, Placer } from '../../runtime/program.ts'
 import type { Scheduler } from '../../runtime/actors/scheduler.ts'
 
 /** Started partitions are reported to the controller together, but wait at most this long for a slow one. */
@@ -27,11 +27,21 @@ function familyOf ({ topicId, voters }: PartitionSpec): string {
   return `${topicId}/${voters[0]}`
 }
 
-/** @param files  checks whether a partition has files, and removes the files of stopped partitions */
-export function partitionPlacer (placer: Placer, scheduler: Pick<Scheduler, 'later'>, logger: Logger, files: {
-  exists(topicId: TopicId, partition: PartitionIndex): Promise<boolean>
-  remove(topicId: TopicId, partitions: readonly PartitionIndex[]): Promise<void>
-}, countOpening = (_change: number): void => {}): PartitionPlacer {
+/**
+ * @param files    checks whether a partition has files, and removes the files of stopped partitions
+ * @param packing  tells where new partitions go, unless they go to all threads
+ */
+export function partitionPlacer (
+  placer: Placer,
+  scheduler: Pick<Scheduler, 'later'>,
+  logger: Logger,
+  files: {
+    exists(topicId: TopicId, partition: PartitionIndex): Promise<boolean>
+    remove(topicId: TopicId, partitions: readonly PartitionIndex[]): Promise<void>
+  },
+  countOpening = (_change: number): void => {},
+  packing?: () => ActorSpec['packing']
+): PartitionPlacer {
   const exists = async (topicId: TopicId, partition: PartitionIndex): Promise<boolean> =>
     await files.exists(topicId, partition).catch(() => false)
   const stop = async (topicId: TopicId, partitions: readonly PartitionIndex[]): Promise<void> => {
@@ -40,6 +50,11 @@ export function partitionPlacer (placer: Placer, scheduler: Pick<Scheduler, 'lat
   const start = async (topicId: TopicId, specs: readonly PartitionSpec[], post: Post): Promise<void> => {
     const started = new Map<PartitionIndex, ActorId>()
     const failed = new Map<PartitionIndex, unknown>()
+    // Partitions with files are spread, so that all threads share their recovery. The first one stands for the rest.
+    const [first] = specs
+    const isNew = packing !== undefined && first?.mayBegin === true && !isInternal(first) &&
+      !await exists(topicId, first.partition)
+    const where = isNew && { packing: packing() }
     let cancelReport: (() => void) | undefined
     const report = (): void => {
       cancelReport?.()
@@ -68,7 +83,7 @@ export function partitionPlacer (placer: Placer, scheduler: Pick<Scheduler, 'lat
     await Promise.all(specs.map(async spec => {
       await placer.place(
         partitionName(topicId, spec.partition),
-        { type: 'partition', family: familyOf(spec), ...spec } as ReactorSpec,
+        { type: 'partition', family: familyOf(spec), ...where, ...spec } as ReactorSpec,
         spec.topic === jobsTopic.name ? jobsThread : undefined
       ).then(actor => started.set(spec.partition, actor), error => failed.set(spec.partition, error))
       cancelReport ??= scheduler.later(reportMsMax, report)

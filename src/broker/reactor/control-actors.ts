@@ -25,6 +25,7 @@ import { controllerId, groupsId, peersId } from '../actor-specs.ts'
 import type { MainRequest } from '../main-request.ts'
 import { openMetadata } from './metadata-opening.ts'
 import { groupConfig } from '../partitions/partition-config.ts'
+import { packingOf } from '../partitions/partition-moves.ts'
 import { partitionPlacer } from '../partitions/partition-placer.ts'
 import type { ReactorLogs } from '../partitions/reactor-logs.ts'
 import type { ReactorParts } from './reactor-parts.ts'
@@ -115,7 +116,8 @@ export async function openController (
       context.system.scheduler,
       logger,
       logs,
-      change => rows[1 + thread]!.add(metrics.openingPartitions, change)
+      change => rows[1 + thread]!.add(metrics.openingPartitions, change),
+      packingOf(init)
     ),
     groups: groupsId(threads),
     gateways: ofThreads(index => index as ActorId),

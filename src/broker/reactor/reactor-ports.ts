@@ -22,6 +22,7 @@ import { reportingDisk } from '../../disk/reporting-disk.ts'
 import { avoidedInterfaces } from '../../base/private-interfaces.ts'
 import { openBatchPolicy } from '../../linux/batch-policy.ts'
 import { MemoryPressure } from '../../runtime/threads/memory-pressure.ts'
+import { watchStarvation } from '../../runtime/threads/thread-times.ts'
 import { IdleCores } from '../../linux/idle-cores.ts'
 import { mapLargeBlocks, trimMemory } from '../../linux/trim-memory.ts'
 import type { CachedFiles } from '../../log/reading/segment-ranges.ts'
@@ -101,6 +102,8 @@ export interface ReactorPorts {
   utilization(): number
   /** Returns how many of the cores available to this process were idle, on average, since the last call. */
   idleCores(): number
+  /** Returns the share of the time since the last call in which this thread waited for a core. */
+  readonly starvedShare?: () => number
 }
 
 /** The ports as the parts of a reactor get them: with the guarded clock in place of the machine's. */
@@ -182,6 +185,7 @@ export function nodePorts (
     memoryPressure: watchMemory(init),
     openBatchPolicy: config.io === 'portable' ? undefined : openBatchPolicy,
     idleCores: () => idleCores.measure(),
+    starvedShare: watchStarvation(() => systemClock.monotonicMs()),
     utilization: () => {
       const { utilization } = performance.eventLoopUtilization(last)
       last = performance.eventLoopUtilization()

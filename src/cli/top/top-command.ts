@@ -25,17 +25,22 @@ const quitKeys = ['q', '\x03', '\x04']
 /** Escape codes that enter and leave the terminal's alternate screen, with the cursor and line wrapping off. */
 const [enter, leave] = ['\x1b[?1049h\x1b[?25l\x1b[?7l', '\x1b[?7h\x1b[?25h\x1b[?1049l']
 
+/** Alerts and threads need the right to describe the cluster. Users without it still see their own topics. */
+function ignoreDenial (error: unknown): undefined {
+  if (!isDenial(error)) throw error
+}
+
 export async function top ({ cluster }: Session, { interval = '2s', once, json }: TopFlags): Promise<void> {
   const intervalMs = parseSpan('--interval', interval)
   if (intervalMs < 100 || intervalMs > 3_600_000) reject('--interval', interval, 'from 100ms to 1h')
   const admin = new MonitorAdmin(cluster)
   const read = async (): Promise<Snapshot> => {
-    const [{ series, incomplete }, alerts] = await Promise.all([
+    const [{ series, incomplete }, alerts, threads] = await Promise.all([
       admin.history({ names: shownSeries, range: 'now' }),
-      // Alerts need the right to describe the cluster. Users without it still see their own topics.
-      admin.alerts().catch(error => isDenial(error) ? undefined : Promise.reject(error))
+      admin.alerts().catch(ignoreDenial),
+      admin.history({ names: ['broker.activeThreads'], range: 'now' }).catch(ignoreDenial)
     ])
-    return snapshotOf(series, alerts?.firing ?? [], incomplete)
+    return snapshotOf([...series, ...threads?.series ?? []], alerts?.firing ?? [], incomplete)
   }
   const first = await read()
   if (json === true) return printJson(first)

@@ -51,6 +51,8 @@ export const shownSeries: readonly SeriesName[] = sectionNames.flatMap(name => s
 type Row = Readonly<Record<string, string | number | null>>
 
 export interface Snapshot extends Readonly<Record<SectionName, readonly Row[]>> {
+  /** The sum over the brokers; null if none of them tells. */
+  readonly activeThreads: number | null
   readonly alerts: readonly ListedAlert[]
   readonly incomplete: readonly MissingPart[]
 }
@@ -84,7 +86,8 @@ export function snapshotOf (
       }))
   }
   const { topics, groups, tubes } = sections
-  return { topics: rowsOf(topics), groups: rowsOf(groups), tubes: rowsOf(tubes), alerts, incomplete }
+  const activeThreads = series.find(({ name }) => name === 'broker.activeThreads')?.values[0] ?? null
+  return { topics: rowsOf(topics), groups: rowsOf(groups), tubes: rowsOf(tubes), activeThreads, alerts, incomplete }
 }
 
 const cellWidth = 10
@@ -140,11 +143,12 @@ export function screenOf (snapshot: Snapshot, screen?: Screen): string[] {
   return [...lines, ...Array<string>(rows - 1 - lines.length).fill(''), keys]
 }
 
-function totalsOf ({ topics, groups, alerts }: Snapshot): string {
+function totalsOf ({ topics, groups, activeThreads, alerts }: Snapshot): string {
   const sum = (rows: readonly Row[], field: string): number => rows.reduce((sum, row) => sum + Number(row[field]), 0)
   const [bytesIn, bytesOut] = [sum(topics, 'bytesIn'), sum(topics, 'bytesOut')].map(bytes)
   return `RingMQ   in ${count(sum(topics, 'messagesIn'))} messages/s, ${bytesIn}/s   out ${bytesOut}/s   ` +
-    `lag ${count(sum(groups, 'lag'))}${alerts.length === 0 ? '' : `   ${plural(alerts.length, 'alert')}`}`
+    `lag ${count(sum(groups, 'lag'))}${alerts.length === 0 ? '' : `   ${plural(alerts.length, 'alert')}`}` +
+    (activeThreads === null ? '' : `   ${plural(activeThreads, 'active thread')}`)
 }
 
 /** Divides lines evenly among the sections, and gives what one does not need to the others. */

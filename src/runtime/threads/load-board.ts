@@ -1,10 +1,13 @@
 /**
- * The shared memory through which threads coordinate moving actors from busy threads to idle ones.
+ * The shared memory through which threads coordinate moving actors between them.
  *
  * ```
  *  for each thread   load, and the time of its measurement    written by that thread
+ *  for each thread   its partitions' work and size            written by that thread
  *  for each thread   samples until that load is valid again   set by a thread that moves actors, counted down
  *  for each actor    how often it was given away              written by the thread that runs it
+ *  for each actor    whether it has followed its clients      written by the thread that runs it
+ *  once              the backoff of packing                   written by any thread; a race loses one step of it
  * ```
  * A move shows in the measured load only a second or two later. Without the countdown, all overloaded threads would
  * choose the same idle one, and each would move more actors there before it saw the effect of the first move.
@@ -19,21 +22,74 @@ const claimSamples = 30
 /** How many load measurements to await after moving an actor. The first one still includes time before the move. */
 const settleSamples = 2
 
+/** What a thread reports of its partitions; `MovablePartition` has the units. */
+export interface Holdings {
+  readonly work: number
+  readonly size: number
+  /** Whether one of the partitions has had work lately. */
+  readonly isActive: boolean
+}
+
+export interface ThreadFigures extends Holdings {
+  readonly load: number
+}
+
+/** The wait before packing, when it was last raised, and when partitions were last packed. */
+export interface Backoff {
+  readonly calmMs: number
+  readonly raisedAt: number
+  readonly packedAt: number
+}
+
+const backoffWords = 3
+
 export function createLoadBoard (threads: number): SharedArrayBuffer {
-  return new SharedArrayBuffer(20 * threads + actorsMax)
+  const shared = new SharedArrayBuffer(8 * backoffWords + 37 * threads + 2 * actorsMax)
+  new LoadBoard(shared, threads).backoff = { calmMs: 0, raisedAt: 0, packedAt: -Infinity }
+  return shared
 }
 
 export class LoadBoard {
+  readonly #backoff: Float64Array
   readonly #loads: Float64Array
   readonly #measuredAt: Float64Array
+  readonly #works: Float64Array
+  readonly #sizes: Float64Array
   readonly #countdowns: Int32Array
+  readonly #isActive: Uint8Array
   readonly #timesGiven: Uint8ClampedArray
+  readonly #hasFollowed: Uint8Array
 
   constructor (shared: SharedArrayBuffer, threads: number) {
-    this.#loads = new Float64Array(shared, 0, threads)
-    this.#measuredAt = new Float64Array(shared, 8 * threads, threads)
-    this.#countdowns = new Int32Array(shared, 16 * threads, threads)
-    this.#timesGiven = new Uint8ClampedArray(shared, 20 * threads)
+    const start = 8 * backoffWords
+    this.#backoff = new Float64Array(shared, 0, backoffWords)
+    this.#loads = new Float64Array(shared, start, threads)
+    this.#measuredAt = new Float64Array(shared, start + 8 * threads, threads)
+    this.#works = new Float64Array(shared, start + 16 * threads, threads)
+    this.#sizes = new Float64Array(shared, start + 24 * threads, threads)
+    this.#countdowns = new Int32Array(shared, start + 32 * threads, threads)
+    this.#isActive = new Uint8Array(shared, start + 36 * threads, threads)
+    this.#timesGiven = new Uint8ClampedArray(shared, start + 37 * threads, actorsMax)
+    this.#hasFollowed = new Uint8Array(shared, start + 37 * threads + actorsMax, actorsMax)
+  }
+
+  get backoff (): Backoff {
+    return { calmMs: this.#backoff[0]!, raisedAt: this.#backoff[1]!, packedAt: this.#backoff[2]! }
+  }
+
+  set backoff ({ calmMs, raisedAt, packedAt }: Backoff) {
+    this.#backoff.set([calmMs, raisedAt, packedAt])
+  }
+
+  /** The number of threads whose partitions have had work lately, and at least one. */
+  get activeThreads (): number {
+    return Math.max(1, this.#isActive.reduce((sum, one) => sum + one, 0))
+  }
+
+  publishHoldings (thread: number, { work, size, isActive }: Holdings): void {
+    this.#works[thread] = work
+    this.#sizes[thread] = size
+    this.#isActive[thread] = Number(isActive)
   }
 
   publish (thread: number, load: number, now: number): void {
@@ -48,6 +104,11 @@ export class LoadBoard {
     return now - this.#measuredAt[thread]! > loadAgeMsMax ? 1 : this.#loads[thread]!
   }
 
+  figuresOf (thread: number, now: number): ThreadFigures {
+    const isActive = this.#isActive[thread] === 1
+    return { load: this.loadOf(thread, now), work: this.#works[thread]!, size: this.#sizes[thread]!, isActive }
+  }
+
   /** Locks a thread for moving actors to or from it. It fails until the last move shows in the measured load. */
   claim (thread: number): boolean {
     return Atomics.compareExchange(this.#countdowns, thread, 0, claimSamples) === 0
@@ -57,12 +118,21 @@ export class LoadBoard {
     Atomics.store(this.#countdowns, thread, hasChanged ? settleSamples : 0)
   }
 
-  /** Returns how often an actor was moved to balance load. Moving it to its clients' thread resets the count. */
+  /** Returns how often an actor was moved to balance load. Packing it, or a move to its clients, resets the count. */
   timesGiven (actor: ActorId): number {
     return this.#timesGiven[actor]!
   }
 
   setTimesGiven (actor: ActorId, times: number): void {
     this.#timesGiven[actor] = times
+  }
+
+  /** Returns whether an actor's last move was to its clients' thread. */
+  hasFollowed (actor: ActorId): boolean {
+    return this.#hasFollowed[actor] === 1
+  }
+
+  setHasFollowed (actor: ActorId, hasFollowed: boolean): void {
+    this.#hasFollowed[actor] = Number(hasFollowed)
   }
 }

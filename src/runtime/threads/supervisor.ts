@@ -539,11 +539,13 @@ export class Supervisor implements SupervisorControl {
     if (!this.#closesActors) await this.#startActor(placed, await left)
   }
 
-  #leastLoaded ({ family }: ActorSpec): ThreadIndex {
+  #leastLoaded ({ family, packing }: ActorSpec): ThreadIndex {
     // Choose the thread with the fewest actors of the same family, such as a topic's partitions. Load only breaks ties:
     // it counts idle actors like busy ones, so on its own it could put a whole topic on one thread.
     const load = ({ index, thread }: Slot): number => (this.#counts.actors(index) + 1) * (1 + thread!.utilization)
-    const [best] = this.#slots.filter(slot => slot.running).sort((a, b) =>
+    const running = this.#slots.filter(slot => slot.running)
+    const packed = running.filter(({ index }) => this.#counts.actors(index) < (packing?.actorsMax ?? 0))
+    const [best] = (packed.length > 0 ? packed.slice(0, packing!.threads) : running).sort((a, b) =>
       this.#counts.relatives(a.index, family) - this.#counts.relatives(b.index, family) || load(a) - load(b)
     )
     if (best === undefined) throw new ThreadGone('no thread is running')

@@ -40,3 +40,14 @@ export function starvedMs (before: ThreadTimes | undefined, after: ThreadTimes |
   const offCoreMs = Math.max(0, elapsedMs - (after.ranMs - before.ranMs))
   return after.isRunnable ? offCoreMs : Math.min(offCoreMs, after.waitedMs - before.waitedMs)
 }
+
+/** Returns a function that tells for which share of the time since its last call this thread waited for a core. */
+export function watchStarvation (nowMs: () => number): () => number {
+  let before = { waitedMs: 0, atMs: -Infinity }
+  return () => {
+    const after = { waitedMs: threadTimes(ownTaskId())?.waitedMs ?? 0, atMs: nowMs() }
+    const share = (after.waitedMs - before.waitedMs) / Math.max(1, after.atMs - before.atMs)
+    before = after
+    return share
+  }
+}

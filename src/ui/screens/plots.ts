@@ -11,6 +11,7 @@ export const clusterPlots: readonly PlotSpec[] = [
 export const brokerPlots: readonly PlotSpec[] = [
   ...clusterPlots,
   { title: 'Busy threads', format: percent, lines: { 'thread.utilization': 'Thread' } },
+  { title: 'Active threads', format: compact, lines: { 'broker.activeThreads': 'With working partitions' } },
   { title: 'Memory', format: bytes, lines: { 'broker.memory': 'Resident' } },
   { title: 'Disk write and sync', format: seconds, lines: { 'broker.syncP99': 'p99' } }
 ]

@@ -32,7 +32,14 @@ export async function runTrial ({ client, machine, steadyMs }: TrialOptions): Pr
   const limit = machine === 'quota' ? quotaOfOneCore(stack) : machine === 'affinity' ? pinToOneCore : undefined
   process.env.FREE_CORES = machines[machine]
   const slowCores = ['--import', join(import.meta.dirname, 'slow-cores.ts')]
-  const { address, pid, stop } = await startOwnBroker(folder, ['--threads', '4', '--log-flush', 'os'], slowCores)
+  const { address, pid, stop } = await startOwnBroker(folder, [
+    '--threads',
+    '4',
+    '--thread-placement',
+    'spread',
+    '--log-flush',
+    'os'
+  ], slowCores)
   stack.defer(stop)
   limit?.(pid)
   const ringmq = stack.use(new RingMQ({ brokers: address }))

@@ -25,7 +25,16 @@ export class ForcedBroker {
 
   static async start (threads: number): Promise<ForcedBroker> {
     const folder = process.env.MOVES_REPORTS = mkdtempSync(join(tmpdir(), 'ringmq-moves-'))
-    const flags = ['--threads', String(threads), '--log-flush', 'os', '--log-internal-flush', 'os']
+    const flags = [
+      '--threads',
+      String(threads),
+      '--thread-placement',
+      'spread',
+      '--log-flush',
+      'os',
+      '--log-internal-flush',
+      'os'
+    ]
     const force = ['--import', join(import.meta.dirname, 'force.ts')]
     return new ForcedBroker(await startOwnBroker(folder, flags, force), folder)
   }

@@ -48,11 +48,14 @@ export async function runShare (
   seed: number
 ): Promise<void> {
   await Host.prepare(clientNames)
-  await Rig.run({ kills: size.kills, workers: 0, seed, flags: ['--threads=2'] }, async rig => {
-    for (const name of names) {
-      const startedAt = performance.now()
-      await Promise.all(parts[name](rig, size))
-      console.log(`${name}: passed in ${Math.round((performance.now() - startedAt) / 1000)} s`)
+  await Rig.run(
+    { kills: size.kills, workers: 0, seed, flags: ['--threads=2', '--thread-placement=spread'] },
+    async rig => {
+      for (const name of names) {
+        const startedAt = performance.now()
+        await Promise.all(parts[name](rig, size))
+        console.log(`${name}: passed in ${Math.round((performance.now() - startedAt) / 1000)} s`)
+      }
     }
-  })
+  )
 }

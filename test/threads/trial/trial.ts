@@ -50,7 +50,15 @@ export async function runTrial (t: Test, rounds: readonly Round[], checkout = pr
     const { threads, hasTls, isHeavy } = round
     const name = `round ${index + 1}: ${threads} threads ${hasTls ? 'with' : 'without'} TLS`
     await t.test(name, { timeout: roundMsMax }, async t => {
-      const flags = ['--threads', String(threads), '--jobs-port', '0', ...hasTls ? securityFlags(folder) : []]
+      const flags = [
+        '--threads',
+        String(threads),
+        '--thread-placement',
+        'spread',
+        '--jobs-port',
+        '0',
+        ...hasTls ? securityFlags(folder) : []
+      ]
       const broker = await BrokerProcess.start({ dataDir, flags: [...flags, ...cacheFlags], root, env })
       const { address } = broker
       const load = new Load({ sdk, address, security: hasTls ? folder : undefined, messages, jobs })

@@ -19,6 +19,8 @@ const freeCoreMin = 0.5
 const saturatedMin = 0.95
 /** A connection is sent back to the thread that accepted it only if that thread's utilization is below this. */
 const homeUtilizationMax = 0.5
+/** After partitions have spread, a connection returns to its thread if that is less busy than this one by this much. */
+const homeLeadMin = 0.1
 /** A saturated thread sends connections back to the threads that they came from, this fraction at a time. */
 const returnShare = 1 / 4
 /**
@@ -48,24 +50,40 @@ export class ThreadLoad {
   isOverloaded = false
   /** Whether this thread should move work to other threads, because it is overloaded and a CPU core is free. */
   shouldShed = false
+  /** How many more threads the machine could keep busy, if this one is overloaded. A part of a core counts as one. */
+  spareCores = 0
   readonly #idleCores: () => number
+  readonly #starvedShare: () => number
   /** The number of consecutive samples in which requests have queued up. */
   #queuedSamples = 0
   #returns = 0
+  #unpackedThreads = 0
 
-  /** @param idleCores  returns the mean number of idle cores since its last call */
-  constructor (idleCores: () => number) {
+  /**
+   * @param idleCores     returns the mean number of idle cores since its last call
+   * @param starvedShare  returns the share of the time since its last call in which this thread waited for a core
+   */
+  constructor (idleCores: () => number, starvedShare = (): number => 0) {
     this.#idleCores = idleCores
+    this.#starvedShare = starvedShare
   }
 
-  /** Call once a second to update the load. `guests` is the number of connections moved here from other threads. */
-  measure ({ utilization, turnMs }: LoadSample, guests: number): void {
+  /**
+   * Call once a second to update the load.
+   * @param guests         the number of connections moved here from other threads
+   * @param activeThreads  the number of threads in use, if the broker packs its partitions
+   */
+  measure ({ utilization, turnMs }: LoadSample, guests: number, activeThreads = 0): void {
+    this.#unpackedThreads = utilization > busyMin ? activeThreads : 0
     this.#queuedSamples = utilization > busyMin && turnMs > queuedTurnMsMin ? this.#queuedSamples + 1 : 0
     // `#idleCores` returns the average since its last call. Its first result in a busy period includes the quiet time
     // before, so overload is judged only from the second sample on.
     const idleCores = this.#queuedSamples > 0 ? this.#idleCores() : 0
+    const starvedShare = this.#queuedSamples > 0 ? this.#starvedShare() : 0
     this.isOverloaded = this.#queuedSamples > 1 && idleCores >= overloadedIdleCoresMin
     this.shouldShed = this.isOverloaded && idleCores >= freeCoreMin
+    // Utilization includes waiting for a core. A thread that waits longer than cores idle lacks cores, and not threads.
+    this.spareCores = this.shouldShed || (this.isOverloaded && idleCores > starvedShare) ? Math.ceil(idleCores) : 0
     const isSaturated = this.shouldShed && utilization > saturatedMin
     // Decide how many connections may return to their original threads. Skip every other sample, so that the last moves
     // show in the load first. Round down to keep a few here, or their partitions would move after them.
@@ -81,7 +99,11 @@ export class ThreadLoad {
     const { home, returnedBy } = affinity.itinerary
     const { thread, utilizationOf } = others
     if (wanted === scattered || wanted === thread) {
-      if (!this.shouldShed || home === thread || utilizationOf(home) >= homeUtilizationMax) return undefined
+      if (home === thread) return undefined
+      // Packing drew the connection here, so it goes back once its partitions have spread, even if no core is free.
+      const isUnpacked = wanted === scattered && home < this.#unpackedThreads &&
+        utilizationOf(home) < utilizationOf(thread) - homeLeadMin
+      if (!isUnpacked && (!this.shouldShed || utilizationOf(home) >= homeUtilizationMax)) return undefined
       // A connection whose requests mostly go to this thread costs more CPU elsewhere, so only a few of those may leave
       // at a time. There is no limit for connections whose requests go to many threads.
       if (wanted === thread && this.#returns-- <= 0) return undefined

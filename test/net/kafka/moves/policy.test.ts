@@ -64,6 +64,31 @@ t.test('a thread returns guests only if that can raise the throughput', async t 
   t.equal(run(2, queued, 0.3, 3, 0.2, scattered)[1], 'returns 0', 'which also needs a free core')
 })
 
+t.test('a part of a core is enough to undo packing, unless the thread itself waits for one', async t => {
+  const spareCores = (idleCores: number, starvedShare: number): number => {
+    const load = new ThreadLoad(() => idleCores, () => starvedShare)
+    for (let second = 0; second < 2; second++) load.measure({ utilization: 1, turnMs: 1 }, 0)
+    return load.spareCores
+  }
+  t.equal(spareCores(0.3, 0.1), 1, 'a client takes most of the second core')
+  t.equal(spareCores(0.3, 0.4), 0, 'several brokers share the cores')
+  t.equal(spareCores(0.05, 0), 0)
+  t.equal(spareCores(6.5, 0), 7)
+})
+
+t.test('a guest whose packed partitions have spread returns to an active thread without a free core', async t => {
+  const destination = (activeThreads: number, own: number, wanted = scattered): number | undefined => {
+    const load = new ThreadLoad(() => 0)
+    load.measure({ utilization: own, turnMs: 1 }, 1, activeThreads)
+    const utilizationOf = (thread: number): number => thread === 0 ? own : 0.55
+    return load.destinationOf(open(1), wanted, { thread: 0, utilizationOf, isOverloaded: () => false }, 0)
+  }
+  t.equal(destination(2, 1), 1)
+  t.equal(destination(1, 1), undefined, 'the partitions are still packed')
+  t.equal(destination(2, 0.7), undefined, 'this thread has time')
+  t.equal(destination(2, 1, 0), undefined, 'its own partitions have stayed')
+})
+
 t.test('a guest that was returned comes back only once both threads are calm while it works', async t => {
   const [guest, host, home] = [open(1), new ThreadLoad(() => 1), new ThreadLoad(() => 1)]
   const seenFrom = (thread: number, load: number) => ({ thread, utilizationOf: () => load, isOverloaded: () => false })

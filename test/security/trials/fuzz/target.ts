@@ -54,7 +54,17 @@ export async function startTarget (t: Test) {
     RINGMQ_THREAD_ADDRESSES: 'true',
     RINGMQ_THREAD_PORT: String(threadPort)
   }
-  const flags = [...securityFlags(folder), '--threads', '2', '--log-flush', 'os', '--log-dir', logDir]
+  const flags = [
+    ...securityFlags(folder),
+    '--threads',
+    '2',
+    '--thread-placement',
+    'spread',
+    '--log-flush',
+    'os',
+    '--log-dir',
+    logDir
+  ]
   const cluster = await prepareCluster(t, 1, { flags, each: () => ({ env, knows: [0] }) })
   const [node] = cluster.nodes
   ports.default = node!.place.clientPort
