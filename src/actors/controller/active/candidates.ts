@@ -11,7 +11,7 @@ export interface Candidate {
   readonly rack: string | null
   /** The disk usage that the broker last reported. */
   readonly bytes: number
-  /** Whether its disk is full or stalled, a link is cut, or its controller is silent. It then gets new replicas last. */
+  /** Whether its disk is full or stalled, a link is cut, or it is silent. It then gets new replicas last. */
   readonly isTroubled?: boolean
 }
 
