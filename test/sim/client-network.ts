@@ -15,12 +15,14 @@ const retryMs = 100
 /** A piece may be cut in two anywhere. */
 const cutChance = 0.05
 
+export type Accept = (handle: unknown, remote: string) => void
+
 /** A broker as its clients reach it. */
 export interface Server {
   readonly number: number
   readonly incarnation: Incarnation | undefined
   /** Undefined: nobody listens. */
-  readonly accept: ((handle: unknown, remote: string) => void) | undefined
+  readonly accept: Accept | undefined
 }
 
 /** What the client does with what comes. */
@@ -42,6 +44,8 @@ export class ClientNetwork {
   watch: ResponseWatch | undefined
   /** Whether clients keep asking the same broker; see `clients/contact.ts`. Otherwise they draw one each time. */
   areClientsLoyal = false
+  /** The share of the packets that are lost and sent again. */
+  lateShare = 0.005
 
   /** @param latencyMs  the shortest time that a piece takes */
   constructor (world: World, latencyMs: number) {
@@ -52,8 +56,7 @@ export class ClientNetwork {
 
   latency (): number {
     const { random } = this
-    // Now and then a packet is lost and sent again.
-    return this.#latencyMs * (1 + random.next()) + (random.next() < 0.005 ? 200 * random.next() : 0)
+    return this.#latencyMs * (1 + random.next()) + (random.next() < this.lateShare ? 200 * random.next() : 0)
   }
 
   connect (server: Server, side: ClientSide): ClientConnection {

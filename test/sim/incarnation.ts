@@ -1,4 +1,7 @@
 /** One run of a broker's process, from its start to its end by whatever. */
+import type { MovablePartition } from '../../src/balance/balancer.ts'
+import type { ActorId } from '../../src/base/ids.ts'
+import type { ActorSystem } from '../../src/runtime/actors/actor-system.ts'
 
 /** Turns that one event may lead to; more means that they lead to each other without end. */
 const turnsMax = 10_000
@@ -16,8 +19,11 @@ export class Incarnation {
   backlog: Array<{ readonly work: (() => void) | undefined }> | undefined
   /** The number of events that have happened to it. */
   events = 0
-  /** Throws if the state of one of its actors contradicts itself. */
-  checkInvariants: (() => void) | undefined
+  /** One for each of its threads. */
+  readonly systems: ActorSystem[] = []
+  /** The partitions that its balancers know, and the number of their moves that have not ended. */
+  readonly partitions = new Map<ActorId, MovablePartition>()
+  moves = 0
   /** Callbacks for the end of this turn of its event loop. */
   #turns: Array<() => void> = []
 

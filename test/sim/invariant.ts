@@ -98,6 +98,8 @@ export interface Invariant {
   voteDropped?(broker: number, group: string): void
   /** A run of a broker has read its terms and votes. */
   votesFound?(broker: number, found: (group: string) => HardState | undefined): void
+  /** A replica has come from another thread with this term and vote. */
+  resumed?(broker: number, group: string, state: HardState): void
   /** `entry` is the end of the log now. Told of those that were there when it was opened, too. */
   appended?(group: GroupView, replica: ReplicaView, entry: Entry): void
   /** Role, term, high watermark or the durable end is another one, or the log is shorter. */

@@ -11,6 +11,7 @@ import { ControlType } from '../../src/record/control-types.ts'
 import type { Commit, Joined } from './group-observations.ts'
 import { GroupView, ReplicaView, type Entry, type Moving } from './group-view.ts'
 import { plainPromises } from './plain-promises.ts'
+import { Incarnation } from './incarnation.ts'
 import { invariants } from './invariants.ts'
 import type { Invariant } from './invariant.ts'
 
@@ -132,6 +133,15 @@ t.test('the same leader again in its term after a restart', async t => {
   const { stage } = committed(two)
   stage.move(stage.replica(1, two), { role: 'leader', term: 1 })
   t.match(stage.said, ['SingleLeaderPerTerm'])
+})
+
+t.test('the same leader again in its term after a move, with its whole log or less', async t => {
+  for (const [entries, isReported] of [[two, false], [two.slice(0, 1), true]] as const) {
+    const { stage, replicas } = committed(two)
+    replicas[0]!.incarnation = new Incarnation(1, 1)
+    stage.move(stage.replica(1, entries), { role: 'leader', term: 1 })
+    t.equal(stage.said.includes('SingleLeaderPerTerm'), isReported)
+  }
 })
 
 t.test('another batch at the same offset and term; a gap', async t => {

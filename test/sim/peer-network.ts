@@ -52,7 +52,8 @@ export class PeerNetwork {
   readonly #cut = new Map<number, number>()
   /** What waits for a cut way to be mended, in order. */
   readonly #waiting = new Map<number, Array<() => void>>()
-  readonly #listening = new Map<number, Listening>()
+  /** By broker, one for each thread that listens. */
+  readonly #listening = new Map<number, readonly Listening[]>()
   readonly #open = new Set<Line>()
 
   constructor (world: World, weather: Weather) {
@@ -104,8 +105,10 @@ export class PeerNetwork {
     return this.#cut.size > 0 && this.#cut.has(from * brokersMax + to)
   }
 
+  /** Returns any of the broker's threads that listen. */
   listeningAt (broker: number): Listening | undefined {
-    const listening = this.#listening.get(broker)
+    const all = this.#listening.get(broker) ?? []
+    const listening = all[all.length > 1 ? Math.floor(this.random.next() * all.length) : 0]
     return listening?.incarnation.alive === true ? listening : undefined
   }
 
@@ -119,7 +122,7 @@ export class PeerNetwork {
 
   /** @param isAnnounced  the other side's kernel hears of it; else it finds out by writing to somebody new */
   incarnationEnded (incarnation: Incarnation, isAnnounced: boolean): void {
-    if (this.#listening.get(incarnation.broker)?.incarnation === incarnation) this.#listening.delete(incarnation.broker)
+    this.#listening.delete(incarnation.broker)
     for (const line of this.#open) line.incarnationEnded(incarnation, isAnnounced)
   }
 
@@ -129,14 +132,15 @@ export class PeerNetwork {
     accept: (connection: FrameConnection) => FrameHandler
   ): TransportListener {
     const listening = { incarnation, accept }
-    if (this.listeningAt(incarnation.broker) !== undefined) {
+    const others = (): Listening[] => this.#listening.get(incarnation.broker)?.filter(one => one !== listening) ?? []
+    if (!at.reusePort && this.listeningAt(incarnation.broker) !== undefined) {
       throw Object.assign(new Error(`EADDRINUSE: b${incarnation.broker}:${at.port}`), { code: 'EADDRINUSE' })
     }
-    this.#listening.set(incarnation.broker, listening)
+    this.#listening.set(incarnation.broker, [...others(), listening])
     return {
       port: at.port,
       close: async () => {
-        if (this.#listening.get(incarnation.broker) === listening) this.#listening.delete(incarnation.broker)
+        this.#listening.set(incarnation.broker, others())
       }
     }
   }

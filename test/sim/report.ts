@@ -72,8 +72,8 @@ export function shapeLine (shape: Shape): string {
       shape.sparse === undefined ? '' : `sparse ${inspect(shape.sparse, { breakLength: Infinity, compact: true })}, `
     }${shape.backups === undefined ? '' : `backups ${JSON.stringify(shape.backups)}, `}${
       shape.groupProtocols === undefined ? '' : `${JSON.stringify(shape.groupProtocols)}, `
-    }${
-      shape.endless === undefined ? '' : `endless ${JSON.stringify(shape.endless)}, `
+    }${shape.endless === undefined ? '' : `endless ${JSON.stringify(shape.endless)}, `}${
+      shape.threads === undefined ? '' : `threads ${JSON.stringify(shape.threads)}, `
     }client ${clientLatencyMs} ms, disk ${diskMs} ms, links ${weather.latencyMs} ms`
 }
 

@@ -2,7 +2,8 @@
  * Runs seeds and says what came of them.
  *
  * `npm run sim -- [--seed N] [--count N] [--trace [--from SECONDS]] [--mutation NAME] [--scenario NAME]
- * [--compaction | --journal | --workflows | --offsets | --backups | --groups | --endless | --clocks | --moves]`
+ * [--compaction | --journal | --workflows | --offsets | --backups | --groups | --endless | --clocks | --moves |
+ * --threads]`
  */
 import { parseArgs } from 'node:util'
 import { mutationOf } from './mutations/all.ts'
@@ -27,6 +28,7 @@ const { values } = parseArgs({
     journal: { type: 'boolean', default: false },
     moves: { type: 'boolean', default: false },
     offsets: { type: 'boolean', default: false },
+    threads: { type: 'boolean', default: false },
     workflows: { type: 'boolean', default: false }
   }
 })

@@ -31,6 +31,17 @@ t.test('seeds with the new group protocols violate nothing, and give the same ru
   }
 })
 
+t.test('seeds with moves between threads violate nothing, and give the same run each time', async t => {
+  const run = async (seed: number) => {
+    const { outcome, error } = await runSeed(seed, { threads: true })
+    t.same(error === undefined ? [] : failureLines(seed, error, ' --threads'), [])
+    return outcome
+  }
+  const outcomes = [await run(firstSeed), await run(firstSeed + 1), await run(firstSeed + 2)]
+  t.ok(outcomes.some(outcome => outcome?.counts.get('moves-of-leaders')))
+  t.equal((await run(firstSeed))?.digest, outcomes[0]?.digest)
+})
+
 t.test('a seed with backups violates nothing, and gives the same run each time', async t => {
   const run = async () => await runSeed(firstSeed, { backups: true })
   const { outcome, error } = await run()

@@ -6,6 +6,7 @@ import { groupShapeOf } from './groups/group-shape.ts'
 import { clocksShapeOf, endlessShapeOf, movesShapeOf } from './health/endless-shape.ts'
 import { journalShapeOf } from './journal-shape.ts'
 import { offsetsShapeOf } from './offsets-shape.ts'
+import { threadsShapeOf } from './threads/thread-shape.ts'
 
 export interface ShapeOptions {
   /** Whether the seed's clients use a compacted topic instead of the features that it would draw. */
@@ -26,6 +27,8 @@ export interface ShapeOptions {
   readonly clocks?: boolean | undefined
   /** Whether the seed moves replicas during a fault that never ends. */
   readonly moves?: boolean | undefined
+  /** Whether the seed is a short one in which partitions move between the threads of their brokers. */
+  readonly threads?: boolean | undefined
 }
 
 export const shapes = {
@@ -37,7 +40,8 @@ export const shapes = {
   groups: groupShapeOf,
   endless: endlessShapeOf,
   clocks: clocksShapeOf,
-  moves: movesShapeOf
+  moves: movesShapeOf,
+  threads: threadsShapeOf
 }
 type ShapeName = keyof typeof shapes
 export const shapeNameOf = (options: ShapeOptions): ShapeName | undefined =>

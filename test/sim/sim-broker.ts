@@ -31,7 +31,6 @@ import {
   type ReactorInit,
   type ReactorSpec
 } from '../../src/broker/actor-specs.ts'
-import { Partition } from '../../src/actors/partition/partition.ts'
 import { ShareGroups } from '../../src/actors/partition/share/share-groups.ts'
 import { PendingJobs } from '../../src/actors/partition/jobs/pending-jobs.ts'
 import { Schedules } from '../../src/actors/partition/pending/schedules/schedules.ts'
@@ -43,20 +42,24 @@ import { createClockWords } from '../../src/clock/guarded-clock.ts'
 import { reactorProgram } from '../../src/broker/reactor.ts'
 import type { ReactorPorts } from '../../src/broker/reactor/reactor-ports.ts'
 import { decompress } from '../../src/record/compression.ts'
-import type { ActorId } from '../../src/base/ids.ts'
-import { ActorState } from '../../src/runtime/actors/placement.ts'
+import type { ThreadIndex } from '../../src/base/ids.ts'
+import type { MainRequest } from '../../src/broker/main-request.ts'
+import { JournalIndexes } from '../../src/log/journal/journal-indexes.ts'
+import { scanFile } from '../../src/log/recovery/scan.ts'
 import { LocalRuntime } from '../../src/runtime/local-runtime.ts'
-import type { ActorSpec } from '../../src/runtime/program.ts'
+import type { ActorSpec, Placer } from '../../src/runtime/program.ts'
 import type { Scheduler } from '../../src/runtime/actors/scheduler.ts'
 import { SecurityFiles } from '../../src/security/security-files.ts'
 import { FaultyDisk } from '../disk/faulty-disk.ts'
 import { BrokerClock } from './broker-clock.ts'
-import type { ClientNetwork, ServerSocket } from './client-network.ts'
+import type { Accept, ClientNetwork, ServerSocket } from './client-network.ts'
 import { DiskFaults } from './disk-faults.ts'
 import { Incarnation } from './incarnation.ts'
 import type { PeerNetwork } from './peer-network.ts'
 import { simLogger } from './sim-logger.ts'
 import { simSecurity } from './sim-security.ts'
+import { startThreads } from './threads/sim-threads.ts'
+import type { ThreadsShape } from './threads/thread-shape.ts'
 import type { World } from './world.ts'
 // What the product loads late is to be there from the start: loading takes real time.
 import '../../src/discovery/listed-brokers.ts'
@@ -90,6 +93,8 @@ export interface SimBrokerOptions {
   /** All brokers of the world have the same date, as long as no fault changes it. */
   readonly hasDate: boolean
   readonly zones?: ZoneTable
+  /** Without this, it has one thread and no supervisor. */
+  readonly threads?: ThreadsShape | undefined
   /** Opens the store for one run of a broker that restores a backup. */
   readonly openStore?: (incarnation: Incarnation) => Store
 }
@@ -108,8 +113,11 @@ export class SimBroker {
   raftCuts = 0
   disk: FaultyDisk
   incarnation: Incarnation | undefined
-  accept: ((handle: unknown, remote: string) => void) | undefined
-  runtime: LocalRuntime | undefined
+  runtime: Placer & { close(): Promise<boolean> } | undefined
+  /** One for each thread that listens. */
+  #accepts: readonly Accept[] = []
+  readonly #threads: ThreadsShape | undefined
+  readonly #threadRandom: RandomSource
   readonly #world: World
   readonly #clients: ClientNetwork
   readonly #peers: PeerNetwork
@@ -120,14 +128,14 @@ export class SimBroker {
   #directory: DataDirectory | undefined
   /** The run that was told to stop. Its start fails if it has not finished, which is no reason to start again. */
   #stopping: Incarnation | undefined
-  /** The partitions that the present run has started, each with a function that starts it again. */
-  readonly #partitions = new Map<ActorId, () => Promise<void>>()
   #incarnations = 0
   #boots = 1
 
   constructor (options: SimBrokerOptions) {
     const { number, world, clients, peers, founders, config, lowered, diskMs, hasDate } = options
     this.#zones = options.zones
+    this.#threads = options.threads
+    this.#threadRandom = world.random(`threads-${number}`)
     this.#openStore = options.openStore
     this.number = number
     this.#world = world
@@ -157,6 +165,13 @@ export class SimBroker {
 
   get runs (): boolean {
     return this.incarnation !== undefined
+  }
+
+  /** A connection lands on any thread that listens. */
+  get accept (): Accept | undefined {
+    const accepts = this.#accepts
+    if (accepts.length < 2) return accepts[0]
+    return (handle, remote) => accepts[this.#below(accepts.length)]!(handle, remote)
   }
 
   // ---- what happens to it
@@ -242,15 +257,6 @@ export class SimBroker {
     remove().finally(() => this.#adopt(disk)).catch(() => {})
   }
 
-  /** Takes its partitions through the steps of a move between threads, which ends on the only thread that it has. */
-  movePartitions (): void {
-    const { system } = this.runtime!
-    for (const [id, start] of this.#partitions) {
-      system.placement.set(id, system.thread, ActorState.moving)
-      system.leave(id).then(start)
-    }
-  }
-
   get freeBytes (): number {
     const { disk } = this
     return disk.capacity === Infinity ? Infinity : disk.capacity - disk.usedBytes
@@ -268,10 +274,11 @@ export class SimBroker {
     if (incarnation === undefined) return
     incarnation.alive = false
     this.incarnation = undefined
-    this.accept = undefined
+    this.#accepts = []
     this.runtime = undefined
     this.#clients.incarnationEnded(incarnation, observed)
     this.#peers.incarnationEnded(incarnation, observed)
+    if (incarnation.moves > 0) this.#world.note('end-during-move', this.number, () => '')
     this.#world.note('end', this.number, () => `run ${incarnation.number}`)
   }
 
@@ -316,21 +323,23 @@ export class SimBroker {
       ? await findMembership(finding)
       : await new RestoringStart({ ...finding, disk, lowerSecurity: false, openStore }).findMembership()
     const raft = raftAddresses(config)
+    const counts = this.#threads?.counts ?? [1]
+    const threads = counts[this.#below(counts.length)]!
     const init: ReactorInit = {
       config,
       defaults: brokerConfig(),
       listenerConfigs: listenersOf(config),
-      metrics: createMetrics(2),
-      topicMetrics: createTopicMetrics(1, 0),
-      loadBoard: createLoadBoard(1),
+      metrics: createMetrics(1 + threads),
+      topicMetrics: createTopicMetrics(threads, 0),
+      loadBoard: createLoadBoard(threads),
       clockWords: createClockWords(),
       cleanerSlots: createSharedSlots(1),
-      connectionCounts: createConnectionCounts(config.securityMode === 'off' ? 0 : 1),
+      connectionCounts: createConnectionCounts(config.securityMode === 'off' ? 0 : threads),
       loginSlots: createSharedSlots(1),
       replicationBuckets: createBuckets(),
-      linkWindows: createLinkWindows(1),
+      linkWindows: createLinkWindows(threads),
       readBuckets: createBuckets(),
-      threads: 1,
+      threads,
       logger: { level: 'silent', file: undefined },
       poolSize: 4,
       broker: { nodeId: membership.nodeId, clusterId: membership.clusterId, ...client },
@@ -344,42 +353,45 @@ export class SimBroker {
       wasUnclean: !directory.cleanStop,
       amnesia: !directory.cleanStop && !directory.sameBoot
     }
-    const ports = this.#ports(incarnation)
-    const runtime = await LocalRuntime.start({
-      program: reactorProgram(() => ports, async () => simSecurity),
-      init,
-      gateway: { type: 'network' },
-      scheduler,
-      actorsMax,
-      limits: { asksMax }
-    })
-    this.runtime = runtime
-    incarnation.checkInvariants = () => runtime.system.checkInvariants()
-    this.#notePartitions(runtime)
-    const place = async (name: string, spec: ReactorSpec): Promise<void> => {
-      await runtime.place(name, spec as ActorSpec)
+    const runtime = this.runtime = await this.#startRuntime(incarnation, init)
+    const place = async (name: string, spec: ReactorSpec, thread = 0): Promise<void> => {
+      await runtime.place(name, spec as ActorSpec, thread as ThreadIndex)
     }
+    const onAll = (nameOf: (thread: number) => string, spec: ReactorSpec): Array<Promise<void>> =>
+      Array.from({ length: threads }, (_, thread) => place(nameOf(thread), spec, thread))
+    const reusePort = threads > 1
     await place(votesName, { type: 'votes' })
     await Promise.all([
       place(controllerName, { type: 'controller' }),
       place(groupsName, { type: 'groups' }),
-      place(wheelName(0), { type: 'wheel' }),
-      ...raft === undefined ? [] : [place(peersName(0), { type: 'peers', listen: { ...raft.bind, reusePort: false } })],
-      place(listenerName('default', 0), { type: 'listener', name: 'default', ...client, reusePort: false })
+      ...onAll(wheelName, { type: 'wheel' }),
+      ...raft === undefined ? [] : onAll(peersName, { type: 'peers', listen: { ...raft.bind, reusePort } }),
+      ...onAll(thread => listenerName('default', thread), { type: 'listener', name: 'default', ...client, reusePort })
     ])
-    this.#world.note('runs', this.number, () => `run ${incarnation.number}`)
+    this.#world.note('runs', this.number, () => `run ${incarnation.number} on ${threads} threads`)
   }
 
-  #notePartitions ({ system }: LocalRuntime): void {
-    const start = system.start.bind(system)
-    this.#partitions.clear()
-    system.start = (id, factory) => start(id, context => {
-      const created = factory(context)
-      created.then(actor => {
-        if (actor instanceof Partition) this.#partitions.set(id, () => start(id, factory))
-      }, () => {})
-      return created
-    })
+  async #startRuntime (incarnation: Incarnation, init: ReactorInit): Promise<NonNullable<SimBroker['runtime']>> {
+    const program = reactorProgram(() => this.#ports(incarnation), async () => simSecurity)
+    const common = { program, init, scheduler: this.#scheduler(incarnation), actorsMax, limits: { asksMax } }
+    if (this.#threads === undefined) {
+      const runtime = await LocalRuntime.start({ ...common, gateway: { type: 'network' } })
+      incarnation.systems.push(runtime.system)
+      return runtime
+    }
+    const { disk } = this
+    const journals = new JournalIndexes(disk, `${dataDir}/meta`)
+    const onRequest = async (request: MainRequest): Promise<unknown> => {
+      if (request.kind === 'mark-journal-use') return await this.#directory!.markJournalUse()
+      if (request.kind === 'find-groups') return await journals.find(request.ticket)
+      return request.kind === 'scan-segment' && await scanFile(disk, request.request)
+    }
+    const [world, shape, random] = [this.#world, this.#threads, this.#threadRandom]
+    return await startThreads({ ...common, world, incarnation, shape, random, onRequest })
+  }
+
+  #below (end: number): number {
+    return Math.floor(this.#threadRandom.next() * end)
   }
 
   #scheduler (incarnation: Incarnation): Scheduler {
@@ -416,10 +428,10 @@ export class SimBroker {
         later
       },
       listen: async ({ accept }) => {
-        this.accept = accept
+        this.#accepts = [...this.#accepts, accept]
         return {
           close: () => {
-            if (this.incarnation === incarnation) this.accept = undefined
+            this.#accepts = this.#accepts.filter(other => other !== accept)
           }
         }
       },

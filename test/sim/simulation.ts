@@ -51,6 +51,7 @@ import { type Scenario, shapeOfScenario } from './scenarios/scenario.ts'
 import { shapeNameOf, type ShapeOptions, shapes } from './shapes.ts'
 import { SimBroker } from './sim-broker.ts'
 import { type Shape, shapeOf } from './swarm.ts'
+import { ThreadMoves } from './threads/thread-moves.ts'
 import { dedupSettings, delaysSettings, delaysTopic, prunedTopic, topicsOfSubjects, transfersTopic } from './topics.ts'
 import type { Trace } from './trace.ts'
 import { undoAll } from './undo.ts'
@@ -73,7 +74,7 @@ export interface Outcome {
   readonly records: number
   readonly compaction: CompactionCounts
   readonly journal: JournalCounts
-  /** How often each feature of workflows, backups or groups was used. It is empty in a run without them. */
+  /** How often each feature of workflows, backups, groups or threads was used. It is empty in a run without them. */
   readonly counts: ReadonlyMap<string, number>
   readonly events: number
   readonly digest: string
@@ -121,6 +122,7 @@ export class Simulation {
   readonly #scenario: Scenario | undefined
   readonly #journalCounts: JournalCounts = [0, 0, 0, 0, 0]
   readonly #endless: Endless | undefined
+  readonly #moves: ThreadMoves | undefined
   #backups: Backups | undefined
   #direct: ((client: SimClient) => void) | undefined
   #offsets = 0
@@ -138,7 +140,7 @@ export class Simulation {
     const numbers = Array.from({ length: shape.brokers }, (_, i) => i + 1)
     const founders = shape.apart ? [] : numbers.slice(0, shape.founders)
     // Otherwise the clocks differ by minutes, which is a fault, and a scenario has only those that it names.
-    const hasDate = scenario !== undefined || shape.ages ||
+    const hasDate = scenario !== undefined || shape.ages || shape.threads?.isCalm === true ||
       (shape.sparse ?? shape.backups ?? shape.groupProtocols ?? shape.endless) !== undefined ||
       (shape.delays ?? shape.jobs ?? shape.transactions ?? shape.compaction ?? shape.workflows) !== undefined
     this.brokers = numbers.map(number => new SimBroker({
@@ -153,6 +155,7 @@ export class Simulation {
         : { performanceMaxBatchBytes: copyMessageBytes },
       diskMs: shape.diskMs,
       hasDate,
+      threads: shape.threads,
       zones: zoneTableOf(shape.workflows?.zoneHours[number - 1])
     }))
     this.#watch = new Watch(world, this.brokers, shape, this.#nemesis)
@@ -165,6 +168,7 @@ export class Simulation {
     }
     this.#ledger = new Ledger(world, this.#ledgerOptions)
     this.#endless = shape.endless && new Endless(this.#cluster('endless'))
+    this.#moves = shape.threads && new ThreadMoves(this.#cluster('thread-moves'))
     clients.areClientsLoyal = shape.endless !== undefined
     if (trace !== undefined) trace.statusOf = broker => this.#watch.statusOf(broker)
   }
@@ -173,8 +177,9 @@ export class Simulation {
   run (): Outcome {
     const takeOut = this.#mutation?.inject()
     try {
-      const outcome = this.#runWatched()
-      return this.#backups?.restore(outcome) ?? outcome
+      const watched = this.#runWatched()
+      const outcome = this.#backups?.restore(watched) ?? watched
+      return { ...outcome, counts: new Map([...outcome.counts, ...this.#moves?.counts ?? []]) }
     } finally {
       takeOut?.()
     }
@@ -184,7 +189,8 @@ export class Simulation {
     const isEager = this.#scenario === undefined || this.#endless !== undefined
     const restorePace = undoAll(
       pace(this.world, this.brokers, this.shape),
-      paceJournals(this.world, this.#journalCounts, isEager && this.shape.isBrief !== true)
+      paceJournals(this.world, this.#journalCounts, (isEager && this.shape.isBrief !== true) || !!this.#moves),
+      this.#moves?.watch() ?? undoAll()
     )
     this.#watch.begin()
     try {
@@ -292,6 +298,7 @@ export class Simulation {
   }
 
   #outcome (parts: readonly Part[], records: number): Outcome {
+    this.#moves?.finish()
     const { world, brokers } = this
     const { ok, failed, unknown } = this.#ledger.counts
     const total = (note: string): number => brokers.reduce((sum, { number }) => sum + world.noted(note, number), 0)
@@ -319,6 +326,7 @@ export class Simulation {
     const hasPrelude = compacted !== undefined && (this.#scenario ?? shape.backups) === undefined
     if (hasPrelude) playPrelude(field, this.#nemesis, compacted, shape)
     this.#endless?.prepare()
+    this.#moves?.start()
     const endMs = world.nowMs + withinMs
     const lossesMax = shape.flush === 'always' ? Infinity : 1
     this.#nemesis.unleash({
@@ -332,6 +340,7 @@ export class Simulation {
     })
     if (this.#scenario !== undefined) this.#play(this.#scenario, field)
     world.run(Math.max(endMs, world.nowMs))
+    this.#moves?.stop()
     this.#endless?.strike()
   }
 

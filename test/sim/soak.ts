@@ -3,7 +3,8 @@
  * code: a run that was stopped goes on where it was, and several add up.
  *
  * `npm run trial soak -- [--minutes M] [--seeds N] [--workers N] [--out FOLDER] [--first SEED]
- * [--compaction | --journal | --workflows | --offsets | --backups | --groups | --endless | --clocks | --moves]`
+ * [--compaction | --journal | --workflows | --offsets | --backups | --groups | --endless | --clocks | --moves |
+ * --threads]`
  *
  * It ends after M minutes or N new seeds, whichever comes first; without either, after ten minutes. The last options
  * select the shapes that docs/internals/testing.md describes. Each has its own file, such as `<state>-journal.txt`.
@@ -38,6 +39,7 @@ const { values } = parseArgs({
     journal: { type: 'boolean', default: false },
     moves: { type: 'boolean', default: false },
     offsets: { type: 'boolean', default: false },
+    threads: { type: 'boolean', default: false },
     workflows: { type: 'boolean', default: false },
     /** Of a worker: the seeds it takes, every `step` from here on. */
     from: { type: 'string' },
@@ -62,7 +64,8 @@ async function work (from: number, step: number): Promise<void> {
     const what = error === undefined ? 'ok' : error instanceof Violation ? error.invariant : 'NoUncaughtError'
     const { ok = 0, failed = 0, unknown = 0 } = outcome?.operations ?? {}
     const counts = [ok + failed + unknown, outcome?.events ?? 0, Math.round(tookMs), ...outcome?.compaction ?? []]
-    const countsFaults = values.workflows || values.backups || values.groups || shape.endless !== undefined
+    const countsFaults = values.workflows || values.backups || values.groups || values.threads ||
+      shape.endless !== undefined
     const faults = countsFaults ? outcome?.faults : undefined
     const named = [...outcome?.counts ?? [], ...faults ?? []].map(pair => pair.join('='))
     console.log([seed, what, outcome?.digest ?? '-', ...counts, ...outcome?.journal ?? [], ...named].join('  '))

@@ -13,6 +13,7 @@ import type { EndlessShape } from './health/endless-shape.ts'
 import { faultKinds, type FaultKind } from './nemesis.ts'
 import type { SparseShape } from './offsets-shape.ts'
 import type { Weather } from './peer-network.ts'
+import type { ThreadsShape } from './threads/thread-shape.ts'
 import { drawWorkflows, type WorkflowsShape } from './workflow-shape.ts'
 import type { World } from './world.ts'
 
@@ -172,6 +173,8 @@ export interface Shape extends Schedule {
   readonly endless?: EndlessShape
   /** Left out if messages cost no time. Its client replaces all others. */
   readonly burst?: BurstShape
+  /** Left out if each broker has one thread. */
+  readonly threads?: ThreadsShape
 }
 
 type Features = Pick<Shape, 'deduplicated' | 'ordered' | 'groups' | 'delays' | 'jobs' | 'transactions'>

@@ -12,6 +12,7 @@ import { HardStateStore } from '../../src/disk/hard-state-store.ts'
 import { Log, type LogReplay } from '../../src/log/log.ts'
 import { offsetOfName, type Segment, segmentPath } from '../../src/log/segments/segment.ts'
 import type { RaftMessage } from '../../src/raft/messages.ts'
+import { Raft } from '../../src/raft/raft.ts'
 import { Mailbox } from '../../src/runtime/mailbox.ts'
 import { FaultyDisk } from '../disk/faulty-disk.ts'
 import { skewMsOf } from './broker-clock.ts'
@@ -194,7 +195,9 @@ export class Watch {
     const { append, applyRetention, truncate, restart } = Log.prototype
     const { inSync, receive, start, takeLead } = Replica.prototype
     const { judge } = Editions.prototype
+    const { resume } = Raft.prototype
     let discards = false
+    let starting: Replica
     const { rename, removeFolder } = FaultyDisk.prototype
     Log.open = async function (options, replay) {
       let snapshot: Uint8Array | undefined
@@ -261,7 +264,15 @@ export class Watch {
     Replica.prototype.start = function (out) {
       const view = watch.#byLog.get(this.log)
       if (view !== undefined) { for (const one of watch.#observed.started) one.started(view.group, view, this.amnesia) }
+      starting = this
       start.call(this, out)
+      // After a move it has a role at once, and may move again before it gets a message.
+      if (this.isSteady) watch.#observe(this)
+    }
+    Raft.prototype.resume = function (handover) {
+      resume.call(this, handover)
+      const view = watch.#byLog.get(starting.log)!
+      for (const one of watch.#observed.resumed) one.resumed(view.broker, basename(view.log.directory), this)
     }
     Replica.prototype.takeLead = function (term, out) {
       if (this.term === term) watch.#asksForElection(this)
@@ -337,6 +348,7 @@ export class Watch {
       Mailbox.prototype.push = push
       Object.assign(FaultyDisk.prototype, { rename, removeFolder })
       Log.open = open
+      Raft.prototype.resume = resume
       Editions.prototype.judge = judge
       HardStateStore.open = openStore
       Object.assign(HardStateStore.prototype, { forget, save })
@@ -351,9 +363,11 @@ export class Watch {
 
   /** When all is over, and nobody asks anything any more. */
   finish (healthy = this.#brokers): void {
-    for (const { number, runtime } of healthy) {
+    for (const { number, runtime, incarnation } of healthy) {
       if (runtime === undefined) continue
-      for (const invariant of this.#observed.idle) invariant.idle(number, runtime.system.stats())
+      for (const system of incarnation!.systems) {
+        for (const invariant of this.#observed.idle) invariant.idle(number, system.stats())
+      }
       for (const { replicas } of this.#groups.values()) {
         const view = replicas.get(number)
         const replica = view === undefined ? undefined : this.#replicas.get(view)

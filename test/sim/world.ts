@@ -196,7 +196,7 @@ export class World {
 
   #checkActors (incarnation: Incarnation): void {
     try {
-      incarnation.checkInvariants?.()
+      for (const system of incarnation.systems) system.checkInvariants()
     } catch (error) {
       this.violate('StateIsConsistent', `broker ${incarnation.broker}: ${(error as Error).stack}`)
     }

@@ -74,7 +74,7 @@ export class ActorSystem implements CellHost {
   readonly #turns: Turns
   readonly #turnEnds: TurnEnds
   readonly #onTurnEnd: ((now: number) => void) | undefined
-  #doorbell: Doorbell | undefined
+  #doorbell: Pick<Doorbell, keyof Doorbell> | undefined
   #running = false
   #closed = false
   #turnReceives = 0
@@ -126,6 +126,7 @@ export class ActorSystem implements CellHost {
       allMarked: marks => this.#links.every(thread => marks.has(thread))
     })
     this.#cells = this.#lifecycle.cells
+    this.#doorbell = options.openDoorbell?.(this.#plan)
     for (const ends of options.links ?? []) this.connect(ends)
   }
 

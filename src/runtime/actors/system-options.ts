@@ -1,6 +1,7 @@
 /** The limits, options and statistics of an actor system. */
 import type { ThreadIndex } from '../../base/ids.ts'
 import type { Codecs } from '../codec.ts'
+import type { Doorbell } from '../rings/doorbell.ts'
 import type { LinkEnds } from '../rings/link.ts'
 import type { Placement } from './placement.ts'
 import type { OnRuntimeEvent } from '../runtime-event.ts'
@@ -70,6 +71,8 @@ export interface ActorSystemOptions {
   /** This thread's shared flags and counters. They are needed only if other threads wake or watch this one. */
   readonly words?: SharedArrayBuffer
   readonly links?: readonly LinkEnds[]
+  /** Replaces the real doorbell, which needs real time, in the simulator. */
+  readonly openDoorbell?: (onRing: () => void) => Pick<Doorbell, keyof Doorbell>
   readonly limits?: Partial<SystemLimits>
   readonly onEvent?: OnRuntimeEvent
   /** Called at the end of each event loop turn. It may safely throw, since the next turn is already prepared. */

@@ -83,9 +83,6 @@ export function serveThread<Init> (program: Program<Init>): void {
     },
     update: async programInit => (await opening)?.update?.(programInit),
     ...actorControl(system, () => running!),
-    markEnd: async (id, to) => {
-      system.markEnd(id, to)
-    },
     connect: async ends => {
       system.connect(ends)
     },
@@ -114,10 +111,10 @@ export function serveThread<Init> (program: Program<Init>): void {
   expose(control, parentPort)
 }
 
-function actorControl (
+export function actorControl (
   system: ActorSystem,
   running: () => RunningProgram
-): Pick<ThreadControl, 'start' | 'stop' | 'leave'> {
+): Pick<ThreadControl, 'start' | 'stop' | 'leave' | 'markEnd'> {
   return {
     start: async (id, spec, handover) => {
       await system.start(id, factoryOf(running(), spec), handover)
@@ -125,7 +122,8 @@ function actorControl (
     stop: async id => {
       await system.stop(id)
     },
-    leave: async id => await system.leave(id)
+    leave: async id => await system.leave(id),
+    markEnd: async (id, to) => system.markEnd(id, to)
   }
 }
 

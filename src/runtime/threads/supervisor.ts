@@ -13,19 +13,19 @@ import { backOffMs } from '../../base/back-off.ts'
 import type { NodeFlags } from '../../base/node-flags.ts'
 import { systemClock } from '../../base/clock.ts'
 import type { ActorId, ThreadIndex } from '../../base/ids.ts'
-import { realTimers } from '../../base/host/real-timers.ts'
 import { ActorNames } from '../actors/actor-names.ts'
 import { ActorState, actorsMax, createPlacement, Placement, threadsMax } from '../actors/placement.ts'
 import type { ActorSpec } from '../program.ts'
 import { meshSizesFor, RingMesh } from '../rings/ring-mesh.ts'
 import type { OnRuntimeEvent } from '../runtime-event.ts'
-import { afterRunningFor } from '../actors/scheduler.ts'
+import { afterRunningFor, nodeScheduler, type Scheduler } from '../actors/scheduler.ts'
 import type { SystemLimits } from '../actors/system-options.ts'
-import { goneError, Thread, ThreadGone, type ThreadEnd } from './thread.ts'
+import { goneError, Thread, ThreadGone, type ThreadEnd, type ThreadHandle } from './thread.ts'
 import {
   CallExpired,
   type RemoteControl,
   type SupervisorControl,
+  type ThreadInit,
   type ThreadStats,
   transferred
 } from './thread-control.ts'
@@ -92,6 +92,9 @@ export interface SupervisorOptions extends Partial<typeof supervisorDefaults> {
   readonly onEvent?: OnRuntimeEvent
   /** Serves the threads' calls of `ThreadContext.askMain`. */
   onRequest?(request: object): Promise<unknown>
+  /** The simulator's replacements for worker threads and real time. Its threads have no heartbeat to watch. */
+  readonly spawn?: (init: ThreadInit, supervisor: SupervisorControl) => ThreadHandle
+  readonly scheduler?: Scheduler
 }
 
 /** The supervisor's record of an actor. */
@@ -108,7 +111,7 @@ interface Placed {
 /** The state of one thread index. It outlives the worker, which is replaced after a crash. */
 interface Slot {
   readonly index: ThreadIndex
-  thread: Thread | undefined
+  thread: ThreadHandle | undefined
   /** Whether the thread accepts actors and calls. */
   running: boolean
   attempt: number
@@ -120,6 +123,7 @@ export class Supervisor implements SupervisorControl {
   readonly placement: Placement
   readonly #options: SupervisorOptions & typeof supervisorDefaults
   readonly #onEvent: OnRuntimeEvent
+  readonly #scheduler: Scheduler
   readonly #slots: Slot[] = []
   readonly #mesh: RingMesh
   readonly #names: ActorNames
@@ -138,6 +142,7 @@ export class Supervisor implements SupervisorControl {
   private constructor (options: SupervisorOptions) {
     this.#options = { ...supervisorDefaults, ...options }
     this.#onEvent = options.onEvent ?? (() => {})
+    this.#scheduler = options.scheduler ?? nodeScheduler
     this.#mesh = new RingMesh({ ...meshSizesFor(options.threads), ...this.#options })
     const slots = options.actorsMax ?? actorsMax
     this.placement = new Placement(createPlacement(slots))
@@ -280,15 +285,17 @@ export class Supervisor implements SupervisorControl {
     return await new Promise<boolean>(resolve => {
       let [closed, idleMs] = [-1, 0]
       // Count timer runs instead of elapsed time, so that a stall of this thread is not taken for a lack of progress.
-      const watch = realTimers.setInterval(() => {
+      const check = (): void => {
+        cancel = this.#scheduler.later(closeCheckMs, check)
         const actors = this.#slots.reduce((sum, { thread }) => sum + (thread?.closedActors ?? 0), 0)
         idleMs = actors > closed ? 0 : idleMs + closeCheckMs
         if (actors > closed) this.#onEvent({ kind: 'actors-closed', actors })
         closed = actors
         if (idleMs >= closeMs) end(false)
-      }, closeCheckMs)
+      }
+      let cancel = this.#scheduler.later(closeCheckMs, check)
       const end = (clean: boolean): void => {
-        realTimers.clearInterval(watch)
+        cancel()
         resolve(clean)
       }
       ended.then(results => end(results.every(clean => clean)))
@@ -327,7 +334,8 @@ export class Supervisor implements SupervisorControl {
     if (this.#startFailure !== undefined) throw this.#startFailure
     this.#started = true
     for (const slot of this.#slots) this.#becomeRunning(slot)
-    const { silentMs, rssBytesMax } = this.#options
+    const { silentMs, rssBytesMax, spawn } = this.#options
+    if (spawn !== undefined) return
     this.#watch = new ThreadWatch({
       silentMs,
       rssBytesMax,
@@ -349,23 +357,18 @@ export class Supervisor implements SupervisorControl {
   }
 
   #spawn (slot: Slot): void {
-    const { threads, program, limits = {}, resourceLimits, flags, silentMs, startMs } = this.#options
-    slot.thread = new Thread(
-      program,
-      {
-        thread: slot.index,
-        threads,
-        placement: this.placement.shared,
-        words: this.#mesh.wordsOf(slot.index),
-        links: this.#mesh.allEndsOf(slot.index),
-        beatMs: beatMsOf(silentMs),
-        placeMs: startMs,
-        limits
-      },
-      this,
-      resourceLimits,
-      flags
-    )
+    const { threads, program, limits = {}, resourceLimits, flags, silentMs, startMs, spawn } = this.#options
+    const init = {
+      thread: slot.index,
+      threads,
+      placement: this.placement.shared,
+      words: this.#mesh.wordsOf(slot.index),
+      links: this.#mesh.allEndsOf(slot.index),
+      beatMs: beatMsOf(silentMs),
+      placeMs: startMs,
+      limits
+    }
+    slot.thread = spawn?.(init, this) ?? new Thread(program, init, this, resourceLimits, flags)
     slot.runningSince = Infinity
     const { thread } = slot
     thread.exited.then(end => this.#onExit(slot, thread, end))
@@ -391,12 +394,12 @@ export class Supervisor implements SupervisorControl {
   // ---- Watching and replacing threads
 
   /** Terminates a thread, whatever it is doing. Resolves when the thread has exited or turned out to be stuck. */
-  async #terminate (thread: Thread): Promise<void> {
+  async #terminate (thread: ThreadHandle): Promise<void> {
     const stuck = Promise.withResolvers<void>()
     const cancel = afterRunningFor(this.#options.terminateMs, () => {
       this.#onEvent({ kind: 'thread-stuck', thread: thread.thread, actor: thread.currentActor })
       stuck.resolve()
-    })
+    }, this.#scheduler)
     thread.terminate()
     await Promise.race([thread.exited, stuck.promise])
     cancel()
@@ -422,7 +425,7 @@ export class Supervisor implements SupervisorControl {
     }
   }
 
-  #onExit (slot: Slot, thread: Thread, { code, error }: ThreadEnd): void {
+  #onExit (slot: Slot, thread: ThreadHandle, { code, error }: ThreadEnd): void {
     slot.thread = undefined
     if (this.#closing) return
     this.#onEvent({ kind: 'thread-exited', thread: slot.index, code, actor: thread.currentActor, error })
@@ -443,12 +446,12 @@ export class Supervisor implements SupervisorControl {
       { firstMs: this.#options.restartFirstMs, msMax: this.#options.restartMsMax },
       slot.attempt
     )
-    realTimers.setTimeout(() => {
+    this.#scheduler.later(delayMs, () => {
       if (this.#closing) return
       this.#replace(slot).catch(() => {
         if (slot.thread !== undefined) this.#terminate(slot.thread)
       })
-    }, delayMs)
+    })
   }
 
   async #replace (slot: Slot): Promise<void> {

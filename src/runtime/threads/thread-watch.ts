@@ -4,7 +4,7 @@ import { residentBytes } from '../../base/metrics/resident-memory.ts'
 import { realTimers } from '../../base/host/real-timers.ts'
 import type { OnRuntimeEvent } from '../runtime-event.ts'
 import { starvedMs, type ThreadTimes } from './thread-times.ts'
-import type { Thread } from './thread.ts'
+import type { ThreadHandle } from './thread.ts'
 
 export interface ThreadWatchOptions {
   /** A thread counts as hung when its heartbeat stops for this long, not counting time spent waiting for a core. */
@@ -13,8 +13,8 @@ export interface ThreadWatchOptions {
   readonly rssBytesMax: number
   readonly onEvent: OnRuntimeEvent
   /** Returns the threads that are running, and whose heartbeats must therefore be checked. */
-  readonly threads: () => readonly Thread[]
-  readonly onSilent: (thread: Thread) => void
+  readonly threads: () => readonly ThreadHandle[]
+  readonly onSilent: (thread: ThreadHandle) => void
 }
 
 const checksPerSilence = 5
@@ -40,7 +40,7 @@ export class ThreadWatch {
   readonly #options: ThreadWatchOptions
   readonly #checkIntervalMs: number
   readonly #timer: NodeJS.Timeout
-  #seen = new Map<Thread, Seen>()
+  #seen = new Map<ThreadHandle, Seen>()
   #checkedAt = systemClock.monotonicMs()
   #memoryHigh = false
 
@@ -63,7 +63,7 @@ export class ThreadWatch {
     const late = elapsedMs > this.#checkIntervalMs * 2
     this.#checkedAt = now
     const silentMsMax = silentMs / (this.#isMemoryHigh() ? 4 : 1)
-    const seen = new Map<Thread, Seen>()
+    const seen = new Map<ThreadHandle, Seen>()
     for (const thread of threads()) {
       const before = this.#seen.get(thread)
       const { beat } = thread

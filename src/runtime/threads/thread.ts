@@ -33,6 +33,8 @@ export interface ThreadEnd {
 export const goneError = (thread: ThreadIndex, { code, error }: ThreadEnd): ThreadGone =>
   new ThreadGone(`thread ${thread} ended: ${error?.message ?? `exit code ${code}`}`, { cause: error })
 
+export type ThreadHandle = Pick<Thread, keyof Thread>
+
 export class Thread {
   readonly thread: ThreadIndex
   /** Resolves when the worker has exited. After that none of its code runs, and none of its writes can land. */

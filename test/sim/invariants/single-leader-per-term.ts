@@ -1,5 +1,6 @@
 /**
  * Raft's election safety: at most one member leads in a term. A leader that comes back after a restart is another one.
+ * After a move between threads it is the same, if its log still has all that it has ever appended.
  */
 import type { GroupView, ReplicaView } from '../group-view.ts'
 import type { Invariant, Violate } from '../invariant.ts'
@@ -11,6 +12,12 @@ export class SingleLeaderPerTerm implements Invariant {
 
   constructor (violate: Violate) {
     this.#violate = violate
+  }
+
+  opened (group: GroupView, replica: ReplicaView, before: ReplicaView | undefined): void {
+    if (before?.role !== 'leader' || before.incarnation?.alive !== true) return
+    const leaders = this.#leaders.get(group)!
+    if (leaders.get(before.term) === before && replica.logEnd === before.logEnd) leaders.set(before.term, replica)
   }
 
   moved (group: GroupView, replica: ReplicaView): void {

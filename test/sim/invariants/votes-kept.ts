@@ -1,6 +1,7 @@
 /**
- * A term and a vote that were called saved are found by the broker's next start, unless something newer is. Those of a
- * deleted topic may be dropped, because its id is never used again.
+ * A term and a vote that were called saved are found by the broker's next start, and by a replica that has moved to
+ * another thread, unless something newer is. Those of a deleted topic may be dropped, because its id is never used
+ * again.
  */
 import type { HardState } from '../../../src/disk/hard-state-store.ts'
 import { noMember } from '../../../src/raft/configuration.ts'
@@ -24,21 +25,26 @@ export class VotesKept implements Invariant {
   }
 
   votesFound (broker: number, found: (group: string) => HardState | undefined): void {
-    for (const [key, { term, vote }] of this.#saved) {
+    for (const key of this.#saved.keys()) {
       const [owner, group] = key.split(' ') as [string, string]
-      if (Number(owner) !== broker) continue
-      const state = found(group)
-      // A vote of the same term may have come to the disk, and the broker ended before it was called saved.
-      if (
-        state !== undefined &&
-        (state.term > term || (state.term === term && (vote === noMember || state.vote === vote)))
-      ) continue
-      this.#violate(
-        'VotesKept',
-        `${group}: broker ${broker} saved a vote for ${vote} in term ${term}, and finds ${
-          state === undefined ? 'nothing' : `one for ${state.vote} in term ${state.term}`
-        }`
-      )
+      if (Number(owner) === broker) this.#check(broker, group, found(group))
     }
+  }
+
+  resumed (broker: number, group: string, state: HardState): void {
+    if (this.#saved.has(`${broker} ${group}`)) this.#check(broker, group, state)
+  }
+
+  #check (broker: number, group: string, state: HardState | undefined): void {
+    const { term, vote } = this.#saved.get(`${broker} ${group}`)!
+    // A vote of the same term may have come to the disk, and the broker ended before it was called saved.
+    if (
+      state !== undefined && (state.term > term || (state.term === term && (vote === noMember || state.vote === vote)))
+    ) return
+    const found = state === undefined ? 'nothing' : `one for ${state.vote} in term ${state.term}`
+    this.#violate(
+      'VotesKept',
+      `${group}: broker ${broker} saved a vote for ${vote} in term ${term}, and finds ${found}`
+    )
   }
 }

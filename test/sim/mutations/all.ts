@@ -49,6 +49,7 @@ import {
 import { trustOldMetadata } from './trust-old-metadata.ts'
 import { voteWithoutPersisting } from './vote-without-persisting.ts'
 import { sessions } from './sessions.ts'
+import { threads } from './threads.ts'
 import { workflows } from './workflows.ts'
 
 export const mutations: readonly Mutation[] = [
@@ -116,7 +117,8 @@ export const mutations: readonly Mutation[] = [
   ...backups,
   ...groups,
   ...keyOrder,
-  ...health
+  ...health,
+  ...threads
 ]
 
 /** @throws Error  there is none of that name */

@@ -11,6 +11,7 @@ import { racks } from './racks.ts'
 import { regressions } from './regressions.ts'
 import type { Scenario } from './scenario.ts'
 import { sessions } from './sessions.ts'
+import { threads } from './threads.ts'
 import { workflows } from './workflows.ts'
 
 export type ScenarioName =
@@ -25,6 +26,7 @@ export type ScenarioName =
   keyof typeof racks |
   keyof typeof regressions |
   keyof typeof sessions |
+  keyof typeof threads |
   keyof typeof workflows
 
 export const scenarios: Readonly<Record<ScenarioName, Scenario>> = {
@@ -39,7 +41,8 @@ export const scenarios: Readonly<Record<ScenarioName, Scenario>> = {
   ...workflows,
   ...backups,
   ...groups,
-  ...health
+  ...health,
+  ...threads
 }
 
 /** @throws Error  there is none of that name */

@@ -5,6 +5,8 @@ import { deleteAcls } from '../../../src/protocol/apis/delete-acls.ts'
 import { SessionConsumer } from '../clients/session-consumer.ts'
 import { SimClient } from '../clients/sim-client.ts'
 import type { Battlefield } from '../faults/fault-kind.ts'
+import { movePartitions } from '../faults/thread-faults.ts'
+import { twoThreads } from '../threads/thread-shape.ts'
 import { alone, producers } from './clients.ts'
 import type { Scenario } from './scenario.ts'
 
@@ -60,9 +62,9 @@ const slow = { producers: producers(1, 500), consumers: 0, partitions: 2 }
 export const sessions = {
   'watched-move': {
     story: 'partitions go through a move between threads while sessions watch them',
-    shape: { ...alone, ...slow },
+    shape: { ...alone, ...slow, threads: twoThreads },
     script: [],
-    direct: watched(({ world, brokers }) => world.plan(0, 'fault', undefined, () => brokers[0]!.movePartitions()))
+    direct: watched(stage => movePartitions(stage, stage.brokers[0]!))
   },
   'watched-election': {
     story: 'the leader changes twice while a session watches its partition',
