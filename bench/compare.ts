@@ -2,9 +2,13 @@
  * `npm run bench compare -- [COMMIT… --rounds N --rows R,… --servers S,… --threads N,… --starts N --smoke]`: the CPU
  * that the rows of `compare/rows.ts` and `compare/replica-rows.ts` cost this checkout, divided by what they cost an
  * earlier commit (by default the newest) and, for bulk work and clusters, Apache Kafka. Further commits run beside
- * them. Brokers have their default threads, or run once for each number in `--threads`. A row such as `flood/1` then
- * leaves out those with another number. `--warm-up N` limits the turns of a cluster's warm-up, which takes Kafka
- * minutes.
+ * them. Brokers have their default threads, or run once for each number in `--threads`. A row can name its servers and
+ * their threads, as `flood/this/kafka` and `flood/1` do. At most three clusters run at once.
+ *
+ *   --warm-up N  limits the turns in which a Kafka cluster warms up, which takes it minutes
+ *   --idle S     the seconds for which the brokers of a burst row idle first; 600 by default. They start at once, and
+ *                their rows come last
+ *   --hold FILE  starts and warms the first servers, but measures nothing while this file exists
  *
  * - All servers run at the same time and take turns under load, so each has the same good and bad moments. A ratio
  *   divides two figures of the same round.
@@ -13,73 +17,102 @@
  *   divided among `--starts` sets of processes: five, or one for bulk work, which takes long to warm up. The server
  *   `control` is the earlier commit again, and shows the noise that remains.
  */
+import { existsSync } from 'node:fs'
 import { setTimeout as sleep } from 'node:timers/promises'
+import { startIdlers } from './compare/idlers.ts'
 import type { Group, Row, Target, Turn, Work } from './compare/row.ts'
 import { allGroups } from './compare/rows.ts'
-import { costOf, labelOf, type Outcome, tableOf } from './compare/table.ts'
+import { costOf, labelOf, type Outcome, rateOf, tableOf } from './compare/table.ts'
 import { type Contestant, startTarget } from './compare/targets.ts'
+import { type WarmUp, warmUp } from './compare/warm-up.ts'
 import { checkOut } from './earlier-commit.ts'
 import { benchOptions, figure, projectRoot, settleDisk, takeCount, takeOption, wants, warmMemory } from './harness.ts'
 
 const threadCounts = takeOption('--threads')?.split(',').map(Number) ?? [undefined]
 const givenStarts = takeCount('--starts')
-const clusterWarmUpTurns = takeCount('--warm-up') ?? 20
+const clusterWarmUpTurns = takeCount('--warm-up') ?? 30
+const idleSeconds = takeCount('--idle')
+const holdFile = takeOption('--hold')
 const options = benchOptions()
+const idleMs = 1000 * (idleSeconds ?? (options.smoke ? 0 : 600))
 const [revision = 'HEAD', ...laterRevisions] = options.names
 const earlier = { name: 'earlier', root: checkOut(revision) }
 const commits = [earlier, ...laterRevisions.map(name => ({ name, root: checkOut(name) }))]
-const rowNames = options.rows.map(row => row.split('/')[0]!)
+const namedRows = options.rows.map(row => row.split('/'))
+const rowNames = namedRows.map(([name]) => name!)
 const others: readonly Contestant[] = [
   { name: 'this', root: projectRoot },
   { ...earlier, name: 'control' },
+  { name: 'spread', root: projectRoot, flags: ['--thread-placement', 'spread'] },
   { name: 'tls', root: projectRoot, hasTlsLinks: true },
   { name: 'kafka' },
   { name: 'unchecked', root: projectRoot, flags: ['--log-check-records', 'false'] },
   // The topic's messages can be delayed, and are not.
   { name: 'delay', root: projectRoot, topicSettings: { 'ringmq.delay': 'true' } }
 ]
-/** A server gets more turns of warm-up until its compilers take less than this share of its CPU. */
-const compilingShareMax = 0.05
-const warmUpTurns = {
-  short: { min: 20, max: 40 },
-  bulk: { min: 4, max: 24 },
-  cluster: { min: 2, max: clusterWarmUpTurns },
-  // The cluster is warm by then.
-  clusterRow: { min: 1, max: 3 }
-}
+/** Even idle clusters take CPU, and more than these would disturb the one that is measured. */
+const clustersMax = 3
+const warmUps = {
+  short: { min: 20, max: 20 },
+  bulk: { min: 5, max: 24 },
+  cluster: { min: Math.min(4, clusterWarmUpTurns), max: clusterWarmUpTurns, isConcurrent: true },
+  // The cluster is nearly warm by then.
+  clusterRow: { min: 1, max: 10, msMax: 20_000, isConcurrent: true, keepsAll: true }
+} satisfies Record<string, WarmUp>
 /** RingMQ collects the garbage of its start at its first rest, which would discard code that the warm-up compiled. */
 const firstRestMs = 7000
 
-function contestantsOf ({ kind, isBulk, roundTripMs }: Group): Contestant[] {
+const isCount = (word: string): boolean => /^\d+$/.test(word)
+
+function contestantsOf (group: Group, row: Row): Contestant[] {
+  const { kind, isBulk, roundTripMs } = group
+  const words = namedRows.flatMap(([name, ...words]) => name === row.name ? words : [])
+  const [ownCounts, ownServers] = [words.filter(isCount), words.filter(word => !isCount(word))]
   const named = options.servers.length > 0 ? options.servers : ['this', isBulk ? 'kafka' : 'control']
-  const possible = ['this', 'control']
+  const possible = ['this', 'control', 'spread']
   if (!isBulk) possible.push('unchecked', 'delay')
-  else if (roundTripMs === undefined) possible.push('kafka')
+  else if (roundTripMs === undefined && row.afterIdling === undefined) possible.push('kafka')
   if (kind === 'cluster') possible.push('tls')
-  return [...commits, ...others.filter(({ name }) => named.includes(name) && possible.includes(name))]
-    .flatMap(one => one.root === undefined ? one : threadCounts.map(threads => ({ ...one, threads })))
+  const all = [...commits, ...others.filter(({ name }) => possible.includes(name))]
+  return all
+    .filter(one =>
+      ownServers.length > 0
+        ? ownServers.includes(one.name)
+        : all.indexOf(one) < commits.length || named.includes(one.name)
+    )
+    .flatMap(one =>
+      one.root === undefined
+        ? one
+        : threadCounts.filter(threads => wants(ownCounts, String(threads))).map(threads => ({ ...one, threads }))
+    )
 }
 
-const takesPart = ({ threads }: Pick<Contestant, 'threads'>, { name }: Row): boolean =>
-  threads === undefined || wants(options.rows, name) || options.rows.includes(`${name}/${threads}`)
+/** A row's servers, each with its rounds so far. */
+interface Entry extends Outcome, Contestant {
+  /** This replaces the row's work on a running server. */
+  idlers?: Work
+}
+
+interface Plan {
+  readonly group: Group
+  readonly entries: ReadonlyMap<Row, readonly Entry[]>
+}
 
 const report = (text: string): void => console.error(`${process.uptime().toFixed(0)} s, ${text}`)
 
-/** Servers take turns here too. One that idled while the others warmed up would cost a tenth more in the next round. */
-async function openWarm (row: Row, targets: readonly Target[], kind: keyof typeof warmUpTurns): Promise<Work[]> {
-  const works: Work[] = []
-  for (const target of targets) works.push(await row.open(target))
-  const { min, max } = warmUpTurns[kind]
-  const cold = new Set(options.smoke ? [] : works)
-  for (let done = 1; done <= max; done++) {
-    for (const work of cold) {
-      const { ranSeconds, compilingSeconds = 0, helperSeconds = 0 } = await work.turn()
-      const share = (compilingSeconds + helperSeconds) / ranSeconds
-      if (share > 0) report(`${row.name}, unmeasured turn ${done}: ${figure(100 * share)}% of CPU for compilers`)
-      if (done >= min && share < compilingShareMax) cold.delete(work)
-    }
-  }
-  return works
+async function warm (row: Row, works: readonly Work[], plan: WarmUp): Promise<void> {
+  const own = row.warmUpTurns === undefined ? {} : { min: row.warmUpTurns }
+  if (!options.smoke) await warmUp(works, { ...plan, ...own }, text => report(`${row.name}, ${text}`))
+}
+
+/** Clusters open a row at the same time, because its first messages are paced. */
+async function open ({ kind }: Group, row: Row, targets: readonly Target[]): Promise<Work[]> {
+  if (kind === 'cluster') return await Promise.all(targets.map(async target => await row.open(target)))
+  return await Array.fromAsync(targets, async target => await row.open(target))
+}
+
+async function close (works: readonly Work[]): Promise<void> {
+  await Promise.all(works.map(async work => await work.close?.()))
 }
 
 /** Returns the turn that counts for each server. */
@@ -101,59 +134,108 @@ async function runRound ({ kind, isBulk }: Group, row: Row, works: readonly Work
   return turns.map(own => own.sort((a, b) => costOf(a) - costOf(b))[count >> 2]!)
 }
 
-/** Adds rounds to each target's outcome until it has `rounds` of them, and prints the table after the last. */
-async function runRow (group: Group, row: Row, targets: Target[], outcomes: Outcome[], rounds: number): Promise<void> {
-  const works = await openWarm(row, targets, group.kind === 'cluster' ? 'clusterRow' : group.isBulk ? 'bulk' : 'short')
+/** Adds rounds to each entry until it has `rounds` of them, and prints the table after the last. */
+async function runRow (
+  group: Group,
+  row: Row,
+  entries: readonly Entry[],
+  targets: Target[],
+  rounds: number
+): Promise<void> {
+  await Promise.all(entries.map(async ({ idlers }) => await idlers?.ready))
+  const opened = await open(group, row, targets)
+  await warm(row, opened, warmUps[group.kind === 'cluster' ? 'clusterRow' : group.isBulk ? 'bulk' : 'short'])
+  const left = [...opened]
+  const works = entries.map(({ idlers }) => idlers ?? left.shift()!)
   const countsBytes = group.isBulk && row.countsMessages !== true
-  for (let round = outcomes[0]!.rounds.length; round < rounds; round++) {
+  for (let round = entries[0]!.rounds.length; round < rounds; round++) {
     const turns = await runRound(group, row, works, round)
-    for (const [index, turn] of turns.entries()) outcomes[index]!.rounds.push(turn)
-    const costs = turns.map((turn, index) => `${labelOf(outcomes[index]!)} ${figure(costOf(turn, countsBytes))}`)
+    for (const [index, turn] of turns.entries()) entries[index]!.rounds.push(turn)
+    const costs = turns.map((turn, index) =>
+      `${labelOf(entries[index]!)} ${figure(costOf(turn, countsBytes))} at ${figure(rateOf(turn))}/s`
+    )
     report(`${row.name}, round ${round + 1}: ${costs.join(', ')}`)
   }
-  for (const work of works) await work.close?.()
-  if (rounds === options.rounds) console.log(`\n${tableOf(row.name, countsBytes, outcomes)}`)
+  await close(works)
+  if (rounds === options.rounds) console.log(`\n${tableOf(row.name, countsBytes, entries)}`)
 }
 
-async function runGroup (group: Group): Promise<void> {
-  const contestants = contestantsOf(group).filter(one => group.rows.some(row => takesPart(one, row)))
+const runningOf = (entries: Iterable<Entry>): Entry[] => [...entries].filter(({ idlers }) => idlers === undefined)
+/** Returns the servers that the rows of a group share, by their labels. */
+const serversOf = ({ entries }: Plan): Map<string, Entry> =>
+  new Map(runningOf(entries.values().flatMap(own => own)).map(entry => [labelOf(entry), entry]))
+
+async function startRested (contestant: Contestant, group: Group): Promise<Target> {
+  const target = await startTarget(contestant, group)
+  if (group.isBulk && contestant.root !== undefined && !options.smoke) await sleep(firstRestMs)
+  return target
+}
+
+async function runGroup (plan: Plan): Promise<void> {
+  const { group } = plan
   const starts = Math.min(options.rounds, givenStarts ?? (group.isBulk ? 1 : 5))
-  const outcomes = group.rows.map(row =>
-    contestants.filter(one => takesPart(one, row)).map(({ name, threads }): Outcome => ({ name, threads, rounds: [] }))
-  )
   for (let start = 1; start <= starts; start++) {
-    const starting = contestants.map(async contestant => await startTarget(contestant, group))
+    const starting = new Map(Array.from(serversOf(plan), ([label, entry]) => [label, startRested(entry, group)]))
     try {
-      const targets = await Promise.all(starting)
+      const targets = await Promise.all(starting.values())
       report('the servers have started')
-      if (group.isBulk && !options.smoke) await sleep(firstRestMs)
       if (group.warmUp !== undefined && !options.smoke) {
-        for (const work of await openWarm(group.warmUp, targets, 'cluster')) await work.close?.()
+        const works = await open(group, group.warmUp, targets)
+        await warm(group.warmUp, works, warmUps.cluster)
+        await close(works)
       }
-      for (const [index, row] of group.rows.entries()) {
-        const own = targets.filter((_, at) => takesPart(contestants[at]!, row))
-        await runRow(group, row, own, outcomes[index]!, Math.round(options.rounds * start / starts))
+      if (holdFile !== undefined && existsSync(holdFile)) report(`waiting until ${holdFile} is removed`)
+      while (existsSync(holdFile ?? '')) await sleep(250)
+      for (const [row, entries] of plan.entries) {
+        const own = await Promise.all(runningOf(entries).map(async entry => await starting.get(labelOf(entry))!))
+        await runRow(group, row, entries, own, Math.round(options.rounds * start / starts))
       }
     } finally {
-      await Promise.allSettled(starting.map(async target => await (await target).stop()))
+      await Promise.allSettled(starting.values().map(async target => await (await target).stop()))
     }
   }
 }
 
-function checkNames (named: readonly string[], known: ReadonlyArray<{ readonly name: string }>): void {
-  const names = known.map(({ name }) => name)
+function planOf (group: Group): Plan {
+  // Bulk rows take minutes and need Java and Go, so they run only when they are named.
+  const rows = group.rows.filter(({ name }) => group.isBulk ? rowNames.includes(name) : wants(rowNames, name))
+  const entries = new Map(
+    rows.map(row => [row, contestantsOf(group, row).map((one): Entry => ({ ...one, rounds: [] }))])
+  )
+  for (const [{ name }, own] of entries) if (own.length === 0) throw new Error(`none of these servers can run ${name}`)
+  const labels = [...serversOf({ group, entries }).keys()]
+  if (group.kind === 'cluster' && labels.length > clustersMax) {
+    throw new Error(
+      `at most ${clustersMax} clusters run at once, not ${labels.join(', ')}; choose among them as in --rows ${
+        rows[0]!.name
+      }/this/kafka`
+    )
+  }
+  return { group, entries }
+}
+
+function checkNames (named: readonly string[], names: readonly string[]): void {
   for (const name of named) if (!names.includes(name)) throw new Error(`${name} is none of ${names.join(', ')}`)
 }
 
+const namesOf = (all: ReadonlyArray<{ readonly name: string }>): string[] => all.map(({ name }) => name)
 const groups = allGroups(options.smoke)
-checkNames(rowNames, groups.flatMap(({ rows }) => rows))
-checkNames(options.rows.flatMap(row => row.split('/').slice(1)), threadCounts.map(count => ({ name: String(count) })))
-checkNames(options.servers, others)
+checkNames(rowNames, namesOf(groups.flatMap(({ rows }) => rows)))
+checkNames(namedRows.flatMap(words => words.slice(1)), [
+  ...namesOf([...commits, ...others]),
+  ...threadCounts.flatMap(count => count?.toString() ?? [])
+])
+checkNames(options.servers, namesOf(others))
+const plans = groups.map(planOf).filter(({ entries }) => entries.size > 0)
 console.log(`earlier commit: ${revision}, threads: ${threadCounts.join() || 'default'}, rounds: ${options.rounds}`)
 console.log('Figures are medians. A ratio is followed by its quartiles and its extremes.')
-for (const group of groups) {
-  // Bulk rows take minutes and need Java and Go, so they run only when they are named.
-  const rows = group.rows.filter(({ name }) => group.isBulk ? rowNames.includes(name) : wants(rowNames, name))
-  if (rows.length > 0) await runGroup({ ...group, rows })
+for (const { group, entries } of plans) {
+  for (const [row, own] of entries) {
+    for (const entry of own.filter(({ name }) => name === 'this' && row.afterIdling !== undefined)) {
+      entry.idlers = await startIdlers(entry, group, row, { rounds: options.rounds, idleMs })
+      report(`${row.name}: the brokers idle for ${idleMs / 1000} s`)
+    }
+  }
 }
+for (const plan of plans) await runGroup(plan)
 process.exit(0)

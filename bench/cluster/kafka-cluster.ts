@@ -47,7 +47,8 @@ export async function startKafkaCluster (
   const network = await openNetwork(kind, nodes)
   const { places } = network
   const controllers = places.map(({ raftAddress }, i) => `${i + 1}@${raftAddress}`).join()
-  const links = await Promise.all(places.map(async ({ host }) => security ? `,SSL://${host}:${await freePort()}` : ''))
+  const tlsAddresses = await Promise.all(places.map(async ({ host }) => `${host}:${await freePort()}`))
+  const links = tlsAddresses.map(address => security ? `,SSL://${address}` : '')
   const properties = places.map(({ host, clientPort, raftAddress }, i) => {
     const dataDir = join(folder, `node-${i + 1}`)
     mkdirSync(dataDir, { recursive: true })
@@ -79,9 +80,9 @@ export async function startKafkaCluster (
     )
     return file
   })
-  for (const file of properties) {
+  await Promise.all(properties.map(async file => {
     await runKafkaTool('storage', ['format', '--cluster-id', clusterId, '-c', file], { javaFlags: lightJavaFlags })
-  }
+  }))
   const addresses = places.map(({ host, clientPort }) => `${host}:${clientPort}`)
   const servers: Array<Server | undefined> = places.map(() => undefined)
   const start = async (index: number): Promise<void> => {
@@ -114,6 +115,7 @@ export async function startKafkaCluster (
   return {
     name: 'kafka',
     addresses,
+    ...security && { tlsAddresses },
     pidOf: index => servers[index]?.pid,
     kill: async index => await end(index, 'SIGKILL', 15_000),
     pause: index => {

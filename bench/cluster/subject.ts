@@ -11,6 +11,8 @@ export interface ClusterSubject {
   readonly name: 'ringmq' | 'kafka' | 'nats'
   /** HOST:PORT of each, for clients. */
   readonly addresses: readonly string[]
+  /** The addresses for clients with TLS, if they differ. */
+  readonly tlsAddresses?: readonly string[]
   /** undefined: it is down. */
   pidOf(index: number): number | undefined
   kill(index: number): Promise<void>

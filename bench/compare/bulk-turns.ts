@@ -14,7 +14,7 @@ let topics = 0
 
 /** Runs a client on a topic, which must then hold the run's messages. A run that names none gets a temporary topic. */
 async function turnOf (
-  { port, addresses, pids }: Target,
+  { port, addresses, pids, root }: Target,
   driver: Driver,
   run: Pick<ClientRun, 'messages' | 'args'> & { readonly topic?: string }
 ): Promise<Turn> {
@@ -32,9 +32,10 @@ async function turnOf (
   const details = {
     'wake-ups per MB': usage.wakeUps / (bytes / 1e6),
     'MB read from disk': usage.diskReadBytes / 1e6,
-    '% of CPU in JVM compilers': 100 * usage.compilingSeconds / usage.ranSeconds
+    ...root !== undefined && { "% of CPU in V8's helper threads": 100 * usage.helperSeconds / usage.ranSeconds }
   }
-  return { ...usage, count: bytes / 1e6, seconds, details }
+  const compilingShare = root === undefined ? usage.compilingSeconds / usage.ranSeconds : undefined
+  return { count: bytes / 1e6, seconds, ranSeconds: usage.ranSeconds, compilingShare, details }
 }
 
 const warmed = new WeakSet<Target>()

@@ -48,7 +48,7 @@ export function replicaGroups (smoke: boolean): Group[] {
   const cluster = { kind: 'cluster', flush: 'always', isBulk: true } as const
   return [
     { ...cluster, warmUp, rows },
-    { ...cluster, warmUp, hasTlsLinks: true, rows: [messagesRow('ordinary-tls', ordinary)] },
+    { ...cluster, warmUp, hasTls: true, rows: [messagesRow('ordinary-tls', ordinary)] },
     // At 60 ms, a small machine may run out of CPU before the link is full.
     ...[60, 200].map(roundTripMs => ({
       ...cluster,

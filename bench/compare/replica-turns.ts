@@ -15,7 +15,7 @@ export interface ReplicaLoad extends TopicLoad {
   readonly partitions: number
   /** The size of a turn. */
   readonly messages: number
-  /** The messages before the first turn, during which logs join the journal and compilers adapt to the load. */
+  /** The messages in which compilers adapt to a paced load. A cluster gets them before its first such row. */
   readonly firstMessages?: number
   /** RingMQ syncs by default. Kafka never does. */
   readonly flush?: Flush
@@ -28,6 +28,7 @@ export interface ReplicaLoad extends TopicLoad {
 }
 
 let topics = 0
+const paced = new WeakSet<Target>()
 const bytesOf = ({ messages, valueBytes = loadDefaults.valueBytes }: ReplicaLoad): number => messages * valueBytes
 
 /** The topic and the clients last through all turns. */
@@ -71,7 +72,7 @@ export function distantRow (roundTripMs: number, load: ReplicaLoad): Row {
   }
 }
 
-async function openWork (target: Target, load: ReplicaLoad): Promise<Required<Work>> {
+async function openWork (target: Target, load: ReplicaLoad): Promise<Required<Pick<Work, 'turn' | 'close'>>> {
   const { addresses, pids, root } = target
   const { partitions, sharedTopic, flush = 'always' } = load
   const topic = sharedTopic ?? `replicated-${topics++}`
@@ -80,8 +81,11 @@ async function openWork (target: Target, load: ReplicaLoad): Promise<Required<Wo
   // If Kafka refuses a producer's first batch for lack of a leader and takes the second, it never takes the first.
   await sumEnds(admin, topic, partitions)
   const clients = await openClients(target, topic, load)
-  let sent = load.firstMessages ?? 0
-  if (sent > 0) await clients.run(sent)
+  let sent = paced.has(target) ? 0 : load.firstMessages ?? 0
+  if (sent > 0) {
+    paced.add(target)
+    await clients.run(sent)
+  }
   return {
     turn: async () => {
       // These messages wake the partitions that fell asleep during the other servers' turns.
@@ -112,8 +116,8 @@ async function sumEnds (admin: ClusterClient, topic: string, partitions: number)
 }
 
 async function openClients (target: Target, topic: string, load: ReplicaLoad): Promise<TopicClients> {
-  const { addresses, root = projectRoot } = target
-  if (load.usesSdk !== true) return await openJavaClients(addresses, topic, load)
+  const { addresses, tls, root = projectRoot } = target
+  if (load.usesSdk !== true) return await openJavaClients(tls?.addresses ?? addresses, topic, load, tls?.caFile)
   const serial: SerialLoad = { ...loadDefaults, ...load, root, brokers: addresses.join(), topic }
   const { turn, stop } = await startTurns<Delivery>('serial-sdk.ts', serial)
   return { run: turn, close: async () => stop() }
@@ -132,14 +136,13 @@ async function measure ({ pids, root }: Target, clients: TopicClients, load: Rep
     "clients' bytes per message": networkBytes / messages,
     'context switches per message': switches / messages
   }
-  if (counted === undefined) details['% more CPU in JVM compilers'] = 100 / (ranSeconds / compilingSeconds - 1)
-  else {
+  if (counted !== undefined) {
     details["% of CPU in V8's helper threads"] = 100 * helperSeconds / ranSeconds
     const { batches, perBatch } = await counted()
     const all = { messages: messages / batches, ...perBatch, 'context switches': switches / batches }
     for (const [name, count] of Object.entries(all)) details[`per batch: ${name}`] = count
   }
   // Three JVMs go on compiling for many minutes, which a cluster in production has long finished.
-  const times = { seconds, ranSeconds: ranSeconds - compilingSeconds, compilingSeconds, helperSeconds }
-  return { count: messages, ...times, details }
+  const compilingShare = root === undefined ? compilingSeconds / ranSeconds : undefined
+  return { count: messages, seconds, ranSeconds: ranSeconds - compilingSeconds, compilingShare, details }
 }

@@ -13,6 +13,8 @@ export interface Target {
   readonly port: number
   readonly jobsPort?: number
   readonly login?: Login | undefined
+  /** Where the clients of a cluster connect with TLS, if they do. */
+  readonly tls?: { readonly addresses: readonly string[], readonly caFile: string } | undefined
   readonly topicSettings?: Readonly<Record<string, string>> | undefined
   stop(): Promise<void>
 }
@@ -21,17 +23,18 @@ export interface Turn {
   /** Requests, jobs or messages; in rows of bulk work, MB. */
   readonly count: number
   readonly seconds: number
-  /** The servers' CPU time, and what a JVM spent compiling. On one broker, the first includes the second. */
+  /** The servers' CPU time. That of a cluster leaves out a JVM's compilers. */
   readonly ranSeconds: number
-  readonly compilingSeconds?: number
-  /** The part of `ranSeconds` that V8's helper threads took, mostly to compile. */
-  readonly helperSeconds?: number
+  /** The share of a JVM's whole CPU time that its compilers took. */
+  readonly compilingShare?: number | undefined
   /** Further figures to print. */
   readonly details?: Values
 }
 
 /** A row's work on one target. */
 export interface Work {
+  /** Resolves when the first turn can begin. */
+  readonly ready?: Promise<void>
   turn(): Promise<Turn>
   /** Checks the results, and frees what the turns shared. */
   close?(): Promise<void>
@@ -43,7 +46,12 @@ export interface Row {
   readonly bytes?: number
   /** The row counts messages, although its turns are those of bulk work. */
   readonly countsMessages?: boolean
+  /** How many unmeasured turns every server gets, unless it is the usual number. */
+  readonly warmUpTurns?: number
   open(target: Target): Work | Promise<Work>
+  /** With these, this checkout has a new broker for each round, which idles between the two. */
+  readonly beforeIdling?: (target: Target) => Promise<void>
+  readonly afterIdling?: (target: Target) => Promise<Turn>
 }
 
 /** Rows that share their servers. */
@@ -54,8 +62,8 @@ export interface Group {
   readonly isBulk: boolean
   /** Work that warms the servers up once, so that each row needs only a short warm-up of its own. */
   readonly warmUp?: Row
-  /** The brokers of a cluster use TLS between them, and clients do not. */
-  readonly hasTlsLinks?: boolean
+  /** The brokers of a cluster use TLS between them, and so do their Java clients. */
+  readonly hasTls?: true
   readonly roundTripMs?: number
   readonly rows: readonly Row[]
 }

@@ -2,10 +2,12 @@
 import { franzConsumer, franzProducer, javaConsumer, javaProducer } from '../peers/clients.ts'
 import { appendRow } from './append-turns.ts'
 import { batchesRow, fetchesRow } from './bulk-turns.ts'
+import { creationRow } from './creation-turns.ts'
 import { fetchTurn } from './fetch-turns.ts'
 import { delayedTurn, jobBatchesTurn, jobsTurn } from './pending-turns.ts'
 import { replicaGroups } from './replica-rows.ts'
 import type { Group, Row, Target, Turn } from './row.ts'
+import { burstRow, partitionsRow } from './saturated-turns.ts'
 
 const row = (name: string, turn: (target: Target) => Promise<Turn>): Row => ({
   name,
@@ -37,11 +39,17 @@ export function allGroups (smoke: boolean): Group[] {
     fetchesRow('java-fetches', javaConsumer, size(1_000_000)),
     fetchesRow('franz-fetches', franzConsumer, size(1_000_000))
   ]
+  const synced = [appendRow('one-synced', small), appendRow('small-synced', { ...small, partitions: 64 })]
+  const partitions = [creationRow('creation', size(100), size(1200)), partitionsRow('64-synced', smoke)]
   return [
     { kind: 'plain', flush: 'os', isBulk: false, rows: short },
     { kind: 'tls', flush: 'os', isBulk: false, rows: [appendRow('small-tls', small)] },
-    { kind: 'plain', flush: 'always', isBulk: false, rows: [appendRow('small-synced', { ...small, partitions: 64 })] },
+    { kind: 'plain', flush: 'always', isBulk: false, rows: synced },
+    { kind: 'plain', flush: 'always', isBulk: true, rows: partitions },
     { kind: 'plain', flush: 'os', isBulk: true, rows: bulk },
-    ...replicaGroups(smoke)
+    ...replicaGroups(smoke),
+    // These rows come last, so that their brokers idle while the others run.
+    { kind: 'plain', flush: 'os', isBulk: true, rows: [burstRow('burst', smoke)] },
+    { kind: 'tls', flush: 'os', isBulk: true, rows: [burstRow('burst-tls', smoke)] }
   ]
 }

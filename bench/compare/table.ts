@@ -2,6 +2,7 @@
 import type { Values } from '../cluster/figures.ts'
 import { figure, median } from '../harness.ts'
 import type { Turn } from './row.ts'
+import { compilingShareMax } from './warm-up.ts'
 
 /** What a row measured on one server. */
 export interface Outcome {
@@ -15,7 +16,7 @@ export const labelOf = ({ name, threads }: Outcome): string => threads === undef
 
 /** Returns CPU µs for each request, job or message; for bulk work, CPU seconds per GB. */
 export const costOf = ({ ranSeconds, count }: Turn, isBulk = false): number => ranSeconds / count * (isBulk ? 1e3 : 1e6)
-const rateOf = ({ count, seconds }: Turn): number => count / seconds
+export const rateOf = ({ count, seconds }: Turn): number => count / seconds
 
 function ratioOf (outcome: Outcome, base: Outcome, value: (turn: Turn) => number): string {
   if (outcome === base) return '–'
@@ -24,22 +25,39 @@ function ratioOf (outcome: Outcome, base: Outcome, value: (turn: Turn) => number
   return `${median(ratios).toFixed(3)} (${range(ratios.length >> 2)}; ${range(0)})`
 }
 
-/** @param outcomes  the earlier commit's come first, one for each number of threads */
+function warmthOf ({ rounds }: Outcome): string {
+  const shares = rounds.flatMap(({ compilingShare }) => compilingShare ?? [])
+  if (shares.length === 0) return '–'
+  const cold = `${shares.filter(share => share >= compilingShareMax).length} of ${shares.length} rounds`
+  const verdict = median(shares) < compilingShareMax ? 'warm' : '**NOT WARM**'
+  return `${figure(100 * median(shares))}: ${verdict}; ${100 * compilingShareMax} or more in ${cold}`
+}
+
+/** The base of a ratio is `earlier` or `spread` with as many threads. Without both, it is the first server. */
 export function tableOf (title: string, isBulk: boolean, outcomes: readonly Outcome[]): string {
   const line = (name: string, cell: (outcome: Outcome) => string): string =>
     `| ${[name, ...outcomes.map(cell)].join(' | ')} |`
-  const earlierOf = (own: Outcome): Outcome => outcomes.find(({ threads }) => threads === (own.threads ?? threads))!
+  const first = outcomes.find(({ name }) => name === 'earlier' || name === 'spread') ?? outcomes[0]!
+  const baseName = first.name === 'this' ? labelOf(first) : first.name
+  const baseOf = (own: Outcome): Outcome =>
+    first.name === 'this'
+      ? first
+      : outcomes.find(({ name, threads }) => name === first.name && threads === own.threads) ?? first
   const kafka = outcomes.find(({ name }) => name === 'kafka')
+  const ratios = (what: string, value: (turn: Turn) => number): string[] => [
+    line(`${what} ÷ ${baseName}`, outcome => ratioOf(outcome, baseOf(outcome), value)),
+    ...kafka === undefined ? [] : [line(`${what} ÷ kafka`, outcome => ratioOf(outcome, kafka, value))]
+  ]
   const detailsOf = ({ rounds }: Outcome): Values[] => rounds.map(turn => turn.details ?? {})
   const details = new Set(outcomes.flatMap(detailsOf).flatMap(values => Object.keys(values)))
   return [
     line(title, labelOf),
     `|${'---|'.repeat(1 + outcomes.length)}`,
     line(isBulk ? 'CPU s/GB' : 'CPU µs each', ({ rounds }) => figure(median(rounds.map(turn => costOf(turn, isBulk))))),
-    line('CPU ÷ earlier', outcome => ratioOf(outcome, earlierOf(outcome), costOf)),
-    ...kafka === undefined ? [] : [line('CPU ÷ kafka', outcome => ratioOf(outcome, kafka, costOf))],
+    ...ratios('CPU', costOf),
     line(isBulk ? 'MB/s' : 'per second', ({ rounds }) => figure(median(rounds.map(rateOf)))),
-    line('rate ÷ earlier', outcome => ratioOf(outcome, earlierOf(outcome), rateOf)),
+    ...ratios('rate', rateOf),
+    ...kafka === undefined ? [] : [line('% of CPU in JVM compilers', warmthOf)],
     ...Array.from(details, name => line(name, own => figure(median(detailsOf(own).flatMap(all => all[name] ?? [])))))
   ].join('\n')
 }

@@ -19,6 +19,7 @@ export interface Contestant {
   readonly topicSettings?: Readonly<Record<string, string>>
   /** The threads of each RingMQ broker; undefined leaves the broker's default. */
   readonly threads?: number | undefined
+  /** The brokers of a cluster use TLS between them, and clients do not. */
   readonly hasTlsLinks?: boolean
 }
 
@@ -45,10 +46,12 @@ export async function startTarget (contestant: Contestant, group: Group): Promis
     stop: async () => await server.stop('SIGKILL').then(remove)
   })
   if (kind === 'cluster') {
-    const cluster = await startCluster(contestant, group, folder)
-    const { addresses } = cluster
+    const security = (group.hasTls ?? contestant.hasTlsLinks) === true ? await securityIn(folder) : undefined
+    const cluster = await startCluster(contestant, group, `${folder}/data`, security)
+    const { addresses, tlsAddresses = addresses } = cluster
+    const tls = group.hasTls && { addresses: tlsAddresses, caFile: security!.paths.ca }
     const port = Number(addresses[0]!.split(':')[1])
-    return { addresses, pids: pidsOf(cluster), port, root, stop: async () => await cluster.close().then(remove) }
+    return { addresses, pids: pidsOf(cluster), port, root, tls, stop: async () => await cluster.close().then(remove) }
   }
   if (root === undefined) return single(await startKafka(folder, { answers: answersKafka, settings }))
   const options = { flush, root, dataDir: `${folder}/data`, ...threads === undefined ? {} : { threads } }
@@ -68,13 +71,14 @@ async function securityIn (folder: string): Promise<SecurityFolder> {
   return new SecurityFolder(`${folder}/security`)
 }
 
-async function startCluster (contestant: Contestant, group: Group, parent: string): Promise<ClusterSubject> {
-  const { root, threads, flags = [], hasTlsLinks = group.hasTlsLinks } = contestant
-  const { flush, roundTripMs } = group
-  const security = hasTlsLinks === true ? await securityIn(parent) : undefined
-  const folder = `${parent}/data`
+async function startCluster (
+  { root, threads, flags = [] }: Contestant,
+  { flush, roundTripMs }: Group,
+  folder: string,
+  security: SecurityFolder | undefined
+): Promise<ClusterSubject> {
   if (root === undefined) return await startKafkaCluster('plain', { folder, settings, security })
-  // This mode encrypts the links, and still serves plain clients.
+  // This mode encrypts the links, and serves clients with and without TLS.
   const secured = ['--security', 'migrate', '--security-super-users', 'User:ANONYMOUS', '--security-dir']
   return await startRingmqCluster({
     flush,

@@ -4,6 +4,7 @@ import { correlationAt, produceRequest } from '../wire.ts'
 
 /** Which offsets were given away, for all connections and partitions of a load. */
 export class OffsetLedger {
+  takenCount = 0
   readonly #taken: Uint8Array[]
   readonly #recordsPerBatch: number
   readonly #startOffsets: readonly number[]
@@ -22,6 +23,7 @@ export class OffsetLedger {
     }
     if (taken[batch] === 1) throw new Error(`partition ${partition} gave base offset ${baseOffset} twice`)
     taken[batch] = 1
+    this.takenCount++
   }
 
   /** Records appended. @throws when the offsets of a partition have a gap or do not end at `endOffsets` */

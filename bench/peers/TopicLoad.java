@@ -11,7 +11,8 @@ import org.apache.kafka.common.serialization.*;
 
 /**
  * The producers and the consumer group of one topic, which stay connected between calls from WarmTools. The arguments
- * are "open NAME KEY=VALUE...", "run NAME MESSAGES" or "close NAME". topic-load.ts describes the keys.
+ * are "open NAME KEY=VALUE...", "start NAME MESSAGES", "await NAME" or "close NAME". topic-load.ts describes the keys.
+ * "await" prints the figures of the run, or nothing if it has not ended within half a second.
  */
 public class TopicLoad {
   private static final Map<String, TopicLoad> loads = new HashMap<>();
@@ -22,6 +23,7 @@ public class TopicLoad {
   private final List<Member> members = new ArrayList<>();
   private final SplittableRandom random = new SplittableRandom(1);
   private final Semaphore arrivals = new Semaphore(0);
+  private final BlockingQueue<String> results = new LinkedBlockingQueue<>();
   /** For each message of the run, the nanoseconds from when it was due, so that a stalled sender hides nothing. */
   private volatile AtomicLongArray latencies;
   private volatile boolean isClosed;
@@ -30,7 +32,8 @@ public class TopicLoad {
     Thread.setDefaultUncaughtExceptionHandler((thread, error) -> fail(error));
     switch (args[0]) {
       case "open" -> loads.put(args[1], new TopicLoad(args[1], Arrays.copyOfRange(args, 2, args.length)));
-      case "run" -> loads.get(args[1]).run(Integer.parseInt(args[2]));
+      case "start" -> loads.get(args[1]).start(Integer.parseInt(args[2]));
+      case "await" -> loads.get(args[1]).printResult();
       case "close" -> loads.remove(args[1]).close();
       default -> throw new IllegalArgumentException(args[0]);
     }
@@ -58,10 +61,30 @@ public class TopicLoad {
   }
 
   private Map<String, Object> commonSettings() {
-    return new HashMap<>(Map.of("bootstrap.servers", options.get("brokers"), "enable.metrics.push", false));
+    var settings = new HashMap<String, Object>();
+    settings.putAll(Map.of("bootstrap.servers", options.get("brokers"), "enable.metrics.push", false));
+    if (options.containsKey("caFile")) {
+      settings.putAll(Map.of("security.protocol", "SSL", "ssl.truststore.type", "PEM"));
+      settings.put("ssl.truststore.location", options.get("caFile"));
+    }
+    return settings;
   }
 
-  private void run(int messages) throws Exception {
+  private void start(int messages) {
+    new Thread(() -> {
+      try {
+        results.add(run(messages));
+      } catch (Exception error) {
+        fail(error);
+      }
+    }).start();
+  }
+
+  private void printResult() throws Exception {
+    System.out.print(Objects.toString(results.poll(500, TimeUnit.MILLISECONDS), ""));
+  }
+
+  private String run(int messages) throws Exception {
     awaitGroup();
     int perSecond = number("perSecond");
     boolean hasKeys = Boolean.parseBoolean(options.get("hasKeys"));
@@ -90,7 +113,7 @@ public class TopicLoad {
     var sorted = new long[messages];
     Arrays.setAll(sorted, latencies::get);
     Arrays.sort(sorted);
-    System.out.printf(Locale.ROOT, "{\"seconds\":%f,\"p50\":%f,\"p99\":%f,\"networkBytes\":%f}%n",
+    return String.format(Locale.ROOT, "{\"seconds\":%f,\"p50\":%f,\"p99\":%f,\"networkBytes\":%f}%n",
       seconds, sorted[messages / 2] / 1e6, sorted[(int) (messages * 0.99)] / 1e6, networkBytes() - bytesBefore);
   }
 

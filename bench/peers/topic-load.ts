@@ -32,18 +32,34 @@ export interface TopicClients {
 export const loadDefaults = { valueBytes: 1024, producers: 1, consumers: 0, perSecond: 0 }
 let loads = 0
 
+/** Several sets of clients can run at the same time. @param caFile  with this, they use TLS */
 export async function openJavaClients (
   brokers: readonly string[],
   topic: string,
-  { producerSettings, ...load }: TopicLoad
+  { producerSettings, ...load }: TopicLoad,
+  caFile?: string
 ): Promise<TopicClients> {
   const name = `load-${loads++}`
   const call = async (command: string, ...args: string[]): Promise<string> =>
     (await runWarmClass('TopicLoad', [command, name, ...args], 300_000)).stdout
-  const options = { ...loadDefaults, ...load, ...producerSettings, brokers, topic }
+  const options = {
+    ...loadDefaults,
+    ...load,
+    ...producerSettings,
+    brokers,
+    topic,
+    ...caFile !== undefined && { caFile }
+  }
   await call('open', ...Object.entries(options).map(pair => pair.join('=')))
   return {
-    run: async messages => JSON.parse(await call('run', String(messages))) as Delivery,
+    run: async messages => {
+      await call('start', String(messages))
+      // The JVM serves one call at a time, so a call waits only briefly for the end of the run.
+      for (;;) {
+        const result = await call('await')
+        if (result !== '') return JSON.parse(result) as Delivery
+      }
+    },
     close: async () => await call('close')
   }
 }

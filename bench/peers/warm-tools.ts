@@ -12,8 +12,9 @@ import { kafkaClasspath, kafkaTool } from './kafka.ts'
 const endMark = 'the tool has ended'
 let jvm: { readonly child: ChildProcess, readonly lines: AsyncIterator<string> } | undefined
 let errors = ''
+let lastCall: Promise<unknown> = Promise.resolve()
 
-/** As `runKafkaTool`, for one call at a time. The JVM ends with this process. */
+/** As `runKafkaTool`. Calls wait for each other. The JVM ends with this process. */
 export async function runWarmTool (
   tool: keyof typeof kafkaTool,
   args: readonly string[],
@@ -28,6 +29,12 @@ export async function runWarmClass (
   args: readonly string[],
   withinMs: number
 ): Promise<{ readonly stdout: string }> {
+  const own = lastCall.then(async () => await call(name, args, withinMs))
+  lastCall = own.catch(() => {})
+  return await own
+}
+
+async function call (name: string, args: readonly string[], withinMs: number): Promise<{ readonly stdout: string }> {
   if (jvm === undefined) {
     const libraries = await kafkaClasspath()
     const sources = ['WarmTools.java', 'TopicLoad.java'].map(file => join(import.meta.dirname, file))

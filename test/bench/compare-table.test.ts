@@ -28,3 +28,17 @@ t.test('a broker is compared with the earlier commit that has as many threads', 
   t.equal(lines[0], '| work | earlier/1 | earlier/2 | this/1 | this/2 |')
   t.equal(lines[3]!.replaceAll(/ \(.*?\)/g, ''), '| CPU ÷ earlier | – | – | 0.500 | 0.750 |')
 })
+
+t.test('without the earlier commit, the first server is the base', async t => {
+  const outcomes = [{ ...outcome('this', [2]), threads: 1 }, { ...outcome('this', [3]), threads: 4 }]
+  t.match(tableOf('work', false, outcomes), '| CPU ÷ this/1 | – | 1.500 (')
+})
+
+t.test('the table says whether Kafka was warm', async t => {
+  const tableWith = (...shares: number[]): string => {
+    const rounds = shares.map(compilingShare => ({ count: 1, seconds: 1, ranSeconds: 1, compilingShare }))
+    return tableOf('work', false, [outcome('earlier', [1, 1, 1]), { name: 'kafka', rounds }])
+  }
+  t.match(tableWith(0.01, 0.04, 0.2), '| % of CPU in JVM compilers | – | 4: warm; 5 or more in 1 of 3 rounds |')
+  t.match(tableWith(0.01, 0.05, 0.2), '| 5: **NOT WARM**; 5 or more in 2 of 3 rounds |')
+})

@@ -1,0 +1,41 @@
+/** The unmeasured turns before a row's rounds. */
+import { figure } from '../harness.ts'
+import type { Work } from './row.ts'
+
+/** A server is warm when its compilers take less than this share of its CPU. */
+export const compilingShareMax = 0.05
+
+export interface WarmUp {
+  /** Every server gets this many turns. */
+  readonly min: number
+  /** A JVM that is not warm gets further turns, up to this many, but none begins after `msMax`. */
+  readonly max: number
+  readonly msMax?: number
+  /** The servers work at the same time, which fills the cores that one of them leaves idle. */
+  readonly isConcurrent?: boolean
+  /** Warm servers go on with the others. One that idled meanwhile would cost a tenth more in the next round. */
+  readonly keepsAll?: boolean
+}
+
+/**
+ * Only a JVM can ask for further turns. V8's helper threads also collect garbage, so their share does not show when
+ * RingMQ is warm, and its versions get equally many turns.
+ */
+export async function warmUp (works: readonly Work[], plan: WarmUp, report: (text: string) => void): Promise<void> {
+  const { min, max, msMax = Infinity, isConcurrent = false, keepsAll = false } = plan
+  const end = performance.now() + msMax
+  const cold = new Set<Work>()
+  for (let done = 0; done < min || (cold.size > 0 && done < max && performance.now() < end); done++) {
+    const run = async (work: Work): Promise<void> => {
+      const { compilingShare = 0 } = await work.turn()
+      if (compilingShare > 0) {
+        report(`unmeasured turn ${done + 1}: ${figure(100 * compilingShare)}% of CPU for compilers`)
+      }
+      if (compilingShare < compilingShareMax) cold.delete(work)
+      else cold.add(work)
+    }
+    const due = done < min || keepsAll ? works : [...cold]
+    if (isConcurrent) await Promise.all(due.map(run))
+    else for (const work of due) await run(work)
+  }
+}
