@@ -190,6 +190,10 @@ const trial: Choices = {
     about: 'overloads one of four threads, with and without a free core; its CPU quota needs root',
     command: 'test/balance/trial/run.ts'
   },
+  swings: {
+    about: 'lets three brokers spread and pack 100 replicated partitions again and again, under Java clients',
+    command: 'test/balance/swings/run.ts'
+  },
 
   soak: {
     about: 'runs the simulator on seed after seed, and continues where it last stopped',

@@ -2,7 +2,8 @@
  * Power losses, write errors and full disks on a real file system, under each flush mode. It needs root.
  *
  * `npm run trial disks -- [--losses 100] [--bursts 100] [--full 10] [--modes always,os] [--disks 2] [--seed S]
- * [--root DIR]`. The counts are for each mode, and `--disks` is how many disks of each mode are tried at once.
+ * [--moves N] [--root DIR]`. The counts are for each mode, and `--disks` is how many disks of each mode are tried at
+ * once. Under `always`, `--moves` of the power losses fall into moves between threads, by default half of them.
  */
 import { writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -11,12 +12,14 @@ import { parseArgs } from 'node:util'
 import { projectRoot } from '../../../bench/harness.ts'
 import { seededRandom } from '../../../src/base/prng.ts'
 import { LoopDisk } from './loop-disk.ts'
+import { lossDuringMove, MoveRounds } from './move-rounds.ts'
 import { endings, type Round, Rounds } from './rounds.ts'
 import { type FlushMode, flushModes } from './subject.ts'
 
 /** Each round reads all records of its disk, so a disk is replaced after this many. */
 const diskRoundsMax = 12
 const floodRoundsMax = 4
+const moveRoundsMax = 13
 /** A mode's trial ends after this many rounds with faults. */
 const failedMax = 5
 
@@ -26,6 +29,7 @@ const { values } = parseArgs({
     losses: option(100),
     bursts: option(100),
     full: option(10),
+    moves: { type: 'string' },
     modes: option(flushModes.join()),
     disks: option(2),
     seed: option(Date.now() % 1e9),
@@ -47,9 +51,14 @@ async function tryMode (mode: FlushMode): Promise<void> {
   const count = (what: string, more: number) => counts.set(what, countOf(what) + more)
   const summary = (): string => `${mode}: ${[...counts].sort().map(([what, count]) => `${count} ${what}`).join(', ')}`
 
+  const left = (wanted: string | number, what: string): number => Math.max(0, Number(wanted) - countOf(what))
+  const moves = mode === 'always' ? Number(values.moves ?? Math.floor(Number(values.losses) / 2)) : 0
+
   const nextRound = (): Round | undefined => {
-    const left = (wanted: string, what: string): number => Math.max(0, Number(wanted) - countOf(what))
-    const losses = left(values.losses, mode === 'always' ? 'power losses with a journal' : 'power losses')
+    const losses = left(
+      Number(values.losses) - moves,
+      mode === 'always' ? 'power losses with a journal' : 'power losses'
+    )
     const [bursts, full] = [left(values.bursts, 'bursts'), left(values.full, 'full disks')]
     if (losses + bursts + full === 0 || countOf('rounds with faults') >= failedMax) return undefined
     // Two in five of the other rounds end with a power loss too.
@@ -59,15 +68,14 @@ async function tryMode (mode: FlushMode): Promise<void> {
     return { trouble: lot < bursts ? 'write errors' : 'full disk', ending, endsEarly: below(4) === 0 }
   }
 
-  let disks = 0
-  const tryDisk = async (): Promise<void> => {
-    // Flooded disks last fewer rounds, so this floods half of the rounds.
-    const floods = mode === 'always' && ++disks % 4 !== 0
-    const roundsMax = floods ? floodRoundsMax : diskRoundsMax
-    const evicts = (): boolean => below(4) === 0
-    await using rounds = new Rounds({ mode, floods, root: resolve(values.root), below, evicts }, count)
+  /** Runs rounds on one disk, until one finds a fault or `next` has no more. */
+  const runRounds = async <R>(
+    rounds: { run(round: R): Promise<string[]>, readonly log: string },
+    roundsMax: number,
+    next: () => R | undefined
+  ): Promise<void> => {
     const done: string[] = []
-    for (let round = nextRound(); round !== undefined && done.length < roundsMax; round = nextRound()) {
+    for (let round = next(); round !== undefined && done.length < roundsMax; round = next()) {
       const faults = await rounds.run(round)
       done.push(JSON.stringify(round))
       count('rounds', 1)
@@ -80,6 +88,25 @@ async function tryMode (mode: FlushMode): Promise<void> {
     }
   }
 
+  const root = resolve(values.root)
+  let disks = 0
+  const tryDisk = async (): Promise<void> => {
+    // Flooded disks last fewer rounds, so this floods half of the rounds.
+    const floods = mode === 'always' && ++disks % 4 !== 0
+    await using rounds = new Rounds({ mode, floods, root, below, evicts: () => below(4) === 0 }, count)
+    await runRounds(rounds, floods ? floodRoundsMax : diskRoundsMax, nextRound)
+  }
+
+  const tryMoves = async (replicas: 1 | 3, wanted: number): Promise<void> => {
+    const next = () =>
+      left(wanted, lossDuringMove(replicas)) > 0 && countOf('rounds with faults') < failedMax ? { replicas } : undefined
+    while (next() !== undefined) {
+      await using rounds = new MoveRounds({ replicas, root, below }, count)
+      await runRounds(rounds, moveRoundsMax, next)
+    }
+  }
+
+  await Promise.all([tryMoves(1, Math.ceil(moves / 2)), tryMoves(3, Math.floor(moves / 2))])
   await Promise.all(Array.from({ length: Number(values.disks) }, async () => {
     while (nextRound() !== undefined) await tryDisk()
   }))

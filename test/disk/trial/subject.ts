@@ -42,6 +42,15 @@ export interface SubjectOptions {
   readonly below: (end: number) => number
 }
 
+/** Returns the environment of a broker that has witness.ts preloaded. */
+export const witnessEnv = ({ scratch }: LoopDisk) => ({
+  NODE_OPTIONS: `--import=${import.meta.resolve('./witness.ts')}`,
+  // The witness is loaded before the broker turns this cache on, and starts are most of the trial's cost.
+  NODE_COMPILE_CACHE: join(tmpdir(), 'node-compile-cache'),
+  WITNESS_FAILURES: join(scratch, 'failures'),
+  WITNESS_BOOT_ID: join(scratch, 'boot-id')
+})
+
 interface ErrorLine extends Loss {
   readonly path?: string
   readonly topic?: string
@@ -56,23 +65,15 @@ export class Subject {
   earlierLog = ''
   readonly #options: SubjectOptions
   readonly #dataDir: string
-  readonly #env: Readonly<
-    Record<'NODE_OPTIONS' | 'NODE_COMPILE_CACHE' | 'WITNESS_FAILURES' | 'WITNESS_BOOT_ID', string>
-  >
+  readonly #env: ReturnType<typeof witnessEnv>
   #client!: RawClient
   #topicId: string | undefined
 
-  constructor ({ folder, scratch }: LoopDisk, options: SubjectOptions) {
+  constructor (disk: LoopDisk, options: SubjectOptions) {
     this.#options = options
     this.ledgers = Array.from({ length: sizesOf(options).partitions }, () => new Ledger())
-    this.#dataDir = join(folder, 'data')
-    this.#env = {
-      NODE_OPTIONS: `--import=${import.meta.resolve('./witness.ts')}`,
-      // The witness is loaded before the broker turns this cache on, and starts are most of the trial's cost.
-      NODE_COMPILE_CACHE: join(tmpdir(), 'node-compile-cache'),
-      WITNESS_FAILURES: join(scratch, 'failures'),
-      WITNESS_BOOT_ID: join(scratch, 'boot-id')
-    }
+    this.#dataDir = join(disk.folder, 'data')
+    this.#env = witnessEnv(disk)
     this.changeBootId()
   }
 

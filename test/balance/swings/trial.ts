@@ -1,0 +1,153 @@
+/**
+ * Three brokers serve replicated partitions under a steady load from Java clients, while the replicas move between
+ * threads. In every other swing their appends are expensive, so that the balancers spread them, and then pack them again.
+ * With `forced`, appends are never expensive, and all replicas are made to move once in each swing.
+ */
+import { mkdtempSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { metricsOf } from '../../../bench/broker-metrics.ts'
+import { topicWithThree } from '../../../bench/cluster/topics.ts'
+import { ClusterClient } from '../../support/cluster-client.ts'
+import { type BrokerNode, Cluster } from '../../support/cluster.ts'
+import { forcedMovesEnv, forcedMovesOf, forceMoves } from '../../support/forced-moves.ts'
+import { openNetwork } from '../../support/network.ts'
+import { until } from '../../until.ts'
+import { type PacedClients, startPacedClients } from './paced-clients.ts'
+
+const topic = 'events'
+/** With expensive appends, a broker has work for this many threads. */
+const busyThreads = 1.2
+const lookMs = 1000
+const movesMsMax = 120_000
+
+export interface TrialOptions {
+  readonly swings: number
+  readonly swingMs: number
+  /** The time between the first messages and the first swing, in which the code is compiled. */
+  readonly warmUpMs: number
+  readonly partitions: number
+  readonly perSecond: number
+  readonly threads: number
+  /** How long a turn of an overloaded thread blocks. */
+  readonly turnMs: number
+  readonly forced?: { readonly atOnce: number, readonly pauseMs: number } | undefined
+  /** The checkout of an earlier release, which the third broker runs. Its replicas do not move. */
+  readonly earlierRoot?: string | undefined
+  readonly flags?: readonly string[]
+  readonly onSwing?: (swing: Swing) => void
+}
+
+/** What has happened in about a second. */
+export interface Look {
+  readonly lateMs: number
+  readonly moves: number
+}
+
+export interface Swing {
+  readonly kind: 'spreading' | 'packing' | 'forced moves'
+  readonly looks: readonly Look[]
+  readonly elections: number
+  /** At the swing's end, the partitions on each thread of each broker, and the memory of all brokers. */
+  readonly partitions: ReadonlyArray<readonly number[]>
+  readonly rssBytes: number
+}
+
+export interface Outcome {
+  readonly swings: readonly Swing[]
+  readonly sent: number
+  readonly retried: number
+  /** The partitions whose leader or term has changed. */
+  readonly changedLeaders: number
+  /** The duration of each forced move. */
+  readonly movesMs: readonly number[]
+  /** The brokers' warnings and errors since the first swing. */
+  readonly warnings: readonly string[]
+}
+
+/** @throws if a send fails, or a message is lost, doubled or out of order */
+export async function runTrial (options: TrialOptions): Promise<Outcome> {
+  const { partitions, perSecond, forced, earlierRoot } = options
+  await using stack = new AsyncDisposableStack()
+  const folder = stack.adopt(mkdtempSync(join(tmpdir(), 'ringmq-swings-')), path => rmSync(path, { recursive: true }))
+  const env = forced !== undefined ? forcedMovesEnv({ ...forced, topic, count: partitions }) : {
+    NODE_OPTIONS: `-r ${JSON.stringify(join(import.meta.dirname, 'slow-appends.cjs'))}`,
+    SLOW_APPEND_MS: String(1000 * busyThreads / perSecond),
+    SLOW_TURN_MS: String(options.turnMs)
+  }
+  const cluster = await Cluster.start({
+    network: await openNetwork('plain', 3),
+    folder,
+    flags: ['--threads', String(options.threads), '--jobs-port', '0', ...options.flags ?? []],
+    each: index => earlierRoot !== undefined && index === 2 ? { root: earlierRoot } : { env }
+  })
+  stack.defer(async () => await cluster.close())
+  try {
+    const admin = new ClusterClient({ addresses: cluster.addresses, answerMs: 30_000 })
+    await topicWithThree(admin, cluster.addresses, topic, partitions).finally(async () => await admin.close())
+    using clients = await startPacedClients(cluster.addresses, { topic, partitions, perSecond })
+    await until(async () => (await clients.look()).arrived > 2 * partitions, 'messages arrive')
+    await sleep(options.warmUpMs)
+    return await swingAll(cluster, clients, options)
+  } catch (error) {
+    throw cluster.withLogs(error)
+  }
+}
+
+async function swingAll (cluster: Cluster, clients: PacedClients, options: TrialOptions): Promise<Outcome> {
+  const { partitions, forced, earlierRoot } = options
+  const movers = cluster.nodes.slice(0, earlierRoot === undefined ? 3 : 2).map(({ process }) => process!)
+  const forcedMs = (): number[] => movers.flatMap(mover => forcedMovesOf(mover).tookMs)
+  const view = async () => {
+    const all = await Promise.all(cluster.nodes.map(viewOf))
+    const moves = sum(all.map(one => one.moves)) + (forced === undefined ? 0 : forcedMs().length)
+    return { moves, elections: sum(all.map(one => one.elections)), partitions: all.map(one => one.partitions) }
+  }
+  const leaders = await leadersOf(cluster)
+  const earlierLines = new Set(linesOf(cluster))
+  const swings: Swing[] = []
+  let last = await view()
+  await clients.look()
+  while (swings.length < options.swings) {
+    const [first, end] = [last, performance.now() + options.swingMs]
+    const forcedCount = forced === undefined ? 0 : (swings.length + 1) * movers.length * partitions
+    const looks: Look[] = []
+    // Both preloads act on this signal.
+    movers.forEach(forceMoves)
+    do {
+      await sleep(lookMs)
+      const { moves } = last
+      last = await view()
+      looks.push({ lateMs: (await clients.look()).lateMs, moves: last.moves - moves })
+      if (performance.now() > end + movesMsMax) throw new Error('the forced moves do not end')
+    } while (performance.now() < end || forcedMs().length < forcedCount)
+    swings.push({
+      kind: forced !== undefined ? 'forced moves' : swings.length % 2 === 0 ? 'spreading' : 'packing',
+      looks,
+      elections: last.elections - first.elections,
+      partitions: last.partitions,
+      rssBytes: sum(cluster.nodes.map(({ process }) => process!.rssBytes))
+    })
+    options.onSwing?.(swings.at(-1)!)
+  }
+  const counts = await clients.finish()
+  const changedLeaders = (await leadersOf(cluster)).filter(leader => !leaders.includes(leader)).length
+  const warnings = linesOf(cluster).filter(line => !earlierLines.has(line))
+  return { ...counts, swings, changedLeaders, movesMs: forcedMs(), warnings }
+}
+
+export const sum = (values: readonly number[]): number => values.reduce((total, value) => total + value, 0)
+const linesOf = ({ nodes }: Cluster): string[] => nodes.flatMap(({ process }) => process!.errors.match(/.+/g) ?? [])
+
+async function viewOf ({ place }: BrokerNode) {
+  const valuesOf = await metricsOf({ port: place.clientPort })
+  const [moves, elections] = [sum(valuesOf('partition_moves_total')), sum(valuesOf('elections_total'))]
+  return { moves, elections, partitions: valuesOf('thread_partitions') }
+}
+
+async function leadersOf (cluster: Cluster): Promise<string[]> {
+  const client = new ClusterClient({ addresses: cluster.addresses, answerMs: 30_000 })
+  const { topics } = await client.metadata([topic]).finally(async () => await client.close())
+  return topics[0]!.partitions.map(({ index, leaderId, leaderEpoch }) => `${index} ${leaderId} ${leaderEpoch}`)
+}
