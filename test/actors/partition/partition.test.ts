@@ -8,7 +8,6 @@ import { ReplicaState } from '../../../src/replica/replica-state.ts'
 import { PartitionState } from '../../../src/actors/partition/partition-state.ts'
 import { Traffic } from '../../../src/actors/partition/traffic.ts'
 import { Replica } from '../../../src/replica/replica.ts'
-import { systemClock } from '../../../src/base/clock.ts'
 import type { Message } from '../../../src/base/effect.ts'
 import type { ActorId, RaftGroupKey, MemberId, PartitionIndex, ThreadIndex, TopicId } from '../../../src/base/ids.ts'
 import { seededRandom } from '../../../src/base/prng.ts'
@@ -24,7 +23,7 @@ import { createRing } from '../../../src/runtime/rings/ring.ts'
 import { createThreadWords } from '../../../src/runtime/rings/thread-words.ts'
 import { FaultyDisk } from '../../disk/faulty-disk.ts'
 import { batchOf, recordsIn } from '../../broker/requests.ts'
-import { until } from '../../until.ts'
+import { VirtualScheduler } from '../../runtime/virtual-scheduler.ts'
 
 type AnyMessage = Message & Record<string, any>
 
@@ -33,10 +32,20 @@ const votesId = 2 as ActorId
 const controllerId = 3 as ActorId
 const clientId = 4 as ActorId
 
-/** A partition in an actor system, with votes that are granted when the test says so. */
+/**
+ * A partition in an actor system, with votes that are granted when the test says so. Time is virtual, because a log
+ * that has measured a slow write makes the next ones in the background.
+ */
 async function setUp (t: Test, config: Partial<LogConfig>) {
   const disk = new FaultyDisk({ random: seededRandom(1) })
-  const system = new ActorSystem()
+  const scheduler = new VirtualScheduler()
+  const system = new ActorSystem({ scheduler })
+  const until = async (holds: () => boolean): Promise<void> => {
+    for (let left = 10_000; !holds(); left--) {
+      if (left === 0) throw new Error(`not within ten seconds: ${String(holds)}`)
+      await scheduler.advance(1)
+    }
+  }
   const replies: AnyMessage[] = []
   const requested: AnyMessage[] = []
   const logConfig = { ...defaultLogConfig, ...config }
@@ -58,7 +67,7 @@ async function setUp (t: Test, config: Partial<LogConfig>) {
       directory: '/data/t-0',
       disk,
       pool: new BlockPool(1 << 20),
-      clock: systemClock,
+      clock: scheduler.clock,
       config: logConfig
     })
     if (opened.state === 'damaged') throw new Error(opened.damage.reason)
@@ -133,7 +142,7 @@ async function setUp (t: Test, config: Partial<LogConfig>) {
       leaders: 7 as ActorId,
       loadShareGroups: async () => undefined,
       joinCapacity: new JoinCapacity(1 << 20),
-      wallMs: () => systemClock.wallMs()
+      wallMs: scheduler.clock.wallMs
     })
   })
   t.teardown(async () => await system.close())
@@ -141,6 +150,7 @@ async function setUp (t: Test, config: Partial<LogConfig>) {
     disk,
     system,
     replies,
+    until,
     /** Votes that are to be saved and are not yet. */
     requested,
     grant: (): void => {
@@ -203,7 +213,7 @@ t.test('a large unsynced batch is written before the turn ends, with the small o
 })
 
 t.test('a sync of `interval` that fails loses nothing, and the partition goes on in a new term', async t => {
-  const { disk, system, replies, requested, grant, ask, onReply } = await setUp(t, {
+  const { disk, system, replies, requested, until, grant, ask, onReply } = await setUp(t, {
     flush: 'interval',
     flushIntervalMs: 20
   })
