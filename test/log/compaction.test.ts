@@ -151,6 +151,16 @@ t.test('a remembered producer keeps its batches and marker, and a gap names a fo
   t.same(await types(), [[0, 'gap 9'], [5, -1], [6, -1]])
 })
 
+t.test('a gap names the highest forgotten producer, which may be the first of the cluster', async t => {
+  for (
+    const [ids, remembered, named] of [[[-1], [], -1], [[0, -1], [], 0], [[0], [0], -1], [[2, 1, 0], [2], 1]] as const
+  ) {
+    const { host, disk } = await logOf([[...ids.map(producerId => put('a', 'old', { producerId })), put('a', 'new')]])
+    await compact(host, { producers: new Map(remembered.map(id => [id, []])) })
+    t.equal(forgottenMaxOf((await stored(host, disk))[0]!.bytes, 0), named)
+  }
+})
+
 t.test('a tombstone outlives the round that removes its value, and a marker the oldest snapshot', async t => {
   const { host, disk } = await logOf([[put('a', '0', { producerId: 1, transactional: true })]])
   await snapshot(host)
@@ -274,6 +284,18 @@ t.test('a damaged segment stops compaction, and stays as it is', async t => {
     t.match(await compact(host), { state: 'damaged', damage: { segmentBase: 0, position: 70, offset: 1 } })
     t.same(disk.peek(path), bytes)
     t.equal(await compact(host), undefined)
+  }
+})
+
+t.test('a batch may be as short as its header, and is damaged if it claims to be shorter', async t => {
+  for (const [missing, state] of [[0, 'done'], [1, 'damaged']] as const) {
+    const empty = frameBatch({ records: [{}], timestamp: 1 }, new Uint8Array(0))
+    const { host, disk } = await logOf([[empty, put('a', 'x'), put('a', 'y')]])
+    const path = segmentPath(directory, 0, 'log')
+    const bytes = disk.peek(path)
+    bytes[11]! -= missing
+    disk.poke(path, bytes)
+    t.match(await compact(host), { state })
   }
 })
 

@@ -67,6 +67,28 @@ for (const flush of ['always', 'os'] as const) {
   })
 }
 
+t.test('a full log can end its segment, so that it can be deleted, but one that is being repaired cannot', async t => {
+  for (
+    const [failing, code, rejection, bases] of [
+      ['write', 'ENOSPC', 'full', [0, 2]],
+      ['sync', 'EIO', 'sync-failed', [0]]
+    ] as const
+  ) {
+    const disk = new FaultyDisk()
+    const host = await LogHost.open({ directory, disk })
+    host.append(batchOf(2, 50))
+    await host.flush()
+    let fails = 1
+    disk.fault = operation => operation === failing && fails-- > 0 ? code : undefined
+    host.append(batchOf(3, 50))
+    host.log.flush(host)
+    await host.waitFor('cut')
+    host.log.endSegment(host)
+    t.same([host.log.rejection, host.log.segments.map(({ base }) => base)], [rejection, bases])
+    await host.rest()
+  }
+})
+
 t.test('segments are deleted although the disk is too full to record a new term', async t => {
   const disk = new FaultyDisk({ random: seededRandom(1) })
   const host = await LogHost.open({ directory, disk, bootId: 'a', config: { segmentBytesMax: 500 } })

@@ -219,6 +219,22 @@ for (const ending of ['close', 'kill']) {
   })
 }
 
+for (const reason of ['could not return its ticket', 'is still open'] as const) {
+  t.test(`a stop keeps the journal of a log that ${reason}`, async t => {
+    const folder = await Folder.open(t)
+    await folder.write(40)
+    const [ticket] = folder.files('.ticket')
+    folder.disk.fault = (_operation, path) => path === ticket ? 'EIO' : undefined
+    for (const { log } of folder.hosts.slice(reason === 'is still open' ? 1 : 0)) await log.close()
+    await folder.journals.close()
+    t.same(folder.files('.ticket'), [ticket])
+    t.not(folder.files('journal-').length, 0)
+    folder.disk.fault = undefined
+    folder.losePower()
+    for (let i = 0; i < 4; i++) t.equal((await stored(await folder.openLog(i), folder.disk)).length, 40)
+  })
+}
+
 const withoutJournal: Readonly<Record<string, (folder: Folder) => void>> = {
   'for two logs': folder => folder.hosts.splice(2),
   'below its feature level': folder => {

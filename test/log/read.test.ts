@@ -9,6 +9,7 @@ import { Scrubber } from '../../src/log/recovery/scrub.ts'
 import { SegmentReader } from '../../src/log/reading/segment-reader.ts'
 import type { ReadLease } from '../../src/log/reading/read-buffers.ts'
 import { findTimestamp } from '../../src/log/reading/timestamp-search.ts'
+import { batchHeaderBytes } from '../../src/record/record-batch.ts'
 import { buildBatch } from '../../src/record/records.ts'
 import type { ReadPlan } from '../../src/log/log.ts'
 import { FaultyDisk } from '../disk/faulty-disk.ts'
@@ -474,4 +475,23 @@ t.test('reads for a follower fetch each byte once, whatever the size of the batc
   t.equal(readBytes, host.log.bytes)
   const joined = (batches: BatchSeen[]): Buffer => Buffer.concat(batches.map(({ bytes }) => bytes))
   t.ok(joined(copied).equals(joined(await readAll(host, reader))))
+})
+
+t.test('a read for a replica completes each batch whose header it has, also if it began before the offset', async t => {
+  const disk = new FaultyDisk()
+  const host = await LogHost.open({ directory, disk, config: { indexIntervalBytes: 1 << 20 } })
+  const size = batchOf(1, 1000).length
+  for (let i = 0; i < 10; i++) host.append(batchOf(1, 1000))
+  await host.flush()
+  for (const [beyond, end] of [[-1, 5], [0, 5], [batchHeaderBytes - 1, 5], [batchHeaderBytes, 6], [500, 6]] as const) {
+    for (const offset of [0, 1, 4]) {
+      // A new reader knows no position, and so begins at the start of the file.
+      const reader = new SegmentReader({ disk })
+      const maxBytes = 5 * size + beyond
+      const plan = host.log.readStored(offset as Offset, maxBytes, host.log.logEndOffset)!
+      const forReplica = { endPosition: undefined }
+      const bytes = await readPlan(reader, directory, { ...plan, memory: undefined, forReplica }, maxBytes)
+      t.same([splitBatches(bytes)[0]!.base, bytes.length], [offset, (end - offset) * size], `${beyond} from ${offset}`)
+    }
+  }
 })

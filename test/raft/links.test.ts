@@ -112,6 +112,20 @@ t.test('a leader that gets no responses steps down, and tells the followers', as
   t.not(group.at(2).raft.leader, one)
 })
 
+t.test('a leader whose followers are reported down waits for one to two election timeouts', async t => {
+  for (let silentTicks = 10; silentTicks < 20; silentTicks++) {
+    const group = written()
+    const { raft } = group.at(1)
+    group.at(1).propose('b')
+    group.run(silentTicks, lost)
+    for (const member of [two, three]) raft.peerStatus(member, false)
+    group.run(10, lost)
+    t.equal(raft.role, 'leader', 'the reports may be false alarms')
+    group.run(10, lost)
+    t.not(raft.role, 'leader')
+  }
+})
+
 t.test('followers that all miss the announcement of sleep keep their leader', async t => {
   const group = written()
   group.run(2, lost)

@@ -1,7 +1,7 @@
 /** A member on an unfit broker leads only if no other member can. */
 import t from 'tap'
 import type { MemberId } from '../../src/base/ids.ts'
-import { Group } from './kit.ts'
+import { Group, type Member } from './kit.ts'
 
 /** Returns a group that member 1 leads. */
 function withUnfit (unfit: number, ids = [1, 2, 3]): Group {
@@ -38,4 +38,44 @@ t.test('as a leader it steps down without a transfer, unless the others need its
     group.run(200, ({ kind, from }) => from !== 1 || kind !== 'append-entries')
     t.equal(group.leader?.self, leader)
   }
+})
+
+for (const flaw of ['none', 'unfit', 'down', 'learner'] as const) {
+  t.test(`a leader offers its place only to fit voters that are up; the flaw of member 2: ${flaw}`, async t => {
+    const ways: Array<(leader: Member) => unknown> = [
+      ({ raft }) => raft.leading!.stepAside(),
+      ({ raft }) => raft.leading!.transferToAny(),
+      ({ log }) => Object.assign(log, { full: true, writable: false })
+    ]
+    const offers = ways.map(way => {
+      const [voters, learners] = (flaw === 'learner' ? [[1, 3, 4], [2]] : [[1, 2, 3, 4], []]) as MemberId[][]
+      const group = new Group([1, 2, 3, 4], { configuration: { voters: voters!, outgoing: [], learners: learners! } })
+      const leader = group.elect(1)
+      leader.propose('a')
+      group.run(2)
+      Object.assign(leader, { isUnfit: (id: number) => flaw === 'unfit' && id === 2 })
+      // Member 4 falls behind.
+      leader.propose('b')
+      group.settle(({ to }) => to !== 4)
+      if (flaw === 'down') leader.raft.peerStatus(2 as MemberId, false)
+      way(leader)
+      const asked = new Set<number>()
+      group.run(250, ({ kind, from, to }) => {
+        if (kind === 'timeout-now') asked.add(to)
+        if (kind === 'timeout-now' || kind === 'pre-vote') return false
+        return (to !== 4 || kind !== 'append-entries') && (flaw !== 'down' || from !== 2)
+      })
+      return [...asked]
+    })
+    t.same(offers, flaw === 'none' ? [[2], [2], [2, 3]] : [[3], [3], [3]])
+  })
+}
+
+t.test('an unfit leader stays while a follower is down, because the last one could not win', async t => {
+  const group = withUnfit(1)
+  group.at(3).crash()
+  group.at(1).raft.peerStatus(3 as MemberId, false)
+  group.at(1).propose('b')
+  group.run(200, ({ kind, from }) => from !== 1 || kind !== 'append-entries')
+  t.same([group.leader?.self, group.leader?.raft.term], [1, 1])
 })
