@@ -178,6 +178,18 @@ t.test('a partition is idle only while no request waits for it and all its batch
   await done(cluster)
 })
 
+t.test('a partition with a committed log is not idle while any mix of requests waits for coordinators', async t => {
+  for (const [appends, aborts] of [[0, 0], [1, 0], [0, 1], [1, 1]] as const) {
+    const { cluster, leader, partition } = await start()
+    await cluster.begin(leader, 1)
+    if (appends > 0) cluster.write(leader, { producerId: 8 })
+    if (aborts > 0) cluster.ask(leader, { kind: 'abort-transaction', producerId: 7, epoch: 0, coordinatorTerm: 1 })
+    await cluster.run(100)
+    t.equal(partition.idle(), appends + aborts === 0)
+    await done(cluster)
+  }
+})
+
 t.test('a log that fails is reported once, and again when it accepts writes', async t => {
   const { cluster, leader, append } = await start()
   leader.disk.capacity = leader.disk.usedBytes

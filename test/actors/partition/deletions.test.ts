@@ -310,6 +310,22 @@ t.test('a snapshot that a disk did not take is taken again, and retention waits 
   await done(cluster)
 })
 
+t.test('retention passes the newest snapshot only if the disk has no space for another', async t => {
+  for (const [code, start] of [['EIO', 0], ['ENOSPC', 10]] as const) {
+    const config = { segmentBytesMax: 1000, segmentMs: 40_000, retentionMs: 60_000 }
+    const cluster = new PartitionCluster({ initial: [1], config })
+    const { disk, log } = await cluster.elected()
+    disk.fault = (_operation, path) => path.includes('.snapshot') ? code : undefined
+    await cluster.fill(10, 1, 200)
+    await cluster.run(150_000)
+    t.same([log.snapshotOffset, log.logStartOffset], [0, start], code)
+    disk.fault = undefined
+    await cluster.run(100_000)
+    t.same([log.snapshotOffset, log.logStartOffset], [10, 10])
+    await done(cluster)
+  }
+})
+
 t.test('what is not committed comes into no snapshot', async t => {
   const { cluster, leader, one, other } = await setUp()
   const snapshots = async (): Promise<number[]> =>

@@ -167,6 +167,22 @@ t.test('a new leader refuses a retry whose receipt its predecessor may have remo
   t.equal(await put(jobs, 'x', {}, token(4, 'shop', 10)), 4)
 })
 
+t.test('a new leader knows the age of each receipt, and refuses only retries as old as an evicted one', async t => {
+  const jobs = await open(t, { receiptsMax: 3 }, three)
+  const { clock } = jobs.cluster.scheduler
+  const startMs = clock.wallMs()
+  await put(jobs, 'x', {}, { ...token(1, 'patient'), timeoutMs: hourMs })
+  await jobs.cluster.run(5000)
+  const kept = await put(jobs, 'x', {}, token(1))
+  await jobs.failOver()
+  await put(jobs, 'x', {}, token(2))
+  const since = (ms: number): number => clock.wallMs() - startMs - ms
+  t.match(await jobs.call(putOf('x', {}, token(1, 'early', since(-100)))), { errorCode: ErrorCode.REQUEST_TIMED_OUT })
+  t.match(await jobs.call(putOf('x', {}, token(1, 'late', since(100)))), { errorCode: ErrorCode.NONE })
+  await jobs.cluster.run(100)
+  t.equal(await put(jobs, 'x', {}, token(1, 'shop', since(5000))), kept)
+})
+
 t.test('a cancellation ends the reservations that it reaches, also those in flight', async t => {
   const jobs = await open(t, {}, three)
   const { root, a, c } = await putTree(jobs, tree)

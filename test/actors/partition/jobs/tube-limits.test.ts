@@ -214,3 +214,17 @@ t.test('what exceeds a bound is refused with its cause', async t => {
   t.match(await jobs.call(putKeys('ac')), { errorCode: ErrorCode.NONE })
   await jobs.done()
 })
+
+t.test('a job that was claimed before its tube had a rate is neither counted nor refunded', async t => {
+  for (const isStrict of [false, true]) {
+    const jobs = await setUp()
+    await jobs.call(limitsRequest({ concurrency: 100 }))
+    await jobs.call(putKeys('........'))
+    const [{ id, token }] = await jobs.claim()
+    await jobs.call(limitsRequest({ rate: 2, perMs: 86_400_000, isStrict }))
+    t.equal((await claimAll(jobs)).length, 2)
+    await jobs.call({ kind: 'finish-job', id, token, to: 'ready', delayMs: 0, priority: -1, isUnstarted: true })
+    t.same(await claimAll(jobs), [])
+    await jobs.done()
+  }
+})

@@ -35,10 +35,10 @@ class Leader {
     this.alarms.begin(this.#out)
   }
 
-  put (dueMs: number): void {
+  put (dueMs: number, state: RowState = RowState.waiting): void {
     const row = this.rows.set(this.#id++, {
       due: dueMs,
-      state: RowState.waiting,
+      state,
       idempotencyKey: '',
       priority: 0,
       attempts: 0,
@@ -157,5 +157,31 @@ t.test('none of those that are overdue by many days is forgotten', async t => {
     leader.settle()
     t.equal(new Set(leader.rang).size, 100, `${days} days`)
     t.equal(leader.late, 0)
+  }
+})
+
+t.test('a row enters the wheel once, ten minutes ahead at most, whether it is new or found by a scan', async t => {
+  for (const hasScanned of [false, true]) {
+    const leader = new Leader()
+    if (hasScanned) leader.settle()
+    for (const ms of [599_999, 600_000, 600_001, 900_000, 900_001]) leader.put(leader.nowMs + ms)
+    const entries = [0, 299_999, 1].map(ms => {
+      leader.nowMs += ms
+      leader.settle()
+      return leader.wheel.entries
+    })
+    t.same(entries, [3, 3, 5], 'one entry is the next scan')
+  }
+})
+
+t.test('a row that no time can make due gets no timer, and causes no scan', async t => {
+  for (const hasScanned of [false, true]) {
+    const leader = new Leader()
+    if (hasScanned) leader.settle()
+    for (const state of [RowState.inDoubt, RowState.open, RowState.signal, RowState.schedule]) {
+      for (const ms of [1000, hourMs]) leader.put(leader.nowMs + ms, state)
+    }
+    leader.settle()
+    t.equal(leader.wheel.entries, 0)
   }
 })

@@ -2,6 +2,7 @@
 import t from 'tap'
 import { spaceLimits } from '../../../../src/actors/partition/pending/disk-space.ts'
 import { signalLimits } from '../../../../src/actors/partition/pending/signals.ts'
+import { seededRandom } from '../../../../src/base/prng.ts'
 import { schedulesLevel } from '../../../../src/base/versions.ts'
 import { AppendProblem } from '../../../../src/domain/append-problem.ts'
 import { ErrorCode } from '../../../../src/domain/error-code.ts'
@@ -27,6 +28,8 @@ const command = (action: string, names: Array<number | string>, more = {}): obje
   messages: names.map(name => typeof name === 'string' ? { offset: -1, ownId: name } : { offset: name, ownId: null }),
   ...more
 })
+
+const contentCountOf = ({ messages }: any): number => messages.filter(({ content }: any) => content).length
 
 async function open (options: PartitionClusterOptions = {}) {
   const { cluster, leader } = await setUp({ initial: [1], ...options })
@@ -119,6 +122,37 @@ t.test('a query returns contents up to 1 MiB, and says why one is missing', asyn
   await done(cluster)
 })
 
+t.test('the contents of a reply may fill 1 MiB exactly, and only its first message may exceed that', async t => {
+  const { cluster, leader, call, callAll, partition } = await open({ topic: { batchBytesMax: 2 << 20 } })
+  await put(cluster, leader, later('x'.repeat(500_000), 9000))
+  const overhead = partition.pendingSize.bytes - 500_000
+  const offsets = []
+  for (const bytes of [2 ** 19, 2 ** 19 + 1, 2 ** 20 + 100]) {
+    offsets.push((await call(append(later('x'.repeat(bytes - overhead), 9000)))).baseOffset)
+  }
+  const [half, larger, huge] = offsets
+  const queries = [[half, half], [half, larger], [huge, half]]
+  const replies = await callAll(queries.map(offsets => command('query', offsets, { withContent: true })))
+  t.same(replies.map(contentCountOf), [2, 1, 1])
+  await done(cluster)
+})
+
+t.test('a compressed message counts with its full size, or with all that must be read for it', async t => {
+  const { cluster, leader, call, callAll } = await open({ settings: { 'compression.type': 'gzip' } })
+  const [large] = await put(cluster, leader, later('x'.repeat(400_000), 9000))
+  // These bodies form one pack, which shrinks to between 6 and 10 KiB.
+  const random = seededRandom(1)
+  const texts = times(100, () => times(16, () => random.uint32().toString(16).padStart(8, '0')).join(''))
+  const small = await put(cluster, leader, ...texts.map(text => later(text, 9000)))
+  t.ok((await call(list)).pendingBytes < 20_000)
+  const queries = [[large!, large!, large!], small, [...small, ...small]]
+  const counts = (await callAll(queries.map(offsets => command('query', offsets, { withContent: true }))))
+    .map(contentCountOf)
+  t.same(counts.slice(0, 2), [2, 100])
+  t.ok(counts[2]! > 100 && counts[2]! < 200, `${counts[2]} of 200`)
+  await done(cluster)
+})
+
 t.test('a poll gets a hundred overdue messages at most, and ends empty only for its sender', async t => {
   const { cluster, leader, call, prepare } = await open()
   await prepare(...times(103, index => half(`shop/${index}`, 'x')))
@@ -182,6 +216,27 @@ t.test('a batch whose records cannot be read is refused, and a mixed one keeps i
     [values(leader), (await call(ask('query', offset!))).messages[0].deliveredOffset],
     [['now', 'later'], leader.log.logEndOffset - 1]
   )
+  await done(cluster)
+})
+
+t.test('a topic that does not check records still refuses unreadable ones that may be delayed', async t => {
+  const { cluster, leader, call } = await open({ topic: { checkRecords: false, timestampAfterMaxMs: 60_000 } })
+  const records = [later('later', 50)]
+  const plain = encodeRecords(records)
+  const packed = compress(Codec.gzip, plain)
+  const cases = [
+    [Codec.none, plain.subarray(0, -1), ErrorCode.INVALID_RECORD],
+    [Codec.gzip, compress(Codec.gzip, plain.subarray(0, -1)), ErrorCode.INVALID_RECORD],
+    [Codec.gzip, packed.subarray(0, 20), ErrorCode.INVALID_RECORD],
+    [Codec.gzip, compress(Codec.gzip, new Uint8Array(32 * 2 ** 20 + 1)), ErrorCode.MESSAGE_TOO_LARGE],
+    [Codec.gzip, packed, NONE]
+  ] as const
+  for (const [attributes, payload, errorCode] of cases) {
+    const batch = frameBatch({ records, attributes, timestamp: cluster.scheduler.clock.wallMs() }, payload)
+    t.hasStrict(await call({ kind: 'append', acks: -1, records: batch }), { errorCode })
+  }
+  await cluster.run(100)
+  t.same(values(leader), ['later'])
   await done(cluster)
 })
 

@@ -1,6 +1,7 @@
 /** The requests for schedules: what they may contain, who may make them, and what they return. */
 import t from 'tap'
 import type { TubeRights } from '../../../../src/actors/partition/jobs/job-access.ts'
+import { TurnShare } from '../../../../src/actors/partition/pending/turn-share.ts'
 import { type JobScheduleTiming, timingOf } from '../../../../src/client/schedule-timing.ts'
 import { Operation } from '../../../../src/domain/acl.ts'
 import { ErrorCode } from '../../../../src/domain/error-code.ts'
@@ -228,6 +229,29 @@ t.test('a schedule with a backlog runs once before a request for it is served', 
   await cluster.call(leader, remove('beat'))
   t.same([values(leader), cluster.ticks.filter(([runs]) => runs > 0)], [['beat'], [[1, 0]]])
   t.same([leader.batches().some(({ bytes }) => isLogAppendTime(bytes, 0)), cluster.loadsNeeded], [false, 0])
+  await done(cluster)
+})
+
+t.test('lists that exceed the budget of a turn are served in later ones, and the leader then rests', async t => {
+  let turn = 0
+  const { cluster, leader } = await setUp({ initial: [1], partition: { share: new TurnShare(() => turn, () => 1) } })
+  await cluster.call(leader, set('beat'))
+  const partition = cluster.partitions.get(leader.member)!
+  const receive = partition.receive.bind(partition)
+  const servedByTurn: number[] = []
+  let sent: number[] = []
+  const served = (): number => sent.filter(correlation => cluster.respond(leader, correlation)).length
+  partition.receive = (message, out, now) => {
+    if ((message.kind as string) === 'schedules-time') {
+      turn++
+      servedByTurn.push(served())
+    }
+    receive(message, out, now)
+  }
+  turn++
+  sent = [list, list, list].map(request => cluster.ask(leader, request))
+  await cluster.run(50)
+  t.same([servedByTurn, served()], [[1, 2], 3])
   await done(cluster)
 })
 

@@ -155,6 +155,24 @@ for (const isCommit of [true, false]) {
   })
 }
 
+t.test('a new leader carries out signals in the order of the log, whichever rows they have got', async t => {
+  for (const delays of [[10, 20, 30], [30, 20, 10], [20, 30, 10]]) {
+    const { cluster, leader: first } = await setUp({ initial: [1, 2, 3] })
+    // The signals reuse the rows of these messages, in an order that depends on their deliveries.
+    await put(cluster, first, ...delays.map(ms => record('early', { ms })), record('old', { ms: 60_000, id: 'a' }))
+    await cluster.run(500)
+    await cluster.begin(first, 1, { records: ['1', '2', '3'].map(text => record(text, { ms: 0, replace: 'a' })) })
+    await cluster.even()
+    const leader = await failOver(cluster, first)
+    await cluster.run(500)
+    leader.state.transactions!.setNumber(7, 1)
+    t.equal(await cluster.errorOf(leader, cluster.mark(leader, 1)), ErrorCode.NONE)
+    await cluster.run(100)
+    t.same(values(leader), ['early', 'early', 'early', '3'])
+    await done(cluster)
+  }
+})
+
 t.test('a cancel waits for the earlier put of an open transaction', async t => {
   const { cluster, leader } = await setUp()
   await cluster.begin(leader, 1, { records: [record('timeout', { ms: 0, id: 'a' })] })

@@ -228,3 +228,23 @@ for (const [keyCount, windowMax] of [[1, 10_000], [20, 10_000], [500, 10_000], [
     t.ok(leader.describe().windowCount < windowMax)
   })
 }
+
+t.test('the longest chains are shortened until half of the window is free, and no further', async t => {
+  lowerLimits(t, { windowMax: 1000 })
+  // Up to five keys keep 100 rows each, and more keys share 500. In the last case, nine keys would keep 55 each.
+  for (
+    const [long, short, parkedCount] of [
+      [[1, 600], [4, 100], 500],
+      [[2, 450], [2, 50], 700],
+      [[7, 130], [9, 10], 525]
+    ] as const
+  ) {
+    const lengths = [long, short].flatMap(([keys, length]) => Array<number>(keys).fill(length))
+    const heads = lengths.map((_, key) => nameOf(key)).join('')
+    const rest = lengths.map((length, key) => nameOf(key).repeat(length - 1)).join('')
+    const leader = new Leader('key', { lockMs: 600_000 }).append(heads, ...batchesOf(rest), 'x')
+    t.equal(leader.take('slow', lengths.length).length, lengths.length)
+    t.same(work(leader), [1000])
+    t.hasStrict(leader.describe(), { parkedKeyCount: long[0], parkedCount })
+  }
+})
