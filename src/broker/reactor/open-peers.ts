@@ -9,6 +9,7 @@ import { peerLimits } from '../../net/peers/peer-links-options.ts'
 import type { ListenAt } from '../../net/peers/transport.ts'
 import type { Actor } from '../../runtime/actor.ts'
 import { controllerId, peersId } from '../actor-specs.ts'
+import { isPacking } from '../partitions/partition-moves.ts'
 import type { ReactorParts } from './reactor-parts.ts'
 import { remoteKinds } from './remote-kinds.ts'
 import { peerIdleBytes, usualRequestBytes } from './thread-budgets.ts'
@@ -30,6 +31,7 @@ export async function openPeers (
     identity: { clusterId, member, nodeName: config.nodeId, directoryId, incarnation },
     thread,
     links: Array.from({ length: threads }, (_, index) => peersId(threads, index)),
+    isPacking: isPacking(init),
     controller: controllerId(threads),
     listen,
     discovered: () => discoveredOf({ clusterId, nodeId, member, founders, peers, ...originOf(membership) }, me),

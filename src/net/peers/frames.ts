@@ -85,14 +85,15 @@ export interface Hello {
   readonly caller?: Caller
 }
 
-/** The thread that accepted a connection, and how many of its broker's threads listen. */
 export interface Acceptor {
+  /** The thread that accepted the connection. */
   readonly thread: number
+  /** The number of its broker's threads, or 0 if the sender should not look for another one. */
   readonly threads: number
 }
 
-/** Describes a broker of which one thread listens, and stands in for one that does not say. */
-export const soleAcceptor: Acceptor = { thread: 0, threads: 1 }
+/** Stands in for a broker that does not name its thread. */
+export const unpairedAcceptor: Acceptor = { thread: 0, threads: 0 }
 
 export interface Welcome {
   /** The protocol version of all later frames. */
@@ -151,7 +152,7 @@ function readCaller (reader: Reader): Caller {
 export function readWelcome (reader: Reader): Welcome {
   const version = reader.int16()
   const member = reader.int32() as MemberId
-  const acceptor = version < acceptorVersion ? soleAcceptor : { thread: reader.int16(), threads: reader.int16() }
+  const acceptor = version < acceptorVersion ? unpairedAcceptor : { thread: reader.int16(), threads: reader.int16() }
   return { version, member, acceptor }
 }
 

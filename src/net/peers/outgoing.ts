@@ -32,7 +32,7 @@ import {
   readWelcome,
   RejectReason,
   rejectReasonNames,
-  soleAcceptor,
+  unpairedAcceptor,
   type Hello
 } from './frames.ts'
 import { Pairing } from './pairing.ts'
@@ -251,7 +251,7 @@ class Attempt implements FrameHandler {
   readonly #deadline: TimerId
   readonly #reader = new Reader()
   version = 0
-  acceptor: Acceptor = soleAcceptor
+  acceptor: Acceptor = unpairedAcceptor
   isOpen = false
   openedAt = 0
   #isAbandoned = false

@@ -42,6 +42,8 @@ export interface PeerLinksOptions {
   readonly thread: ThreadIndex
   /** The `PeerLinks` actors of all threads, indexed by thread. */
   readonly links: readonly ActorId[]
+  /** Whether this broker packs its partitions onto its first threads. If not, any thread suits a link as well. */
+  readonly isPacking: boolean
   readonly controller: ActorId
   /** Where to listen for peers. Undefined if the platform cannot share a port and another thread listens instead. */
   readonly listen: ListenAt | undefined

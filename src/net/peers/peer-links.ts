@@ -96,7 +96,7 @@ export class PeerLinks implements Actor<PeersMessage>, ReceptionHost {
     this.identity = options.identity
     this.acceptClient = parts.acceptClient
     this.#frameBytesMax = options.limits.frameBytesMax
-    const threads = options.listen?.reusePort === true ? options.links.length : 1
+    const threads = options.isPacking && options.listen?.reusePort === true ? options.links.length : 0
     this.#reception = new Reception(this, options.limits, { thread: options.thread, threads })
     this.#warnings = new RateLimitedLogger(parts.logger)
     this.#peers = new Peers(

@@ -32,7 +32,7 @@ import {
   RejectReason,
   rejectReasonNames,
   rejectionFrame,
-  soleAcceptor,
+  unpairedAcceptor,
   welcomeFrame,
   type Hello
 } from './frames.ts'
@@ -95,7 +95,7 @@ export class Reception {
   readonly #connections = new Set<Incoming>()
   #closing = false
 
-  constructor (host: ReceptionHost, limits: ReceptionLimits, acceptor = soleAcceptor) {
+  constructor (host: ReceptionHost, limits: ReceptionLimits, acceptor = unpairedAcceptor) {
     this.host = host
     this.limits = limits
     this.acceptor = acceptor

@@ -11,7 +11,7 @@ import {
   readHello,
   RejectReason,
   rejectionFrame,
-  soleAcceptor,
+  unpairedAcceptor,
   welcomeFrame
 } from '../../../src/net/peers/frames.ts'
 import { Reader } from '../../../src/protocol/reader.ts'
@@ -71,7 +71,9 @@ export class FakeBroker {
   /** What is answered to a hello or a question; by default it is welcomed. */
   onFrame = (connection: FakeConnection, { key, correlation }: FakeFrame): void => {
     if (key === FrameKey.hello) {
-      connection.socket.write(welcomeFrame(correlation, { version: 1, member: this.member, acceptor: soleAcceptor }))
+      connection.socket.write(
+        welcomeFrame(correlation, { version: 1, member: this.member, acceptor: unpairedAcceptor })
+      )
     }
   }
 

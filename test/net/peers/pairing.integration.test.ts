@@ -147,7 +147,7 @@ t.test('a request waits for its reply during the switch', async t => {
       threads: 2,
       partition: ({ replyTo, correlation }) => {
         const stored = { kind: 'jobs-put', correlation, errorCode: 0, ids: [7], known: [] }
-      reply = () => world.b.system.tell(replyTo, stored)
+        reply = () => world.b.system.tell(replyTo, stored)
       }
     }
   )
@@ -269,6 +269,12 @@ t.test('only one thread of the peer listens', async t => {
   const world = await World.open(t, { threads: 3, sharesPort: false }, { threads: 3, sharesPort: false })
   t.equal(await world.connectsWithin(5000), 0)
   t.same(await world.reached(), [0, 0, 0])
+})
+
+t.test('the peer spreads its partitions', async t => {
+  const world = await World.open(t, {}, { threads: 3, isPacking: false })
+  t.equal(await world.connectsWithin(5000), 0)
+  t.same(await world.reached(), [2])
 })
 
 t.test('the peer speaks only the first version of the protocol', async t => {

@@ -49,6 +49,7 @@ export interface BrokerOptions {
   readonly threads?: number
   /** False if only thread 0 listens. */
   readonly sharesPort?: boolean
+  readonly isPacking?: boolean
   readonly clusterId?: string
   readonly port?: number
   readonly limits?: Partial<PeerLinksOptions['limits']>
@@ -137,6 +138,7 @@ export class Broker {
           },
           thread: thread as ThreadIndex,
           links: Array.from({ length: threads }, (_, i) => linksId(i)),
+          isPacking: this.#options.isPacking ?? true,
           controller: controllerId,
           listen: reusePort || thread === 0 ? { host: '127.0.0.1', port: this.port, reusePort } : undefined,
           discovered: () => ({ nodeName: `node-${this.member}` }),

@@ -3,7 +3,7 @@ import type { Message } from '../../../src/base/effect.ts'
 import type { MemberId, Term } from '../../../src/base/ids.ts'
 import { metrics, peerDropReasons } from '../../../src/base/metrics/metrics.ts'
 import { protocolRange } from '../../../src/base/versions.ts'
-import { beatFrame, Purpose, soleAcceptor, welcomeFrame } from '../../../src/net/peers/frames.ts'
+import { beatFrame, Purpose, unpairedAcceptor, welcomeFrame } from '../../../src/net/peers/frames.ts'
 import type { RaftMessage } from '../../../src/raft/messages.ts'
 import { oneOfEachKind } from '../../raft/messages.ts'
 import { FakeBroker, type FakeConnection } from './fake-broker.ts'
@@ -144,10 +144,10 @@ t.test('one that does not welcome, or says something else, is tried again', asyn
   const responses: Response[] = [
     (fake, connection, correlation) => fake.reject(connection, correlation, 'not yet'),
     (fake, { socket }) => {
-      socket.write(welcomeFrame(0, { version: protocolRange.max + 1, member: fake.member, acceptor: soleAcceptor }))
+      socket.write(welcomeFrame(0, { version: protocolRange.max + 1, member: fake.member, acceptor: unpairedAcceptor }))
     },
     (_, { socket }) => {
-      socket.write(welcomeFrame(0, { version: 1, member: 99 as MemberId, acceptor: soleAcceptor }))
+      socket.write(welcomeFrame(0, { version: 1, member: 99 as MemberId, acceptor: unpairedAcceptor }))
     },
     (_, { socket }) => {
       socket.write(beatFrame(1, 0, 5))
