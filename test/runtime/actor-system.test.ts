@@ -1,4 +1,5 @@
 import t from 'tap'
+import { assert } from '../../src/base/assert.ts'
 import type { Message } from '../../src/base/effect.ts'
 import type { ActorId, ThreadIndex } from '../../src/base/ids.ts'
 import { bytesInFlightMax } from '../../src/net/gateway/gateway.ts'
@@ -537,6 +538,27 @@ t.test('an actor that leaves gets responses until it is idle, and its successor 
   system.tell(id(1), { kind: 'late', isResponse: true } as Message)
   const after = await start(1, new Probe())
   t.same([before.kinds(), after.kinds()], [['acknowledged'], ['new']])
+})
+
+t.test('a request that still reaches an actor whose move has begun ends when the actor leaves', async t => {
+  for (const restarts of [false, true]) {
+    const { system, scheduler, start } = setup()
+    const client = await start(1, new Probe())
+    const target: Probe = await start(2, Object.assign(new Probe(({ kind }) => assert(kind !== 'crash', 'a bug')), {
+      idle: () => target.kinds().includes('watch')
+    }))
+    system.placement.set(id(2), 0 as ThreadIndex, ActorState.moving)
+    const watch = (): void => system.ask(id(2), { kind: 'watch', replyTo: id(1), correlation: 1 }, 60_000)
+    if (restarts) {
+      system.tell(id(2), { kind: 'crash' })
+      await scheduler.advance(100)
+    } else watch()
+    const left = system.leave(id(2))
+    if (restarts) watch()
+    await scheduler.advance(5)
+    await left
+    t.match(client.seen, [{ kind: 'undeliverable', reason: 'moved' }], restarts ? 'after a restart' : 'at once')
+  }
 })
 
 t.test('what an actor hands over reaches only the first attempt to start, and only after a clean close', async t => {

@@ -105,13 +105,18 @@ export class ActorLifecycle {
     const cell = this.cells[id]
     assert(cell !== undefined, 'no such actor to leave this thread')
     if (cell.state === ActorState.running) cell.state = ActorState.moving
+    const { placement, thread } = this.#host
+    const leaving = this.#leavingOf(id)
+    leaving.version = versionOf(placement.lookup(id))
     await new Promise<void>(resolve => {
-      const leaving = this.#leavingOf(id)
-      leaving.version = versionOf(this.#host.placement.lookup(id))
       leaving.finish = resolve
       this.#maybeLeft(id)
     })
     await this.#settle(cell)
+    // If the actor has restarted since the move began, senders have stopped holding their messages.
+    if (stateOf(placement.lookup(id)) !== ActorState.moving) {
+      leaving.version = versionOf(placement.set(id, thread, ActorState.moving))
+    }
     const handover = cell.actor?.handOver?.()
     this.#end(cell, ActorState.moving, 'moved')
     this.#leaving.delete(id)
@@ -177,7 +182,7 @@ export class ActorLifecycle {
     cell.runningSince = this.#host.begin()
     cell.actor = actor
     cell.state = ActorState.running
-    placement.set(cell.self, thread, ActorState.running)
+    cell.place = placement.set(cell.self, thread, ActorState.running)
     onEvent({ kind: 'actor-running', actor: cell.self, attempt: cell.attempt })
     this.#host.runStarted(cell)
     cell.onStarted?.()

@@ -352,8 +352,10 @@ export class ActorSystem implements CellHost {
   #ask (to: ActorId, message: Request, deadlineMs: number): void {
     // The target is looked up only once, because another thread can begin to move it at any time. With two lookups, the
     // request could be recorded for the target's old instance and fail when that ends, yet be delivered to the new
-    // instance. Its sender would then retry a request that is also carried out.
-    const place = this.placement.lookup(to)
+    // instance. Its sender would then retry a request that is also carried out. An actor that runs here gets the
+    // request even if the table already says that it moves, so the request must end with that instance.
+    const cell = this.#cells[to]
+    const place = cell?.state === ActorState.running ? cell.place : this.placement.lookup(to)
     if (this.#asks.open(message.replyTo, message.correlation, to, place, this.now + deadlineMs)) {
       this.#route(to, message, place)
     } else this.#reject(message, 'mailbox-full')

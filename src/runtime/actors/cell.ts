@@ -3,7 +3,7 @@ import type { Effect, Message, Post } from '../../base/effect.ts'
 import type { ActorId } from '../../base/ids.ts'
 import type { Actor, Outbox, TimerId } from '../actor.ts'
 import { Mailbox } from '../mailbox.ts'
-import { ActorState } from './placement.ts'
+import { ActorState, type Place } from './placement.ts'
 
 export interface ActorContext {
   readonly self: ActorId
@@ -75,6 +75,8 @@ export class Cell implements Outbox {
    * the actor moves between threads: this field is then `moving` only on the thread that it leaves.
    */
   state: ActorState = ActorState.starting
+  /** The word in the placement table with which the current instance began to run. */
+  place: Place = 0
   /** Incremented at each crash and stop, so that results of effects (I/O) started before then can be dropped. */
   effectEpoch = 0
   /** The number of the actor's current instance. See {@link ActorContext.incarnation}. */
