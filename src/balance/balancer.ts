@@ -30,6 +30,9 @@ const stayMsMax = 3_600_000
 /** A thread counts as active for this long after one of its partitions has had work. */
 const activeMs = 60_000
 
+/** Copying a partition's state blocks both threads, so the pauses of partitions that move together add up. */
+const singlyMovedSizeMin = 8
+
 export type MoveReason = 'clients' | 'load' | 'size' | 'calm'
 
 export interface MovablePartition {
@@ -37,7 +40,7 @@ export interface MovablePartition {
   /** The partition's name in log messages. */
   readonly name: string
   canMove(): boolean
-  /** Returns the partition's memory in units of a plain partition: 1, plus 1 for each 1,000 pending messages. */
+  /** Returns the partition's memory in units of a plain partition: 1, plus 1 for each 1,000 rows of state. */
   size(): number
   /** Returns an estimate of the work that the partition has done since the last call. */
   takeWork(): number
@@ -276,9 +279,11 @@ export class Balancer {
   }
 
   async #carryOut (plan: Plan, reason: MoveReason): Promise<void> {
-    const waiting = plan.entries()
-    await Promise.all(Array.from({ length: movesAtOnceMax }, async () => {
-      for (const [resident, to] of waiting) {
+    const [large, small] = [true, false].map(isLarge =>
+      plan.entries().filter(([{ size }]) => (size >= singlyMovedSizeMin) === isLarge)
+    )
+    await Promise.all(Array.from({ length: movesAtOnceMax }, async (_, lane) => {
+      for (const [resident, to] of lane === 0 ? large! : small!) {
         // While it waited for its turn, the partition may have left, stopped or begun work that a move would lose.
         const { partition } = resident
         if (this.#residents.get(partition.id) === resident && partition.canMove()) {

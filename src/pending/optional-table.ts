@@ -26,6 +26,8 @@ const lowestBit = (word: number): number => 31 - Math.clz32(word & -word)
 const lowestTag = (tags: number): number => (tags | 0) === 0 ? 32 + lowestBit(tags / 2 ** 32) : lowestBit(tags | 0)
 
 export class OptionalTable {
+  /** The number of values in all columns. */
+  count = 0
   /** For each message or job, a bit mask of the optional fields that are set. A field's tag is its bit position. */
   readonly #tags = new PagedNumbers()
   /** The storage for each field, indexed by the field's number in `columnTags` and created on first use. */
@@ -88,6 +90,7 @@ export class OptionalTable {
     texts?.remove(before)
     values.set(row, number)
     if ((before === 0) === (number === 0)) return
+    this.count += number === 0 ? -1 : 1
     this.#tags.set(row, this.#tags.get(row) + (number === 0 ? -bits[tag]! : bits[tag]!))
   }
 

@@ -132,6 +132,10 @@ export class Rows {
   get count (): number {
     return this.#byId.count
   }
+  /** The number of messages with an idempotency key or other rare values. */
+  get rareCount (): number {
+    return this.#rare.size
+  }
   /** The total size of all bodies on disk, after any compression. */
   get bytes (): number {
     return this.#bytes

@@ -100,6 +100,8 @@ export interface Actor<M extends Message = Message> {
    * @returns whether the actor did something that may cause work for others, or is waiting for work that it started
    */
   followDate?(out: Outbox, now: number): boolean
+  /** Called when a move to another thread begins. Work that the actor would begin by itself must now wait. */
+  leaving?(out: Outbox): void
   /**
    * Returns false while the actor is working on a reply. A move to another thread waits briefly until this returns
    * true. Requests that only wait for another party need not count as work, because they can wait on the new thread.

@@ -72,3 +72,22 @@ t.test('a partition that was given away follows its clients only once both threa
   t.strictSame(await run(1, 0.7, 0.9, true), [], 'but never to a busy thread')
   t.strictSame(await open(1, true).run(1, 0.7, 0.7, true), ['clients at 1'], 'a new partition inherits nothing')
 })
+
+t.test('large partitions move one at a time, and small ones beside them', async t => {
+  const board = new LoadBoard(createLoadBoard(2), 2)
+  const balancer = new Balancer({ thread: 0, threads: 2, board, now: () => 0, onShed: () => {} })
+  const moving: Array<{ size: number, end: () => void }> = []
+  for (const [id, size] of [50, 50, 50, 50, 1, 1, 1, 1].entries()) {
+    const move = async (): Promise<void> => await new Promise(resolve => moving.push({ size, end: resolve }))
+    const takeWork = (): number => size === 1 ? 100 : 200
+    balancer.add({ id: id as ActorId, name: '', canMove: () => true, size: () => size, takeWork, move }, true)
+  }
+  board.publish(1, 0, 0)
+  balancer.measure(1, true)
+  const large: number[] = []
+  for (; moving.length > 0; await new Promise(setImmediate)) {
+    large.push(moving.filter(({ size }) => size > 1).length)
+    for (const { end } of moving.splice(0)) end()
+  }
+  t.same(large, [1, 1, 1])
+})

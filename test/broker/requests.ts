@@ -99,6 +99,7 @@ export interface FetchOptions {
   readonly forgotten?: ReadonlyArray<{ name: string, partitions: readonly number[] }>
   /** 1: committed messages only. */
   readonly isolationLevel?: number
+  readonly rackId?: string
 }
 
 export interface FetchFrom {
@@ -123,13 +124,15 @@ export async function fetchFrom (
     sessionId = 0,
     sessionEpoch = -1,
     forgotten = [],
-    isolationLevel = 0
+    isolationLevel = 0,
+    rackId = ''
   } = options
   return await client.call(fetch, version, {
     maxWaitMs,
     minBytes,
     maxBytes,
     isolationLevel,
+    rackId,
     sessionId,
     sessionEpoch,
     topics: from.map(({ topic = '', topicId, partition = 0, offset = 0, bytes = 1 << 20, leaderEpoch = -1 }) => ({

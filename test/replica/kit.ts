@@ -29,6 +29,9 @@ import type { RaftMessage } from '../../src/raft/messages.ts'
 import type { RaftLimits } from '../../src/raft/options.ts'
 import { raftMessageBytes, readRaftMessage, writeRaftMessage } from '../../src/raft/wire.ts'
 import { ActorSystem } from '../../src/runtime/actors/actor-system.ts'
+import type { ActorFactory } from '../../src/runtime/actors/cell.ts'
+import { ActorState } from '../../src/runtime/actors/placement.ts'
+import type { ReplicaOptions } from '../../src/replica/options.ts'
 import type { Actor } from '../../src/runtime/actor.ts'
 import { FaultyDisk, losingAll } from '../disk/faulty-disk.ts'
 import { VirtualScheduler } from '../runtime/virtual-scheduler.ts'
@@ -69,6 +72,7 @@ export interface Parts<State extends DerivedState> {
   readonly state: State
   readonly node: Node<State>
   readonly config: LogConfig
+  readonly handover?: unknown
 }
 
 export interface Owner<State extends DerivedState> {
@@ -117,6 +121,7 @@ export class Node<State extends DerivedState = DerivedState> {
   #boot = 1
   /** The start whose replica this is. */
   #made = 0
+  #factory!: ActorFactory
 
   constructor (member: MemberId, cluster: Cluster<State>) {
     this.member = member
@@ -210,7 +215,7 @@ export class Node<State extends DerivedState = DerivedState> {
       const store = await HardStateStore.open(borrowingDisk(disk, '/data', borrow), '/data/meta')
       return new Votes(store, undefined, store.mayLackStates(this.#boot > 1))
     }))
-    started(system.start(groupId, async () => {
+    this.#factory = async ({ handover }) => {
       const state = owner.state()
       const replicaState = new ReplicaState(this.cluster.initial, state)
       const config = { ...defaultLogConfig, ...options.config, ...options.configOf?.(this.member) }
@@ -222,7 +227,8 @@ export class Node<State extends DerivedState = DerivedState> {
         await disk.removeFolder(directory)
         await notes.removeDiverged()
       }
-      const isLost = (await disk.list(directory)).length === 0 && (await readVotedGroups(disk, '/data/meta')).has(group)
+      const isLost = (await disk.list(directory)).length === 0 &&
+        (await readVotedGroups(disk, '/data/meta')).has(group)
       if (isLost && this.cluster.initial.voters.length > 1) await notes.write('surely')
       const opened = await Log.open({
         directory,
@@ -270,6 +276,7 @@ export class Node<State extends DerivedState = DerivedState> {
         isUnfit: member => options.isUnfit?.(member) === true,
         isInternal: options.isInternal === true,
         wasAway: own > 1,
+        handover: (handover as { raft?: ReplicaOptions['handover'] } | undefined)?.raft,
         onBehind: isBehind => {
           if (this.starts === own) this.isBehind = isBehind
         },
@@ -289,8 +296,23 @@ export class Node<State extends DerivedState = DerivedState> {
       this.#made = own
       this.replica = replica
       this.state = state
-      return checking(owner.actor({ replica, state, node: this, config }), replica)
-    }))
+      return checking(owner.actor({ replica, state, node: this, config, handover }), replica)
+    }
+    started(system.start(groupId, this.#factory))
+  }
+
+  /** Takes the steps of a move to another thread. @param pauseMs  how long the actor runs on neither thread */
+  async beginMove (pauseMs = 5): Promise<void> {
+    const { system, cluster } = this
+    system.placement.set(groupId, system.thread, ActorState.moving)
+    const handover = await system.leave(groupId)
+    await new Promise<void>(resolve => cluster.scheduler.later(pauseMs, resolve))
+    await system.start(groupId, this.#factory, structuredClone(handover))
+  }
+
+  /** Like {@link beginMove}, and lets the time pass until the move has ended. */
+  async move (pauseMs?: number): Promise<void> {
+    await this.cluster.within(this.beginMove(pauseMs))
   }
 
   /** `power`: of the machine, so that what was not synced may be gone. */
@@ -361,7 +383,8 @@ export class Links {
     if (node?.running !== true || this.apart.has(from) || this.apart.has(to)) return
     const message = readRaftMessage(bytes, new DataView(bytes.buffer), 0, bytes.length)
     if (message === undefined) throw new Error('a message that cannot be read')
-    node.tell({ kind: 'raft-in', message })
+    const isResponse = message.kind === 'entries-appended' || message.kind === 'heartbeat-response'
+    node.tell({ kind: 'raft-in', message, isResponse })
     bytes.fill(0xdd) // borrowed: nobody may look at it any more
   }
 }

@@ -77,6 +77,22 @@ interface Snapshot {
   readonly bytes: Uint8Array
 }
 
+/**
+ * Estimates which batches producers may still retry. Time is divided into periods of {@link retryPeriodMs}. The log
+ * ended at `from` when the previous period began, and at `nextFrom` when this one did, which lasts until `untilMs`.
+ */
+interface RecentBatches {
+  readonly from: number
+  readonly nextFrom: number
+  untilMs?: number
+}
+
+/** The waits that go on after a move to another thread. If each move began them anew, they might never end. */
+export interface MovedMaintenance {
+  readonly checkAt: number
+  readonly recent: RecentBatches
+}
+
 export class Maintenance {
   readonly #options: MaintenanceOptions
   readonly #replica: Replica
@@ -95,11 +111,9 @@ export class Maintenance {
   #snapshotVersion: number
   /** The log end offset when {@link watchLog} last ran, to detect that the log has grown. */
   #endSeen: Offset
-  /**
-   * Estimates which batches producers may still retry. Time is divided into periods of {@link retryPeriodMs}. The log
-   * ended at `from` when the previous period began, and at `nextFrom` when this one did, which lasts until `untilMs`.
-   */
-  #recent: { readonly from: number, readonly nextFrom: number, untilMs?: number }
+  #recent: RecentBatches
+  /** The time of the next retention check. */
+  #checkAt = 0
 
   constructor (options: MaintenanceOptions) {
     this.#options = options
@@ -115,8 +129,18 @@ export class Maintenance {
     this.#noteSaved()
   }
 
-  started (out: Outbox): void {
-    out.timer(this.#checkMs(), retentionCheck)
+  started (out: Outbox, now: number, moved?: MovedMaintenance): void {
+    this.#recent = moved?.recent ?? this.#recent
+    this.#checkAfter(moved === undefined ? this.#checkMs() : Math.max(0, moved.checkAt - now), out, now)
+  }
+
+  handOver (): MovedMaintenance {
+    return { checkAt: this.#checkAt, recent: this.#recent }
+  }
+
+  #checkAfter (delayMs: number, out: Outbox, now: number): void {
+    this.#checkAt = now + delayMs
+    out.timer(delayMs, retentionCheck)
   }
 
   /**
@@ -133,7 +157,7 @@ export class Maintenance {
     else if (message.kind === 'checkpoint-due') {
       this.#awaitsCheckpoint = false
       this.#checkpoint(out)
-    } else out.timer(this.#applyRetention(out, now) ? this.#checkMs() : 2 * maintenanceMs, retentionCheck)
+    } else this.#checkAfter(this.#applyRetention(out, now) ? this.#checkMs() : 2 * maintenanceMs, out, now)
   }
 
   /**

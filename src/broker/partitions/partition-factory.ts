@@ -384,6 +384,7 @@ export class PartitionFactory {
         returningIdEnd: spec.returningIdEnd,
         traffic,
         handover,
+        hasThreadAddress: context.init.threadPorts.length > 0,
         Jobs,
         jobLimits,
         tubeRights: this.#options.tubeRights,
@@ -407,7 +408,7 @@ export class PartitionFactory {
         id,
         name: `${topic}-${partition}`,
         canMove: () => actor.canMove,
-        size: () => 1,
+        size: () => actor.size,
         takeWork: () => traffic.takeWork(),
         move: moverOf(spec, this.#options)
       }, fresh)

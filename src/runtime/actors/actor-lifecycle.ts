@@ -27,6 +27,8 @@ export interface LifecycleHost {
   begin(): number
   /** Calls `started` on an actor that has just become `running`. */
   runStarted(cell: Cell): void
+  /** Calls `leaving` on an actor that has just become `moving`. */
+  runLeaving(cell: Cell): void
   /**
    * Cleans up after an actor has crashed, stopped or moved. Cancels its own timers and requests, and fails the requests
    * that were sent to it while its version in the placement table was older than `version`.
@@ -110,6 +112,7 @@ export class ActorLifecycle {
     leaving.version = versionOf(placement.lookup(id))
     await new Promise<void>(resolve => {
       leaving.finish = resolve
+      if (cell.state === ActorState.moving) this.#host.runLeaving(cell)
       this.#maybeLeft(id)
     })
     await this.#settle(cell)

@@ -122,6 +122,10 @@ export class ActorSystem implements CellHost {
         return this.now
       },
       runStarted: cell => this.#runStarted(cell),
+      runLeaving: cell => {
+        this.#call(cell, actor => actor.leaving?.(cell))
+        this.#drain()
+      },
       forget: (cell, version, reason) => this.#forget(cell, version, reason),
       allMarked: marks => this.#links.every(thread => marks.has(thread))
     })

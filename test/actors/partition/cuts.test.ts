@@ -41,19 +41,29 @@ t.test('late, doubled and reordered steps', async t => {
   t.match(await read(0), { errorCode: RESOURCE_NOT_FOUND }, 'a late hold does not revive the cut')
 })
 
-t.test('a hold keeps deleted segments and the thread, until its client dies', async t => {
+t.test('a hold keeps deleted segments, also across moves to other threads, until its client dies', async t => {
   const { cluster, leader, step, errorsOf, read, deleteAll } = await filled(t, [1])
-  const partition = cluster.partitions.get(leader.member)!
   cluster.ask(leader, { kind: 'delete-records', offset: 4 })
   await errorsOf('hold', 'mark')
   await deleteAll()
   for (let i = 0; i < 3; i++) {
     await cluster.run(cutLimits.holdMs / 2)
     await step('renew')
+    await leader.move()
   }
-  t.match([await read(0), partition.canMove], [{ errorCode: NONE, plan: { offset: 0 } }, false])
+  t.match(await read(0), { errorCode: NONE, plan: { offset: 0 } })
   await cluster.until(() => leader.log.firstOffset > 0, 'the deletion', 2 * cutLimits.holdMs)
-  t.match([await read(0), partition.canMove], [{ errorCode: RESOURCE_NOT_FOUND }, true])
+  t.match(await read(0), { errorCode: RESOURCE_NOT_FOUND })
+})
+
+t.test('a move waits for a confirmation and for a deletion', async t => {
+  const { cluster, leader, errorsOf } = await filled(t)
+  await errorsOf('hold', 'mark')
+  for (const request of [{ kind: 'backup-step', cutId: 1, step: 'confirm' }, { kind: 'delete-records', offset: 4 }]) {
+    const correlation = cluster.ask(leader, request)
+    await leader.move()
+    t.match(cluster.respond(leader, correlation), { errorCode: NONE })
+  }
 })
 
 t.test('a nearly full disk ends only a hold that costs space', async t => {

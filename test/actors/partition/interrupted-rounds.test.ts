@@ -61,16 +61,23 @@ t.test('a change of policy, after which retention removes the segments of the ro
   }
 })
 
-t.test('a partition moves to another thread only between rounds', async t => {
-  const cluster = await written([1])
-  const node = cluster.at(1)
-  cluster.wantsMove = true
-  during(cluster, node, 0, () => cluster.fetch(node, 0))
-  await cluster.until(() => cluster.rounds.length > 0, 'a round')
-  t.equal(cluster.moves, 0)
-  cluster.fetch(node, 0)
-  t.equal(cluster.moves, 1)
-  await cluster.end()
+t.test('a move to another thread abandons a round, but not the next one too', async t => {
+  for (const delayMs of delaysMs.slice(0, 4)) {
+    const cluster = await written([1])
+    const node = cluster.at(1)
+    const seen: boolean[] = []
+    const note = (): number => seen.push(cluster.partitions.get(node.member)!.canMove)
+    let moved: Promise<void> | undefined
+    during(cluster, node, delayMs, () => [note(), moved = node.beginMove()])
+    await cluster.until(() => moved !== undefined, 'the move')
+    await cluster.within(moved!)
+    during(cluster, node, 0, note)
+    await cluster.until(() => cluster.rounds.length > 0, 'the next round')
+    note()
+    t.same(seen, [true, false, true])
+    await cluster.hold(table)
+    await cluster.end()
+  }
 })
 
 t.test('a round that lacks space is repeated at each retention check, not sooner', async t => {

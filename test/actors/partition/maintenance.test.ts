@@ -89,6 +89,19 @@ t.test('a snapshot is saved after 64 MiB, which include the bytes that a start h
   await done(cluster)
 })
 
+t.test('retention and the expiry of producers go on while the partition moves every 20 s', async t => {
+  const { cluster, leader } = await setUp({ initial: [1], config: { segmentBytesMax: 1, retentionMs: hourMs } })
+  await cluster.errorOf(leader, cluster.produce(leader, ['x'], { producerId: 1, producerEpoch: 0, baseSequence: 0 }))
+  await cluster.fill(1)
+  cluster.aheadMs = 25 * hourMs
+  for (let move = 0; move < 65; move++) {
+    await cluster.run(20_000)
+    await leader.move()
+  }
+  t.same([leader.log.logStartOffset > 0, leader.state.describeProducers()], [true, []])
+  await done(cluster)
+})
+
 t.test('a producer is remembered for a day after its last timestamp, and ten minutes after its last batch', async t => {
   const { cluster, leader } = await setUp()
   const write = (producerId: number): Promise<number> =>

@@ -142,7 +142,7 @@ export class PartitionCluster extends Cluster<PartitionState> {
         if (featureLevel < visibleOffsetsLevel) state.starts.agreement = undefined
         return state
       },
-      actor: ({ replica, state, node, config }) => {
+      actor: ({ replica, state, node, config, handover }) => {
         const settings = (more: Readonly<Record<string, string>>): PartitionConfig => ({
           ...config,
           batchBytesMax: 1 << 20,
@@ -192,6 +192,7 @@ export class PartitionCluster extends Cluster<PartitionState> {
           awaitsSettings: options.awaitsSettings === true,
           featureLevel: () => featureLevel,
           configOf: settings,
+          handover: handover as PartitionOptions['handover'],
           loadShareGroups: async () => undefined,
           controller: controllerId,
           metrics: {

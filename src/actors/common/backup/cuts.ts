@@ -53,6 +53,21 @@ export abstract class Cuts {
     return this.holds.size > 0
   }
 
+  /** Whether no step awaits its reply. */
+  get isIdle (): boolean {
+    return this.holds.values().every(({ waiting }) => waiting === undefined)
+  }
+
+  /** Returns the holds, which move to another thread with the replica. */
+  handOver (): Map<number, Hold> {
+    return new Map(Array.from(this.holds, ([cutId, hold]) => [cutId, { ...hold, waiting: undefined }]))
+  }
+
+  takeOver (holds: ReadonlyMap<number, Hold>, out: Outbox, now: number): void {
+    for (const [cutId, hold] of holds) this.holds.set(cutId, hold)
+    this.receive({ kind: 'backup-check', cause: 'tick' }, out, now)
+  }
+
   receive (message: BackupMessage, out: Outbox, now: number): void {
     if (message.kind === 'backup-step') this.step(message, out, now)
     else if (message.kind === 'backup-check') this.check(message, out, now)

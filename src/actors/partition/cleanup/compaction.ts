@@ -46,6 +46,8 @@ export interface CompactionStatus {
 }
 
 export class Compaction {
+  /** Whether a move to another thread has abandoned a round, and none has ended since. */
+  wasAbandoned = false
   readonly #options: CompactionOptions
   readonly #replica: Replica
   readonly #log: Log
@@ -102,6 +104,11 @@ export class Compaction {
     return this.#log.compaction.isRunning || this.#entries.last !== this.#entries.committed || this.needsSnapshot
   }
 
+  /** Whether a move must wait for the round. Abandoning every round would mean that the log is never compacted. */
+  get mustStay (): boolean {
+    return this.wasAbandoned && this.#log.compaction.isRunning
+  }
+
   /**
    * Starts the compaction work that need not wait for the periodic retention check. Each pass rereads the whole
    * compacted part of the log, so a pass starts only if it can cover the whole range that the leader ordered. The
@@ -144,6 +151,7 @@ export class Compaction {
         const outcome = compaction.outcome!
         this.#options.metrics.compacted(outcome)
         this.#hasFailed = outcome.state !== 'done'
+        this.wasAbandoned = false
         if (outcome.state === 'done' && outcome.isPartial) this.#startRound(out)
         break
       }

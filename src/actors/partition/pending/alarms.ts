@@ -42,6 +42,7 @@ export class Alarms {
   #stale = 0
   /** The id of a request that the timing wheel never answers, so that its failure reveals a crash; 0 if none. */
   #watch = 0
+  #hasEnded = false
 
   constructor (wheel: ActorId, rows: () => Rows) {
     this.#wheel = wheel
@@ -84,7 +85,7 @@ export class Alarms {
   flush (out: Outbox): void {
     // Entries of cancelled messages stay in the timing wheel. If there are too many, clear and refill it.
     if (this.#stale > this.#rows().count + staleMax) this.begin(out)
-    if (this.#items.length === 0) return
+    if (this.#items.length === 0 || this.#hasEnded) return
     out.tell<WheelAdd>(this.#wheel, {
       kind: 'wheel-add',
       owner: out.self,
@@ -101,6 +102,12 @@ export class Alarms {
     this.#dueTimes = []
     this.#until = -Infinity
     this.#isScanScheduled = false
+  }
+
+  /** Clears the timers for good. What the wheel reported to a moving partition would follow it to its next store. */
+  end (out: Outbox): void {
+    this.#hasEnded = true
+    this.forget(out)
   }
 
   /** Sends the timing wheel a request that is never answered. If the wheel crashes, the request's failure shows it. */

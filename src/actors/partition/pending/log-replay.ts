@@ -47,6 +47,8 @@ export const replayLimits = {
   smallRowsMax: 8192
 }
 const stepMs = 1
+/** Writing and loading a row's idempotency key takes as long as this many rows without one. */
+const keyWeight = 8
 
 export interface PendingLogRead extends Message {
   readonly kind: 'pending-log-read'
@@ -70,6 +72,15 @@ export interface PendingRowsStep extends Message {
   readonly writer: RowsWriter
 }
 export type ReplayMessage = PendingLogRead | PendingReadAgain | PendingRowsRead | PendingRowsStep
+
+/** A store, as it moves to another thread. It is a rows file that is never written, so the move waits for no disk. */
+export interface MovedStore {
+  readonly bytes: Uint8Array
+  /** These three decide when the next rows file is written. */
+  readonly unsavedBytes: number
+  readonly fileBytes: number
+  readonly fileRows: number
+}
 
 export class LogReplay {
   store: PendingStore
@@ -100,8 +111,16 @@ export class LogReplay {
   /**
    * @param from the offset of the log's first entry about pending messages or jobs
    * @param holdsJobs  see {@link PendingStore}
+   * @param moved  the result of {@link handOver}. It is loaded at once, so that a leader has to reject no request
    */
-  constructor (replica: PendingReplica, reads: PendingReads, from: number, holdsJobs: boolean, out: Outbox) {
+  constructor (
+    replica: PendingReplica,
+    reads: PendingReads,
+    from: number,
+    holdsJobs: boolean,
+    out: Outbox,
+    moved?: MovedStore
+  ) {
     this.#holdsJobs = holdsJobs
     this.#replica = replica
     this.#reads = reads
@@ -112,13 +131,20 @@ export class LogReplay {
       this.appendedBytes += batch.length
       this.#fresh.add(batch, offset, term, segment, position)
     }
-    out.effect({
-      run: post => {
-        const done = (from?: Uint8Array, end = 0): void =>
-          post<PendingRowsRead>({ kind: 'pending-rows-read', from, end })
-        replica.log.newestRows().then(rows => done(rows?.bytes, rows?.offset), () => done())
-      }
-    })
+    if (moved === undefined) this.#readFile(out)
+    else this.#takeOver(moved)
+  }
+
+  /** The size of the store, in units of one message without a key. */
+  get weight (): number {
+    const { rows, outcomes } = this.store
+    return rows.count + keyWeight * rows.rareCount + rows.optional.count + outcomes.count
+  }
+
+  /** Estimates a move's work in the same units. The new thread replays the log from the oldest open transaction on. */
+  get movedRows (): number {
+    if (this.#isLoading || this.#awaitsRetry) return Infinity
+    return this.weight + Math.max(0, this.#replica.highWatermark - this.store.settledEnd)
   }
 
   /** Whether the store has applied everything before `offset`, and will not be replaced by a loading snapshot. */
@@ -191,6 +217,14 @@ export class LogReplay {
     return moves
   }
 
+  /** Returns the store for the partition's next thread, which also takes on the writing of the next rows file. */
+  handOver (): MovedStore | undefined {
+    if (this.#isLoading) return undefined
+    const unsavedBytes = this.#bytes
+    this.#bytes = 0
+    return { bytes: this.#wholeFile(), unsavedBytes, fileBytes: this.#fileBytes, fileRows: this.#fileRows }
+  }
+
   /** Writes a final snapshot of the store, so that the next start has little to replay. */
   async close (share: TurnShare): Promise<void> {
     if (this.#isLoading || this.#awaitsRetry || this.#bytes < replayLimits.unsavedBytesMax) return
@@ -206,9 +240,32 @@ export class LogReplay {
   }
 
   async #saveLast (): Promise<void> {
+    await this.#replica.log.saveLastRows({ offset: this.store.end as Offset, bytes: this.#wholeFile() })
+  }
+
+  #wholeFile (): Uint8Array {
     const writer = new RowsWriter(this.store)
     while (!writer.step());
-    await this.#replica.log.saveLastRows({ offset: this.store.end as Offset, bytes: writer.finish() })
+    return writer.finish()
+  }
+
+  #takeOver ({ bytes, unsavedBytes, fileBytes, fileRows }: MovedStore): void {
+    const reader = new RowsReader(bytes, this.#holdsJobs)
+    while (!reader.step());
+    this.#begin(reader.store)
+    this.#bytes = unsavedBytes
+    this.#fileBytes = fileBytes
+    this.#fileRows = fileRows
+  }
+
+  #readFile (out: Outbox): void {
+    out.effect({
+      run: post => {
+        const done = (from?: Uint8Array, end = 0): void =>
+          post<PendingRowsRead>({ kind: 'pending-rows-read', from, end })
+        this.#replica.log.newestRows().then(rows => done(rows?.bytes, rows?.offset), () => done())
+      }
+    })
   }
 
   #load ({ from, end }: PendingRowsRead, out: Outbox): void {

@@ -28,6 +28,7 @@ import {
 } from './deliveries.ts'
 import { HalfMessages, type HalfBodiesRead, type HalfLimits } from './half-messages.ts'
 import { Intake, type IntakeLimits, type Taken } from './intake.ts'
+import type { MovedStore } from './log-replay.ts'
 import { OverdueWatch } from './overdue.ts'
 import { noStore, Pending, type PendingOptions } from './pending.ts'
 import { Queries } from './queries.ts'
@@ -75,6 +76,12 @@ export type PendingMessagesOptions = PendingOptions & Omit<DeliveriesOptions, 'l
   readonly limits: () => HalfLimits & IntakeLimits & DeliverySettings
 }
 
+/** What moves to another thread with the partition. */
+export interface MovedMessages {
+  readonly store: MovedStore
+  readonly counts: { delivered: number, cancelled: number }
+}
+
 export class PendingMessages extends Pending {
   readonly #settings: PendingMessagesOptions
   readonly #intake: Intake
@@ -87,8 +94,7 @@ export class PendingMessages extends Pending {
   /** Whether the remaining requests must wait for the next event loop turn, because too many arrived at once. */
   #isPaused = false
   #overdue: OverdueWatch | undefined
-  #delivered = 0
-  #cancelled = 0
+  #counts = { delivered: 0, cancelled: 0 }
 
   constructor (options: PendingMessagesOptions) {
     super(options)
@@ -139,7 +145,7 @@ export class PendingMessages extends Pending {
     return this.#deliveries.isBusy || this.#signals.isDue || super.isDelivering
   }
   get isIdle (): boolean {
-    return this.#queries.count === 0
+    return this.#queries.count === 0 && !this.isChanging
   }
 
   take (records: Uint8Array, prepares: boolean, now: number, out: Outbox): Taken | undefined {
@@ -227,6 +233,22 @@ export class PendingMessages extends Pending {
     super.shrink(out)
   }
 
+  override leaving (out: Outbox): void {
+    super.leaving(out)
+    this.#alarms.end(out)
+    this.#deliveries.forgetDue()
+  }
+
+  handOver (): MovedMessages | undefined {
+    const store = this.replay?.handOver()
+    return store && { store, counts: this.#counts }
+  }
+
+  takeOver ({ store, counts }: MovedMessages, out: Outbox, now: number): void {
+    this.#counts = counts
+    this.advance(out, now, store)
+  }
+
   override async close (): Promise<void> {
     this.#deliveries.stop()
     // Cancel this partition's timers, because the timing wheel is shared by the thread and keeps running.
@@ -258,9 +280,9 @@ export class PendingMessages extends Pending {
   ended (row: number, id: number, outcome: PendingStatus): void {
     if (!this.isReady) return
     this.#signals.ended(id)
-    if (outcome === PendingStatus.delivered) this.#delivered++
+    if (outcome === PendingStatus.delivered) this.#counts.delivered++
     else if (outcome !== PendingStatus.unknown) {
-      if (outcome !== PendingStatus.rolledBack) this.#cancelled++
+      if (outcome !== PendingStatus.rolledBack) this.#counts.cancelled++
       this.#settings.metrics.cancelled(outcome)
       this.#alarms.outdated()
     }
@@ -329,8 +351,7 @@ export class PendingMessages extends Pending {
     return {
       pending: rows === undefined ? 0 : rows.countIn(RowState.waiting) + rows.countIn(RowState.held),
       pendingBytes: rows?.bytes ?? 0,
-      delivered: this.#delivered,
-      cancelled: this.#cancelled,
+      ...this.#counts,
       failed: this.#deliveries.failed,
       nextDueMs: rows === undefined ? -1 : nextDue(rows)
     }

@@ -24,7 +24,7 @@ import { BusyRows } from './busy-rows.ts'
 import { Relocation, type RelocationMessage, type RelocationOptions } from './relocation.ts'
 import type { Taken } from './intake.ts'
 import { KeptFiles } from './kept-files.ts'
-import { type ReplayMessage, LogReplay } from './log-replay.ts'
+import { LogReplay, type MovedStore, type ReplayMessage } from './log-replay.ts'
 import type { PendingReplica } from './ports.ts'
 import { DiskSpace, type DiskSpaceMessage } from './disk-space.ts'
 import { LateCopies } from './late-copies.ts'
@@ -85,6 +85,8 @@ export abstract class Pending implements RowsWatcher {
   #lateCopies: LateCopies | undefined
   /** Whether the import of the scheduler's code has been requested. The request is repeated only after a failure. */
   #hasRequestedCode = false
+  /** Whether the partition is about to move to another thread, so that the leader begins no work of its own. */
+  #isLeaving = false
   /** The outbox that the store's callbacks use. */
   protected out!: Outbox
 
@@ -161,9 +163,13 @@ export abstract class Pending implements RowsWatcher {
   get floorBytes (): number {
     return this.space.floorBytes
   }
-  /** Whether the partition must stay on its thread, because moving it would delay messages or jobs that fall due. */
-  get mustStay (): boolean {
-    return this.store !== undefined && this.store.rows.count > 0
+  /** See {@link LogReplay.weight}. */
+  get weight (): number {
+    return this.replay?.weight ?? 0
+  }
+  /** See {@link LogReplay.movedRows}. A new thread would accept messages until it had measured the disk again. */
+  get movedRows (): number {
+    return this.space.isShort ? Infinity : this.replay?.movedRows ?? 0
   }
 
   /** Handles a request or an event. Returns false if the message is for another component. */
@@ -211,13 +217,16 @@ export abstract class Pending implements RowsWatcher {
     return true
   }
 
-  /** Continues the log replay and the leader's work. Call it whenever the high watermark, role or term may change. */
-  advance (out: Outbox, now: number): void {
+  /**
+   * Continues the log replay and the leader's work. Call it whenever the high watermark, role or term may change.
+   * @param moved  the result of {@link LogReplay.handOver}, in the first call on the partition's new thread
+   */
+  advance (out: Outbox, now: number, moved?: MovedStore): void {
     const { replayFrom } = this
     this.out = out
     if (this.replay === undefined && replayFrom !== undefined) {
       const { reads, holdsJobs = false } = this.#options
-      this.replay = new LogReplay(this.replica, reads, replayFrom, holdsJobs, out)
+      this.replay = new LogReplay(this.replica, reads, replayFrom, holdsJobs, out, moved)
       this.replay.store.watcher = this
     }
     if (this.#isReset) this.stop(out)
@@ -239,7 +248,7 @@ export abstract class Pending implements RowsWatcher {
     if (store === undefined) return
     this.#keptFiles.release(store, isCompacted)
     if (this.#isCompacting) this.compact(out)
-    if (this.isReady) this.relocation.check(store, out, isCompacted)
+    if (this.isReady && !this.#isLeaving) this.relocation.check(store, out, isCompacted)
   }
 
   /** Releases the memory of an earlier burst. Call it periodically. */
@@ -268,6 +277,12 @@ export abstract class Pending implements RowsWatcher {
     state.bodiesFrom = 0
   }
 
+  /** Leaves all further work to the partition's next thread, so that the writes in flight are the last. */
+  leaving (_out: Outbox): void {
+    this.#isLeaving = true
+    this.relocation.finish()
+  }
+
   async close (): Promise<void> {
     // Stop copying messages out of old segments, to free the write budget that the thread's partitions share.
     this.relocation.stop()
@@ -288,6 +303,11 @@ export abstract class Pending implements RowsWatcher {
   /** Whether the leader's state follows the store. It does not between a hand-over or a truncation and {@link stop}. */
   protected get isLeading (): boolean {
     return this.isReady && !this.#isReset && this.replica.role === 'leader'
+  }
+
+  /** Whether a change to a row is in flight, or a request about a schedule. */
+  protected get isChanging (): boolean {
+    return this.busy.count > 0 || this.#schedules?.isIdle === false
   }
 
   /** The offset where the log replay starts. Undefined if the log has no pending messages or jobs to rebuild. */
@@ -352,7 +372,7 @@ export abstract class Pending implements RowsWatcher {
   #advanceSchedules (out: Outbox, now: number): void {
     const schedules = this.#openSchedules(out)
     if (schedules === undefined || (!this.isReady && this.replay !== undefined)) return
-    schedules.advance(this.guardedDateMs(now), now, out)
+    schedules.advance(this.guardedDateMs(now), now, out, !this.#isLeaving)
     if (schedules.isUnused) this.#stopSchedules(out)
   }
 

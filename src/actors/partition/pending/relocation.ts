@@ -130,6 +130,11 @@ export class Relocation {
     this.#entries.shrink()
   }
 
+  /** Ends the pass after the batch in flight. */
+  finish (): void {
+    if (this.#round !== undefined) this.#round.next = Infinity
+  }
+
   stop (): void {
     this.#round = this.#reading = undefined
     this.#appendedEnd = 0

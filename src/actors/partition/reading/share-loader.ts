@@ -1,10 +1,14 @@
-/** Loads the code of share groups for a partition's first share request, and holds the requests meanwhile. */
+/**
+ * Loads the code of share groups for a partition's first share request, or for the states that have moved here with it.
+ * It holds the requests meanwhile.
+ */
 import { ErrorCode } from '../../../domain/error-code.ts'
 import type { Message, Outbox } from '../../../runtime/actor.ts'
 import { shareLimits } from '../share/limits.ts'
 import type { ShareFailed, ShareRequest, ShareUnwatch } from '../share/messages.ts'
 import type { SharePorts, ShareServices } from '../share/ports.ts'
 import type { ShareGroups } from '../share/share-groups.ts'
+import type { MovedState } from '../share/share-state.ts'
 import { expectsReply, rejection } from '../messages.ts'
 
 type PartitionPorts = Omit<SharePorts, keyof ShareServices>
@@ -17,11 +21,19 @@ export interface ShareLoaded extends Message {
   readonly groups: ShareGroups | undefined
 }
 
+export interface MovedShares {
+  /** The states are valid only while the replica leads in this term. */
+  readonly term: number
+  readonly states: readonly MovedState[]
+}
+
 export class ShareLoader {
   groups: ShareGroups | undefined
   readonly #load: LoadShareGroups
   readonly #ports: PartitionPorts
   readonly #waiting: Array<ShareRequest | ShareUnwatch | ShareFailed> = []
+  #isLoading = false
+  #moved: MovedShares | undefined
 
   constructor (load: LoadShareGroups, ports: PartitionPorts) {
     this.#load = load
@@ -29,30 +41,57 @@ export class ShareLoader {
   }
 
   get isInUse (): boolean {
-    return (this.groups?.count ?? this.#waiting.length) > 0
+    return this.#isLoading || (this.groups?.count ?? 0) > 0
+  }
+  get isIdle (): boolean {
+    return this.groups?.isIdle ?? !this.#isLoading
+  }
+  get awaitsAcknowledgements (): boolean {
+    return this.groups?.awaitsAcknowledgements ?? this.#moved !== undefined
+  }
+
+  handOver (): MovedShares | undefined {
+    const states = this.groups?.handOver() ?? []
+    return states.length > 0 ? { term: this.#ports.replica.term, states } : this.#moved
+  }
+
+  takeOver (moved: MovedShares, out: Outbox): void {
+    this.#moved = moved
+    this.#beginLoad(out)
   }
 
   request (request: ShareRequest | ShareUnwatch | ShareFailed, out: Outbox, now: number): void {
     if (this.groups !== undefined) this.groups.request(request, out, now)
     else if (this.#ports.replica.role !== 'leader' || this.#waiting.length >= shareLimits.requestsMax) {
       reject(request, ErrorCode.NOT_LEADER_OR_FOLLOWER, out)
-    } else if (request.kind === 'share-describe-keys' && request.isMonitor !== true) {
+    } else if (request.kind === 'share-describe-keys' && request.isMonitor !== true && !this.#isLoading) {
       reject(request, ErrorCode.NONE, out)
-    } else if (this.#waiting.push(request) === 1) {
-      out.effect({
-        run: post => {
-          this.#load(this.#ports).then(groups => post<ShareLoaded>({ kind: 'share-loaded', groups }))
-        }
-      })
+    } else {
+      this.#waiting.push(request)
+      if (!this.#isLoading) this.#beginLoad(out)
     }
   }
 
   loaded ({ groups }: ShareLoaded, out: Outbox, now: number): void {
+    const { role, term } = this.#ports.replica
+    const moved = this.#moved
+    if (moved !== undefined && role === 'leader' && term === moved.term) groups?.takeOver(moved.states, out, now)
     this.groups = groups
+    this.#moved = undefined
+    this.#isLoading = false
     for (const request of this.#waiting.splice(0)) {
       if (groups === undefined) reject(request, ErrorCode.NOT_LEADER_OR_FOLLOWER, out)
       else groups.request(request, out, now)
     }
+  }
+
+  #beginLoad (out: Outbox): void {
+    this.#isLoading = true
+    out.effect({
+      run: post => {
+        this.#load(this.#ports).then(groups => post<ShareLoaded>({ kind: 'share-loaded', groups }))
+      }
+    })
   }
 }
 

@@ -10,6 +10,10 @@ export class LockDurations {
   #reported = 0
   #fallsAt = 0
 
+  get leaders (): number {
+    return this.#leaders
+  }
+
   /** @param openResponses  the earlier responses of the member's session that it has not acknowledged */
   countFor (openResponses: number): number {
     if (this.#leaders === 0) return 1

@@ -70,6 +70,15 @@ export class Locks {
     this.#window = window
     this.#group = group
     this.#events = events
+    // A window that has moved here from another thread has locks of this leader.
+    for (let row = window.firstRow; row < window.touchedEnd; row++) {
+      if (isOwnLock(window.stateAt(row))) this.#add(window.stateAt(row).memberId!, 1)
+    }
+  }
+
+  /** The number of leaders that the duration of a lock allows for. */
+  get leaders (): number {
+    return this.#durations.leaders
   }
 
   /** How many more records may be locked. */

@@ -7,7 +7,8 @@ import type { Replica } from '../../../replica/replica.ts'
 import type { ShareMemory } from './memory.ts'
 
 export interface ShareReplica
-  extends Pick<Replica, 'role' | 'established' | 'highWatermark' | 'confirmedRound' | 'readIndex' | 'cannotRead'>
+  extends
+    Pick<Replica, 'role' | 'term' | 'established' | 'highWatermark' | 'confirmedRound' | 'readIndex' | 'cannotRead'>
 {
   readonly log: Pick<Log, 'firstOffset' | 'termAt' | 'epochEndOffset' | 'skipHidden'>
 }

@@ -37,6 +37,13 @@ interface Held {
 
 const bytesOf = ({ reply }: Held): number => reply.kind === 'share-acquired' ? reply.records.length : 0
 
+/** Unlocks the records of a reply that will never be sent. */
+export function giveBack ({ request, reply }: Held, locks: Locks, now: number): void {
+  if (reply.kind !== 'share-acquired') return
+  const ranges = reply.ranges.map((value, at) => at % 3 === 2 ? AcknowledgeType.giveBack : value)
+  locks.acknowledge(request.memberId, ranges, now)
+}
+
 export class HeldReplies {
   /** The size of the records in the replies. */
   bytes = 0
@@ -64,11 +71,9 @@ export class HeldReplies {
 
   /** Gives up replies. Their records were never delivered, and become available again. */
   cancel (matches: (held: Held) => boolean, locks: Locks, out: Outbox, now: number): void {
-    for (const { request, reply } of this.take(matches)) {
-      replyLate(request, out)
-      if (reply.kind !== 'share-acquired') continue
-      const ranges = reply.ranges.map((value, at) => at % 3 === 2 ? AcknowledgeType.giveBack : value)
-      locks.acknowledge(request.memberId, ranges, now)
+    for (const held of this.take(matches)) {
+      replyLate(held.request, out)
+      giveBack(held, locks, now)
     }
   }
 

@@ -16,6 +16,8 @@ export class Scan {
   windowMax = shareLimits.windowMax
   /** The approximate size of the records that were scanned last. */
   recordBytes = 1
+  /** Whether the scanned records come from opaque batches. */
+  isOpaque = false
   readonly #window: Window
   readonly #reader: ChunkReader
   readonly #isOrdered: boolean
@@ -26,8 +28,7 @@ export class Scan {
   #now = 0
   /** The offset of a locked record that this log lacks. */
   #missingOffset = -1
-  /** Whether the scanned records come from opaque batches, and whether the next ones differ in that. */
-  #isOpaque = false
+  /** Whether the next records differ from the scanned ones in {@link isOpaque}. */
   #mustDrain = false
 
   constructor (window: Window, reader: ChunkReader, isOrdered: boolean, { memory, featureLevel }: SharePorts) {
@@ -62,7 +63,7 @@ export class Scan {
   }
 
   get #canPark (): boolean {
-    return this.#isOrdered && !this.#isOpaque && this.#now >= this.#parking.retryAt &&
+    return this.#isOrdered && !this.isOpaque && this.#now >= this.#parking.retryAt &&
       this.#featureLevel() >= parkedKeysLevel
   }
 
@@ -101,9 +102,9 @@ export class Scan {
     if (chunk === undefined) return false
     if (chunk.count > 0) {
       // An opaque batch may contain any key, so its records are never in the window together with others.
-      this.#mustDrain = this.#isOrdered && chunk.isOpaque !== this.#isOpaque && this.#hasScanned
+      this.#mustDrain = this.#isOrdered && chunk.isOpaque !== this.isOpaque && this.#hasScanned
       if (this.#mustDrain) return true
-      this.#isOpaque = chunk.isOpaque
+      this.isOpaque = chunk.isOpaque
       this.recordBytes = chunk.bytes / chunk.count
     }
     const { parkedCount } = this.#window

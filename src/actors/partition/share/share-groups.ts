@@ -17,7 +17,7 @@ import {
 import type { Blockage } from './operator/blocked-keys.ts'
 import type { SharePorts } from './ports.ts'
 import { isFetch, replyEmpty } from './replies.ts'
-import { ShareState } from './share-state.ts'
+import { type MovedState, ShareState } from './share-state.ts'
 import type { CoordinatorReply } from './state-store.ts'
 
 interface ShareDue extends Message {
@@ -47,6 +47,25 @@ export class ShareGroups {
 
   get awaitsAcknowledgements (): boolean {
     return this.#states.values().some(state => state.awaitsAcknowledgements)
+  }
+
+  /** Whether a move would fail no request. An open that arrived after it would fence the new thread's state. */
+  get isIdle (): boolean {
+    return this.#states.values().every(({ isBusy, store }) => !isBusy && !store.isOpening)
+  }
+
+  /** Whether saves fail, so that a move would wait for them in vain. */
+  get mustStay (): boolean {
+    return this.#states.values().some(({ dispatcher, store }) => dispatcher && store.errorCode !== ErrorCode.NONE)
+  }
+
+  /** The number of rows that a move would copy, or more. */
+  get movedRows (): number {
+    let count = 0
+    for (const { dispatcher } of this.#states.values()) {
+      if (dispatcher !== undefined) count += dispatcher.window.touchedEnd - dispatcher.window.firstRow
+    }
+    return count
   }
 
   *measure (now: number): Generator<Blockage> {
@@ -90,6 +109,20 @@ export class ShareGroups {
 
   deposed (out: Outbox): void {
     for (const state of this.#states.values()) this.#close(state, ErrorCode.NOT_LEADER_OR_FOLLOWER, out)
+  }
+
+  handOver (): MovedState[] {
+    return [...this.#states.values()].flatMap(state => state.handOver() ?? [])
+  }
+
+  /** Goes on with the states that this leader had on another thread, in the same term. Call it before any request. */
+  takeOver (states: readonly MovedState[], out: Outbox, now: number): void {
+    for (const moved of states) {
+      const state = new ShareState(moved.groupId, this.#ports)
+      state.takeOver(moved)
+      this.#states.set(moved.groupId, state)
+    }
+    this.advance(out, now)
   }
 
   close (): void {

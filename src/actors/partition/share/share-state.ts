@@ -23,12 +23,13 @@ import type {
   ShareSkip,
   WaitReason
 } from './messages.ts'
+import { type MovedWindow, packWindow, unpackWindow } from './moved-window.ts'
 import { BlockedKeys } from './operator/blocked-keys.ts'
 import { LastErrors } from './operator/last-errors.ts'
 import { Skips } from './operator/skips.ts'
 import type { SharePorts } from './ports.ts'
-import { HeldReplies, replyEmpty, replyLate } from './replies.ts'
-import { StateStore } from './state-store.ts'
+import { giveBack, HeldReplies, replyEmpty, replyLate } from './replies.ts'
+import { type MovedStore, StateStore } from './state-store.ts'
 import { Watchers } from './watchers.ts'
 
 /** An estimate of the memory that an open state needs besides its window. */
@@ -37,6 +38,17 @@ const stateBytes = 4096
 interface Queued<Request> {
   readonly request: Request
   readonly deadline: number
+}
+
+/** An open state, as it moves to another thread with its partition. */
+export interface MovedState {
+  readonly groupId: string
+  readonly store: MovedStore
+  readonly window: MovedWindow
+  readonly isOpaque: boolean
+  readonly leaders: number
+  readonly usedAt: number
+  readonly lostCount: number
 }
 
 export class ShareState {
@@ -164,6 +176,31 @@ export class ShareState {
   endTurn (out: Outbox, now: number): void {
     const window = this.dispatcher?.window
     if (window !== undefined && this.store.canSave(window, now)) this.store.save(window, out, now)
+  }
+
+  /** Returns the state if it is open. The runtime then fails the requests that have no reply yet. */
+  handOver (): MovedState | undefined {
+    if (this.dispatcher === undefined) return undefined
+    const { store, dispatcher: { window, locks, scan } } = this
+    for (const held of this.#held.take(() => true)) giveBack(held, locks, this.#usedAt)
+    return {
+      groupId: store.groupId,
+      store: store.handOver(),
+      window: packWindow(window),
+      isOpaque: scan.isOpaque,
+      leaders: locks.leaders,
+      usedAt: this.#usedAt,
+      lostCount: this.#lostCount
+    }
+  }
+
+  takeOver ({ store, window, isOpaque, leaders, usedAt, lostCount }: MovedState): void {
+    this.store.takeOver(store)
+    this.store.holders.leaders = leaders
+    this.dispatcher = new Dispatcher(unpackWindow(window), this.store, this.#ports)
+    this.dispatcher.scan.isOpaque = isOpaque
+    this.#usedAt = usedAt
+    this.#lostCount = lostCount
   }
 
   /** Frees the state's memory, and returns the requests that have no reply yet. */

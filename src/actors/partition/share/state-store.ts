@@ -41,6 +41,14 @@ const rowsPerByte = 16
 
 export type CoordinatorReply = ShareStateOpened | ShareStateChecked | Undeliverable
 
+/** What a leader needs to go on saving in the same state epoch, on another thread. */
+export interface MovedStore extends Pick<StateStore, 'settings' | 'members' | 'isCoordinatorFull' | 'savedSequence'> {
+  readonly stateEpoch: number
+  readonly sequence: number
+  readonly wholeSequence: number
+  readonly lostCount: number
+}
+
 export class StateStore implements GroupFacts {
   readonly groupId: string
   readonly reports = new LeaderReports()
@@ -217,6 +225,21 @@ export class StateStore implements GroupFacts {
     this.holders.receive(reply.holders)
     this.isCoordinatorFull = reply.isFull
     if (reply.kind === 'share-state-opened') this.#confirm(reply, out, now)
+  }
+
+  handOver (): MovedStore {
+    const { settings, members, isCoordinatorFull, savedSequence, reports: { lostCount } } = this
+    const numbers = { stateEpoch: this.#stateEpoch, sequence: this.#sequence, wholeSequence: this.#wholeSequence }
+    return { settings, members, isCoordinatorFull, savedSequence, lostCount, ...numbers }
+  }
+
+  /** Replaces the open. The next save is a whole state, so it does not matter whether the last one has arrived. */
+  takeOver ({ stateEpoch, sequence, wholeSequence, lostCount, ...fields }: MovedStore): void {
+    Object.assign(this, fields)
+    this.#stateEpoch = stateEpoch
+    this.#sequence = sequence
+    this.#wholeSequence = wholeSequence
+    this.reports.lostCount = lostCount
   }
 
   checkInvariants (): void {

@@ -1,6 +1,10 @@
 /** Maps an undeliverable request to an error code, always one on which clients refresh their metadata and retry. */
 import { ErrorCode } from '../../../domain/error-code.ts'
-import type { Undeliverable } from '../../../runtime/actor.ts'
+import type { Reply, Undeliverable } from '../../../runtime/actor.ts'
+
+/** Whether a request has ended because its partition has moved to another thread, which is no error for a long poll. */
+export const hasMoved = (reply: Reply): boolean =>
+  reply.kind === 'undeliverable' && (reply as Undeliverable).reason === 'moved'
 
 export function undeliverableCode ({ reason }: Undeliverable): ErrorCode {
   switch (reason) {

@@ -38,7 +38,7 @@ t.test('two deliveries are in flight, and the second waits for the first', async
   site.receive(readsOf(site)[0]!)
   t.equal(site.log.logEndOffset, end + 4)
   commitAll(site)
-  t.same([site.rows, site.pending.isDelivering, site.pending.mustStay], ['', false, false])
+  t.same([site.rows, site.pending.isDelivering, site.pending.isIdle], ['', false, true])
 })
 
 t.test('deliveries wait while too many rows are locked, or too many bytes are in flight', async t => {
@@ -186,7 +186,7 @@ t.test('a search for overdue messages looks at 64 rows in a call, or at a thirti
 t.test('only a leader that has replayed its log reports its messages', async t => {
   const site = reading('a')
   t.same([[10, 30].map(dateMs => site.pending.measureOverdueMs(dateMs)), site.pending.size.messages], [[0, 20], 1])
-  t.same([site.pending.scheduleCount, site.pending.isIdle], [0, true])
+  t.same([site.pending.scheduleCount, site.pending.isIdle], [0, false])
   site.handOver(2 as Term)
   site.endHandOver()
   t.same([site.pending.measureOverdueMs(40), site.pending.size.messages, site.pending.scheduleCount], [0, 0, undefined])

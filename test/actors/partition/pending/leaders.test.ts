@@ -66,13 +66,3 @@ t.test('a partition that leaves its thread takes its entries out of the timing w
   await cluster.until(() => wheel.entries === 0, 'they are gone')
   await done(cluster)
 })
-
-t.test('a partition with pending messages does not follow its clients to another thread', async t => {
-  const { cluster, leader } = await setUp({ initial: [1] })
-  cluster.wantsMove = true
-  await put(cluster, leader, later('x', 3_600_000))
-  t.equal(cluster.moves, 1)
-  await put(cluster, leader, later('x', 3_600_000))
-  t.equal(cluster.moves, 1)
-  await done(cluster)
-})

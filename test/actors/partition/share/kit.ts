@@ -98,7 +98,7 @@ export class Leader {
   /** The requests to the coordinator, with the time at which each was sent. */
   readonly requests: Array<{ kind: string, at: number, waitMs: number, timeoutMs: number }> = []
   readonly ports: SharePorts
-  readonly groups: ShareGroups
+  groups: ShareGroups
   readonly #work: Array<() => void> = []
   readonly #asked: ShareStateRequest[] = []
   readonly #replies = new Map<number, LaterReply>()
@@ -161,6 +161,17 @@ export class Leader {
 
   changeLeader (): void {
     this.groups.deposed(this.#out)
+  }
+
+  /** Moves the partition to another thread, which ends its requests, reads and timers. */
+  move (): void {
+    const states = structuredClone(this.groups.handOver())
+    this.groups.close()
+    this.#work.length = 0
+    this.#timers.clear()
+    this.groups = new ShareGroups(this.ports)
+    this.groups.takeOver(states, this.#out, this.now)
+    this.pass(0)
   }
 
   pass (ms: number): void {

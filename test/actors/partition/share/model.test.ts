@@ -1,4 +1,4 @@
-/** Compares a leader with a plain list of records, under random fetches, acknowledgements, skips and new leaders. */
+/** Compares a leader with a plain list of records, under random requests, moves and new leaders. */
 import assert from 'node:assert/strict'
 import t from 'tap'
 import { seededRandom } from '../../../../src/base/prng.ts'
@@ -40,6 +40,7 @@ class Trial {
     const { leader } = this
     if (this.#below(4) === 0) leader.append(...this.#batches.splice(0, 2))
     if (this.#below(40) === 0) leader.changeLeader()
+    else if (this.#below(10) === 0) leader.move()
     leader.isInMemory = this.#below(4) === 0
     this.#acquire(`member-${this.#below(2)}`, 1 + this.#below(30), [0, 200, 1 << 20][this.#below(3)]!)
     const held = this.records.filter(({ holder }) => holder !== undefined)

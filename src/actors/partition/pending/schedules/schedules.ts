@@ -79,6 +79,9 @@ export class Schedules {
     this.#ticks = new Ticks(parts, this.#table)
   }
 
+  get isIdle (): boolean {
+    return this.#requests.count + this.#inFlight.length === 0
+  }
   get isUnused (): boolean {
     return this.#table.count + this.#requests.count + this.#receipts.count + this.#inFlight.length === 0
   }
@@ -107,7 +110,7 @@ export class Schedules {
   }
 
   /** Serves waiting requests and runs due schedules. The store must have applied all log entries of earlier leaders. */
-  advance (dateMs: number, now: number, out: Outbox): void {
+  advance (dateMs: number, now: number, out: Outbox, mayRun = true): void {
     if (this.#checkAt === undefined) this.#receipts.load(this.#table.load())
     const { end } = this.#parts.store()
     while (this.#inFlight.length > 0 && this.#inFlight[0]!.end <= end) this.#inFlight.shift()!.applied(out)
@@ -120,7 +123,7 @@ export class Schedules {
     this.#lastDateMs = dateMs
     // A due schedule takes turns between running and serving clients' requests, so that neither starves the other.
     this.#requests.advance(dateMs, out, true)
-    const waitMs = this.#ticks.advance(dateMs, out)
+    const waitMs = mayRun ? this.#ticks.advance(dateMs, out) : Infinity
     const hasRequests = this.#requests.advance(dateMs, out, false)
     this.#parts.runs.countReceipts?.(this.#receipts.count)
     if (!this.isUnused) this.#wake(hasRequests ? 0 : Math.min(waitMs, sleepMsMax), now, out)

@@ -21,7 +21,7 @@ import { type TimeWaiter, unwatchedMsMax } from '../../../gateway/gateway.ts'
 import type { Requester } from '../../../gateway/requests-in-flight.ts'
 import type { RequestContext } from '../../request-context.ts'
 import type { Writable } from './delayed.ts'
-import { undeliverableCode } from '../undeliverable.ts'
+import { hasMoved, undeliverableCode } from '../undeliverable.ts'
 
 type Request = RequestOf<typeof halfCheck>
 type PartitionResult = ResponseOf<typeof halfCheck>['topics'][number]['partitions'][number]
@@ -121,8 +121,8 @@ class HalfCheckRequest implements Requester, TimeWaiter, Work {
       result.messages = messages
       // Copy the records, because the reply's buffer is reused before the response is sent.
       result.records = messages.length === 0 ? null : records.slice()
-    } else result.errorCode = undeliverableCode(reply as Undeliverable)
-    if (result.errorCode !== ErrorCode.NONE || result.records !== null) this.timeUp()
+    } else if (!hasMoved(reply)) result.errorCode = undeliverableCode(reply as Undeliverable)
+    if (result.errorCode !== ErrorCode.NONE || result.records !== null || hasMoved(reply)) this.timeUp()
     this.#settle()
   }
 

@@ -22,6 +22,7 @@ import type { Requester } from '../../../gateway/requests-in-flight.ts'
 import type { RequestContext } from '../../request-context.ts'
 import type { Exchange, Polled, Work } from '../../session.ts'
 import { type DeliveredRecords, rotate, type SessionPartition, type ShareSession } from '../../share-session.ts'
+import { hasMoved } from '../undeliverable.ts'
 import { AcquiredRecords, countOf } from './acquired-records.ts'
 import { divide } from './division.ts'
 import { countOpenResponses, noteResponse } from './open-responses.ts'
@@ -258,7 +259,9 @@ export class SharePoll implements Requester, TimeWaiter, Flushable, Work {
     const errorCode = reply.kind === 'undeliverable'
       ? ErrorCode.NOT_LEADER_OR_FOLLOWER
       : (reply as ShareAcquired | ShareReady).errorCode
-    if (errorCode !== ErrorCode.NONE) {
+    // After a move to another thread, the client's next fetch waits for the partition there.
+    if (hasMoved(reply)) this.#waitAtMost(0)
+    else if (errorCode !== ErrorCode.NONE) {
       part.known.expected = 0
       rotate(this.#session, part.known)
       this.#fail(part, errorCode)

@@ -1,0 +1,36 @@
+/**
+ * A window as plain data, with which it moves to another thread. Unlike a saved state, it has the keys of its rows and
+ * the exact state of each lock, so the leader goes on without reading the log. All threads share the monotonic time.
+ */
+import type { ParkedRange } from './parking/parked-keys.ts'
+import { finished, type RecordState } from './record-state.ts'
+import { Window } from './window.ts'
+
+export interface MovedWindow {
+  /** Offsets from here on are undelivered, and are scanned again. */
+  readonly end: number
+  /** The unfinished records below `end`, by ascending offset, and the keys of those that were scanned. */
+  readonly records: ReadonlyMap<number, RecordState>
+  readonly keys: readonly number[]
+  readonly parked: readonly ParkedRange[]
+  readonly isUnsaved: boolean
+}
+
+export function packWindow (window: Window): MovedWindow {
+  const { progressEnd: end, scanOffset, isUnsaved } = window
+  const records = new Map<number, RecordState>()
+  const keys: number[] = []
+  for (let row = window.firstRow; row < window.touchedEnd; row++) {
+    if (window.stateAt(row) === finished) continue
+    records.set(window.offsetAt(row), window.stateAt(row))
+    if (window.offsetAt(row) < scanOffset) keys.push(window.chains.keyAt(row))
+  }
+  return { end, records, keys, parked: [...window.parked.values()], isUnsaved }
+}
+
+export function unpackWindow ({ end, records, keys, parked, isUnsaved }: MovedWindow): Window {
+  const window = new Window(end, records, parked)
+  for (const key of keys) window.add(key)
+  window.isUnsaved = isUnsaved
+  return window
+}
