@@ -245,6 +245,7 @@ class Reactor {
       bootId: init.bootId,
       turn: () => context.system.turn,
       writeCacheBytes: Math.floor(config.performanceWriteCacheBytes / threads),
+      onCacheTurnover: () => this.#replicas.gathering.releaseAll(),
       journals: this.#journals,
       spares: descriptors?.spares,
       scans: this.#scans,

@@ -33,7 +33,7 @@ export class HeartbeatPace {
   /**
    * @param ticks       the ticks since the previous step
    * @param isWaiting   whether the leader expects a response from the follower
-   * @param usableMark  the leader's high watermark, capped at what the follower has acknowledged
+   * @param usableMark  the leader's high watermark, capped at what the follower has acknowledged; 0 if it can wait
    * @returns `retry` for a heartbeat that may wait if the link has had many retries
    */
   step (
@@ -42,7 +42,7 @@ export class HeartbeatPace {
     isWaiting: boolean,
     usableMark: Offset
   ): 'due' | 'retry' | undefined {
-    const owesMark = this.#usableMark > this.#sentMark
+    const owesMark = Math.min(this.#usableMark, usableMark) > this.#sentMark
     this.#usableMark = usableMark
     if (isWaiting) this.#waitedTicks += ticks
     else this.restartRetries()

@@ -55,6 +55,7 @@ interface Position {
   readonly state: 'probe' | 'replicate' | 'reset'
   readonly match: Offset
   readonly next: Offset
+  readonly isHeld?: boolean
 }
 
 /** Whether a follower is dependable, as far as it knows itself. It may have heard of no in-sync set yet. */
@@ -144,7 +145,7 @@ export class Standing {
   /** Takes note that the follower has acknowledged more of the log. */
   advanced (): void {
     this.#ignoredProbes = 0
-    this.#lag.acknowledged(this.#position.match, this.#position.next, this.#raft.log.endOffset)
+    this.#lag.acknowledged(this.#position.match, this.#position.next, this.#offeredEnd)
   }
 
   /**
@@ -162,10 +163,10 @@ export class Standing {
 
   /** Takes note that a heartbeat interval has passed. */
   passed (ticks: number): void {
-    const { inSync, timing, log } = this.#raft
+    const { inSync, timing } = this.#raft
     if (this.isCaughtUp) this.#caughtUp()
     else this.behindTicks += ticks
-    this.#lag.passed(ticks, this.#position.match, log.endOffset)
+    this.#lag.passed(ticks, this.#position.match, this.#offeredEnd)
     const { behindTicks } = this
     const isStalled = behindTicks >= stalledTimeouts * timing.electionTicks
     if (isStalled !== this.#isStalled) inSync.version++
@@ -179,6 +180,11 @@ export class Standing {
     this.#state = 'out'
     this.#joinsAt = undefined
     this.#lag.reset()
+  }
+
+  /** A follower does not trail by the batches that the leader holds back. */
+  get #offeredEnd (): Offset {
+    return this.#position.isHeld === true ? this.#position.next : this.#raft.log.endOffset
   }
 
   #caughtUp (): void {

@@ -110,6 +110,11 @@ export interface RaftPort {
   /** Whether replication to this follower is throttled for now. The leader asks again after each response. */
   isThrottled?(to: MemberId): boolean
   /**
+   * Whether a follower that keeps up should get its new batches later, together with others. The host then has the
+   * leader replicate again. Unlike a throttle, this does not count as the follower's lag.
+   */
+  holds?(to: MemberId): boolean
+  /**
    * Returns how many bytes the next message to a follower may have. After 0, the host has the leader replicate again.
    * @param memoryBytes  the size of the batches that are due, or undefined if they must be read from disk
    */

@@ -35,6 +35,8 @@ export class Progress {
   isProbeInFlight = false
   /** Whether batches for this follower are being read from disk. */
   loading = false
+  /** Whether the batches from `next` on are held back; see {@link RaftPort.holds}. */
+  isHeld = false
   /** Whether the follower has responded since the last quorum check. */
   active = true
   /** Whether the follower has responded since the leader last had a reason to doubt that it follows. */

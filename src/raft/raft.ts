@@ -587,6 +587,9 @@ export class Raft implements Member {
       round: message.round,
       granted
     })
+    // The sender has lost the leader too, but cannot win, so the group would wait for this member's timeout.
+    const isNeeded = this.#suspect !== noMember && message.endOffset > 0 && isLonger(this.log, message)
+    if (isNeeded && this.role === 'follower' && this.leader === noMember) this.campaign()
   }
 
   #respondToVote (message: Vote): void {

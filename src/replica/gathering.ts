@@ -1,122 +1,209 @@
 /**
- * Lets the leader of a fast stream send fewer and larger messages to the followers that a commit does not wait for.
- * Waking a follower costs more than the batches in a small message, and a group of three needs only one follower's
+ * Lets a leader send fewer and larger messages to the followers that a commit does not wait for. Waking a follower and
+ * syncing its disk cost more than the batches in a small message, and a group of three needs only one follower's
  * acknowledgement. See docs/internals/decisions/0027-fewer-wake-ups.md.
  *
  * ```
- *   quickest follower   | a | b | c | d | e | f |      gets each batch at once, and commits it
- *   other follower              | a b c |       | d e f |      when enough bytes or time have gathered
+ *   quick follower   | a | b | c | d | e | f |      gets each batch at once, and commits it
+ *   other follower           | a b c |       | d e f |      after enough bytes or time, or if a commit is late
  * ```
- * Raft sees only a message that leaves later, so safety does not depend on anything here. If the quickest follower
- * slows down or dies, the other overtakes it with its next message, and the two change places.
+ * Raft sees only a message that leaves later, so safety does not depend on anything here.
  */
-import type { MemberId, Offset } from '../base/ids.ts'
-import type { Message } from '../base/effect.ts'
+import { assert } from '../base/assert.ts'
+import type { Effect, EffectSink, Message, Post } from '../base/effect.ts'
+import type { MemberId } from '../base/ids.ts'
 import { isJoint, noMember } from '../raft/configuration.ts'
+import type { Leader } from '../raft/leader.ts'
+import type { Progress } from '../raft/progress.ts'
 import type { Raft } from '../raft/raft.ts'
-import type { Outbox } from '../runtime/actor.ts'
-
-/** When to combine messages to a follower. Simulations lower these thresholds so that light traffic triggers it. */
-export const gatheringPace = {
-  /** Below this write rate, combining appends saves little, so every follower gets each batch at once. */
-  bytesPerMsMin: 2048,
-  /**
-   * Batches that were held back for a follower are sent once they total this many bytes. The limit leaves room for one
-   * more batch within a single socket read or a single message between threads.
-   */
-  bytesMax: 192 * 1024,
-  /** The longest delay for batches to slower followers. If the fastest follower stalls, commits wait this long. */
-  waitMsMax: 20
-}
+import type { ReplicaOptions } from './options.ts'
+import { type BrokerSpeed, gatheringPace } from './pacing/broker-speed.ts'
+import type { Holder } from './pacing/thread-gathering.ts'
 
 export interface GatheringDue extends Message {
   readonly kind: 'gathering-due'
 }
 const gatheringDue: GatheringDue = { kind: 'gathering-due' }
 
-interface Follower {
-  readonly member: MemberId
-  acknowledged: Offset
-  /** The value of `#appendedBytes` when this follower had last been sent everything. -Infinity forces a send. */
-  sentBytes: number
+/** One voter's copy of the log. */
+interface Copy {
+  /** Undefined for the leader's own. */
+  readonly progress: Progress | undefined
+  readonly speed: BrokerSpeed
+  /** The batches below this offset are not held, whether they were sent and lost or still wait for the link. */
+  dueEnd: number
+  /** The end of the batches that are being timed, or Infinity, and when they were sent. */
+  timedEnd: number
+  timedAt: number
 }
 
-export class Gathering {
+const endOf = ({ progress }: Copy, raft: Raft): number => progress?.match ?? raft.log.durableEnd
+
+/** Whether a follower has nothing to do but store the newest batches. */
+const isSteady = ({ state, whole, match, standing }: Progress, { leading, configurations }: Raft): boolean =>
+  state === 'replicate' && whole && standing.isInSync && standing.isCaughtUp &&
+  match > Math.max(leading!.termStart, configurations.offset)
+
+export class Gathering implements Holder, Effect {
   /** The value of `min.insync.replicas`, which matters if a write needs more copies than a majority. */
   copiesMin = 0
-  /** The followers, quickest first. It is empty at low write rates, when each gets every batch at once. */
-  #followers: Follower[] = []
-  #term = 0
+  lateAt = Infinity
+  /** The high watermark that is due by {@link lateAt}. */
+  #watchedEnd = 0
+  readonly #options: ReplicaOptions
+  /** The leader's copy comes first. They belong to the leader and the configuration below. */
+  #copies: Copy[] = []
+  #leader: Leader | undefined
   #version = 0
-  #appendedBytes = 0
-  #bytesAtTick = 0
-  #isTimerSet = false
+  /** Whether batches were held since the last release. */
+  #isHolding = false
+  #post: Post | undefined
 
-  appended (bytes: number): void {
-    this.#appendedBytes += bytes
+  constructor (options: ReplicaOptions) {
+    this.#options = options
   }
 
-  /** Measures the write rate since the last tick. While it is high, slower followers get fewer, larger messages. */
-  tick (raft: Raft, tickMs: number): void {
-    const { current, version } = raft.configurations
-    const isFast = this.#appendedBytes - this.#bytesAtTick >= gatheringPace.bytesPerMsMin * tickMs
-    this.#bytesAtTick = this.#appendedBytes
-    if (!isFast || isJoint(current)) this.#followers.length = 0
-    else if (this.#followers.length === 0 || !this.#isCurrent(raft)) {
-      this.#term = raft.term
-      this.#version = version
-      this.#followers = current.voters.filter(member => member !== raft.self)
-        .map(member => ({ member, acknowledged: 0 as Offset, sentBytes: -Infinity }))
+  /** Implements {@link RaftPort.holds}. */
+  holds (member: MemberId, raft: Raft, out: EffectSink): boolean {
+    if (!this.#mayHold(raft)) return false
+    const thread = this.#options.gathering!
+    const now = thread.clock.monotonicMs()
+    const progress = raft.leading!.progress.get(member)!
+    const copy = this.#copyOf(progress, raft)
+    const { endOffset } = raft.log
+    this.#time(this.#copies[0]!, raft, now)
+    const mayWait = progress.next >= copy.dueEnd && progress.inflights.backlogBytes < gatheringPace.bytesMax &&
+      isSteady(progress, raft)
+    const limitMs = mayWait ? this.#commitMsWithout(copy, raft, now) : Infinity
+    if (limitMs === Infinity) {
+      copy.dueEnd = endOffset
+      this.#time(copy, raft, now)
+      return false
     }
-  }
-
-  /** Whether to delay this follower's batches, to send several together. {@link GatheringDue} ends the delay. */
-  holds (member: MemberId, raft: Raft, out: Outbox): boolean {
-    const rank = this.#rankOf(member)
-    const followersNeeded = Math.max(raft.configurations.current.voters.length >> 1, this.copiesMin - 1)
-    if (rank < followersNeeded || !this.#isCurrent(raft)) return false
-    if (raft.leading!.transferee !== noMember) return false
-    const newBytes = this.#appendedBytes - this.#followers[rank]!.sentBytes
-    // If nothing new was appended, this is the resend of a lost message, which must not be delayed.
-    if (newBytes === 0 || newBytes >= gatheringPace.bytesMax) return false
-    // Use `out.tick`, whose timers all fire together, so that the thread's partitions can share one socket write.
-    if (!this.#isTimerSet) out.tick(gatheringPace.waitMsMax, gatheringDue)
-    this.#isTimerSet = true
+    if (raft.highWatermark < endOffset && now + limitMs < this.lateAt) {
+      this.lateAt = now + limitMs
+      this.#watchedEnd = endOffset
+    }
+    if (this.#post === undefined) out.effect(this)
+    else thread.hold(this, now)
+    this.#isHolding = true
     return true
   }
 
-  /** Stops holding batches back. Each follower gets its waiting batches as soon as its in-flight limit allows. */
-  due (raft: Raft): void {
-    this.#isTimerSet = false
-    for (const follower of this.#followers) {
-      if (follower.sentBytes < this.#appendedBytes) follower.sentBytes = -Infinity
+  /** The first hold is an effect, because only an effect learns how to post to the actor. */
+  run (post: Post): void {
+    const thread = this.#options.gathering!
+    this.#post = post
+    thread.hold(this, thread.clock.monotonicMs())
+  }
+
+  release (): void {
+    this.#post!<GatheringDue>(gatheringDue)
+  }
+
+  /** Sends the held batches, as soon as each follower's in-flight limit allows. */
+  flush (raft: Raft): void {
+    if (!this.#isHolding) return
+    const now = this.#options.gathering!.clock.monotonicMs()
+    for (const copy of this.#copies) {
+      const isToBlame = now >= this.lateAt && copy.progress?.isHeld !== true && endOf(copy, raft) < this.#watchedEnd
+      if (isToBlame) copy.speed.failed(now)
+      copy.dueEnd = raft.log.endOffset
     }
+    this.#isHolding = false
+    this.lateAt = Infinity
     raft.leading?.replicate()
   }
 
-  /** Notes that a follower has been sent the whole log. */
-  sentAll (member: MemberId): void {
-    const rank = this.#rankOf(member)
-    if (rank >= 0) this.#followers[rank]!.sentBytes = this.#appendedBytes
+  /** Ceases to rely on a member whose broker is down or stopping. */
+  avoid (member: MemberId): void {
+    const { gathering: thread, self } = this.#options
+    thread?.speedOf(member, self).failed(thread.clock.monotonicMs())
+    thread?.releaseAll()
   }
 
-  /** Records a follower's acknowledged offset, and keeps `#followers` sorted by it, highest first. */
-  acknowledged (member: MemberId, end: Offset): void {
-    const followers = this.#followers
-    let rank = this.#rankOf(member)
-    if (rank < 0 || end <= followers[rank]!.acknowledged) return
-    const follower = followers[rank]!
-    follower.acknowledged = end
-    for (; rank > 0 && followers[rank - 1]!.acknowledged < end; rank--) followers[rank] = followers[rank - 1]!
-    followers[rank] = follower
+  /** Runs after every event, and so sees each acknowledgement, commit and change of the group. */
+  settle (raft: Raft): void {
+    if (this.#leader === undefined) return
+    for (const copy of this.#copies) {
+      if (endOf(copy, raft) < copy.timedEnd) continue
+      copy.timedEnd = Infinity
+      copy.speed.stored(copy.timedAt, this.#options.gathering!.clock.monotonicMs())
+    }
+    if (!this.#isCurrent(raft)) {
+      this.#leader = undefined
+      this.#copies = []
+      this.flush(raft)
+    } else if (this.#isHolding && !this.#mayHold(raft)) this.flush(raft)
+    else if (this.lateAt < Infinity && raft.highWatermark >= this.#watchedEnd) {
+      this.lateAt = Infinity
+      // This asks `holds` again, which then watches the later batches.
+      if (raft.highWatermark < raft.log.endOffset) raft.leading!.replicate()
+    }
   }
 
-  #rankOf (member: MemberId): number {
-    for (let rank = 0; rank < this.#followers.length; rank++) if (this.#followers[rank]!.member === member) return rank
-    return -1
+  checkInvariants (leader: Leader | undefined): void {
+    const isHeld = leader?.progress.values().some(progress => progress.isHeld) === true
+    assert(!isHeld || this.#isHolding, 'held batches will be released')
+    assert(this.#isHolding || this.lateAt === Infinity, 'commits are watched only while batches are held')
+  }
+
+  /**
+   * Nothing is held for followers whose consumers would wait, in the metadata, which has no links, or while the group
+   * changes. Nor is it in a log that does not sync every write, where each copy makes a loss less likely.
+   */
+  #mayHold ({ leading, port, configurations: { current } }: Raft): boolean {
+    const { gathering, log } = this.#options
+    return gathering !== undefined && port.links?.hasFollowerReads === false && log.config.flush === 'always' &&
+      current.voters.length > Math.max(2, this.copiesMin) && current.learners.length === 0 && !isJoint(current) &&
+      leading!.transferee === noMember && current.voters.includes(this.#options.self)
+  }
+
+  /** Returns the time within which the copies that come before `spare` should commit, or Infinity if too few do. */
+  #commitMsWithout (spare: Copy, raft: Raft, now: number): number {
+    let missing = Math.max((this.#copies.length >> 1) + 1, this.copiesMin)
+    let limitMs = 0
+    for (const { progress, speed } of this.#copies) {
+      if (progress !== undefined && speed.demotedAt >= spare.speed.demotedAt) continue
+      if (speed.isSlowerThan(spare.speed)) {
+        if (spare.speed.isPrompt(now) && now >= spare.speed.demotedAt + gatheringPace.barMs) speed.demotedAt = now
+      } else if (
+        speed.isPrompt(now) && (progress === undefined || (isSteady(progress, raft) && progress.standing.isDependable))
+      ) {
+        missing--
+        limitMs = Math.max(limitMs, speed.limitMs)
+      }
+    }
+    return missing > 0 ? Infinity : limitMs
+  }
+
+  #time (copy: Copy, raft: Raft, now: number): void {
+    if (copy.timedEnd < Infinity || endOf(copy, raft) === raft.log.endOffset) return
+    // The time of a follower that catches up says nothing about its broker.
+    if (copy.progress?.standing.isInSync === false) return
+    copy.timedEnd = raft.log.endOffset
+    copy.timedAt = now
+  }
+
+  #copyOf (progress: Progress, raft: Raft): Copy {
+    if (!this.#isCurrent(raft)) {
+      const { self, leading, configurations } = raft
+      this.#leader = leading
+      this.#version = configurations.version
+      this.#copies = [undefined, ...leading!.progress.values()].map(one => ({
+        progress: one,
+        speed: this.#options.gathering!.speedOf(one?.member ?? self, self),
+        dueEnd: 0,
+        timedEnd: Infinity,
+        timedAt: 0
+      }))
+    }
+    let index = 1
+    while (this.#copies[index]!.progress !== progress) index++
+    return this.#copies[index]!
   }
 
   #isCurrent (raft: Raft): boolean {
-    return raft.term === this.#term && raft.configurations.version === this.#version
+    return raft.leading === this.#leader && raft.configurations.version === this.#version
   }
 }

@@ -4,6 +4,7 @@ import type { ActorId, RaftGroupKey, MemberId } from '../base/ids.ts'
 import type { RandomSource } from '../base/prng.ts'
 import type { Log } from '../log/log.ts'
 import type { RaftHandover, RaftLimits, RaftTiming } from '../raft/options.ts'
+import type { ThreadGathering } from './pacing/thread-gathering.ts'
 import type { ThreadLinks } from './pacing/thread-links.ts'
 import type { ReplicaState } from './replica-state.ts'
 import type { OnDamage } from './damage.ts'
@@ -28,6 +29,8 @@ export interface ReplicaOptions {
   /** The actor that manages this thread's connections to other brokers. */
   readonly peers: ActorId
   readonly links?: ThreadLinks | undefined
+  /** Undefined sends every batch to all followers at once. */
+  readonly gathering?: ThreadGathering | undefined
   readonly random: RandomSource
   readonly timing: ReplicaTiming
   readonly limits: RaftLimits

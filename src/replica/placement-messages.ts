@@ -44,7 +44,7 @@ export interface TransferLeader extends Message {
   readonly to: MemberId
 }
 
-/** From this broker's controller: `to` has begun to stop, so drop a transfer to it that still waits for a drain. */
+/** From this broker's controller: `to` has begun to stop, so neither a transfer nor commits may count on it. */
 export interface CancelTransfer extends Message {
   readonly kind: 'cancel-transfer'
   readonly to: MemberId

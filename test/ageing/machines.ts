@@ -24,12 +24,13 @@ export interface StartCost {
 export class Machines {
   readonly world: World
   readonly network: ClientNetwork
+  readonly peers: PeerNetwork
   readonly brokers: readonly SimBroker[]
 
   constructor (count: number, config: Partial<BrokerConfig>, trace?: Trace, diskMs = 0.1) {
     const world = this.world = new World(1, trace)
     const clients = this.network = new ClientNetwork(world, 0.2)
-    const peers = new PeerNetwork(world, { latencyMs: 0.2, loses: 0, doubles: 0, delays: 0 })
+    const peers = this.peers = new PeerNetwork(world, { latencyMs: 0.2, loses: 0, doubles: 0, delays: 0 })
     const numbers = Array.from({ length: count }, (_, i) => i + 1)
     const founders = count === 1 ? [] : numbers
     this.brokers = numbers.map(number => {

@@ -22,6 +22,7 @@ import type { PeersMessage } from '../../src/replica/link-messages.ts'
 import { entriesReader } from '../../src/replica/entries.ts'
 import type { QuotaOf } from '../../src/replica/catch-up/throttle.ts'
 import { Replica, type ReplicaTiming } from '../../src/replica/replica.ts'
+import { ThreadGathering } from '../../src/replica/pacing/thread-gathering.ts'
 import type { ThreadLinks } from '../../src/replica/pacing/thread-links.ts'
 import { Votes } from '../../src/replica/votes.ts'
 import { type Configuration, votersOnly } from '../../src/raft/configuration.ts'
@@ -56,12 +57,15 @@ export interface ClusterOptions {
   readonly limits?: Partial<RaftLimits>
   /** Memory for the newest bytes of a log; small, so that followers that lag are served from the files. */
   readonly poolBytes?: number
+  readonly blockBytes?: number
   readonly intendedMembers?: readonly MemberId[]
   /** Bytes a second for followers that lag. */
   readonly throttle?: number
   readonly quotaOf?: QuotaOf
   readonly isInternal?: boolean
   readonly links?: ThreadLinks
+  /** Whether leaders may hold batches back. That needs `links`. */
+  readonly gathers?: boolean
   readonly isUnfit?: (member: MemberId) => boolean
   readonly amnesia?: (node: { readonly member: number, readonly starts: number }) => 'maybe' | 'surely' | undefined
 }
@@ -176,7 +180,8 @@ export class Node<State extends DerivedState = DerivedState> {
         if (this.starts === own && this.running) this.crashes.push(error)
       })
     }
-    const pool = new BlockPool(options.poolBytes ?? 1 << 20, 4096, () => system.turn)
+    const gathering = new ThreadGathering(scheduler.clock, (periodMs, callback) => scheduler.every(periodMs, callback))
+    const pool = new BlockPool(options.poolBytes ?? 1 << 20, options.blockBytes ?? 4096, () => system.turn)
     const { throttle } = options
     const creditTo = this.creditTo = linkCredits({
       memory: createLinkWindows(1),
@@ -273,6 +278,7 @@ export class Node<State extends DerivedState = DerivedState> {
         quotaOf: options.quotaOf,
         creditTo,
         links: options.links,
+        gathering: options.gathers === true ? gathering : undefined,
         isUnfit: member => options.isUnfit?.(member) === true,
         isInternal: options.isInternal === true,
         wasAway: own > 1,

@@ -5,7 +5,7 @@ import { featureRange } from '../../src/base/versions.ts'
 import { keptRuns } from '../../src/log/hidden-runs.ts'
 import { paddingPace } from '../../src/log/writing/padding.ts'
 import { livenessPace } from '../../src/net/peers/liveness.ts'
-import { gatheringPace } from '../../src/replica/gathering.ts'
+import { gatheringPace } from '../../src/replica/pacing/broker-speed.ts'
 import { trimmingLimits } from '../../src/replica/log-trimming.ts'
 import { paceBackups } from './backups/backup-pace.ts'
 import { paceCompaction } from './compaction-pace.ts'
@@ -33,7 +33,7 @@ export function pace (world: World, brokers: readonly SimBroker[], shape: Shape)
     adjust(trimmingLimits, { snapshotBytesMin: shape.snapshotBytesMin }),
     adjust(retentionPace, { checkMs: shape.isBrief === true ? 500 : retentionCheckMs, firstRetryPeriodMs: 0 }),
     adjust(keptRuns, { newest: runs, longest: runs }),
-    adjust(gatheringPace, world.random('gathering-pace').next() < 0.5 ? { bytesPerMsMin: 0, bytesMax: 1024 } : {}),
+    adjust(gatheringPace, world.random('gathering-pace').next() < 0.5 ? { bytesMax: 1024, lateMs: 2, barMs: 500 } : {}),
     adjust(paddingPace, world.random('padding').next() < 0.5 ? { unitBytes: 512, unitMsMax: 5000 } : {}),
     paceBackups(shape.backups),
     paceGroups(world, brokers, shape.groupProtocols),

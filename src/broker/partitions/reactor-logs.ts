@@ -38,6 +38,8 @@ export interface ReactorLogsOptions {
   readonly turn: () => number
   /** The memory for the newest bytes of all logs of this thread. */
   readonly writeCacheBytes: number
+  /** See {@link BlockPool.onTurnover}. */
+  readonly onCacheTurnover?: () => void
   /** Journal files that let several logs share one fsync. Undefined for an in-memory broker, where syncing is free. */
   readonly journals: ThreadJournals | undefined
   readonly spares?: SpareFiles | undefined
@@ -69,6 +71,7 @@ export class ReactorLogs {
     this.topicsDirectory = join(options.dataDir, 'topics')
     this.borrowingDisk = borrowingDisk(options.disk, options.dataDir, options.borrow)
     this.#pool = new BlockPool(options.writeCacheBytes, undefined, options.turn)
+    this.#pool.onTurnover = () => options.onCacheTurnover?.()
   }
 
   /** @param state  an empty state that the log is replayed into; it must be discarded if the log is damaged */

@@ -1,5 +1,6 @@
 /** Creates a thread's Raft replicas, and wires each to the broker's vote storage, peer connections and disk reader. */
 import { responseMs } from '../../net/peers/liveness.ts'
+import { ThreadGathering } from '../../replica/pacing/thread-gathering.ts'
 import { ThreadLinks } from '../../replica/pacing/thread-links.ts'
 import { ReplicaState, type DerivedState } from '../../replica/replica-state.ts'
 import { metadataGroupKey } from '../../actors/controller/options.ts'
@@ -51,6 +52,7 @@ export interface ReplicasOptions {
 export class ReplicaFactory {
   readonly quotas: ReplicationQuotas
   readonly links: ThreadLinks
+  readonly gathering: ThreadGathering
   readonly #options: ReplicasOptions
   readonly #timing: ReplicaTiming
   readonly #limits: RaftLimits
@@ -66,6 +68,7 @@ export class ReplicaFactory {
     const messageBytesMax = Math.min(config.performanceMaxBatchBytes, messageBytesCeiling)
     this.#limits = { inflightBytesMax, inflightMessagesMax, messageBytesMax }
     const { thread, clock, every, throttle } = options
+    this.gathering = new ThreadGathering(clock, every)
     const readRate = throttle && config.replicationThrottleBytes
     this.#creditTo = linkCredits({ memory: options.init.linkWindows, thread, clock, every, readRate })
     // Token buckets limit the replication rate. They keep the tokens that accrue while a leader waits for a response.
@@ -112,6 +115,7 @@ export class ReplicaFactory {
       links: group === metadataGroupKey || this.#timing.electionTicks * this.#timing.tickMs < responseMs
         ? undefined
         : this.links,
+      gathering: this.gathering,
       random,
       timing: this.#timing,
       limits: this.#limits,

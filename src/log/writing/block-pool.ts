@@ -61,6 +61,9 @@ export class Block {
 
 export class BlockPool {
   readonly blockBytes: number
+  /** Called whenever half of the blocks have been taken, and so before those that are written now can be reclaimed. */
+  onTurnover = (): void => {}
+  #takes = 0
   readonly #blocksMax: number
   readonly #turn: () => number
   readonly #free: Block[] = []
@@ -95,6 +98,10 @@ export class BlockPool {
    *   because a small write to thousands of logs would otherwise take gigabytes.
    */
   take (holder: BlockHolder, neededBytes = this.blockBytes): Block {
+    if (2 * ++this.#takes >= this.#blocksMax) {
+      this.#takes = 0
+      this.onTurnover()
+    }
     let block = this.#free.pop() ?? this.#takeOldest()
     if (block === undefined) this.#blocks++
     if (block?.bytes.length !== this.blockBytes) {

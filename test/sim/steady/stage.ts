@@ -1,4 +1,5 @@
 /** Three simulated brokers with their default settings and no faults, where one run gives exact counts and delays. */
+import type { BrokerConfig } from '../../../src/config/config.ts'
 import { createTopics } from '../../../src/protocol/apis/create-topics.ts'
 import { produce } from '../../../src/protocol/apis/produce.ts'
 import { buildBatch } from '../../../src/record/records.ts'
@@ -17,8 +18,8 @@ export class Stage extends Machines {
   readonly partitions: readonly number[]
   readonly admin = this.connect('admin')
 
-  constructor (numPartitions: number) {
-    super(3, {}, undefined, diskMs)
+  constructor (numPartitions: number, config: Partial<BrokerConfig> = {}) {
+    super(3, config, undefined, diskMs)
     const { admin } = this
     const partitions = this.partitions = [...Array(numPartitions).keys()]
     this.world.complete('the topic has leaders', 30_000, async () => {
@@ -51,5 +52,8 @@ export class Stage extends Machines {
   }
 }
 
-export const onStage = async <T>(partitions: number, play: (stage: Stage) => T): Promise<T> =>
-  await fromLoop(() => play(new Stage(partitions)))
+export const onStage = async <T>(
+  partitions: number,
+  play: (stage: Stage) => T,
+  config?: Partial<BrokerConfig>
+): Promise<T> => await fromLoop(() => play(new Stage(partitions, config)))
