@@ -169,7 +169,9 @@ t.test('a light load uses more partitions than a thread holds: they stay on enou
 t.test('pending messages pile up on a calm thread: the partitions spread, and do not return while large', async t => {
   const { machine, run, counts } = open({ threads: 4, partitions: 8 })
   const client: ClientTraits = { home: 0, usesTls: true, demand: 0.2, shares: [0, 1, 2, 3].map(id => [id, 0.25]) }
-  const resize = (size: number): void => machine.partitions.slice(0, 4).forEach(partition => partition.size = size)
+  const resize = (size: number): void => {
+    for (const partition of machine.partitions.slice(0, 4)) partition.size = size
+  }
   resize(120)
   t.strictSame(await run(30, [client]), [])
   resize(300)
