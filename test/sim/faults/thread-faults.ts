@@ -43,6 +43,27 @@ export const amidMoves = (kind: FaultKind): FaultKind => ({
   }
 })
 
+/** A partition throws when it gets this message. Like a response, it reaches an instance that is about to leave. */
+export const crashRequest = { kind: 'crash-request', isResponse: true }
+
+/** Each partition of a broker crashes just before its move, during it, or just after it. */
+export const crashesAmidMoves: FaultKind = {
+  name: 'partition-crashes',
+  lastsMs: 0,
+  begin: (field, broker) => {
+    const { world, random } = field
+    const { incarnation } = broker
+    movePartitions(field, broker, ({ id }) => {
+      world.plan(0.02 * 5000 ** random.next(), 'partition-crash', incarnation, () => {
+        const { systems } = incarnation!
+        systems[threadOf(systems[0]!.placement.lookup(id))]!.tell(id, crashRequest)
+      })
+      return true
+    })
+    return () => {}
+  }
+}
+
 export const threadFaults: readonly FaultKind[] = [
   {
     name: 'thread-moves',
@@ -52,5 +73,6 @@ export const threadFaults: readonly FaultKind[] = [
       movePartitions(field, broker)
       return () => {}
     }
-  }
+  },
+  crashesAmidMoves
 ]

@@ -127,9 +127,11 @@ class SimThread implements ThreadHandle {
       openDoorbell: onRing => {
         this.#onRing = onRing
         return {
-          awake: () => words[sleepingWord] = 0,
-          sleep: hasWork => (words[sleepingWord] = Number(!hasWork())) === 1,
-          close: () => this.#onRing = () => {}
+          awake: () => Atomics.store(words, sleepingWord, 0),
+          sleep: hasWork => Atomics.store(words, sleepingWord, Number(!hasWork())) === 1,
+          close: () => {
+            this.#onRing = () => {}
+          }
         }
       }
     })

@@ -1,7 +1,8 @@
 /** Moves partitions between threads during a run's faults, and counts what became of the moves. */
+import { Partition } from '../../../src/actors/partition/partition.ts'
 import { Balancer } from '../../../src/balance/balancer.ts'
 import { Replica } from '../../../src/replica/replica.ts'
-import { movePartitions } from '../faults/thread-faults.ts'
+import { crashRequest, movePartitions } from '../faults/thread-faults.ts'
 import type { Cluster } from '../health/cluster.ts'
 import { override } from '../mutations/mutation.ts'
 import { undoAll } from '../undo.ts'
@@ -45,6 +46,11 @@ export class ThreadMoves {
           const handover = handOver.call(this)
           moves.#count(handover === undefined ? 'moves-as-restarts' : `moves-of-${this.role}s`)
           return handover
+        }),
+      override(Partition.prototype, 'receive', receive =>
+        function (this: Partition, message, out, now) {
+          if (message.kind === crashRequest.kind) throw new Error('a simulated crash')
+          receive.call(this, message, out, now)
         }),
       () => this.#calm?.end()
     )

@@ -3,7 +3,7 @@ import { backupShapeOf } from '../backups/backup-shape.ts'
 import { compactedShapeOf } from '../compaction-shape.ts'
 import { denseShapeOf } from '../dense-shape.ts'
 import { dateFaults } from '../faults/date-faults.ts'
-import { amidMoves } from '../faults/thread-faults.ts'
+import { amidMoves, crashesAmidMoves } from '../faults/thread-faults.ts'
 import { groupShapeOf } from '../groups/group-shape.ts'
 import { journalShapeOf } from '../journal-shape.ts'
 import { offsetsShapeOf } from '../offsets-shape.ts'
@@ -60,10 +60,12 @@ export function threadsShapeOf (world: World): Shape {
   const draw = pick(...mix.flatMap(([draw, seeds]) => Array<typeof draw>(seeds).fill(draw)))
   const shape = draw(world, pick)
   const isCalm = draw === calmShapeOf
+  const crashes = isCalm ? [] : pick([], [crashesAmidMoves, crashesAmidMoves])
   return {
     ...shape,
     config: { ...shape.config, threadPlacement: pick('packed', 'spread') },
-    faults: shape.faults.map(amidMoves),
+    faults: [...crashes, ...shape.faults.map(amidMoves)],
+    faultCount: crashes.length + shape.faultCount,
     threads: {
       counts: isCalm ? [2, 3] : pick([2], [2, 2, 3], [1, 2, 2, 3]),
       wakeMs: pick(0.02, 0.1, isCalm ? 0.3 : 1),
