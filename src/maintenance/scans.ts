@@ -6,7 +6,7 @@ import type { Logger } from '../base/logging/logger.ts'
 import type { Disk } from '../disk/disk.ts'
 import type { Log } from '../log/log.ts'
 import { scanFile, type Scan, type ScanRequest } from '../log/recovery/scan.ts'
-import { Scrubber } from '../log/recovery/scrub.ts'
+import { Scrubber, type ScrubProgress } from '../log/recovery/scrub.ts'
 
 /** Smaller scans run on this thread, because they take less time than handing them over. */
 const offloadBytesMin = 4 << 20
@@ -23,6 +23,13 @@ interface Scrubbed {
   readonly name: string
   readonly log: Log
   readonly scrubber: Scrubber
+  /** The date at which the log went to the back of the queue. */
+  queuedMs: number
+}
+
+/** It moves to another thread with its log. If each move began the check anew, the log's end might never be read. */
+export interface MovedScrub extends Pick<Scrubbed, 'queuedMs'> {
+  readonly progress: ScrubProgress
 }
 
 export class Scans {
@@ -30,6 +37,7 @@ export class Scans {
   readonly #offload: Scan | undefined
   readonly #logger: Logger
   readonly #onDamage: () => void
+  readonly #wallMs: () => number
   /** The queue of logs whose closed segments are checked for damage in the background. */
   readonly #scrubbed = new Map<Log, Scrubbed>()
   readonly #endRounds: () => void
@@ -59,6 +67,7 @@ export class Scans {
     this.#offload = options.offload
     this.#logger = options.logger
     this.#onDamage = options.onDamage
+    this.#wallMs = options.wallMs
     this.#endRounds = options.every(scrubStepMs, () => {
       this.#stepping ??= this.#scrub(options.share(), options.wallMs())
         .catch((error: unknown) => this.#logger.warn({ error }, 'cannot verify a closed segment'))
@@ -75,8 +84,18 @@ export class Scans {
   }
 
   /** Adds a log whose closed segments are checked for damage, over and over, until {@link remove} is called. */
-  add (name: string, log: Log): void {
-    this.#scrubbed.set(log, { name, log, scrubber: new Scrubber() })
+  add (name: string, log: Log, moved?: MovedScrub): void {
+    const scrubber = new Scrubber()
+    this.#scrubbed.set(log, { name, log, scrubber, queuedMs: moved?.queuedMs ?? this.#wallMs() })
+    if (moved === undefined) return
+    scrubber.resume(log, moved.progress)
+    // The log knows where to go on, so it is no reason to seek.
+    this.#soughtAmong = Math.min(this.#soughtAmong + 1, this.#scrubbed.size)
+  }
+
+  handOver (log: Log): MovedScrub | undefined {
+    const scrubbed = this.#scrubbed.get(log)
+    return scrubbed && { queuedMs: scrubbed.queuedMs, progress: scrubbed.scrubber.progress }
   }
 
   remove (log: Log): void {
@@ -97,7 +116,7 @@ export class Scans {
     if (this.#scrubbed.size > 2 * this.#soughtAmong) this.#seek(storedBytes * (wallMs % passMs) / passMs)
     const dueBytes = Math.max(scrubBytesMin * share, storedBytes * scrubStepMs / passMs)
     this.#earned = Math.min(0, this.#earned) + Math.min(dueBytes, scrubBytesMax * share)
-    for (const scrubbed of [...this.#scrubbed.values()]) {
+    for (const scrubbed of [...this.#scrubbed.values()].sort((a, b) => a.queuedMs - b.queuedMs)) {
       while (this.#earned > 0 && this.#scrubbed.has(scrubbed.log) && await this.#step(scrubbed));
       if (this.#earned <= 0) return
       this.#moveBack(scrubbed)
@@ -120,6 +139,7 @@ export class Scans {
   }
 
   #moveBack (scrubbed: Scrubbed): void {
+    scrubbed.queuedMs = this.#wallMs()
     if (this.#scrubbed.delete(scrubbed.log)) this.#scrubbed.set(scrubbed.log, scrubbed)
   }
 

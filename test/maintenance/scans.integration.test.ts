@@ -58,6 +58,27 @@ t.test('the scrub reads the stored data in a day, and a restart does not send it
   t.equal((await readsOf(t, { storedGiB: 9000 })).length, 40 * 64, 'its rate has a limit')
 })
 
+t.test('logs that move to another thread after each step keep their turns and their positions', async t => {
+  const scanned = await scanFile(disk, new Scrubber().next(host.log)!)
+  const reads: string[] = []
+  const offload = async ({ path, fromPosition, toPosition, stopPosition }: ScanRequest): Promise<typeof scanned> => {
+    reads.push(`${path[1]}${fromPosition >> 23}`)
+    return { ...scanned, endPosition: Math.min(toPosition, stopPosition!) }
+  }
+  const segments = () => [0, 1].map(base => ({ base, size: 16 << 20, writtenSize: 16 << 20, fileId: base + 1 }))
+  const moved = new Map<string, ReturnType<Scans['handOver']>>()
+  for (let step = 0; step < 5; step++) {
+    const every = t.captureFn((_: number, _callback: () => void) => () => {})
+    const scans = new Scans({ ...options, offload, every, wallMs: () => step })
+    const logs = ['/a', '/b'].map(directory => ({ directory, segments: segments() }) as unknown as Log)
+    for (const log of logs) scans.add(log.directory, log, moved.get(log.directory))
+    every.calls[0]!.args[1]()
+    await nextTurn()
+    for (const log of logs) moved.set(log.directory, scans.handOver(log))
+  }
+  t.same(reads, ['a0', 'a1', 'b0', 'b1', 'a0'])
+})
+
 t.test('the scrub goes on after a step that had nothing to scan', async t => {
   const every = t.captureFn((_: number, _callback: () => void) => () => {})
   const scans = new Scans({ ...options, every })

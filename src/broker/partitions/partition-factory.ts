@@ -50,7 +50,7 @@ import type { Actor } from '../../runtime/actor.ts'
 import type { ActorContext } from '../../runtime/actors/cell.ts'
 import { heapBytesMax } from '../../runtime/threads/heap-guard.ts'
 import type { ThreadContext } from '../../runtime/program.ts'
-import type { Scans } from '../../maintenance/scans.ts'
+import type { MovedScrub, Scans } from '../../maintenance/scans.ts'
 import { ShareSupport, type ShareSupportOptions } from './share-support.ts'
 import { type Service, StallWatch } from '../../health/stall-watch.ts'
 import { jobHeapBytes } from '../reactor/thread-budgets.ts'
@@ -71,6 +71,8 @@ const kickLogPauseMs = 1000
 /** A thread with more partitions updates their gauges less often, or that would be most of its work at rest. */
 const measuredPerSecond = 500
 const unmeasuredSecondsMax = 10
+
+type Handover = PartitionHandover & { readonly scrub: MovedScrub | undefined }
 
 export interface PartitionFactoryOptions extends RetentionReportOptions, ShareSupportOptions {
   readonly context: ThreadContext<ReactorInit>
@@ -268,13 +270,13 @@ export class PartitionFactory {
     const shortage = descriptors?.shortageFor(++this.#begun, descriptors.keptLast)
     try {
       if (shortage !== undefined) throw new Error(shortage)
-      return await this.#make(self, fresh ? spec : { ...spec, config }, fresh, handover as PartitionHandover)
+      return await this.#make(self, fresh ? spec : { ...spec, config }, fresh, handover as Handover)
     } finally {
       this.#begun--
     }
   }
 
-  async #make (id: ActorId, spec: PartitionSpec, fresh: boolean, handover?: PartitionHandover): Promise<Actor> {
+  async #make (id: ActorId, spec: PartitionSpec, fresh: boolean, handover?: Handover): Promise<Actor> {
     const { balancer, context, clock, logs, logger, metrics: row, replicas, scans, topics } = this.#options
     const { topicId, topic, partition } = spec
     // Clients stamp messages with the real time, which runs ahead of a manual clock, so allow future timestamps.
@@ -404,6 +406,8 @@ export class PartitionFactory {
       })
     if (actor instanceof CoordinatorShard) this.#shards.add(actor)
     else {
+      const handOver = actor.handOver.bind(actor)
+      actor.handOver = (): Handover => ({ ...handOver(), scrub: scans.handOver(opened.log) })
       balancer.add({
         id,
         name: `${topic}-${partition}`,
@@ -413,7 +417,7 @@ export class PartitionFactory {
         move: moverOf(spec, this.#options)
       }, fresh)
     }
-    scans.add(`${topic}-${partition}`, opened.log)
+    scans.add(`${topic}-${partition}`, opened.log, handover?.scrub)
     const counts = topics.of(topicId)
     this.#open.set(replica, { topic, counts, actor })
     const endWatch = isInternal(spec) ? this.#stalls.add(serviceOf(spec, actor, replica)) : undefined

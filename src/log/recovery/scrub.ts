@@ -10,6 +10,14 @@ import { type Segment, segmentPath } from '../segments/segment.ts'
 
 const stepBytes = 8 << 20
 
+/** How far a pass has got. `fileId` tells whether the position is still valid for the segment. */
+export interface ScrubProgress {
+  readonly base: Offset
+  readonly position: number
+  readonly offset: Offset
+  readonly fileId: number | undefined
+}
+
 export class Scrubber {
   /** The segment, position and offset of the next batch to check. Earlier segments have been checked in this pass. */
   #base = -1 as Offset
@@ -24,6 +32,18 @@ export class Scrubber {
   /** Whether compaction has replaced the segment of the last scan request, so that the result must be ignored. */
   get isStale (): boolean {
     return this.#segment?.isReplaced === true
+  }
+
+  get progress (): ScrubProgress {
+    return { base: this.#base, position: this.#position, offset: this.#offset, fileId: this.#segment?.fileId }
+  }
+
+  /** Continues a pass in a log that has been reopened. */
+  resume (log: Log, { base, position, offset, fileId }: ScrubProgress): void {
+    this.#segment = log.segments.find(segment => segment.base === base && segment.fileId === fileId)
+    this.#base = base
+    this.#position = position
+    this.#offset = offset
   }
 
   /** Continues with the segment that lies this many bytes into the log. */
