@@ -68,7 +68,10 @@ t.test('a move to another thread abandons a round, but not the next one too', as
     const seen: boolean[] = []
     const note = (): number => seen.push(cluster.partitions.get(node.member)!.canMove)
     let moved: Promise<void> | undefined
-    during(cluster, node, delayMs, () => [note(), moved = node.beginMove()])
+    during(cluster, node, delayMs, () => {
+      note()
+      moved = node.beginMove()
+    })
     await cluster.until(() => moved !== undefined, 'the move')
     await cluster.within(moved!)
     during(cluster, node, 0, note)
