@@ -6,6 +6,7 @@
  *   --rate N           messages a second; 100
  *   --threads N        of each broker; 3
  *   --turn-ms N        how long each turn of an overloaded thread blocks; 2
+ *   --no-backoff       packs in every calm swing, whereas the balancer learns to wait longer
  *   --forced           moves all replicas once in each swing, `--at-once` at a time, and slows nothing down
  *   --earlier COMMIT   the third broker runs this commit
  */
@@ -26,12 +27,13 @@ const { values } = parseArgs({
     threads: option(3),
     'turn-ms': option(2),
     'at-once': option(movesAtOnceMax),
+    'no-backoff': { type: 'boolean', default: false },
     forced: { type: 'boolean', default: false },
     earlier: { type: 'string' }
   }
 })
 
-function numberOf (name: Exclude<keyof typeof values, 'forced' | 'earlier'>): number {
+function numberOf (name: Exclude<keyof typeof values, 'no-backoff' | 'forced' | 'earlier'>): number {
   assert.ok(Number(values[name]) > 0, `--${name} takes a positive number`)
   return Number(values[name])
 }
@@ -44,6 +46,7 @@ const outcome = await runTrial({
   perSecond: numberOf('rate'),
   threads: numberOf('threads'),
   turnMs: numberOf('turn-ms'),
+  hasBackoff: !values['no-backoff'],
   forced: values.forced ? { atOnce: numberOf('at-once'), pauseMs: 1000 } : undefined,
   earlierRoot: values.earlier === undefined ? undefined : checkOut(values.earlier),
   onSwing: swing => console.log(`       ${process.uptime().toFixed(0)} s, ${lineOf(swing)}`)

@@ -36,6 +36,10 @@ channel.unref()
 if (isMainThread) process.on('SIGUSR2', () => channel.postMessage(null))
 else {
   patchClass('IdleCores', ({ prototype }) => (prototype.measure = () => 4))
+  if (process.env.HAS_BACKOFF === 'false') {
+    const none = { calmMs: 0, raisedAt: 0, packedAt: -Infinity }
+    patchClass('LoadBoard', ({ prototype }) => Object.defineProperty(prototype, 'backoff', { get: () => none }))
+  }
   patchClass('Traffic', ({ prototype }) => {
     const { count, countReplicated } = prototype
     prototype.count = function (thread, now, bytes = 0) {

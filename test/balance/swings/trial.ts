@@ -32,6 +32,8 @@ export interface TrialOptions {
   readonly threads: number
   /** How long a turn of an overloaded thread blocks. */
   readonly turnMs: number
+  /** False makes the balancers forget that packing did not last, so that they pack in every calm swing. */
+  readonly hasBackoff?: boolean
   readonly forced?: { readonly atOnce: number, readonly pauseMs: number } | undefined
   /** The checkout of an earlier release, which the third broker runs. Its replicas do not move. */
   readonly earlierRoot?: string | undefined
@@ -74,7 +76,8 @@ export async function runTrial (options: TrialOptions): Promise<Outcome> {
   const env = forced !== undefined ? forcedMovesEnv({ ...forced, topic, count: partitions }) : {
     NODE_OPTIONS: `-r ${JSON.stringify(join(import.meta.dirname, 'slow-appends.cjs'))}`,
     SLOW_APPEND_MS: String(1000 * busyThreads / perSecond),
-    SLOW_TURN_MS: String(options.turnMs)
+    SLOW_TURN_MS: String(options.turnMs),
+    HAS_BACKOFF: String(options.hasBackoff)
   }
   const cluster = await Cluster.start({
     network: await openNetwork('plain', 3),
@@ -143,7 +146,8 @@ const linesOf = ({ nodes }: Cluster): string[] => nodes.flatMap(({ process }) =>
 async function viewOf ({ place }: BrokerNode) {
   const valuesOf = await metricsOf({ port: place.clientPort })
   const [moves, elections] = [sum(valuesOf('partition_moves_total')), sum(valuesOf('elections_total'))]
-  return { moves, elections, partitions: valuesOf('thread_partitions') }
+  // The first value is the main thread's.
+  return { moves, elections, partitions: valuesOf('thread_partitions').slice(1) }
 }
 
 async function leadersOf (cluster: Cluster): Promise<string[]> {

@@ -38,12 +38,12 @@ export const lineOf = (swing: Swing): string =>
     wordsOf(latenessOf(swing, false))
   }`
 
-/** Compares the medians of the first and the last third. The first value is left out, because caches still fill. */
-function growthOf (what: string, all: readonly number[], factorMax: number): Verdict {
-  const third = Math.floor((all.length - 1) / 3)
+/** Compares the first and the last third of the values, each by its `typical` one. */
+function growthOf (what: string, all: number[], typical: (some: number[]) => number, factorMax: number): Verdict {
+  const third = Math.floor(all.length / 3)
   const text = `${what}: ${all.join(' ')}`
   if (third === 0) return { isMet: undefined, text }
-  const [first, last] = [median(all.slice(1, 1 + third)), median(all.slice(-third))]
+  const [first, last] = [typical(all.slice(0, third)), typical(all.slice(-third))]
   return { isMet: last <= factorMax * first, text: `${text}; ${first} in the first third, and ${last} in the last` }
 }
 
@@ -62,9 +62,11 @@ export function verdictsOf ({ swings, sent, retried, changedLeaders }: Outcome):
           isMet: moving!.every(ms => ms <= lateMsMax),
           text: `${kind}: the greatest lateness was ${wordsOf(moving!)}, and without moves ${wordsOf(still!)}`
         },
-        growthOf(`${kind}: moves in each swing`, own.map(movesOf), growthMax.moves)
+        // The balancer's backoff leaves many swings without a move, so the greatest count is compared.
+        growthOf(`${kind}: moves in each swing`, own.map(movesOf), some => Math.max(...some), growthMax.moves)
       ]
     }),
-    growthOf('MiB of all brokers after each calm swing', calm.map(mebibytesOf), growthMax.memory)
+    // Caches still fill in the first swing.
+    growthOf('MiB of all brokers after each further calm swing', calm.slice(1).map(mebibytesOf), median, growthMax.memory)
   ]
 }
