@@ -76,7 +76,9 @@ t.test('all partitions choose the same quick follower, and all change together w
 t.test('no commit is late while the quick follower stops', async t => {
   await onStage(12, stage => {
     const quick = stage.brokers[findQuick(stage) - 1]!
-    const before = (request: number): void => void (request === 0 && quick.stop(() => {}))
+    const before = (request: number): void => {
+      if (request === 0) quick.stop(() => {})
+    }
     const { slowestMs } = write(stage, { ...light, requests: 200, before })
     t.notOk(quick.runs)
     t.ok(slowestMs < gatheringPace.lateMs / 2, `${slowestMs} ms`)
