@@ -48,6 +48,7 @@ export class Gathering implements Holder, Effect {
   /** The value of `min.insync.replicas`, which matters if a write needs more copies than a majority. */
   copiesMin = 0
   lateAt = Infinity
+  dueAt = Infinity
   /** The high watermark that is due by {@link lateAt}. */
   #watchedEnd = 0
   readonly #options: ReplicaOptions
@@ -72,8 +73,11 @@ export class Gathering implements Holder, Effect {
     const copy = this.#copyOf(progress, raft)
     const { endOffset } = raft.log
     this.#time(this.#copies[0]!, raft, now)
-    const mayWait = progress.next >= copy.dueEnd && progress.inflights.backlogBytes < gatheringPace.bytesMax &&
-      isSteady(progress, raft)
+    // A follower's consumers would wait, and in a log that is not synced at once, each copy makes a loss less likely.
+    const isUrgent = raft.port.links!.hasFollowerReads || this.#options.log.config.flush !== 'always'
+    const { backlogBytes } = progress.inflights
+    const mayWait = progress.next >= copy.dueEnd && backlogBytes < gatheringPace.bytesMax &&
+      (!isUrgent || backlogBytes >= gatheringPace.urgentBytesMin) && isSteady(progress, raft)
     const limitMs = mayWait ? this.#commitMsWithout(copy, raft, now) : Infinity
     if (limitMs === Infinity) {
       copy.dueEnd = endOffset
@@ -84,6 +88,7 @@ export class Gathering implements Holder, Effect {
       this.lateAt = now + limitMs
       this.#watchedEnd = endOffset
     }
+    if (isUrgent) this.dueAt = Math.min(this.dueAt, now + gatheringPace.urgentWaitMsMax)
     if (this.#post === undefined) out.effect(this)
     else thread.hold(this, now)
     this.#isHolding = true
@@ -111,7 +116,7 @@ export class Gathering implements Holder, Effect {
       copy.dueEnd = raft.log.endOffset
     }
     this.#isHolding = false
-    this.lateAt = Infinity
+    this.lateAt = this.dueAt = Infinity
     raft.leading?.replicate()
   }
 
@@ -148,13 +153,9 @@ export class Gathering implements Holder, Effect {
     assert(this.#isHolding || this.lateAt === Infinity, 'commits are watched only while batches are held')
   }
 
-  /**
-   * Nothing is held for followers whose consumers would wait, in the metadata, which has no links, or while the group
-   * changes. Nor is it in a log that does not sync every write, where each copy makes a loss less likely.
-   */
+  /** Nothing is held in the metadata, which has no links, or while the group changes. */
   #mayHold ({ leading, port, configurations: { current } }: Raft): boolean {
-    const { gathering, log } = this.#options
-    return gathering !== undefined && port.links?.hasFollowerReads === false && log.config.flush === 'always' &&
+    return this.#options.gathering !== undefined && port.links !== undefined &&
       current.voters.length > Math.max(2, this.copiesMin) && current.learners.length === 0 && !isJoint(current) &&
       leading!.transferee === noMember && current.voters.includes(this.#options.self)
   }

@@ -99,6 +99,7 @@ for (
     ['or three of four', { initial: [1, 2, 3, 4, 5], copiesMin: 4 }, [false, false, false, true]],
     ['followers that serve consumers get each batch at once', { hasFollowerReads: true }, [false, false]],
     ['so do those of a log that does not sync every write', { config: { flush: 'os' } }, [false, false]],
+    ['unless its stream is fast', { config: { flush: 'os' }, bytes: 10_000, everyMs: 2 }, [false, true]],
     ['a distant third broker gets few messages', { distancesMs: { 3: 40 } }, [false, true]],
     ['a distant follower is not the quick one, although it is next', { distancesMs: { 2: 3 } }, [true, false]],
     ['an unfit follower is not relied on', { isUnfit: member => member === quick }, [false, false]],

@@ -7,6 +7,9 @@
 export const gatheringPace = {
   /** The longest delay for the batches of a follower that commits do not need. */
   waitMsMax: 200,
+  /** Where a late copy does harm, only the batches of a fast stream are held, and only briefly. */
+  urgentBytesMin: 8192,
+  urgentWaitMsMax: 20,
   /**
    * Batches that were held back for a follower are sent once they total this many bytes. The limit leaves room for one
    * more batch within a single socket read or a single message between threads.

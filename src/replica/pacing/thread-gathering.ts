@@ -12,6 +12,8 @@ import { BrokerSpeed, gatheringPace } from './broker-speed.ts'
 export interface Holder {
   /** When its oldest open commit is late; Infinity if it has none. */
   readonly lateAt: number
+  /** When its batches must leave at the latest, if that is sooner than usual; otherwise Infinity. */
+  readonly dueAt: number
   release(): void
 }
 
@@ -44,7 +46,7 @@ export class ThreadGathering {
       this.#releaseAt = nextTick(now + leadMs, gatheringPace.waitMsMax) - leadMs
     }
     this.#holders.add(holder)
-    this.#arm(Math.min(holder.lateAt, this.#releaseAt), now)
+    this.#arm(Math.min(holder.lateAt, holder.dueAt, this.#releaseAt), now)
   }
 
   readonly releaseAll = (): void => {
@@ -59,7 +61,7 @@ export class ThreadGathering {
   readonly #check = (): void => {
     const now = this.clock.monotonicMs()
     let dueAt = this.#releaseAt
-    for (const { lateAt } of this.#holders) dueAt = Math.min(dueAt, lateAt)
+    for (const holder of this.#holders) dueAt = Math.min(dueAt, holder.lateAt, holder.dueAt)
     this.#stopTimer()
     if (dueAt <= now) this.releaseAll()
     else this.#arm(dueAt, now)
