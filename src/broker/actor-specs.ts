@@ -69,6 +69,8 @@ export interface ReactorInit {
   readonly listenerConfigs: readonly ListenerConfig[]
   /** Whether `default_replication_factor` is left unset, so that the cluster chooses. */
   readonly choosesReplicas?: boolean
+  /** Whether `performance.write_cache_size` is set, so that the cache must not grow beyond it in a burst. */
+  readonly isWriteCacheGiven?: boolean
   /** The settings as operators see them, for DescribeBroker. */
   readonly shownSettings?: readonly ShownSetting[]
   readonly metrics: SharedArrayBuffer
@@ -76,6 +78,8 @@ export interface ReactorInit {
   readonly topicMetrics: SharedArrayBuffer
   /** Where each thread publishes how busy it is, for load balancing; see runtime/threads/load-board.ts. */
   readonly loadBoard: SharedArrayBuffer
+  /** How much each thread holds of the budgets that they share; see base/fair-share.ts. */
+  readonly shares: SharedArrayBuffer
   /** The dates that thread 0 has decided; see clock/guarded-clock.ts. */
   readonly clockWords: SharedArrayBuffer
   /** Limits how many threads compact a log at a time; see cleaner-queue.ts. */

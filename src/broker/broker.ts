@@ -40,6 +40,7 @@ import { advertisedAddresses, HeldPorts, type ReservedListener, reserveListeners
 import { ConsoleProcess } from '../net/http/console/console-process.ts'
 import { newLocalSocket } from '../net/local-socket.ts'
 import { batchedSendsProblem } from './reactor/batched-sends.ts'
+import { createShares } from '../base/fair-share.ts'
 import { createLoadBoard } from '../runtime/threads/load-board.ts'
 import { avoidedInterfaces } from '../base/private-interfaces.ts'
 import { chooseInterfaces, logInterfaces } from './main/check-interfaces.ts'
@@ -234,6 +235,7 @@ export async function startBroker (options: BrokerOptions = {}, hooks: BrokerHoo
     consoleSocket,
     choosesReplicas: !isGiven('defaultReplicationFactor'),
     ownsProcess: hooks.ownsProcess === true,
+    isWriteCacheGiven: isGiven('performanceWriteCacheBytes'),
     shownSettings: shownSettings(config, hooks.sources, sizing.defaults),
     securityFiles: (await securityFiles).current
   }))
@@ -463,6 +465,7 @@ function reactorInit (
     metrics: words,
     topicMetrics: createTopicMetrics(threads, config.metricsTopics),
     loadBoard: createLoadBoard(threads),
+    shares: createShares(threads),
     cleanerSlots: createSharedSlots(cleanerRoundsMax),
     loginSlots: createSharedSlots(Math.max(1, Math.floor(poolSize() / 4))),
     connectionCounts: createConnectionCounts(config.securityMode === 'off' ? 0 : threads),

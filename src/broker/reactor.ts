@@ -4,6 +4,7 @@
  */
 import { isDiskFull } from '../disk/disk.ts'
 import { leaveMs, leaveMsMax } from '../domain/stop-times.ts'
+import { fairShare } from '../base/fair-share.ts'
 import { limitGarbage } from '../runtime/threads/start-garbage.ts'
 import { Openings } from '../maintenance/openings.ts'
 import { stoppedBeforeStart } from '../runtime/actors/actor-lifecycle.ts'
@@ -225,6 +226,7 @@ class Reactor {
       run: init.incarnation,
       thread,
       threads,
+      share: fairShare(init.shares, 'journal-files', thread),
       burstFactor: burstFactor(init),
       random: ports.random,
       isAllowed: () => featureLevel() >= journalLevel,
@@ -244,7 +246,11 @@ class Reactor {
       clock,
       bootId: init.bootId,
       turn: () => context.system.turn,
-      writeCacheBytes: Math.floor(config.performanceWriteCacheBytes / threads),
+      writeCacheBytes: config.performanceWriteCacheBytes,
+      writeCacheLimits: {
+        share: fairShare(init.shares, 'write-cache', thread),
+        burstFactor: init.isWriteCacheGiven === true ? 1 : burstFactor(init)
+      },
       onCacheTurnover: () => this.#replicas.gathering.releaseAll(),
       journals: this.#journals,
       spares: descriptors?.spares,
@@ -317,6 +323,7 @@ class Reactor {
       disk.followTurns?.(load.turnMs)
       this.#openings.tick()
       this.#logs.trimCache()
+      this.#ports.descriptors?.spares.trim()
       if (this.#partitions.count >= manyPartitions && this.#context.init.ownsProcess === true) limitGarbage()
       this.#metrics.set(metrics.openFiles, this.#reader.openFiles)
       this.#journals?.tick()

@@ -203,7 +203,8 @@ export const settings = {
     '16MiB',
     size(2 ** 20, 2 ** 40),
     'Total memory for write buffers and for the cache of the newest records. ' +
-      'The default rises to 4 MiB per thread, within a sixteenth of the memory'
+      'The default rises to 4 MiB per thread, within a sixteenth of the memory. ' +
+      'If this is not set and memory is plentiful, a burst may take up to eight times the default'
   ),
   performanceReadCacheBytes: setting(
     'performance.read_cache_size',

@@ -9,6 +9,7 @@
  * all lower ones are in use, and the broker does not have to count them.
  */
 import fs from 'node:fs'
+import type { Share } from '../base/fair-share.ts'
 import { SpareFiles } from './spare-files.ts'
 
 const keptMax = 1024
@@ -27,8 +28,8 @@ export class Descriptors {
   /** How many files this thread may have open for a moment, such as a snapshot while it is written. */
   readonly briefMax: number
 
-  constructor (max: number, threads = 1) {
-    this.spares = new SpareFiles(Math.floor(max / 16 / threads))
+  constructor (max: number, threads = 1, spareShare?: Share) {
+    this.spares = new SpareFiles(max / 16, spareShare)
     this.briefMax = Math.min(32, Math.ceil(max / 32 / threads))
     this.max = max
     this.kept = Math.min(keptMax, Math.floor(max / 4))
@@ -36,14 +37,14 @@ export class Descriptors {
   }
 
   /** Reads the limit of this process. Node raises the soft limit to the hard limit when it starts. */
-  static ofProcess (threads = 1): Descriptors {
+  static ofProcess (threads = 1, spareShare?: Share): Descriptors {
     let limits = ''
     try {
       limits = fs.readFileSync('/proc/self/limits', 'utf8')
     } catch {
       // Only Linux has /proc/self/limits. On other systems the limit counts as infinite.
     }
-    return new Descriptors(Number(/^Max open files +(\d+)/m.exec(limits)?.[1] ?? Infinity), threads)
+    return new Descriptors(Number(/^Max open files +(\d+)/m.exec(limits)?.[1] ?? Infinity), threads, spareShare)
   }
 
   /**

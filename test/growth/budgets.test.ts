@@ -2,6 +2,7 @@
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import t from 'tap'
 import { ProducerState } from '../../src/actors/partition/writing/producer-state.ts'
+import { createShares, fairShare } from '../../src/base/fair-share.ts'
 import { capacityOf } from '../../src/broker/main/capacity.ts'
 import { Openings, openingsMax } from '../../src/maintenance/openings.ts'
 import { brokerConfig } from '../../src/config/config.ts'
@@ -50,6 +51,19 @@ t.test('a small write to many logs takes little memory, and the cache then retur
   pool.trim()
   t.equal(pool.bytes, 1 << 20)
   t.equal(pool.take(holder).bytes.length, pool.blockBytes, 'a small block is not reused')
+})
+
+t.test('one of many threads may have all spare descriptors, until another needs its share', async t => {
+  const shared = createShares(8)
+  const [first, second] = range(2).map(thread =>
+    new Descriptors(256, 8, fairShare(shared, 'spare-files', thread)).spares
+  )
+  let closed = 0
+  const granted = (spares: SpareFiles): number =>
+    range(20).filter(() => spares.use({ closeSpare: () => ++closed > 0 })).length
+  t.same([granted(first!), granted(second!)], [16, 8])
+  first!.trim()
+  t.same([closed, granted(first!), granted(second!)], [8, 0, 0])
 })
 
 t.test('spare descriptors pass from idle holders to busy ones', async t => {

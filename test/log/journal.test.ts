@@ -1,5 +1,6 @@
 /** The journal's policy, format and damage. The walk in test/sim/models/journal-model.ts covers faults. */
 import t, { type Test } from 'tap'
+import { createShares, fairShare, type Share, wholeShare } from '../../src/base/fair-share.ts'
 import { seededRandom } from '../../src/base/prng.ts'
 import { readChecked, writeChecked } from '../../src/disk/checked-file.ts'
 import { DataDirectory } from '../../src/disk/data-directory.ts'
@@ -22,7 +23,7 @@ class Folder {
   journals!: ThreadJournals
   hosts: LogHost[] = []
   isAllowed = true
-  resources = { threads: 1, burstFactor: 1 }
+  resources = { threads: 1, burstFactor: 1, share: wholeShare }
   readonly records: number[] = []
   #run = 0
 
@@ -166,7 +167,27 @@ for (const calmRounds of [0, 30]) {
   })
 }
 
-for (const [name, resources] of Object.entries({ memory: { burstFactor: 1 }, threads: { threads: 16 }, space: {} })) {
+/** Returns the shares of 16 threads, of which the last `busy` ones have a journal. */
+function journalShares (busy: number): Share[] {
+  const shared = createShares(16)
+  const shares = Array.from({ length: 16 }, (_, thread) => fairShare(shared, 'journal-files', thread))
+  for (const share of shares.slice(16 - busy)) share(16, 4)
+  return shares
+}
+
+t.test('the only journal of many threads grows, and leaves its share to the others when it ends', async t => {
+  const [share, other] = journalShares(0)
+  const folder = await Folder.open(t, { burstFactor: 4, threads: 16, share: share! }, burstPace)
+  await folder.write(40)
+  await folder.write(30, burstBytes)
+  t.same(folder.journalSizes, Array(4).fill(65_536))
+  t.equal(other!(16, 0), 12)
+  await folder.tick(journalPace.unusedTicks + 5)
+  t.equal(other!(16, 0), 16)
+})
+
+const shortages = { memory: { burstFactor: 1 }, 'other journals': { share: journalShares(15)[0]! }, space: {} }
+for (const [name, resources] of Object.entries(shortages)) {
   t.test(`the growth of files is limited by ${name}`, async t => {
     const folder = await Folder.open(t, { burstFactor: 4, ...resources }, { burstRecordsMax: 4 })
     await folder.write(40)

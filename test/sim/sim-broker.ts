@@ -7,6 +7,7 @@ import { formatAddress } from '../../src/base/address.ts'
 import { brokerConfig, type BrokerConfig } from '../../src/config/config.ts'
 import { listenersOf } from '../../src/config/listeners.ts'
 import { createMetrics } from '../../src/base/metrics/metrics.ts'
+import { createShares } from '../../src/base/fair-share.ts'
 import { createLoadBoard } from '../../src/runtime/threads/load-board.ts'
 import { createConnectionCounts } from '../../src/runtime/threads/connection-counts.ts'
 import { createSharedSlots } from '../../src/runtime/threads/shared-slots.ts'
@@ -332,6 +333,7 @@ export class SimBroker {
       metrics: createMetrics(1 + threads),
       topicMetrics: createTopicMetrics(threads, 0),
       loadBoard: createLoadBoard(threads),
+      shares: createShares(threads),
       clockWords: createClockWords(),
       cleanerSlots: createSharedSlots(1),
       connectionCounts: createConnectionCounts(config.securityMode === 'off' ? 0 : threads),

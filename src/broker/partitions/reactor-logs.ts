@@ -11,7 +11,7 @@ import type { Clock } from '../../base/clock.ts'
 import type { Offset } from '../../base/ids.ts'
 import type { Logger } from '../../base/logging/logger.ts'
 import { type MetricRow, metrics } from '../../base/metrics/metrics.ts'
-import { BlockPool } from '../../log/writing/block-pool.ts'
+import { BlockPool, type PoolLimits } from '../../log/writing/block-pool.ts'
 import { type Borrow, borrowingDisk } from '../../disk/borrowing-disk.ts'
 import { type Disk, isDiskFull } from '../../disk/disk.ts'
 import { readVotedGroups } from '../../disk/hard-state-store.ts'
@@ -36,8 +36,9 @@ export interface ReactorLogsOptions {
   readonly bootId: string
   /** Returns the number of this thread's current event loop turn; see {@link BlockPool}. */
   readonly turn: () => number
-  /** The memory for the newest bytes of all logs of this thread. */
+  /** The memory for the newest bytes of all logs of the broker, and this thread's part of it. */
   readonly writeCacheBytes: number
+  readonly writeCacheLimits: PoolLimits
   /** See {@link BlockPool.onTurnover}. */
   readonly onCacheTurnover?: () => void
   /** Journal files that let several logs share one fsync. Undefined for an in-memory broker, where syncing is free. */
@@ -70,7 +71,7 @@ export class ReactorLogs {
     this.#options = options
     this.topicsDirectory = join(options.dataDir, 'topics')
     this.borrowingDisk = borrowingDisk(options.disk, options.dataDir, options.borrow)
-    this.#pool = new BlockPool(options.writeCacheBytes, undefined, options.turn)
+    this.#pool = new BlockPool(options.writeCacheBytes, undefined, options.turn, options.writeCacheLimits)
     this.#pool.onTurnover = () => options.onCacheTurnover?.()
   }
 
@@ -147,7 +148,7 @@ export class ReactorLogs {
     if (await this.#options.disk.freeBytes(this.topicsDirectory) < spaceBytesMin) throw new Postponed()
   }
 
-  /** Shrinks the write cache to its configured size, which writes to many partitions at once can exceed. */
+  /** Shrinks the write cache after a burst, or when other threads need their share. Call it once a second. */
   trimCache (): void {
     this.#pool.trim()
   }

@@ -21,6 +21,7 @@ import { MemoryDisk } from '../../disk/memory-disk.ts'
 import { reportingDisk } from '../../disk/reporting-disk.ts'
 import { avoidedInterfaces } from '../../base/private-interfaces.ts'
 import { openBatchPolicy } from '../../linux/batch-policy.ts'
+import { fairShare } from '../../base/fair-share.ts'
 import { MemoryPressure } from '../../runtime/threads/memory-pressure.ts'
 import { watchStarvation } from '../../runtime/threads/thread-times.ts'
 import { IdleCores } from '../../linux/idle-cores.ts'
@@ -115,7 +116,7 @@ export function nodePorts (
 ): ReactorPorts {
   const { config } = init
   for (const [name, reason] of init.avoidedInterfaces ?? []) avoidedInterfaces.set(name, reason)
-  const descriptors = Descriptors.ofProcess(threads)
+  const descriptors = Descriptors.ofProcess(threads, fairShare(init.shares, 'spare-files', thread))
   const log = openLog(init.logger, { node: config.nodeId, thread }, false)
   const row = new MetricRow(init.metrics, 1 + thread)
   const securityFiles = new SecurityFiles(init.securityFiles)

@@ -1,6 +1,7 @@
 /**
  * Divides the broker's memory and request limits among its threads. A single thread may get the whole load, so each
- * share has a minimum. These are upper bounds: a thread allocates only what it uses.
+ * share has a minimum. These are upper bounds: a thread allocates only what it uses. The budgets that must grow with a
+ * thread's partitions are divided at run time instead; see base/fair-share.ts.
  */
 import type { WeightLimits } from '../../net/kafka/large-requests.ts'
 import { type SystemLimits, systemLimits } from '../../runtime/actors/system-options.ts'

@@ -3,6 +3,7 @@
  * failed, and deletes those that are no longer needed. A thread whose logs do not sync concurrently never has one.
  */
 import { join } from 'node:path'
+import { type Share, wholeShare } from '../../base/fair-share.ts'
 import type { RandomSource } from '../../base/prng.ts'
 import { markJournalUse } from '../../disk/data-directory.ts'
 import type { Disk } from '../../disk/disk.ts'
@@ -45,7 +46,7 @@ const loneGroupsMax = 8
 const groupFactorMax = 4
 /** A thread counts as crowded for this many ticks after `crowdLogsMin` logs have synced at a time. */
 const crowdTicks = 2
-/** The threads share this factor for the growth of their files, because one scan reads all journals after a crash. */
+/** The journals share this factor for the growth of their files, because one scan reads them all after a crash. */
 const fileFactorsMax = 16
 const sweepTicksMax = 300
 /** A thread creates no journal while this many of its earlier ones cannot be deleted. */
@@ -55,6 +56,8 @@ export interface ThreadJournalsOptions extends JournalOwner {
   readonly disk: Disk
   readonly dataDir: string
   readonly threads: number
+  /** This thread's part of the growth of all journals' files. */
+  readonly share?: Share
   /** How many times its usual memory and disk space the journal may take in a burst. */
   readonly burstFactor: number
   readonly random: RandomSource
@@ -71,6 +74,7 @@ export interface ThreadJournalsOptions extends JournalOwner {
 
 export class ThreadJournals {
   readonly #options: ThreadJournalsOptions
+  readonly #share: Share
   readonly #folder: string
   readonly #indexes: JournalIndexes
   readonly #replay: JournalReplay
@@ -91,6 +95,7 @@ export class ThreadJournals {
 
   constructor (options: ThreadJournalsOptions) {
     this.#options = options
+    this.#share = options.share ?? wholeShare
     this.#growth = options.burstFactor
     this.#folder = join(options.dataDir, 'meta')
     this.#indexes = new JournalIndexes(options.disk, this.#folder)
@@ -141,6 +146,7 @@ export class ThreadJournals {
     }
     if (this.#journal?.isOpen === true && ++this.#journal.unusedTicks > journalPace.unusedTicks) this.#journal.end()
     if (this.#work !== undefined) return
+    if (this.#journal === undefined) this.#share(fileFactorsMax, 0)
     if (this.#journal?.hasEnded === true && !this.#journal.hasTickets) this.#start(this.#retire(this.#journal))
     else if (this.#ticks >= this.#sweepAtTick) this.#start(this.#sweep())
   }
@@ -170,7 +176,7 @@ export class ThreadJournals {
     const { disk, threads, burstFactor } = this.#options
     const { fileBytes } = journalPace
     const bySpace = await disk.freeBytes(this.#folder) / (2 * threads * filesMax * fileBytes)
-    const factor = Math.floor(Math.min(burstFactor, Math.max(1, fileFactorsMax / threads), bySpace))
+    const factor = Math.floor(Math.min(burstFactor, Math.max(1, this.#share(fileFactorsMax, burstFactor)), bySpace))
     this.#growth = Math.max(1, factor)
     return fileBytes * factor
   }

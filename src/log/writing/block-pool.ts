@@ -11,11 +11,24 @@
  * When a log needs memory, the pool reclaims the oldest retired block from any log, so an idle log costs nothing. If
  * all blocks are pinned, `take` allocates an extra one instead of failing. Admission control bounds the pinned bytes;
  * this pool does not.
+ *
+ * Extra blocks become garbage, and V8 answers a stream of them with full collections. So the pool's limit rises in a
+ * burst, to twice the blocks that were recently pinned at a time, and returns to the thread's share afterwards.
  */
 import { assert } from '../../base/assert.ts'
+import { type Share, wholeShare } from '../../base/fair-share.ts'
 
 /** The smallest block that is allocated beyond the pool's limit. */
 const extraBytesMin = 2048
+/** The pool remembers its most pinned blocks for one or two periods of this many seconds. */
+const periodTicks = 10
+
+export interface PoolLimits {
+  /** This thread's part of the memory. */
+  readonly share?: Share
+  /** How many times that part the pool may take in a burst. */
+  readonly burstFactor?: number
+}
 
 export interface BlockHolder {
   /** Called when the pool reclaims the holder's oldest block. The holder must drop its references to it. */
@@ -64,27 +77,41 @@ export class BlockPool {
   /** Called whenever half of the blocks have been taken, and so before those that are written now can be reclaimed. */
   onTurnover = (): void => {}
   #takes = 0
-  readonly #blocksMax: number
+  readonly #bytesMax: number
+  readonly #limits: Required<PoolLimits>
   readonly #turn: () => number
   readonly #free: Block[] = []
+  /** Blocks that were given back while a reader had views of them, all in one turn. They are free after that turn. */
+  readonly #lent: Block[] = []
   #oldest: Block | undefined
   #youngest: Block | undefined
   #blocks = 0
   #retired = 0
+  #blocksMax = 0
+  /** The most blocks that were pinned at a time in this period, and in the previous one. */
+  #peak = 0
+  #previousPeak = 0
+  #ticks = 0
 
   /**
-   * @param bytesMax  the memory for the newest bytes of all logs on the thread: `performance.write_cache_size`
+   * @param bytesMax  the memory for the newest bytes of all logs of the broker: `performance.write_cache_size`
    * @param turn  returns the number of the event loop turn. Bytes given to a reader must not change within that turn.
    */
-  constructor (bytesMax: number, blockBytes = 65536, turn: () => number = () => -1) {
+  constructor (bytesMax: number, blockBytes = 65536, turn: () => number = () => -1, limits: PoolLimits = {}) {
     this.blockBytes = blockBytes
     this.#turn = turn
-    this.#blocksMax = Math.max(2, Math.floor(bytesMax / blockBytes))
+    this.#bytesMax = bytesMax
+    this.#limits = { share: limits.share ?? wholeShare, burstFactor: limits.burstFactor ?? 1 }
+    this.#updateLimit()
   }
 
   /** The total size of the blocks that hold unwritten bytes. */
   get pinnedBytes (): number {
-    return (this.#blocks - this.#free.length - this.#retired) * this.blockBytes
+    return this.#pinned * this.blockBytes
+  }
+
+  get #pinned (): number {
+    return this.#blocks - this.#free.length - this.#lent.length - this.#retired
   }
 
   /** The total size of all blocks, free ones included. */
@@ -102,6 +129,11 @@ export class BlockPool {
       this.#takes = 0
       this.onTurnover()
     }
+    this.#freeLent()
+    // Small writes do not raise the limit, because their extra blocks cost less than whole ones.
+    const isPeak = neededBytes > extraBytesMin && this.#pinned >= this.#peak
+    if (isPeak) this.#peak = this.#pinned + 1
+    if (isPeak || (this.#free.length === 0 && this.#blocks < this.#blocksMax)) this.#updateLimit()
     let block = this.#free.pop() ?? this.#takeOldest()
     if (block === undefined) this.#blocks++
     if (block?.bytes.length !== this.blockBytes) {
@@ -123,9 +155,26 @@ export class BlockPool {
     return block
   }
 
-  /** Drops written blocks until the pool is within its limit. */
+  /** Drops blocks until the pool is within its limit, and free ones that it has not needed. Call it once a second. */
   trim (): void {
-    while (this.#blocks > this.#blocksMax && this.#takeOldest() !== undefined) this.#blocks--
+    this.#freeLent()
+    if (++this.#ticks % periodTicks === 0) {
+      this.#blocks -= this.#free.splice(this.#peak).length
+      this.#previousPeak = this.#peak
+      this.#peak = 0
+    }
+    this.#updateLimit()
+    while (this.#blocks > this.#blocksMax && (this.#free.pop() ?? this.#takeOldest()) !== undefined) this.#blocks--
+  }
+
+  #updateLimit (): void {
+    const { share, burstFactor } = this.#limits
+    const usual = Math.max(2, Math.floor(share(this.#bytesMax, this.bytes) / this.blockBytes))
+    this.#blocksMax = Math.min(burstFactor * usual, Math.max(usual, 2 * this.#peak, 2 * this.#previousPeak))
+  }
+
+  #freeLent (): void {
+    while (this.#lent.length > 0 && !this.#isLent(this.#lent.at(-1)!)) this.#free.push(this.#lent.pop()!)
   }
 
   /** Reclaims the oldest fully written block, if the pool is at its limit and no reader is using the block. */
@@ -160,8 +209,9 @@ export class BlockPool {
     block.holder = undefined
     block.uncopied = undefined
     block.next = undefined
-    // Do not reuse the block if the pool is over its limit, or if a reader may still use it in this event loop turn.
-    if (this.#blocks > this.#blocksMax || this.#isLent(block)) this.#blocks--
+    this.#freeLent()
+    if (this.#blocks > this.#blocksMax) this.#blocks--
+    else if (this.#isLent(block)) this.#lent.push(block)
     else this.#free.push(block)
   }
 
@@ -178,8 +228,9 @@ export class BlockPool {
       assert(block.retired && block.older === older && block.holder !== undefined, 'the list has written blocks')
     }
     assert(count === this.#retired && older === this.#youngest, 'the list of written blocks is whole')
-    assert(this.#free.every(({ holder, retired }) => holder === undefined && !retired), 'a free block has no holder')
-    assert(this.#free.length + count <= this.#blocks, 'the pool counts all its blocks')
+    const given = [...this.#free, ...this.#lent]
+    assert(given.every(({ holder, retired }) => holder === undefined && !retired), 'a free block has no holder')
+    assert(given.length + count <= this.#blocks, 'the pool counts all its blocks')
   }
 
   #isLent (block: Block): boolean {
