@@ -69,35 +69,48 @@ export async function readWhole (disk: Disk, path: string, bytesMin = 0): Promis
 }
 
 /**
+ * Writes and syncs a file that does not exist yet. A crash may leave any part of it, and its name is durable only once
+ * the folder is synced.
+ */
+export async function createWhole (disk: Disk, path: string, parts: readonly Uint8Array[]): Promise<void> {
+  const file = await disk.open(path, 'write', { ...briefly, isSynced: true })
+  try {
+    await writeAt(file, parts, 0, true)
+  } catch (error) {
+    // Remove the partly written file, because on a full disk it would use up the last free space.
+    await disk.remove(path).catch(() => {})
+    throw error
+  } finally {
+    await file.close()
+  }
+}
+
+/**
  * Replaces a file atomically: writes and syncs a temporary file, renames it over `path`, and syncs the folder.
  * A path may have only one writer at a time.
  */
 export async function replaceWhole (disk: Disk, path: string, parts: readonly Uint8Array[]): Promise<void> {
   const fresh = `${path}.new`
   await disk.remove(fresh)
-  const file = await disk.open(fresh, 'write', briefly)
-  try {
-    await writeAt(file, parts, 0, true)
-  } catch (error) {
-    // Remove the partly written file, because on a full disk it would use up the last free space.
-    await disk.remove(fresh).catch(() => {})
-    throw error
-  } finally {
-    await file.close()
-  }
+  await createWhole(disk, fresh, parts)
   await disk.rename(fresh, path)
   await disk.syncFolder(dirname(path))
 }
 
 /** Durably replaces a file with `content`, behind a header that has its checksum and its format `version`. */
 export async function writeChecked (disk: Disk, path: string, version: number, content: Uint8Array): Promise<void> {
+  await replaceWhole(disk, path, checkedParts(version, content))
+}
+
+/** Returns the bytes of a file for {@link readChecked}. */
+export function checkedParts (version: number, content: Uint8Array): Uint8Array[] {
   const header = new Uint8Array(headerBytes)
   const view = new DataView(header.buffer)
   view.setUint32(0, magic)
   view.setUint32(4, version)
   view.setUint32(8, content.length)
   view.setUint32(12, crc32c(content))
-  await replaceWhole(disk, path, content.length === 0 ? [header] : [header, content])
+  return content.length === 0 ? [header] : [header, content]
 }
 
 /** Reads a file from {@link writeChecked}. Returns undefined if it is missing, damaged or above `versionMax`. */

@@ -58,6 +58,8 @@ export interface OpenOptions {
    * of logs cannot use up the descriptors together. Meanwhile its user must open no other, and sync no folder.
    */
   readonly isBrief?: boolean
+  /** For a file whose every write is synced. Where the system allows it, a write and its sync are one operation. */
+  readonly isSynced?: boolean
   /** For the few files that many partitions wait for: their writes do not queue behind those of single logs. */
   readonly isUrgent?: boolean
   /** For a file that stays open between reads: called when it must be closed soon. See {@link KeptFiles}. */

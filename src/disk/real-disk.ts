@@ -26,9 +26,11 @@ import { errorCode } from './errors.ts'
 import { IoQuota } from './io-quota.ts'
 import { OpenOperations } from './open-operations.ts'
 import { exact, type NodeDone, type Quotas, RealFile, statOf, underQuota } from './real-file.ts'
-import { blockBytesOf, ifFoldersSync, isUnsupported, isWindows } from './systems.ts'
+import { blockBytesOf, ifFoldersSync, isLinux, isUnsupported, isWindows } from './systems.ts'
 
 const usualModes = { file: 0o644, folder: 0o777 }
+/** Saves the cost of an error for a missing file. Older versions of Node.js report one all the same. */
+const ifExists = { ...exact, throwIfNoEntry: false } as const
 
 /** How often to try opening a file while no file descriptor is free. The attempts last two seconds in total. */
 const descriptorAttemptsMax = 100
@@ -69,6 +71,8 @@ export class RealDisk implements Disk {
   readonly #briefFiles: IoQuota
   readonly #modes: typeof privateModes
   readonly #allowsDirect: boolean
+  /** For each folder that is being synced: that sync, and the next one if it is wanted. */
+  readonly #folderSyncs = new Map<string, { readonly running: Promise<void>, next?: Promise<void> }>()
 
   /** `isPrivate` limits new files and folders to their owner. `allowsDirect` lets writes bypass the page cache. */
   constructor (
@@ -95,7 +99,9 @@ export class RealDisk implements Disk {
   }
 
   async open (path: string, mode: 'read' | 'write', options?: OpenOptions): Promise<DiskFile> {
-    const flags = mode === 'read' ? fs.constants.O_RDONLY : fs.constants.O_RDWR | fs.constants.O_CREAT
+    const { O_RDONLY, O_RDWR, O_CREAT, O_DSYNC } = fs.constants
+    const isSynced = isLinux && options?.isSynced === true
+    const flags = mode === 'read' ? O_RDONLY : O_RDWR | O_CREAT | (isSynced ? O_DSYNC : 0)
     const isDirect = this.#allowsDirect && options?.isDirect === true
     const isBrief = options?.isBrief === true
     const onClose = isBrief
@@ -104,7 +110,8 @@ export class RealDisk implements Disk {
     try {
       const file = new RealFile(path, await this.#open(path, flags), this.#quotas, this.#descriptors, {
         ...options,
-        isDirect
+        isDirect,
+        isSynced
       })
       if (isBrief) file.onClosed = onClose
       else file.onClose = onClose
@@ -143,7 +150,19 @@ export class RealDisk implements Disk {
     }
   }
 
-  async syncFolder (path: string): Promise<void> {
+  /** Calls that arrive during a sync of the folder share the next one, because that sync may miss their changes. */
+  syncFolder (path: string): Promise<void> {
+    const syncs = this.#folderSyncs.get(path)
+    if (syncs !== undefined) {
+      syncs.next ??= syncs.running.catch(() => {}).then(() => this.syncFolder(path))
+      return syncs.next
+    }
+    const running = this.#syncFolder(path).finally(() => this.#folderSyncs.delete(path))
+    this.#folderSyncs.set(path, { running })
+    return running
+  }
+
+  async #syncFolder (path: string): Promise<void> {
     const release = await this.#admitBrief()
     await ifFoldersSync(async () => {
       const fd = await this.#open(path, fs.constants.O_RDONLY)
@@ -166,7 +185,8 @@ export class RealDisk implements Disk {
 
   async stat (path: string): Promise<FileStat | undefined> {
     try {
-      return statOf(await this.#lookUp<fs.BigIntStats>(path, done => fs.stat(path, exact, done)))
+      const stats = await this.#lookUp<fs.BigIntStats | undefined>(path, done => fs.stat(path, ifExists, done))
+      return stats && statOf(stats)
     } catch (error) {
       if (isMissing(error)) return undefined
       throw error

@@ -123,6 +123,8 @@ export class RealFile implements DiskFile, IoJob, SpareHolder {
    * descriptors are scarce, and where O_DSYNC is missing (Windows) or does not flush the disk's cache (macOS).
    */
   #syncsSeparately = false
+  /** Whether `fd` itself was opened with O_DSYNC. */
+  readonly #isSynced: boolean
   #mayOpenSyncFd: boolean
   #isDirect: boolean
   #inFlight = 0
@@ -143,8 +145,9 @@ export class RealFile implements DiskFile, IoJob, SpareHolder {
     fd: number,
     quotas: Quotas,
     descriptors: Descriptors,
-    { isDirect = false, isBrief = false, isUrgent = false }
+    { isDirect = false, isBrief = false, isSynced = false, isUrgent = false }
   ) {
+    this.#isSynced = isSynced
     this.isUrgent = isUrgent
     this.#mayOpenSyncFd = isLinux && !isBrief
     this.#isDirect = isDirect
@@ -178,6 +181,7 @@ export class RealFile implements DiskFile, IoJob, SpareHolder {
     this.#position = position
     this.#written = 0
     this.#left = lengthOf(parts)
+    sync &&= !this.#isSynced
     this.#sync = sync
     this.#syncsSeparately = !(sync && this.#mayOpenSyncFd && (this.#isDirect || this.#descriptors.spares.use(this)))
     this.#done = done

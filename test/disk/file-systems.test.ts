@@ -7,6 +7,7 @@ import type { Term } from '../../src/base/ids.ts'
 import { cryptoRandom } from '../../src/base/prng.ts'
 import { whenFreeNow } from '../../src/disk/busy-paths.ts'
 import { DataDirectory } from '../../src/disk/data-directory.ts'
+import { createWhole } from '../../src/disk/checked-file.ts'
 import { RealDisk } from '../../src/disk/real-disk.ts'
 import { HardStateStore } from '../../src/disk/hard-state-store.ts'
 import { MemoryDisk } from '../../src/disk/memory-disk.ts'
@@ -123,4 +124,32 @@ t.test('a disk in memory takes the paths of Windows', async t => {
   t.same(await memory.list('memory\\topics/b-0'), ['0.log'])
   await memory.removeFolder('memory\\topics\\b-0')
   t.same(await memory.list('memory\\topics'), [])
+})
+
+t.test('syncs of a folder that are wanted during another share the next one, and not its outcome', async t => {
+  const folder = t.testdir()
+  const { fsync } = fs
+  t.teardown(() => Object.assign(fs, { fsync }))
+  const disk = new RealDisk()
+  let later: Array<Promise<void>> = []
+  let syncs = 0
+  Object.assign(fs, {
+    fsync: (fd: number, done: fs.NoParamCallback) => {
+      if (++syncs > 1) return fsync(fd, done)
+      later = Array.from({ length: 10 }, () => disk.syncFolder(folder))
+      done(Object.assign(new Error('EIO'), { code: 'EIO' }))
+    }
+  })
+  await t.rejects(disk.syncFolder(folder), { code: 'EIO' })
+  await Promise.all(later)
+  t.equal(syncs, 2)
+  await disk.syncFolder(folder)
+  t.equal(syncs, 3)
+})
+
+t.test('a whole file is synced by its write, or else after it', async t => {
+  const [open, fdatasync] = [t.capture(fs, 'open', fs.open), t.capture(fs, 'fdatasync', fs.fdatasync)]
+  await createWhole(new RealDisk(), `${t.testdir()}/file`, [Uint8Array.of(1)])
+  const syncsWrites = (Number(open()[0]!.args[1]) & fs.constants.O_DSYNC) !== 0
+  t.same([syncsWrites, fdatasync().length], process.platform === 'linux' ? [true, 0] : [false, 1])
 })

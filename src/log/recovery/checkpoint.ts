@@ -95,15 +95,18 @@ export class Checkpoint implements SpareHolder {
     this.#sequence = sequence
   }
 
-  /** Overwrites the older of the two checkpoints in the file. Calls must not overlap. */
-  async write (state: CheckpointState, sync: boolean): Promise<void> {
+  /**
+   * Overwrites the older of the two checkpoints in the file. Calls must not overlap.
+   * @param create  writes the file if there is none yet
+   */
+  async write (state: CheckpointState, sync: boolean, create = replaceWhole): Promise<void> {
     const sequence = this.#sequence + 1
     // The write ends later, and so needs its own copy.
     const bytes = encodeSlot(state, sequence, this.#boot).slice()
     const path = checkpointPath(this.#directory)
-    // The first save creates the whole file atomically, which gives it its disk block. Later saves overwrite one of its
+    // The first save creates the whole file, which gives it its disk block. Later saves overwrite one of its
     // two slots in place, so a failed sync can be repaired simply by writing again.
-    if (this.#sequence === 0) await replaceWhole(this.#disk, path, [new Uint8Array(slotBytes), bytes])
+    if (this.#sequence === 0) await create(this.#disk, path, [new Uint8Array(slotBytes), bytes])
     else await this.#overwrite(path, bytes, (sequence % 2) * slotBytes, sync)
     this.#sequence = sequence
   }

@@ -2,7 +2,7 @@
 import type { SpareFiles } from '../../disk/spare-files.ts'
 import type { Offset } from '../../base/ids.ts'
 import { Checkpoint, type CheckpointState } from './checkpoint.ts'
-import { readChecked, writeChecked } from '../../disk/checked-file.ts'
+import { createWhole, readChecked, writeChecked } from '../../disk/checked-file.ts'
 import { type Disk, isDiskFull } from '../../disk/disk.ts'
 import type { LeaderEpochs } from '../leader-epochs.ts'
 import { epochsFormatVersion, epochsPath } from './recovery.ts'
@@ -95,8 +95,13 @@ export class Checkpointer {
     }
   }
 
-  /** For a new log, which needs no epoch file until it has a term. Recovery takes a missing one for an empty list. */
-  omitEmptyEpochs (): void {
+  /**
+   * Writes the first checkpoint of a log that has no segment yet. The caller must sync the folder. The log needs no
+   * epoch file until it has a term, because recovery takes a missing one for an empty list.
+   */
+  async create (state: CheckpointState): Promise<void> {
+    await this.#checkpoint.write(state, true, createWhole)
+    this.#onDisk = this.saved = state
     this.#epochsSaved = 0
   }
 

@@ -1,4 +1,5 @@
 /** Opens a log's folder: recovers the files, syncs any unsynced data, and replays the log to its owner. */
+import { dirname } from 'node:path'
 import { ticketsOf } from '../journal/journal-format.ts'
 import type { SpareFiles } from '../../disk/spare-files.ts'
 import type { Clock } from '../../base/clock.ts'
@@ -106,7 +107,6 @@ async function recoverFiles (options: LogOptions, syncs: SegmentSyncs, replay?: 
   const boot = bootHash(options.bootId)
   // A broker opens thousands of logs, so all steps share one listing, unless a repair changes the folder.
   let names = await disk.list(directory)
-  const isNew = names.length === 0
   const markedEnd = await syncs.replaceSuspects(names)
   const wasSuspect = markedEnd !== undefined
   const damage = await options.journals?.replay(directory, names)
@@ -125,20 +125,18 @@ async function recoverFiles (options: LogOptions, syncs: SegmentSyncs, replay?: 
     markedEnd,
     onLoss: options.onLoss,
     scan: options.scan ?? (request => scanFile(disk, request)),
-    wallMs: options.clock.wallMs(),
-    first: replay?.first
+    wallMs: options.clock.wallMs()
   })
   if ('damage' in recovered) return recovered
-  const { checkpoint, segments, logEndOffset } = recovered
-  // Recovery writes the first snapshot of a log that it creates.
-  if (logEndOffset === 0) names = await disk.list(directory)
+  const { checkpoint, segments, logEndOffset, isNew = false } = recovered
   const snapshots = await StateSnapshots.open(disk, directory, logEndOffset, 'snapshot', names)
   const rows = await StateSnapshots.open(disk, directory, logEndOffset, 'rows', names)
-  if (replay !== undefined) await replayLog(disk, directory, segments, snapshots, replay)
+  const first = isNew ? replay?.first?.() : undefined
+  if (first !== undefined) replay!.snapshot(first, logEndOffset)
+  else if (replay !== undefined) await replayLog(disk, directory, segments, snapshots, replay)
   const visibility = new Visibility(disk, directory, segments, replay?.openTransactions)
   await visibility.load(recovered)
   const checkpoints = new Checkpointer(disk, directory, boot, checkpoint?.sequence ?? 0, options.spares, borrowingDisk)
-  if (isNew) checkpoints.omitEmptyEpochs()
   const files = new LogFiles(
     directory,
     disk,
@@ -153,10 +151,21 @@ async function recoverFiles (options: LogOptions, syncs: SegmentSyncs, replay?: 
     options.keptFrom
   )
   try {
+    if (isNew) {
+      // The segment marks the log as created, so everything else is durable before it. Until then no file is read, so
+      // they need no temporary names, and share one sync of the folder.
+      await disk.makeFolder(directory)
+      if (first !== undefined) await snapshots.create(first)
+      await checkpoints.create(files.state())
+      await disk.syncFolder(directory)
+      await disk.syncFolder(dirname(directory))
+    }
     await openSegment(disk, directory, files.writing)
+    // A log that still has its first checkpoint may have been interrupted before its segment's name was synced.
+    if (checkpoint?.sequence === 1 && logEndOffset === 0) await disk.syncFolder(directory)
     // The previous process may have left data unsynced, if it was killed or used flush mode `os`. Sync that data now.
     if (!wasSuspect && !isNew) await syncSegments(disk, directory, segments, checkpoint, logEndOffset)
-    const isOutdated = checkpoint === undefined || (checkpoint.state.ordered && config.flush !== 'always')
+    const isOutdated = checkpoint === undefined ? !isNew : checkpoint.state.ordered && config.flush !== 'always'
     if (isOutdated || wasSuspect || recovered.loss !== undefined) await files.saveState()
     if (wasSuspect) {
       await syncs.replaced()

@@ -13,19 +13,17 @@
  * write follows them. Anything else is damage, and the log is not opened. After a clean close the file ends where the
  * checkpoint says, and nothing is scanned.
  */
-import { join } from 'node:path'
+import { basename, join } from 'node:path'
 import type { Offset, Term } from '../../base/ids.ts'
 import { baseOffsetOf, batchBytesOf, batchHeaderBytes, leaderEpochOf, nextOffsetOf } from '../../record/record-batch.ts'
 import { groupBytesMax } from '../writing/appender.ts'
 import { type Disk, ignoreDiskFull } from '../../disk/disk.ts'
 import { readAt, readChecked } from '../../disk/checked-file.ts'
-import { type FoundCheckpoint, type LogPoint, readCheckpoint } from './checkpoint.ts'
+import { checkpointPath, type FoundCheckpoint, type LogPoint, readCheckpoint } from './checkpoint.ts'
 import { type Cleaned, cleanedName, neverCleaned, readCleaned } from '../compaction/cleaned-file.ts'
 import { LeaderEpochs } from '../leader-epochs.ts'
 import { type LogLoss, type LossOptions, reportLoss } from './log-loss.ts'
 import { OffsetIndex, offsetEntryBytes } from '../segments/offset-index.ts'
-import { StateSnapshots } from './state-snapshots.ts'
-import type { LogReplay } from './replay.ts'
 import { type Scan, type ScanResult, walkBatches } from './scan.ts'
 import {
   cutFile,
@@ -55,6 +53,8 @@ export interface LogDamage {
 }
 
 export interface RecoveredLog {
+  /** Set if the folder has no segment. The log is then empty, and its files have yet to be created. */
+  readonly isNew?: true
   readonly segments: Segment[]
   readonly epochs: LeaderEpochs
   readonly checkpoint: FoundCheckpoint | undefined
@@ -75,8 +75,6 @@ export interface RecoveryOptions extends LossOptions {
   readonly boot: number
   readonly scan: Scan
   readonly wallMs: number
-  /** Returns the owner's initial state, which is saved if the log is newly created; see {@link LogReplay}. */
-  readonly first: LogReplay['first'] | undefined
 }
 
 class DamageError extends Error {
@@ -89,7 +87,7 @@ class DamageError extends Error {
 }
 
 /**
- * Recovers the log's folder, which is created if it is missing, and returns the log or its damage.
+ * Recovers the log's folder, which may be missing, and returns the log or its damage.
  * @throws if I/O fails
  */
 export async function recoverLog (options: RecoveryOptions): Promise<RecoveredLog | { readonly damage: LogDamage }> {
@@ -105,11 +103,7 @@ async function recover (options: RecoveryOptions): Promise<RecoveredLog> {
   const { disk, directory, names } = options
   for (const name of names) if (name.endsWith('.new')) await disk.remove(join(directory, name))
   const bases = await finishSwaps(options, names)
-  if (bases.length === 0) {
-    // Remove any file `cleaned` of an earlier log, because it would claim that the new log is already compacted.
-    if (names.includes(cleanedName)) await disk.remove(join(directory, cleanedName))
-    return createLog(options, names.length > 0 ? await readCheckpoint(disk, directory, options.boot) : undefined)
-  }
+  if (bases.length === 0) return await newLog(options)
 
   const checkpoint = await readCheckpoint(disk, directory, options.boot)
   const epochs = await readEpochs(options, bases, checkpoint)
@@ -283,9 +277,10 @@ async function readTerms (
   return undefined
 }
 
-/** Creates the first segment of a new log, or of a log whose creation was interrupted before its first file. */
-async function createLog (options: RecoveryOptions, checkpoint: FoundCheckpoint | undefined): Promise<RecoveredLog> {
-  const { disk, directory, first } = options
+/** Returns an empty log for a folder that is missing, or in which a creation was interrupted before the segment. */
+async function newLog (options: RecoveryOptions): Promise<RecoveredLog> {
+  const { disk, directory, names } = options
+  const checkpoint = names.length > 0 ? await readCheckpoint(disk, directory, options.boot) : undefined
   if (checkpoint !== undefined && checkpoint.trusted.offset > 0) {
     const { segmentBase, offset } = checkpoint.trusted
     throw new DamageError({
@@ -295,22 +290,13 @@ async function createLog (options: RecoveryOptions, checkpoint: FoundCheckpoint 
       reason: `no segment is left, but the checkpoint ends at offset ${offset}`
     })
   }
-  await disk.makeFolder(directory)
-  // Save the initial snapshot before the segment file, whose existence marks the log as created.
-  if (first !== undefined) {
-    await (await StateSnapshots.open(disk, directory, 0 as Offset, 'snapshot', options.names)).save(
-      0 as Offset,
-      first()
-    )
+  // These would describe an earlier log, or an earlier attempt may have left them torn.
+  for (const path of [join(directory, cleanedName), epochsPath(directory), checkpointPath(directory)]) {
+    if (names.includes(basename(path))) await disk.remove(path)
   }
-  const segment = new Segment(0 as Offset, options.wallMs)
-  const file = await disk.open(segmentPath(directory, 0, 'log'), 'write')
-  segment.fileId = (await file.stat()).id
-  await file.close()
-  await disk.syncFolder(directory)
-  await disk.syncFolder(join(directory, '..'))
   return {
-    segments: [segment],
+    isNew: true,
+    segments: [new Segment(0 as Offset, options.wallMs)],
     epochs: new LeaderEpochs(),
     checkpoint: undefined,
     cleaned: neverCleaned,

@@ -5,7 +5,7 @@
  */
 import { join } from 'node:path'
 import type { Offset } from '../../base/ids.ts'
-import { readChecked, writeChecked } from '../../disk/checked-file.ts'
+import { checkedParts, createWhole, readChecked, writeChecked } from '../../disk/checked-file.ts'
 import type { Disk } from '../../disk/disk.ts'
 import { offsetName, offsetOfName } from '../segments/segment.ts'
 
@@ -67,6 +67,13 @@ export class StateSnapshots {
   /** Returns the size of a snapshot's file, or 0 if there is none. */
   async bytesOf (offset: Offset): Promise<number> {
     return (await this.#disk.stat(this.#path(offset)))?.size ?? 0
+  }
+
+  /** Writes the first snapshot of a log that has no segment yet. The caller must sync the folder. */
+  async create (bytes: Uint8Array): Promise<void> {
+    await this.removeBelow(Infinity as Offset)
+    await createWhole(this.#disk, this.#path(0 as Offset), checkedParts(formatVersion, bytes))
+    this.#offsets = [0 as Offset]
   }
 
   /** Durably writes the state of the log below `offset`, then removes all but the newest two snapshots. */
