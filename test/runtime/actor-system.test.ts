@@ -544,9 +544,12 @@ t.test('a request that still reaches an actor whose move has begun ends when the
   for (const restarts of [false, true]) {
     const { system, scheduler, start } = setup()
     const client = await start(1, new Probe())
-    const target: Probe = await start(2, Object.assign(new Probe(({ kind }) => assert(kind !== 'crash', 'a bug')), {
-      idle: () => target.kinds().includes('watch')
-    }))
+    const target: Probe = await start(
+      2,
+      Object.assign(new Probe(({ kind }) => assert(kind !== 'crash', 'a bug')), {
+        idle: () => target.kinds().includes('watch')
+      })
+    )
     system.placement.set(id(2), 0 as ThreadIndex, ActorState.moving)
     const watch = (): void => system.ask(id(2), { kind: 'watch', replyTo: id(1), correlation: 1 }, 60_000)
     if (restarts) {

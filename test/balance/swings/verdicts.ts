@@ -67,6 +67,11 @@ export function verdictsOf ({ swings, sent, retried, changedLeaders }: Outcome):
       ]
     }),
     // Caches still fill in the first swing.
-    growthOf('MiB of all brokers after each further calm swing', calm.slice(1).map(mebibytesOf), median, growthMax.memory)
+    growthOf(
+      'MiB of all brokers after each further calm swing',
+      calm.slice(1).map(mebibytesOf),
+      median,
+      growthMax.memory
+    )
   ]
 }
