@@ -1,5 +1,5 @@
 /**
- * `npm run trial swings`: see trial.ts. It needs Java, and neither much CPU nor a free core.
+ * `npm run trial swings`: see trial.ts. It needs Java, and uses about half a core.
  *
  *   --minutes N        the length of the run; 10 by default
  *   --swing-seconds N  how long appends stay expensive, and then cheap; 60
