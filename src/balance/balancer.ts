@@ -32,6 +32,8 @@ const activeMs = 60_000
 
 /** Copying a partition's state blocks both threads, so the pauses of partitions that move together add up. */
 const singlyMovedSizeMin = 8
+/** Moves share the machine, so more of them at a time would only make each pause longer. */
+const movesPerThreadMax = 2
 
 export type MoveReason = 'clients' | 'load' | 'size' | 'calm'
 
@@ -282,7 +284,8 @@ export class Balancer {
     const [large, small] = [true, false].map(isLarge =>
       plan.entries().filter(([{ size }]) => (size >= singlyMovedSizeMin) === isLarge)
     )
-    await Promise.all(Array.from({ length: movesAtOnceMax }, async (_, lane) => {
+    const lanes = Math.min(movesAtOnceMax, 1 + movesPerThreadMax * this.#options.threads)
+    await Promise.all(Array.from({ length: lanes }, async (_, lane) => {
       for (const [resident, to] of lane === 0 ? large! : small!) {
         // While it waited for its turn, the partition may have left, stopped or begun work that a move would lose.
         const { partition } = resident

@@ -114,6 +114,8 @@ export interface RaftPort {
    * leader replicate again. Unlike a throttle, this does not count as the follower's lag.
    */
   holds?(to: MemberId): boolean
+  /** Whether the member is about to close, and may not return. Its followers must then keep their timers running. */
+  isClosing?(): boolean
   /**
    * Returns how many bytes the next message to a follower may have. After 0, the host has the leader replicate again.
    * @param memoryBytes  the size of the batches that are due, or undefined if they must be read from disk

@@ -582,10 +582,33 @@ t.test('what an actor hands over reaches only the first attempt to start, and on
   t.same(received, ['state', undefined])
 })
 
+t.test('an actor that throws while it hands over still leaves', async t => {
+  const { system, start } = setup()
+  await start(1, Object.assign(new Probe(), { handOver: () => assert(false, 'a bug') }))
+  system.placement.set(id(1), 0 as ThreadIndex, ActorState.moving)
+  t.equal(await system.leave(id(1)), undefined)
+  await start(1, new Probe())
+})
+
+t.test("a leader's batches for a moving follower leave room for the requests of clients", async t => {
+  const { system, start } = setup()
+  system.placement.set(id(1), 0 as ThreadIndex, ActorState.moving)
+  const bytes = new Uint8Array(bytesInFlightMax / 8)
+  for (let n = 0; n < 40; n++) system.tell(id(1), { kind: 'batch', bytes } as Message)
+  for (let n = 1; n <= 8; n++) system.tell(id(1), { kind: 'ping', replyTo: id(2), correlation: n, bytes } as Message)
+  const moved = await start(1, new Probe())
+  t.same(moved.kinds(), [...Array(4).fill('batch'), ...Array(8).fill('ping')])
+})
+
 t.test('all that clients may have in flight is held during a slow move, and arrives in order', async t => {
   const { system, scheduler, start } = setup()
   system.placement.set(id(1), 0 as ThreadIndex, ActorState.moving)
-  const batches = Array.from({ length: 64 }, (_, n) => ({ kind: `${n}`, bytes: new Uint8Array(bytesInFlightMax / 64) }))
+  const batches = Array.from({ length: 64 }, (_, n) => ({
+    kind: `${n}`,
+    replyTo: id(2),
+    correlation: n,
+    bytes: new Uint8Array(bytesInFlightMax / 64)
+  }))
   for (const batch of batches) system.tell(id(1), batch)
   await scheduler.advance(20_000)
   const moved = await start(1, new Probe())

@@ -120,7 +120,13 @@ export class ActorLifecycle {
     if (stateOf(placement.lookup(id)) !== ActorState.moving) {
       leaving.version = versionOf(placement.set(id, thread, ActorState.moving))
     }
-    const handover = cell.actor?.handOver?.()
+    let handover: unknown
+    try {
+      handover = cell.actor?.handOver?.()
+    } catch (error) {
+      // The move must go on, or senders would hold their messages for ever. The actor then starts as after a crash.
+      this.#host.onEvent({ kind: 'actor-close-failed', actor: id, error: error as Error })
+    }
     this.#end(cell, ActorState.moving, 'moved')
     this.#leaving.delete(id)
     await this.#close(cell)

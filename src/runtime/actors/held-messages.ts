@@ -7,6 +7,8 @@ import type { Message } from '../../base/effect.ts'
 import type { ActorId } from '../../base/ids.ts'
 import type { Codecs } from '../codec.ts'
 
+const bulkBytesMin = 4096
+
 export interface HeldFrame {
   readonly code: number
   readonly bytes: Uint8Array
@@ -44,10 +46,13 @@ export class HeldMessages {
     return this.#queues.has(to)
   }
 
-  /** Buffers a copy of a message for actor `to`. Returns false if the buffered messages have reached `bytesMax`. */
+  /** Buffers a copy of a message for actor `to`. Returns false if there is no room for it. */
   push (to: ActorId, message: Message, now: number): boolean {
     if (this.#bytes >= this.#bytesMax) return false
     const frame = { code: this.#codecs.codeOf(message.kind), bytes: this.#codecs.encode(message) }
+    // Most of the memory is kept for clients' requests. Large one-way messages are Raft's batches, which are resent.
+    const isBulk = frame.bytes.length >= bulkBytesMin && !('replyTo' in message)
+    if (isBulk && this.#bytes >= this.#bytesMax / 3) return false
     let queue = this.#queues.get(to)
     if (queue === undefined) this.#queues.set(to, queue = { frames: [], deadline: now + this.#waitMs })
     queue.frames.push(frame)

@@ -3,7 +3,7 @@
  * the exact state of each lock, so the leader goes on without reading the log. All threads share the monotonic time.
  */
 import type { ParkedRange } from './parking/parked-keys.ts'
-import { finished, type RecordState } from './record-state.ts'
+import { finished, type RecordState, undelivered } from './record-state.ts'
 import { Window } from './window.ts'
 
 export interface MovedWindow {
@@ -12,6 +12,8 @@ export interface MovedWindow {
   /** The unfinished records below `end`, by ascending offset, and the keys of those that were scanned. */
   readonly records: ReadonlyMap<number, RecordState>
   readonly keys: readonly number[]
+  /** The copy of the constant in `records`, which is recognized by its identity. */
+  readonly undelivered: RecordState
   readonly parked: readonly ParkedRange[]
   readonly isUnsaved: boolean
 }
@@ -25,10 +27,13 @@ export function packWindow (window: Window): MovedWindow {
     records.set(window.offsetAt(row), window.stateAt(row))
     if (window.offsetAt(row) < scanOffset) keys.push(window.chains.keyAt(row))
   }
-  return { end, records, keys, parked: [...window.parked.values()], isUnsaved }
+  return { end, records, keys, undelivered, parked: [...window.parked.values()], isUnsaved }
 }
 
-export function unpackWindow ({ end, records, keys, parked, isUnsaved }: MovedWindow): Window {
+export function unpackWindow (moved: MovedWindow): Window {
+  const { end, keys, parked, isUnsaved } = moved
+  const records = new Map(moved.records)
+  for (const [offset, state] of records) if (state === moved.undelivered) records.set(offset, undelivered)
   const window = new Window(end, records, parked)
   for (const key of keys) window.add(key)
   window.isUnsaved = isUnsaved

@@ -2,6 +2,10 @@
 import t from 'tap'
 import { ShareLoader } from '../../../../src/actors/partition/reading/share-loader.ts'
 import { shareLimits } from '../../../../src/actors/partition/share/limits.ts'
+import { packWindow, unpackWindow } from '../../../../src/actors/partition/share/moved-window.ts'
+import { Parking } from '../../../../src/actors/partition/share/parking/parking.ts'
+import { undelivered } from '../../../../src/actors/partition/share/record-state.ts'
+import { Window } from '../../../../src/actors/partition/share/window.ts'
 import { ErrorCode } from '../../../../src/domain/error-code.ts'
 import { Codec } from '../../../../src/record/compression.ts'
 import { frameBatch } from '../../../../src/record/records.ts'
@@ -149,4 +153,17 @@ t.test('the partition moves again, drains or loses its term while the new thread
     loader.loaded({ kind: 'share-loaded', groups: new Leader('none').append('a').groups }, out, 1)
     t.same([loader.isInUse, loader.awaitsAcknowledgements], [term === 1, term === 1])
   }
+})
+
+t.test("a blocked key's backlog can still be parked after a move", async t => {
+  const records = new Map(Array.from({ length: 9900 }, (_, row) => [2 * row, undelivered]))
+  const before = new Window(
+    2 * records.size,
+    records.set(0, { ...undelivered, deliveryCount: 3, failedAt: 1, until: 1e9 })
+  )
+  for (let row = 0; row < 9900; row++) before.add(7)
+  const window = unpackWindow(structuredClone(packWindow(before)))
+  while (window.count < 10_000) window.add(7)
+  new Parking(window).makeRoom(10_000, 5000)
+  t.equal(window.count, 1)
 })
