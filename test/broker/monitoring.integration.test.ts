@@ -29,7 +29,8 @@ t.test('health and metrics tell of topics and partitions', async t => {
   t.match(page, /^ringmq_build_info\{version="\d/m)
   t.match(page, /^ringmq_active_controller 1$/m)
   await deleteTopic(client, 'orders')
-  t.notMatch(await get('metrics'), 'topic="orders"')
+  // The page may come from a thread that learns of the deletion a moment later.
+  await until(async () => !(await get('metrics')).includes('topic="orders"'), 'the topic has no metrics')
 })
 
 t.test('transactions that are open, and how they end', async t => {

@@ -14,6 +14,7 @@ import { pathPrefixOf } from '../../base/public-url.ts'
 import type { ZoneTable } from '../../base/timing/zones.ts'
 import { realTimers } from '../../base/host/real-timers.ts'
 import type { PeerCalls as PeerCallsPort } from '../../discovery/peer-calls.ts'
+import { isPacking } from '../partitions/partition-moves.ts'
 import { Descriptors } from '../../disk/descriptors.ts'
 import type { Disk } from '../../disk/disk.ts'
 import { diskQuotas, RealDisk } from '../../disk/real-disk.ts'
@@ -116,6 +117,8 @@ export function nodePorts (
 ): ReactorPorts {
   const { config } = init
   for (const [name, reason] of init.avoidedInterfaces ?? []) avoidedInterfaces.set(name, reason)
+  // While the first threads have all partitions, they also need the slots of the others.
+  const poolSharers = isPacking(init) ? thread + 1 : threads
   const descriptors = Descriptors.ofProcess(threads, fairShare(init.shares, 'spare-files', thread))
   const log = openLog(init.logger, { node: config.nodeId, thread }, false)
   const row = new MetricRow(init.metrics, 1 + thread)
@@ -133,7 +136,7 @@ export function nodePorts (
     disk: config.dataDir === 'memory'
       ? new MemoryDisk(clock)
       : reportingDisk(
-        new RealDisk(diskQuotas(init.poolSize, threads), descriptors, {
+        new RealDisk(diskQuotas(init.poolSize, poolSharers), descriptors, {
           isPrivate: config.securityMode !== 'off',
           allowsDirect: config.io === 'auto'
         }),
