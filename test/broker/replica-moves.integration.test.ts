@@ -46,11 +46,11 @@ t.test('clients that never retry notice nothing, and the leader keeps its epoch'
   }
   const name = partitionName(topicId, 0)
   for (let round = 0; round < rounds; round++) {
-    let hasMoved = false
+    const progress = { hasMoved: false }
     const moves = Promise.all(
       supervisors.map(async one => await one.move(name, 1 - one.threadOf(name)! as ThreadIndex))
-    ).finally(() => (hasMoved = true))
-    while (!hasMoved && t.passing()) await sendOne()
+    ).finally(() => (progress.hasMoved = true))
+    while (!progress.hasMoved && t.passing()) await sendOne()
     await moves
     await sendOne()
   }

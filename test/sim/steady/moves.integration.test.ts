@@ -16,14 +16,15 @@ t.test('the followers of a sleeping leader replace it if its log cannot be opene
     }))
   await onStage(1, stage => {
     const { world, admin } = stage
+    const leaderNow = () => stage.brokers.find(broker => broker === admin.client.leaderOf(0))!
     const write = (): void =>
       world.complete('a write is acknowledged', 5000, async () => {
         await admin.refresh()
-        t.same(await stage.write(admin, admin.client.leaderOf(0)!, [0]), [ErrorCode.NONE])
+        t.same(await stage.write(admin, leaderNow(), [0]), [ErrorCode.NONE])
       })
     write()
     stage.run(3000)
-    const leader = admin.client.leaderOf(0)!
+    const leader = leaderNow()
     const [system] = leader.incarnation!.systems
     world.plan(0, 'move', leader.incarnation, () => {
       system!.placement.set(id, system!.thread, ActorState.moving)
@@ -31,6 +32,6 @@ t.test('the followers of a sleeping leader replace it if its log cannot be opene
     })
     stage.run(8000)
     write()
-    t.not(admin.client.leaderOf(0)!.number, leader.number)
+    t.not(leaderNow().number, leader.number)
   })
 })
