@@ -50,6 +50,8 @@ t.test('the date of a result is trusted up to a minute ahead', async t => {
     const { a } = await putTree(jobs, { name: 'a', keepMs: 500 })
     await complete(jobs, 'a')
     jobs.cluster.aheadMs = 0
+    // The queue compares the dates at its next event, and the result is less far ahead by then.
+    await jobs.put('x')
     await jobs.cluster.run(1500)
     t.same(await statuses(jobs, a), [expected])
   }
