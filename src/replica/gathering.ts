@@ -165,7 +165,7 @@ export class Gathering implements Holder, Effect {
     let missing = Math.max((this.#copies.length >> 1) + 1, this.copiesMin)
     let limitMs = 0
     for (const { progress, speed } of this.#copies) {
-      if (progress !== undefined && speed.demotedAt >= spare.speed.demotedAt) continue
+      if (progress !== undefined && !speed.precedes(spare.speed)) continue
       if (speed.isSlowerThan(spare.speed)) {
         if (spare.speed.isPrompt(now) && now >= spare.speed.demotedAt + gatheringPace.barMs) speed.demotedAt = now
       } else if (

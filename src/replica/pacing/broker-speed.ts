@@ -26,15 +26,20 @@ const weight = 1 / 16
 
 export class BrokerSpeed {
   /** When the broker last lost its place. Leaders prefer the brokers for which this is longest ago. */
-  demotedAt: number
+  demotedAt = -Infinity
+  readonly #place: number
   /** The average time from sending a batch to its acknowledgement; 0 until the first. */
   #usualMs = 0
   #averagedAt = -Infinity
   #promptUntil = -Infinity
 
-  /** @param place  the broker's initial place in the order, a uint32 */
+  /** @param place  orders the brokers that have never lost their place, or have lost it at the same time */
   constructor (place: number) {
-    this.demotedAt = place - 2 ** 33
+    this.#place = place
+  }
+
+  precedes (other: BrokerSpeed): boolean {
+    return this.demotedAt === other.demotedAt ? this.#place < other.#place : this.demotedAt < other.demotedAt
   }
 
   /** When a batch is late. It may have to wait for the acknowledgement of the one before it. */
