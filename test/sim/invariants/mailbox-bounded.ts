@@ -11,6 +11,8 @@ const countMax = 2000
 /** Of a broker that nobody asks anything: what its own actors ask each other now and then, and their timers. */
 const idleAsksMax = 50
 const idleTimersMax = 200
+/** A follower may still be catching up, through a ring between threads that is smaller than its batches. */
+const idleWaitingBytesMax = 64 * 1024
 
 export class MailboxBounded implements Invariant {
   readonly #violate: Violate
@@ -25,7 +27,7 @@ export class MailboxBounded implements Invariant {
   }
 
   idle (broker: number, { openAsks, timers, waitingBytes, heldBytes }: SystemStats): void {
-    if (openAsks > idleAsksMax || timers > idleTimersMax || waitingBytes + heldBytes > 0) {
+    if (openAsks > idleAsksMax || timers > idleTimersMax || waitingBytes > idleWaitingBytesMax || heldBytes > 0) {
       this.#violate(
         'MailboxBounded',
         `broker ${broker} is idle with ${openAsks} open questions, ${timers} timers, ${waitingBytes} + ${heldBytes} bytes that wait`

@@ -103,7 +103,8 @@ export class Calm {
     if (this.#isOver) return
     const { world, watch } = this.#cluster
     for (const [group, term] of this.#terms) {
-      if (termOf(group) > term) world.violate('MovesKeepTerms', `${group.name} has left term ${term}`)
+      // A group that had no leader yet still needs its first election.
+      if (termOf(group) > Math.max(1, term)) world.violate('MovesKeepTerms', `${group.name} has left term ${term}`)
     }
     for (const reader of this.#readers) {
       const { client, index } = reader
