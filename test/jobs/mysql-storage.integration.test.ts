@@ -51,10 +51,14 @@ t.test(usualProduct, options, async t => {
     const storage = await open(t, detour.url, 'receipts')
     const lose = async <T>(call: Promise<T>): Promise<T> =>
       (await Promise.all([call, detour.loseResponseTo('; COMMIT')]))[0]
-    t.strictSame(await lose(storage.put([newJob('a')])), [1])
-    t.strictSame(await lose(storage.put([newJob('a', { ttrMs: 1 }), newJob('b')])), [2, 3])
+    // The connection may end before the server has reached the commit. The put is then repeated, with later ids.
+    const first = await lose(storage.put([newJob('a')]))
+    const others = await lose(storage.put([newJob('a', { ttrMs: 1 }), newJob('b')]))
+    const stored = await server.database.rows('SELECT id FROM receipts_jobs ORDER BY id')
+    t.strictSame(stored.map(({ id }) => Number(id)), [...first, ...others])
+    t.equal(stored.length, 3)
     const jobs = await lose(storage.claim(['a'], 2, 'token'))
-    t.strictSame(jobs.map(({ id }) => id), [1])
+    t.strictSame(jobs.map(({ id }) => id), first)
     t.equal(await lose(storage.finish(jobs[0]!, 'token', { to: 'deleted' })), true)
     t.equal(await lose(storage.finish(jobs[0]!, 'token', { to: 'deleted' })), false)
 
