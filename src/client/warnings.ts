@@ -5,7 +5,8 @@
  * data as field names would produce them without end.
  */
 const warningsMax = 100
-const warned = new Set<string>()
+/** The keys of the warnings so far. Tests clear it. */
+export const warned = new Set<string>()
 
 /**
  * Whether {@link warnOnce} would emit a warning for this key. Callers use it to avoid building the text per message.

@@ -51,6 +51,8 @@ export class DelayedBatch {
   badRecord = -1
   /** The number of delayed records that the last call of `split` took out of the client's batch. */
   delayed = 0
+  /** The earliest due time among them. */
+  firstDueMs = Infinity
   /** The batch's immediate cancels and releases, and its replacements. Replacements also count in `delayed`. */
   signals: BatchSignal[] = []
   /** Whether any record has a cancel, release, replace, hold or priority header. */
@@ -84,6 +86,7 @@ export class DelayedBatch {
     const count = recordCountOf(batch, 0)
     const baseMs = baseTimestampOf(batch, 0)
     this.delayed = 0
+    this.firstDueMs = Infinity
     this.idempotencyKeys = []
     this.idempotencyKeyRecords = []
     this.signals = []
@@ -151,6 +154,7 @@ export class DelayedBatch {
     const { state, idempotencyKey } = columns
     this.#entries.put(index, columns, bodyBytes)
     this.delayed++
+    this.firstDueMs = Math.min(this.firstDueMs, columns.due)
     if (state === RowState.signal) this.signals.push({ action: SignalAction.replace, target: idempotencyKey, index })
     else if (idempotencyKey !== '') {
       this.idempotencyKeys.push(idempotencyKey)

@@ -177,7 +177,8 @@ export class Admin {
 
   /**
    * Adds partitions to a topic. If delayed messages with idempotency keys are waiting, such keys keep their old
-   * partitions, and a warning says how to end that.
+   * partitions, and a warning says how to end that. Other keys move, so it also warns if the topic has deduplication or
+   * compaction.
    *
    * @param total  the new number of partitions, including the existing ones
    *

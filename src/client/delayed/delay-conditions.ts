@@ -1,9 +1,10 @@
 /** The options that make a delayed message depend on other messages, and the headers that they become. */
 import { conditionHeaders, messagePriorityMax } from '../../domain/conditions.ts'
-import { allowedDuration, type Duration, durationMs, type RawMessage } from '../arguments.ts'
+import { allowedDuration, type Bytes, type Duration, durationMs, type RawMessage } from '../arguments.ts'
 import { invalidArgument, RingMQError } from '../errors/error.ts'
 import type { HeaderBlock } from '../producer/header-block.ts'
-import { warnOnce } from '../warnings.ts'
+import type { AnyPartitioner } from '../producer/producer-options.ts'
+import { isNewWarning, warnOnce } from '../warnings.ts'
 
 /** Options that make a delayed message depend on others in its partition. */
 export interface DelayConditions {
@@ -28,9 +29,9 @@ export interface DelayConditions {
   /** When several messages of a partition are due, the lowest number is delivered first. The default is 1024. */
   readonly priority?: number | undefined
   /**
-   * A string that is hashed to select the partition, in place of `idempotencyKey`, `cancel` or `release`. A message can
-   * cancel or release only messages in its own partition, so messages that refer to each other need the same
-   * `partitionBy`. Calls that look them up by `idempotencyKey` need it too.
+   * A string that is hashed to select the partition, in place of `idempotencyKey`, `cancel` or `release`. Set it to
+   * the message's `key` to keep that key's order. Messages that cancel or release each other need the same
+   * `partitionBy`, and so do calls that look them up by `idempotencyKey`.
    */
   readonly partitionBy?: string | undefined
 }
@@ -78,6 +79,7 @@ export function checkedDelay (
   message: RawMessage,
   { header, value }: Delay,
   conditions: DelayConditions,
+  partitioner: AnyPartitioner,
   ownId?: string
 ): Delay {
   const { idempotencyKey: key = ownId, replace, hold, cancel, release, priority, partitionBy } = conditions
@@ -88,13 +90,27 @@ export function checkedDelay (
     ownId === undefined ? 'idempotencyKey' : 'ownId'
   )
   if (problem !== undefined) throw problem
-  if (partitionKeyOf(delay) !== undefined && message.partition !== undefined && !('offset' in message)) {
-    const name = partitionChoosers.find(name => delay[name] !== undefined)!
-    const option = name === 'ownId' ? 'an idempotency key' : `the option ${name}`
-    warnOnce(`the partition of a delayed message with ${option} has no effect, because that chooses the partition`)
-  }
+  if (partitionKeyOf(delay) !== undefined) warnIfOutranked(message, delay, partitioner)
   return delay
 }
+
+/** Conditions must keep choosing the partition, or they would miss the messages that are waiting already. */
+function warnIfOutranked (message: RawMessage, delay: DelayConditions, partitioner: AnyPartitioner): void {
+  const isNamed = message.partition !== undefined && (partitioner === 'manual' || !('offset' in message))
+  const outranked = isNamed ? 'partition' : partitioner === 'key' ? 'key' : 'partitioner'
+  if (outranked === 'key' && (message.key == null || isText(message.key, partitionKeyOf(delay)!))) return
+  const name = partitionChoosers.find(name => delay[name] !== undefined)!
+  if (!isNewWarning(`${name} ${outranked}`)) return
+  const option = name === 'ownId' ? 'an idempotency key' : `the option ${name}`
+  const text = outranked === 'key'
+    ? `a delayed message with ${option} leaves the partition of its key, and so loses its order with the key's other ` +
+      "messages. Set partitionBy to the key's serialized text, on all messages and calls that name each other"
+    : `the ${outranked} of a delayed message with ${option} has no effect, because that chooses the partition`
+  warnOnce(text, `${name} ${outranked}`)
+}
+
+export const isText = (key: Bytes, text: string): boolean =>
+  typeof key === 'string' ? key === text : Buffer.from(text).equals(key)
 
 /**
  * @param isAtMoment  whether the message has an absolute delivery time rather than a relative delay

@@ -424,7 +424,7 @@ export class DelayedProducer<Key = Bytes, Value = Bytes> {
       const problem = messageToSendProblem(message, 'key', delayedFields) ?? optionsProblem(options, delayOptionNames)
       if (problem !== undefined) throw problem
       if ('ownId' in message) throw new RingMQError('INVALID_ARGUMENT', 'ownId belongs in the options after the delay')
-      if (options !== undefined) delay = checkedDelay(message, delay, options, options.ownId)
+      if (options !== undefined) delay = checkedDelay(message, delay, options, 'key', options.ownId)
     } catch (problem) {
       return Promise.reject(problem)
     }

@@ -4,7 +4,9 @@
  */
 import { bytesOrNull } from '../../base/buffers.ts'
 import { systemClock } from '../../base/clock.ts'
+import { keyPartition } from '../../base/encoding/murmur2.ts'
 import { ErrorCode } from '../../domain/error-code.ts'
+import { keyPartitionsSetting } from '../../domain/key-partitions.ts'
 import type { delayedProduce } from '../../protocol/apis/delayed-produce.ts'
 import type { halfPrepare } from '../../protocol/apis/half-prepare.ts'
 import { Codec } from '../../record/compression.ts'
@@ -18,7 +20,7 @@ import { brokerTimeoutMs, hasTimeToRetry, inTimeFor, type Outage } from '../dead
 import { tooLargeFor } from '../errors/message-too-large.ts'
 import { HeaderBlock } from '../producer/header-block.ts'
 import { SerialAccumulator, Accumulators, type QueuedBatch } from '../producer/accumulator.ts'
-import { addConditions, type Delay, partitionKeyOf } from './delay-conditions.ts'
+import { addConditions, type Delay, isText, partitionKeyOf } from './delay-conditions.ts'
 import { KeyRoute, partitionOfKey } from './key-routes.ts'
 import { messageIdPrefix } from './message-id.ts'
 import { delivery, namedPartition, namedTimestamp, noSuchPartition } from '../producer/message-to-send.ts'
@@ -32,6 +34,7 @@ import { isForgotten, isRejected, ProducerSequence } from '../producer/producer-
 import { type ReadyBatch, SharedRequests } from '../producer/shared-requests.ts'
 import type { PartitionResponse } from '../cluster/partition-request.ts'
 import { copyMessage } from '../producer/copy-message.ts'
+import { warnOnce } from '../warnings.ts'
 
 interface Batch {
   readonly builder: BatchBuilder
@@ -198,6 +201,7 @@ export class DelayedWriter {
     const [key, value] = [bytesOrNull(message.key), bytesOrNull(message.value)]
     const partition = this.#keyPartition(topic, delay) ?? this.#choice.chosenByProgram(topic, message) ??
       this.#choice.choose(topic, key)
+    if (topic.keyPartitions !== undefined && key !== null) warnIfPinned(topic, key, delay, partition)
     const headers = this.#headers.fill(message)
     headers.add(header, String(when))
     addConditions(headers, delay)
@@ -308,6 +312,16 @@ export class DelayedWriter {
     if (rejection !== undefined && badRecord < 0) throw rejection
     return { idPrefix: messageIdPrefix(topicId, partition), baseOffset, rejection, badRecord }
   }
+}
+
+/** Even `partitionBy` cannot keep a message with its key while it is hashed over fewer partitions than the key. */
+function warnIfPinned ({ name, partitions }: KnownTopic, key: Uint8Array, delay: Delay, partition: number): void {
+  const text = partitionKeyOf(delay)
+  if (text === undefined || !isText(key, text) || keyPartition(key, partitions.length) === partition) return
+  warnOnce(
+    `delayed messages with partitionBy, idempotencyKey, cancel or release lose their order with their key's other ` +
+      `messages while topic ${name} has the setting ${keyPartitionsSetting}`
+  )
 }
 
 const outdated = (topic: string): BrokerError =>

@@ -11,6 +11,7 @@ import {
 import { checkedDelay, conditionFields, type DelayConditions, optionalKeyProblem } from '../delayed/delay-conditions.ts'
 import { delivery, messageToSendProblem, type RawSend, sendFields } from './message-to-send.ts'
 import type { AnyPartitioner } from './producer-options.ts'
+import { warnOnce } from '../warnings.ts'
 
 /**
  * A message for `producer.send`. To forward a consumed message, pass it with another topic. The fields `replace`,
@@ -44,6 +45,9 @@ export function checkedMessage (given: OutgoingMessage, partitioner: AnyPartitio
     optionalKeyProblem('idempotencyKey', id)
   if (problem !== undefined) throw problem
   if (id === undefined) return message
+  if (partitioner === 'round-robin' || partitioner === 'random') {
+    warnOnce('the partitioner spreads messages with the same idempotencyKey, so their duplicates are not dropped')
+  }
   // Deduplication is per partition. `key` defaults to the idempotency key, so that duplicates share a partition.
   return { ...fieldsOf(message), key: message.key ?? id, headers: { ...message.headers, 'ringmq-id': id } }
 }
@@ -57,7 +61,7 @@ function withDelivery (given: OutgoingMessage, partitioner: AnyPartitioner): Raw
   const when = isAtDate
     ? { header: 'ringmq-deliver-at', value: requireMoment('delay', delay) } as const
     : { header: 'ringmq-delay-ms', value: durationMs(delay!)! } as const
-  return Object.assign(message, { [delivery]: checkedDelay(message, when, given) })
+  return Object.assign(message, { [delivery]: checkedDelay(message, when, given, partitioner) })
 }
 
 /** Copies a message. A spread alone would miss the fields that are getters of a class. */

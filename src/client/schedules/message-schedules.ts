@@ -1,6 +1,7 @@
 /** Sends the requests that manage the message schedules of topics. Each may be retried after a change of leader. */
 import { askEach, topicsAtOnce } from '../cluster/shared-lookups.ts'
 import { bytesOrNull } from '../../base/buffers.ts'
+import { keyPartition } from '../../base/encoding/murmur2.ts'
 import type { Timing } from '../../base/timing/timing.ts'
 import type { RequestToWrite, ResponseToRead } from '../../protocol/api.ts'
 import { scheduleControl } from '../../protocol/apis/schedule-control.ts'
@@ -16,6 +17,7 @@ import { BrokerError, checkTopic, isDenial } from '../errors/broker-error.ts'
 import { invalidArgument, RingMQError } from '../errors/error.ts'
 import { retryTokens } from '../jobs/retry-tokens.ts'
 import { namedPartition } from '../producer/message-to-send.ts'
+import { warnOnce } from '../warnings.ts'
 import {
   allPages,
   type ScheduleApi,
@@ -49,8 +51,17 @@ export class MessageSchedules {
   async set (name: string, message: RawMessage, timing: Timing): Promise<Schedule> {
     return await this.#admit(async () => {
       const { topic, key = null, value, headers = {} } = message
-      const partition = namedPartition(message, 'key') ?? 0
-      await this.#partitions('Write', topic, partition, true)
+      const named = namedPartition(message, 'key')
+      const { length } = await this.#partitions('Write', topic, named, true)
+      const partition = named ?? 0
+      const keyed = named === undefined && key !== null ? keyPartition(Buffer.from(key), length) : partition
+      if (keyed !== partition) {
+        const text = `schedule ${name} of ${topic} runs in partition 0, while its key selects partition ${keyed}`
+        warnOnce(
+          `${text}; give its message a partition, or it has no order with the key's other messages`,
+          'schedule key'
+        )
+      }
       const { schedules } = await this.#request(scheduleSet, 'Write', {
         topic,
         partition,

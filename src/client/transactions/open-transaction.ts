@@ -32,6 +32,8 @@ import { isRejected, ProducerSequence } from '../producer/producer-sequence.ts'
 import { copyMessage } from '../producer/copy-message.ts'
 
 const allReplicas = -1
+/** Of the headers for delays, only those that cancel and release act on a message without a delay. */
+const needsDelay = /^ringmq-(deliver|delay(?!-cancel$|-release$))/
 
 interface JoiningPartition {
   readonly topic: string
@@ -80,7 +82,7 @@ export class OpenTransaction implements Transaction {
       settings,
       accumulatorOf,
       isPart: true,
-      sendDelayed: async message => await this.#sendDelayed(copyMessage(message))
+      sendDelayed: async message => await this.#sendDelayed(message)
     })
     this.#session = session
     this.#identity = identity
@@ -157,10 +159,22 @@ export class OpenTransaction implements Transaction {
 
   /**
    * Sends a message with its delay as a header, which is the only way to delay it in a transaction. It fails for a
-   * topic without `ringmq.delay`, which would ignore the header.
+   * topic without `ringmq.delay`, which would ignore the header. A delay of 0 is left out unless another header needs
+   * it, because the message would come only after the commit, and so behind all others.
    */
-  async #sendDelayed ({ delay, ...message }: RawSend): Promise<SentMessage> {
-    const { topic } = message
+  async #sendDelayed (given: RawSend): Promise<SentMessage> {
+    const { delay, ...message } = copyMessage(given)
+    const delayMs = durationMs(delay!)
+    const checked = this.#checkDelays(message.topic)
+    if (delayMs === 0 && !Object.keys(message.headers ?? {}).some(name => needsDelay.test(name))) {
+      return { ...(await Promise.all([this.#writer.sendUntraced(message, true), checked]))[0], offset: -1 }
+    }
+    await checked
+    const headers = { ...message.headers, 'ringmq-delay-ms': String(delayMs) }
+    return { ...await this.#writer.sendUntraced({ ...message, headers }, true), offset: -1 }
+  }
+
+  async #checkDelays (topic: string): Promise<void> {
     if (!this.#takesDelays.has(topic)) this.#takesDelays.set(topic, takesDelays(this.#router, topic))
     if (await this.#takesDelays.get(topic) !== true) {
       throw new RingMQError(
@@ -168,8 +182,6 @@ export class OpenTransaction implements Transaction {
         `a transaction can delay messages only in a topic with ringmq.delay=true, which ${topic} is not`
       )
     }
-    const headers = { ...message.headers, 'ringmq-delay-ms': String(durationMs(delay!)) }
-    return { ...await this.#writer.sendUntraced({ ...message, headers }, true), offset: -1 }
   }
 
   sendOffsets (group: string | GroupMemberName, offsets: readonly OffsetToCommit[]): Promise<void> {

@@ -6,7 +6,7 @@ import { isThrottledReplicas } from '../../../config/replication-rates.ts'
 import { ErrorCode } from '../../../domain/error-code.ts'
 import type { NodeId, TopicId } from '../../../base/ids.ts'
 import { internalTopic, isInternal } from '../../../domain/internal-topics.ts'
-import { keyPartitionsSetting, pinnedPartitions, pinWarning } from '../../../domain/key-partitions.ts'
+import { growthWarning, keyPartitionsSetting, pinnedPartitions } from '../../../domain/key-partitions.ts'
 import { uuidHex } from '../../../base/prng.ts'
 import { topicNameProblem } from '../../../config/topic-config.ts'
 import { rejectedTopic, zeroId } from '../replies.ts'
@@ -115,7 +115,7 @@ export function decideCreatePartitions (
       records.push({ kind: 'topic-config-changed', id: before.id, config })
     }
     records.push(decided)
-    const warning = pinned === 0 ? null : pinWarning(topic.name, pinned)
+    const warning = growthWarning(topic.name, before.config, pinned)
     return { name: topic.name, errorCode: ErrorCode.NONE, errorMessage: warning }
   })
   return { records, results }

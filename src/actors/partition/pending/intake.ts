@@ -33,7 +33,7 @@ import {
 import { RecordError } from '../../../record/records.ts'
 import type { PendingReplica, PendingState } from './ports.ts'
 import type { Outbox } from '../../../runtime/actor.ts'
-import type { UnconfirmedJump } from '../../../pending/schedule.ts'
+import { dueAfter, type UnconfirmedJump } from '../../../pending/schedule.ts'
 import type { Signals } from './signals.ts'
 
 const unpackedBytesMax = 32 * 1024 * 1024
@@ -65,6 +65,8 @@ export interface Taken extends AppendRejection {
   readonly baseOffset: Offset
   /** The offset after the appended batch, which is committed once the high watermark reaches it. */
   readonly endOffset: Offset
+  /** Whether a delayed message of the batch is due already. */
+  readonly hasDue?: boolean
 }
 
 /** A batch of delayed messages that is in the log, but not yet in the table of pending messages. */
@@ -244,7 +246,7 @@ export class Intake {
   }
 
   #append (records: Uint8Array, codec: Codec, timestampMs: number, out: Outbox): Taken {
-    const { idempotencyKeys, signals, rest } = this.#batch
+    const { idempotencyKeys, signals, rest, firstDueMs, schedule } = this.#batch
     const rows = this.#entries.count
     const { log } = this.#replica
     const putOffset = log.logEndOffset
@@ -271,7 +273,8 @@ export class Intake {
     this.#rows += rows
     for (const signal of signals) this.#signals.add(baseOffset + signal.index, signal)
     for (const id of idempotencyKeys) this.#idempotencyKeys.add(id)
-    return { errorCode: ErrorCode.NONE, problem: AppendProblem.none, badRecords: [], baseOffset, endOffset }
+    const hasDue = firstDueMs <= dueAfter(0, timestampMs, schedule.clockJump)
+    return { errorCode: ErrorCode.NONE, problem: AppendProblem.none, badRecords: [], baseOffset, endOffset, hasDue }
   }
 
   #frame (flags: number, frame: HiddenFrame, codec: Codec): Uint8Array {

@@ -11,6 +11,7 @@ import type { ActorId } from '../../../base/ids.ts'
 import { ErrorCode } from '../../../domain/error-code.ts'
 import { PendingStatus } from '../../../domain/pending-status.ts'
 import { featureRange } from '../../../base/versions.ts'
+import { signalOf } from '../../../pending/conditions.ts'
 import { nextDue } from '../../../pending/listing.ts'
 import { RowState } from '../../../pending/rows.ts'
 import { dueAfter } from '../../../pending/schedule.ts'
@@ -26,6 +27,7 @@ import {
   type PendingBodiesRead,
   type PendingDeliver
 } from './deliveries.ts'
+import { type DeliveryAwaited, DueAppends, type DueAppendsLate } from './due-appends.ts'
 import { HalfMessages, type HalfBodiesRead, type HalfLimits } from './half-messages.ts'
 import { Intake, type IntakeLimits, type Taken } from './intake.ts'
 import type { MovedStore } from './log-replay.ts'
@@ -46,6 +48,7 @@ export type PendingEvent =
   PendingRetry |
   PendingDeliver |
   PendingAgain |
+  DueAppendsLate |
   HalfBodiesRead |
   ContentsRead |
   PendingSpaceRead |
@@ -91,6 +94,7 @@ export class PendingMessages extends Pending {
   readonly #halves: HalfMessages
   readonly #alarms: Alarms
   readonly #signals: Signals
+  readonly #dueAppends = new DueAppends()
   /** Whether the remaining requests must wait for the next event loop turn, because too many arrived at once. */
   #isPaused = false
   #overdue: OverdueWatch | undefined
@@ -159,6 +163,13 @@ export class PendingMessages extends Pending {
     return taken
   }
 
+  override awaitDelivery (first: number, last: number, done: DeliveryAwaited, out: Outbox, now: number): void {
+    if (this.replayFrom === undefined) return done(ErrorCode.NONE, out)
+    this.#dueAppends.add(first, last, done, out, now)
+    this.#replyToDelivered(out, now)
+    if (this.isLeaving) this.#dueAppends.endAll(ErrorCode.REQUEST_TIMED_OUT, out)
+  }
+
   override receive (received: Message, out: Outbox, now: number): boolean {
     const message = received as PendingRequest | HalfPoll | HalfPollEnd | PendingEvent | Undeliverable
     const { store } = this
@@ -193,6 +204,9 @@ export class PendingMessages extends Pending {
         break
       case 'pending-deliver':
         this.#deliveries.turned()
+        break
+      case 'pending-appends-late':
+        this.#dueAppends.expire(out, now)
         break
       case 'pending-again':
         this.#isPaused = false
@@ -236,6 +250,7 @@ export class PendingMessages extends Pending {
   override leaving (out: Outbox): void {
     super.leaving(out)
     this.#alarms.end(out)
+    this.#dueAppends.endAll(ErrorCode.REQUEST_TIMED_OUT, out)
     this.#deliveries.forgetDue()
   }
 
@@ -260,6 +275,7 @@ export class PendingMessages extends Pending {
     super.checkInvariants()
     this.#intake.checkInvariants()
     this.#queries.checkInvariants()
+    this.#dueAppends.checkInvariants()
     this.#deliveries.checkInvariants()
     if (!this.isLeading) return
     this.#signals.checkInvariants()
@@ -305,6 +321,7 @@ export class PendingMessages extends Pending {
 
   protected progress (out: Outbox, now: number): void {
     this.#deliver(out, now)
+    if (this.#dueAppends.count > 0) this.#replyToDelivered(out, now)
     if (this.#mayRespond) out.turnEnd()
     if (this.isReady) this.#alarms.flush(out)
   }
@@ -330,6 +347,7 @@ export class PendingMessages extends Pending {
     this.#signals.stop()
     this.#queries.stop(out)
     this.#halves.stop(out)
+    this.#dueAppends.endAll(ErrorCode.NOT_LEADER_OR_FOLLOWER, out)
   }
 
   #handle (request: PendingRequest | HalfPoll, out: Outbox): void {
@@ -374,6 +392,20 @@ export class PendingMessages extends Pending {
     if (this.#deliveries.hasCommits && this.space.isShortForDeliveries) this.space.measure(store, now, out)
     this.space.watch(store, appendedBytes, isWriting, now, out)
     this.#deliveries.advance(store, out)
+  }
+
+  #replyToDelivered (out: Outbox, now: number): void {
+    if (!this.isLeading) return
+    const { rows, end } = this.store!
+    const dateMs = this.guardedDateMs(now)
+    this.#dueAppends.advance(end, id => {
+      const row = rows.find(id)
+      // A message that replaces another is a signal at first.
+      if (rows.state(row) !== RowState.waiting && rows.state(row) !== RowState.signal) return false
+      const key = rows.state(row) === RowState.signal ? signalOf(rows, row).target : rows.rare(row).idempotencyKey
+      // An open transaction that holds up the message may be waiting for this very reply.
+      return rows.due(row) <= dateMs && !this.#signals.awaitsTransaction(key)
+    }, out)
   }
 
   get #mayRespond (): boolean {

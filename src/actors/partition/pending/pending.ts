@@ -27,6 +27,7 @@ import { KeptFiles } from './kept-files.ts'
 import { LogReplay, type MovedStore, type ReplayMessage } from './log-replay.ts'
 import type { PendingReplica } from './ports.ts'
 import { DiskSpace, type DiskSpaceMessage } from './disk-space.ts'
+import type { DeliveryAwaited } from './due-appends.ts'
 import { LateCopies } from './late-copies.ts'
 import type { ScheduleEvent, Schedules, SchedulesOptions, ScheduleStatus } from './schedules/schedules.ts'
 
@@ -86,7 +87,7 @@ export abstract class Pending implements RowsWatcher {
   /** Whether the import of the scheduler's code has been requested. The request is repeated only after a failure. */
   #hasRequestedCode = false
   /** Whether the partition is about to move to another thread, so that the leader begins no work of its own. */
-  #isLeaving = false
+  protected isLeaving = false
   /** The outbox that the store's callbacks use. */
   protected out!: Outbox
 
@@ -116,6 +117,11 @@ export abstract class Pending implements RowsWatcher {
   protected abstract compact (out: Outbox): void
   /** Returns the component that writes a job or message each time a schedule runs, or the options to create it. */
   protected abstract scheduleRuns (): SchedulesOptions['runs']
+
+  /** Calls `done` once the messages with these ids are delivered or not due. Jobs are never delivered. */
+  awaitDelivery (_first: number, _last: number, done: DeliveryAwaited, out: Outbox, _now: number): void {
+    done(ErrorCode.NONE, out)
+  }
 
   // ---- what messages and jobs share
 
@@ -248,7 +254,7 @@ export abstract class Pending implements RowsWatcher {
     if (store === undefined) return
     this.#keptFiles.release(store, isCompacted)
     if (this.#isCompacting) this.compact(out)
-    if (this.isReady && !this.#isLeaving) this.relocation.check(store, out, isCompacted)
+    if (this.isReady && !this.isLeaving) this.relocation.check(store, out, isCompacted)
   }
 
   /** Releases the memory of an earlier burst. Call it periodically. */
@@ -279,7 +285,7 @@ export abstract class Pending implements RowsWatcher {
 
   /** Leaves all further work to the partition's next thread, so that the writes in flight are the last. */
   leaving (_out: Outbox): void {
-    this.#isLeaving = true
+    this.isLeaving = true
     this.relocation.finish()
   }
 
@@ -372,7 +378,7 @@ export abstract class Pending implements RowsWatcher {
   #advanceSchedules (out: Outbox, now: number): void {
     const schedules = this.#openSchedules(out)
     if (schedules === undefined || (!this.isReady && this.replay !== undefined)) return
-    schedules.advance(this.guardedDateMs(now), now, out, !this.#isLeaving)
+    schedules.advance(this.guardedDateMs(now), now, out, !this.isLeaving)
     if (schedules.isUnused) this.#stopSchedules(out)
   }
 

@@ -136,9 +136,9 @@ export class Appends {
     const limits = this.#options.limits()
     const recordCount = lastOffsetDeltaOf(records, 0) + 1
     const inTransaction = isTransactional(records, 0)
-    if (!this.#passesSequenceAndFence(append, out)) return
-
     const mayBePending = limits.delaysByHeaders || delays === true || prepares
+    if (!this.#passesSequenceAndFence(append, mayBePending, out, now)) return
+
     // Compacted topics reject messages that are delayed or await their producer's commit. A segment that holds such a
     // message must not be rewritten, so it would block compaction.
     if (mayBePending && limits.compaction.isEnabled) {
@@ -164,12 +164,15 @@ export class Appends {
     const acks = inTransaction ? -1 : append.acks
     const replyOffset = repeated?.original?.baseOffset ?? baseOffset
     if (acks === 0) return this.#respond(out, append.replyTo, append.correlation, ErrorCode.NONE, replyOffset)
+    if (delayed?.hasDue === true) {
+      return this.#respondDelivered({ ...append, acks }, { baseOffset, lastOffset: end - 1, appendTimeMs }, out, now)
+    }
     const waiting = acks === 1 ? this.#waitingForDisk : this.#waiting
     waiting.push(end, replyOffset, append.replyTo, append.correlation, duplicateCount, appendTimeMs)
   }
 
   /** Returns whether the batch's producer may write it next. If not, this method takes care of the reply. */
-  #passesSequenceAndFence (append: Append, out: Outbox): boolean {
+  #passesSequenceAndFence (append: Append, mayBePending: boolean, out: Outbox, now: number): boolean {
     const { records } = append
     const id = producerIdOf(records, 0)
     if (id < 0) return true
@@ -177,7 +180,8 @@ export class Appends {
     const check = this.#state.producers.check(id, producerEpochOf(records, 0), baseSequenceOf(records, 0), delta)
     if (check.kind === 'duplicate') {
       this.#options.metrics.duplicate()
-      this.#respondStored(append, check, 0, out)
+      if (mayBePending) this.#respondDelivered(append, { ...check }, out, now)
+      else this.#respondStored(append, check, 0, out)
       return false
     }
     // Reject the batch if its producer chose this partition from an outdated routing table. This comes after the
@@ -238,7 +242,7 @@ export class Appends {
    * Replies to a batch whose records are already stored. If they are not committed yet, the reply waits for the commit.
    */
   #respondStored (
-    { acks, replyTo, correlation }: Append,
+    { acks, replyTo, correlation }: Pick<Append, 'acks' | 'replyTo' | 'correlation'>,
     { baseOffset, lastOffset, appendTimeMs }: StoredRecords,
     duplicateCount: number,
     out: Outbox
@@ -248,6 +252,27 @@ export class Appends {
     } else {
       this.#waiting.push(this.#replica.log.logEndOffset, baseOffset, replyTo, correlation, duplicateCount, appendTimeMs)
     }
+  }
+
+  /**
+   * Like {@link #respondStored}, once the batch's due messages are delivered. If that takes too long, an idempotent
+   * producer asks again. Any other would store the batch twice, and so is told of its success.
+   */
+  #respondDelivered (append: Append, stored: StoredRecords, out: Outbox, now: number): void {
+    const { records, acks, replyTo, correlation } = append
+    if (acks === 0 || isTransactional(records, 0)) return this.#respondStored(append, stored, 0, out)
+    const canRepeat = producerIdOf(records, 0) >= 0
+    this.#options.pending.awaitDelivery(
+      stored.baseOffset,
+      stored.lastOffset,
+      (errorCode, out) => {
+        const succeeds = errorCode === ErrorCode.NONE || (errorCode === ErrorCode.REQUEST_TIMED_OUT && !canRepeat)
+        if (succeeds) this.#respondStored({ acks, replyTo, correlation }, stored, 0, out)
+        else this.#respond(out, replyTo, correlation, errorCode, -1)
+      },
+      out,
+      now
+    )
   }
 
   endTurn (): void {
