@@ -339,7 +339,7 @@ export class Admin {
 
   /**
    * Sets where a consumer group or share group continues, so that it reads messages again or skips them. The group must
-   * have no members. If it does not exist, it is created as a consumer group.
+   * have no members. If it does not exist, it is created as a consumer group, or with `share` as a share group.
    *
    * @returns the old and the new offset of each partition
    * @throws RingMQError  NON_EMPTY_GROUP, or NOT_FOUND if no topic is named and the group has no offsets
@@ -348,14 +348,16 @@ export class Admin {
   async resetOffsets (group: string, options: ResetOffsetsOptions): Promise<OffsetChange[]> {
     requireGroup(group)
     requireObject('options', options, "{ topic: 'orders', to: 'earliest' }")
-    const problem = optionsProblem(options, ['to', 'topic', 'partitions', 'dryRun'])
+    const problem = optionsProblem(options, ['to', 'topic', 'partitions', 'share', 'dryRun'])
     if (problem !== undefined) throw problem
-    const { topic, dryRun = false } = options
+    const { topic, share = false, dryRun = false } = options
     const [to, partitions] = [startOf(options.to, 'to'), requirePartitions(options.partitions)]
     if (topic !== undefined || partitions !== undefined) requireTopic(topic!)
     if (typeof dryRun !== 'boolean') throw invalidArgument('dryRun', dryRun, 'true or false')
+    if (typeof share !== 'boolean') throw invalidArgument('share', share, 'true or false')
+    const checked = { topic, partitions, share, dryRun }
     return await this.#run(async ({ router }) =>
-      await (await import('./group-reset.ts')).resetGroup(router.cluster, group, to, { topic, partitions, dryRun })
+      await (await import('./group-reset.ts')).resetGroup(router.cluster, group, to, checked)
     )
   }
 

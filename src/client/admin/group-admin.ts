@@ -21,7 +21,7 @@ import { ConnectionError } from '../errors/connection-error.ts'
 import { coordinatorOf } from '../cluster/coordinator.ts'
 import { byTopic } from '../cluster/by-topic.ts'
 import { topicsOf } from '../cluster/topic-ids.ts'
-import { newestVersion } from '../cluster/api-version.ts'
+import { isRingMQ, newestVersion } from '../cluster/api-version.ts'
 import { deleteShareOffsets, readShareOffsets, setShareOffsets } from './share-offsets.ts'
 
 /** A consumer group or share group in the result of `admin.listGroups`. */
@@ -114,6 +114,7 @@ export class GroupAdmin {
         (await connection.request(describeGroups, 5, { groups: [id] })).groups
       )
       check(errorCode, null, { group: ['Describe', id] })
+      if (groupState === 'Dead' && await isRingMQ(connection)) return undefined
       return {
         id,
         state: groupState,
@@ -130,7 +131,7 @@ export class GroupAdmin {
         }))
       }
     })
-    if (found.state !== 'Dead') return found
+    if (found?.state !== 'Dead') return found
     // Apache Kafka also reports Dead for live groups that use a newer group protocol, so look in the list of groups.
     const other = (await this.list()).find(group => group.id === id && group.type !== 'classic')
     return other === undefined ? undefined : { ...other, assignor: '', members: undefined }
@@ -294,6 +295,7 @@ export const byPartition = (a: Omit<GroupOffset, 'offset'>, b: Omit<GroupOffset,
 
 async function countMembers (connection: Connection, ids: readonly string[]): Promise<Map<string, number>> {
   const counts = new Map<string, number>()
+  let isOwn: boolean | undefined
   for (let at = 0; at < ids.length; at += groupsAtOnce) {
     for (
       const { errorCode, groupId, groupState, members }
@@ -302,7 +304,8 @@ async function countMembers (connection: Connection, ids: readonly string[]): Pr
       // A client with Describe on the cluster can list all groups, but may lack the right to see their members.
       if (errorCode === ErrorCode.GROUP_AUTHORIZATION_FAILED) continue
       check(errorCode)
-      if (groupState !== 'Dead') counts.set(groupId, members.length)
+      // On RingMQ, such a group has been deleted since it was listed.
+      if (groupState !== 'Dead' || (isOwn ??= await isRingMQ(connection))) counts.set(groupId, members.length)
     }
   }
   return counts

@@ -21,6 +21,8 @@ export interface ResetOffsetsOptions {
   readonly topic?: string | undefined
   /** The partitions of `topic` to reset; all by default. */
   readonly partitions?: readonly number[] | undefined
+  /** If true, a group that does not exist yet is created as a share group, and a consumer group is refused. */
+  readonly share?: boolean | undefined
   /** If true, the call only returns the changes that it would make, and the group may have members. */
   readonly dryRun?: boolean | undefined
 }
@@ -39,17 +41,21 @@ export async function resetGroup (
   cluster: Cluster,
   group: string,
   to: number | Place,
-  { topic, partitions, dryRun }: Omit<ResetOffsetsOptions, 'to'>
+  { topic, partitions, share, dryRun }: Omit<ResetOffsetsOptions, 'to'>
 ): Promise<OffsetChange[]> {
   const admin = new GroupAdmin(cluster)
-  const type = await admin.kindOf(group)
-  const committed = await admin.offsets(group, type)
+  const found = await admin.kindOf(group)
+  if (share === true && found === 'consumer') {
+    throw new RingMQError('INCONSISTENT_GROUP_PROTOCOL', `group ${group} is a consumer group, not a share group`)
+  }
+  const type = share === true ? 'share' : found
+  const committed = await admin.offsets(group, found)
   const names = topic === undefined
     ? (await cluster.existingTopics(defaultTopics(group, topicsOf(committed), to))).map(({ name }) => name)
     : [topic]
   if (names.length === 0) throw new RingMQError('NOT_FOUND', `group ${group} has no committed offsets; name a topic`)
   const target = targetOf(to)
-  const found = await Promise.all(names.map(name =>
+  const planned = await Promise.all(names.map(name =>
     cluster.askLeaders(name, async info => {
       const { length } = info.partitions
       const missing = partitions?.find(index => index >= length)
@@ -57,7 +63,7 @@ export async function resetGroup (
       return await resetPartitionsOf(cluster, info, partitions, committed, target)
     })
   ))
-  const changes = found.flat().map(one => planReset(target, one)).sort(byPartition)
+  const changes = planned.flat().map(one => planReset(target, one)).sort(byPartition)
     .map(({ topic, partition, before, after }) => ({ topic, partition, before, after: after! }))
   if (dryRun === true) return changes
   try {

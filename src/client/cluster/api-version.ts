@@ -1,4 +1,5 @@
 /** Negotiates the version of an API that some brokers lack. A broker closes the connection on an unknown request. */
+import { levelFeature } from '../../base/versions.ts'
 import type { AnyApi } from '../../protocol/api.ts'
 import { apiVersions, ownSoftware } from '../../protocol/apis/api-versions.ts'
 import type { Connection } from './connection.ts'
@@ -8,4 +9,9 @@ export async function newestVersion (connection: Connection, api: AnyApi): Promi
   const { apiKeys } = await connection.request(apiVersions, 3, ownSoftware)
   const served = apiKeys.find(({ apiKey }) => apiKey === api.key)
   return served && Math.min(served.maxVersion, api.versions[1])
+}
+
+export async function isRingMQ (connection: Connection): Promise<boolean> {
+  const { supportedFeatures } = await connection.request(apiVersions, 3, ownSoftware)
+  return supportedFeatures.some(({ name }) => name === levelFeature)
 }

@@ -59,3 +59,32 @@ t.test('a share group', async t => {
     t.match(await reset(), [{ after: 1 }])
   }
 })
+
+t.test('`share` prepares a new share group, and refuses a consumer group', async t => {
+  const { client, raw } = await openNumbers(t)
+  await put(raw, numbers(3))
+  const reset = (name: string, more: Partial<ResetOffsetsOptions>) =>
+    client.admin().resetOffsets(name, { topic, to: { offset: 1 }, ...more })
+  t.strictSame(await reset(group.group, { share: true }), [{ topic, partition: 0, before: null, after: 1 }])
+  const seen: number[] = []
+  client.shareConsumer({ ...group, orderBy: 'key' }).run(({ offset }) => seen.push(offset))
+  await until(() => seen.length >= 2)
+  t.strictSame(seen.sort(), [1, 2])
+  await reset('plain', {})
+  await t.rejects(reset('plain', { share: true }), { code: 'INCONSISTENT_GROUP_PROTOCOL' })
+  await t.rejects(reset('plain', { share: 'yes' as never }), { code: 'INVALID_ARGUMENT' })
+})
+
+t.test('a group that is just being created is missing, or has its members', async t => {
+  const { client } = await openNumbers(t)
+  const admin = client.admin()
+  await Promise.all(
+    numbers(25).map(async name => {
+      const created = admin.resetOffsets(name, { topic, to: 'latest', share: true })
+      const found: unknown[] = []
+      await until(async () => found.push(await admin.getGroupInfo(name)) > 0 && found.at(-1) !== undefined)
+      t.match(found.at(-1), { type: 'share', members: [] })
+      await created
+    })
+  )
+})
