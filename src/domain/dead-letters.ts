@@ -9,7 +9,7 @@ export interface Claim {
 
 export const claimSetting = 'ringmq.retry.of'
 export const retrySuffix = '.retry'
-const nameCharsMax = 249
+export const nameCharsMax = 249
 
 /** Whether a topic holds dead letters. Retry topics have `ringmq.retry.of` too, but also have delays enabled. */
 export const holdsDeadLetters = (config: Readonly<Record<string, string>>): boolean =>

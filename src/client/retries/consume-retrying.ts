@@ -16,7 +16,7 @@ import { skipEarlierRetries } from './earlier-retries.ts'
 import { FailureStore } from './failure-store.ts'
 import { type RetryNames, retryNames } from './retry-names.ts'
 import type { CheckedPolicy } from './retry-policy.ts'
-import { failureSettings, openRetryTopics } from './retry-topics.ts'
+import { failureSettings, openRetryTopics, reopenRetryTopics } from './retry-topics.ts'
 import { type RetriedWork, RetryingWork } from './retrying-work.ts'
 import { StartMarks } from './start-marks.ts'
 
@@ -37,9 +37,9 @@ export async function consumeRetrying (
 ): Promise<void> {
   const { router, consume } = client
   const namesOf = (topic: string): RetryNames => retryNames(topic, loop.group, policy.topicSuffix)
-  const open = async (topics: readonly string[], createsOrigins: boolean): Promise<void> => {
+  const open = async (topics: readonly string[], areNamed: boolean): Promise<void> => {
     const names = topics.map(namesOf)
-    await openRetryTopics(router, names, createsOrigins)
+    await (areNamed ? openRetryTopics(router, names) : reopenRetryTopics(router, names, false))
     if (loop.start === 'latest') return
     // A failure costs only repeats, so one partition without a leader must not keep the consumer from the others.
     await skipEarlierRetries(router.cluster, loop.group, names, 'classic').catch(error => {
@@ -83,7 +83,7 @@ export async function consumeRetrying (
   }
   await consume(
     // The default assignor evens out only the totals, so it could give one member nothing but idle retry partitions.
-    { ...loop, prepare, companions, onRevoked, assignor: 'range' },
+    { ...loop, prepare, companions, retriesOf: loop.group, onRevoked, assignor: 'range' },
     reading => new RetryingWork(reading, shared),
     signals
   )

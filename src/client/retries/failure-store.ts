@@ -12,7 +12,7 @@ import type { TransactionRunner } from '../transactions/transaction-runner.ts'
 import type { NextOffset } from '../consumer/consumed-message.ts'
 import { bytesOf, type Failure, messageOf, publishFailure } from './failed-message.ts'
 import type { CheckedPolicy } from './retry-policy.ts'
-import { raiseSizeLimitFor, openRetryTopics } from './retry-topics.ts'
+import { raiseSizeLimitFor, reopenRetryTopics } from './retry-topics.ts'
 
 /** The progress in a partition since its last commit. */
 export interface Progress {
@@ -69,7 +69,7 @@ export class FailureStore {
   ): Promise<void> {
     if (isAgain) {
       if (await isCommitted(next, generation, member)) return
-      await openRetryTopics(this.#router, [...new Set(failures.map(({ names }) => names))])
+      await reopenRetryTopics(this.#router, [...new Set(failures.map(({ names }) => names))])
     }
     const messages = failures.map(failure => messageOf(failure, this.#policy))
     for (const message of messages) await raiseSizeLimitFor(this.#router, message)

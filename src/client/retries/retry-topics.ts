@@ -53,8 +53,36 @@ export async function openRetryTopics (
   all: readonly RetryNames[],
   createsOrigins = true
 ): Promise<void> {
-  const { cluster } = router
   const origins = await Promise.all(all.map(async ({ topic }) => await router.findFor('Read', topic, createsOrigins)))
+  await openTopics(router, all, origins)
+}
+
+/**
+ * Like {@link openRetryTopics}, for topics that may have been deleted. Their retries are the only copies and go on, so
+ * the retry topic takes the place of the original, which is not created again.
+ */
+export async function reopenRetryTopics (
+  router: TopicRouter,
+  all: readonly RetryNames[],
+  createsOrigins = true
+): Promise<void> {
+  const { cluster } = router
+  const exists = async (name: string): Promise<boolean> =>
+    (await retrying(cluster.timeoutMs, async inTime => await inTime(cluster.existingTopics([name])))).length > 0
+  const origins = await Promise.all(all.map(async ({ topic, retries }) => {
+    if (await exists(topic) || !await exists(retries)) return await router.findFor('Read', topic, createsOrigins)
+    const found = await router.findFor('Read', retries, false)
+    return { ...found, bytesMax: found.bytesMax - headerBytes }
+  }))
+  await openTopics(router, all, origins)
+}
+
+async function openTopics (
+  router: TopicRouter,
+  all: readonly RetryNames[],
+  origins: readonly KnownTopic[]
+): Promise<void> {
+  const { cluster } = router
   const topics = all.flatMap((names, i) => wantedTopics(names, origins[i]!))
   const names = topics.map(({ name }) => name)
   const found = await retrying(cluster.timeoutMs, async inTime => await inTime(cluster.existingTopics(names)))

@@ -1,6 +1,7 @@
 /** Patterns in `topics`, with both group protocols. */
 import t from 'tap'
 import { keepRecent } from '../../../src/client/consumer/membership/topic-patterns.ts'
+import { retryNames } from '../../../src/client/retries/retry-names.ts'
 import type { Consumer } from '../../../src/index.ts'
 import { openBroker } from '../../broker/kit.ts'
 import { until } from '../../until.ts'
@@ -85,6 +86,39 @@ for (const groupProtocol of ['classic', 'consumer'] as const) {
     other.forEach(() => {})
     await until(() => topicsOf(other).length > 0)
     t.same([topicsOf(other), [...attempts]], [[name], [`${name} 1`, `${name} 2`]])
+  })
+}
+
+for (const [when, length] of [['while it runs', 20], ['while it is down', 20], ['with a long name', 240]] as const) {
+  t.test(`the retries of a topic that is deleted ${when} go on, without creating the topic again`, async t => {
+    const group = 'printing'
+    const broker = await openBroker(t, { clock: 'manual' })
+    const [client, topic] = [connect(t, broker), 'invoices-'.padEnd(length, 'x')]
+    const attempts = new Set<string>()
+    const start = () => {
+      const consumer = client.retryingConsumer({ group, topics: [/^invoices-x+$/], retries: 2, onError: () => {} })
+      consumer.forEach(message => {
+        attempts.add(`${message.topic === topic} ${message.attempt}`)
+        throw new Error('no printer')
+      })
+      return consumer
+    }
+    await client.producer().send({ topic, value: 'a' })
+    const first = start()
+    await until(async () => (await client.admin().getGroupInfo(group))?.offsets.some(one => one.offset > 0) === true)
+    if (when !== 'while it runs') await first.close()
+    for (const name of [topic, retryNames(topic, group).deadLetters]) await client.admin().deleteTopic(name)
+    const consumer = when === 'while it runs' ? first : start()
+    await until(() => topicsOf(consumer).join() === retryNames(topic, group).retries)
+    const letters = client.deadLetters({ group, topic })
+    await until(async () => {
+      await broker.clock.advance('1m')
+      return (await Array.fromAsync(letters.list())).length > 0
+    })
+    t.same([...attempts], ['true 1', 'true 2', 'true 3'])
+    t.notOk((await client.admin().listTopics()).some(({ name }) => name === topic))
+    await client.admin().deleteTopic(retryNames(topic, group).retries)
+    await until(() => topicsOf(consumer).length === 0)
   })
 }
 

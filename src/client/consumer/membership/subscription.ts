@@ -3,7 +3,7 @@
  * protocols. A coordinator would match whole names with RE2, which lacks some of JavaScript's syntax, and it would not
  * leave out retry and dead-letter topics.
  */
-import { claimSetting, retrySuffix } from '../../../domain/dead-letters.ts'
+import { claimSetting, derivedName, nameCharsMax, parseClaim, retrySuffix } from '../../../domain/dead-letters.ts'
 import type { TopicInfo } from '../../cluster/cluster.ts'
 import type { TopicRouter } from '../../cluster/topic-router.ts'
 import { retrying } from '../../deadlines.ts'
@@ -19,9 +19,11 @@ export interface SubscriptionOptions extends UsableTopicsOptions {
   readonly patterns: readonly RegExp[]
   /**
    * Returns further topics to read, such as retry topics. They are read from their beginning.
-   * @param matched  all topics that only the patterns select
+   * @param matched  all topics that only the patterns select, and the deleted ones of {@link retriesOf}
    */
   readonly companions?: (matched: readonly string[]) => readonly string[]
+  /** The group whose retries of a matching topic are still read after its deletion: they are the only copies. */
+  readonly retriesOf?: string
 }
 
 /** A search lists all partitions of the cluster, so it is repeated less often in a large one. */
@@ -34,14 +36,21 @@ export class Subscription {
   #names: readonly string[] = []
   /** Whether each topic that matched in the last search holds failed messages, by its id. */
   #holdsFailures = new Map<string, boolean>()
+  /** The deleted topic of each retry topic that the last search found without one, by the retry topic's name. */
+  #orphans = new Map<string, string>()
   #pauseMs = searchPause.msMin
   #refreshing: Promise<void> | undefined
 
   constructor (router: TopicRouter, options: SubscriptionOptions) {
     this.#router = router
     this.#options = options
-    this.#usable = new UsableTopics(router.cluster, options)
+    this.#usable = new UsableTopics(router.cluster, {
+      onError: options.onError,
+      prepare: async names => await options.prepare?.(names.map(this.#originOf))
+    })
   }
+
+  readonly #originOf = (name: string): string => this.#orphans.get(name) ?? name
 
   get hasPatterns (): boolean {
     return this.#options.patterns.length > 0
@@ -58,7 +67,7 @@ export class Subscription {
     const named = await Promise.all(topics.map(async name => await this.#router.findFor('Read', name, true)))
     const matched = patterns.length === 0 ? [] : await this.#search()
     await this.#select(matched)
-    const found = [...named, ...matched]
+    const found = [...named, ...matched.filter(({ name }) => !this.#orphans.has(name))]
     for (const pattern of patterns) {
       if (found.some(({ name }) => matchesAny([pattern], name))) continue
       warnOnce(`the pattern ${pattern} matches no topic yet; the consumer keeps looking for one`)
@@ -85,7 +94,7 @@ export class Subscription {
   async #select (matched: readonly TopicInfo[]): Promise<void> {
     const { topics, companions } = this.#options
     const found = (await this.#usable.among(matched)).map(({ name }) => name).sort()
-    const names = [...new Set([...topics, ...found, ...companions?.(found) ?? []])]
+    const names = [...new Set([...topics, ...found, ...companions?.(found.map(this.#originOf)) ?? []])]
     if (names.join() !== this.#names.join()) this.#names = names
   }
 
@@ -101,8 +110,36 @@ export class Subscription {
         [id, this.#holdsFailures.get(id) ?? await this.#isForFailures(name, all)] as const
       )
       this.#holdsFailures = new Map(await inTime(Promise.all(kinds)))
-      return matched.filter(({ id }) => !this.#holdsFailures.get(id))
+      const ordinary = matched.filter(({ id }) => !this.#holdsFailures.get(id))
+      this.#orphans = await inTime(this.#orphansAmong(all))
+      for (const { name } of ordinary) this.#orphans.delete(name)
+      return [...ordinary, ...all.filter(({ name }) => this.#orphans.has(name))]
     })
+  }
+
+  async #orphansAmong (all: readonly TopicInfo[]): Promise<Map<string, string>> {
+    const { retriesOf: group, topics, patterns } = this.#options
+    if (group === undefined) return new Map()
+    const names = new Set(all.map(({ name }) => name))
+    const retriesOf = (topic: string): string => derivedName({ topic, group }, retrySuffix)
+    const suffix = retriesOf('')
+    const orphans = new Map<string, string>()
+    for (const name of names) {
+      // Only its setting reveals the topic of a name that was truncated.
+      const mayBeTruncated = name.length === nameCharsMax && name.endsWith(retrySuffix)
+      if (!mayBeTruncated && !name.endsWith(suffix)) continue
+      const topic = name.endsWith(suffix) ? name.slice(0, -suffix.length) : await this.#claimedTopic(name)
+      const isOrphan = retriesOf(topic) === name && !names.has(topic) && !topics.includes(topic)
+      if (isOrphan && matchesAny(patterns, topic)) orphans.set(name, topic)
+    }
+    return orphans
+  }
+
+  async #claimedTopic (name: string): Promise<string> {
+    const settings = await this.#router.cluster.effectiveSettings(name, [claimSetting]).catch(error => {
+      if (!isDenial(error)) throw error
+    })
+    return parseClaim(settings?.get(claimSetting) ?? '')?.topic ?? ''
   }
 
   /** Whether this is a retry or dead-letter topic. A client that may not read its settings judges by the name. */
