@@ -159,6 +159,10 @@ export const pacedMovesLevel = 16
 
 /** From this level on, a broker with a full disk learns of metadata and deletions that its logs cannot store. */
 export const fullDisksLevel = 16
+
+/** From this level on, a consumer group remembers that it has begun, also after it has lost all its offsets. */
+export const begunGroupsLevel = 16
+
 /** The feature level of a cluster whose metadata log records none. */
 export const firstFeatureLevel = 1
 
@@ -190,5 +194,6 @@ export const featureLevels: Readonly<Record<number, string>> = {
   16: 'brokers compare their clocks; ' +
     'reassignments that wait for a place, reasons for waiting moves, and a throttle for drains; ' +
     'deletions that reach a broker whose logs are full; ' +
+    'consumer groups that remember that they have begun; ' +
     'restores that follow racks; one replica by default in new clusters of two brokers'
 }

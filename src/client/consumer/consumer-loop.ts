@@ -9,8 +9,9 @@
  * ```
  */
 import { AssignmentOffsets } from './assignment-offsets.ts'
-import type { Cluster, TopicInfo } from '../cluster/cluster.ts'
+import type { Cluster } from '../cluster/cluster.ts'
 import { EventLoopTurns } from './event-loop-turns.ts'
+import { GroupBeginning } from './group-beginning.ts'
 import { GroupMember } from './group-member.ts'
 import { Handover } from './handover.ts'
 import { type Generation, isGenerationError } from './membership/generation.ts'
@@ -32,6 +33,7 @@ export class ConsumerLoop {
   readonly #signals: RunSignals
   readonly #member: GroupMember
   readonly #subscription: Subscription
+  readonly #beginning: GroupBeginning
   readonly #failurePolicy: FailurePolicy
   readonly #turns = new EventLoopTurns()
 
@@ -42,6 +44,7 @@ export class ConsumerLoop {
     this.#signals = signals
     this.#subscription = new Subscription(router, options)
     this.#member = new GroupMember(this.#cluster, options, this.#subscription)
+    this.#beginning = new GroupBeginning(this.#cluster, options)
     this.#failurePolicy = new FailurePolicy(options)
   }
 
@@ -50,14 +53,14 @@ export class ConsumerLoop {
     const { stop } = this.#signals
     const ended = new AbortController()
     try {
-      const opening = outlastOutage(async () => await this.#open(), this.#options.onError, stop)
-      const known = await untilAborted(opening, stop) ?? []
+      const open = async (): Promise<void> => await this.#beginning.classify(await this.#subscription.open())
+      await untilAborted(outlastOutage(open, this.#options.onError, stop), stop)
       this.#subscription.follow(AbortSignal.any([stop, ended.signal]))
       while (!stop.aborted) {
         const generation = await this.#member.join(stop).catch(async error =>
           await this.#failurePolicy.after(error, stop)
         )
-        if (generation !== undefined) await this.#serve(generation, known)
+        if (generation !== undefined) await this.#serve(generation)
       }
     } finally {
       ended.abort()
@@ -65,26 +68,14 @@ export class ConsumerLoop {
     }
   }
 
-  /**
-   * Returns the topics that are not new to the group. Once a group has offsets, a pattern's topic without any is new.
-   * That is decided before the first join, so that members that start together do not count each other's commits.
-   */
-  async #open (): Promise<TopicInfo[]> {
-    const { start, topics, patterns } = this.#options
-    const found = await this.#subscription.open()
-    if (start !== 'latest' || patterns.length === 0) return found
-    const begun = await this.#member.topicsWithOffsets()
-    return found.filter(({ name }) => begun.size === 0 || begun.has(name) || topics.includes(name))
-  }
-
   /** Consumes the partitions of one generation, until the member has to rejoin the group or stop. */
-  async #serve (generation: Generation, known: readonly TopicInfo[]): Promise<void> {
+  async #serve (generation: Generation): Promise<void> {
     const { stop, expired } = this.#signals
     const [cluster, options, member] = [this.#cluster, this.#options, this.#member]
     const ended = AbortSignal.any([generation.over, stop])
     const offsets = new AssignmentOffsets(member, generation, options, AbortSignal.any([generation.lost, stop]))
     const handover = new Handover({ generation, member, offsets }, options, expired)
-    const starts = new StartOffsets(cluster, handover.assignment, options, known, ended)
+    const starts = new StartOffsets(cluster, handover.assignment, options, this.#beginning, ended)
     const onBatchDone = (): void => this.#failurePolicy.succeeded()
     const parts = { cluster, options, begin: this.#begin, handover, starts, turns: this.#turns, expired, onBatchDone }
     try {
@@ -92,6 +83,7 @@ export class ConsumerLoop {
         const revoked = new AbortController()
         const until = AbortSignal.any([ended, revoked.signal])
         try {
+          if (this.#beginning.old.size === 0) await untilAborted(this.#beginning.note(), until)
           if (await untilAborted(starts.hasNewTopic(), until) !== false) return
           await new ReadingPass({ ...parts, until, revokeBatch: () => revoked.abort() }).run()
         } catch (error) {

@@ -41,7 +41,7 @@ export interface GroupOptions<Key = Buffer, Value = Buffer> extends Deserializer
   readonly groupProtocol?: 'classic' | 'consumer' | undefined
   /**
    * Where to start in a partition for which the group has no committed offset: at the first message (`earliest`, the
-   * default), or with new messages (`latest`). A group that already has offsets reads a topic that a pattern adds from
+   * default), or with new messages (`latest`). A group that has already begun reads a topic that a pattern adds from
    * its beginning.
    */
   readonly start?: 'earliest' | 'latest' | undefined

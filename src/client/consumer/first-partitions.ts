@@ -8,8 +8,8 @@ import type { NextOffset } from './consumed-message.ts'
 const countPattern = /(?:^| )ringmq-partitions=(\d{1,9})(?: |$)/
 
 /** Returns the partition count in a committed offset's metadata, or Infinity if the metadata has none. */
-export const firstCountIn = ({ metadata = '' }: NextOffset): number =>
-  Number(countPattern.exec(metadata)?.[1] ?? Infinity)
+export const firstCountIn = ({ metadata }: { readonly metadata?: string | null | undefined }): number =>
+  Number(countPattern.exec(metadata ?? '')?.[1] ?? Infinity)
 
 export function withFirstCounts (offsets: readonly NextOffset[], counts?: ReadonlyMap<string, number>): NextOffset[] {
   return offsets.map(next => {

@@ -94,15 +94,6 @@ export class GroupMember {
     })
   }
 
-  async topicsWithOffsets (): Promise<Set<string>> {
-    const request = { groupId: this.#options.group, topics: null, requireStable: false }
-    return await this.#coordinator.request(async connection => {
-      const { errorCode, topics } = await connection.request(offsetFetch, 7, request)
-      this.#check(errorCode)
-      return new Set(topics.map(({ name }) => name))
-    })
-  }
-
   /**
    * Commits offsets. Deleted topics are skipped, because the brokers delete a topic's offsets along with the topic.
    * @throws BrokerError  an error that satisfies `isGenerationError` if the member has lost its partitions

@@ -10,6 +10,7 @@ import type { AssignedPartition } from './assignment.ts'
 import type { NextOffset } from './consumed-message.ts'
 import { isOutage, outlastOutage } from './failure-policy.ts'
 import { partitionName } from './finished-offsets.ts'
+import type { OldTopic } from './group-beginning.ts'
 import { Changes } from './membership/changes.ts'
 
 interface Options {
@@ -27,15 +28,17 @@ export class LatestStarts {
   readonly changes = new Changes()
   readonly #cluster: Cluster
   readonly #options: Options
+  readonly #old: ReadonlyMap<string, OldTopic>
   readonly #until: AbortSignal
   readonly #found = new Map<string, NextOffset>()
   #isSearching = false
   #failure: { readonly error: unknown } | undefined
   #wanted: readonly AssignedPartition[] = []
 
-  constructor (cluster: Cluster, options: Options, until: AbortSignal) {
+  constructor (cluster: Cluster, options: Options, old: ReadonlyMap<string, OldTopic>, until: AbortSignal) {
     this.#cluster = cluster
     this.#options = options
+    this.#old = old
     this.#until = until
   }
 
@@ -77,8 +80,12 @@ export class LatestStarts {
   }
 
   async #ask (topic: TopicInfo, partition: number): Promise<void> {
-    const ends = await this.#cluster.offsetsAt(topic, [partition], endOffset, this.#options.isolation)
-    const next = { topic: topic.name, partition, offset: ends.get(partition)! }
+    const offsetAt = async (timestamp: number): Promise<number> =>
+      (await this.#cluster.offsetsAt(topic, [partition], timestamp, this.#options.isolation)).get(partition)!
+    // The end comes first, so that a message that arrives between the two requests is not skipped.
+    const [end, sinceMs] = [await offsetAt(endOffset), this.#old.get(topic.name)?.sinceMs]
+    const first = sinceMs === undefined ? -1 : await offsetAt(sinceMs)
+    const next = { topic: topic.name, partition, offset: first < 0 ? end : Math.min(first, end) }
     this.#found.set(partitionName(next), next)
     this.changes.announce()
   }

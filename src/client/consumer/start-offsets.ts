@@ -1,5 +1,5 @@
 /** Finds the offsets at which a consumer starts or resumes reading the partitions of one generation. */
-import type { Cluster, TopicInfo } from '../cluster/cluster.ts'
+import type { Cluster } from '../cluster/cluster.ts'
 import { idOf, idsOf, type TopicIds, topicsOf } from '../cluster/topic-ids.ts'
 import { retrying } from '../deadlines.ts'
 import { untilAborted } from '../timers.ts'
@@ -9,6 +9,7 @@ import type { Assignment } from './reading.ts'
 import type { ConsumerLoopOptions } from './consumer-options.ts'
 import { partitionName } from './finished-offsets.ts'
 import { firstCountIn } from './first-partitions.ts'
+import type { GroupBeginning } from './group-beginning.ts'
 import { LatestStarts } from './latest-starts.ts'
 
 export interface StartOffset extends AssignedPartition {
@@ -22,27 +23,23 @@ export class StartOffsets {
   readonly #cluster: Cluster
   readonly #assignment: Assignment
   readonly #startsAtEnd: boolean
-  readonly #known: ReadonlyMap<string, TopicInfo>
+  readonly #beginning: GroupBeginning
   readonly #until: AbortSignal
   readonly #latest: LatestStarts
 
-  /**
-   * @param known  the group's topics as they were when the consumer started. Other topics and partitions, and recreated
-   *   ones, hold only new messages, so they are read from the beginning
-   */
   constructor (
     cluster: Cluster,
     assignment: Assignment,
     options: ConsumerLoopOptions,
-    known: readonly TopicInfo[],
+    beginning: GroupBeginning,
     until: AbortSignal
   ) {
     this.#cluster = cluster
     this.#assignment = assignment
     this.#startsAtEnd = options.start === 'latest'
-    this.#known = new Map(known.map(topic => [topic.name, topic]))
+    this.#beginning = beginning
     this.#until = until
-    this.#latest = new LatestStarts(cluster, options, until)
+    this.#latest = new LatestStarts(cluster, options, beginning.old, until)
   }
 
   /** Aborted when {@link find} may know a partition that it has left out. */
@@ -67,7 +64,8 @@ export class StartOffsets {
     const { generation, member } = this.#assignment
     const present = await this.#presentIds(topicsOf(partitions))
     const topics = topicsOf(partitions).map(topic => {
-      const known = this.#known.get(topic)
+      // Later topics and partitions, and recreated ones, hold only new messages, so they are read from the beginning.
+      const known = this.#beginning.old.get(topic)
       const isWhole = known === undefined || present.get(topic) !== idOf(known)
       return { topic, partitions: isWhole ? [] : known.partitions.map(({ index }) => index) }
     })
@@ -92,6 +90,7 @@ export class StartOffsets {
     const ends = (await untilAborted(this.#latest.find(partitions.filter(needsEnd)), over) ?? []).filter(isKept)
     if (ends.length > 0) await (this.lastCommit = untilAborted(member.commit(generation, ends), this.#until))
     for (const next of ends) committed.set(partitionName(next), next)
+    if (!partitions.some(needsEnd)) await untilAborted(this.#beginning.note(), over)
     return partitions.filter(one => !needsEnd(one))
       .map(one => ({ ...one, next: committed.get(partitionName(one)) }))
   }

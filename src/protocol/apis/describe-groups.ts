@@ -1,9 +1,12 @@
 /**
  * Returns the state and members of groups. Version 4 adds static members, and 6 adds an error message and
  * GROUP_ID_NOT_FOUND.
+ *
+ * A client that sets RingMQ's own field `includeHistory` gets `hasBegun`, which an OffsetCommit has noted, and the time
+ * of the group's last commit or change of members as `activeAtMs`.
  */
 import { defineApi } from '../api.ts'
-import { array, bool, byteString, int16, int32, string } from '../schema.ts'
+import { array, bool, byteString, int16, int32, int64, string } from '../schema.ts'
 
 export const describeGroups = defineApi({
   key: 15,
@@ -12,7 +15,8 @@ export const describeGroups = defineApi({
   flexibleSince: 5,
   request: {
     groups: array(string()),
-    includeAuthorizedOperations: bool().since(3).or(false)
+    includeAuthorizedOperations: bool().since(3).or(false),
+    includeHistory: bool().since(5).or(false).tagged(10000)
   },
   response: {
     throttleTimeMs: int32().since(1).or(0),
@@ -31,7 +35,9 @@ export const describeGroups = defineApi({
         memberMetadata: byteString(),
         memberAssignment: byteString()
       }),
-      authorizedOperations: int32().since(3).or(-0x80000000)
+      authorizedOperations: int32().since(3).or(-0x80000000),
+      hasBegun: bool().since(5).or(false).tagged(10000),
+      activeAtMs: int64().since(5).or(0).tagged(10001)
     })
   }
 })

@@ -1,9 +1,11 @@
 /**
  * Commits a group's offsets. Versions up to 4 have a retention time. Version 6 adds the leader epoch, 7 static members,
  * and 10 topic ids.
+ *
+ * With RingMQ's own field `hasBegun` and no topics, the coordinator notes that the group has chosen its starts.
  */
 import { defineApi } from '../api.ts'
-import { array, int16, int32, int64, saturatedInt64, string, uuid, zeroUuid } from '../schema.ts'
+import { array, bool, int16, int32, int64, saturatedInt64, string, uuid, zeroUuid } from '../schema.ts'
 
 export const offsetCommit = defineApi({
   key: 8,
@@ -25,7 +27,8 @@ export const offsetCommit = defineApi({
         committedLeaderEpoch: int32().since(6).or(-1),
         committedMetadata: string().nullable()
       })
-    })
+    }),
+    hasBegun: bool().since(8).or(false).tagged(10000)
   },
   response: {
     throttleTimeMs: int32().since(3).or(0),

@@ -40,7 +40,7 @@ const settings = struct<ShareSettings>({
 })
 
 export const groupCodecs = [
-  codec<OffsetCommit>('offset-commit', 20, { ...fromMember, topics: list(topic) }),
+  codec<OffsetCommit>('offset-commit', 20, { ...fromMember, topics: list(topic), hasBegun: optional(flag) }),
   codec<OffsetsCommitted>('offsets-committed', 21, { correlation: uint32, errorCodes: list(int32) }),
   codec<Heartbeat>('heartbeat', 22, fromMember),
   codec<HeartbeatTaken>('heartbeat-taken', 23, reply),

@@ -48,8 +48,8 @@ export interface GroupConfig {
    */
   readonly waitingMax: number
   /**
-   * How long an empty group without offsets is kept after its last member or commit. For a group with offsets,
-   * `offsetsRetentionMs` applies. Removal may take up to a minute longer.
+   * How long an empty group without offsets is kept after its last member or commit. For a group that has
+   * offsets or has begun, `offsetsRetentionMs` applies. Removal may take up to a minute longer.
    */
   readonly emptyRetentionMs: number
   readonly offsetsRetentionMs: number

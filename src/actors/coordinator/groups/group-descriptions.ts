@@ -34,9 +34,11 @@ export class GroupDescriptions {
 
   describe ({ correlation, groupIds }: DescribeGroups, now: number): GroupsDescribed {
     const groups = groupIds.map(groupId => {
-      const roster = this.#rosterOf(groupId)
-      if (roster === undefined) return this.#describeClassic(groupId)
-      return classicForm(this.#assigned.describe(groupId, roster, now))
+      const [roster, saved] = [this.#rosterOf(groupId), this.#table.groups.get(groupId)]
+      const group = roster === undefined
+        ? this.#describeClassic(groupId)
+        : classicForm(this.#assigned.describe(groupId, roster, now))
+      return { ...group, ...saved && { history: { hasBegun: saved.hasBegun, activeAtMs: Math.floor(saved.at) } } }
     })
     return { kind: 'groups-described', correlation, groups }
   }

@@ -101,6 +101,15 @@ export interface TopicGone {
   readonly id: TopicId
 }
 
+/**
+ * A consumer has committed the group's starts in all topics that it found at first, so any other topic is new to the
+ * group. Since feature level 16.
+ */
+export interface GroupBegun {
+  readonly kind: 'begun'
+  readonly id: string
+}
+
 export interface GroupGone {
   readonly kind: 'gone'
   readonly id: string
@@ -123,4 +132,5 @@ export type GroupEntry =
   SettingsChanged |
   ShareEntry |
   TopicGone |
+  GroupBegun |
   GroupGone

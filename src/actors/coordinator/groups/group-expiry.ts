@@ -75,10 +75,10 @@ export class GroupExpiry {
     const offsetsRetentionMs = this.#offsetsRetentionMs()
     const expiryMs = expiryMsOf(this.#options, now)
     const entries: GroupEntry[] = []
-    for (const [id, { at, isEmpty, offsets, type }] of table.groups) {
+    for (const [id, { at, isEmpty, offsets, type, hasBegun }] of table.groups) {
       // A share group that was created again would start at the end of the log, and skip its backlog.
       if (type === 'share' || assigned.hasMembers(id)) continue
-      const isOver = expiryMs - at >= (offsets.isEmpty ? config.emptyRetentionMs : offsetsRetentionMs)
+      const isOver = expiryMs - at >= (offsets.isEmpty && !hasBegun ? config.emptyRetentionMs : offsetsRetentionMs)
       if (
         isOver && isEmpty && !classic.has(id) && !table.staged.has(id) &&
         entries.push({ kind: 'gone', id, at }) === expiredMax

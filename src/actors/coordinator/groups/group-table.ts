@@ -32,6 +32,8 @@ export class TableGroup {
   readonly offsets: CommittedOffsets
   /** The time of the group's last activity: a new generation or an offset commit. */
   at = 0
+  /** Whether an entry `begun` applies. It outlasts the offsets of deleted topics. */
+  hasBegun = false
   /** The estimated bytes of the group's id, protocol type and members, which count against the memory limit. */
   bytes = 0
 
@@ -66,11 +68,12 @@ type Snapshot = readonly [
   groups: readonly SavedGroup[],
   staged?: SavedStaged,
   settings?: SavedSettings,
-  shares?: SavedShareStates
+  shares?: SavedShareStates,
+  begun?: readonly string[]
 ]
 
 export class GroupTable implements StateMachine<GroupEntry> {
-  readonly forms = ['groups-1', 'groups-2', 'groups-3']
+  readonly forms = ['groups-1', 'groups-2', 'groups-3', 'groups-4']
   #groups = new Map<string, TableGroup>()
   #usage = new Usage()
   #staged = new StagedOffsets(this.#usage)
@@ -78,10 +81,11 @@ export class GroupTable implements StateMachine<GroupEntry> {
   #shares = new ShareStates()
 
   /**
-   * The snapshot format. `groups-2` adds transactions, and `groups-3` adds settings and the newer types of group. The
-   * oldest format that can hold the state is written, so that older brokers can read it.
+   * The snapshot format. `groups-2` adds transactions, `groups-3` settings and the newer types of group, and `groups-4`
+   * the groups that have begun. The oldest format that holds the state is written, so that older brokers can read it.
    */
   get form (): string {
+    if (this.#groups.values().some(({ hasBegun }) => hasBegun)) return 'groups-4'
     const hasRosters = this.#groups.values().some(({ roster }) => roster !== undefined)
     if (hasRosters || !this.#settings.isEmpty || !this.#shares.isUnused) return 'groups-3'
     return this.#staged.isUnused ? 'groups-1' : 'groups-2'
@@ -128,8 +132,15 @@ export class GroupTable implements StateMachine<GroupEntry> {
           this.#touch({ id, at: entry.at }).offsets.commit(topic, [committed], entry.at)
         }
         break
-      case 'offsets-gone':
-        for (const [topic, partitions] of entry.topics) this.#groups.get(entry.id)?.offsets.delete(topic, partitions)
+      case 'offsets-gone': {
+        const group = this.#groups.get(entry.id)
+        for (const [topic, partitions] of entry.topics) group?.offsets.delete(topic, partitions)
+        // An operator who deletes all offsets wants the group to start anew.
+        if (group?.offsets.isEmpty === true) group.hasBegun = false
+        break
+      }
+      case 'begun':
+        this.#begin(entry.id)
         break
       case 'offsets-expired':
         for (const [topic, committedAt] of entry.topics) this.#groups.get(entry.id)?.offsets.expire(topic, committedAt)
@@ -170,11 +181,16 @@ export class GroupTable implements StateMachine<GroupEntry> {
       ([id, { at, changed, offsets, roster }]): SavedGroup =>
         roster === undefined ? [id, at, changed ?? null, offsets.save()] : [id, at, null, offsets.save(), roster.save()]
     )
-    if (this.form === 'groups-3') return [groups, this.#staged.save(), this.#settings.save(), this.#shares.save()]
-    return this.#staged.isUnused ? [groups] : [groups, this.#staged.save()]
+    const { form } = this
+    if (form === 'groups-1') return [groups]
+    if (form === 'groups-2') return [groups, this.#staged.save()]
+    const parts = [groups, this.#staged.save(), this.#settings.save(), this.#shares.save()] as const
+    return form === 'groups-3'
+      ? parts
+      : [...parts, groups.map(([id]) => id).filter(id => this.#groups.get(id)!.hasBegun)]
   }
 
-  restore ([groups, staged, settings, shares]: Snapshot): void {
+  restore ([groups, staged, settings, shares, begun = []]: Snapshot): void {
     this.#groups = new Map()
     this.#usage = new Usage()
     this.#staged = new StagedOffsets(this.#usage, staged)
@@ -186,6 +202,7 @@ export class GroupTable implements StateMachine<GroupEntry> {
       if (roster !== undefined) this.#change(group, undefined, Roster.restore(roster))
       group.offsets.restore(offsets)
     }
+    for (const id of begun) this.#begin(id)
   }
 
   checkInvariants (): void {
@@ -214,6 +231,11 @@ export class GroupTable implements StateMachine<GroupEntry> {
     }
     group.at = at
     return group
+  }
+
+  #begin (id: string): void {
+    const group = this.#groups.get(id)
+    if (group !== undefined) group.hasBegun = true
   }
 
   #change (group: TableGroup, changed: GroupChanged | undefined, roster?: Roster): void {

@@ -147,6 +147,8 @@ export interface OffsetCommit extends Request {
       readonly metadata: string | null
     }[]
   }[]
+  /** In a commit without topics, whether to note that the group has begun. */
+  readonly hasBegun?: boolean | undefined
 }
 
 /**
@@ -312,6 +314,8 @@ export interface DescribedGroup {
     readonly metadata: Uint8Array
     readonly assignment: Uint8Array
   }[]
+  /** Missing if the log has nothing of the group. */
+  readonly history?: { readonly hasBegun: boolean, readonly activeAtMs: number }
 }
 
 export interface ListGroups extends Request {

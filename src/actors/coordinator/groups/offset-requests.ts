@@ -60,7 +60,10 @@ export class OffsetRequests {
     }
     const reply: GroupReply = { kind: 'offsets-committed', correlation, errorCodes }
     // An empty commit waits for the earlier ones, so that the SDK can tell a slow disk from a dead connection by it.
-    if (request.topics.length === 0) return this.#decide([], nothing, request, () => reply, out)
+    if (request.topics.length === 0) {
+      const begins = request.hasBegun === true && group?.hasBegun === false
+      return this.#decide(begins ? [{ kind: 'begun', id: groupId }] : [], nothing, request, () => reply, out)
+    }
     if (committed.length === 0) return out.tell(request.replyTo, reply)
     if (group === undefined) {
       added.groups = 1

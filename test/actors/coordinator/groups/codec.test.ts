@@ -21,6 +21,7 @@ function through (message: OffsetCommit | OffsetsCommitted | Heartbeat | Heartbe
 
 const commit: OffsetCommit = {
   kind: 'offset-commit',
+  hasBegun: true,
   replyTo: 7 as ActorId,
   correlation: 0xfffffffe,
   groupId: 'g',
@@ -61,7 +62,7 @@ t.test('its answer', t => {
 })
 
 t.test('a heartbeat and its answer', t => {
-  const { topics, ...sender } = commit
+  const { topics, hasBegun: __, ...sender } = commit
   const heartbeat = {
     ...sender,
     kind: 'heartbeat' as const,

@@ -1,4 +1,5 @@
 import t from 'tap'
+import { GroupTable } from '../../../../src/actors/coordinator/groups/group-table.ts'
 import { ErrorCode } from '../../../../src/domain/error-code.ts'
 import type { TopicId } from '../../../../src/base/ids.ts'
 import { objectBytes } from '../../../../src/actors/coordinator/groups/member.ts'
@@ -388,4 +389,19 @@ t.test('requests that change no offset write nothing', async t => {
   kit.advance(2000)
   kit.deliver({ kind: 'topics-named', names: [['read' as TopicId, 'read']] })
   t.equal(kit.log.entries.length, length)
+})
+
+t.test('that a group has begun outlasts its topics and a snapshot, but not the deletion of its offsets', t => {
+  const [table, copy] = [new GroupTable(), new GroupTable()]
+  const commit = { kind: 'offsets', id: 'g', at: 1, topics: [[t0, [[0, 5, -1, '']]]] } as const
+  table.apply(commit)
+  t.equal(table.form, 'groups-1')
+  for (const id of ['g', 'missing']) table.apply({ kind: 'begun', id })
+  table.apply({ kind: 'topic-gone', id: t0 })
+  copy.restore(table.snapshot())
+  t.same([copy.form, [...copy.groups.keys()], copy.groups.get('g')!.hasBegun], ['groups-4', ['g'], true])
+  copy.apply(commit)
+  copy.apply({ kind: 'offsets-gone', id: 'g', topics: [[t0, [0]]] })
+  t.same([copy.form, copy.groups.get('g')!.hasBegun], ['groups-1', false])
+  t.end()
 })

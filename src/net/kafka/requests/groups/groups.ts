@@ -16,6 +16,7 @@ import type {
 } from '../../../../actors/coordinator/groups/messages.ts'
 import { ErrorCode } from '../../../../domain/error-code.ts'
 import type { TopicId } from '../../../../base/ids.ts'
+import { begunGroupsLevel } from '../../../../base/versions.ts'
 import type { RequestOf, ResponseOf } from '../../../../protocol/api.ts'
 import type { deleteGroups } from '../../../../protocol/apis/delete-groups.ts'
 import type { describeGroups } from '../../../../protocol/apis/describe-groups.ts'
@@ -192,7 +193,8 @@ export function handleOffsetCommit (
       generation: generationIdOrMemberEpoch,
       memberId,
       instanceId: groupInstanceId,
-      topics: offsets.topics
+      topics: offsets.topics,
+      hasBegun: request.hasBegun && context.metadata.cluster.featureLevel >= begunGroupsLevel
     },
     groupDeadlineMs,
     (errorCode): Response => offsets.respond(() => errorCode),
@@ -416,7 +418,7 @@ export function handleDescribeGroups (
       members: []
     }),
     respond: (groups): Response => ({
-      groups: groups.map(({ groupId, errorCode, state, protocolType, protocolName, members }) => ({
+      groups: groups.map(({ groupId, errorCode, state, protocolType, protocolName, members, history }) => ({
         // Before version 6, a group that does not exist is reported as dead.
         ...errorCode === ErrorCode.NONE && state === 'Dead' && exchange.version >= 6
           ? { errorCode: ErrorCode.GROUP_ID_NOT_FOUND, errorMessage: `there is no group ${groupId}` }
@@ -433,7 +435,8 @@ export function handleDescribeGroups (
           memberMetadata: metadata,
           memberAssignment: assignment
         })),
-        authorizedOperations: request.includeAuthorizedOperations ? groupOperations : operationsNotRequested
+        authorizedOperations: request.includeAuthorizedOperations ? groupOperations : operationsNotRequested,
+        ...request.includeHistory && history
       }))
     })
   })
