@@ -163,6 +163,9 @@ export const fullDisksLevel = 16
 /** From this level on, a consumer group remembers that it has begun, also after it has lost all its offsets. */
 export const begunGroupsLevel = 16
 
+/** From this level on, a member of a share group can say how long a record waits for its next delivery. */
+export const shareWaitsLevel = 16
+
 /** The feature level of a cluster whose metadata log records none. */
 export const firstFeatureLevel = 1
 
@@ -195,5 +198,6 @@ export const featureLevels: Readonly<Record<number, string>> = {
     'reassignments that wait for a place, reasons for waiting moves, and a throttle for drains; ' +
     'deletions that reach a broker whose logs are full; ' +
     'consumer groups that remember that they have begun; ' +
+    'waits that a share consumer chooses; ' +
     'restores that follow racks; one replica by default in new clusters of two brokers'
 }

@@ -61,3 +61,8 @@ export function rangeShifts (group: string, small: ReadonlyMap<string, number>):
   }
   return shifts
 }
+
+/** The longest wait of a failed message. It is below a topic's default `ringmq.delay.max`, to allow for clock skew. */
+export const consumerWaitDaysMax = 30
+/** The longest wait that a share group's own back-off reaches. */
+export const shareBackOffMsMax = 30_000

@@ -35,7 +35,7 @@ export { MemoryStorage } from './memory/storage.ts'
 export type { MemoryStorageOptions } from './memory/storage.ts'
 export { MySQLStorage } from './mysql/storage.ts'
 export type { MySQLStorageOptions } from './mysql/storage.ts'
-export { PermanentError } from './tasks/permanent-error.ts'
+export { PermanentError } from '../client/errors/permanent-error.ts'
 export { RedisStorage } from './redis/storage.ts'
 export type { RedisStorageOptions } from './redis/storage.ts'
 export { SQLiteStorage } from './sqlite/storage.ts'
@@ -69,7 +69,7 @@ export type {
 export { Task } from './tasks/task.ts'
 export type { DefaultJobOptions } from './tasks/job-defaults.ts'
 export type { ResultSerializer } from './tasks/result-format.ts'
-export type { BackOffFunction } from './tasks/retry-delay.ts'
+export type { BackOffFunction } from './tasks/task-options.ts'
 export type { JobCompleted, JobFailed, TaskEvents } from './tasks/task-events.ts'
 export type {
   ResultSource,

@@ -18,7 +18,6 @@ import { messageOf as consumedOf } from '../reader/message-feed.ts'
 import { DeadLetterBox } from '../retries/dead-letter-box.ts'
 import { messageOf, originalOf } from '../retries/failed-message.ts'
 import { type RetryNames, retryNames } from '../retries/retry-names.ts'
-import { checkedPolicy } from '../retries/retry-policy.ts'
 import { failureSettings, openRetryTopics, raiseSizeLimitFor } from '../retries/retry-topics.ts'
 import { sleep } from '../timers.ts'
 import { readMessage } from './blocked-keys.ts'
@@ -117,8 +116,8 @@ class Skip {
     if (hasLetter) return names.deadLetters
     const message = { ...original, attempt: attempts, firstFailure: null }
     const error = `skipped by an operator${lastError === null ? '' : `; the last error was ${lastError}`}`
-    const failure = { message, names, error, atMs: systemClock.wallMs(), isLast: true }
-    await this.#write(messageOf(failure, checkedPolicy({})), names)
+    const failure = { message, names, error, atMs: systemClock.wallMs() }
+    await this.#write(messageOf(failure), names)
     return names.deadLetters
   }
 

@@ -20,6 +20,7 @@ import type { ConsumerLoopOptions } from './consumer-options.ts'
 import type { BeginWork } from './reading.ts'
 import { ReadingPass } from './reading-pass.ts'
 import { StartOffsets } from './start-offsets.ts'
+import { WaitingRetries } from './waiting-retries.ts'
 import { failureAtStop, FinalFailure, outlastOutage, FailurePolicy } from './failure-policy.ts'
 import type { RunSignals } from '../runs.ts'
 import { untilAborted } from '../timers.ts'
@@ -36,6 +37,7 @@ export class ConsumerLoop {
   readonly #beginning: GroupBeginning
   readonly #failurePolicy: FailurePolicy
   readonly #turns = new EventLoopTurns()
+  readonly #waiting = new WaitingRetries()
 
   constructor (router: TopicRouter, options: ConsumerLoopOptions, begin: BeginWork, signals: RunSignals) {
     this.#cluster = router.cluster.lane('groups')
@@ -74,7 +76,8 @@ export class ConsumerLoop {
     const [cluster, options, member] = [this.#cluster, this.#options, this.#member]
     const ended = AbortSignal.any([generation.over, stop])
     const offsets = new AssignmentOffsets(member, generation, options, AbortSignal.any([generation.lost, stop]))
-    const handover = new Handover({ generation, member, offsets }, options, expired)
+    this.#waiting.follow(generation)
+    const handover = new Handover({ generation, member, offsets, waiting: this.#waiting }, options, expired)
     const starts = new StartOffsets(cluster, handover.assignment, options, this.#beginning, ended)
     const onBatchDone = (): void => this.#failurePolicy.succeeded()
     const parts = { cluster, options, begin: this.#begin, handover, starts, turns: this.#turns, expired, onBatchDone }

@@ -104,7 +104,9 @@ export interface TransactionalConsumerOptions<Key = Buffer, Value = Buffer>
   readonly partitioner?: Partitioner | PartitionFunction | undefined
 }
 
-export interface ConsumerLoopOptions extends GroupMemberOptions, SubscriptionOptions, FailurePolicyOptions {
+export interface ConsumerLoopOptions
+  extends GroupMemberOptions, SubscriptionOptions, Omit<FailurePolicyOptions, 'group'>
+{
   readonly isolation: Isolation
   /** Where to start in a partition for which the group has no committed offset. */
   readonly start: 'earliest' | 'latest'
@@ -132,6 +134,14 @@ const groupOptionNames = [
   'onRevoked',
   'deserializers'
 ] as const satisfies ReadonlyArray<keyof GroupOptions>
+/** For the options of other kinds of consumer, whose nearest name here would mislead. */
+const advice = new Map([
+  ['timeout', 'only a retrying consumer or a share consumer limits the time of its handler'],
+  ['maxRetries', 'use retries'],
+  ...['backOff', 'backoff', 'retryDelay', 'initialDelay'].map(name =>
+    [name, 'a retrying consumer or a share consumer takes backOff'] as const
+  )
+])
 const isolations: readonly unknown[] = ['read-committed', 'read-uncommitted'] satisfies Isolation[]
 const defaultMessagesMax = 1000
 export const defaultRetries = 5
@@ -149,7 +159,9 @@ export function loopOptions (
 ): ConsumerLoopOptions {
   requireObject('options', given, "{ group: 'billing', topics: ['orders'] }")
   const options = portedOptions(given, portedToGroup)
-  const problem = optionsProblem(options, [...groupOptionNames, ...moreNames])
+  const names = [...groupOptionNames, ...moreNames]
+  const isAdvised = Object.keys(options).some(name => advice.has(name) && !names.includes(name))
+  const problem = optionsProblem(options, names, isAdvised ? advice : undefined)
   if (problem !== undefined) throw problem
   const {
     group,

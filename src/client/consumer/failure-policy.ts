@@ -4,13 +4,29 @@
  */
 import { backOffMs } from '../../base/back-off.ts'
 import { cryptoRandom } from '../../base/prng.ts'
+import { programClock } from '../../base/host/program-time.ts'
 import { isErrorNamed } from '../../base/host/realms.ts'
+import { warnOfTryAgain } from '../attempts/next-wait.ts'
+import { isPermanent } from '../attempts/retry-rules.ts'
 import { RingMQError } from '../errors/error.ts'
 import { programSleep } from '../timers.ts'
+import { warnOnce } from '../warnings.ts'
 
 const backOff = { firstMs: 100, msMax: 10_000 }
 
+export interface FailureCount {
+  /** The number of consecutive failures that count towards `retries`. */
+  failures: number
+  pauses: number
+  /** When the next attempt is due, by the program's monotonic clock. */
+  dueMs: number
+}
+
+export const noFailures = (): FailureCount => ({ failures: 0, pauses: 0, dueMs: 0 })
+
 export interface FailurePolicyOptions {
+  /** Names the group in warnings about a handler's errors. */
+  readonly group?: string
   /** The maximum number of consecutive retries. Transient broker errors do not count towards it. */
   readonly retries: number
   /** Called with each failure that is retried. It never throws. */
@@ -38,6 +54,12 @@ export class PassingFailure {
   }
 }
 
+/** The error of a handler whose partition was paused while it ran. The pause takes the place of the back-off. */
+class PausedFailure extends PassingFailure {}
+
+export const afterPause = (failure: unknown): unknown =>
+  isFinal(failure) ? failure : new PausedFailure(errorOf(failure))
+
 /** The final commit of a stopping consumer failed because the brokers were unreachable. */
 export class UncommittedError extends RingMQError {
   constructor (cause: RingMQError) {
@@ -54,17 +76,16 @@ export function failureAtStop (error: unknown): unknown {
 
 export class FailurePolicy {
   readonly #options: FailurePolicyOptions
-  /** The number of consecutive failures that count towards `retries`. */
-  #failures = 0
-  #pauses = 0
+  readonly #count: FailureCount
 
-  constructor (options: FailurePolicyOptions) {
+  constructor (options: FailurePolicyOptions, count = noFailures()) {
     this.#options = options
+    this.#count = count
   }
 
   succeeded (): void {
-    this.#failures = 0
-    this.#pauses = 0
+    this.#count.failures = 0
+    this.#count.pauses = 0
   }
 
   /**
@@ -72,11 +93,30 @@ export class FailurePolicy {
    * @throws the error itself if it is fatal or the retries are used up
    */
   async after (failure: unknown, stop: AbortSignal): Promise<void> {
+    if (failure instanceof PausedFailure) return this.reportOnly(failure)
+    this.count(failure)
+    await this.untilDue(stop)
+  }
+
+  /** The first half of {@link after}. */
+  count (failure: unknown): void {
+    const { group, retries, onError } = this.#options
     const error = errorOf(failure)
+    warnOfTryAgain(`group ${group}`, error, 'pause the partition before you throw')
+    if (isPermanent(error)) {
+      warnOnce(
+        `group ${group} treats a PermanentError like any other error, because only a retrying consumer or a share ` +
+          'consumer can set a message aside'
+      )
+    }
     const counts = !(failure instanceof PassingFailure) && !isPassing(error)
-    if (counts && (isFinal(error) || ++this.#failures > this.#options.retries)) throw error
-    this.#options.onError(error)
-    await pauseAfter(++this.#pauses, stop)
+    if (counts && (isFinal(error) || ++this.#count.failures > retries)) throw error
+    onError(error)
+    this.#count.dueMs = programClock.monotonicMs() + backOffMs(backOff, ++this.#count.pauses, cryptoRandom)
+  }
+
+  async untilDue (stop: AbortSignal): Promise<void> {
+    await programSleep(this.#count.dueMs - programClock.monotonicMs(), stop)
   }
 
   /** Reports the failure of a handler that was told to stop. It uses up no retry, and an AbortError is ignored. */

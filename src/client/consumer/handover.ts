@@ -51,6 +51,7 @@ export class Handover {
     const { control } = this.#options
     const seeks = control.seeksIn(partitions)
     await this.assignment.offsets.seek(seeks)
+    this.assignment.waiting.forget(seeks)
     control.forget(seeks)
   }
 
@@ -59,6 +60,7 @@ export class Handover {
     await this.seek(partitions)
     await this.#revoke(partitions)
     this.assignment.offsets.forget(partitions)
+    this.assignment.waiting.forget(partitions)
     this.assignment.generation.drop(partitions)
   }
 

@@ -9,6 +9,8 @@ import { realTimers } from '../../base/host/real-timers.ts'
 import type { AssignedPartition } from './assignment.ts'
 import type { Reading, ReadingWork, WorkContext } from './reading.ts'
 import type { MessageBatch } from '../reader/message-feed.ts'
+import { WaitEnded } from './deserializers.ts'
+import type { PartitionControl } from './partition-control.ts'
 import type { ConsumedMessage } from './consumed-message.ts'
 import { OffsetProgress, type TrackedMessage } from './offset-progress.ts'
 import { FinalFailure, FailurePolicy, type FailurePolicyOptions } from './failure-policy.ts'
@@ -24,6 +26,7 @@ export interface OrderOptions {
 export interface OrderedWorkOptions extends OrderOptions, FailurePolicyOptions {
   /** The maximum number of messages in one batch. */
   readonly messagesMax: number
+  readonly control: PartitionControl
 }
 
 /** The handler of `consumer.forEach`. The message counts as processed when it resolves. */
@@ -56,6 +59,8 @@ export class OrderedWork implements ReadingWork {
   #workers = 0
   /** Caches `reading.over.aborted`, because reading the signal costs more than delivering a message. */
   #isOver = false
+  /** The feed may be closed when a message uses up its retries, so {@link finish} throws this too. */
+  #finalFailure: FinalFailure | undefined
   #whenIdle = (): void => {}
 
   constructor (reading: Reading, options: OrderedWorkOptions, work: MessageWorker) {
@@ -98,7 +103,7 @@ export class OrderedWork implements ReadingWork {
 
   /** Runs one worker, which processes messages for as long as a sequence is ready. */
   async #workOn (): Promise<void> {
-    const { turns } = this.#reading
+    const { turns, waiting } = this.#reading
     this.#workers++
     for (let sequence = this.#ready.shift(); sequence !== undefined;) {
       while (turns.isDue()) await turns.next()
@@ -112,10 +117,10 @@ export class OrderedWork implements ReadingWork {
       let isDone = true
       handlers.enter()
       try {
-        await this.#work(tracked.message, handlers.context)
+        if (waiting.find(tracked.message) === undefined) await this.#work(tracked.message, handlers.context)
+        else isDone = await this.#retry(tracked)
       } catch (error) {
-        this.#stalls.failed(tracked)
-        isDone = await this.#retry(tracked, error)
+        isDone = this.#count(tracked, error) && await this.#retry(tracked)
       }
       handlers.leave()
       if (!isDone) {
@@ -141,27 +146,42 @@ export class OrderedWork implements ReadingWork {
     return this.#ready.shift()
   }
 
-  /** Retries a failed message, and returns true if the handler eventually succeeds. */
-  async #retry ({ message, partition }: TrackedMessage, error: unknown): Promise<boolean> {
-    const { over, context } = partition.handlers
-    const failurePolicy = new FailurePolicy(this.#options)
-    while (!over.aborted) {
-      try {
-        await failurePolicy.after(error, over)
-      } catch (final) {
-        this.#reading.feed.fail(new FinalFailure(final))
-        return false
-      }
+  /** Counts a failure, and returns whether the message waits for a retry. */
+  #count ({ message, partition }: TrackedMessage, error: unknown): boolean {
+    const { waiting, wasPaused, feed } = this.#reading
+    const { over, context: { signal } } = partition.handlers
+    const isInterrupted = over.aborted && (signal.aborted || error instanceof WaitEnded || wasPaused(message) ||
+      this.#options.control.seeksIn([message]).length > 0)
+    if (isInterrupted) {
+      if (error !== signal.reason) new FailurePolicy(this.#options).reportOnly(error)
+      return false
+    }
+    try {
+      new FailurePolicy(this.#options, waiting.findOrAdd(message)).count(error)
+      return true
+    } catch (final) {
+      feed.fail(this.#finalFailure ??= new FinalFailure(final))
+      return false
+    }
+  }
+
+  /** Retries a failed message, and returns true if the handler eventually succeeds. It never rejects. */
+  async #retry (tracked: TrackedMessage): Promise<boolean> {
+    const { waiting } = this.#reading
+    const { message, partition: { handlers: { over, context } } } = tracked
+    const failurePolicy = new FailurePolicy(this.#options, waiting.findOrAdd(message))
+    this.#stalls.failed(tracked)
+    for (;;) {
+      await failurePolicy.untilDue(over)
       if (over.aborted) return false
       try {
         await this.#work(message, context)
+        waiting.end(message)
         return true
-      } catch (again) {
-        error = again
+      } catch (error) {
+        if (!this.#count(tracked, error)) return false
       }
     }
-    if (error !== context.signal.reason) failurePolicy.reportOnly(error)
-    return false
   }
 
   async release (partitions: readonly AssignedPartition[]): Promise<void> {
@@ -182,5 +202,6 @@ export class OrderedWork implements ReadingWork {
       )
     }
     await this.#progress.finish()
+    if (this.#finalFailure !== undefined) throw this.#finalFailure
   }
 }

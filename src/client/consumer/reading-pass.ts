@@ -19,9 +19,10 @@ import type { AssignedPartition } from './assignment.ts'
 import type { BeginWork, Reading, ReadingWork } from './reading.ts'
 import type { ConsumerLoopOptions } from './consumer-options.ts'
 import type { EventLoopTurns } from './event-loop-turns.ts'
-import { outlastOutage } from './failure-policy.ts'
+import { afterPause, outlastOutage } from './failure-policy.ts'
 import { partitionName } from './finished-offsets.ts'
 import type { Handover } from './handover.ts'
+import { isGenerationError } from './membership/generation.ts'
 import type { StartOffsets } from './start-offsets.ts'
 
 export interface PassParts {
@@ -50,11 +51,13 @@ export class ReadingPass {
   readonly #started = new Set<string>()
   /** The partitions that were already paused when they were added, and have not been resumed. */
   readonly #paused = new WeakSet<Source>()
+  /** The partitions whose pause has ended this pass. */
+  readonly #newlyPaused = new Set<string>()
   /** The partitions of the batch that is being processed. */
   #inBatch: readonly AssignedPartition[] = []
 
   constructor (parts: PassParts) {
-    const { options: { isolation, onError }, handover: { assignment }, turns, until, expired } = parts
+    const { options: { isolation, onError, control }, handover: { assignment }, turns, until, expired } = parts
     const { generation: { topicIds, lost }, offsets } = assignment
     this.#parts = parts
     // Fetches get their own connections, so that long polls do not block other requests.
@@ -67,22 +70,25 @@ export class ReadingPass {
     }
     const over = AbortSignal.any([context.signal, this.#interrupted.signal])
     setMaxListeners(0, over, context.signal, context.abandoned) // each running handler may add listeners
-    this.#reading = { ...assignment, feed, context, turns, over, expired }
+    const wasPaused = (one: AssignedPartition): boolean =>
+      control.isPaused(one) || this.#newlyPaused.has(partitionName(one))
+    this.#reading = { ...assignment, feed, context, turns, over, expired, wasPaused }
     this.#work = parts.begin(this.#reading)
   }
 
   /** Resolves when the pass is over, no handler or listener is running, and the finished work is committed. */
   async run (): Promise<void> {
     const { options: { control }, handover } = this.#parts
-    const { feed, generation } = this.#reading
+    const { feed, generation, wasPaused } = this.#reading
     control.listeners.add(this.#followControl)
     const loops = [this.#followTarget(), this.#followStarts()]
     const loopsEnded = Promise.all(loops.map(async loop => await loop.catch(error => feed.fail(error))))
     try {
       await this.#processBatches()
     } catch (error) {
+      const isPaused = this.#inBatch.some(wasPaused) && !this.#parts.until.aborted && !isGenerationError(error)
       this.#failed.abort()
-      throw error
+      throw isPaused ? afterPause(error) : error
     } finally {
       control.listeners.delete(this.#followControl)
       feed.close()
@@ -177,8 +183,10 @@ export class ReadingPass {
   readonly #followControl = (): void => {
     const { control } = this.#parts.options
     const { feed, feed: { sources } } = this.#reading
-    const hasNewPause = sources.some(source => control.isPaused(source) && !this.#paused.has(source))
-    if (hasNewPause || control.seeksIn(sources).length > 0) return this.#interrupted.abort()
+    for (const source of sources) {
+      if (control.isPaused(source) && !this.#paused.has(source)) this.#newlyPaused.add(partitionName(source))
+    }
+    if (this.#newlyPaused.size > 0 || control.seeksIn(sources).length > 0) return this.#interrupted.abort()
     for (const source of sources) if (!control.isPaused(source) && this.#paused.delete(source)) feed.resume(source)
   }
 }

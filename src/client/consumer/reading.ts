@@ -5,12 +5,15 @@ import type { AssignmentOffsets } from './assignment-offsets.ts'
 import type { EventLoopTurns } from './event-loop-turns.ts'
 import type { GroupMember } from './group-member.ts'
 import type { Generation } from './membership/generation.ts'
+import type { WaitingRetries } from './waiting-retries.ts'
 
 /** The partitions that a consumer owns in one group generation, and the objects that commit their offsets. */
 export interface Assignment {
   readonly generation: Generation
   readonly member: GroupMember
   readonly offsets: AssignmentOffsets
+  /** Unlike the other members, it outlasts the generation. */
+  readonly waiting: WaitingRetries
 }
 
 /**
@@ -40,6 +43,8 @@ export interface Reading extends Assignment {
   readonly over: AbortSignal
   /** Aborted when `close` has timed out, after which the consumer no longer waits for running handlers. */
   readonly expired: AbortSignal
+  /** Whether the program has paused the partition, even if it has resumed it since. A throw then uses up no retry. */
+  readonly wasPaused: (partition: AssignedPartition) => boolean
 }
 
 export interface ReadingWork {

@@ -68,7 +68,7 @@ export async function consumeRetrying (
     onError: loop.onError,
     names: new Map<string, RetryNames>(),
     marks: new StartMarks(loop.messagesMax),
-    store: new FailureStore(router, writer, policy)
+    store: new FailureStore(router, writer)
   }
   const prepare = (matched: readonly string[]): Promise<void> => open(matched, false)
   const companions = (matched: readonly string[]): string[] => {

@@ -131,8 +131,8 @@ export class DeadLetters {
 
   /**
    * Stores a message that a consumer other than `RetryingConsumer` failed to process. The message goes to the retry
-   * topic, or to the dead-letter topic after its last attempt. Once the call resolves, you can commit the offset after
-   * the message.
+   * topic, or to the dead-letter topic after its last attempt or a `PermanentError`. Once the call resolves, you can
+   * commit the offset after the message.
    *
    * @param message  the message as it was read from the original topic or the retry topic
    * @param failure  the error that the handler threw, or its text and time
@@ -146,7 +146,7 @@ export class DeadLetters {
     const problem = messageProblem(message) ?? optionsProblem(options, ['transaction'])
     if (problem !== undefined) throw problem
     const [copy, reason, { transaction }] = [copyMessage(message), copyArgument(failure), options]
-    return await this.#call(async ({ handler }) => await handler.handle(copy, reason, transaction))
+    return await this.#call(async ({ handler }) => await handler.handle(copy, reason, this.#policy, transaction))
   }
 
   /** Runs `call`, and makes the client's `close` wait until all of its requests have finished. */
@@ -162,7 +162,7 @@ export class DeadLetters {
         import('./retry-names.ts')
       ])
       const names = retryNames(this.#topic, this.#group, this.#policy.topicSuffix)
-      return { box: new DeadLetterBox(client, names), handler: new FailureHandler(client, names, this.#policy) }
+      return { box: new DeadLetterBox(client, names), handler: new FailureHandler(client, names) }
     })
     return await this.#opened
   }

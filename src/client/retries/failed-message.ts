@@ -7,7 +7,7 @@
  * | `topic`, `partition`, `offset`, `timestamp` | where and when the message was first sent |
  * | `group` | the consumer group that failed to process it |
  * | `attempts` | the number of failed attempts |
- * | `error` | the last error with its causes, at most 1 KiB |
+ * | `error` | the last error with its causes, at most 1 KiB; a postponed message has none, and no `last-failure` |
  * | `first-failure`, `last-failure` | milliseconds since 1970; the first is omitted if it is unknown |
  *
  * These headers are trusted only in these two topics, so a copy of a dead letter that is sent to the original topic
@@ -21,7 +21,6 @@ import { RingMQError } from '../errors/error.ts'
 import { lacksHeaders } from '../reader/fetched-messages.ts'
 import type { ConsumedMessage } from '../consumer/consumed-message.ts'
 import type { RetryNames } from './retry-names.ts'
-import { type CheckedPolicy, retryDelayMs } from './retry-policy.ts'
 
 /** A message that any kind of consumer has read and failed to process. */
 export interface FailedMessage extends ProduceMessage {
@@ -67,8 +66,10 @@ export interface Failure {
   readonly names: RetryNames
   readonly error: unknown
   readonly atMs: number
-  /** If true, the message becomes a dead letter without further retries. */
-  readonly isLast?: boolean
+  /** The wait for the next attempt. Without one, the message becomes a dead letter. */
+  readonly waitMs?: number | undefined
+  /** If true, the message only waits: its attempt does not count, and has no error. */
+  readonly isPostponed?: boolean
 }
 
 const prefix = 'ringmq-dlq-'
@@ -143,11 +144,11 @@ export function letterOf (message: ConsumedMessage, names: RetryNames): DeadLett
 const letterId = ({ partition, offset }: Pick<ConsumedMessage, 'partition' | 'offset'>): string =>
   `${partition}-${offset}`
 
-/** Returns the time of a message's next attempt, or undefined if it becomes a dead letter. */
-function dueMsOf ({ message, atMs, isLast = false }: Failure, policy: CheckedPolicy): number | undefined {
-  const isRetried = !isLast && message.attempt <= policy.maxRetries && bytesOf(message) <= retryBytesMax
-  return isRetried ? atMs + retryDelayMs(policy, message.attempt) : undefined
-}
+/** Returns the wait, or undefined if the message is too large to wait in the retry topic. */
+export const ifStorable = (message: RetriedMessage, waitMs: number | undefined): number | undefined =>
+  bytesOf(message) <= retryBytesMax ? waitMs : undefined
+
+const dueMsOf = ({ atMs, waitMs }: Failure): number | undefined => waitMs === undefined ? undefined : atMs + waitMs
 
 /** Returns the uncompressed size of a message, plus an allowance for each length field. */
 export function bytesOf ({ key, value, headers = {} }: RawMessage): number {
@@ -156,11 +157,11 @@ export function bytesOf ({ key, value, headers = {} }: RawMessage): number {
 }
 
 /** Builds the record for the retry topic, or for the dead-letter topic after the last attempt. */
-export function messageOf (failure: Failure, policy: CheckedPolicy): RawMessage {
-  const { message, names: { group, retries, deadLetters }, error, atMs } = failure
+export function messageOf (failure: Failure): RawMessage {
+  const { message, names: { group, retries, deadLetters }, error, atMs, isPostponed = false } = failure
   const { topic, partition, offset, timestamp, key, value, attempt, firstFailure } = message
-  const dueMs = dueMsOf(failure, policy)
-  const firstFailureMs = firstFailure?.getTime() ?? (attempt > 1 ? undefined : atMs)
+  const dueMs = dueMsOf(failure)
+  const firstFailureMs = firstFailure?.getTime() ?? (attempt > 1 || isPostponed ? undefined : atMs)
   return {
     topic: dueMs === undefined ? deadLetters : retries,
     key,
@@ -173,10 +174,10 @@ export function messageOf (failure: Failure, policy: CheckedPolicy): RawMessage 
         offset,
         timestamp,
         group,
-        attempts: attempt,
-        error: errorText(error, errorBytesMax),
+        attempts: isPostponed ? attempt - 1 : attempt,
+        ...!isPostponed && { error: errorText(error, errorBytesMax) },
         ...firstFailureMs !== undefined && { 'first-failure': firstFailureMs },
-        'last-failure': atMs
+        ...!isPostponed && { 'last-failure': atMs }
       }),
       ...(dueMs === undefined ? {} : { [deliverAtHeader]: String(dueMs) })
     }
@@ -184,10 +185,10 @@ export function messageOf (failure: Failure, policy: CheckedPolicy): RawMessage 
 }
 
 /** Publishes the diagnostics event for a message that will be retried or has become a dead letter. */
-export function publishFailure (failure: Failure, policy: CheckedPolicy): void {
-  const dueMs = dueMsOf(failure, policy)
+export function publishFailure (failure: Failure): void {
+  const dueMs = dueMsOf(failure)
   const channel = dueMs === undefined ? messageGivenUp : messageRetried
-  if (!channel.hasSubscribers) return
+  if (!channel.hasSubscribers || failure.isPostponed === true) return
   const { message: { attempt, firstFailure, ...message }, names: { group }, error } = failure
   channel.publish({ group, message, attempts: attempt, error, due: dueMs === undefined ? null : new Date(dueMs) })
 }

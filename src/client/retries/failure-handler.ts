@@ -1,7 +1,9 @@
 /** Stores failed messages in the retry or dead-letter topic, for consumers other than `RetryingConsumer`. */
 import { systemClock } from '../../base/clock.ts'
 import { isError } from '../../base/host/realms.ts'
+import { cryptoRandom } from '../../base/prng.ts'
 import { allowedMoment, momentMs, optionsProblem } from '../arguments.ts'
+import { waitMsAfter } from '../attempts/retry-rules.ts'
 import { invalidArgument } from '../errors/error.ts'
 import { messageOf as consumedOf } from '../reader/message-feed.ts'
 import type { MessageWriter } from '../producer/message-writer.ts'
@@ -12,6 +14,7 @@ import {
   type FailedMessage,
   type Failure,
   type FailureInfo,
+  ifStorable,
   messageOf,
   originalOf,
   type RetriedMessage,
@@ -24,29 +27,30 @@ import { failureSettings, raiseSizeLimitFor, openRetryTopics } from './retry-top
 export class FailureHandler {
   readonly #client: OpenClient
   readonly #names: RetryNames
-  readonly #policy: CheckedPolicy
   #writer: MessageWriter | undefined
   #topics: Promise<void> | undefined
 
-  constructor (client: OpenClient, names: RetryNames, policy: CheckedPolicy) {
+  constructor (client: OpenClient, names: RetryNames) {
     this.#client = client
     this.#names = names
-    this.#policy = policy
   }
 
   /** Stores a failed message, and returns the time of its next attempt, or null if it became a dead letter. */
   async handle (
     message: FailedMessage,
     failure: Error | FailureInfo,
+    policy: CheckedPolicy,
     transaction: Transaction | undefined
   ): Promise<{ readonly due: Date | null }> {
-    const failed = { message: this.#original(message), names: this.#names, ...described(failure) }
-    return await this.store(failed, transaction)
+    const original = this.#original(message)
+    const { error, atMs } = described(failure)
+    const waitMs = ifStorable(original, waitMsAfter(policy, original.attempt, error, cryptoRandom))
+    return await this.store({ message: original, names: this.#names, error, atMs, waitMs }, transaction)
   }
 
   /** Like {@link handle}, for a consumer that has counted the attempts itself. */
   async store (failed: Failure, transaction?: Transaction): Promise<{ readonly due: Date | null }> {
-    const stored = messageOf(failed, this.#policy)
+    const stored = messageOf(failed)
     try {
       await (this.#topics ??= openRetryTopics(this.#client.router, [this.#names]))
       await raiseSizeLimitFor(this.#client.router, stored)
@@ -55,7 +59,7 @@ export class FailureHandler {
       this.#topics = undefined // the topics may have been deleted, or their size limit may be too low
       throw error
     }
-    publishFailure(failed, this.#policy)
+    publishFailure(failed)
     const due = stored.headers![deliverAtHeader]
     return { due: due === undefined ? null : new Date(Number(due)) }
   }

@@ -11,7 +11,6 @@ import type { TopicRouter } from '../cluster/topic-router.ts'
 import type { TransactionRunner } from '../transactions/transaction-runner.ts'
 import type { NextOffset } from '../consumer/consumed-message.ts'
 import { bytesOf, type Failure, messageOf, publishFailure } from './failed-message.ts'
-import type { CheckedPolicy } from './retry-policy.ts'
 import { raiseSizeLimitFor, reopenRetryTopics } from './retry-topics.ts'
 
 /** The progress in a partition since its last commit. */
@@ -34,12 +33,10 @@ const inFlightBytesMax = 32 * 2 ** 20
 export class FailureStore {
   readonly #router: TopicRouter
   readonly #writer: TransactionRunner | ProducerWriter
-  readonly #policy: CheckedPolicy
 
-  constructor (router: TopicRouter, writer: TransactionRunner | ProducerWriter, policy: CheckedPolicy) {
+  constructor (router: TopicRouter, writer: TransactionRunner | ProducerWriter) {
     this.#router = router
     this.#writer = writer
-    this.#policy = policy
   }
 
   /**
@@ -57,7 +54,7 @@ export class FailureStore {
     const failures = progress.flatMap(({ failures }) => failures)
     if (failures.length === 0) return await member.commit(generation, next)
     await this.#put(failures, next, generation, member, isAgain)
-    for (const failure of failures) publishFailure(failure, this.#policy)
+    for (const failure of failures) publishFailure(failure)
   }
 
   async #put (
@@ -71,7 +68,7 @@ export class FailureStore {
       if (await isCommitted(next, generation, member)) return
       await reopenRetryTopics(this.#router, [...new Set(failures.map(({ names }) => names))])
     }
-    const messages = failures.map(failure => messageOf(failure, this.#policy))
+    const messages = failures.map(messageOf)
     for (const message of messages) await raiseSizeLimitFor(this.#router, message)
     if (this.#writer instanceof ProducerWriter) {
       await sendAll(messages, this.#writer.messages)

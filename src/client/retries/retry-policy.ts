@@ -1,10 +1,31 @@
 /** The retry policy for failed messages, and its validation. */
-import { backOffMs } from '../../base/back-off.ts'
-import { retrySuffix } from '../../domain/dead-letters.ts'
+import { consumerWaitDaysMax, retrySuffix } from '../../domain/dead-letters.ts'
 import { allowedDuration, type Duration, durationMs, optionsProblem } from '../arguments.ts'
+import {
+  checkedBackOff,
+  checkedRetries,
+  hourMs,
+  type RetryRules,
+  twoNames,
+  type Waits
+} from '../attempts/retry-rules.ts'
+import type { ConsumedMessage } from '../consumer/consumed-message.ts'
+import { dayMs } from '../durations.ts'
 import { invalidArgument } from '../errors/error.ts'
+import { warnOnce } from '../warnings.ts'
 
-/** How often and when a failed message is retried. */
+/**
+ * Returns how long a message waits for its retry, or until when; at most 30 days. `failures` counts from 1, and
+ * `message` is not deserialized. If the function throws, returns no valid delay or takes over five seconds, `onError`
+ * gets the error `BACK_OFF_FAILED`, and a back-off of `'1s'` applies.
+ */
+export type MessageBackOff = (
+  failures: number,
+  error: unknown,
+  message: ConsumedMessage
+) => Duration | Date | PromiseLike<Duration | Date>
+
+/** Where a failed message waits, and where it ends. */
 export interface RetryPolicy {
   /**
    * With `later`, the default, other messages overtake a message that waits for its retry. With `wait` the order is
@@ -14,11 +35,14 @@ export interface RetryPolicy {
   readonly mode?: RetryMode | undefined
   /** The same count, and the only way to give it to `client.deadLetters()`. @prefer RetryingConsumerOptions.retries */
   readonly maxRetries?: number | undefined
-  /** The delay before the first retry; `'2s'` by default. */
+  /** The delay before the first retry; `'2s'` by default. @prefer RetryingConsumerOptions.backOff */
   readonly initialDelay?: Duration | undefined
-  /** The factor by which the delay grows after each further failure; 2 by default. */
+  /** The factor by which the delay grows; 2 by default. @prefer RetryingConsumerOptions.backOff */
   readonly backoffFactor?: number | undefined
-  /** The longest delay between attempts; `'30s'` by default. */
+  /**
+   * The longest delay; `'30s'` by default. With a longer `initialDelay`, the default is an hour or that delay.
+   * @prefer RetryingConsumerOptions.backOff
+   */
   readonly maxDelay?: Duration | undefined
   /** The suffix of the dead-letter topic's name; `'.dlq'` by default. */
   readonly topicSuffix?: string | undefined
@@ -27,54 +51,40 @@ export interface RetryPolicy {
 /** Whether other messages overtake a message that waits for its retry (`later`), or wait for it (`wait`). */
 export type RetryMode = typeof modes[number]
 
-export interface CheckedPolicy {
+export interface CheckedPolicy extends RetryRules<ConsumedMessage> {
   readonly mode: RetryMode
-  readonly maxRetries: number
-  readonly initialDelayMs: number
-  readonly backoffFactor: number
-  readonly maxDelayMs: number
   readonly topicSuffix: string
 }
 
+/** The options beside `retry`. */
+interface SharedOptions {
+  readonly retries?: number | undefined
+  readonly backOff?: Duration | MessageBackOff | undefined
+}
+
 const modes = ['later', 'wait'] as const
-const optionNames = [
-  'mode',
-  'maxRetries',
-  'initialDelay',
-  'backoffFactor',
-  'maxDelay',
-  'topicSuffix'
-] as const satisfies ReadonlyArray<keyof RetryPolicy>
+const waitNames = ['initialDelay', 'backoffFactor', 'maxDelay'] as const
+const optionNames = ['mode', 'maxRetries', ...waitNames, 'topicSuffix'] as const satisfies ReadonlyArray<
+  keyof RetryPolicy
+>
 export const defaultDeadSuffix = '.dlq'
-const retriesMax = 1000
-/** The longest retry delay. It is below a topic's default limit (`ringmq.delay.max`), to allow for clock skew. */
-const delayMsMax = 30 * 86_400_000
+const defaultRetryCount = 3
+const defaultDelayMsMax = 30_000
 
 /** Validates a retry policy and fills in the defaults. It throws INVALID_ARGUMENT for a bad option. */
-export function checkedPolicy (policy: RetryPolicy = {}, retries = 3): CheckedPolicy {
+export function checkedPolicy (policy: RetryPolicy = {}, { retries, backOff }: SharedOptions = {}): CheckedPolicy {
   if (typeof policy !== 'object' || policy === null) {
     throw invalidArgument('retry', policy, "an object such as { initialDelay: '5s' }")
   }
   const problem = optionsProblem(policy, optionNames)
   if (problem !== undefined) throw problem
-  const {
-    mode = 'later',
-    maxRetries = retries,
-    initialDelay = '2s',
-    backoffFactor = 2,
-    maxDelay = '30s',
-    topicSuffix = defaultDeadSuffix
-  } = policy
+  const { mode = 'later', maxRetries, topicSuffix = defaultDeadSuffix } = policy
   if (!modes.includes(mode)) throw invalidArgument('mode', mode, modes.join(' or '))
-  if (!Number.isInteger(maxRetries) || maxRetries < 0 || maxRetries > retriesMax) {
-    throw invalidArgument(
-      'maxRetries' in policy ? 'maxRetries' : 'retries',
-      maxRetries,
-      `a whole number from 0 to ${retriesMax}`
-    )
-  }
-  if (typeof backoffFactor !== 'number' || !(backoffFactor >= 1 && backoffFactor < Infinity)) {
-    throw invalidArgument('backoffFactor', backoffFactor, 'a number from 1 on')
+  const count = maxRetries === undefined
+    ? checkedRetries('retries', retries ?? defaultRetryCount)
+    : checkedRetries('maxRetries', maxRetries)
+  if (retries !== undefined && retries !== count) {
+    warnOnce(`retries: ${retries} has no effect beside retry.maxRetries: ${count}; give only one of them`)
   }
   if (typeof topicSuffix !== 'string' || !/^\.[\w-]{1,50}$/.test(topicSuffix) || topicSuffix === retrySuffix) {
     throw invalidArgument(
@@ -83,23 +93,29 @@ export function checkedPolicy (policy: RetryPolicy = {}, retries = 3): CheckedPo
       `a dot and up to 50 letters, digits, "_" or "-", but not ${retrySuffix}, the suffix of retry topics`
     )
   }
-  return {
-    mode,
-    maxRetries,
-    initialDelayMs: delayOf('initialDelay', initialDelay),
-    backoffFactor,
-    maxDelayMs: delayOf('maxDelay', maxDelay),
-    topicSuffix
+  if (backOff === undefined) return { mode, retries: count, waits: checkedWaits(policy), topicSuffix }
+  const other = waitNames.find(name => policy[name] !== undefined)
+  if (other !== undefined) throw twoNames('backOff', `retry.${other}`)
+  return { mode, retries: count, waits: checkedBackOff(backOff, consumerWaitDaysMax), topicSuffix }
+}
+
+function checkedWaits ({ initialDelay, backoffFactor: factor = 2, maxDelay }: RetryPolicy): Waits<ConsumedMessage> {
+  if (typeof factor !== 'number' || !(factor >= 1 && factor < Infinity)) {
+    throw invalidArgument('backoffFactor', factor, 'a number from 1 on')
   }
+  const firstMs = initialDelay === undefined ? 2000 : delayOf('initialDelay', initialDelay)
+  const defaultMsMax = firstMs <= defaultDelayMsMax ? defaultDelayMsMax : Math.max(hourMs, firstMs)
+  const msMax = maxDelay === undefined ? defaultMsMax : delayOf('maxDelay', maxDelay)
+  if (initialDelay !== undefined && firstMs > msMax) {
+    warnOnce(`retry.initialDelay: ${initialDelay} has no effect, because retry.maxDelay: ${maxDelay} is shorter`)
+  }
+  return { firstMs, factor, msMax, hasJitter: false, daysMax: consumerWaitDaysMax }
 }
 
 function delayOf (name: string, delay: Duration): number {
   const ms = durationMs(delay)
-  if (ms === undefined || ms > delayMsMax) throw invalidArgument(name, delay, `${allowedDuration}, at most 30d`)
+  if (ms === undefined || ms > consumerWaitDaysMax * dayMs) {
+    throw invalidArgument(name, delay, `${allowedDuration}, at most ${consumerWaitDaysMax}d`)
+  }
   return ms
-}
-
-/** Returns the delay before the next attempt after this many failures. */
-export function retryDelayMs ({ initialDelayMs, backoffFactor, maxDelayMs }: CheckedPolicy, failures: number): number {
-  return Math.round(backOffMs({ firstMs: initialDelayMs, msMax: maxDelayMs, factor: backoffFactor }, failures))
 }

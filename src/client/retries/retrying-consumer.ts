@@ -1,8 +1,10 @@
 /**
  * The public API of the consumer that retries failed messages with a back-off. The first call loads the implementation.
  */
-import type { CallOptions } from '../arguments.ts'
-import type { WorkContext } from '../consumer/reading.ts'
+import type { CallOptions, Duration } from '../arguments.ts'
+import type { RetryContext } from '../attempts/postponement.ts'
+import { checkedRetries } from '../attempts/retry-rules.ts'
+import { checkedTimeoutMs, type TimeLimit, withTimeLimit } from '../attempts/time-limit.ts'
 import {
   checkCall,
   defaultRetries,
@@ -13,20 +15,31 @@ import {
 import type { Runs } from '../runs.ts'
 import { Deserializer } from '../consumer/deserializers.ts'
 import { GroupConsumer } from '../consumer/group-consumer.ts'
-import { overOf } from '../consumer/partition-handlers.ts'
 import type { OpenClient } from '../open-client.ts'
 import { transactionMsOf } from '../producer/producer-options.ts'
 import { traced } from '../tracing/tracing.ts'
 import { generateTransactionalId } from '../transactions/transactional-id.ts'
+import { AttemptContext } from './attempt-context.ts'
 import type { RetriedMessage } from './failed-message.ts'
 import type { RetriedWork } from './retrying-work.ts'
-import { type CheckedPolicy, checkedPolicy, type RetryPolicy } from './retry-policy.ts'
+import { type CheckedPolicy, checkedPolicy, type MessageBackOff, type RetryPolicy } from './retry-policy.ts'
 
 /** Options of `client.retryingConsumer()`. */
 export interface RetryingConsumerOptions<Key = Buffer, Value = Buffer> extends GroupOptions<Key, Value> {
   /** How often a failed message is retried before it becomes a dead letter, from 0 to 1,000; 3 by default. */
   readonly retries?: number | undefined
-  /** The retry policy, which sets the delays between the attempts of a failed message. */
+  /**
+   * How long a message waits after its first failure. The delay doubles with each further failure, up to an hour, and
+   * jitter adds up to a quarter. A function chooses each delay itself. Without this option, the delay doubles from 2 s
+   * to 30 s.
+   */
+  readonly backOff?: Duration | MessageBackOff | undefined
+  /**
+   * How long a handler may run; unlimited by default. Its `signal` is then aborted, and the attempt fails if it throws.
+   * A handler that keeps running is abandoned after the `sessionTimeout` (30 s).
+   */
+  readonly timeout?: Duration | undefined
+  /** Where a failed message waits, and the name of the dead-letter topic. */
   readonly retry?: RetryPolicy | undefined
   /**
    * A stable name for this process, such as `billing-1`. After a crash, the next process with this name takes over
@@ -58,30 +71,36 @@ const transactionMs = 20_000
 export class RetryingConsumer<Key = Buffer, Value = Buffer> extends GroupConsumer {
   readonly #deserializer: Deserializer<Key, Value>
   readonly #policy: CheckedPolicy
+  readonly #limit: TimeLimit | undefined
 
   /** Get an instance from `client.retryingConsumer()`. @internal */
   constructor (options: RetryingConsumerOptions<Key, Value>, clientRuns: Runs, load: () => Promise<OpenClient>) {
+    if (options?.retries === Infinity) checkedRetries('retries', Infinity) // its error says what to use instead
+    const names = ['retry', 'backOff', 'timeout', 'transactionalId']
     // The user's `retries` option is for messages. For its own failures, the consumer loop keeps the default limit.
-    const loop = { ...loopOptions(options, ['retry', 'transactionalId']), retries: defaultRetries }
-    const { transactionalId, retry, retries } = options
+    const loop = { ...loopOptions(options, names), retries: defaultRetries }
+    const { transactionalId, retry, timeout } = options
     transactionMsOf({ transactionalId }) // validates the id
     super({ ...loop, instanceId: transactionalId ?? null }, clientRuns, load)
     this.#deserializer = new Deserializer(options, loop.onError)
-    this.#policy = checkedPolicy(retry, retries)
+    this.#policy = checkedPolicy(retry, options)
+    const timeoutMs = checkedTimeoutMs(timeout)
+    // A handler that hangs keeps its key for as long as a consumer that is frozen would.
+    this.#limit = timeoutMs === undefined ? undefined : { timeoutMs, graceMs: loop.sessionMs }
   }
 
   /**
    * Calls the handler for each message until the signal is aborted, or the client or this consumer is closed. Running
    * handlers are allowed to finish.
    *
-   * If the handler throws, the message is retried later while other messages continue. After its last attempt it
-   * becomes a dead letter; see `client.deadLetters()`. A crash can cause recently processed messages to be processed
-   * again, so the handler must tolerate duplicates.
+   * If the handler throws, the message is retried later while other messages continue. After its last attempt or a
+   * `PermanentError` it becomes a dead letter; see `client.deadLetters()`. A crash can cause recently processed
+   * messages to be processed again, so the handler must tolerate duplicates.
    *
    * @example await consumer.forEach(({ value }) => sendMail(value))
    */
   async forEach (
-    work: (message: RetriedMessage<Key, Value>, context: WorkContext) => unknown,
+    work: (message: RetriedMessage<Key, Value>, context: RetryContext) => unknown,
     options: RetryingRunOptions = {}
   ): Promise<void> {
     checkCall(work, options, ['concurrency'])
@@ -91,7 +110,12 @@ export class RetryingConsumer<Key = Buffer, Value = Buffer> extends GroupConsume
     const transactions = { transactionalId: loop.instanceId ?? generateTransactionalId(loop.group), transactionMs }
     await this.consume({ signal }, async (client, signals) => {
       const { consumeRetrying } = await import('./consume-retrying.ts')
-      const tracedWork = traced<RetriedWork>(loop.group, this.#deserializer.before(work, overOf), client.router.cluster)
+      // The limit excludes the wait for a deserializer, or an outage of a registry would cause dead letters.
+      const typed = this.#deserializer.before<RetriedMessage, AttemptContext>(
+        withTimeLimit(work, this.#limit),
+        AttemptContext.overOf
+      )
+      const tracedWork = traced<RetriedWork>(loop.group, typed, client.router.cluster)
       await consumeRetrying(
         client,
         { loop, policy: this.#policy, transactions, work: tracedWork, concurrency },
@@ -102,7 +126,7 @@ export class RetryingConsumer<Key = Buffer, Value = Buffer> extends GroupConsume
 
   /** @prefer forEach */
   async run (
-    work: (message: RetriedMessage<Key, Value>, context: WorkContext) => void | Promise<void>,
+    work: (message: RetriedMessage<Key, Value>, context: RetryContext) => void | Promise<void>,
     options?: RetryingRunOptions
   ): Promise<void> {
     await this.forEach(work, options)

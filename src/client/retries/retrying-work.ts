@@ -25,21 +25,27 @@
  *   regardless of `start`.
  */
 import { systemClock } from '../../base/clock.ts'
+import { programClock } from '../../base/host/program-time.ts'
+import { nextWaitMs } from '../attempts/next-wait.ts'
+import { Postponement } from '../attempts/postponement.ts'
+import { isPermanent } from '../attempts/retry-rules.ts'
 import type { AssignedPartition } from '../consumer/assignment.ts'
-import type { Reading, ReadingWork, WorkContext } from '../consumer/reading.ts'
+import type { Reading, ReadingWork } from '../consumer/reading.ts'
 import { WaitEnded } from '../consumer/deserializers.ts'
 import { partitionName } from '../consumer/finished-offsets.ts'
 import { PartitionHandlers } from '../consumer/partition-handlers.ts'
+import type { WaitingRetry } from '../consumer/waiting-retries.ts'
 import type { MessageBatch } from '../reader/message-feed.ts'
 import type { ConsumedMessage } from '../consumer/consumed-message.ts'
 import { programSleep, untilAborted } from '../timers.ts'
+import { AttemptContext } from './attempt-context.ts'
 import { BacklogCommits, type BacklogCommitsOptions } from './backlog-commits.ts'
-import { type Failure, originalOf, type RetriedMessage, publishFailure } from './failed-message.ts'
+import { type Failure, ifStorable, originalOf, type RetriedMessage, publishFailure } from './failed-message.ts'
 import { PartitionBacklog, type TakenMessage } from './partition-backlog.ts'
 import type { RetryNames } from './retry-names.ts'
-import { type CheckedPolicy, retryDelayMs } from './retry-policy.ts'
+import type { CheckedPolicy } from './retry-policy.ts'
 
-export type RetriedWork = (message: RetriedMessage, context: WorkContext) => unknown
+export type RetriedWork = (message: RetriedMessage, context: AttemptContext) => unknown
 
 export interface RetryingWorkOptions extends BacklogCommitsOptions {
   readonly policy: CheckedPolicy
@@ -63,6 +69,10 @@ interface Sequence {
 const gatherMs = 100
 /** A partition with this many uncommitted bytes is paused, because idle workers would read ever further ahead. */
 const backlogBytesMax = 16 * 2 ** 20
+/** The outcome of an attempt that does not count, because its message is about to be read again. */
+const interrupted = Symbol('interrupted')
+/** How long a retry waits if it fails while its original partition is paused. */
+const pausedMs = 1000
 
 export class RetryingWork implements ReadingWork {
   readonly #reading: Reading
@@ -236,24 +246,27 @@ export class RetryingWork implements ReadingWork {
   }
 
   async #workOn (sequence: Sequence): Promise<void> {
-    const { turns } = this.#reading
+    const { turns, waiting } = this.#reading
     const { handlers } = sequence.first.backlog
     const { marks } = this.#options
     do {
       while (turns.isDue()) await turns.next()
       const { first: taken } = sequence
       const { message, isGivenUp } = taken
+      const earlier = taken.retry === undefined ? waiting.find(message) : undefined
+      if (earlier !== undefined) return this.#waitFor(sequence, earlier)
       const isMarked = this.#isIsolating && !isGivenUp
       if (isMarked && !this.#isOver) await (this.#marking = marks.mark(message, this.#reading))
       if (this.#isOver || handlers.isReleased) return
       const failure = isGivenUp ? this.#giveUp(message) : await this.#attempt(taken)
+      if (failure === interrupted) return
       if (failure !== undefined) {
-        if (handlers.context.signal.aborted || failure.error instanceof WaitEnded) return
         // The message was recorded as "in progress" to detect crashes. Clear that before storing the failure, which may
         // take long: a consumer that took over the partition meanwhile would assume a crash.
         if (isMarked && !this.#isOver) await (this.#marking = marks.unmark(message, this.#reading))
-        if (this.#isTriedInPlace(failure)) return this.#waitFor(sequence, failure)
+        if (this.#isTriedInPlace(failure)) return this.#waitFor(sequence, this.#remember(message, failure))
       }
+      waiting.end(message)
       taken.isDone = true
       taken.failure = failure
       this.#commits.note(taken.backlog)
@@ -266,25 +279,46 @@ export class RetryingWork implements ReadingWork {
     this.#ready.add(sequence)
   }
 
-  async #attempt ({ message, retry, backlog }: TakenMessage): Promise<Failure | undefined> {
-    const original = retry ?? this.#original(message)
+  async #attempt (taken: TakenMessage): Promise<Failure | typeof interrupted | undefined> {
+    const { message, retry = this.#original(message), backlog } = taken
+    const postponement = new Postponement()
     try {
-      await this.#options.work(original, backlog.handlers.context)
-      return undefined
+      await this.#options.work(retry, new AttemptContext(backlog.handlers, postponement))
     } catch (error) {
-      return { message: original, names: this.#namesOf(message), error, atMs: systemClock.wallMs() }
+      if (postponement.end() === undefined) return await this.#fail(taken, retry, error)
+      this.#options.onError(error)
     }
+    const waitMs = postponement.end()
+    return waitMs === undefined ? undefined : { ...this.#failure(message, retry, undefined), waitMs, isPostponed: true }
+  }
+
+  async #fail (
+    { message, backlog: { handlers: { context: { signal }, over } } }: TakenMessage,
+    original: RetriedMessage,
+    error: unknown
+  ): Promise<Failure | typeof interrupted> {
+    const { policy, onError } = this.#options
+    const { wasPaused } = this.#reading
+    if (signal.aborted || error instanceof WaitEnded) return interrupted
+    const failure = this.#failure(message, original, error)
+    if (!isPermanent(error) && (wasPaused(message) || wasPaused(original))) {
+      onError(error)
+      // A retry may lie in another partition than the one that its handler has paused.
+      return over.aborted && wasPaused(message) ? interrupted : { ...failure, waitMs: pausedMs, isPostponed: true }
+    }
+    const worker = `group ${failure.names.group}`
+    const attempt = { worker, subject: original, failures: original.attempt, error, signal }
+    const waitMs = await nextWaitMs(policy, attempt, onError)
+    return { ...failure, waitMs: policy.mode === 'wait' ? waitMs : ifStorable(original, waitMs) }
   }
 
   #giveUp (message: ConsumedMessage): Failure {
     const error = 'the consumer ended several times while it worked on this message, without telling why'
-    return {
-      message: this.#original(message),
-      names: this.#namesOf(message),
-      error,
-      atMs: systemClock.wallMs(),
-      isLast: true
-    }
+    return this.#failure(message, this.#original(message), error)
+  }
+
+  #failure (read: ConsumedMessage, message: RetriedMessage, error: unknown): Failure {
+    return { message, names: this.#namesOf(read), error, atMs: systemClock.wallMs() }
   }
 
   #namesOf ({ topic }: ConsumedMessage): RetryNames {
@@ -297,14 +331,22 @@ export class RetryingWork implements ReadingWork {
       : originalOf(message, this.#namesOf(message))
   }
 
+  #remember (read: ConsumedMessage, failure: Failure): WaitingRetry {
+    const { message: { attempt, firstFailure }, atMs, waitMs, isPostponed = false } = failure
+    const retry = this.#reading.waiting.findOrAdd(read)
+    retry.failures = isPostponed ? attempt - 1 : attempt
+    retry.firstFailure = firstFailure ?? (isPostponed ? null : new Date(atMs))
+    retry.dueMs = programClock.monotonicMs() + waitMs!
+    publishFailure(failure)
+    return retry
+  }
+
   /** Retries the first message of a sequence in place after its back-off, without occupying a worker until then. */
-  #waitFor (sequence: Sequence, failure: Failure): void {
-    const { policy } = this.#options
-    const { message: { attempt, firstFailure, ...original }, atMs } = failure
-    sequence.first.retry = { ...original, attempt: attempt + 1, firstFailure: firstFailure ?? new Date(atMs) }
-    publishFailure(failure, policy)
-    this.#noteSurvival(sequence.first.backlog)
-    programSleep(retryDelayMs(policy, attempt), sequence.first.backlog.handlers.over).then(() => {
+  #waitFor (sequence: Sequence, { failures, firstFailure, dueMs }: WaitingRetry): void {
+    const { first } = sequence
+    first.retry = { ...this.#original(first.message), attempt: failures + 1, firstFailure }
+    this.#noteSurvival(first.backlog)
+    programSleep(dueMs - programClock.monotonicMs(), first.backlog.handlers.over).then(() => {
       this.#ready.add(sequence)
       this.#dispatch()
     })
@@ -316,8 +358,8 @@ export class RetryingWork implements ReadingWork {
     this.#commits.note(backlog)
   }
 
-  #isTriedInPlace ({ message, isLast = false }: Failure): boolean {
-    const { mode, maxRetries } = this.#options.policy
-    return mode === 'wait' && !isLast && message.attempt <= maxRetries
+  /** A postponed message must not become a dead letter because it is too large for the retry topic. */
+  #isTriedInPlace ({ message, waitMs }: Failure): boolean {
+    return waitMs !== undefined && (this.#options.policy.mode === 'wait' || ifStorable(message, waitMs) === undefined)
   }
 }

@@ -30,6 +30,8 @@ export interface Acknowledgement {
   readonly type: AcknowledgeType
   /** Why a released message has failed. */
   readonly error: string | undefined
+  /** How long a message that is released or given back waits. */
+  readonly waitMs: number | undefined
   /** Whether an earlier attempt to send it may have taken effect. */
   isRepeated: boolean
   /** If set, it is not sent again. */
@@ -100,7 +102,8 @@ export class Acknowledger {
         shareSessionEpoch: anyEpoch,
         isRenewAck: batch.some(({ type }) => type === AcknowledgeType.renew),
         topics: byTopicId(byPartition.keys(), each => ({ acknowledgementBatches: rangesOf(byPartition.get(each)!) })),
-        failures: batch.filter(({ error }) => error !== undefined).map(failureOf)
+        failures: batch.filter(({ error }) => error !== undefined).map(failureOf),
+        waits: batch.filter(({ waitMs }) => waitMs !== undefined).map(waitOf)
       })
       check(response.errorCode, response.errorMessage, { group: ['Read', holder.groupId], user })
       const lease = { holder, sentAtMs, sentAtWallMs, lockMs: response.acquisitionLockTimeoutMs }
@@ -150,6 +153,13 @@ const failureOf = ({ partition: { topicId, partition }, offset, error }: Acknowl
   index: partition,
   offset,
   error: error!
+})
+
+const waitOf = ({ partition: { topicId, partition }, offset, waitMs }: Acknowledgement) => ({
+  topicId,
+  index: partition,
+  offset,
+  waitMs: waitMs!
 })
 
 interface Range {

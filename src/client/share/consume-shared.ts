@@ -1,5 +1,6 @@
 /** Wires up the components of a share consumer, and stops them in order. */
 import { setMaxListeners } from 'node:events'
+import type { TimeLimit } from '../attempts/time-limit.ts'
 import type { Cluster } from '../cluster/cluster.ts'
 import { outlastOutage, UncommittedError } from '../consumer/failure-policy.ts'
 import { withRole } from '../errors/broker-error.ts'
@@ -14,16 +15,15 @@ import { type FetcherOptions, LeaderFetcher } from './leader-fetcher.ts'
 import { LockHolders } from './lock-holders.ts'
 import { RetryAllowance } from './retry-allowance.ts'
 import { ShareAttempts } from './share-attempts.ts'
-import type { ShareHandler } from './share-handler.ts'
+import type { AttemptHandler } from './share-handler.ts'
 import { ShareMember } from './share-member.ts'
 import { noLeader, SharePartitions } from './share-partitions.ts'
 import { type AttemptRules, prepareGroup, type ShareOptions } from './share-setup.ts'
 import { ShareWork } from './share-work.ts'
 import { Slots } from './slots.ts'
-import type { TimeLimit } from './time-limit.ts'
 
 interface RunOptions extends ShareOptions {
-  readonly handlerWith: (limit: TimeLimit | undefined) => ShareHandler
+  readonly handlerWith: (limit: TimeLimit | undefined) => AttemptHandler
   readonly concurrency: number
 }
 
@@ -54,7 +54,7 @@ class ShareRun {
   readonly #fetchers = new Map<number, { readonly fetcher: LeaderFetcher, readonly ended: Promise<void> }>()
   readonly #fail = (error: unknown): void => this.#failed.abort(error)
 
-  constructor (client: OpenClient, options: RunOptions, { policy, limit }: AttemptRules, signals: RunSignals) {
+  constructor (client: OpenClient, options: RunOptions, { limit, ...rules }: AttemptRules, signals: RunSignals) {
     const { group, handlerWith, concurrency, onError } = options
     const names = options.topics.map(topic => retryNames(topic, group))
     const topics = names.flatMap(({ topic, retries }) => [topic, retries])
@@ -64,7 +64,7 @@ class ShareRun {
     const partitions = new SharePartitions(cluster, topics, onError)
     const slots = new Slots(concurrency)
     const retries = new RetryAllowance(concurrency)
-    const attempts = new ShareAttempts(client, names, { handler: handlerWith(limit), policy, onError })
+    const attempts = new ShareAttempts(client, names, { ...rules, handler: handlerWith(limit), onError })
     this.#expired = signals.expired
     this.#heartbeats = cluster.apart()
     this.#member = new ShareMember(this.#heartbeats, group, topics, assignment => partitions.assign(assignment))

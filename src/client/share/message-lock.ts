@@ -3,6 +3,7 @@ import { systemClock } from '../../base/clock.ts'
 import { realTimers } from '../../base/host/real-timers.ts'
 import { isError } from '../../base/host/realms.ts'
 import { AcknowledgeType } from '../../protocol/group-fields.ts'
+import type { RetryContext } from '../attempts/postponement.ts'
 import { RingMQError } from '../errors/error.ts'
 import type { Acknowledgement, Acknowledger, Lease } from './acknowledger.ts'
 import type { ShareContext } from './share-handler.ts'
@@ -20,6 +21,8 @@ export interface LockOwner {
 export class MessageLock {
   /** Why the attempt has failed. The leader gets it with the release, and shows it to operators. */
   error: string | undefined
+  /** How long the leader should hold the message back after this lock, in place of the group's back-off. */
+  waitMs: number | undefined
   readonly #partition: SharePartition
   readonly #offset: number
   readonly #holder: MemberName
@@ -70,7 +73,7 @@ export class MessageLock {
   }
 
   /** Returns the handler's context. Signals are costly, and Node.js creates them only when they are read. */
-  begin (): ShareContext {
+  begin (postpone: RetryContext['postpone']): RetryContext {
     const controllers = this.#controllers = { signal: new AbortController(), abandoned: new AbortController() }
     return {
       get signal () {
@@ -78,7 +81,8 @@ export class MessageLock {
       },
       get abandoned () {
         return controllers.abandoned.signal
-      }
+      },
+      postpone
     }
   }
 
@@ -145,6 +149,7 @@ export class MessageLock {
       ...lock,
       type,
       error: type === AcknowledgeType.release ? this.error : undefined,
+      waitMs: this.waitMs,
       isRepeated: false,
       isWithdrawn: false
     }

@@ -1,17 +1,22 @@
 /** Calls the handler for one message, and decides whether the message is finished, retried or a dead letter. */
 import { systemClock } from '../../base/clock.ts'
 import { isErrorNamed } from '../../base/host/realms.ts'
+import { shareWaitsLevel } from '../../base/versions.ts'
 import { shareErrorBytesMax } from '../../domain/share-skip.ts'
 import { AcknowledgeType } from '../../protocol/group-fields.ts'
+import { nextWaitMs } from '../attempts/next-wait.ts'
+import { Postponement } from '../attempts/postponement.ts'
 import type { ConsumedMessage } from '../consumer/consumed-message.ts'
 import { errorText } from '../errors/error-text.ts'
 import type { OpenClient } from '../open-client.ts'
-import { originalOf, publishFailure } from '../retries/failed-message.ts'
+import { type Failure, originalOf, publishFailure } from '../retries/failed-message.ts'
 import { FailureHandler } from '../retries/failure-handler.ts'
 import type { RetryNames } from '../retries/retry-names.ts'
-import type { CheckedPolicy } from '../retries/retry-policy.ts'
+import { programSleep } from '../timers.ts'
+import { warnOnce } from '../warnings.ts'
 import type { MessageLock } from './message-lock.ts'
-import type { SharedMessage, ShareHandler } from './share-handler.ts'
+import type { AttemptHandler, SharedMessage } from './share-handler.ts'
+import type { AttemptRules } from './share-setup.ts'
 
 export interface Delivery {
   readonly message: ConsumedMessage
@@ -21,9 +26,8 @@ export interface Delivery {
   readonly isSuspect: boolean
 }
 
-export interface AttemptOptions {
-  readonly handler: ShareHandler
-  readonly policy: CheckedPolicy
+export interface AttemptOptions extends Omit<AttemptRules, 'limit'> {
+  readonly handler: AttemptHandler
   readonly onError: (error: unknown) => void
 }
 
@@ -35,7 +39,7 @@ export class ShareAttempts {
   constructor (client: OpenClient, topics: readonly RetryNames[], options: AttemptOptions) {
     this.#options = options
     for (const names of topics) {
-      const topic = { names, failures: new FailureHandler(client, names, options.policy) }
+      const topic = { names, failures: new FailureHandler(client, names) }
       this.#topics.set(names.topic, topic).set(names.retries, topic)
     }
   }
@@ -44,19 +48,32 @@ export class ShareAttempts {
   async run (delivery: Delivery): Promise<AcknowledgeType> {
     const { handler, policy, onError } = this.#options
     const { lock, attempt, isSuspect } = delivery
-    if (isSuspect && attempt > policy.maxRetries + 1) {
+    if (isSuspect && attempt > policy.retries + 1) {
       const error = 'consumers crashed or lost their lock several times while they processed this message'
-      return await this.#fail({ ...delivery, attempt: attempt - 1 }, error)
+      return await this.#giveUp(delivery, this.#failure({ ...delivery, attempt: attempt - 1 }, error))
     }
-    const context = lock.begin()
+    const postponement = new Postponement()
+    const context = lock.begin(postponement.postpone)
     try {
       await handler(this.#original(delivery), context)
-      return AcknowledgeType.accept
     } catch (error) {
       const isInterrupted = context.signal.aborted || !lock.isHeld
       if (!(isInterrupted && isErrorNamed(error, 'AbortError'))) onError(error)
-      return isInterrupted ? AcknowledgeType.giveBack : await this.#fail(delivery, error)
+      if (postponement.end() === undefined) {
+        return isInterrupted ? AcknowledgeType.giveBack : await this.#fail(delivery, error, context.signal)
+      }
     }
+    const waitMs = postponement.end()
+    return waitMs === undefined ? AcknowledgeType.accept : await this.#postpone(lock, waitMs, context.signal)
+  }
+
+  async #postpone (lock: MessageLock, waitMs: number, signal: AbortSignal): Promise<AcknowledgeType> {
+    if (this.#options.canSendWaits) lock.waitMs = waitMs
+    else {
+      warnOnce(`below feature level ${shareWaitsLevel}, a postponed message occupies a handler of its share consumer`)
+      await programSleep(waitMs, signal)
+    }
+    return AcknowledgeType.giveBack
   }
 
   #original ({ message, attempt }: Delivery): SharedMessage {
@@ -66,16 +83,28 @@ export class ShareAttempts {
     return { ...original, attempt }
   }
 
-  async #fail (delivery: Delivery, error: unknown): Promise<AcknowledgeType> {
-    const { policy, onError } = this.#options
-    const { names, failures } = this.#topics.get(delivery.message.topic)!
-    const message = { ...this.#original(delivery), firstFailure: null }
-    const failure = { message, names, error, atMs: systemClock.wallMs() }
+  /** Also tells the lock why the attempt has failed. */
+  #failure (delivery: Delivery, error: unknown): Failure {
+    const { names } = this.#topics.get(delivery.message.topic)!
     delivery.lock.error = errorText(error, shareErrorBytesMax)
-    if (delivery.attempt <= policy.maxRetries) {
-      publishFailure(failure, policy)
-      return AcknowledgeType.release
-    }
+    return { message: { ...this.#original(delivery), firstFailure: null }, names, error, atMs: systemClock.wallMs() }
+  }
+
+  async #fail (delivery: Delivery, error: unknown, signal: AbortSignal): Promise<AcknowledgeType> {
+    const { policy, sendsBackOff, onError } = this.#options
+    const failure = this.#failure(delivery, error)
+    const worker = `group ${failure.names.group}`
+    const attempt = { worker, subject: failure.message, failures: delivery.attempt, error, signal }
+    const waitMs = await nextWaitMs(policy, attempt, onError)
+    if (waitMs === undefined) return await this.#giveUp(delivery, failure)
+    if (sendsBackOff) delivery.lock.waitMs = waitMs
+    publishFailure({ ...failure, waitMs })
+    return AcknowledgeType.release
+  }
+
+  async #giveUp (delivery: Delivery, failure: Failure): Promise<AcknowledgeType> {
+    const { onError } = this.#options
+    const { failures } = this.#topics.get(delivery.message.topic)!
     // An operator may have skipped the message, and written its dead letter.
     await delivery.lock.renew()
     if (!delivery.lock.isHeld) return AcknowledgeType.giveBack

@@ -1,5 +1,6 @@
 /** The public API of the consumer for share groups. The first call loads the implementation. */
 import { isRegExp } from '../../base/host/realms.ts'
+import { consumerWaitDaysMax, shareBackOffMsMax } from '../../domain/dead-letters.ts'
 import {
   type CallOptions,
   type Duration,
@@ -8,21 +9,23 @@ import {
   requireObject,
   requireTopics
 } from '../arguments.ts'
+import type { RetryContext } from '../attempts/postponement.ts'
+import { checkedBackOff, checkedRetries, twoNames } from '../attempts/retry-rules.ts'
+import { checkedTimeoutMs, type TimeLimit, withTimeLimit } from '../attempts/time-limit.ts'
 import type { Isolation } from '../cluster/isolation.ts'
 import { checkCall, loopOptions, requireWhole } from '../consumer/consumer-options.ts'
 import { Deserializer, type DeserializerOptions } from '../consumer/deserializers.ts'
 import { invalidArgument } from '../errors/error.ts'
 import type { OpenClient } from '../open-client.ts'
-import { checkedPolicy } from '../retries/retry-policy.ts'
+import type { MessageBackOff } from '../retries/retry-policy.ts'
 import { type CloseOptions, Runs } from '../runs.ts'
 import { traced } from '../tracing/tracing.ts'
-import type { ShareHandler } from './share-handler.ts'
+import type { AttemptHandler, SharedMessage } from './share-handler.ts'
 import type { ShareOptions } from './share-setup.ts'
-import { type TimeLimit, withTimeLimit } from './time-limit.ts'
 
 /**
- * Options of `client.shareConsumer()`. The options `orderBy`, `retryDelay`, `start` and `isolation` are stored as
- * settings of the group, so all its consumers should pass the same values.
+ * Options of `client.shareConsumer()`. The options `orderBy`, `start` and `isolation` are stored as settings of the
+ * group, so all its consumers should pass the same values.
  */
 export interface ShareConsumerOptions<Key = Buffer, Value = Buffer> extends DeserializerOptions<Key, Value> {
   /** The name of the share group. It cannot also be the name of a consumer group. */
@@ -38,11 +41,16 @@ export interface ShareConsumerOptions<Key = Buffer, Value = Buffer> extends Dese
    * How often a failed message is retried before it becomes a dead letter: 0 to 1,000, or `Infinity`. The default is 3.
    * In a group that is ordered by key it is `Infinity`, because later messages overtake a dead letter.
    */
+  readonly retries?: number | undefined
+  /** The same count. @prefer retries */
   readonly maxRetries?: number | undefined
   /**
-   * The wait before the first retry, which doubles with each failure up to 30 s. By default the group keeps its
-   * setting, which is 1 s for a new group.
+   * How long a message waits after its first failure. The delay doubles with each further failure, up to an hour, and
+   * jitter adds up to a quarter. A function chooses each delay itself. Without this option, the delay doubles from the
+   * group's setting, which is 1 s for a new group, to 30 s.
    */
+  readonly backOff?: Duration | MessageBackOff | undefined
+  /** The first wait, which is stored as a setting of the group and doubles up to 30 s. @prefer backOff */
   readonly retryDelay?: Duration | undefined
   /**
    * How long a handler may run; unlimited by default. Its `signal` is then aborted, and the attempt fails if it throws.
@@ -73,7 +81,9 @@ const optionNames = [
   'group',
   'topics',
   'orderBy',
+  'retries',
   'maxRetries',
+  'backOff',
   'retryDelay',
   'timeout',
   'start',
@@ -82,11 +92,10 @@ const optionNames = [
   'deserializers'
 ] as const satisfies ReadonlyArray<keyof ShareConsumerOptions>
 const advice = new Map([
-  ['retries', 'a share consumer has maxRetries'],
-  ['retry', 'a share consumer has maxRetries and retryDelay'],
+  ['retry', 'a share consumer has retries and backOff'],
+  ['initialDelay', 'a share consumer has backOff'],
   ['concurrency', 'pass it to run']
 ])
-const retryDelayMsMax = 30_000
 
 /**
  * Reads topics as a member of a share group, in which any number of consumers take single messages from the same
@@ -119,15 +128,18 @@ export class ShareConsumer<Key = Buffer, Value = Buffer> {
    *   has members that use another `orderBy` or `isolation`
    * @example await client.shareConsumer({ group: 'mails', topics: ['orders'] }).run(({ value }) => sendMail(value))
    */
-  async run (work: ShareHandler<Key, Value>, options: ShareRunOptions = {}): Promise<void> {
+  async run (
+    work: (message: SharedMessage<Key, Value>, context: RetryContext) => unknown,
+    options: ShareRunOptions = {}
+  ): Promise<void> {
     checkCall(work, options, ['concurrency'])
     const { signal, concurrency = 1 } = options
     requireWhole('concurrency', concurrency, 1)
     await this.#runs.run(async signals => {
       const [client, { consumeShared }] = await Promise.all([this.#load(), import('./consume-shared.ts')])
-      const handlerWith = (limit: TimeLimit | undefined): ShareHandler => {
+      const handlerWith = (limit: TimeLimit | undefined): AttemptHandler => {
         // The limit excludes the wait for a deserializer, or an outage of a registry would cause dead letters.
-        const typed: ShareHandler = this.#deserializer.before(limit === undefined ? work : withTimeLimit(work, limit))
+        const typed: AttemptHandler = this.#deserializer.before(withTimeLimit(work, limit))
         return traced(this.#options.group, typed, client.router.cluster)
       }
       await consumeShared(client, { ...this.#options, handlerWith, concurrency }, signals)
@@ -157,16 +169,20 @@ function checkedOptions (options: ShareConsumerOptions<unknown, unknown>): Share
   }
   requireTopics(options.topics)
   const { group, topics, start, isolation, onError } = loopOptions(options, optionNames, options.isolation)
-  const { orderBy, maxRetries, retryDelay, timeout } = options
+  const { orderBy, maxRetries, retries = maxRetries, backOff, retryDelay, timeout } = options
   if (![undefined, 'key', 'none'].includes(orderBy)) throw invalidArgument('orderBy', orderBy, 'key or none')
-  if (maxRetries !== Infinity) checkedPolicy({ maxRetries })
-  const retryDelayMs = retryDelay === undefined ? undefined : durationMs(retryDelay) ?? Infinity
-  if (retryDelayMs !== undefined && retryDelayMs > retryDelayMsMax) {
-    throw invalidArgument('retryDelay', retryDelay, "milliseconds, or a text such as '500ms' or '5s'; at most 30s")
+  if (options.retries !== undefined && maxRetries !== undefined) throw twoNames('retries', 'maxRetries')
+  if (backOff !== undefined && retryDelay !== undefined) throw twoNames('backOff', 'retryDelay')
+  if (retries !== undefined && retries !== Infinity) {
+    checkedRetries(maxRetries === undefined ? 'retries' : 'maxRetries', retries)
   }
-  const timeoutMs = timeout === undefined ? undefined : durationMs(timeout) ?? 0
-  if (timeoutMs !== undefined && timeoutMs < 1) {
-    throw invalidArgument('timeout', timeout, "milliseconds, or a text such as '30s'; at least 1ms")
+  const waits = backOff === undefined ? undefined : checkedBackOff(backOff, consumerWaitDaysMax)
+  const first = typeof backOff === 'function' ? undefined : backOff ?? retryDelay
+  const firstWaitMs = first === undefined ? undefined : durationMs(first) ?? Infinity
+  if (retryDelay !== undefined && firstWaitMs! > shareBackOffMsMax) {
+    const allowed = "milliseconds, or a text such as '500ms' or '5s'; at most 30s, whereas backOff may be longer"
+    throw invalidArgument('retryDelay', retryDelay, allowed)
   }
-  return { group, topics, start, isolation, onError, orderBy, maxRetries, retryDelayMs, timeoutMs }
+  const timeoutMs = checkedTimeoutMs(timeout)
+  return { group, topics, start, isolation, onError, orderBy, retries, waits, firstWaitMs, timeoutMs }
 }

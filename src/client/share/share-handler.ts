@@ -1,4 +1,5 @@
 /** The handler of a share consumer, and its arguments. */
+import type { RetryContext } from '../attempts/postponement.ts'
 import type { ConsumedMessage } from '../consumer/consumed-message.ts'
 
 /** A message for a share consumer. A redriven dead letter has its original topic, partition, offset and timestamp. */
@@ -7,7 +8,7 @@ export interface SharedMessage<Key = Buffer, Value = Buffer> extends ConsumedMes
   readonly attempt: number
 }
 
-/** The context of a share consumer's handler. A handler that stops early must throw, or its message is finished. */
+/** A {@link RetryContext} without `postpone`. A handler that stops early must throw, or its message is finished. */
 export interface ShareContext {
   /**
    * Aborted when the handler should finish soon, because its `timeout` has passed, the consumer is stopping, or the
@@ -20,6 +21,8 @@ export interface ShareContext {
    */
   readonly abandoned: AbortSignal
 }
+
+export type AttemptHandler = (message: SharedMessage, context: RetryContext) => unknown
 
 /** Processes one message of a share group. */
 export type ShareHandler<Key = Buffer, Value = Buffer> = (

@@ -1,30 +1,36 @@
 /** Prepares a share group for a consumer: checks the brokers, stores the group's settings, and creates its topics. */
 import { formatAddress } from '../../base/address.ts'
-import { groupProtocolsLevel, levelFeature } from '../../base/versions.ts'
+import { groupProtocolsLevel, levelFeature, shareWaitsLevel } from '../../base/versions.ts'
+import { shareBackOffMsMax } from '../../domain/dead-letters.ts'
 import type { GroupSettingName } from '../../domain/group-settings.ts'
 import { apiVersions, ownSoftware } from '../../protocol/apis/api-versions.ts'
 import { GroupAdmin } from '../admin/group-admin.ts'
 import { alterGroupSettings, groupSettings } from '../admin/group-settings.ts'
+import type { RetryRules, Waits } from '../attempts/retry-rules.ts'
+import type { TimeLimit } from '../attempts/time-limit.ts'
 import type { Cluster } from '../cluster/cluster.ts'
 import type { Isolation } from '../cluster/isolation.ts'
 import type { TopicRouter } from '../cluster/topic-router.ts'
+import type { ConsumedMessage } from '../consumer/consumed-message.ts'
 import { retrying } from '../deadlines.ts'
 import { BrokerError } from '../errors/broker-error.ts'
 import { RingMQError, shown } from '../errors/error.ts'
 import { skipEarlierRetries } from '../retries/earlier-retries.ts'
 import { retryNames } from '../retries/retry-names.ts'
-import { type CheckedPolicy, checkedPolicy } from '../retries/retry-policy.ts'
+import { checkedPolicy } from '../retries/retry-policy.ts'
 import { openRetryTopics } from '../retries/retry-topics.ts'
 import { nameTaken } from './share-member.ts'
-import type { TimeLimit } from './time-limit.ts'
 
 /** The validated options of a share consumer. Those that are undefined follow the group's settings. */
 export interface ShareOptions {
   readonly group: string
   readonly topics: readonly string[]
   readonly orderBy: 'key' | 'none' | undefined
-  readonly maxRetries: number | undefined
-  readonly retryDelayMs: number | undefined
+  readonly retries: number | undefined
+  /** The option `backOff`. */
+  readonly waits: Waits<ConsumedMessage> | undefined
+  /** The duration in `backOff` or `retryDelay`. */
+  readonly firstWaitMs: number | undefined
   readonly timeoutMs: number | undefined
   readonly start: 'earliest' | 'latest'
   readonly isolation: Isolation
@@ -33,7 +39,10 @@ export interface ShareOptions {
 }
 
 export interface AttemptRules {
-  readonly policy: CheckedPolicy
+  readonly policy: RetryRules<ConsumedMessage>
+  /** Whether the brokers let a consumer say how long a message waits, and whether it says so after a failure too. */
+  readonly canSendWaits: boolean
+  readonly sendsBackOff: boolean
   readonly limit: TimeLimit | undefined
 }
 
@@ -47,15 +56,20 @@ const sessionSettings: readonly GroupSettingName[] = ['share.session.timeout.ms'
 /** Returns the rules that result from the options and the group's settings. It is safe to repeat. */
 export async function prepareGroup (router: TopicRouter, options: ShareOptions): Promise<AttemptRules> {
   const { cluster } = router
-  const { group, topics, timeoutMs } = options
-  await retrying(cluster.timeoutMs, async inTime => await inTime(requireSupport(cluster)))
+  const { group, topics, timeoutMs, waits, firstWaitMs } = options
+  const level = await retrying(cluster.timeoutMs, async inTime => await inTime(requireSupport(cluster)))
+  const canSendWaits = level >= shareWaitsLevel
+  if (!canSendWaits && waits !== undefined && (firstWaitMs ?? Infinity) > shareBackOffMsMax) {
+    const message = `a share consumer's backOff must be a duration of at most 30s until all brokers are upgraded: ` +
+      `other forms need feature level ${shareWaitsLevel}, and the cluster is at level ${level}`
+    throw new RingMQError('UNSUPPORTED_VERSION', message)
+  }
   const found = new Map((await groupSettings(cluster, group)).map(setting => [setting.name, setting]))
   if (await new GroupAdmin(cluster).kindOf(group) === 'consumer') throw nameTaken(group)
   const backOff = found.get('ringmq.share.backoff.ms')!
-  const {
-    orderBy = found.get('ringmq.share.order')!.value,
-    retryDelayMs = backOff.isDefault ? defaultRetryDelayMs : Number(backOff.value)
-  } = options
+  const { orderBy = found.get('ringmq.share.order')!.value } = options
+  const storedMs = backOff.isDefault ? defaultRetryDelayMs : Number(backOff.value)
+  const retryDelayMs = Math.min(firstWaitMs ?? storedMs, shareBackOffMsMax)
   const wanted = {
     'ringmq.share.order': orderBy,
     'ringmq.share.backoff.ms': String(retryDelayMs),
@@ -81,21 +95,31 @@ export async function prepareGroup (router: TopicRouter, options: ShareOptions):
   const names = topics.map(topic => retryNames(topic, group))
   await openRetryTopics(router, names)
   await skipEarlierRetries(cluster, group, names, 'share')
-  const policy = checkedPolicy({ initialDelay: retryDelayMs })
-  const maxRetries = options.maxRetries ?? (orderBy === 'key' ? Infinity : policy.maxRetries)
+  const isOrdered = orderBy === 'key'
+  const sendsBackOff = canSendWaits && waits !== undefined
+  const ofGroup = checkedPolicy({ initialDelay: retryDelayMs })
+  const retries = options.retries ?? (isOrdered ? Infinity : ofGroup.retries)
   const lockMs = Number(found.get('share.record.lock.duration.ms')!.value)
   // A handler that hangs keeps its key for as long as a consumer that is frozen would.
-  const graceMs = orderBy === 'key' ? lockMs : reactMsMax
+  const graceMs = isOrdered ? lockMs : reactMsMax
   const limit = timeoutMs === undefined ? undefined : { timeoutMs, graceMs }
-  return { policy: { ...policy, maxRetries }, limit }
+  return {
+    policy: { retries, waits: sendsBackOff ? waits : ofGroup.waits, isOrdered },
+    canSendWaits,
+    sendsBackOff,
+    limit
+  }
 }
 
-/** Apache Kafka has share groups too, but lacks the additions with which this consumer counts and delays attempts. */
-async function requireSupport (cluster: Cluster): Promise<void> {
+/**
+ * Returns the cluster's feature level. Apache Kafka has share groups too, but lacks the additions with which this
+ * consumer counts and delays attempts.
+ */
+async function requireSupport (cluster: Cluster): Promise<number> {
   const connection = await cluster.any()
   const { supportedFeatures, finalizedFeatures } = await connection.request(apiVersions, 3, ownSoftware)
   const level = finalizedFeatures.find(({ name }) => name === levelFeature)?.maxVersionLevel ?? 0
-  if (level >= groupProtocolsLevel) return
+  if (level >= groupProtocolsLevel) return level
   const reason = supportedFeatures.some(({ name }) => name === levelFeature)
     ? `belongs to a cluster at level ${level}: upgrade all brokers, and see \`ringmq cluster status\``
     : 'is not a RingMQ broker: with Apache Kafka, use client.consumer()'

@@ -1,20 +1,10 @@
 /**
  * The arguments of a queue's methods, and their validation. An invalid one throws a RingMQError, `INVALID_ARGUMENT`.
  */
-import { programClock } from '../../base/host/program-time.ts'
-import { isDate } from '../../base/host/realms.ts'
 import { jobBounds, jobDefaults } from '../../domain/job-bounds.ts'
-import {
-  allowedDuration,
-  type Duration,
-  durationMs,
-  isBytes,
-  optionsProblem,
-  requireMoment,
-  sizeBytes
-} from '../../client/arguments.ts'
+import { type Duration, durationMs, isBytes, optionsProblem, sizeBytes } from '../../client/arguments.ts'
+import { checkedDelay, checkedDuration, invalidDuration, warnIfSeconds } from '../../client/durations.ts'
 import { invalidArgument, RingMQError, shown } from '../../client/errors/error.ts'
-import { warnOnce } from '../../client/warnings.ts'
 import type { Job } from '../job.ts'
 import type { NewJob } from '../storage/storage.ts'
 
@@ -78,7 +68,6 @@ export interface JobToPut extends PutOptions {
 }
 
 /** Ten years. A longer duration is assumed to be a mistake. */
-const durationMsMax = 3650 * 86_400_000
 const topicLengthMax = 200
 const uniqueIdBytesMax = 255
 const timingAdvice = "it belongs in a schedule's timing, beside every or cron"
@@ -88,7 +77,9 @@ const advice = new Map<string, string>([
   ['ownId', 'to give a job a name of your own, use idempotencyKey'],
   ['tube', 'the library calls a tube a topic'],
   ['attempts', 'a Task takes retries, and setLimits takes attemptsMax'],
-  ['backoff', 'a Task takes backOff'],
+  ['maxRetries', 'a Task takes retries'],
+  ['retry', 'a Task takes retries and backOff'],
+  ...['backoff', 'retryDelay', 'initialDelay'].map(name => [name, 'a Task takes backOff'] as const),
   ['removeOnComplete', 'a completed job is removed unless it was put with keep'],
   ['removeOnFail', 'keepFailed says how long a buried job stays'],
   ['debounce', 'debounceId with a delay keeps the last put'],
@@ -187,38 +178,7 @@ export function checkedPriority (priority: unknown): number | undefined {
   throw invalidArgument('priority', priority, `whole numbers from 0 to ${jobBounds.priorityMax}`)
 }
 
-export function checkedDuration (name: string, duration: Duration | undefined, msMin: number): number | undefined {
-  if (duration === undefined) return undefined
-  const ms = durationMs(duration)
-  if (ms === undefined || ms < msMin || ms > durationMsMax) {
-    throw invalidDuration(name, duration, `from ${msMin} ms to 3650d`)
-  }
-  return ms
-}
-
-/** Storages take durations, so a date is compared with this process's clock. One in the past means no delay. */
-export function checkedDelay (delay: Duration | Date | undefined): number {
-  if (typeof delay !== 'object' || !isDate(delay)) return checkedDuration('delay', delay, 0) ?? 0
-  const ms = Math.ceil(requireMoment('delay', delay) - programClock.wallMs())
-  if (ms > durationMsMax) throw invalidArgument('delay', delay.toISOString(), 'a date within the next 3650 days')
-  return Math.max(0, ms)
-}
-
-/** Builds the error. A string of digits usually comes from a `Retry-After` header, so the error suggests seconds. */
-function invalidDuration (name: string, duration: unknown, range: string): RingMQError {
-  return typeof duration === 'string' && /^\d{1,10}$/.test(duration)
-    ? rejection(`${name}: a text needs a unit, such as '${duration}s' for seconds`)
-    : invalidArgument(name, duration, `${allowedDuration}, ${range}`)
-}
-
-/** Warns once of a bare number that is so small that it was probably meant in seconds. */
-export function warnIfSeconds (name: string, ms: Duration | Date | undefined, usualMsMin = 1000): void {
-  if (typeof ms !== 'number' || ms < 1 || ms >= usualMsMin) return
-  warnOnce(
-    `${name}: ${ms} means milliseconds; write '${ms}s' for seconds, or '${ms}ms' if that is meant`,
-    `bare ${name}`
-  )
-}
+export { checkedDelay, checkedDuration, warnIfSeconds }
 
 export const checkedTimeout = (timeout: Duration | undefined): number =>
   checkedDuration('timeout', timeout, 1) ?? 10_000

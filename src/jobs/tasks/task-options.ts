@@ -1,6 +1,7 @@
 /** What a program gives a task, and what its handler gets. */
-import type { BackOff } from '../../base/back-off.ts'
 import type { Duration } from '../../client/arguments.ts'
+import { checkedBackOff, checkedRetries, type RetryRules } from '../../client/attempts/retry-rules.ts'
+import { jobWaitDaysMax } from '../../client/durations.ts'
 import { invalidArgument } from '../../client/errors/error.ts'
 import {
   checkedCount,
@@ -15,7 +16,17 @@ import type { ChildStatus, TaskChildStatus, TaskStatus } from '../job-status.ts'
 import { checkedDefaults, type DefaultJobOptions } from './job-defaults.ts'
 import type { Json } from './json.ts'
 import { ResultFormat, type ResultSerializer } from './result-format.ts'
-import { type BackOffFunction, checkedBackOff } from './retry-delay.ts'
+
+/**
+ * Returns how long a job waits for its retry, or until when. `failures` counts from 1, and `error` is what the handler
+ * has thrown. If the function throws, returns no valid delay or takes over five seconds, `onError` gets the error
+ * `BACK_OFF_FAILED`, and the default back-off applies.
+ */
+export type BackOffFunction = (
+  failures: number,
+  error: unknown,
+  job: Job
+) => Duration | Date | PromiseLike<Duration | Date>
 
 /** A job for `task.putBatch`. */
 export interface ValueToPut<T> extends PutOptions {
@@ -147,16 +158,14 @@ const optionNames = [
 const defaultRetries = 3
 
 /** The options of a task, with their defaults. */
-export interface TaskSettings {
+export interface TaskSettings extends RetryRules<Job> {
   readonly topic: string
   readonly handler: TaskDefinition<unknown>['handler']
   readonly serializer: Serializer<unknown>
   readonly resultFormat: ResultFormat
   readonly jobDefaults: DefaultJobOptions | undefined
   readonly concurrency: number
-  readonly retries: number
   readonly crashRetries: number
-  readonly backOff: BackOff | BackOffFunction
   readonly timeoutMs: number
   readonly onError: TaskOptions<unknown>['onError']
 }
@@ -178,13 +187,11 @@ export function taskSettings (options: Partial<TaskDefinition<unknown>> = {}): T
     concurrency: checkedCount('concurrency', concurrency, 1000),
     retries: checkedRetries('retries', retries),
     crashRetries: checkedRetries('crashRetries', options.crashRetries ?? Math.max(retries, defaultRetries)),
-    backOff: checkedBackOff(options.backOff),
+    waits: checkedBackOff(options.backOff, jobWaitDaysMax),
     timeoutMs: checkedDuration('timeout', options.timeout, 1) ?? 3_600_000,
     onError
   }
 }
-
-const checkedRetries = (name: string, count: unknown): number => count === 0 ? 0 : checkedCount(name, count, 1000)
 
 /** The default serializer. A `Task<void>` has the value `undefined`, which JSON lacks, so it gets an empty body. */
 export const json: Serializer<unknown> = {

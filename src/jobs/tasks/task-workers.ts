@@ -4,6 +4,7 @@ import { BoundedMap } from '../../base/collections/bounded.ts'
 import { cryptoRandom } from '../../base/prng.ts'
 import { hasFakeTimers } from '../../base/host/program-time.ts'
 import type { Duration } from '../../client/arguments.ts'
+import { nextWaitMs } from '../../client/attempts/next-wait.ts'
 import { guarded } from '../../client/callbacks.ts'
 import { RingMQError } from '../../client/errors/error.ts'
 import { EventLoopTurns } from '../../client/consumer/event-loop-turns.ts'
@@ -17,11 +18,9 @@ import { checkedContent, failureOf } from '../queue/feature-arguments.ts'
 import { isolation } from './isolation.ts'
 import type { Job } from '../job.ts'
 import { warnIfJsonChanges } from './json-changes.ts'
-import { PermanentError } from './permanent-error.ts'
 import type { QueueCore } from '../queue/queue-core.ts'
 import { changes } from '../queue/relations.ts'
 import { Reservation } from './reservation.ts'
-import { retryDelayMs } from './retry-delay.ts'
 import { currentHandler, giveBackMsMax, givenBack, interrupted, reactMsMax, untilStopped, within } from '../stopping.ts'
 import type { Outcome } from '../storage/storage.ts'
 import { TaskListeners } from './task-events.ts'
@@ -231,10 +230,12 @@ export class TaskWorkers {
       if (reservation.isCut || reservation.isCancelled) return interrupted
       const failures = stored.attempts - (stored.crashes ?? 0)
       const failure = failureOf(error ?? String(error))
-      if (failures <= this.#settings.retries && !(error instanceof PermanentError)) {
+      // After a handler's timeout, only a tenth of the TTR or two seconds may be left to store the outcome.
+      const answerMsMax = signal.aborted ? Math.min(Math.ceil(job.ttrMs / 20), 1000) : undefined
+      const attempt = { worker: job.topic, subject: job, failures, error, signal, answerMsMax }
+      const delayMs = await nextWaitMs(this.#settings, attempt, problem => this.#report(problem, job))
+      if (delayMs !== undefined) {
         this.#clear(job)
-        const report = (problem: unknown): void => this.#report(problem, job)
-        const delayMs = await retryDelayMs(this.#settings.backOff, { failures, error, job, signal }, report)
         return { to: 'ready', delayMs, ...failure }
       }
       if (reservation.hasHung) this.#report(neverFinished(job.id, job.attempts), job)

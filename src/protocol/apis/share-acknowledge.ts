@@ -17,7 +17,9 @@ export const shareAcknowledge = defineApi({
     isRenewAck: bool().since(2).or(false),
     topics: acknowledgedTopics,
     /** RingMQ's addition: why released records have failed. */
-    failures: array({ topicId: uuid(), index: int32(), offset: int64(), error: string() }).tagged(10000)
+    failures: array({ topicId: uuid(), index: int32(), offset: int64(), error: string() }).tagged(10000),
+    /** RingMQ's addition: how long released or given back records wait, in place of the group's back-off. */
+    waits: array({ topicId: uuid(), index: int32(), offset: int64(), waitMs: int64() }).tagged(10001)
   },
   response: {
     throttleTimeMs: int32().or(0),

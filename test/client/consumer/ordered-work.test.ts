@@ -8,6 +8,8 @@ import type { Generation } from '../../../src/client/consumer/membership/generat
 import type { MessageFeed } from '../../../src/client/reader/message-feed.ts'
 import type { ConsumedMessage, NextOffset } from '../../../src/client/consumer/consumed-message.ts'
 import { OrderedWork } from '../../../src/client/consumer/ordered-work.ts'
+import { PartitionControl } from '../../../src/client/consumer/partition-control.ts'
+import { WaitingRetries } from '../../../src/client/consumer/waiting-retries.ts'
 import fc from '../../properties.ts'
 
 const turns = async (count: number): Promise<void> => {
@@ -73,11 +75,21 @@ t.test('whatever the messages take', async t => {
         context,
         turns: new EventLoopTurns(),
         over: over.signal,
-        expired: never
+        expired: never,
+        waiting: new WaitingRetries(),
+        wasPaused: () => false
       }
       const work = new OrderedWork(
         reading,
-        { concurrency, orderBy, messagesMax: 1000, retries: 0, onError: () => {} },
+        {
+          concurrency,
+          orderBy,
+          messagesMax: 1000,
+          retries: 0,
+          onError: () => {},
+          group: 'g',
+          control: new PartitionControl()
+        },
         async message => {
           const name = orderBy === 'partition'
             ? String(message.partition)

@@ -6,7 +6,9 @@ import { topicNameProblem } from '../../../src/config/topic-config.ts'
 import type { ConsumedMessage } from '../../../src/client/consumer/consumed-message.ts'
 import { parseClaim } from '../../../src/domain/dead-letters.ts'
 import { retryNames, retryOf } from '../../../src/client/retries/retry-names.ts'
-import { checkedPolicy, retryDelayMs } from '../../../src/client/retries/retry-policy.ts'
+import { cryptoRandom } from '../../../src/base/prng.ts'
+import { waitMsAfter } from '../../../src/client/attempts/retry-rules.ts'
+import { checkedPolicy } from '../../../src/client/retries/retry-policy.ts'
 import { noteHeader, SettledLetters, SettledNote } from '../../../src/client/retries/settled-letters.ts'
 import fc from '../../properties.ts'
 
@@ -30,11 +32,16 @@ t.test('a group gets topics of its own, whatever its name', t => {
 })
 
 t.test('each wait is longer, up to the longest', t => {
+  const delay = (policy: Parameters<typeof checkedPolicy>[0], failures: number): number =>
+    waitMsAfter(checkedPolicy(policy, { retries: 1000 }), failures, 'no', cryptoRandom)!
   const delays = (policy: Parameters<typeof checkedPolicy>[0], count: number): number[] =>
-    Array.from({ length: count }, (_, i) => retryDelayMs(checkedPolicy(policy), i + 1))
+    Array.from({ length: count }, (_, i) => delay(policy, i + 1))
   t.same(delays(undefined, 6), [2000, 4000, 8000, 16_000, 30_000, 30_000])
   t.same(delays({ initialDelay: '1s', backoffFactor: 1.5, maxDelay: 2000 }, 4), [1000, 1500, 2000, 2000])
-  t.equal(retryDelayMs(checkedPolicy({ initialDelay: 0, backoffFactor: 1e300 }), 1000), 0)
+  t.equal(delay({ initialDelay: 0, backoffFactor: 1e300 }, 1000), 0)
+  t.same(delays({ initialDelay: '20s' }, 2), [20_000, 30_000])
+  t.same(delays({ initialDelay: '10m' }, 4).map(ms => ms / 60_000), [10, 20, 40, 60], 'the default maximum yields')
+  t.same(delays({ initialDelay: '2h' }, 2), [7_200_000, 7_200_000])
   t.end()
 })
 

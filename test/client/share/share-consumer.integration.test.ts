@@ -42,7 +42,7 @@ test('wrong options are rejected', async (t, stage) => {
   const mistakes: Array<[object, RegExp]> = [
     [{ orderBy: 'partition' }, /key or none/],
     [{ maxRetries: -1 }, /^maxRetries/],
-    [{ retries: 1 }, /has maxRetries/],
+    [{ retry: {} }, /has retries and backOff/],
     [{ retryDelay: '1m' }, /'5s'; at most 30s/],
     [{ retryDelay: 'soon' }, /^retryDelay/],
     [{ onAssigned: () => {} }, /no option onAssigned/],

@@ -2,6 +2,7 @@
 import { deserialize, serialize } from 'node:v8'
 import t, { type Test } from 'tap'
 import { JobQueue, Task } from '../../../src/jobs/index.ts'
+import { handlerNames, Handlers, policy } from '../../client/attempts/handlers.ts'
 import { until } from '../../until.ts'
 import { storageKinds } from '../matrix-places.ts'
 
@@ -42,6 +43,23 @@ const checks: Record<string, (t: Test, queue: JobQueue) => Promise<void>> = {
       'bad Error: bad false buried'
     ])
     t.strictSame([asked, await hoursLeft(queue, slow!)], [['1 Error: slow', '1 Error: bad'], 5])
+  },
+
+  async 'handlers that throw, hang and recover end as in consumers' (t, queue) {
+    const handlers = new Handlers()
+    const task = new Task<string>(queue, {
+      ...policy,
+      topic: 'policy',
+      concurrency: 4,
+      handler: (name, context) => handlers.run(name, context.job.attempts, context)
+    })
+    await task.putBatch(handlerNames.map(value => ({ value, ttr: '3s' })))
+    task.start()
+    await handlers.judge(t, async () => {
+      const { buried, ...unfinished } = await queue.stats('policy')
+      if (Object.values(unfinished).some(count => count > 0)) return undefined
+      return (await queue.peekBatch('policy', 'buried', 100)).map(({ body }) => JSON.parse(String(body)) as string)
+    })
   },
 
   async 'default options reach every way to put a job, and yield to those of the call' (t, queue) {

@@ -25,7 +25,13 @@ const member = { ...request, groupId: text, memberId: text }
 const ranges = list(float64)
 
 export const shareCodecs = [
-  codec<ShareAcknowledge>('share-acknowledge', 60, { ...member, ranges, closes: flag, opens: flag }),
+  codec<ShareAcknowledge>('share-acknowledge', 60, {
+    ...member,
+    ranges,
+    closes: flag,
+    opens: flag,
+    waits: optional(ranges)
+  }),
   codec<ShareAcknowledged>('share-acknowledged', 61, { ...reply, lockMs: int32 }),
   codec<ShareWatch>('share-watch', 62, { ...member, yields: flag, skipsRetries: flag }),
   codec<ShareReady>('share-ready', 63, { ...reply, count: int32 }),

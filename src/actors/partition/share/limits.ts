@@ -1,4 +1,5 @@
 /** The bounds and times of share groups at a partition's leader. They are read at each use, so tests can lower them. */
+import { consumerWaitDaysMax, shareBackOffMsMax } from '../../../domain/dead-letters.ts'
 import { shareReplyMsMax } from './messages.ts'
 
 const mib = 2 ** 20
@@ -41,7 +42,9 @@ export const shareLimits = {
   idleMs: 60_000,
   /** How often a leader asks whether the holders of locks beyond their first duration are still members. */
   holderCheckMs: 1000,
-  backoffMsMax: 30_000,
+  backoffMsMax: shareBackOffMsMax,
+  /** The longest wait that a member can choose. */
+  waitMsMax: consumerWaitDaysMax * 86_400_000,
   /** A key with this many rows behind its head takes turns with other keys, although its offsets are lower. */
   backlogRows: 256,
   /** How long a woken fetch has to acquire before the next one is woken. */

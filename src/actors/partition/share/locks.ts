@@ -56,6 +56,8 @@ export class Locks {
   isDraining = false
   /** The highest offset that has become the head of its key because the record before it failed for good. */
   afterFailureOffset = -1
+  /** When a sweep last found a record that waits for longer than any back-off of the group. */
+  longWaitAt = -Infinity
   readonly #window: Window
   readonly #group: GroupFacts
   readonly #events: ShareEvents
@@ -65,6 +67,7 @@ export class Locks {
   /** The members that were barred from a record at the last sweep. */
   readonly #barred = new Set<string>()
   #holderCheckAt = 0
+  #waitsSavedUntil = 0
 
   constructor (window: Window, group: GroupFacts, events: ShareEvents) {
     this.#window = window
@@ -149,7 +152,7 @@ export class Locks {
    * record apply: the SDK repeats the others to find the failed one, and a repeated release could end a newer lock.
    * As in Kafka, nothing applies if the member names a record that it never had.
    */
-  acknowledge (memberId: string, requested: OffsetRanges, now: number): number {
+  acknowledge (memberId: string, requested: OffsetRanges, now: number, waits?: readonly number[]): number {
     const ranges = this.#taken.omitFrom(requested, memberId, this.#window)
     const rowsByType: number[][] = []
     let worst: number = Validity.valid
@@ -163,6 +166,7 @@ export class Locks {
       if (type === AcknowledgeType.renew && this.#window.stateAt(rows[0]!).firmUntil !== 0) {
         this.#group.holders.renewing.add(memberId)
       }
+      if (waits !== undefined && !renews(type)) this.#holdBack(rows, waits, now)
       this.#events.acknowledged(type as AcknowledgeType, rows.length)
     })
     return worst === Validity.valid ? ErrorCode.NONE : ErrorCode.INVALID_RECORD_STATE
@@ -262,6 +266,7 @@ export class Locks {
       if (until > now) {
         this.#deadline(firmUntil > now ? firmUntil : until)
         if (firmUntil !== 0 && firmUntil <= now) overdue.add(memberId!)
+        if (memberId === null && until - now > shareLimits.backoffMsMax) this.longWaitAt = now
       } else if (memberId === null) continue
       else if (expired.has(memberId)) expired.get(memberId)!.push(row)
       else expired.set(memberId, [row])
@@ -271,6 +276,7 @@ export class Locks {
       this.#events.expired(rows.length)
     }
     if (overdue.size > 0) this.#checkHolders(overdue, now)
+    if (this.longWaitAt === now) this.#saveWaits(now)
     this.dueAt = Math.max(this.dueAt, now + sweepMs)
   }
 
@@ -297,6 +303,29 @@ export class Locks {
     assert(this.count === count, 'the count of locks matches the window')
     assert(this.#countByMember.size === counts.size, 'only the members that hold locks have a count')
     for (const [memberId, count] of counts) assert(this.countOf(memberId) === count, "a member's locks are counted")
+  }
+
+  /** Replaces the back-off of records whose locks have just ended by the waits that their holder has chosen. */
+  #holdBack (rows: readonly number[], pairs: readonly number[], now: number): void {
+    const window = this.#window
+    const waits = new Map<number, number>()
+    for (let at = 0; at < pairs.length; at += 2) waits.set(pairs[at]!, Math.min(pairs[at + 1]!, shareLimits.waitMsMax))
+    for (const row of rows) {
+      const waitMs = waits.get(window.offsetAt(row))
+      if (waitMs === undefined || window.stateAt(row) === finished) continue
+      window.set(row, survived({ ...window.stateAt(row), until: waitMs > 0 ? now + waitMs : 0 }))
+      this.#deadline(now + sweepMs)
+    }
+  }
+
+  /** A save holds the time that is left, so without new saves the next leader would begin a long wait anew. */
+  #saveWaits (now: number): void {
+    if (now >= this.#waitsSavedUntil) {
+      this.#window.trackedEnd = -1
+      this.#window.isUnsaved = true
+      this.#waitsSavedUntil = now + shareLimits.backoffMsMax
+    }
+    this.#deadline(this.#waitsSavedUntil)
   }
 
   /** Adapts the locks of buffering clients to what the coordinator has reported. */

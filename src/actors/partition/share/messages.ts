@@ -36,6 +36,8 @@ export interface ShareAcknowledge extends MemberRequest {
   readonly closes: boolean
   /** Whether the member has opened a session, with which Kafka's clients drop their unsent acknowledgements. */
   readonly opens?: boolean
+  /** Pairs of an offset that is released or given back, and the milliseconds until its next delivery. */
+  readonly waits?: readonly number[] | undefined
 }
 
 export interface ShareAcknowledged extends Reply {

@@ -98,8 +98,12 @@ export class ShareState {
   get idleAt (): number {
     if (this.#requestCount > 0 || this.store.isOpening) return Infinity
     if (this.dispatcher === undefined) return this.store.sendAt
-    if (this.dispatcher.locks.count > 0) return Infinity
-    return this.#usedAt + (this.#ports.memory.isShort ? shareLimits.checkMs : shareLimits.idleMs)
+    const { count, longWaitAt } = this.dispatcher.locks
+    if (count > 0) return Infinity
+    if (this.#ports.memory.isShort) return this.#usedAt + shareLimits.checkMs
+    // The waits of a closed state stand still. A state that cannot be saved may belong to a deleted group.
+    const waitedAt = this.store.errorCode === ErrorCode.NONE ? longWaitAt + shareLimits.backoffMsMax : 0
+    return Math.max(this.#usedAt, waitedAt) + shareLimits.idleMs
   }
 
   waitReason (now: number): WaitReason | null {
@@ -304,7 +308,7 @@ export class ShareState {
   #acknowledge (queued: Queued<ShareAcknowledge>, { locks, window }: Dispatcher, out: Outbox, now: number): void {
     const { request, deadline } = queued
     const { memberId, ranges, closes, correlation } = request
-    const errorCode = locks.acknowledge(memberId, ranges, now)
+    const errorCode = locks.acknowledge(memberId, ranges, now, request.waits)
     if (request.opens === true) locks.sessionOpened(memberId)
     if (closes) {
       // Records that are about to be released must not reach the member afterwards.

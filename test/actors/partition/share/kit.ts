@@ -203,9 +203,15 @@ export class Leader {
     return offsetsOf(this.acquire(memberId, recordsMax, bytesMax))
   }
 
-  acknowledge (memberId: string, type: keyof typeof AcknowledgeType, offsets: number[], closes = false): LaterReply {
+  acknowledge (
+    memberId: string,
+    type: keyof typeof AcknowledgeType,
+    offsets: number[],
+    closes = false,
+    waits?: number[]
+  ): LaterReply {
     const ranges = offsets.flatMap(offset => [offset, offset, AcknowledgeType[type]])
-    return this.#send('share-acknowledge', { memberId, ranges, closes })
+    return this.#send('share-acknowledge', { memberId, ranges, closes, waits })
   }
 
   /** Acquires one record as a client that buffers responses. */

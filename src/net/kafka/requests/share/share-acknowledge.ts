@@ -3,6 +3,7 @@
  * which member holds each lock. A client can therefore acknowledge on one connection while it fetches on another.
  */
 import type { OffsetRanges, ShareAcknowledged } from '../../../../actors/partition/share/messages.ts'
+import { shareWaitsLevel } from '../../../../base/versions.ts'
 import { ErrorCode } from '../../../../domain/error-code.ts'
 import { AcknowledgeType, ShareSessionEpoch } from '../../../../protocol/group-fields.ts'
 import type { Reply, Undeliverable } from '../../../../runtime/actor.ts'
@@ -57,6 +58,8 @@ export class Acknowledgements implements Requester {
   readonly #done: () => void
   readonly #closes: boolean
   readonly #asked: PartitionResult[] = []
+  /** Pairs of an offset and its wait, by {@link partitionKey}. */
+  #waits: Map<string, number[]> | undefined
   /** The number of missing replies, plus 1 until all requests are sent. */
   #open = 1
 
@@ -65,6 +68,9 @@ export class Acknowledgements implements Requester {
     this.#context = context
     this.#done = done
     this.#closes = request.shareSessionEpoch === ShareSessionEpoch.close
+    if (request.waits?.length && context.metadata.cluster.featureLevel >= shareWaitsLevel) {
+      this.#waits = waitsOf(request.waits)
+    }
   }
 
   get isDone (): boolean {
@@ -110,12 +116,13 @@ export class Acknowledgements implements Requester {
 
   #ask (result: PartitionResult, ranges: OffsetRanges): void {
     const { groupId, memberId } = this.#request
+    const waits = this.#waits?.get(partitionKey(result.topicId, result.index))
     this.#open++
     this.#context.gateway.request(
       this,
       this.#asked.push(result) - 1,
       result.actor,
-      { kind: 'share-acknowledge', groupId: groupId!, memberId: memberId!, ranges, closes: this.#closes },
+      { kind: 'share-acknowledge', groupId: groupId!, memberId: memberId!, ranges, closes: this.#closes, waits },
       0,
       replyDeadlineMs
     )
@@ -137,6 +144,12 @@ export class Acknowledgements implements Requester {
   #settle (): void {
     if (--this.#open === 0) this.#done()
   }
+}
+
+function waitsOf (waits: NonNullable<ShareRequest['waits']>): Map<string, number[]> {
+  const byPartition = Map.groupBy(waits, ({ topicId, index }) => partitionKey(topicId, index))
+  const pairsOf = (same: typeof waits): number[] => same.slice(0, rangesMax).flatMap(each => [each.offset, each.waitMs])
+  return new Map(Array.from(byPartition, ([key, same]) => [key, pairsOf(same)]))
 }
 
 /** Converts a client's batches into ranges of one type each, or returns why they are invalid. */

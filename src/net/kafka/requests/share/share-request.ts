@@ -21,7 +21,9 @@ export interface Failure {
   readonly errorMessage: string | null
 }
 
-export type ShareRequest = Omit<RequestOf<typeof shareAcknowledge>, 'failures'> & {
+export type ShareRequest = Omit<RequestOf<typeof shareAcknowledge>, 'failures' | 'waits'> & {
+  /** A ShareFetch has none. */
+  readonly waits?: RequestOf<typeof shareAcknowledge>['waits']
   /** The topics that the client may not read, by id. The authorization rule adds this field. */
   readonly denied?: ReadonlyMap<string, Failure>
 }

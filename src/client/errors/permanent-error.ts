@@ -1,7 +1,8 @@
 import { recogniseCopies } from '../../base/host/copies.ts'
 
 /**
- * An error that no retry can fix. If a task's handler throws it, the job is buried at once.
+ * An error that no retry can fix. If a handler throws it, a task buries the job at once, and a retrying consumer or a
+ * share consumer makes the message a dead letter. A share group with order by key does so only if `retries` is finite.
  *
  * @example throw new PermanentError(`no user has the id ${id}`)
  */

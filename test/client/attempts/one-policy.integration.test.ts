@@ -1,0 +1,163 @@
+/** Both kinds of consumer follow the failure policy. test/jobs/tasks/storages runs the same handlers in tasks. */
+import { once } from 'node:events'
+import { setTimeout as sleep } from 'node:timers/promises'
+import t, { type Test } from 'tap'
+import {
+  PermanentError,
+  type RetryContext,
+  type ShareConsumerOptions,
+  type SharedMessage,
+  TryAgainError
+} from '../../../src/index.ts'
+import { openBroker } from '../../broker/kit.ts'
+import { until } from '../../until.ts'
+import { Stage } from '../share/kit.ts'
+import { handlerNames, Handlers, policy } from './handlers.ts'
+
+t.setTimeout(300_000)
+t.jobs = 8
+
+/** The session timeout or lock duration after which a handler that ignores its signal has failed. */
+const graceMs = 6000
+const broker = await openBroker(t)
+const warnings: string[] = []
+const onWarning = ({ message }: Error): number => warnings.push(message)
+process.on('warning', onWarning)
+t.teardown(() => void process.off('warning', onWarning))
+
+type Options = Pick<ShareConsumerOptions, 'retries' | 'backOff' | 'timeout' | 'onError' | 'deserializers'>
+type Handler = (message: SharedMessage, context: RetryContext) => unknown
+
+const kinds = ['later', 'wait', 'none', 'key'] as const
+type Kind = typeof kinds[number]
+
+/** Starts a retrying consumer in a mode, or a share consumer with an order. */
+async function start (stage: Stage, kind: Kind, options: Options, handler: Handler, concurrency = 4) {
+  const common = { group: stage.name, topics: [stage.name], onError: (error: unknown) => void stage.errors.push(error) }
+  const work: Handler = (message, context) => {
+    stage.seen.push(`${message.value}/${message.attempt}`)
+    return handler(message, context)
+  }
+  if (kind === 'none' || kind === 'key') await stage.lockFor(graceMs)
+  const consumer = kind === 'none' || kind === 'key'
+    ? stage.client.shareConsumer({ ...common, ...options, orderBy: kind })
+    : stage.client.retryingConsumer({ ...common, ...options, sessionTimeout: graceMs, retry: { mode: kind } })
+  const ended = consumer.run(work as never, { concurrency })
+  return async (): Promise<void> => void await Promise.all([consumer.close(), ended])
+}
+
+function test (name: string, some: readonly Kind[], body: (t: Test, stage: Stage, kind: Kind) => Promise<void>): void {
+  for (const kind of some) t.test(`${name} (${kind})`, async t => await body(t, new Stage(t, broker.address), kind))
+}
+
+const valuesOf = async (stage: Stage): Promise<string[]> =>
+  (await stage.deadLetters()).map(({ value }) => String(value))
+
+test('handlers that throw, hang and recover', kinds, async (t, stage, kind) => {
+  await stage.client.producer().sendBatch(handlerNames.map(value => ({ topic: stage.name, key: value, value })))
+  const handlers = new Handlers()
+  const stop = await start(
+    stage,
+    kind,
+    policy,
+    ({ value, attempt }, context) => handlers.run(String(value), attempt, context),
+    30
+  )
+  await handlers.judge(t, async () => {
+    await stop()
+    return await valuesOf(stage)
+  })
+  t.ok(warnings.some(text => text.startsWith(`a TryAgainError from a handler of group ${stage.name} `)))
+})
+
+test(
+  'a key waits for its timed-out handler until that ends or is abandoned',
+  ['later', 'wait', 'key'],
+  async (t, stage, kind) => {
+    await stage.send(['a-slow', 'a-hung', 'a-last'])
+    const events: string[] = []
+    await start(stage, kind, { retries: 0, timeout: '20ms' }, async ({ value }, { signal, abandoned }) => {
+      events.push(`start ${value}`)
+      if (String(value) === 'a-last') return
+      await once(signal, 'abort')
+      if (String(value) === 'a-slow') await sleep(1500)
+      else await once(abandoned, 'abort')
+      events.push(`end ${value}`)
+      throw new Error('late')
+    })
+    await stage.saw('a-last/1')
+    t.same(events, ['start a-slow', 'end a-slow', 'start a-hung', 'end a-hung', 'start a-last'])
+    await until(async () => (await stage.deadLetters()).length === 2)
+    t.match(await stage.deadLetters(), [{ error: /took longer than 20 ms$/ }, { error: /ignored its signal/ }])
+  }
+)
+
+test('a function chooses each wait, and its failure only restores the default', kinds, async (t, stage, kind) => {
+  await stage.send(['a1'])
+  const asked: string[] = []
+  const backOff: Options['backOff'] = async (failures, error, { value }) => {
+    asked.push(`${failures} ${error} ${value}`)
+    return failures === 1 ? '31d' : failures === 2 ? 0 : '1h'
+  }
+  const stop = await start(stage, kind, { retries: 9, backOff }, () => Promise.reject(new Error('no')))
+  await until(() => asked.length === 3)
+  await stop()
+  t.same(asked, ['1 Error: no a1', '2 Error: no a1', '3 Error: no a1'])
+  t.match(stage.errors.filter(({ code }) => code === 'BACK_OFF_FAILED'), [{
+    message: /backOff function of group.*30d/
+  }])
+  if (kind === 'wait') return
+  await stage.send(['b1'])
+  await start(stage, kind, {}, () => {})
+  await stage.saw('b1/1')
+  t.same(stage.seen, ['a1/1', 'a1/2', 'a1/3', 'b1/1'], 'the wait outlasts a restart')
+})
+
+test(
+  'a postponed message frees its handler, and outlasts a restart',
+  ['later', 'none', 'key'],
+  async (t, stage, kind) => {
+    await stage.send(['a1', 'b1', 'a2', 'c1'])
+    let dueMs = 0
+    const stop = await start(stage, kind, { retries: 0 }, ({ value }, { postpone }) => {
+      if (String(value) === 'a1') return postpone('1h')
+      if (String(value) === 'c1') return postpone(new Date(dueMs = Date.now() + 1500))
+    }, 1)
+    await stage.saw('a1/1', 'b1/1', 'c1/1', ...kind === 'key' ? [] : ['a2/1'])
+    await stop()
+    stage.seen.length = 0
+    await start(stage, kind, { retries: 0 }, () => {}, 1)
+    await stage.saw('c1/1')
+    t.ok(Date.now() >= dueMs - 5, 'it is not early')
+    t.same([stage.seen, await valuesOf(stage), stage.errors], [['c1/1'], [], []])
+  }
+)
+
+test('a deserializer can give up on bad data', kinds, async (t, stage, kind) => {
+  await stage.send(['a1', 'a2'])
+  const value = (bytes: Buffer): Promise<Buffer> | Buffer =>
+    String(bytes) === 'a1' ? Promise.reject(new PermanentError('bad')) : bytes
+  await start(stage, kind, { retries: 5, backOff: '1h', deserializers: { value } }, () => {})
+  await stage.saw('a2/1')
+  await until(async () => (await stage.deadLetters()).length > 0)
+  t.match(await stage.deadLetters(), [{ attempts: 1, error: /PermanentError: bad/ }])
+})
+
+test('an ordered group with endless retries keeps bad data, and warns', ['key'], async (t, stage, kind) => {
+  await stage.send(['a1', 'a2'])
+  await start(stage, kind, { backOff: 0 }, ({ value, attempt }) => {
+    if (String(value) === 'a1' && attempt < 6) throw new PermanentError('bad')
+  })
+  await stage.saw('a2/1')
+  t.same([stage.seen.slice(-2), await valuesOf(stage)], [['a1/6', 'a2/1'], []])
+  t.ok(warnings.some(text => text.startsWith(`group ${stage.name} retries a message despite its PermanentError`)))
+})
+
+t.test('a plain consumer retries both errors as any other, and warns', async t => {
+  const stage = new Stage(t, broker.address)
+  await stage.send(['a1'])
+  const errors = [new PermanentError('bad'), new TryAgainError('down'), new Error('last')]
+  const consumer = stage.client.consumer({ group: stage.name, topics: [stage.name], retries: 2, onError: () => {} })
+  await t.rejects(consumer.forEach(() => Promise.reject(errors.shift()!)), { message: 'last' })
+  t.match(warnings.filter(text => text.includes(`group ${stage.name} `)), [/PermanentError/, /TryAgainError/])
+})

@@ -1,0 +1,93 @@
+/** Pauses, seeks and rejoins neither reset a message's attempts nor use them up. */
+import t, { type Test } from 'tap'
+import type { ConsumedMessage, GroupConsumer, RetryingConsumerOptions } from '../../../src/index.ts'
+import { openBroker } from '../../broker/kit.ts'
+import { until } from '../../until.ts'
+import { Stage } from '../share/kit.ts'
+
+t.setTimeout(300_000)
+t.jobs = 8
+
+const broker = await openBroker(t)
+type Handler = (message: ConsumedMessage & { attempt?: number }) => void
+type Started = [consumer: GroupConsumer, ended: Promise<void>]
+
+const ways = ['forEach', 'run', 'transactional', 'later', 'wait'] as const
+
+function start (
+  stage: Stage,
+  way: typeof ways[number],
+  more: Partial<RetryingConsumerOptions>,
+  work: Handler
+): Started {
+  const { client, name } = stage
+  const options = { group: name, topics: [name], onError: (error: unknown) => void stage.errors.push(error), ...more }
+  const consumer = way === 'later' || way === 'wait'
+    ? client.retryingConsumer({ ...options, retry: { mode: way } })
+    : way === 'transactional'
+    ? client.transactionalConsumer(options)
+    : client.consumer(options)
+  const ended = way === 'run'
+    ? consumer.run(((messages: ConsumedMessage[]) => messages.forEach(work)) as never)
+    : consumer.forEach(work)
+  ended.catch(() => {})
+  return [consumer, ended]
+}
+
+function test (name: string, body: (t: Test, stage: Stage) => Promise<void>): void {
+  t.test(name, async t => await body(t, new Stage(t, broker.address)))
+}
+
+for (const way of ways) {
+  test(`a throw after a pause uses up no retry (${way})`, async (t, stage) => {
+    await stage.send(['a1', 'a2'])
+    const [consumer, ended] = start(stage, way, { retries: 0 }, ({ value, topic, partition, attempt = 1 }) => {
+      if (stage.seen.push(`${value}/${attempt}`) > 3) return
+      consumer.pause(topic, partition)
+      setImmediate(() => consumer.resume(topic, partition))
+      throw new Error('too many requests')
+    })
+    await Promise.race([ended, stage.saw('a2/1')])
+    t.same([stage.seen, stage.errors.length], [['a1/1', 'a1/1', 'a1/1', 'a1/1', 'a2/1'], 3])
+  })
+}
+
+test('a pause of another topic during each attempt does not make the retries of forEach endless', async (t, stage) => {
+  await stage.send(['a1'])
+  const other = `${stage.name}-other`
+  const [consumer, ended] = start(stage, 'forEach', { retries: 2, topics: [stage.name, other] }, () => {
+    stage.seen.push('a1')
+    consumer.pause(other)
+    consumer.resume(other)
+    throw new Error('no price')
+  })
+  await t.rejects(ended, { message: 'no price' })
+  t.equal(stage.seen.length, 3)
+})
+
+for (const groupProtocol of ['classic', 'consumer'] as const) {
+  test(`the count and the wait last while the consumer keeps the partition (${groupProtocol})`, async (t, stage) => {
+    const { client, name } = stage
+    const [other, added] = [`${name}-other`, `${name}-added`]
+    await Promise.all([stage.send(['a1']), client.admin().createTopic({ name: other })])
+    const topics = [name, other, new RegExp(`^${added}$`)]
+    const backOff = (failures: number) => failures < 3 ? 200 : '1h'
+    const [consumer] = start(stage, 'wait', { topics, groupProtocol, backOff }, ({ topic, value, attempt }) => {
+      stage.seen.push(`${value}/${attempt}`)
+      if (topic !== name) return
+      consumer.pause(other)
+      consumer.resume(other)
+      throw new Error('no price')
+    })
+    await stage.saw('a1/3')
+    await client.producer().send({ topic: added, value: 'added' })
+    await stage.saw('added/1')
+    await consumer.seek(other, 0, 0)
+    await client.producer().send({ topic: other, value: 'other' })
+    await stage.saw('other/1')
+    t.same(stage.seen.splice(0), ['a1/1', 'a1/2', 'a1/3', 'added/1', 'other/1'])
+    await consumer.seek(name, 0, 0)
+    await until(() => stage.seen.length > 0)
+    t.equal(stage.seen[0], 'a1/1', 'a seek in its own partition begins anew')
+  })
+}
