@@ -263,7 +263,11 @@ export class Raft implements Member {
       const vote = message.kind === 'vote' && this.#mayVoteFor(message) && this.#isUpToDate(message)
         ? message.from
         : noMember
+      // The chosen successor lacks entries, and its request has deposed the leader, so nobody would lead for a timeout.
+      const isNeeded = message.kind === 'vote' && message.transfer && this.role === 'follower' &&
+        isLonger(this.log, message)
       this.becomeFollower(message.term, noMember, vote)
+      if (isNeeded) this.campaign()
     }
     switch (message.kind) {
       case 'vote':

@@ -274,6 +274,17 @@ for (const to of [quick, spare]) {
   })
 }
 
+for (const to of [quick, spare]) {
+  t.test(`the controller tells member ${to} to take over while batches are held, and cannot reach the leader`, async t => {
+    const { cluster, leader, hold, end } = await streaming()
+    await hold()
+    cluster.act(cluster.at(to), (replica, out) => replica.takeLead(leader.replica.term, out))
+    await cluster.run(20)
+    t.match(cluster.leader, { member: quick, replica: { established: true } })
+    await end()
+  })
+}
+
 t.test('a change of membership waits for no held batch', async t => {
   const { cluster, leader, hold } = await streaming({ initial: [1, 2, 3, 4, 5], distancesMs: { 3: 2 } })
   await hold()
