@@ -175,6 +175,8 @@ export interface RemoteKind {
   readonly isValid: (message: object) => boolean
   /** The kind of the reply; undefined if there is none. */
   readonly replyKind?: string
+  /** Whether later messages must not overtake it. */
+  readonly isOrdered?: boolean
 }
 
 export type PeersMessage =

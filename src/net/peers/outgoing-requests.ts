@@ -31,7 +31,7 @@ export interface OutgoingRequestsHost {
   readonly random: RandomSource
   readonly kinds: RemoteKinds
   /** Sends a `request` frame. @returns false if there is no connection or capacity, or the frame is too large */
-  send(to: MemberId, group: RaftGroupKey, packed: Uint8Array): boolean
+  send(to: MemberId, group: RaftGroupKey, kind: string, packed: Uint8Array): boolean
 }
 
 interface Open {
@@ -65,7 +65,7 @@ export class OutgoingRequests {
     const packed = this.#pack(body, waitMs)
     const hasCapacity = this.#open.size < outgoingRequestsMax && this.#bytes + packed.length <= openBytesMax
     // The reason 'mailbox-full' tells the requester that the request was certainly not delivered.
-    if (!hasCapacity || !this.#host.send(to, group, packed)) {
+    if (!hasCapacity || !this.#host.send(to, group, body.kind, packed)) {
       out.tell<Undeliverable>(replyTo, undeliverable(correlation, 'mailbox-full'))
     } else {
       this.#bytes += packed.length
@@ -81,7 +81,7 @@ export class OutgoingRequests {
   }
 
   tell ({ to, group, message }: TellPartition): void {
-    this.#host.send(to, group, this.#pack(message))
+    this.#host.send(to, group, message.kind, this.#pack(message))
   }
 
   /**

@@ -158,7 +158,7 @@ export class Outgoing {
    */
   check (silentChecksMax: number): void {
     this.#attempt?.check(silentChecksMax)
-    if (this.isOpen && this.#next === undefined && this.pairing.takeDial(this.#host.now)) {
+    if (this.isOpen && this.#next === undefined && this.pairing.takeDial()) {
       this.#next = new Attempt(this, this.#host, this.#chunkBytes)
     }
   }
@@ -177,7 +177,7 @@ export class Outgoing {
   /** Called when the handshake of an attempt is complete. */
   opened (attempt: Attempt): void {
     if (attempt !== this.#next) this.#use(attempt)
-    else if (attempt.version !== this.version || !this.pairing.canSwitchTo(attempt.acceptor, this.#host.now)) {
+    else if (attempt.version !== this.version || !this.pairing.canSwitchTo(attempt.acceptor)) {
       this.#endNext()
     } else this.#attempt!.drain()
   }

@@ -11,17 +11,11 @@ import type { Acceptor } from './frames.ts'
 const pairedThreadsMax = 4
 /** A search fails once in 3,000 times with this many connections for each of the peer's threads. */
 const dialsPerThreadMax = 8
-/**
- * Requests to partitions must stay in order, but the peer's threads pass them on through different rings. So a link
- * changes its thread only if its last request has had this long to arrive.
- */
-const requestSettleMs = 1000
 
 export class Pairing {
-  /** When the link last carried a request to a partition. */
-  requestedAt = -Infinity
   readonly #thread: number
   #dialsLeft = 0
+  #mustStay = false
 
   /** @param thread  the sender's thread */
   constructor (thread: number) {
@@ -31,21 +25,26 @@ export class Pairing {
   /** Called whenever the link begins to use a connection. */
   reached (acceptor: Acceptor): void {
     this.#dialsLeft = this.#isPartner(acceptor) ? 0 : dialsPerThreadMax * acceptor.threads
+    this.#mustStay = false
+  }
+
+  /**
+   * Keeps the present connection for as long as it lasts, because it carries messages that must stay in order. Another
+   * thread of the peer would pass later ones on through another ring, and a stall can delay either for any time.
+   */
+  stay (): void {
+    this.#mustStay = true
   }
 
   /** Returns whether the link should try another connection now, and counts it. */
-  takeDial (now: number): boolean {
-    if (this.#dialsLeft <= 0 || !this.#hasSettled(now)) return false
+  takeDial (): boolean {
+    if (this.#dialsLeft <= 0 || this.#mustStay) return false
     this.#dialsLeft--
     return true
   }
 
-  canSwitchTo (acceptor: Acceptor, now: number): boolean {
-    return this.#isPartner(acceptor) && this.#hasSettled(now)
-  }
-
-  #hasSettled (now: number): boolean {
-    return now - this.requestedAt >= requestSettleMs
+  canSwitchTo (acceptor: Acceptor): boolean {
+    return this.#isPartner(acceptor) && !this.#mustStay
   }
 
   #isPartner ({ thread, threads }: Acceptor): boolean {

@@ -111,7 +111,10 @@ export class PeerLinks implements Actor<PeersMessage>, ReceptionHost {
       thread: options.thread,
       random: parts.random,
       kinds,
-      send: (to, group, packed) => this.#sendPacked(to, FrameKey.request, packed, group)
+      send: (to, group, kind, packed) => {
+        if (kinds.get(kind)?.isOrdered === true) this.#peers.linkTo(to)?.pairing.stay()
+        return this.#sendPacked(to, FrameKey.request, packed, group)
+      }
     })
     this.#remoteRequests = new RemoteRequests({
       kinds,
@@ -237,7 +240,6 @@ export class PeerLinks implements Actor<PeersMessage>, ReceptionHost {
     const at = chunk.filled - bytes
     writePrefix(chunk.view, at, bytes, key, link.version)
     if (group !== undefined) chunk.bytes.set(this.#groups.bytesOf(group), at + prefixBytes)
-    if (key === FrameKey.request) link.pairing.requestedAt = this.now
     chunk.bytes.set(packed, chunk.filled - packed.length)
     this.#flushAtTurnEnd(link, this.#out!)
     return true

@@ -146,21 +146,21 @@ t.test('a request waits for its reply during the switch', async t => {
     {
       threads: 2,
       partition: ({ replyTo, correlation }) => {
-        const stored = { kind: 'jobs-put', correlation, errorCode: 0, ids: [7], known: [] }
-        reply = () => world.b.system.tell(replyTo, stored)
+        const found = { kind: 'pending-keys-found', correlation, errorCode: 0, hasKeys: true }
+        reply = () => world.b.system.tell(replyTo, found)
       }
     }
   )
-  const correlation = world.a.ask(world.b.member, put)
+  const correlation = world.a.ask(world.b.member, { kind: 'find-pending-keys' })
   world.accepting = 0
   await world.scheduler.advance(3000)
   t.same(await world.reached(), [0])
   reply()
   await world.scheduler.advance(10)
-  t.match(world.a.responsesTo(correlation), [{ kind: 'jobs-put', ids: [7] }])
+  t.match(world.a.responsesTo(correlation), [{ kind: 'pending-keys-found', hasKeys: true }])
 })
 
-t.test('a request may still be in a ring of the peer, so the link waits for a pause in them', async t => {
+t.test('a job command may still be in the ring of a stalled thread, so the link keeps its connection', async t => {
   const world = await World.open(t, {}, { threads: 2 })
   const { a, b, scheduler, network } = world
   const message = { kind: 'end-claim', token: 9 }
@@ -174,12 +174,16 @@ t.test('a request may still be in a ring of the peer, so the link waits for a pa
   await scheduler.advance(1100)
   t.same(await world.reached(), [1], 'a request during the handshake prevents the switch')
   network.choose = choose
-  for (let step = 0; step < 40; step++) {
-    tell()
-    t.equal(await world.connectsWithin(500), 0)
+  t.equal(await world.connectsWithin(20_000), 0)
+  for (const isAsked of [true, false]) {
+    world.accepting = 1
+    ;(await world.sideOf()).other!.destroy('reset')
+    await scheduler.advance(60)
+    if (isAsked) a.ask(b.member, put)
+    world.accepting = 0
+    await scheduler.advance(5000)
+    t.same(await world.reached(), [isAsked ? 1 : 0], 'each connection begins anew')
   }
-  await scheduler.advance(2000)
-  t.same(await world.reached(), [0])
 })
 
 t.test('the last probe on the old connection is lost', async t => {

@@ -4,6 +4,7 @@
  */
 import type { Test } from 'tap'
 import { remoteJobKinds } from '../../../src/actors/partition/jobs/remote-kinds.ts'
+import { remotePartitionKinds } from '../../../src/actors/partition/remote-kinds.ts'
 import { peersCodecs } from '../../../src/replica/link-codec.ts'
 import type { PeerAddress, RaftIn } from '../../../src/replica/link-messages.ts'
 import type { Outage } from '../../../src/replica/link-messages.ts'
@@ -143,7 +144,7 @@ export class Broker {
           listen: reusePort || thread === 0 ? { host: '127.0.0.1', port: this.port, reusePort } : undefined,
           discovered: () => ({ nodeName: `node-${this.member}` }),
           ...this.#options.readJoin === undefined ? {} : { readJoin: this.#options.readJoin },
-          remoteKinds: remoteJobKinds,
+          remoteKinds: new Map([...remoteJobKinds, ...remotePartitionKinds]),
           electionTimeoutMs: this.#options.electionTimeoutMs ?? 500,
           limits: { ...peerLimits(1 << 20, 4 << 20), ...this.#options.limits }
         },

@@ -5,9 +5,9 @@ import { jobNotices, jobReplies, jobRequests } from './messages.ts'
 
 const kinds = new Map<string, RemoteKind>()
 for (const [kind, { fields, reply }] of Object.entries(jobRequests)) {
-  kinds.set(kind, { isValid: shapeOf(fields), replyKind: reply })
+  kinds.set(kind, { isValid: shapeOf(fields), replyKind: reply, isOrdered: true })
 }
-for (const [kind, fields] of Object.entries(jobNotices)) kinds.set(kind, { isValid: shapeOf(fields) })
+for (const [kind, fields] of Object.entries(jobNotices)) kinds.set(kind, { isValid: shapeOf(fields), isOrdered: true })
 for (const [kind, { fields }] of Object.entries(jobReplies)) kinds.set(kind, { isValid: shapeOf(fields) })
 
 export const remoteJobKinds: RemoteKinds = kinds
