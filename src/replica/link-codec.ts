@@ -18,6 +18,7 @@ import type { RaftIn, RaftMessage, RaftOut } from './link-messages.ts'
 const raftIn: MessageCodec<RaftIn> = {
   kind: 'raft-in',
   code: 10,
+  isResent: true,
   size: ({ message }) => raftMessageBytes(message),
   write: ({ message }, { bytes, view }, offset) => {
     writeRaftMessage(message, bytes, view, offset)

@@ -24,6 +24,8 @@ export interface MessageCodec<M extends Message = Message> {
   readonly kind: M['kind']
   /** Identifies this kind of message in encoded form. It must be 1 to {@link codeMax}, and the same on all threads. */
   readonly code: number
+  /** Whether the sender repeats lost messages of this kind, so that large ones may be dropped if memory is short. */
+  readonly isResent?: boolean
   /** Returns the exact number of bytes that {@link write} will write. */
   size(message: M): number
   /** Encodes the message directly into the ring buffer's memory. `offset` is a multiple of 8. */

@@ -1,11 +1,14 @@
 import t from 'tap'
+import { shareReplyMsMax } from '../../src/actors/partition/share/messages.ts'
 import { assert } from '../../src/base/assert.ts'
 import type { Message } from '../../src/base/effect.ts'
 import type { ActorId, ThreadIndex } from '../../src/base/ids.ts'
 import { bytesInFlightMax } from '../../src/net/gateway/gateway.ts'
+import { peersCodecs } from '../../src/replica/link-codec.ts'
 import type { Actor, Outbox, Request } from '../../src/runtime/actor.ts'
 import { ActorSystem } from '../../src/runtime/actors/actor-system.ts'
 import { ActorState, Placement, stateOf } from '../../src/runtime/actors/placement.ts'
+import { Codecs } from '../../src/runtime/codec.ts'
 import { RingMesh } from '../../src/runtime/rings/ring-mesh.ts'
 import type { RuntimeEvent } from '../../src/runtime/runtime-event.ts'
 import type { ActorSystemOptions } from '../../src/runtime/actors/system-options.ts'
@@ -540,6 +543,28 @@ t.test('an actor that leaves gets responses until it is idle, and its successor 
   t.same([before.kinds(), after.kinds()], [['acknowledged'], ['new']])
 })
 
+t.test("a move waits for a share group's slow save for as long as its acknowledgement would", async t => {
+  const { system, scheduler, start } = setup()
+  const client = await start(1, new Probe())
+  const partition: Probe = await start(
+    2,
+    Object.assign(
+      new Probe(({ kind }, out) => {
+        if (kind === 'saved') out.tell(id(1), { kind: 'acknowledged', correlation: 1 } as Message)
+      }),
+      { idle: () => partition.kinds().includes('saved') }
+    )
+  )
+  system.ask(id(2), { kind: 'acknowledge', replyTo: id(1), correlation: 1 }, 60_000)
+  system.placement.set(id(2), 0 as ThreadIndex, ActorState.moving)
+  const left = system.leave(id(2))
+  await scheduler.advance(shareReplyMsMax)
+  system.tell(id(2), { kind: 'saved', isResponse: true } as Message)
+  await scheduler.advance(5)
+  await left
+  t.same(client.kinds(), ['acknowledged'])
+})
+
 t.test('a request that still reaches an actor whose move has begun ends when the actor leaves', async t => {
   for (const restarts of [false, true]) {
     const { system, scheduler, start } = setup()
@@ -590,14 +615,17 @@ t.test('an actor that throws while it hands over still leaves', async t => {
   await start(1, new Probe())
 })
 
-t.test("a leader's batches for a moving follower leave room for the requests of clients", async t => {
-  const { system, start } = setup()
+t.test("a leader's batches for a moving follower leave room for messages that are sent only once", async t => {
+  const { system, start } = setup({ codecs: new Codecs(peersCodecs) })
   system.placement.set(id(1), 0 as ThreadIndex, ActorState.moving)
   const bytes = new Uint8Array(bytesInFlightMax / 8)
-  for (let n = 0; n < 40; n++) system.tell(id(1), { kind: 'batch', bytes } as Message)
+  const position = { offset: 0, previousTerm: 0, endOffset: 1, entryTerm: 1, highWatermark: 0 }
+  const message = { kind: 'append-entries', from: 1, to: 2, term: 1, ...position, batches: [bytes] }
+  for (let n = 0; n < 40; n++) system.tell(id(1), { kind: 'raft-in', message } as Message)
+  system.tell(id(1), { kind: 'configured', bytes: new Uint8Array(10_000) } as Message)
   for (let n = 1; n <= 8; n++) system.tell(id(1), { kind: 'ping', replyTo: id(2), correlation: n, bytes } as Message)
   const moved = await start(1, new Probe())
-  t.same(moved.kinds(), [...Array(4).fill('batch'), ...Array(8).fill('ping')])
+  t.same(moved.kinds(), [...Array(4).fill('raft-in'), 'configured', ...Array(8).fill('ping')])
 })
 
 t.test('all that clients may have in flight is held during a slow move, and arrives in order', async t => {

@@ -50,8 +50,8 @@ export class HeldMessages {
   push (to: ActorId, message: Message, now: number): boolean {
     if (this.#bytes >= this.#bytesMax) return false
     const frame = { code: this.#codecs.codeOf(message.kind), bytes: this.#codecs.encode(message) }
-    // Most of the memory is kept for clients' requests. Large one-way messages are Raft's batches, which are resent.
-    const isBulk = frame.bytes.length >= bulkBytesMin && !('replyTo' in message)
+    // Most of the memory is kept for the messages that nobody would send again.
+    const isBulk = frame.bytes.length >= bulkBytesMin && this.#codecs.of(message.kind)?.isResent === true
     if (isBulk && this.#bytes >= this.#bytesMax / 3) return false
     let queue = this.#queues.get(to)
     if (queue === undefined) this.#queues.set(to, queue = { frames: [], deadline: now + this.#waitMs })

@@ -53,8 +53,11 @@ export const systemLimits = {
   restMs: 0.1,
   /** For how many event loop turns a busy thread may put off waking a sleeping thread that it sent messages to. */
   ringDelayTurnsMax: 3,
-  /** How long an actor may take to answer its open requests before it moves to another thread. */
-  settleMs: 1000,
+  /**
+   * How long an actor may take to answer its open requests before it moves to another thread. It outlasts their waits
+   * for a coordinator, so that a move fails no request that would have succeeded.
+   */
+  settleMs: 5000,
   /**
    * If an actor takes longer than this to close, its thread is terminated, with all its healthy actors. Closing a log
    * takes many event loop turns and several syncs, which can last well over ten seconds on an overloaded machine.
