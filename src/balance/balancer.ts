@@ -44,6 +44,8 @@ export interface MovablePartition {
   canMove(): boolean
   /** Returns the partition's memory in units of a plain partition: 1, plus 1 for each 1,000 rows of state. */
   size(): number
+  /** Whether its size may grow until it cannot move. It is then not packed. */
+  hasBacklog(): boolean
   /** Returns an estimate of the work that the partition has done since the last call. */
   takeWork(): number
   /** Resolves when the move has ended, also if it has failed. */
@@ -238,8 +240,8 @@ export class Balancer {
     if (thread < needed) this.#neededAt = now
     const calmSince = now - calmMsOf(board.backoff, now)
     if (this.#neededAt > calmSince) return
-    const used = this.#movable(({ partition, size, firstWorkAt }) =>
-      firstWorkAt <= calmSince && size < largeSizeMin && !board.hasFollowed(partition.id)
+    const used = this.#movable(({ partition, firstWorkAt }) =>
+      firstWorkAt <= calmSince && !partition.hasBacklog() && !board.hasFollowed(partition.id)
     )
     if (used.length === 0) return
     this.#rebalance('calm', now, other => other < needed, targets => planPacking(all[thread]!, used, targets, sizeMax))

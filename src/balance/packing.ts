@@ -9,7 +9,7 @@ import { calmLoadMax } from '../net/kafka/moves/thread-load.ts'
 const packedLoadMax = 0.6
 /** Packing is not urgent, so only this many partitions move before the next look at the loads. */
 const packedAtOnceMax = 8
-/** A partition of this size has many pending messages. It is not packed, because it may grow too large to move. */
+/** Partitions of this size are spread if their thread is more than full. */
 export const largeSizeMin = 2
 /** A move must narrow the gap between two threads by this share of the partition's weight. */
 const gainShareMin = 0.25

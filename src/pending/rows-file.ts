@@ -94,6 +94,7 @@ class Columns implements RowColumns {
 /** Writes a snapshot of the pending messages or jobs, a few thousand at a time so that the thread is not blocked. */
 export class RowsWriter {
   readonly #store: PendingStore
+  readonly #isMoving: boolean
   readonly #start: number
   readonly #capacity: number
   readonly #columns: Columns
@@ -110,9 +111,11 @@ export class RowsWriter {
   #next = 0
   #count = 0
 
-  constructor (store: PendingStore) {
+  /** @param isMoving  includes the rows of open transactions, for {@link PendingStore.reopen} on another thread */
+  constructor (store: PendingStore, isMoving = false) {
     this.#store = store
-    this.#start = store.settledEnd
+    this.#isMoving = isMoving
+    this.#start = isMoving ? store.appliedEnd : store.settledEnd
     this.#capacity = store.rows.end
     const holdsJobs = store.rows.jobs !== undefined
     this.#columns = new Columns(new ArrayBuffer(columnsBytes(this.#capacity, holdsJobs)), 0, this.#capacity, holdsJobs)
@@ -125,7 +128,7 @@ export class RowsWriter {
     for (; this.#next < end; this.#next++) {
       const state = rows.state(this.#next)
       // Messages of open transactions are left out, because replaying the log after the snapshot adds them again.
-      if (state !== 0 && state !== RowState.open) this.#add(rows, this.#next)
+      if (state !== 0 && (state !== RowState.open || this.#isMoving)) this.#add(rows, this.#next)
     }
     const piece: Piece = this.#optional.length === 0
       ? [this.#count, this.#rare]
@@ -181,7 +184,7 @@ export class RowsWriter {
     columns.files[index] = file
     columns.positions[index] = position
     columns.sizes[index] = bytes
-    columns.states[index] = rows.state(row)
+    columns.states[index] = rows.state(row) === RowState.open ? this.#store.stateAtCommit(row) : rows.state(row)
     if (rows.optional.has(row)) this.#addOptional(rows, row, index)
     const crashes = rows.jobs?.crashes(row) ?? 0
     if (rows.jobs !== undefined) {

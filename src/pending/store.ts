@@ -58,6 +58,9 @@ interface OpenTransaction {
   readonly rows: number[]
 }
 
+/** The open transactions of a store that moves to another thread: their producers, first offsets and messages' ids. */
+export type MovedTransactions = ReadonlyArray<readonly [producer: number, firstOffset: number, ids: readonly number[]]>
+
 export class PendingStore {
   readonly rows: Rows
   readonly outcomes = new Outcomes()
@@ -86,9 +89,28 @@ export class PendingStore {
    * transaction that has added pending messages, or between two batches that must be applied atomically.
    */
   get settledEnd (): number {
-    let end = this.#joined?.offset ?? this.#end
+    let end = this.appliedEnd
     for (const { firstOffset } of this.#open.values()) end = Math.min(end, firstOffset)
     return end
+  }
+
+  /** Like {@link end}, but before a batch that still waits for its successor. */
+  get appliedEnd (): number {
+    return this.#joined?.offset ?? this.#end
+  }
+
+  get transactions (): MovedTransactions {
+    return Array.from(
+      this.#open,
+      ([producer, { firstOffset, rows }]) => [producer, firstOffset, rows.map(row => this.rows.id(row))]
+    )
+  }
+
+  /** Opens the transactions of a store that has moved here. Their rows were loaded as if they had committed. */
+  reopen (transactions: MovedTransactions): void {
+    for (const [producer, firstOffset, ids] of transactions) {
+      for (const id of ids) this.#keepOpen(producer, firstOffset, this.rows.find(id))
+    }
   }
 
   /** Returns the state that a message written in an open transaction gets if the transaction commits. */
@@ -189,7 +211,7 @@ export class PendingStore {
       if (type === ControlType.put || type === ControlType.relocated) {
         const place = { segment, position: position + cursor.bodyAt, bytes: cursor.bodyBytes }
         if ((cursor.flags & transactionFlag) === 0) this.#set(cursor.id, cursor, place)
-        else this.#putOpen(producer, baseOffset, place)
+        else this.#keepOpen(producer, this.#joined?.offset ?? baseOffset, this.rows.set(cursor.id, cursor, place))
         continue
       }
       const row = rows.find(cursor.id)
@@ -205,10 +227,10 @@ export class PendingStore {
     this.watcher?.set(row)
   }
 
-  #putOpen (producer: number, baseOffset: number, place: BodyPlace): void {
-    const transaction = this.#open.get(producer) ?? { firstOffset: this.#joined?.offset ?? baseOffset, rows: [] }
-    const row = this.rows.set(this.#cursor.id, this.#cursor, place)
-    if (this.#cursor.state !== RowState.waiting) this.#statesAtCommit.set(row, this.#cursor.state as RowState)
+  #keepOpen (producer: number, firstOffset: number, row: number): void {
+    const transaction = this.#open.get(producer) ?? { firstOffset, rows: [] }
+    const state = this.rows.state(row) as RowState
+    if (state !== RowState.waiting) this.#statesAtCommit.set(row, state)
     this.rows.setState(row, RowState.open)
     transaction.rows.push(row)
     this.#open.set(producer, transaction)

@@ -31,7 +31,15 @@ function open (timesGiven = 0, isNew = false) {
     const move = async (_to: number, reason: string): Promise<void> => {
       moves.push(`${reason} at ${now / 1000}`)
     }
-    balancer.add({ id, name: '', canMove: () => true, size: () => 1, takeWork: () => 100, move }, isNew)
+    balancer.add({
+      id,
+      name: '',
+      canMove: () => true,
+      size: () => 1,
+      hasBacklog: () => false,
+      takeWork: () => 100,
+      move
+    }, isNew)
   }
   /** @param other  the load that thread 1 reports, if it does */
   const run = async (seconds: number, own: number, other?: number, follows = false): Promise<string[]> => {
@@ -80,7 +88,15 @@ t.test('large partitions move one at a time, and small ones beside them', async 
   for (const [id, size] of [50, 50, 50, 50, 1, 1, 1, 1].entries()) {
     const move = async (): Promise<void> => await new Promise(resolve => moving.push({ size, end: resolve }))
     const takeWork = (): number => size === 1 ? 100 : 200
-    balancer.add({ id: id as ActorId, name: '', canMove: () => true, size: () => size, takeWork, move }, true)
+    balancer.add({
+      id: id as ActorId,
+      name: '',
+      canMove: () => true,
+      size: () => size,
+      hasBacklog: () => size > 1,
+      takeWork,
+      move
+    }, true)
   }
   board.publish(1, 0, 0)
   balancer.measure(1, true)

@@ -138,6 +138,7 @@ export class Machine {
       name: String(id),
       canMove: () => !traits.isPinned,
       size: () => partition.size,
+      hasBacklog: () => partition.size > 1 && traits.onlyRemembers !== true,
       takeWork: () => traffic.takeWork(),
       move: async (to, reason) => {
         this.moves.push({ at: this.now, partition: id, from: thread, to, reason })

@@ -8,12 +8,15 @@ interface Shape extends Partial<Omit<Scenario, 'partitions'>> {
   readonly threads: number
   readonly partitions: number
   readonly isReplicated?: boolean
+  readonly onlyRemembers?: boolean
   readonly pinned?: readonly number[]
   readonly usesTls?: boolean
 }
 
 /** A broker with a core for each thread. Each thread has accepted a client, which writes to all partitions. */
-function open ({ threads, partitions, isReplicated = false, pinned = [], usesTls = false, ...rest }: Shape) {
+function open (
+  { threads, partitions, isReplicated = false, onlyRemembers = false, pinned = [], usesTls = false, ...rest }: Shape
+) {
   const ids = Array.from({ length: partitions }, (_, id) => id)
   const machine = new Machine({
     threads,
@@ -22,7 +25,7 @@ function open ({ threads, partitions, isReplicated = false, pinned = [], usesTls
     socketShare: 0.3,
     moveMsMax: 100,
     lateMsMax: 0,
-    partitions: ids.map(id => ({ isPinned: pinned.includes(id), isReplicated, bias: 1 })),
+    partitions: ids.map(id => ({ isPinned: pinned.includes(id), isReplicated, onlyRemembers, bias: 1 })),
     phases: [],
     ...rest
   }, seededRandom(1))
@@ -180,4 +183,14 @@ t.test('pending messages pile up on a calm thread: the partitions spread, and do
   resize(1)
   await run(60)
   t.strictSame(counts(), [8, 0, 0, 0])
+})
+
+t.test('large partitions are packed if they only remember outcomes, and not if they have a backlog', async t => {
+  for (const [onlyRemembers, expected] of [[true, [4, 0]], [false, [2, 2]]] as const) {
+    const shape = { threads: 2, partitions: 4, placement: 'restarted', isReplicated: true } as const
+    const { machine, run, counts } = open({ ...shape, onlyRemembers })
+    for (const partition of machine.partitions) partition.size = 33
+    await run(60, 0.1)
+    t.strictSame(counts(), expected)
+  }
 })

@@ -6,6 +6,8 @@ export interface PartitionTraits {
   readonly isPinned: boolean
   /** It has replicas, so that it does not follow its clients. */
   readonly isReplicated?: boolean
+  /** Its size is that of remembered outcomes, and not of a backlog. */
+  readonly onlyRemembers?: boolean
   /** The factor by which its counted work misstates its cost. */
   readonly bias: number
 }

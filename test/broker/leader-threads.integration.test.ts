@@ -54,12 +54,18 @@ t.test('new partitions fill the active threads first, and those with files go to
   t.teardown(async () => await supervisor.close())
   const placer = { place: async (name, spec) => await supervisor.place(name, { ...spec, type: 'echo' }) } as Placer
   const topicId = 'a'.repeat(32) as TopicId
-  const countsOf = async (length: number, threads: number, hasFiles = false, config = {}): Promise<number[]> => {
+  const countsOf = async (
+    length: number,
+    threads: number,
+    hasFiles = false,
+    config = {},
+    initial = [1]
+  ): Promise<number[]> => {
     const files = { exists: async () => hasFiles, remove: async () => {} }
     const packing = () => ({ threads, actorsMax: 4 })
     const { place } = partitionPlacer(placer, nodeScheduler, console as unknown as Logger, files, undefined, packing)
     const names = Array.from({ length }, (_, partition) => partitionName(topicId, partition))
-    const specs = names.map((_, partition) => ({ topicId, partition, config, voters: [1], mayBegin: true }))
+    const specs = names.map((_, partition) => ({ topicId, partition, config, initial, voters: [1], mayBegin: true }))
     place(topicId, specs as unknown as PartitionSpec[]).run(() => {})
     await until(() => names.every(name => supervisor.threadOf(name) !== undefined))
     const counts = [0, 1, 2].map(thread => names.filter(name => supervisor.threadOf(name) === thread).length)
@@ -72,6 +78,7 @@ t.test('new partitions fill the active threads first, and those with files go to
   t.strictSame(await countsOf(18, 1), [6, 6, 6], 'all threads are full')
   t.strictSame(await countsOf(3, 1, true), [1, 1, 1])
   t.strictSame(await countsOf(3, 1, false, internalConfig(groupsTopic)), [1, 1, 1], 'coordinators are never packed')
+  t.strictSame(await countsOf(3, 1, false, {}, []), [1, 1, 1], 'added replicas copy on all threads')
 })
 
 t.test('a partition that cannot open does not hold up the others of its topic', async t => {

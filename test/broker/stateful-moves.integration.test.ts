@@ -118,6 +118,15 @@ t.test('delayed messages with idempotency keys are accepted, and delivered once'
   t.same((await readAll(client, 'reminders')).map(({ value }) => value), numbers(40))
 })
 
+t.test("the new thread has never run the scheduler's code", async t => {
+  const { client, move } = await openTopic(t, 'reports')
+  const list = async (): Promise<number> =>
+    (await client.call(apis.scheduleList, 0, { topic: 'reports', partition: 0 })).errorCode
+  await until(async () => await list() === 0)
+  await move()
+  t.equal(await list(), 0)
+})
+
 t.test('a producer waits for the check of its half message', async t => {
   const { client, other, whileMoving } = await openTopic(t, 'orders', { 'ringmq.half.timeout.ms': '1000' })
   await prepare(client, [half('shop/a')])

@@ -55,7 +55,7 @@ export class Traffic {
     return this.#chooseThread(now)
   }
 
-  /** Counts a batch that a follower has appended. */
+  /** Counts a batch that a follower has appended, or batches that a leader has read from its files for a follower. */
   countReplicated (bytes: number): void {
     this.#work += replicatedWork + bytes / bytesPerRequest
   }

@@ -72,7 +72,7 @@ const kickLogPauseMs = 1000
 const measuredPerSecond = 500
 const unmeasuredSecondsMax = 10
 
-type Handover = PartitionHandover & { readonly scrub: MovedScrub | undefined }
+type Handover = PartitionHandover & { readonly scrub: MovedScrub | undefined, readonly hadScheduler: boolean }
 
 export interface PartitionFactoryOptions extends RetentionReportOptions, ShareSupportOptions {
   readonly context: ThreadContext<ReactorInit>
@@ -285,6 +285,9 @@ export class PartitionFactory {
       partitionConfig(context.init.config, { ...defaults, ...settings })
     const config = configOf(spec.config)
     const Jobs = heldBy(spec) === jobsTopic.holds ? await this.#options.pendingJobs() : undefined
+    const schedules = this.#scheduleSupportOf(spec)
+    // Without the scheduler's code, this thread would reject requests that the previous one served.
+    if (handover?.hadScheduler === true) await schedules.load()
     // A newly added replica replays the Raft log from the start. If this broker was a replica before, old member lists
     // in that log still name it. Mark the log as incomplete, so that it does not vote or lead because of those lists.
     const notes = logs.notes(topicId, partition)
@@ -396,7 +399,7 @@ export class PartitionFactory {
         wheel: wheelId(context.threads, context.thread),
         machineMs: clock.machineMs,
         clockJump: clock.unconfirmedJump,
-        schedules: this.#scheduleSupportOf(spec),
+        schedules,
         reads: readsOf(this.#options.reader, logs.directory(topicId, partition)),
         checkpoints: this.#checkpoints,
         share: this.#share,
@@ -407,12 +410,17 @@ export class PartitionFactory {
     if (actor instanceof CoordinatorShard) this.#shards.add(actor)
     else {
       const handOver = actor.handOver.bind(actor)
-      actor.handOver = (): Handover => ({ ...handOver(), scrub: scans.handOver(opened.log) })
+      actor.handOver = (): Handover => ({
+        ...handOver(),
+        scrub: scans.handOver(opened.log),
+        hadScheduler: this.#Schedules !== undefined
+      })
       balancer.add({
         id,
         name: `${topic}-${partition}`,
         canMove: () => actor.canMove,
         size: () => actor.size,
+        hasBacklog: () => actor.hasBacklog,
         takeWork: () => traffic.takeWork(),
         move: moverOf(spec, this.#options)
       }, fresh)

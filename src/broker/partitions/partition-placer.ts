@@ -50,9 +50,10 @@ export function partitionPlacer (
   const start = async (topicId: TopicId, specs: readonly PartitionSpec[], post: Post): Promise<void> => {
     const started = new Map<PartitionIndex, ActorId>()
     const failed = new Map<PartitionIndex, unknown>()
-    // Partitions with files are spread, so that all threads share their recovery. The first one stands for the rest.
+    // All threads share the recovery of partitions with files, and the copying of added replicas, which cannot move
+    // until they have caught up. The first partition stands for the rest.
     const [first] = specs
-    const isNew = packing !== undefined && first?.mayBegin === true && !isInternal(first) &&
+    const isNew = packing !== undefined && first?.mayBegin === true && first.initial.length > 0 && !isInternal(first) &&
       !await exists(topicId, first.partition)
     const where = isNew && { packing: packing() }
     let cancelReport: (() => void) | undefined

@@ -8,16 +8,16 @@ import { BoundedMap } from '../../../base/collections/bounded.ts'
 
 export class LateCopies {
   /** The latest attempt of each call, in the order of their first retries. */
-  readonly #latest: BoundedMap<string | number, number>
+  readonly latest: Map<string | number, number>
 
   constructor (callsMax = 10_000) {
-    this.#latest = new BoundedMap(callsMax)
+    this.latest = new BoundedMap(callsMax)
   }
 
   /** @param attempt  0 for a call's first attempt, and higher for each retry */
   isLate (call: string | number, attempt: number): boolean {
-    if (attempt < (this.#latest.get(call) ?? 0)) return true
-    if (attempt > 0) this.#latest.set(call, attempt)
+    if (attempt < (this.latest.get(call) ?? 0)) return true
+    if (attempt > 0) this.latest.set(call, attempt)
     return false
   }
 }

@@ -16,7 +16,7 @@ import type { ReadPlan } from '../../../log/reading/read-plan.ts'
 import { FreshEntries } from '../../../pending/fresh-entries.ts'
 import { RowsReader, RowsWriter } from '../../../pending/rows-file.ts'
 import { type RowMover, shrinkLimits } from '../../../pending/rows.ts'
-import { PendingStore } from '../../../pending/store.ts'
+import { type MovedTransactions, PendingStore } from '../../../pending/store.ts'
 import {
   baseOffsetOf,
   batchBytesOf,
@@ -76,6 +76,7 @@ export type ReplayMessage = PendingLogRead | PendingReadAgain | PendingRowsRead 
 /** A store, as it moves to another thread. It is a rows file that is never written, so the move waits for no disk. */
 export interface MovedStore {
   readonly bytes: Uint8Array
+  readonly transactions: MovedTransactions
   /** These three decide when the next rows file is written. */
   readonly unsavedBytes: number
   readonly fileBytes: number
@@ -135,16 +136,16 @@ export class LogReplay {
     else this.#takeOver(moved)
   }
 
-  /** The size of the store, in units of one message without a key. */
+  /** The size of the store's rows, in units of one message without a key. */
   get weight (): number {
-    const { rows, outcomes } = this.store
-    return rows.count + keyWeight * rows.rareCount + rows.optional.count + outcomes.count
+    const { rows } = this.store
+    return rows.count + keyWeight * rows.rareCount + rows.optional.count
   }
 
-  /** Estimates a move's work in the same units. The new thread replays the log from the oldest open transaction on. */
+  /** Estimates a move's work in the same units. It includes what the store has yet to apply. */
   get movedRows (): number {
     if (this.#isLoading || this.#awaitsRetry) return Infinity
-    return this.weight + Math.max(0, this.#replica.highWatermark - this.store.settledEnd)
+    return this.weight + this.store.outcomes.count + Math.max(0, this.#replica.highWatermark - this.store.end)
   }
 
   /** Whether the store has applied everything before `offset`, and will not be replaced by a loading snapshot. */
@@ -222,7 +223,14 @@ export class LogReplay {
     if (this.#isLoading) return undefined
     const unsavedBytes = this.#bytes
     this.#bytes = 0
-    return { bytes: this.#wholeFile(), unsavedBytes, fileBytes: this.#fileBytes, fileRows: this.#fileRows }
+    const { transactions } = this.store
+    return {
+      bytes: this.#wholeFile(true),
+      transactions,
+      unsavedBytes,
+      fileBytes: this.#fileBytes,
+      fileRows: this.#fileRows
+    }
   }
 
   /** Writes a final snapshot of the store, so that the next start has little to replay. */
@@ -243,15 +251,16 @@ export class LogReplay {
     await this.#replica.log.saveLastRows({ offset: this.store.end as Offset, bytes: this.#wholeFile() })
   }
 
-  #wholeFile (): Uint8Array {
-    const writer = new RowsWriter(this.store)
+  #wholeFile (isMoving = false): Uint8Array {
+    const writer = new RowsWriter(this.store, isMoving)
     while (!writer.step());
     return writer.finish()
   }
 
-  #takeOver ({ bytes, unsavedBytes, fileBytes, fileRows }: MovedStore): void {
+  #takeOver ({ bytes, transactions, unsavedBytes, fileBytes, fileRows }: MovedStore): void {
     const reader = new RowsReader(bytes, this.#holdsJobs)
     while (!reader.step());
+    reader.store.reopen(transactions)
     this.#begin(reader.store)
     this.#bytes = unsavedBytes
     this.#fileBytes = fileBytes

@@ -30,6 +30,7 @@ import {
 import { type DeliveryAwaited, DueAppends, type DueAppendsLate } from './due-appends.ts'
 import { HalfMessages, type HalfBodiesRead, type HalfLimits } from './half-messages.ts'
 import { Intake, type IntakeLimits, type Taken } from './intake.ts'
+import type { LateCopies } from './late-copies.ts'
 import type { MovedStore } from './log-replay.ts'
 import { OverdueWatch } from './overdue.ts'
 import { noStore, Pending, type PendingOptions } from './pending.ts'
@@ -83,6 +84,7 @@ export type PendingMessagesOptions = PendingOptions & Omit<DeliveriesOptions, 'l
 export interface MovedMessages {
   readonly store: MovedStore
   readonly counts: { delivered: number, cancelled: number }
+  readonly attempts: LateCopies['latest'] | undefined
 }
 
 export class PendingMessages extends Pending {
@@ -149,7 +151,9 @@ export class PendingMessages extends Pending {
     return this.#deliveries.isBusy || this.#signals.isDue || super.isDelivering
   }
   get isIdle (): boolean {
-    return this.#queries.count === 0 && !this.isChanging
+    // A store that is behind would make the leader reject idempotency keys on its next thread.
+    return this.#queries.count === 0 && !this.isChanging &&
+      this.replay?.hasReached(this.replica.highWatermark) !== false
   }
 
   take (records: Uint8Array, prepares: boolean, now: number, out: Outbox): Taken | undefined {
@@ -256,10 +260,11 @@ export class PendingMessages extends Pending {
 
   handOver (): MovedMessages | undefined {
     const store = this.replay?.handOver()
-    return store && { store, counts: this.#counts }
+    return store && { store, counts: this.#counts, attempts: this.lateCopies?.latest }
   }
 
-  takeOver ({ store, counts }: MovedMessages, out: Outbox, now: number): void {
+  takeOver ({ store, counts, attempts }: MovedMessages, out: Outbox, now: number): void {
+    for (const [call, attempt] of attempts ?? []) this.isLate(call, attempt)
     this.#counts = counts
     this.advance(out, now, store)
   }

@@ -83,7 +83,7 @@ export abstract class Pending implements RowsWatcher {
   /** The scheduler. Undefined unless this replica leads, and has schedules or requests for them. */
   #schedules: Schedules | undefined
   /** The retried calls about schedules. They outlast the scheduler, which a call that finds nothing leaves unused. */
-  #lateCopies: LateCopies | undefined
+  protected lateCopies: LateCopies | undefined
   /** Whether the import of the scheduler's code has been requested. The request is repeated only after a failure. */
   #hasRequestedCode = false
   /** Whether the partition is about to move to another thread, so that the leader begins no work of its own. */
@@ -371,8 +371,12 @@ export abstract class Pending implements RowsWatcher {
   #isLateCopy (request: ScheduleRequest): boolean {
     if (request.kind === 'list-schedules' || !request.retry) return false
     const { sender, sequence, ageMs } = request.retry
-    this.#lateCopies ??= new LateCopies(retriedSchedulesMax)
-    return this.#lateCopies.isLate(`${sender.slice(0, 48)} ${sequence}`, ageMs)
+    return this.isLate(`${sender.slice(0, 48)} ${sequence}`, ageMs)
+  }
+
+  /** See {@link LateCopies.isLate}. */
+  protected isLate (call: string | number, attempt: number): boolean {
+    return (this.lateCopies ??= new LateCopies(retriedSchedulesMax)).isLate(call, attempt)
   }
 
   #advanceSchedules (out: Outbox, now: number): void {

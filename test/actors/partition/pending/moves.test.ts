@@ -10,7 +10,7 @@ import { half } from '../../../broker/halves.ts'
 import { override } from '../../../support/override.ts'
 import { setUp as setUpJobs } from '../jobs/kit.ts'
 import { setUp as setUpTransactions } from '../transactions-kit.ts'
-import { append, ask, done, later, put, setUp, values } from './kit.ts'
+import { append, ask, done, later, put, record, setUp, values } from './kit.ts'
 
 t.test('messages fall due before, during and after the moves of every replica', async t => {
   for (const initial of [[1], [1, 2, 3]]) {
@@ -105,6 +105,57 @@ t.test('a transaction with a delayed message is open', async t => {
   await cluster.run(1000)
   t.same(values(leader), ['outside'])
   t.match(await cluster.call(leader, append(later('x', 100, 'a'))), { errorCode: ErrorCode.DUPLICATE_RESOURCE })
+  await done(cluster)
+})
+
+t.test('requests wait for a leader that moves with an open transaction, which then ends', async t => {
+  for (const isCommit of [true, false]) {
+    const { cluster, leader } = await setUpTransactions({ delays: true })
+    await put(cluster, leader, later('cancelled', 2000, 'c'))
+    const records = [
+      later('inside', 100, 'a'),
+      record(null, { cancel: 'c' }),
+      record('held', { 'hold-ms': 60_000, id: 'h' })
+    ]
+    await cluster.begin(leader, 1, { records })
+    for (const key of ['a', 'h', 'new']) {
+      const moved = leader.beginMove()
+      const asked = cluster.ask(leader, append(later(key, 60_000, key)))
+      await cluster.within(moved)
+      t.equal(await cluster.errorOf(leader, asked), key === 'new' ? ErrorCode.NONE : ErrorCode.DUPLICATE_RESOURCE)
+    }
+    cluster.mark(leader, 1, { isCommit })
+    cluster.tellOutcome(leader, { 0: { outcome: isCommit ? 'committed' : 'aborted', number: 1, markerEpoch: 0 } })
+    t.equal(await cluster.errorOf(leader, cluster.mark(leader, 1, { isCommit })), ErrorCode.NONE)
+    await cluster.run(3000)
+    t.same(values(leader), [isCommit ? 'inside' : 'cancelled'])
+    await done(cluster)
+  }
+})
+
+t.test('the first pending message arrives just before the move, and the next has an idempotency key', async t => {
+  const { cluster, leader } = await setUp({ initial: [1] })
+  const { newestRows } = leader.log
+  leader.log.newestRows = async () => {
+    await new Promise<void>(resolve => cluster.scheduler.later(50, resolve))
+    return await newestRows.call(leader.log)
+  }
+  cluster.ask(leader, append(later('a', 60_000, 'a')))
+  const moved = leader.beginMove()
+  const asked = cluster.ask(leader, append(later('b', 60_000, 'b')))
+  await cluster.within(moved)
+  await cluster.run(100)
+  t.equal(cluster.respond(leader, asked).errorCode, ErrorCode.NONE)
+  await done(cluster)
+})
+
+t.test('delivered messages are no backlog, and their outcomes count less than they did', async t => {
+  const { cluster, leader } = await setUp({ initial: [1] })
+  const partition = cluster.partitions.get(leader.member)!
+  await put(cluster, leader, ...Array.from({ length: 8000 }, () => later('', 500)))
+  t.same([partition.size, partition.hasBacklog], [9, true])
+  await cluster.until(() => partition.pendingSize.messages === 0, 'the deliveries')
+  t.same([partition.size, partition.hasBacklog], [2, false])
   await done(cluster)
 })
 

@@ -214,6 +214,8 @@ t.test('an attempt that arrives after its retry is refused, and a receipt lasts 
     await cluster.call(leader, { ...request, retry: { sender: 'anna', sequence: 1, ageMs, timeoutMs: 70_000 } })
   t.equal((await attempt(set('a'), 5)).isRepeated, undefined)
   t.equal((await attempt(set('a'), 4)).errorCode, ErrorCode.NOT_LEADER_OR_FOLLOWER)
+  await leader.move()
+  t.equal((await attempt(set('a'), 4)).errorCode, ErrorCode.NOT_LEADER_OR_FOLLOWER, 'also on another thread')
   await cluster.call(leader, remove('a'))
   await cluster.run(130_000)
   t.equal((await attempt(set('a'), 6)).isRepeated, true)
