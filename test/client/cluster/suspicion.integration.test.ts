@@ -206,6 +206,24 @@ t.test('a slow TLS handshake and a slow source of passwords each get the whole t
   ])
 })
 
+t.test('over TLS, a send and a put that need 60% of the timeout are uploaded once', async t => {
+  const { tls, sasl } = folder.login()
+  const value = 'x'.repeat(300_000)
+  const calls = [
+    (client: RingMQ, text: string) => client.producer().send({ topic: 'readings', value: text }),
+    (client: RingMQ, text: string) => client.jobs().put('readings', text)
+  ]
+  await Promise.all(calls.map(async call => {
+    const { proxy } = await openProxiedBroker(t, folder.brokerOptions())
+    const client = new RingMQ({ brokers: proxy.address, timeout: timeoutMs, tls, sasl })
+    t.teardown(async () => await client.close({ timeout: 0 }))
+    await call(client, 'first')
+    proxy.uploadBytesPerMs = value.length / (0.6 * timeoutMs)
+    await call(client, value)
+    t.ok(proxy.requestBytes < 1.5 * value.length)
+  }))
+})
+
 t.test('a late broker is left only if it responds to nothing, and another one leads its partitions', async t => {
   const ask = async (leaderId: number, isLateFor = /./): Promise<unknown> => {
     let isLate = false
