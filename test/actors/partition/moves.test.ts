@@ -50,7 +50,7 @@ t.test("a leader's reads for a new replica count as work", async t => {
 t.test('producers and hashes for deduplication count towards the size, because a move copies them', async t => {
   const dedup = { by: 'content', ttlMs: Infinity, messagesMax: 100_000 } as const
   const cluster = new PartitionCluster({ initial: [1], dedup })
-  await cluster.fill(1, 7999, 4)
+  await cluster.fill(1, 998, 4)
   const [leader, partition] = [cluster.leader!, cluster.partitions.get(cluster.leader!.member)!]
   t.equal(partition.size, 1)
   cluster.produce(leader, ['last'], { producerId: 7, producerEpoch: 0, baseSequence: 0 })

@@ -149,11 +149,11 @@ t.test('the first pending message arrives just before the move, and the next has
   await done(cluster)
 })
 
-t.test('delivered messages are no backlog, and their outcomes count less than they did', async t => {
+t.test('delivered messages are no backlog, although their outcomes count towards the size', async t => {
   const { cluster, leader } = await setUp({ initial: [1] })
   const partition = cluster.partitions.get(leader.member)!
-  await put(cluster, leader, ...Array.from({ length: 8000 }, () => later('', 500)))
-  t.same([partition.size, partition.hasBacklog], [9, true])
+  await put(cluster, leader, ...Array.from({ length: 1000 }, () => later('', 500)))
+  t.same([partition.size, partition.hasBacklog], [2, true])
   await cluster.until(() => partition.pendingSize.messages === 0, 'the deliveries')
   t.same([partition.size, partition.hasBacklog], [2, false])
   await done(cluster)
