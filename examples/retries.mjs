@@ -13,7 +13,7 @@ const consumer = client.retryingConsumer({
   group: 'mails',
   topics: ['mail-orders'],
   retries: 2,
-  retry: { initialDelay: '100ms', backoffFactor: 2 }
+  backOff: '100ms'
 })
 const done = new AbortController()
 let isKnown = false

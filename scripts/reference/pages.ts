@@ -54,6 +54,7 @@ const topics: Readonly<Record<string, Topic>> = {
       'TransactionalConsumerOptions',
       'ShareConsumer',
       'ShareConsumerOptions',
+      'ShareHandler',
       'RetryingConsumer',
       'RetryingConsumerOptions',
       'GroupOptions',

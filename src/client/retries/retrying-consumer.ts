@@ -12,6 +12,7 @@ import {
   loopOptions,
   requireWhole
 } from '../consumer/consumer-options.ts'
+import type { WorkContext } from '../consumer/reading.ts'
 import type { Runs } from '../runs.ts'
 import { Deserializer } from '../consumer/deserializers.ts'
 import { GroupConsumer } from '../consumer/group-consumer.ts'
@@ -99,6 +100,15 @@ export class RetryingConsumer<Key = Buffer, Value = Buffer> extends GroupConsume
    *
    * @example await consumer.forEach(({ value }) => sendMail(value))
    */
+  forEach (
+    work: (message: RetriedMessage<Key, Value>, context: RetryContext) => unknown,
+    options?: RetryingRunOptions
+  ): Promise<void>
+  // A program may take the handler's type from the last signature, and call it with a context of its own.
+  forEach (
+    work: (message: RetriedMessage<Key, Value>, context: WorkContext) => unknown,
+    options?: RetryingRunOptions
+  ): Promise<void>
   async forEach (
     work: (message: RetriedMessage<Key, Value>, context: RetryContext) => unknown,
     options: RetryingRunOptions = {}
@@ -125,6 +135,15 @@ export class RetryingConsumer<Key = Buffer, Value = Buffer> extends GroupConsume
   }
 
   /** @prefer forEach */
+  run (
+    work: (message: RetriedMessage<Key, Value>, context: RetryContext) => void | Promise<void>,
+    options?: RetryingRunOptions
+  ): Promise<void>
+  /** @prefer forEach */
+  run (
+    work: (message: RetriedMessage<Key, Value>, context: WorkContext) => void | Promise<void>,
+    options?: RetryingRunOptions
+  ): Promise<void>
   async run (
     work: (message: RetriedMessage<Key, Value>, context: RetryContext) => void | Promise<void>,
     options?: RetryingRunOptions

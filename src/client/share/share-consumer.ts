@@ -20,7 +20,7 @@ import type { OpenClient } from '../open-client.ts'
 import type { MessageBackOff } from '../retries/retry-policy.ts'
 import { type CloseOptions, Runs } from '../runs.ts'
 import { traced } from '../tracing/tracing.ts'
-import type { AttemptHandler, SharedMessage } from './share-handler.ts'
+import type { AttemptHandler, SharedMessage, ShareHandler } from './share-handler.ts'
 import type { ShareOptions } from './share-setup.ts'
 
 /**
@@ -128,6 +128,12 @@ export class ShareConsumer<Key = Buffer, Value = Buffer> {
    *   has members that use another `orderBy` or `isolation`
    * @example await client.shareConsumer({ group: 'mails', topics: ['orders'] }).run(({ value }) => sendMail(value))
    */
+  run (
+    work: (message: SharedMessage<Key, Value>, context: RetryContext) => unknown,
+    options?: ShareRunOptions
+  ): Promise<void>
+  // A program may take the handler's type from the last signature, and call it with a context of its own.
+  run (work: ShareHandler<Key, Value>, options?: ShareRunOptions): Promise<void>
   async run (
     work: (message: SharedMessage<Key, Value>, context: RetryContext) => unknown,
     options: ShareRunOptions = {}
