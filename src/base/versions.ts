@@ -166,6 +166,9 @@ export const begunGroupsLevel = 16
 /** From this level on, a member of a share group can say how long a record waits for its next delivery. */
 export const shareWaitsLevel = 16
 
+/** From this level on, the response to a job's release and its receipt say whether the job was cancelled instead. */
+export const cancelledReleasesLevel = 16
+
 /** The feature level of a cluster whose metadata log records none. */
 export const firstFeatureLevel = 1
 
@@ -199,5 +202,6 @@ export const featureLevels: Readonly<Record<number, string>> = {
     'deletions that reach a broker whose logs are full; ' +
     'consumer groups that remember that they have begun; ' +
     'waits that a share consumer chooses; ' +
+    'releases that report a cancelled job; ' +
     'restores that follow racks; one replica by default in new clusters of two brokers'
 }

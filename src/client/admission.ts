@@ -5,7 +5,7 @@
 import { ClosedError } from './errors/connection-error.ts'
 import { RingMQError } from './errors/error.ts'
 
-const waitingBytesMax = 256 * 2 ** 20
+export const waitingBytesMax = 256 * 2 ** 20
 /** The estimated number of bytes of memory that a call uses, excluding its payload. */
 const callBytes = 300
 

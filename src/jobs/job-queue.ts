@@ -26,9 +26,10 @@ import {
   mapBatch,
   newJob,
   putOptionNames,
-  type PutOptions
+  type PutOptions,
+  rejecting
 } from './queue/arguments.ts'
-import { cancelById, deleteById, findJob, kickById, warnOfDebounced } from './queue/by-id.ts'
+import { cancelById, deleteById, findJob, kickById } from './queue/by-id.ts'
 import { type EmptyOptions, emptyTopic } from './queue/emptying.ts'
 import {
   checkedContent,
@@ -46,6 +47,7 @@ import {
 import type { Job } from './job.ts'
 import { type ChildStatus, type JobStatus, type WaitForOptions, warnOfDroppedResults } from './job-status.ts'
 import { MemoryStorage } from './memory/storage.ts'
+import { kickBuried } from './queue/kicking.ts'
 import { QueueCore } from './queue/queue-core.ts'
 import type {
   JobQueueOptions,
@@ -60,7 +62,7 @@ import type {
 import { changes, reads } from './queue/relations.ts'
 import { searchAll } from './storage/search-step.ts'
 import { currentHandler, untilStopped } from './stopping.ts'
-import type { JobCounts, JobState, NewJob, Outcome, JobInfo } from './storage/storage.ts'
+import type { JobCounts, JobState, JobStorage, NewJob, Outcome, JobInfo } from './storage/storage.ts'
 import type { AddedJob, StoredSchedule } from './storage/storage-control.ts'
 import type { JobScheduleInfo } from './storage/storage-features.ts'
 import { withFeature } from './queue/support.ts'
@@ -83,6 +85,10 @@ const defaultStopMs = 10_000
 const states: readonly JobState[] = ['delayed', 'ready', 'reserved', 'buried']
 const deleted: Outcome = { to: 'deleted' }
 const noJobs: JobCounts = { delayed: 0, ready: 0, reserved: 0, buried: 0 }
+
+const putAll = (storage: JobStorage, jobs: readonly NewJob[]): Promise<number[]> => storage.put(jobs)
+const putOne = async (storage: JobStorage, jobs: readonly NewJob[]): Promise<number> => (await storage.put(jobs))[0]!
+const addOne = async (storage: JobStorage, jobs: readonly NewJob[]): Promise<AddedJob> => (await storage.add!(jobs))[0]!
 
 /**
  * A job queue. Each job is reserved by one worker at a time, and becomes ready again if the worker does not finish it
@@ -173,10 +179,11 @@ export class JobQueue {
    *
    * @example const id = await queue.put('emails', JSON.stringify({ to: 'anna@example.com' }), { delay: '5m' })
    */
-  async put (topic: string, body: string | Uint8Array, options: PutOptions = {}): Promise<number> {
-    checkOptions(options, putOptionNames)
-    const [id] = await this.#put([newJob({ ...options, topic, body })])
-    return id!
+  put (topic: string, body: string | Uint8Array, options: PutOptions = {}): Promise<number> {
+    return rejecting(() => {
+      checkOptions(options, putOptionNames)
+      return this.#core.put([newJob({ ...options, topic, body })], putOne)
+    })
   }
 
   /**
@@ -185,10 +192,12 @@ export class JobQueue {
    *
    * @example const { id, isNew } = await queue.add('invoices', '17', { idempotencyKey: 'order-17', keep: '1d' })
    */
-  async add (topic: string, body: string | Uint8Array, options: PutOptions = {}): Promise<AddedJob> {
-    checkOptions(options, putOptionNames)
-    const storage = withFeature(this.#core.storage, 'control')
-    return (await this.#core.put([newJob({ ...options, topic, body })], jobs => storage.add(jobs)))[0]!
+  add (topic: string, body: string | Uint8Array, options: PutOptions = {}): Promise<AddedJob> {
+    return rejecting(() => {
+      checkOptions(options, putOptionNames)
+      withFeature(this.#core.storage, 'control')
+      return this.#core.put([newJob({ ...options, topic, body })], addOne)
+    })
   }
 
   /**
@@ -198,13 +207,15 @@ export class JobQueue {
    *
    * @example await queue.putBatch([{ topic: 'emails', body: 'anna' }, { topic: 'emails', body: 'ben', priority: 1 }])
    */
-  async putBatch (jobs: readonly JobToPut[]): Promise<number[]> {
+  putBatch (jobs: readonly JobToPut[]): Promise<number[]> {
     if (arguments.length === 2) warnOnce(batchOptionsProblem)
-    const checked = mapBatch(jobs, job => {
-      checkOptions(job, batchJobNames)
-      return newJob(job)
+    return rejecting(() => {
+      const checked = mapBatch(jobs, job => {
+        checkOptions(job, batchJobNames)
+        return newJob(job)
+      })
+      return checked.length === 0 ? Promise.resolve([]) : this.#core.put(checked, putAll)
     })
-    return checked.length === 0 ? [] : await this.#put(checked)
   }
 
   /**
@@ -218,17 +229,21 @@ export class JobQueue {
    * const children = photos.map(body => ({ topic: 'resize', body }))
    * const id = await queue.putFlow({ topic: 'zip', body: 'holiday', keep: '1h', children })
    */
-  async putFlow (flow: Flow): Promise<number> {
-    const { jobs, onChildFailure } = newFlow(flow)
-    const storage = withFeature(this.#core.storage, 'flows')
-    return await this.#core.put(jobs, jobs => storage.putFlow(jobs, onChildFailure))
+  putFlow (flow: Flow): Promise<number> {
+    return rejecting(() => {
+      const { jobs, onChildFailure } = newFlow(flow)
+      const storage = withFeature(this.#core.storage, 'flows')
+      return this.#core.put(jobs, (_, jobs) => storage.putFlow(jobs, onChildFailure))
+    })
   }
 
   /** Like {@link putFlow}, but also returns `isNew`, which is false if a job already has the idempotency key. */
-  async addFlow (flow: Flow): Promise<AddedJob> {
-    const { jobs, onChildFailure } = newFlow(flow)
-    const storage = withFeature(this.#core.storage, 'control')
-    return await this.#core.put(jobs, jobs => storage.addFlow(jobs, onChildFailure))
+  addFlow (flow: Flow): Promise<AddedJob> {
+    return rejecting(() => {
+      const { jobs, onChildFailure } = newFlow(flow)
+      const storage = withFeature(this.#core.storage, 'control')
+      return this.#core.put(jobs, (_, jobs) => storage.addFlow(jobs, onChildFailure))
+    })
   }
 
   /**
@@ -256,7 +271,7 @@ export class JobQueue {
     const timeoutMs = checkedDuration('timeout', options.timeout, 0)
     currentHandler.getStore()?.awaits()
     const { signal } = options
-    const earlier = timeoutMs === 0 ? this.#core.order.endOf(reads.ready(names)) : undefined
+    const earlier = timeoutMs === 0 ? this.#core.endOf(reads.ready(names)) : undefined
     if (earlier !== undefined) await unlessAborted(signal, () => earlier)
     const jobs = await this.#core.reserve(names, count, { timeoutMs, signal })
     for (const job of jobs) this.#core.held.take(job)
@@ -390,24 +405,7 @@ export class JobQueue {
   async kickBuried (topic: string, count: number): Promise<number> {
     checkedTopic(topic)
     checkedCount('count', count, batchJobsMax)
-    return await this.#core.call(async () => {
-      let kicked = 0
-      for (let more = -1; more !== 0 && kicked < count; kicked += more) {
-        more = await this.#kickSome(topic, count - kicked)
-      }
-      return kicked
-    }, reads.all)
-  }
-
-  /** Makes one page of up to `count` buried jobs ready, and returns how many became ready. */
-  async #kickSome (topic: string, count: number): Promise<number> {
-    const jobs = await this.#core.storage.first(topic, 'buried', count)
-    const kicked = await Promise.all(
-      jobs.map(job => this.#core.storage.finish(job, undefined, { to: 'ready', delayMs: 0 }))
-    )
-    this.#core.workers.wake()
-    warnOfDebounced(jobs.filter((_, index) => kicked[index]))
-    return kicked.filter(isKicked => isKicked).length
+    return await this.#core.call(() => kickBuried(this.#core, topic, count), reads.all)
   }
 
   /** Returns a job without reserving it; undefined if there is none with this id. */
@@ -674,10 +672,6 @@ export class JobQueue {
     )
     if (!exists) throw noSchedule(name, topic)
     this.#core.workers.wake()
-  }
-
-  #put (jobs: readonly NewJob[]): Promise<number[]> {
-    return this.#core.put(jobs, jobs => this.#core.storage.put(jobs))
   }
 
   async #finish (job: Job, outcome: Outcome): Promise<void> {

@@ -1,4 +1,5 @@
 import t from 'tap'
+import { Semaphore } from '../../src/base/semaphore.ts'
 import { CallRounds } from '../../src/jobs/storage/call-rounds.ts'
 import { blockEventLoop } from '../client/outage-kit.ts'
 
@@ -31,6 +32,20 @@ t.test('neighbours run at once, and others wait for them', async t => {
   ])
   t.same(results, ['a', 'b', 'c', 'd', 'e', 'f', 'g'])
   t.equal(log.join(' '), '+a +b -a -b +c -c +d +e -d -e +f -f +g -g')
+})
+
+t.test('two lines of calls overtake each other, within their common number of connections', async t => {
+  const connections = { free: new Semaphore(2), sharedBy: ['put' as const] }
+  const [main, urgent] = [0, 1].map(() => new CallRounds({ put: 9, change: 9 }, 60_000, connections))
+  const upload = Promise.withResolvers<void>()
+  const puts = [1, 2, 3].map(() => main!.run('put', () => upload.promise))
+  t.same([main!.hasRoomFor('change'), urgent!.hasRoomFor('change')], [false, true])
+  const { log, call } = started(urgent!)
+  await Promise.all([call('change', 'a'), call('change', 'b')])
+  t.same(log, ['+a', '-a', '+b', '-b'])
+  upload.resolve()
+  await Promise.all(puts)
+  t.ok(main!.hasRoomFor('change'))
 })
 
 t.test('a call that fails concerns no other', async t => {

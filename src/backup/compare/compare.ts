@@ -1,6 +1,7 @@
 /** Compares a Kafka cluster with the RingMQ cluster that was restored from its import. It only reads from both. */
 import { BackupError } from '../backup-error.ts'
-import { forEach, Semaphore } from '../copy/concurrency.ts'
+import { Semaphore } from '../../base/semaphore.ts'
+import { forEach } from '../copy/concurrency.ts'
 import { copyTuning } from '../copy/tuning.ts'
 import { Leaders } from '../kafka/leaders.ts'
 import type { PartitionEnd } from '../kafka/state/final-check.ts'

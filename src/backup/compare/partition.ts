@@ -4,7 +4,7 @@
  */
 import { systemClock } from '../../base/clock.ts'
 import { hasCleanupPolicy } from '../../config/topic-config.ts'
-import type { Semaphore } from '../copy/concurrency.ts'
+import type { Semaphore } from '../../base/semaphore.ts'
 import { Cursor } from './cursor.ts'
 import { type FindingKind, inBoth, type Report } from './findings.ts'
 import { OpenKeys } from './open-keys.ts'

@@ -140,6 +140,14 @@ export function addJobsCommands (program: Command): void {
       '\nA cancelled job is not retried, and its result is discarded. In a flow, its descendants are cancelled too, ' +
         'and so is the rest of the flow unless it has "onChildFailure": "run".'
     )
+  add(
+    'empty <tube>',
+    'cancel all jobs of a tube that are not running',
+    ['empty reminders', 'empty reminders --state buried'],
+    async (session, flags, [tube]) => await (await import('./jobs-empty-command.ts')).emptyTube(session, flags, tube!)
+  )
+    .option('--state <state>', 'only jobs that are ready, delayed, blocked or buried')
+    .addHelpText('after', "\nThe jobs' flows are cancelled too. Running jobs, results, schedules and limits stay.")
   add('kick <tube...>', 'make the buried jobs of tubes ready again', [
     'kick emails',
     'kick emails --count 1',

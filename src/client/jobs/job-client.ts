@@ -3,7 +3,8 @@
  * lost response. A retry token lets the leader recognize a retry and apply the change only once.
  *
  * Puts and schedules share the connections of sends, whose quota they use. Renewals and completions have their own, and
- * so have the other calls, because reading jobs uses another quota. Only puts keep their order without being awaited.
+ * so have the other calls, because reading jobs uses another quota. A renewal that would wait for a completion or a
+ * claim takes a further one. Only puts keep their order without being awaited.
  */
 import { Operation, ResourceType, tubeResource } from '../../domain/acl.ts'
 import { ErrorCode, errorName } from '../../domain/error-code.ts'
@@ -58,6 +59,8 @@ export interface JobToFinish {
   readonly token: number
   /** The job's new state. `extended` keeps the job reserved and restarts its TTR. */
   readonly to: 'deleted' | 'ready' | 'buried' | 'extended'
+  /** The state that an unreserved job must have. `blocked` includes `failed`. Older brokers ignore it. */
+  readonly from?: JobState | undefined
   readonly delayMs?: number
   /** The new priority; by default the job keeps its priority. */
   readonly priority?: number | undefined
@@ -90,6 +93,8 @@ export interface Finished {
   readonly isDone: boolean
   /** True if an earlier call had already made the change with this token. */
   readonly isRepeated: boolean
+  /** Set if a release has cancelled the job, because a newer job has replaced it or its flow is cancelled. */
+  readonly isCancelled?: boolean
 }
 
 const tubesMax = 100_000
@@ -102,6 +107,7 @@ export class JobClient {
   readonly #claims: JobClaims
   readonly #shared: JobRequests
   readonly #outcomes: JobRequests
+  readonly #renewals: JobRequests
   readonly #requests: JobRequests
   #watcher: JobWatcher | undefined
 
@@ -110,6 +116,7 @@ export class JobClient {
     const leader = new JobLeader(this.#cluster)
     this.#shared = new JobRequests(cluster, leader)
     this.#outcomes = new JobRequests(this.#cluster, leader)
+    this.#renewals = new JobRequests(cluster.lane('job renewals'), leader)
     this.#requests = new JobRequests(cluster.lane('job control'), leader)
     this.#puts = new JobPuts(this.#shared)
     this.#claims = new JobClaims(this.#outcomes, jobs => this.finish(jobs))
@@ -154,7 +161,8 @@ export class JobClient {
     const tokens = jobs.map(({ token, to, value }) =>
       (to === 'extended' ? value === undefined : to === 'deleted' && token !== 0) ? undefined : this.#retryTokens()
     )
-    await this.#outcomes.send(jobFinish, isRetry => {
+    const overtakes = this.#outcomes.isBusy && jobs.every(({ to }) => to === 'extended')
+    await (overtakes ? this.#renewals : this.#outcomes).send(jobFinish, isRetry => {
       // The broker sets `isRepeated` if a change had been made before. After a retry, that may be this call's own first
       // attempt, so count the attempts and report the flag only for the first.
       attempts++
@@ -162,6 +170,7 @@ export class JobClient {
         jobs: open.map(index => {
           const { id, token, to, delayMs = 0, priority = -1, postpone, error, stack, value, resultDropped, isLate } =
             jobs[index]!
+          const { from } = jobs[index]!
           return {
             id,
             token,
@@ -175,6 +184,7 @@ export class JobClient {
             value,
             resultDropped,
             isLate,
+            from: from && jobStates.indexOf(from),
             retry: tokens[index]?.(isRetry)
           }
         })
@@ -182,8 +192,9 @@ export class JobClient {
     }, {
       needsLevel: jobs.some(({ value, resultDropped }) => value !== undefined || resultDropped === true),
       take: ({ jobs }) => {
-        for (const [i, { errorCode, isDone, isRepeated }] of jobs.entries()) {
-          if (errorCode === ErrorCode.NONE) done[open[i]!] = { isDone, isRepeated: isRepeated && attempts === 1 }
+        for (const [i, { errorCode, isDone, isRepeated, isCancelled }] of jobs.entries()) {
+          if (errorCode !== ErrorCode.NONE) continue
+          done[open[i]!] = { isDone, isRepeated: isRepeated && attempts === 1, ...isCancelled && { isCancelled } }
         }
         open = open.filter(index => done[index] === undefined)
         for (const { errorCode } of jobs) check(errorCode)

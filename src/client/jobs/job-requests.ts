@@ -67,11 +67,17 @@ export class JobRequests {
   readonly cluster: Cluster
   readonly leader: JobLeader
   readonly probes = new LevelProbes()
+  /** The number of calls on the pool's connection, which leaves out long polls. */
+  #inFlight = 0
 
   /** @param cluster  the pool of connections for these requests and their lookups */
   constructor (cluster: Cluster, leader: JobLeader) {
     this.cluster = cluster
     this.leader = leader
+  }
+
+  get isBusy (): boolean {
+    return this.#inFlight > 0
   }
 
   /** Sends a request to the queue's leader, with retries. It calls `request` to build each attempt. */
@@ -129,6 +135,7 @@ export class JobRequests {
         isSent = false
         const isRetry = attempts++ > 0
         const node = await inTime(leader.find(cluster))
+        if (connect === undefined) this.#inFlight++
         try {
           const connection = await inTime(leader.watch(node, connect?.(node) ?? cluster.to(node)))
           // Some requests must first ask which features the cluster supports. The others also wait while that query is
@@ -149,6 +156,8 @@ export class JobRequests {
           if (isRetriable(error) || !isSent) leader.invalidate(node, cluster)
           wasFull = isFullDisk(error)
           throw error
+        } finally {
+          if (connect === undefined) this.#inFlight--
         }
       },
       error => isRetriable(error) && (options.canRepeat !== false || !isSent || isRejection(error)),

@@ -72,6 +72,7 @@ export class BrokerStorage implements JobStorage {
   #jobs: JobClient | undefined
   readonly #tokens = new BrokerTokens()
   readonly #finishes = new TurnBatch((jobs: JobToFinish[]) => this.#request(client => client.finish(jobs)))
+  readonly #renewals = new TurnBatch((jobs: JobToFinish[]) => this.#request(client => client.finish(jobs)))
   readonly #statuses = new TurnBatch((ids: number[]) => this.#request(client => client.statuses(ids)))
   readonly #children = new TurnBatch((ids: number[]) => this.#request(client => client.children(ids)))
   /** The calls in flight that `close()` waits for. Long polls for a job or a status are not among them. */
@@ -119,7 +120,7 @@ export class BrokerStorage implements JobStorage {
   async close (): Promise<void> {
     this.#closes++
     const [jobs, cluster] = [this.#jobs, this.#cluster]
-    for (const batch of [this.#finishes, this.#statuses, this.#children]) batch.flush()
+    for (const batch of [this.#renewals, this.#finishes, this.#statuses, this.#children]) batch.flush()
     this.#jobs = this.#cluster = undefined
     if (jobs !== undefined) {
       this.#closing = this.#drain(jobs).then(() => {
@@ -165,7 +166,14 @@ export class BrokerStorage implements JobStorage {
     return (await this.#request(async client => await client.reserve(tubes, options), { waits })).map(stored)
   }
 
-  async finish ({ id, topic }: JobKey, token: string | undefined, outcome: Outcome): Promise<boolean> {
+  async finish (
+    { id, topic }: JobKey,
+    token: string | undefined,
+    outcome: Outcome,
+    onCancelled?: () => void
+  ): Promise<boolean> {
+    // Older brokers ignore `from`. A second look leaves a deletion only one round trip in which to be outdated.
+    if (outcome.to === 'deleted' && outcome.from !== undefined && !await this.#isIn(id, outcome.from)) return false
     const held = token === undefined ? undefined : this.#tokens.of(token)
     const number = held?.number ?? 0
     const job: JobToFinish = outcome.to === 'deleted'
@@ -173,12 +181,13 @@ export class BrokerStorage implements JobStorage {
         id,
         token: number,
         to: 'deleted',
+        from: outcome.from,
         value: outcome.result,
         resultDropped: outcome.isResultDropped,
         isLate: outcome.isLate
       }
       : { id, token: number, ...outcome }
-    if (!await this.#finish(job, topic) || held?.ended.has(id) === true) return false
+    if (!await this.#finish(job, topic, onCancelled) || held?.ended.has(id) === true) return false
     held?.ended.add(id)
     return true
   }
@@ -313,10 +322,15 @@ export class BrokerStorage implements JobStorage {
     return await this.#request(async client => await client.schedules.trigger(name, topic), { full: fullErrors })
   }
 
-  async #finish (job: JobToFinish, topic: string): Promise<boolean> {
+  async #isIn (id: number, wanted: Outcome['from']): Promise<boolean> {
+    const { state } = await this.#statuses.add(id)
+    return (state === 'failed' ? 'blocked' : state) === wanted
+  }
+
+  async #finish (job: JobToFinish, topic: string, onCancelled?: () => void): Promise<boolean> {
     let finished: Finished
     try {
-      finished = await this.#finishes.add(job, job.value?.length)
+      finished = await (job.to === 'extended' ? this.#renewals : this.#finishes).add(job, job.value?.length)
     } catch (error) {
       // Jobs are sent in batches, and old brokers reject a whole batch if any job in it reports progress. If this job
       // was not the cause, retry it alone.
@@ -325,6 +339,7 @@ export class BrokerStorage implements JobStorage {
     }
     // If an earlier call had already ended the reservation, this call reports failure.
     const isDone = finished.isDone && !finished.isRepeated
+    if (finished.isCancelled === true) onCancelled?.()
     if (!isDone && this.#jobs !== undefined) await this.#request(async client => await client.checkRight(job, topic))
     return isDone
   }

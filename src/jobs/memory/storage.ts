@@ -119,11 +119,16 @@ export class MemoryStorage implements JobStorage {
     return claimed
   }
 
-  async finish ({ id }: JobKey, token: string | undefined, outcome: Outcome): Promise<boolean> {
+  async finish (
+    { id }: JobKey,
+    token: string | undefined,
+    outcome: Outcome,
+    onCancelled?: () => void
+  ): Promise<boolean> {
     const row = this.#jobs.row(id)
-    if (row === undefined || !this.#isHeldBy(row, token)) return false
+    if (row === undefined || !this.#isHeldBy(row, token) || (outcome.from ?? row.state) !== row.state) return false
     if (isUnstarted(token, outcome)) this.#refund(row.topic.name, token)
-    return this.#settle(row, outcome)
+    return this.#settle(row, outcome, onCancelled)
   }
 
   async extend ({ id }: JobKey, token: string, progress?: Buffer): Promise<boolean> {
@@ -307,8 +312,8 @@ export class MemoryStorage implements JobStorage {
     return trace === '' ? stored(row, this.#jobs) : { ...stored(row, this.#jobs), trace }
   }
 
-  #settle (row: Row, outcome: Outcome): boolean {
-    if (row.extras !== undefined) return settle(this.#jobs, this.#jobs.node(row.id)!, outcome)
+  #settle (row: Row, outcome: Outcome, onCancelled?: () => void): boolean {
+    if (row.extras !== undefined) return settle(this.#jobs, this.#jobs.node(row.id)!, outcome, onCancelled)
     if (outcome.to === 'deleted') this.#jobs.delete(row)
     else this.#jobs.release(row, outcome)
     return true

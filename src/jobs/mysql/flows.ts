@@ -33,6 +33,8 @@ export interface Change {
   readonly outcome: Outcome
   /** Whether cancelling the job also ends related jobs in its flow that workers have already reserved. */
   readonly interrupts?: boolean
+  /** Is called after the commit if a release has cancelled the job. */
+  readonly onCancelled?: (() => void) | undefined
 }
 
 const isUnfinished = "state IN ('open', 'buried')"
@@ -97,16 +99,21 @@ export class MySQLFlows {
     const { token, outcome, condition: [condition, values] } = change
     const move = moveStatement(tables, id, token, outcome, [`${condition} AND ${isPlain}`, values])
     if ((await this.#database.run(...move)).affectedRows === 1) return true
-    return await tables.checkUpgraded() && await this.#database.transact(async session => {
+    if (!await tables.checkUpgraded()) return false
+    const { isChanged, isCancelled } = await this.#database.transact(async session => {
       const locked = await this.#lock(session, id)
       // The job was not found, so no lock is held. Stop here: if its insert commits just now, the code below would
       // change it without the lock.
-      if (locked === undefined) return false
+      if (locked === undefined) return { isChanged: false, isCancelled: false }
       const { place, keys } = locked
       const isChanged = await this.#change(session, id, place, change)
       await this.#debounces.settle(session, keys)
-      return isChanged
+      const isCancelled = isChanged && outcome.to === 'ready' && change.onCancelled !== undefined &&
+        (await session.rows(`SELECT id FROM ${tables.jobs} WHERE id = ?`, [id])).length === 0
+      return { isChanged, isCancelled }
     })
+    if (isCancelled) change.onCancelled!()
+    return isChanged
   }
 
   /** Cancels a job in any state if it meets the condition. @returns false if nothing has changed */

@@ -13,6 +13,10 @@ export const heldBy = (token: string | undefined): Sql =>
     ? ["state <> 'reserved'", []]
     : [`state = 'reserved' AND token = ? AND sort_key > ${now}`, [Buffer.from(token)]]
 
+/** The SQL condition under which an outcome applies. */
+export const conditionOf = (token: string | undefined, { from }: Outcome): Sql =>
+  from === undefined ? heldBy(token) : ['state = ?', [Buffer.from(from)]]
+
 /**
  * Builds a DELETE by primary key that locks only the deleted rows. On a small table, MySQL may scan the whole index
  * despite FORCE INDEX, and deadlock with other transactions. An always-true test of a second column prevents the scan.

@@ -7,6 +7,7 @@
  * workers would find none.
  */
 import { recogniseCopies } from '../../base/host/copies.ts'
+import { Semaphore } from '../../base/semaphore.ts'
 import type { Duration } from '../../client/arguments.ts'
 import { invalidArgument, RingMQError } from '../../client/errors/error.ts'
 import { LostClaims } from '../../client/jobs/lost-claims.ts'
@@ -15,7 +16,7 @@ import { checkedCount, checkedTimeout, checkOptions } from '../queue/arguments.t
 import { CallRounds } from '../storage/call-rounds.ts'
 import { parsedUrl } from '../storage/connection-problems.ts'
 import { isFinished } from '../storage/flow-rules.ts'
-import { heldBy } from './moves.ts'
+import { conditionOf, heldBy } from './moves.ts'
 import { idsOf, type Session } from './connection.ts'
 import { MySQLDatabase } from './database.ts'
 import { MySQLDebounces } from './debounces.ts'
@@ -86,7 +87,10 @@ export class MySQLStorage implements JobStorage {
   readonly #tables: MySQLTables
   readonly #receipts: MySQLReceipts
   readonly #jobs: string
-  readonly #rounds: CallRounds<'put' | 'change' | 'read' | 'status' | 'alone'>
+  readonly #rounds: CallRounds<'put' | 'lonePut' | 'change' | 'read' | 'status' | 'alone'>
+  /** A reservation expires while its call waits. So completions overtake puts, and renewals all other calls. */
+  readonly #completions: CallRounds<'change'>
+  readonly #renewals: CallRounds<'change'>
   readonly #puts: MySQLPuts
   readonly #flows: MySQLFlows
   readonly #statuses: MySQLStatuses
@@ -138,10 +142,13 @@ export class MySQLStorage implements JobStorage {
     this.#pauses = new MySQLPauses(this.#database, this.#tables)
     this.#stacks = new StackBudget(this.#database, this.#tables)
     this.#successors = new SuccessorWatch(async () => await this.#rounds.run('alone', () => debounces.repair()))
-    this.#rounds = new CallRounds(
-      { put: putCallsMax, change: connectionLimit, read: connectionLimit, status: statusCallsMax, alone: 1 },
-      timeoutMs
-    )
+    const free = new Semaphore(connectionLimit)
+    // Reads may be large, so they leave a connection for renewals.
+    const [change, read] = [connectionLimit, Math.max(1, connectionLimit - 1)]
+    const roundCallsMax = { put: putCallsMax, lonePut: 1, change, read, status: statusCallsMax, alone: 1 }
+    this.#rounds = new CallRounds(roundCallsMax, timeoutMs, { free, sharedBy: ['put', 'status'] })
+    this.#completions = new CallRounds({ change }, timeoutMs, { free, sharedBy: [] })
+    this.#renewals = new CallRounds({ change }, timeoutMs, { free, sharedBy: [] })
   }
 
   async open (): Promise<void> {
@@ -165,7 +172,7 @@ export class MySQLStorage implements JobStorage {
 
   async add (jobs: readonly NewJob[]): Promise<AddedJob[]> {
     const canStore = this.#tables.canStore(jobs)
-    return await this.#rounds.run(canStore ? 'put' : 'alone', async () => {
+    return await this.#rounds.run(canStore ? 'put' : 'lonePut', async () => {
       if (!canStore) await this.#tables.prepareFor(jobs)
       // Workers of older versions never unblock a debounced job, so this producer does it periodically. One repair
       // serves all topics, so the topic name is left empty.
@@ -188,11 +195,13 @@ export class MySQLStorage implements JobStorage {
     })
   }
 
-  async finish (job: JobKey, token: string | undefined, outcome: Outcome): Promise<boolean> {
+  async finish (job: JobKey, token: string | undefined, outcome: Outcome, onCancelled?: () => void): Promise<boolean> {
     const id = idOf(job)
     const finish = (outcome: Outcome): Promise<boolean> =>
-      this.#flows.finish(id, { condition: heldBy(token), token, outcome })
-    return await this.#rounds.run('change', async () => {
+      this.#flows.finish(id, { condition: conditionOf(token, outcome), token, outcome, onCancelled })
+    const hasPuts = this.#rounds.countOf('put') + this.#rounds.countOf('lonePut') > 0
+    const rounds = token !== undefined && hasPuts ? this.#completions : this.#rounds
+    return await rounds.run('change', async () => {
       const extra = outcome.to === 'deleted' ? outcome.result : outcome.stack
       if (extra === undefined) return await finish(outcome)
       const lean = outcome.to === 'deleted'
@@ -213,7 +222,7 @@ export class MySQLStorage implements JobStorage {
       ? ['progress = ?,', [progress]]
       : ['', []]
     const sql = `UPDATE ${this.#jobs} SET ${setProgress} sort_key = ${now} + ttr_ms WHERE id = ? AND ${isHeld}`
-    return await this.#rounds.run(
+    return await (this.#rounds.hasRoomFor('change') ? this.#rounds : this.#renewals).run(
       'change',
       async () => (await this.#database.run(sql, [...values, id, ...holder])).affectedRows === 1,
       id
@@ -248,7 +257,7 @@ export class MySQLStorage implements JobStorage {
   }
 
   async addFlow (jobs: readonly NewFlowJob[], onChildFailure: ChildFailurePolicy): Promise<AddedJob> {
-    return await this.#rounds.run('alone', async () => await this.#flows.put(jobs, onChildFailure))
+    return await this.#rounds.run('lonePut', async () => await this.#flows.put(jobs, onChildFailure))
   }
 
   async cancel (id: number): Promise<Cancellation> {

@@ -92,6 +92,15 @@ const advice = new Map<string, string>([
 
 export const rejection = (problem: string): RingMQError => new RingMQError('INVALID_ARGUMENT', problem)
 
+/** Turns an exception into a rejection, as `async` does, but keeps nothing in the heap while the call is pending. */
+export function rejecting<T> (call: () => Promise<T>): Promise<T> {
+  try {
+    return call()
+  } catch (error) {
+    return Promise.reject(error)
+  }
+}
+
 export function idempotencyKeyOf ({ idempotencyKey, uniqueId }: PutOptions): string | undefined {
   if (idempotencyKey === undefined) return checkedText('uniqueId', uniqueId)
   if (uniqueId === undefined) return checkedText('idempotencyKey', idempotencyKey)

@@ -19,6 +19,8 @@ export interface Relations {
   readonly labels?: readonly Label[]
   /** The labels that the call has only while it waits. */
   readonly whileWaiting?: readonly Label[]
+  /** Whether the call is related to puts, and so must not overtake those that wait in the backlog. */
+  readonly followsPuts?: boolean
 }
 
 interface Outage {

@@ -1,6 +1,7 @@
 /**
  * Empties a topic with calls that every storage has. It lists the jobs before it deletes any, so it does not chase a
  * producer. A storage refuses to delete a reserved job without its token, so a job either runs or is removed.
+ * It also refuses if the job has left the chosen state since it was listed.
  */
 import { nextTurn } from '../../base/host/real-timers.ts'
 import { invalidArgument } from '../../client/errors/error.ts'
@@ -19,7 +20,7 @@ export interface EmptyOptions {
 /** The ids of jobs, each with the id of its parent in a flow. */
 type Listing = Map<number, number | undefined>
 
-const states = ['ready', 'delayed', 'blocked', 'buried'] as const
+export const states = ['ready', 'delayed', 'blocked', 'buried'] as const
 /** A topic with more jobs is emptied in several rounds. */
 const listedMax = 1_000_000
 /** The queue's other calls wait behind at most this many deletions. */
@@ -38,7 +39,9 @@ export async function emptyTopic (core: QueueCore, topic: string, options: Empty
     for (let removed = 0;;) {
       const listing = await list(core, topic, state)
       for (const ids of parentsFirst(listing)) {
-        const areGone = await Promise.all(ids.map(id => remove(core, { id, topic }, listing.get(id) !== undefined)))
+        const areGone = await Promise.all(
+          ids.map(id => remove(core, { id, topic }, state, listing.get(id) !== undefined))
+        )
         removed += areGone.filter(isGone => isGone).length
         await pause(core)
       }
@@ -75,9 +78,9 @@ function* parentsFirst (listing: Listing): Generator<number[]> {
 }
 
 /** Returns whether the job is removed. A child may have been cancelled already, together with its flow. */
-async function remove (core: QueueCore, job: JobKey, isChild: boolean): Promise<boolean> {
+async function remove (core: QueueCore, job: JobKey, from: EmptyOptions['state'], isChild: boolean): Promise<boolean> {
   const { storage } = core
-  const isGone = await storage.finish(job, undefined, { to: 'deleted' }) ||
+  const isGone = await storage.finish(job, undefined, { to: 'deleted', from }) ||
     (isChild && ['cancelled', 'unknown'].includes((await storage.status!(job.id, undefined, job.topic)).state))
   if (isChild) core.changed(job.id)
   else core.waiters.wake(job.id)

@@ -20,6 +20,8 @@ export interface Hold {
   outcome: Outcome | undefined
   /** The outcome that the storage has confirmed. */
   stored?: Outcome
+  /** Set if the storage has cancelled the job instead of releasing it, so that it will not run again. */
+  isSuperseded?: boolean
   /** Tells the handler that the job was cancelled. */
   onCancelled: (() => void) | undefined
 }

@@ -2,6 +2,7 @@
  * The state that a queue shares with its tasks: its storage, its reserved jobs and its calls in flight. Callers must
  * validate arguments before passing them in.
  */
+import { systemClock } from '../../base/clock.ts'
 import { recogniseCopies, sharedByCopies } from '../../base/host/copies.ts'
 import { programClock } from '../../base/host/program-time.ts'
 import { unlessAborted } from '../../client/arguments.ts'
@@ -12,6 +13,7 @@ import { Lifecycle } from '../../client/lifecycle.ts'
 import { programSleep, untilAborted } from '../../client/timers.ts'
 import { hasTracer, putInSpan } from '../../client/tracing/spans.ts'
 import { warnOnce } from '../../client/warnings.ts'
+import { Backlog } from './backlog.ts'
 import { CallOrder, type Relations } from './call-order.ts'
 import { putting } from './relations.ts'
 import { HeldJobs } from './held-jobs.ts'
@@ -31,6 +33,11 @@ const storagesInUse = sharedByCopies('storagesInUse', new WeakSet<JobStorage>())
 /** A job is given back if this many confirmations in a row take longer than its TTR. */
 const confirmationsMax = 3
 
+type PutRequest<J, T> = (storage: JobStorage, jobs: readonly J[]) => Promise<T>
+
+const bytesOf = (jobs: ReadonlyArray<Pick<NewJob, 'body'>>): number =>
+  jobs.reduce((sum, job) => sum + job.body.length, 0)
+
 export class QueueCore {
   readonly storage: JobStorage
   readonly held = new HeldJobs()
@@ -45,6 +52,7 @@ export class QueueCore {
   /** Whether this queue has set limits or debounced a job. If so, finishing any job may allow another to start. */
   holdsJobsBack = false
   readonly #calls = new StorageCalls()
+  readonly #backlog = new Backlog()
   readonly #draining = new AbortController()
   readonly #cutting = new AbortController()
   readonly #lifecycle = new Lifecycle({ drain: () => this.#drain(), release: () => this.#release() })
@@ -109,11 +117,22 @@ export class QueueCore {
    */
   async call<T> (request: (storage: JobStorage) => Promise<T>, relations?: Relations, bytes = 0): Promise<T> {
     this.checkAccepting()
+    return await this.#send(request, relations, bytes)
+  }
+
+  #send<T> (request: (storage: JobStorage) => Promise<T>, relations: Relations | undefined, bytes: number): Promise<T> {
     const send = (): Promise<T> => {
       if (this.#isClosed) throw this.cut.reason
       return this.mustStart ? this.start().then(() => request(this.storage)) : request(this.storage)
     }
-    return await this.#calls.run(relations === undefined ? send : () => this.order.run(relations, send), bytes)
+    const inOrder = relations === undefined ? send : () => this.order.run(relations, send)
+    return this.#calls.run(relations?.followsPuts === true ? () => this.#backlog.follow(inOrder) : inOrder, bytes)
+  }
+
+  /** Resolves when the earlier puts have reached the storage, and the related calls have settled. */
+  endOf (relations: Relations): Promise<unknown> | undefined {
+    const endOf = (): Promise<unknown> | undefined => this.order.endOf(relations)
+    return this.#backlog.isEmpty ? endOf() : this.#backlog.follow(async () => await endOf())
   }
 
   /** Makes a request that needs an optional feature. @throws RingMQError  NOT_SUPPORTED */
@@ -125,27 +144,47 @@ export class QueueCore {
     return this.call(storage => request(withFeature(storage, feature)), relations)
   }
 
-  /** Checks that the storage supports the jobs' options, calls `request` to store the jobs, and wakes the workers. */
-  async admit<T> (
+  /** Checks that the storage supports the options of a schedule's jobs, calls `request`, and wakes the workers. */
+  async admit (
     jobs: ReadonlyArray<Omit<NewJob, 'delayMs'>>,
-    request: () => Promise<T>,
-    relations?: Relations
-  ): Promise<T> {
-    let bytes = 0
-    for (const job of jobs) {
-      checkSupport(this.storage, job)
-      bytes += job.body.length
-      if (job.debounceId !== undefined) this.holdsJobsBack = true
-    }
-    const response = await this.call(request, relations ?? putting(jobs, bytes), bytes)
+    request: () => Promise<void>,
+    relations: Relations
+  ): Promise<void> {
+    for (const job of jobs) checkSupport(this.storage, job)
+    await this.call(request, relations, bytesOf(jobs))
     this.workers.wake()
-    return response
   }
 
-  /** Puts jobs, with the context of a new span if the program is traced. */
-  put<J extends NewJob, T> (jobs: readonly J[], request: (jobs: readonly J[]) => Promise<T>): Promise<T> {
-    if (!hasTracer()) return this.admit(jobs, () => request(jobs))
-    return putInSpan(jobs, trace => this.admit(jobs, () => request(jobs.map(job => ({ ...job, trace })))))
+  /**
+   * Puts jobs. Neither this method nor its callers are `async`, because each frame would stay in the heap while the put
+   * waits in the backlog. It may therefore throw at once.
+   */
+  put<J extends NewJob, T> (jobs: readonly J[], request: PutRequest<J, T>): Promise<T> {
+    for (const job of jobs) {
+      checkSupport(this.storage, job)
+      if (job.debounceId !== undefined) this.holdsJobsBack = true
+    }
+    this.checkAccepting()
+    return this.#backlog.enter(jobs, () => this.#put(jobs, request))
+  }
+
+  /** Sends jobs, with the context of a new span if the program is traced, and wakes the workers. */
+  async #put<J extends NewJob, T> (jobs: readonly J[], request: PutRequest<J, T>): Promise<T> {
+    const [bytes, startMs] = [bytesOf(jobs), systemClock.monotonicMs()]
+    const send = (jobs: readonly J[]): Promise<T> =>
+      this.#send(storage => request(storage, jobs), putting(jobs, bytes), bytes)
+    let failure: unknown
+    try {
+      const response =
+        await (hasTracer() ? putInSpan(jobs, trace => send(jobs.map(job => ({ ...job, trace })))) : send(jobs))
+      this.workers.wake()
+      return response
+    } catch (error) {
+      failure = error
+      throw error
+    } finally {
+      this.#backlog.leave(jobs, startMs, failure)
+    }
   }
 
   /** Waits for jobs, and returns only those whose reservations are beyond doubt. */
@@ -224,7 +263,8 @@ export class QueueCore {
   async store (job: Job, outcome: Outcome): Promise<boolean> {
     const hold = this.held.of(job)
     if (hold !== undefined) hold.outcome = outcome
-    const isDone = await this.storage.finish(job, job.token, outcome)
+    const onCancelled = hold !== undefined && outcome.to === 'ready' ? () => (hold.isSuperseded = true) : undefined
+    const isDone = await this.storage.finish(job, job.token, outcome, onCancelled)
     if (isDone && hold !== undefined) hold.stored = outcome
     this.held.drop(job)
     // Wake the workers if a job may be available now: this one, its parent in a flow, or one that had to wait for it.
@@ -303,7 +343,7 @@ export class QueueCore {
     await this.#started?.catch(() => {})
     await ending
     do await Promise.all([this.held.idle(), this.#calls.idle()])
-    while (!this.held.isIdle || !this.#calls.isIdle)
+    while (!this.held.isIdle || !this.#calls.isIdle || !this.#backlog.isEmpty)
   }
 
   async #release (): Promise<void> {

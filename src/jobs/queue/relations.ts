@@ -38,13 +38,14 @@ export const changes = {
 export const reads = {
   job: (id: number): Relations => ({ after: [id] }),
   key: (topic: string, key: string): Relations => ({
-    after: [keyCall('put', topic, key), keyCall('cancel', topic, key), ending(topic), anyEnding]
+    after: [keyCall('put', topic, key), keyCall('cancel', topic, key), ending(topic), anyEnding],
+    followsPuts: true
   }),
   setting: (topic: string): Relations => ({ after: [setting(topic)] }),
   schedule: (name: string): Relations => ({ after: [`schedule ${name}`] }),
   /** The next jobs, for a `reserve` that does not wait for any. */
   ready: (topics: readonly string[]): Relations => ({ after: [heldPut, ...topics.map(setting)] }),
-  all: { after: [anyChange] } as Relations
+  all: { after: [anyChange], followsPuts: true } as Relations
 }
 
 const whileWaiting = [heldPut]

@@ -98,7 +98,7 @@ export class RedisCluster {
       this.#addresses = [...this.#addresses.slice(askedNodesMax), ...asked]
       for (const address of new Set([...asked, this.#seed])) this.#ask(address, silenceMsMax).catch(() => {})
       await sleep(refreshPauseMs, this.#closing.signal)
-    } while (!this.#closing.signal.aborted && [...this.nodes.values()].some(isStuck))
+    } while (!this.#closing.signal.aborted && [...this.nodes.values()].some(({ lanes }) => lanes.some(isStuck)))
     this.#isRefreshing = false
   }
 

@@ -9,7 +9,7 @@ import { startTimer } from '../../client/timers.ts'
 import { RedisCluster } from './cluster.ts'
 import { type LinkOptions, loadIORedis, type RedisClass } from './link.ts'
 import { RedisNode } from './node.ts'
-import { type Argument, closedError, type Commands, type Kind, replyOf, type Request } from './request.ts'
+import { type Argument, closedError, type Commands, type Kind, replyOf, type Request, Urgency } from './request.ts'
 
 export type RedisConnectionOptions = Omit<LinkOptions, 'Redis' | 'warn'>
 
@@ -75,7 +75,8 @@ export class RedisConnection {
     kind: Kind,
     key: string,
     command: (client: Commands) => Promise<T>,
-    words: readonly Argument[] = []
+    words: readonly Argument[] = [],
+    urgency: Urgency = Urgency.none
   ): Promise<T> {
     if (this.#isClosed) return Promise.reject(closedError())
     const { promise, resolve, reject } = Promise.withResolvers<T>()
@@ -85,6 +86,7 @@ export class RedisConnection {
     }
     const request: Request = {
       kind,
+      urgency,
       key,
       command,
       words,
@@ -105,13 +107,14 @@ export class RedisConnection {
     }
     const cancel = startDeadline(systemClock.monotonicMs() + this.timeoutMs, () => this.#timeOut(request))
     const held = kind === 'read' ? undefined : this.#held.get(key)
-    if (held === undefined) this.#nodeOf(key).add(request)
+    if (held === undefined) this.#nodeOf(key).laneFor(urgency).add(request)
     else request.among = held.requests.add(request)
     return promise
   }
 
   get #nodes (): RedisNode[] {
-    return this.#servers instanceof RedisNode ? [this.#servers] : [...this.#servers.nodes.values()]
+    const nodes = this.#servers instanceof RedisNode ? [this.#servers] : [...this.#servers.nodes.values()]
+    return nodes.flatMap(({ lanes }) => lanes)
   }
 
   #nodeOf (key: string, askAt?: string): RedisNode {
@@ -146,7 +149,7 @@ export class RedisConnection {
   }
 
   #onRemoval (node: RedisNode): void {
-    for (const request of node.requests) this.#hold(request, undefined)
+    for (const { requests } of node.lanes) for (const request of requests) this.#hold(request, undefined)
   }
 
   /** Takes a request back from its node, and sends it again after a pause. */
@@ -160,7 +163,7 @@ export class RedisConnection {
         this.#held.delete(key)
         for (const request of held.requests) {
           request.isAsking = askAt !== undefined
-          this.#nodeOf(key, askAt).add(request)
+          this.#nodeOf(key, askAt).laneFor(request.urgency).add(request)
         }
       })
     }

@@ -39,11 +39,24 @@ export class RedisNode {
   #failures = 0
   #cancelWatch: (() => void) | undefined
   #cancelReconnect: (() => void) | undefined
+  /** Takes the urgent requests while this node is busy, and has its own links to the same server. */
+  #nextLane: RedisNode | undefined
 
   constructor (options: LinkOptions, address: string, events: NodeEvents) {
     this.#options = options
     this.address = address
     this.#events = events
+  }
+
+  /** This node, and those that have taken its urgent requests. */
+  get lanes (): RedisNode[] {
+    return [this, ...this.#nextLane?.lanes ?? []]
+  }
+
+  /** Returns the lane for a request of this `Urgency`. */
+  laneFor (urgency: number): RedisNode {
+    if (urgency === 0 || this.requests.size === 0) return this
+    return (this.#nextLane ??= new RedisNode(this.#options, this.address, this.#events)).laneFor(urgency - 1)
   }
 
   /** Connects, with a single attempt. @throws RingMQError  UNAVAILABLE, STORAGE_FAILED */
@@ -57,6 +70,7 @@ export class RedisNode {
   close (): void {
     this.#keepOnly(undefined)
     this.#cancelWatch?.()
+    this.#nextLane?.close()
   }
 
   add (request: Request): void {

@@ -112,7 +112,8 @@ return found
   ),
 
   /**
-   * Deletes, buries or releases a job, and returns 1 on success. Takes the id, the token or '', and the new state. For
+   * Deletes, buries or releases a job, and returns 1 on success, or 2 if a release has cancelled it. Takes the id, the
+   * token or '', and the new state. The last argument is the state that the job must have, or ''. For
    * `deleted`, it then takes the byte limit for all results, and optionally the result, 1 if that was dropped, and 1 if
    * the reservation had expired. Otherwise it takes the delay, the priority or '', the attempts to refund, and
    * optionally the error, its stack trace, and the byte limit for all stack traces.
@@ -122,9 +123,9 @@ return found
     holding,
     removing,
     `
-local id, token, state = ARGV[1], ARGV[2], ARGV[3]
+local id, token, state, from = ARGV[1], ARGV[2], ARGV[3], table.remove(ARGV)
 local job = load(keys, id)
-if not job or not isHeld(id, job, token) then return 0 end
+if not job or not isHeld(id, job, token) or (from ~= '' and from ~= job.state) then return 0 end
 if job.state == 'blocked' and (state ~= 'deleted' or ARGV[7] == '1') then return 0 end
 if state ~= 'deleted' and ARGV[7] then
   if job.stackOf then removeStack(base, id) end
@@ -172,7 +173,8 @@ if job.debounce then
   ${controlling}
   settle(own, job.debounce)
 end
-return 1
+local released = state == 'ready' and load(keys, id)
+return state == 'ready' and (not released or released.outcome) and 2 or 1
 `
   ),
 

@@ -192,7 +192,12 @@ export class RedisStorage implements JobStorage {
     return []
   }
 
-  async finish ({ id, topic }: JobKey, token: string | undefined, outcome: Outcome): Promise<boolean> {
+  async finish (
+    { id, topic }: JobKey,
+    token: string | undefined,
+    outcome: Outcome,
+    onCancelled?: () => void
+  ): Promise<boolean> {
     const words: Argument[] = [textOf(id), token ?? '', outcome.to]
     if (outcome.to === 'deleted') {
       const { result, isResultDropped = false, isLate = false } = outcome
@@ -206,7 +211,10 @@ export class RedisStorage implements JobStorage {
       const { error, stack } = outcome
       if (error !== undefined) words.push(error, ...stack === undefined ? [] : [stack, this.#results.stacksBytesMax])
     }
-    return await this.#topics.run('finish', topic, words) === 1
+    words.push(outcome.from ?? '')
+    const done = await this.#topics.run('finish', topic, words)
+    if (done === 2) onCancelled?.()
+    return done === 1 || done === 2
   }
 
   async extend ({ id, topic }: JobKey, token: string, progress?: Buffer): Promise<boolean> {

@@ -143,6 +143,7 @@ export class SQLiteJobs {
 
   /** Deletes, buries or releases a job if the token allows it. It ignores results, flows and fairness keys. */
   finish (id: number, token: string | undefined, outcome: Outcome): boolean {
+    if (outcome.from !== undefined) return this.apply(id, outcome, false, 'state = ?', [outcome.from])
     const isHeld = token === undefined ? "state <> 'reserved'" : "state = 'reserved' AND token = ? AND rank > ?"
     return this.apply(id, outcome, isPostponed(token, outcome), isHeld, token === undefined ? [] : [token, this.nowMs])
   }

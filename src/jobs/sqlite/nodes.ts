@@ -119,12 +119,12 @@ export class SQLiteNodes implements JobNodes<SQLiteNode> {
   }
 
   /** Deletes, buries or releases a job. A reserved job needs its unexpired token, and any other job no token. */
-  settle (id: number, token: string | undefined, outcome: Outcome): boolean {
+  settle (id: number, token: string | undefined, outcome: Outcome, onCancelled: () => void): boolean {
     const job = this.node(id)
-    if (job === undefined) return false
+    if (job === undefined || (outcome.from ?? job.state) !== job.state) return false
     const isHeld = job.state === 'reserved' ? job.token === token && job.rank > this.#jobs.nowMs : token === undefined
     if (isHeld && isUnstarted(token, outcome)) this.#limits.refund(job.topic, token)
-    return isHeld && settle(this, job, outcome)
+    return isHeld && settle(this, job, outcome, onCancelled)
   }
 
   /** @returns whether more results may have expired than one call removes */

@@ -134,11 +134,18 @@ export class SQLiteStorage implements JobStorage {
     })
   }
 
-  async finish (job: JobKey, token: string | undefined, outcome: Outcome): Promise<boolean> {
+  async finish (job: JobKey, token: string | undefined, outcome: Outcome, onCancelled?: () => void): Promise<boolean> {
     try {
-      return await this.#transact(() =>
-        this.#file.hasFeatures ? this.#nodes.settle(job.id, token, outcome) : this.#jobs.finish(job.id, token, outcome)
-      )
+      // A transaction may be rolled back and repeated, so only its result counts.
+      const { isDone, isCancelled } = await this.#transact(() => {
+        let isCancelled = false
+        const isDone = this.#file.hasFeatures
+          ? this.#nodes.settle(job.id, token, outcome, () => (isCancelled = true))
+          : this.#jobs.finish(job.id, token, outcome)
+        return { isDone, isCancelled }
+      })
+      if (isCancelled) onCancelled?.()
+      return isDone
     } catch (error) {
       if ((error as RingMQError).code !== 'QUEUE_FULL') throw error
       // The disk is full. Retry without the result or the stack trace, so that the job does not have to run again.
@@ -146,7 +153,7 @@ export class SQLiteStorage implements JobStorage {
         return await this.finish(job, token, { to: 'deleted', isResultDropped: true })
       }
       if (outcome.to === 'deleted' || outcome.stack === undefined) throw error
-      return await this.finish(job, token, { ...outcome, stack: undefined })
+      return await this.finish(job, token, { ...outcome, stack: undefined }, onCancelled)
     }
   }
 

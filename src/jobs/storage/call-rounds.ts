@@ -9,6 +9,7 @@
  */
 import { systemClock } from '../../base/clock.ts'
 import { realTimers } from '../../base/host/real-timers.ts'
+import type { Semaphore } from '../../base/semaphore.ts'
 import { RingMQError } from '../../client/errors/error.ts'
 
 interface Call<Kind> {
@@ -19,10 +20,20 @@ interface Call<Kind> {
   readonly reject: (error: unknown) => void
 }
 
+/** The connections that several instances divide among them. */
+interface Connections<Kind> {
+  readonly free: Semaphore
+  /** The kinds whose whole round needs only one connection. */
+  readonly sharedBy: readonly Kind[]
+}
+
 export class CallRounds<Kind extends string> {
   readonly #roundCallsMax: Readonly<Record<Kind, number>>
   readonly #silentMsMax: number
+  readonly #connections: Connections<Kind> | undefined
   readonly #calls: Array<Call<Kind>> = []
+  /** How many calls of each kind wait or run. */
+  readonly #counts = new Map<Kind, number>()
   #isRunning = false
   #respondedMs = 0
   /** The latest error since a call has succeeded. */
@@ -33,9 +44,26 @@ export class CallRounds<Kind extends string> {
    * @param silentMsMax    a call fails with `UNAVAILABLE` if it has waited this long and no call has succeeded
    *   meanwhile
    */
-  constructor (roundCallsMax: Readonly<Record<Kind, number>>, silentMsMax: number) {
+  constructor (
+    roundCallsMax: Readonly<Record<Kind, number>>,
+    silentMsMax: number,
+    connections?: Connections<NoInfer<Kind>>
+  ) {
     this.#roundCallsMax = roundCallsMax
     this.#silentMsMax = silentMsMax
+    this.#connections = connections
+  }
+
+  /** Returns how many calls of this kind wait or run. */
+  countOf (kind: Kind): number {
+    return this.#counts.get(kind) ?? 0
+  }
+
+  /** Whether a new call of this kind would wait only for a few calls of the same kind. */
+  hasRoomFor (kind: Kind): boolean {
+    return this.#counts.entries().every(([other, count]) =>
+      other === kind ? count < this.#roundCallsMax[kind] : count === 0
+    )
   }
 
   /**
@@ -61,18 +89,33 @@ export class CallRounds<Kind extends string> {
       // Start later, so that the calls made in this event loop turn can run together.
       realTimers.setImmediate(async () => await this.#runAll())
     }
-    return await promise
+    this.#counts.set(kind, this.countOf(kind) + 1)
+    try {
+      return await promise
+    } finally {
+      this.#counts.set(kind, this.countOf(kind) - 1)
+    }
   }
 
   async #runAll (): Promise<void> {
     // Restart the response timeout. These calls have waited only for the event loop so far, not for the database.
     this.#respondedMs = systemClock.monotonicMs()
-    while (this.#calls.length > 0) await Promise.all(this.#nextRound().map(async call => await this.#start(call)))
+    while (this.#calls.length > 0) {
+      const { kind } = this.#calls[0]!
+      const round = this.#nextRound(kind)
+      const groups = this.#connections?.sharedBy.includes(kind) === true ? [round] : round.map(call => [call])
+      await Promise.all(groups.map(calls => this.#runOnConnection(calls)))
+    }
     this.#isRunning = false
   }
 
-  #nextRound (): Array<Call<Kind>> {
-    const { kind } = this.#calls[0]!
+  async #runOnConnection (calls: ReadonlyArray<Call<Kind>>): Promise<void> {
+    await this.#connections?.free.acquire()
+    await Promise.all(calls.map(call => this.#start(call)))
+    this.#connections?.free.release()
+  }
+
+  #nextRound (kind: Kind): Array<Call<Kind>> {
     const keys = new Set<unknown>()
     while (keys.size < this.#roundCallsMax[kind]) {
       const call = this.#calls[keys.size]

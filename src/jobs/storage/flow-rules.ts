@@ -61,9 +61,15 @@ export function childCounts (jobs: readonly NewFlowJob[]): number[] {
 /**
  * Deletes, buries or releases a job, and updates the rest of its flow. The caller must have checked its token.
  *
+ * @param onCancelled  is called if a release cancels the job
  * @returns false if the job's state does not allow the outcome
  */
-export function settle<Node extends JobNode> (jobs: JobNodes<Node>, job: Node, outcome: Outcome): boolean {
+export function settle<Node extends JobNode> (
+  jobs: JobNodes<Node>,
+  job: Node,
+  outcome: Outcome,
+  onCancelled?: () => void
+): boolean {
   if (isFinished(job.state)) return false
   if (job.state === 'blocked' && !appliesToBlocked(outcome)) return false
   const successor = successorOf(jobs, job)
@@ -74,6 +80,7 @@ export function settle<Node extends JobNode> (jobs: JobNodes<Node>, job: Node, o
   })
   if (ending !== undefined) {
     end(jobs, job, { ending, outcome, interrupts: false })
+    if (outcome.to === 'ready') onCancelled?.()
   } else {
     jobs.move(job, outcome as Move)
     countBuried(jobs, job, Number(outcome.to === 'buried') - Number(job.state === 'buried'))

@@ -51,16 +51,20 @@ export type { JobKey, JobState, NewJob, JobInfo, StoredJob }
  * ignored otherwise. `isResultDropped` says that the handler returned a result that cannot be stored. Without a token,
  * `deleted` cancels the job, unless `isLate` says that a worker has done the job after its reservation had ended. That
  * completes a job that is not blocked.
+ *
+ * With `from`, which comes without a token, the outcome applies only while the job is in that state.
  */
 export type Outcome =
   {
     readonly to: 'deleted'
+    readonly from?: WaitingState | undefined
     readonly result?: Buffer | undefined
     readonly isResultDropped?: boolean | undefined
     readonly isLate?: boolean | undefined
   } |
   {
     readonly to: 'buried'
+    readonly from?: WaitingState | undefined
     readonly priority?: number | undefined
     readonly isUnstarted?: boolean | undefined
     readonly error?: string | undefined
@@ -68,6 +72,7 @@ export type Outcome =
   } |
   {
     readonly to: 'ready'
+    readonly from?: WaitingState | undefined
     readonly delayMs: number
     readonly priority?: number | undefined
     readonly postpone?: boolean | undefined
@@ -75,6 +80,9 @@ export type Outcome =
     readonly error?: string | undefined
     readonly stack?: string | undefined
   }
+
+/** The states in which `stats` counts the jobs that are not running. */
+type WaitingState = 'ready' | 'delayed' | 'blocked' | 'buried'
 
 /** How many jobs are in each state. Finished jobs whose results are kept do not count. */
 export type JobCounts = Readonly<Record<JobState, number>> & {
@@ -129,10 +137,12 @@ export interface JobStorage
    * Deletes, buries or releases a job, depending on `outcome`. If the job is reserved, the reservation ends.
    *
    * @param token  the token of the reservation, or undefined if the job must not be reserved
+   * @param onCancelled  is called before the call resolves if a release has cancelled the job, because a debounced job
+   *   has replaced it or its parent is cancelled
    * @returns false if nothing has changed, because the reservation has ended or the job is reserved, finished
    *   or gone
    */
-  finish(job: JobKey, token: string | undefined, outcome: Outcome): Promise<boolean>
+  finish(job: JobKey, token: string | undefined, outcome: Outcome, onCancelled?: () => void): Promise<boolean>
   /**
    * Restarts the TTR of a reservation.
    *

@@ -107,6 +107,11 @@ export class Reservation implements StatusWatcher {
     return this.#isCancelled ? undefined : this.#hold.stored
   }
 
+  /** Whether the storage has confirmed that the job will run again. */
+  get isReleased (): boolean {
+    return this.stored?.to === 'ready' && this.#hold.isSuperseded !== true
+  }
+
   /**
    * Runs the handler. The promise rejects without waiting for the handler once other workers may get the job.
    *

@@ -22,7 +22,7 @@ export interface JobFailed<T = unknown> {
   readonly value: T | undefined
   /** What the handler has thrown, or the error `TOO_MANY_ATTEMPTS` if the job has stalled too often. */
   readonly error: unknown
-  /** False if this was the last attempt, and the job is buried. */
+  /** False if this was the last attempt: the job is buried, or a newer job or its flow has cancelled it. */
   readonly willRetry: boolean
 }
 
@@ -39,6 +39,12 @@ export interface Ending {
   readonly job: Job
   readonly result?: unknown
   readonly error?: unknown
+}
+
+interface Attempt {
+  readonly stored: Outcome | undefined
+  readonly ending: Ending | undefined
+  readonly isReleased: boolean
 }
 
 type Listener = (event: never) => unknown
@@ -72,14 +78,14 @@ export class TaskListeners {
   }
 
   /** The stored outcome chooses the event, because a handler may have ended its job itself before it returned. */
-  notify (stored: Outcome | undefined, ending: Ending | undefined): void {
+  notify ({ stored, ending, isReleased }: Attempt): void {
     if (stored === undefined || ending === undefined || (stored.to === 'ready' && stored.postpone === true)) return
     const name = stored.to === 'deleted' ? 'completed' : 'failed'
     if (this.#listeners[name].size === 0) return
     const { job, result } = ending
     const details = stored.to === 'deleted' ? { result } : {
       error: ending.error ?? new Error(stored.error ?? `the handler has released or buried job ${job.id}`),
-      willRetry: stored.to === 'ready'
+      willRetry: isReleased
     }
     const event = { job, value: this.#valueOf(job), ...details }
     // The list is copied, because a listener may add another.

@@ -140,7 +140,7 @@ export class TaskWorkers {
       // Reporting is enough, because the job becomes ready again when its TTR expires.
       this.#report(error, job)
     } finally {
-      this.listeners.notify(reservation.stored, reservation.ending)
+      this.listeners.notify(reservation)
       this.#reservations.delete(reservation)
       reservation.close()
     }

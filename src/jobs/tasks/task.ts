@@ -11,9 +11,11 @@ import {
   mapBatch,
   putOptionNames,
   type PutOptions,
+  rejecting,
   rejection
 } from '../queue/arguments.ts'
 import { resultFormats } from './child-results.ts'
+import type { EmptyOptions } from '../queue/emptying.ts'
 import type { Flow, FlowChild, ScheduledJob } from '../queue/feature-arguments.ts'
 import { cancelById, findJob } from '../queue/by-id.ts'
 import { changes } from '../queue/relations.ts'
@@ -63,13 +65,13 @@ export class Task<T, Result = unknown, Progress = unknown, Read = Json<Result>> 
   }
 
   /** Puts a job for this value. @returns its id */
-  async put (value: T, options: PutOptions = {}): Promise<number> {
-    return await this.#queue.put(this.#topic, this.#bodyOf(value), withDefaults(options, this.#defaults))
+  put (value: T, options: PutOptions = {}): Promise<number> {
+    return rejecting(() => this.#queue.put(this.#topic, this.#bodyOf(value), withDefaults(options, this.#defaults)))
   }
 
   /** Puts a job for this value. `isNew` is false if a job with the same idempotency key already exists. */
-  async add (value: T, options: PutOptions = {}): Promise<AddedJob> {
-    return await this.#queue.add(this.#topic, this.#bodyOf(value), withDefaults(options, this.#defaults))
+  add (value: T, options: PutOptions = {}): Promise<AddedJob> {
+    return rejecting(() => this.#queue.add(this.#topic, this.#bodyOf(value), withDefaults(options, this.#defaults)))
   }
 
   /**
@@ -79,9 +81,9 @@ export class Task<T, Result = unknown, Progress = unknown, Read = Json<Result>> 
    *
    * @example await resize.putBatch([{ value: 'cat.png' }, { value: 'dog.png', priority: 1 }])
    */
-  async putBatch (jobs: ReadonlyArray<ValueToPut<T>>): Promise<number[]> {
-    if (arguments.length === 2) throw rejection(batchOptionsProblem)
-    return await this.#queue.putBatch(mapBatch(jobs, job => {
+  putBatch (jobs: ReadonlyArray<ValueToPut<T>>): Promise<number[]> {
+    if (arguments.length === 2) return Promise.reject(rejection(batchOptionsProblem))
+    const convert = (job: ValueToPut<T>): FlowChild => {
       if (!('value' in Object(job))) {
         const given = isPlainObject(job) ? `{ ${Object.keys(job).slice(0, 5).join(', ')} }` : shown(job)
         throw rejection(`${given} has no value; allowed: an object such as { value, delay }`)
@@ -89,7 +91,8 @@ export class Task<T, Result = unknown, Progress = unknown, Read = Json<Result>> 
       checkOptions(job, batchJobNames)
       const { value, ...options } = job
       return this.#jobOf(value, options)
-    }))
+    }
+    return rejecting(() => this.#queue.putBatch(mapBatch(jobs, convert)))
   }
 
   /**
@@ -101,13 +104,13 @@ export class Task<T, Result = unknown, Progress = unknown, Read = Json<Result>> 
    * const children = photos.map(photo => resize.child(photo))
    * const id = await zip.putFlow('holiday', { keep: '1h', children })
    */
-  async putFlow (value: T, options: Omit<Flow, 'topic' | 'body'>): Promise<number> {
-    return await this.#queue.putFlow(this.#jobOf(value, options))
+  putFlow (value: T, options: Omit<Flow, 'topic' | 'body'>): Promise<number> {
+    return rejecting(() => this.#queue.putFlow(this.#jobOf(value, options)))
   }
 
   /** Puts a flow. `isNew` is false if a job with the root's idempotency key already exists. */
-  async addFlow (value: T, options: Omit<Flow, 'topic' | 'body'>): Promise<AddedJob> {
-    return await this.#queue.addFlow(this.#jobOf(value, options))
+  addFlow (value: T, options: Omit<Flow, 'topic' | 'body'>): Promise<AddedJob> {
+    return rejecting(() => this.#queue.addFlow(this.#jobOf(value, options)))
   }
 
   /** Returns a description of a job for this value, to list in a flow's `children`. Nothing is stored yet. */
@@ -144,6 +147,17 @@ export class Task<T, Result = unknown, Progress = unknown, Read = Json<Result>> 
       if (topic !== this.#topic) throw new RingMQError('NOT_FOUND', `job ${job} is no job of ${shown(this.#topic)}`)
       return await cancelById(core, job)
     }, changes.job(job))
+  }
+
+  /**
+   * Cancels this task's jobs that are not running. It works like `queue.empty`.
+   *
+   * @returns the number of removed jobs
+   *
+   * @example await emails.empty({ state: 'buried' })
+   */
+  async empty (options: EmptyOptions = {}): Promise<number> {
+    return await this.#queue.empty(this.#topic, options)
   }
 
   /** Returns the state of a job, with the handler's result or progress deserialized. */

@@ -136,7 +136,9 @@ export const jobFinish = defineApi({
       isLate: bool().tagged(4),
       retry: retryToken.tagged(5),
       /** No handler has got the released or buried job, so it does not use the tube's rate. Older brokers ignore it. */
-      isUnstarted: bool().tagged(6)
+      isUnstarted: bool().tagged(6),
+      /** The state that the job must have, as in `jobFind`, or -1. 4 includes 5. Older brokers ignore it. */
+      from: int8().or(-1).tagged(7)
     })
   },
   response: {
@@ -146,7 +148,9 @@ export const jobFinish = defineApi({
       /** False if nothing was changed, because the job is gone or reserved by another worker. */
       isDone: bool(),
       /** True for a retry: an earlier request with the same token has already made this change. */
-      isRepeated: bool().or(false)
+      isRepeated: bool().or(false),
+      /** From feature level 16 on, true if a release has cancelled the job, which then does not run again. */
+      isCancelled: bool().tagged(0)
     }).or([])
   }
 })

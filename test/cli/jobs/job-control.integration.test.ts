@@ -54,6 +54,26 @@ t.test('an idempotency key finds and cancels its job', async t => {
   t.match(await run('cancel 2026 --own-id anna'), { code: 4, stderr: /no job with the idempotency key anna/ })
 })
 
+t.test('a tube is emptied, except for its running jobs', async t => {
+  for (const flags of ['--delay 1h', '--delay 0', '--delay 0', '--delay 0']) await run(`put junk old ${flags}`)
+  await run('reserve junk --then keep')
+  await run('reserve junk --then bury')
+  t.match(await run('empty junk --state reserved'), { code: 2, stderr: /ready, delayed, blocked or buried/ })
+  t.same(await run('empty junk --state buried'), {
+    code: 0,
+    stdout: '1 buried job of tube junk was removed\n',
+    stderr: ''
+  })
+  t.same(await json('empty junk'), { tube: 'junk', removed: 2 })
+  t.match(await client.tubes('junk'), [{ reserved: 1, ready: 0, delayed: 0, buried: 0 }])
+})
+
+t.test('the leader changes a job only from the given state', async t => {
+  const { id } = await json('put states new')
+  t.match(await client.finish([{ id, token: 0, to: 'deleted', from: 'buried' }]), [{ isDone: false }])
+  t.match(await client.finish([{ id, token: 0, to: 'deleted', from: 'ready' }]), [{ isDone: true }])
+})
+
 t.test('a debounced put replaces the waiting job, and waits for the running one', async t => {
   for (const body of ['a', 'b']) await run(`put index ${body} --debounce-id page`)
   t.has(await json('reserve index --then keep'), { body: 'b' })

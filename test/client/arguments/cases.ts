@@ -303,6 +303,7 @@ export const jobCases: Cases<JobScene> = {
   'Task.add': steps(task(() => [value(), options()]), readJobs),
   'Task.putBatch': steps(task(() => [[{ value: value(), ...options(), delay: new Date(pastMs) }]]), readJobs),
   'JobQueue.empty': steps(putOne, queue(topic => [topic, { state: 'ready' }])),
+  'Task.empty': steps(putOne, task(() => [{ state: 'ready' }])),
   'Task.putFlow': steps(task(topic => [value(), { children: [job(topic)] }]), readJobs),
   'Task.addFlow': steps(task(topic => [value(), { children: [job(topic)] }]), readJobs),
   'Task.child': steps<JobScene>(async ({ call, task, other, topic }) => {

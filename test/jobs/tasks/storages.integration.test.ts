@@ -2,6 +2,7 @@
 import { deserialize, serialize } from 'node:v8'
 import t, { type Test } from 'tap'
 import { JobQueue, Task } from '../../../src/jobs/index.ts'
+import { coreOf } from '../../../src/jobs/job-queue.ts'
 import { handlerNames, Handlers, policy } from '../../client/attempts/handlers.ts'
 import { until } from '../../until.ts'
 import { storageKinds } from '../matrix-places.ts'
@@ -11,6 +12,23 @@ const hourMs = 3_600_000
 const noJobs = { delayed: 0, ready: 0, reserved: 0, buried: 0 }
 const hoursLeft = async (queue: JobQueue, id: number): Promise<number> =>
   Math.round((await queue.peek(id))!.remainingMs / hourMs)
+
+/** Runs `between` once, after the storage has read some jobs and before the queue gets them. */
+function afterRead (queue: JobQueue, read: 'search' | 'first', between: () => Promise<unknown>): void {
+  const { storage } = coreOf(queue)
+  storage[read] = (async (...words: [never, never, never]) => {
+    Reflect.deleteProperty(storage, read)
+    const found = await storage[read]!(...words)
+    await between()
+    return found
+  }) as never
+}
+
+async function bury (queue: JobQueue, topic: string, options: ReadonlyArray<{ keep?: '1h' }>): Promise<number[]> {
+  const ids = await queue.putBatch(options.map(more => ({ topic, body: '', ...more })))
+  for (const job of await queue.reserveBatch(topic, ids.length)) await queue.bury(job)
+  return ids
+}
 
 const checks: Record<string, (t: Test, queue: JobQueue) => Promise<void>> = {
   async 'events follow the stored outcomes, and a function chooses the delays' (t, queue) {
@@ -142,6 +160,55 @@ const checks: Record<string, (t: Test, queue: JobQueue) => Promise<void>> = {
     await queue.delete(running!)
     t.strictSame([await queue.empty('full'), await queue.empty('none'), (await queue.stats('other')).ready], [0, 0, 1])
     t.equal((await queue.add('full', '', { idempotencyKey: 'k' })).isNew, true)
+  },
+
+  async 'emptying leaves a job that has changed its state since it was listed' (t, queue) {
+    const task = new Task(queue, { topic: 'kicked' })
+    const ids = await bury(queue, 'kicked', [{}, { keep: '1h' }, {}])
+    afterRead(queue, 'search', async () => await Promise.all([queue.kick(ids[0]!), queue.kick(ids[1]!)]))
+    t.strictSame([await task.empty({ state: 'buried' }), await queue.stats('kicked')], [1, { ...noJobs, ready: 2 }])
+    afterRead(queue, 'search', async () => await queue.bury((await queue.reserve('kicked'))!))
+    t.strictSame([await task.empty({ state: 'ready' }), await queue.stats('kicked')], [1, { ...noJobs, buried: 1 }])
+
+    const flow = { topic: 'unblocked', body: '', children: [{ topic: 'child', body: '' }] }
+    for (let left = 3; left > 0; left--) await queue.putFlow(flow)
+    await queue.bury((await queue.reserve('child'))!)
+    afterRead(queue, 'search', async () => await queue.delete((await queue.reserve('child'))!))
+    t.equal(await queue.empty('unblocked', { state: 'blocked' }), 2)
+    t.strictSame(await queue.stats('unblocked'), { ...noJobs, ready: 1 })
+  },
+
+  async 'a kick leaves a listed job that waits for its retry, and takes the next one' (t, queue) {
+    const [first] = await bury(queue, 'twice', [{}, {}])
+    afterRead(queue, 'first', async () => {
+      await queue.kick(first!)
+      await queue.release((await queue.reserve('twice'))!, { delay: '1h' })
+    })
+    t.strictSame(
+      [await queue.kickBuried('twice', 1), await queue.stats('twice')],
+      [1, { ...noJobs, ready: 1, delayed: 1 }]
+    )
+  },
+
+  async 'a failed job that its successor or its flow cancels announces no retry' (t, queue) {
+    const events: string[] = []
+    const task: Task<string> = new Task(queue, {
+      topic: 'replaced',
+      backOff: '1h',
+      onError,
+      async handler (word: string, { job }) {
+        if (word === 'orphan') await queue.delete((await queue.peek(job.id))!.parent!)
+        else if (word !== 'last') await task.put('last', { debounceId: word, delay: '1h' })
+        throw new Error(word)
+      }
+    })
+    task.on('failed', ({ value, willRetry }) => events.push(`${value} ${willRetry}`)).start()
+    await task.put('plain', { debounceId: 'plain' })
+    await task.put('kept', { debounceId: 'kept', keep: '1h' })
+    await task.putFlow('root', { children: [task.child('orphan')] })
+    await task.put('last', { debounceId: 'last' })
+    await until(() => events.length === 4)
+    t.strictSame(events, ['plain false', 'kept false', 'orphan false', 'last true'])
   },
 
   async 'beside workers, each job either runs or is removed, and no parent starts' (t, queue) {

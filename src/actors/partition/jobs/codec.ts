@@ -97,6 +97,7 @@ export const jobCodecs = [
     delayMs: float64,
     priority: float64,
     to: oneOf('deleted', 'ready', 'buried'),
+    from: optional(oneOf('ready', 'delayed', 'reserved', 'buried', 'blocked', 'failed', 'done')),
     postpone: flag,
     isUnstarted: flag,
     error: optional(text),
@@ -108,7 +109,13 @@ export const jobCodecs = [
     retry,
     caller
   }),
-  codec<JobDone>('job-done', 35, { ...reply, errorMessage: optional(text), isDone: flag, isRepeated: flag }),
+  codec<JobDone>('job-done', 35, {
+    ...reply,
+    errorMessage: optional(text),
+    isDone: flag,
+    isRepeated: flag,
+    isCancelled: flag
+  }),
   codec<JobStatuses>('job-statuses', 36, statusPage),
   codec<ChildrenListed>('children-listed', 37, { ...statusPage, counts: list(int32) })
 ]

@@ -225,6 +225,8 @@ export class JobQueue {
       limitRows
     })
     this.#commands = new JobCommands({
+      featureLevel,
+      statuses,
       replica,
       busy,
       access,

@@ -346,6 +346,8 @@ export const jobRequests = {
     id: isCount,
     token: isCount,
     to: oneOf('deleted', 'ready', 'buried'),
+    /** The state that the job must have; `blocked` includes `failed`. Requests from other brokers never set it. */
+    from: optional(isState),
     /** The delay before the job becomes ready. */
     delayMs: isAmount,
     /** The new priority, or -1 to keep the current one. */
@@ -547,7 +549,9 @@ export const jobReplies = {
       /** False if the job is gone or not in the required state, in which case nothing has changed. */
       isDone: isBoolean,
       /** Whether this request was a retry: an earlier one with the same token had already made the change. */
-      isRepeated: isBoolean
+      isRepeated: isBoolean,
+      /** Set if a release has cancelled the job. */
+      isCancelled: optional(isBoolean)
     }
   ),
   'jobs-kicked': reply({ count: 0 }, { count: isCount, debounced: optional(isCount) }),

@@ -2,6 +2,7 @@
  * Serves the requests that name a job by its id, or a reservation by its token. If an earlier change to the job is
  * still being committed, the request waits for that change and is then handled from the start.
  */
+import { cancelledReleasesLevel } from '../../../../base/versions.ts'
 import { Operation } from '../../../../domain/acl.ts'
 import { ErrorCode } from '../../../../domain/error-code.ts'
 import { jobBounds } from '../../../../domain/job-bounds.ts'
@@ -15,6 +16,7 @@ import type { JobParts } from '../job-parts.ts'
 import { findJob, outcomeOf, wasDebounced } from '../job-rows.ts'
 import type { AbandonJobs, ClaimJob, ExtendJob, FinishJob } from '../messages.ts'
 import type { Receipts } from './receipts.ts'
+import type { Statuses } from '../flows/statuses.ts'
 
 type Parts = JobParts<
   'replica' |
@@ -23,6 +25,7 @@ type Parts = JobParts<
   'tables' |
   'time' |
   'deadlineOf' |
+  'featureLevel' |
   'responses' |
   'entries' |
   'onDebouncedKick' |
@@ -34,11 +37,13 @@ export interface JobCommandsOptions extends Parts {
   readonly claims: Claims
   readonly changes: JobChanges
   readonly receipts: Receipts
+  readonly statuses: Statuses
   /** Ends the reservations whose deadlines have passed. */
   readonly processDue: (out: Outbox) => void
 }
 
 const verbs = { deleted: 'delete', ready: 'kick', buried: 'bury' } as const
+const wasCancelled = { isDone: true, isRepeated: false, isCancelled: true }
 
 export class JobCommands {
   readonly handlers = {
@@ -106,23 +111,37 @@ export class JobCommands {
       : tables.tubes.isHeld(row)
       ? to === 'deleted' && request.isLate !== true
       : to !== 'ready' || tables.tubes.isKickable(row)
-    if (!isAllowed) return responses.done(request, false, out)
+    if (!isAllowed || !this.#isIn(row, request.from)) return responses.done(request, false, out)
     if (!replica.canAppend) return responses.fail(request, out)
     if (to === 'ready' && wasDebounced(rows, row)) this.#options.onDebouncedKick(rows.jobs!.tube(row), 1)
     // A worker's completions and releases are its ordinary work, which the audit log leaves out.
     const auditedTube = token === 0 || to === 'buried' ? rows.jobs!.tube(row) : undefined
+    const isCancelled = to === 'ready' && this.#isOutdated(row)
     const committed = (): void => {
       if (auditedTube !== undefined) {
         this.#options.access.changed(request, 'jobFinish', auditedTube, `${verbs[to]} job ${id}`)
       }
-      responses.done(request, true, out)
+      if (isCancelled) responses.succeed(request, wasCancelled, out)
+      else responses.done(request, true, out)
     }
     receipts.cover(request, () => {
       if (to === 'deleted') changes.delete(row, request, committed)
       else changes.move(row, request, committed)
-    })
+    }, isCancelled ? wasCancelled : undefined)
     if (entries.isOverdue) entries.flush(time.dateMs, out)
     out.turnEnd()
+  }
+
+  #isIn (row: number, wanted: FinishJob['from']): boolean {
+    if (wanted === undefined) return true
+    const state = this.#options.statuses.stateOf(row)
+    return state === wanted || (state === 'failed' && wanted === 'blocked')
+  }
+
+  /** Whether a release cancels the job, and the response may say so. */
+  #isOutdated (row: number): boolean {
+    const { tables: { debounces, flows }, featureLevel } = this.#options
+    return featureLevel() >= cancelledReleasesLevel && (debounces.hasSuccessor(row) || flows.isDoomed(row))
   }
 
   extend (request: ExtendJob, out: Outbox): void {

@@ -128,10 +128,10 @@ export class Receipts {
   }
 
   /** Runs `change`, and stores a success response in the same batch, so that a retry does not repeat the change. */
-  cover (request: JobRequest & Retried, change: () => void): void {
+  cover (request: JobRequest & Retried, change: () => void, result: object = wasDone): void {
     if (request.retry === undefined || this.#options.featureLevel() < jobControlLevel) return change()
     this.#options.entries.together(() => {
-      this.write(request, wasDone)
+      this.write(request, result)
       change()
     })
   }

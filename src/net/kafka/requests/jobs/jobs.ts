@@ -132,8 +132,9 @@ const handleJobReserve: JobHandler<'jobReserve'> = (exchange, request, context) 
 export const handleJobFinish: JobHandler<'jobFinish'> = (exchange, request, context) => {
   const { jobs } = request
   const isValid = jobs.length <= requestJobsMax &&
-    jobs.every(({ to, delayMs, priority, retry }) =>
-      isValidRetry(retry) && to in finishActions && delayMs >= 0 && priority >= -1 && priority <= jobBounds.priorityMax
+    jobs.every(({ to, from, delayMs, priority, retry }) =>
+      isValidRetry(retry) && to in finishActions && (from === -1 || from in jobStates) && delayMs >= 0 &&
+      priority >= -1 && priority <= jobBounds.priorityMax
     )
   if (!isValid) return reject(exchange, ErrorCode.INVALID_REQUEST)
   if (exchange.version > 0) {
@@ -168,6 +169,7 @@ export const handleJobFinish: JobHandler<'jobFinish'> = (exchange, request, cont
               id,
               token,
               to,
+              from: jobStates[job.from],
               delayMs,
               priority,
               postpone,
@@ -190,8 +192,8 @@ export const handleJobFinish: JobHandler<'jobFinish'> = (exchange, request, cont
         if (reply.kind === 'undeliverable') {
           return { errorCode: undeliverableCode(reply as Undeliverable), isDone: false }
         }
-        const { errorCode, isDone, isRepeated } = reply as JobDone
-        return { errorCode, isDone, isRepeated }
+        const { errorCode, isDone, isRepeated, isCancelled } = reply as JobDone
+        return { errorCode, isDone, isRepeated, isCancelled }
       })
     })
   )

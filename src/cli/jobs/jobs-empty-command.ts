@@ -1,0 +1,30 @@
+/** `jobs empty` cancels the jobs of a tube that are not running, as the job library does. */
+import { RingMQError } from '../../client/errors/error.ts'
+import { storageOn } from '../../jobs/broker/broker-storage.ts'
+import { JobQueue } from '../../jobs/job-queue.ts'
+import { states } from '../../jobs/queue/emptying.ts'
+import type { Session } from '../client-session.ts'
+import { printJson, printLine } from '../terminal/output.ts'
+import { plural } from '../terminal/table.ts'
+import { reject } from '../terminal/times.ts'
+import { checkTubes, type JobsFlags } from './job-arguments.ts'
+
+export async function emptyTube ({ cluster }: Session, flags: JobsFlags, tube: string): Promise<void> {
+  checkTubes([tube])
+  const state = states.find(known => known === flags.state?.toLowerCase())
+  if (flags.state !== undefined && state === undefined) {
+    reject('--state', flags.state, 'ready, delayed, blocked or buried')
+  }
+  const queue = await new JobQueue({ storage: storageOn(async () => cluster) }).start()
+  try {
+    const removed = await queue.empty(tube, { state })
+    const noun = state === undefined ? 'job' : `${state} job`
+    if (flags.json === true) printJson({ tube, removed })
+    else printLine(`${plural(removed, noun)} of tube ${tube} ${removed === 1 ? 'was' : 'were'} removed`)
+  } catch (error) {
+    // The library wraps the client's error, which chooses the exit code.
+    throw error instanceof RingMQError && error.cause instanceof RingMQError ? error.cause : error
+  } finally {
+    await queue.close()
+  }
+}

@@ -1,0 +1,74 @@
+/** Puts that wait for their turn keep their order and their promises, and are refused before the heap is full. */
+import { setImmediate as turn, setTimeout as sleep } from 'node:timers/promises'
+import t from 'tap'
+import { RingMQError } from '../../src/client/errors/error.ts'
+import { JobQueue, MemoryStorage } from '../../src/jobs/index.ts'
+import { waiting } from '../../src/jobs/queue/backlog.ts'
+import type { NewJob } from '../../src/jobs/storage/storage.ts'
+import { override } from '../support/override.ts'
+
+/** A storage whose puts wait for `gate`. */
+class GatedStorage extends MemoryStorage {
+  gate: Promise<unknown> = Promise.resolve()
+  calls = 0
+
+  override async put (jobs: readonly NewJob[]): Promise<number[]> {
+    this.calls++
+    await this.gate
+    return await super.put(jobs)
+  }
+}
+
+const batch = Array(10_000).fill({ topic: 'filler', body: '' })
+/** Makes the next put wait. */
+const fill = (queue: JobQueue): Promise<unknown> =>
+  Promise.allSettled([1, 2, 3, 4, 5, 6].map(() => queue.putBatch(batch)))
+
+t.test('related calls keep their order behind waiting puts, and closing waits for them', async t => {
+  const queue = await new JobQueue().start()
+  const key = { idempotencyKey: 'key' }
+  fill(queue)
+  const results = Promise.all([
+    queue.put('a', '', key),
+    queue.cancel({ topic: 'a', ...key }),
+    queue.put('a', '', key),
+    queue.findId('a', 'key'),
+    queue.stats('a').then(({ ready }) => ready),
+    queue.reserve('a', { timeout: 0 }).then(async job => await queue.delete(job!).then(() => job!.id))
+  ])
+  t.same(await results, [60_001, true, 60_002, 60_002, 1, 60_002])
+  const puts = Array.from({ length: 6000 }, () => queue.put('b', ''))
+  await queue.close()
+  t.ok((await Promise.all(puts)).every((id, index) => id === 60_003 + index))
+  t.equal(waiting.cost, 0)
+})
+
+t.test('puts beyond the budget are refused, and those that wait through an outage fail with it', async t => {
+  override(t, waiting, { costMax: 4_000_000 })
+  const storage = new GatedStorage()
+  await using queue = await new JobQueue({ storage }).start()
+  const outage = Promise.withResolvers()
+  storage.gate = outage.promise
+  const startMs = performance.now()
+  const filling = fill(queue)
+  const puts = Array.from({ length: 1000 }, () => queue.put('a', '').catch((error: RingMQError) => error.code))
+  t.equal(await puts.at(-1), 'TOO_MANY_WAITING')
+  await sleep(performance.now() - startMs + 10)
+  outage.reject(new RingMQError('UNAVAILABLE', 'no response', { canRetry: true }))
+  await filling
+  t.same([new Set(await Promise.all(puts)), storage.calls], [new Set(['UNAVAILABLE', 'TOO_MANY_WAITING']), 5])
+  storage.gate = Promise.resolve()
+  t.same([await queue.put('a', ''), waiting.cost], [1, 0])
+})
+
+t.test('the timeout of close fails the waiting puts', async t => {
+  const storage = new GatedStorage()
+  const queue = await new JobQueue({ storage }).start()
+  storage.gate = new Promise(() => {})
+  fill(queue)
+  const putting = t.rejects(queue.put('a', ''), { code: 'CLOSED' })
+  await queue.close({ timeout: 0 })
+  await putting
+  await turn()
+  t.same([storage.calls, waiting.cost], [5, 0])
+})

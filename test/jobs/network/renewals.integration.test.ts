@@ -1,0 +1,69 @@
+/** A reservation is renewed and completed while an earlier upload of its queue is stuck. */
+import { connect } from 'node:net'
+import t, { type Test } from 'tap'
+import { BrokerStorage, JobQueue, type JobStorage, MySQLStorage, RedisStorage } from '../../../src/jobs/index.ts'
+import { openBroker } from '../../broker/kit.ts'
+import { serve } from '../../client/kit.ts'
+import { Detour, MySQLServer, withoutMySQL } from '../mysql-server.ts'
+import { RedisServer, withoutRedis } from '../redis-server.ts'
+
+const timeout = '10m'
+
+/** A proxy that stops a connection at its next large upload. */
+async function stallingProxy (t: Test, target: () => number) {
+  let stalled: PromiseWithResolvers<() => void> | undefined
+  const { port } = await serve(t, near => {
+    const far = connect(target(), '127.0.0.1').on('error', () => {})
+    far.pipe(near)
+    near.on('close', () => far.destroy()).on('data', (bytes: Buffer) => {
+      if (stalled === undefined || bytes.length < 30_000) return far.write(bytes)
+      near.pause()
+      stalled.resolve(() => [far.write(bytes), near.resume()])
+      stalled = undefined
+    })
+  })
+  /** Starts a call, and returns a function that lets it end. */
+  const stall = async (call: () => Promise<unknown>): Promise<() => Promise<unknown>> => {
+    stalled = Promise.withResolvers()
+    const calling = call()
+    const resume = await stalled.promise
+    return async () => await Promise.all([resume(), calling])
+  }
+  return { port, stall }
+}
+
+async function check (
+  t: Test,
+  startServer: (proxyPort: number) => Promise<number>,
+  storageAt: (port: number) => JobStorage
+): Promise<void> {
+  const { port, stall } = await stallingProxy(t, () => target)
+  const target: number = await startServer(port)
+  await using queue = await new JobQueue({ storage: storageAt(port) }).start()
+  await queue.putBatch(Array(3).fill({ topic: 'a', body: '', ttr: '1h', keep: '1h' }))
+  const [running, small, large] = await queue.reserveBatch('a', 3)
+  const endPut = await stall(() => queue.put('b', Buffer.alloc(500_000)))
+  await t.resolves(queue.touch(running!), 'a renewal overtakes a put')
+  await t.resolves(queue.complete(small!), 'a completion overtakes a put')
+  const endCompletion = await stall(() => queue.complete(large!, Buffer.alloc(60_000)))
+  await t.resolves(queue.touch(running!), 'a renewal overtakes a completion')
+  await Promise.all([endPut(), endCompletion(), queue.delete(running!)])
+  t.same([...await queue.allStats()], [['b', { delayed: 0, ready: 1, reserved: 0, buried: 0 }]])
+}
+
+t.test('Redis', { skip: withoutRedis ?? false }, async t => {
+  const start = async (): Promise<number> => (await RedisServer.start(t)).port
+  await check(t, start, port => new RedisStorage({ url: `redis://127.0.0.1:${port}`, timeout }))
+})
+
+t.test('MySQL', { skip: withoutMySQL ?? false }, async t => {
+  const start = async (): Promise<number> =>
+    Number(new URL((await Detour.open(t, await MySQLServer.start(t))).url).port)
+  await check(t, start, port => new MySQLStorage({ url: `mysql://root@127.0.0.1:${port}/test`, timeout }))
+})
+
+t.test('brokers', async t => {
+  const start = async (advertisedPort: number): Promise<number> =>
+    Number((await openBroker(t, { advertisedAddr: '127.0.0.1', advertisedPort })).address.split(':').at(-1))
+  await check(t, start, port => new BrokerStorage({ brokers: `127.0.0.1:${port}`, timeout }))
+})
