@@ -9,6 +9,8 @@ export interface Claim {
 
 export const claimSetting = 'ringmq.retry.of'
 export const retrySuffix = '.retry'
+/** Begins the metadata of a committed offset while a message of the partition waits in its consumer for a retry. */
+export const retryingMark = 'retrying'
 export const nameCharsMax = 249
 
 /** Whether a topic holds dead letters. Retry topics have `ringmq.retry.of` too, but also have delays enabled. */

@@ -358,12 +358,12 @@ export function alertRules (config: MonitorConfig): Readonly<Record<RuleName, Ru
       severity: 'warning',
       resource: 'tube',
       reporter: 'leader',
-      condition: 'A tube has buried jobs',
+      condition: 'A tube has failed jobs',
       remedy: 'Inspect the jobs, then kick or delete them.',
       forMs,
       promql: 'max by (job, tube) (ringmq_tube_buried) > 0',
       check: above('tube.buried', 0),
-      summary: (tube, count) => `Tube ${tube} has ${counted(count, 'buried job')}`
+      summary: (tube, count) => `Tube ${tube} has ${counted(count, 'failed job')}`
     },
     HalfMessagesInDoubt: {
       ...own,

@@ -2,6 +2,7 @@
 import { execFileSync } from 'node:child_process'
 import t from 'tap'
 import { hexDump, rawBytes, textOf } from '../../src/ui/text/bytes.ts'
+import { fairWidths } from '../../src/ui/text/column-widths.ts'
 import { type Call, curl, urlOf } from '../../src/ui/text/command.ts'
 import { bytes, dateTime, duration, relative, sum } from '../../src/ui/text/format.ts'
 import { indentedJson } from '../../src/ui/text/json.ts'
@@ -16,6 +17,12 @@ t.test('hidden characters become visible, and ordinary text stays', async t => {
   t.equal(visible('a\n\tb\r', { keepsLines: true }), 'a\n\tb‹CR›')
   t.equal(visible('<b>é שלום 👩\u200d💻'), '<b>é שלום 👩\u200d💻')
   t.equal(visible('ad\u200dmin'), 'ad‹U+200D›min')
+})
+
+t.test('short columns leave their space to long ones', async t => {
+  t.same(fairWidths([300, 40, 60], [120, 120, 112], 1000), [300, 40, 60])
+  t.same(fairWidths([300, 40, 5000], [120, 120, 120], 1000), [300, 40, 660], 'the longest is cut first')
+  t.same(fairWidths([300, 40, 300], [120, 120, 150], 100), [120, 40, 150], 'a narrow table scrolls')
 })
 
 t.test('a shell passes the exact request to curl', { skip: process.platform === 'win32' }, async t => {

@@ -60,6 +60,16 @@ export async function skipMessage (
   return { ...position, deadLetterTopic }
 }
 
+/** Returns where a skip would store the dead letter, or null if the group has none. It changes nothing. */
+export async function deadLetterTopicOf (
+  client: OpenClient,
+  group: string,
+  position: MessagePosition
+): Promise<string | null> {
+  const { originalTopic } = await new Skip(client, group, position).look()
+  return originalTopic === null ? null : retryNames(originalTopic, group).deadLetters
+}
+
 class Skip {
   readonly #client: OpenClient
   readonly #cluster: Cluster
@@ -73,6 +83,11 @@ class Skip {
     this.#cluster = client.router.cluster
     this.#group = group
     this.#position = position
+  }
+
+  /** A skip that holds nothing has nothing to cancel, but gets the leader's response. */
+  async look (): Promise<Response> {
+    return await this.#request('cancel')
   }
 
   /** Waits long enough for the hold of a skip whose client has died. */

@@ -1,4 +1,5 @@
 /** Holds the messages that a retrying consumer has fetched from one partition, until their outcomes are committed. */
+import { retryingMark } from '../../domain/dead-letters.ts'
 import type { AssignedPartition } from '../consumer/assignment.ts'
 import type { ConsumedMessage } from '../consumer/consumed-message.ts'
 import type { FinishedOffsets } from '../consumer/finished-offsets.ts'
@@ -98,6 +99,9 @@ export class PartitionBacklog implements AssignedPartition {
     this.messages = open
     if (open.length === 0) this.#isRewound = false
     const { topic, partition } = this
-    return { next: { topic, partition, offset: open[0]?.message.offset ?? this.end }, failures, hasLaterFailures }
+    const next = { topic, partition, offset: open[0]?.message.offset ?? this.end }
+    // Nothing else tells the console of a retry in place.
+    const isRetrying = !isEnding && open.some(({ isDone, retry }) => !isDone && retry !== undefined)
+    return { next: isRetrying ? { ...next, metadata: retryingMark } : next, failures, hasLaterFailures }
   }
 }

@@ -146,7 +146,7 @@ export function useRight (right: Right) {
   return { data, isGranted: !me.isRestricted || (data !== undefined && (data.isAllowed || !data.isEnforced)) }
 }
 
-function MissingRight ({ right }: { right: Right }): VNode | null {
+export function MissingRight ({ right }: { right: Right }): VNode | null {
   const { data, isGranted } = useRight(right)
   if (data === undefined || isGranted) return null
   const resource = right.resourceType === 'Cluster' ? 'the cluster' : `${right.resourceType} “${right.resourceName}”`

@@ -1,10 +1,13 @@
 /** The columns that show a lag, wherever topics or groups are listed. */
+import type { VNode } from 'preact'
+import type { MessageCount } from '../../console/api/schemas/common.ts'
 import { count, type Known, seconds } from '../text/format.ts'
 import type { Tone } from './basics.tsx'
+import { Count } from './message-count.tsx'
 import { type Column, numberColumn } from './table.tsx'
 
 interface Lagging {
-  readonly lag: Known
+  readonly unread?: MessageCount | null | undefined
   readonly lagSeconds: Known
   readonly isLagPartial?: boolean
 }
@@ -14,14 +17,19 @@ export function lagTone ({ lagSeconds }: Lagging): Tone | undefined {
   return (lagSeconds ?? 0) >= 900 ? 'bad' : (lagSeconds ?? 0) >= 60 ? 'warning' : undefined
 }
 
-/** Formats a lag. One that leaves out partitions is shown as a lower bound. */
-export const lagText = ({ lag, isLagPartial }: Omit<Lagging, 'lagSeconds'>): string =>
-  isLagPartial === true && typeof lag === 'number' ? `≥ ${count(lag)}` : count(lag)
+/** Shows a lag in messages. One that leaves out partitions is a lower bound, or else an estimate. */
+export function Lag ({ of: { unread, isLagPartial } }: { of: Omit<Lagging, 'lagSeconds'> }): VNode {
+  if (isLagPartial !== true || !unread) return <Count of={unread} />
+  return <span title='Some partitions are left out'>
+    {`${unread.accuracy === 'exact' ? '≥' : '≈'} ${count(unread.count)}`}
+  </span>
+}
 
 export function lagColumns<Row extends Lagging> (): Array<Column<Row>> {
-  const cell = (row: Row, text: string) => <span class={lagTone(row) ? `toned ${lagTone(row)}` : ''}>{text}</span>
+  const cell = (row: Row, text: VNode | string) =>
+    <span class={lagTone(row) ? `toned ${lagTone(row)}` : ''}>{text}</span>
   return [
-    numberColumn<Row>('Lag', row => row.lag, { width: 100, cell: row => cell(row, lagText(row)) }),
+    numberColumn<Row>('Lag', row => row.unread?.count, { width: 100, cell: row => cell(row, <Lag of={row} />) }),
     numberColumn<Row>('Behind by', row => row.lagSeconds, {
       width: 124,
       cell: row => cell(row, seconds(row.lagSeconds))

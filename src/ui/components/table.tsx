@@ -3,6 +3,7 @@ import { elementScroll, observeElementOffset, observeElementRect, Virtualizer } 
 import type { ComponentChildren, RefObject, VNode } from 'preact'
 import { useLayoutEffect, useMemo, useReducer, useRef, useState } from 'preact/hooks'
 import { useAddress } from '../state/address.ts'
+import { fairWidths, flexiblePixelsMin } from '../text/column-widths.ts'
 import { count, type Known } from '../text/format.ts'
 import { Empty } from './basics.tsx'
 import { Icon } from './icon.tsx'
@@ -49,7 +50,6 @@ export interface TableProps<Row> {
 const rowPixels = 44
 /** A table up to this length is rendered whole, so that the browser's search and screen readers see all of it. */
 const wholeRowsMax = 100
-const flexiblePixelsMin = 120
 const collator = new Intl.Collator('en', { numeric: true })
 
 export function Table<Row> (props: TableProps<Row>): VNode {
@@ -64,6 +64,7 @@ export function Table<Row> (props: TableProps<Row>): VNode {
   )
   const scroller = useRef<HTMLDivElement>(null)
   const [start, end] = useRowsInView(scroller, rows.length)
+  useFittedColumns(scroller, columns, [rows, start])
   const pixelsOf = (shown: ReadonlyArray<Column<Row>>): string =>
     `${shown.reduce((sum, column) => sum + (column.width ?? flexiblePixelsMin), 0)}px`
   const spacer = (rowCount: number): VNode | false =>
@@ -124,7 +125,7 @@ function Heading<Row> (
     scope='col'
     class={classOf(column)}
     aria-sort={order}
-    style={{ width: column.width && `${column.width}px` }}>
+    style={{ '--width': column.width && `${column.width}px` }}>
     {column.value === undefined
       ? <span class={title === 'Actions' ? 'unseen' : ''}>{title}</span>
       : <button type='button' onClick={() => onSort(descendsNext ? `-${title}` : title)}>
@@ -147,6 +148,43 @@ function sorted<Row> (rows: Row[], columns: ReadonlyArray<Column<Row>>, sort: st
       sign * (typeof a === 'number' && typeof b === 'number' ? a - b : collator.compare(String(a), String(b)))
     )
     .map(({ row }) => row)
+}
+
+/** Changes the columns' own widths only if those cut something. */
+function useFittedColumns (
+  scroller: RefObject<HTMLDivElement | null>,
+  columns: ReadonlyArray<{ readonly title: string, readonly width?: number }>,
+  content: readonly unknown[]
+): void {
+  // A column's need never shrinks, so that the table stays calm while figures change or rows scroll by.
+  const [needsByTitle] = useState(() => new Map<string, number>())
+  useLayoutEffect(() => {
+    const fit = (): void => {
+      const table = scroller.current?.querySelector('table')
+      if (!table) return
+      const { clientWidth, scrollLeft } = scroller.current!
+      const headings = [...table.querySelectorAll('th')]
+      const measure = (): number[] => headings.map(heading => Math.ceil(heading.getBoundingClientRect().width))
+      table.classList.remove('fitted')
+      const widths = measure()
+      table.classList.add('measured')
+      const needs = measure().map((width, index) => {
+        const { title } = columns[index]!
+        needsByTitle.set(title, width && Math.max(width, needsByTitle.get(title) ?? 0))
+        return needsByTitle.get(title)!
+      })
+      table.classList.remove('measured')
+      if (needs.some((need, index) => need > widths[index]!)) {
+        const fitted = fairWidths(needs, columns.map(({ width }) => width ?? flexiblePixelsMin), clientWidth)
+        for (const [index, { style }] of headings.entries()) style.setProperty('--fitted', `${fitted[index]}px`)
+        table.classList.add('fitted')
+      }
+      scroller.current!.scrollLeft = scrollLeft
+    }
+    fit()
+    addEventListener('resize', fit)
+    return () => removeEventListener('resize', fit)
+  }, [...content, columns.length])
 }
 
 /** Returns the start and the exclusive end of the rows to render. */

@@ -108,7 +108,7 @@ function Letters ({ box: { topic, group } }: { box: DeadLetterBox }): VNode {
             empty={<Empty icon='good' title='No letter has this error'>Choose “Show all” for the others.</Empty>}
             columns={[
               { title: 'Id', width: 84, cell: ({ id }) => <a href={hrefWith({ letter: id })}>{id}</a> },
-              { title: 'Error', value: letter => letter.error?.split('\n')[0] },
+              { title: 'Error', wraps: true, value: letter => letter.error?.split('\n')[0] },
               { title: 'Key', width: 140, isMinor: true, cell: letter => <Excerpt bytes={letter.key} /> },
               { title: 'Value', isMinor: true, cell: letter => <Excerpt bytes={letter.value} /> },
               numberColumn('Attempts', letter => letter.attempts, { width: 88, isMinor: true }),

@@ -5,7 +5,8 @@ import type { GroupSummary } from '../../console/api/schemas/groups.ts'
 import { Opener } from '../components/action.tsx'
 import { Card, Empty, Notice, Stat, Stats } from '../components/basics.tsx'
 import { History } from '../components/history.tsx'
-import { lagColumns, lagText } from '../components/lag.tsx'
+import { Lag, lagColumns } from '../components/lag.tsx'
+import { Count, totalOf } from '../components/message-count.tsx'
 import { Loaded, Page } from '../components/page.tsx'
 import { numberColumn, Table } from '../components/table.tsx'
 import { api, link } from '../state/api.ts'
@@ -26,8 +27,8 @@ export function Overview (): VNode {
   const seesCluster = maySeeCluster(me)
   const { data: cluster } = usePolled(seesCluster ? api('GET /cluster') : undefined)
   const alerts = usePolled(seesCluster ? api('GET /alerts') : undefined)
-  const topics = useList(api('GET /topics'))
-  const groups = useList(api('GET /groups'))
+  const topics = useList(api('GET /topics', { query: { count: true } }))
+  const groups = useList(api('GET /groups', { query: { count: true } }))
   const { items: tubes, incomplete: tubeGaps } = useList(api('GET /tubes')).data ?? {}
   const { items, incomplete: topicGaps } = topics.data ?? {}
   const firing = alerts.data && distinct(alerts.data.firing)
@@ -74,16 +75,20 @@ export function Overview (): VNode {
       <Stat
         label='Messages in'
         gaps={topicGaps}
-        note={items && `${count(sum(items, topic => topic.messages))} offsets stored`}>
+        note={items && <>
+          <Count of={totalOf(items.map(topic => topic.stored))} /> stored
+        </>}>
         {rate(items && sum(items, topic => topic.inRate))}
       </Stat>
       <Stat
         label='Consumer groups'
         gaps={groups.data?.incomplete}
-        note={groups.data && `${totalLag(groups.data.items)} unread`}>
+        note={groups.data && <>
+          <Lag of={totalLag(groups.data.items)} /> unread
+        </>}>
         {count(groups.data?.total)}
       </Stat>
-      <Stat label='Jobs ready' gaps={tubeGaps} note={tubes && `${count(sum(tubes, tube => tube.buried))} buried`}>
+      <Stat label='Jobs ready' gaps={tubeGaps} note={tubes && `${count(sum(tubes, tube => tube.buried))} failed`}>
         {count(tubes && sum(tubes, tube => tube.ready))}
       </Stat>
       {seesCluster && <Stat
@@ -106,7 +111,7 @@ export function Overview (): VNode {
           {({ items }) =>
             <Table
               label='Largest lags'
-              rows={largest(items, group => group.lag)}
+              rows={largest(items, group => group.unread?.count ?? null)}
               keyOf={group => group.name}
               empty={noGroups}
               columns={[groupName, ...lagColumns<GroupSummary>()]} />}
@@ -156,8 +161,10 @@ function partitionTrouble (
 /** Formats an age in its largest unit only, so that it fits on one line. */
 const shortAge = (timeMs: number): string => `${duration(Math.max(0, nowMs() - timeMs)).split(' ', 2).join(' ')} ago`
 
-const totalLag = (groups: readonly GroupSummary[]): string =>
-  lagText({ lag: sum(groups, group => group.lag), isLagPartial: groups.some(group => group.isLagPartial) })
+const totalLag = (groups: readonly GroupSummary[]) => ({
+  unread: totalOf(groups.map(group => group.unread)),
+  isLagPartial: groups.some(group => group.isLagPartial)
+})
 
 function largest<Item> (items: readonly Item[], valueOf: (item: Item) => number | null, itemsMax = rowsMax): Item[] {
   return items.toSorted((a, b) => (valueOf(b) ?? 0) - (valueOf(a) ?? 0)).slice(0, itemsMax)

@@ -1,4 +1,5 @@
 /** Numbers, sizes, durations and times as the console shows them. A value that is not known is a dash. */
+import type { MessageCount } from '../../console/api/schemas/common.ts'
 
 export type Known = number | null | undefined
 
@@ -13,6 +14,9 @@ function orDash (format: (value: number) => string): (value: Known) => string {
 }
 
 export const count = orDash(value => whole.format(value))
+/** Formats a count of messages, with a sign if it is not exact. */
+export const messages = (counted: MessageCount | null | undefined): string =>
+  counted == null ? unknown : { exact: '', estimate: '≈ ', 'at-most': '≤ ' }[counted.accuracy] + count(counted.count)
 export const compact = orDash(value => short.format(Math.abs(value) < 1 ? Number(value.toFixed(2)) : value))
 export const rate = orDash(value => `${compact(value)}/s`)
 export const percent = orDash(share => `${whole.format(share * 100)} %`)

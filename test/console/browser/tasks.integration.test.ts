@@ -25,6 +25,13 @@ async function checkText (t: Test, part: Locator, ...texts: string[]): Promise<v
   t.notMatch(await part.page().locator('body').textContent(), /(?![\n\t])[\p{Cc}\p{Cf}]/u)
 }
 
+/** Returns the texts of the cells that are too small for them. */
+const cutIn = async (row: Locator): Promise<string[]> =>
+  await row.locator('td, .wrapped').evaluateAll(cells =>
+    cells.filter(cell => cell.scrollWidth > cell.clientWidth || cell.scrollHeight > cell.clientHeight + 1)
+      .map(cell => cell.textContent)
+  )
+
 const tasks: Record<string, Task> = {
   async 'creates a topic' (t, { tab, client }) {
     await tab.audit()
@@ -421,7 +428,11 @@ const tasks: Record<string, Task> = {
     const admin = client.admin()
     await blockGroup(t, client, hostile('anna'))
     const keysIn = ({ page }: Tab): Locator => page.getByRole('table', { name: 'Blocked keys' })
-    await tab.go('Consumer groups', 'accounts')
+    await tab.go('Consumer groups')
+    const row = tab.page.getByRole('row', { name: 'accounts' })
+    await row.getByText('Failing').waitFor()
+    t.notMatch(await row.innerText(), 'Stable')
+    await tab.control('accounts').click()
     await checkText(t, keysIn(tab), shown('anna'), 'transfers/0 at 1', 'Failing for', `fails for ${shown('anna')}`)
     await tab.audit()
 
@@ -435,10 +446,19 @@ const tasks: Record<string, Task> = {
     watcher.expectError(/status of 403/)
     await watcher.logIn('watcher', 'a long password', '/ui/groups/accounts')
     await checkText(t, keysIn(watcher), 'Not readable', 'transfers/0 at 1')
+    await watcher.control('Skip offset 1 of transfers/0').click()
+    await watcher.action.getByText('You may not see this').nth(1).waitFor()
     t.notMatch(await watcher.page.content(), 'anna')
+    await watcher.visit('/ui/topics/transfers')
+    t.equal(await watcher.page.locator('.stats > div').first().textContent(), 'Messages≤ 6at most')
 
     await tab.control('Skip offset 1 of transfers/0').click()
-    await checkText(t, tab.action, 'Last error', shown('anna'))
+    await checkText(t, tab.action, 'Last error', 'A dead letter will be kept', 'transfers.accounts.dlq')
+    const part = async (name: string) => await tab.action.getByRole('group', { name, exact: true }).innerText()
+    t.same([await part('Key'), await part('Value')], [shown('anna'), 'x'])
+    await tab.action.getByLabel('Store no dead letter').check()
+    await tab.action.getByText('No dead letter will be kept').waitFor()
+    await tab.action.getByLabel('Store no dead letter').uncheck()
     await tab.audit()
     await tab.submit('Skip message')
     await keysIn(tab).waitFor({ state: 'detached' })
@@ -451,6 +471,52 @@ const tasks: Record<string, Task> = {
     await tab.fill({ Value: '1' })
     await tab.submit('Save')
     t.match(await admin.getGroupConfig('accounts'), { 'share.delivery.count.limit': '1' })
+  },
+
+  async 'sees a retrying consumer fail, and counts its messages' (t, { tab, client, createTopic }) {
+    const { page } = tab
+    const topic = 'invoices-of-the-european-web-shops-with-a-long-name'
+    await createTopic(topic, 3)
+    for (const key of 'abcd') {
+      await client.producer().transaction(tx => tx.send({ topic, partition: 0, key, value: key }))
+    }
+    const retry = { initialDelay: '1h', maxDelay: '1h' } as const
+    const consumer = client.retryingConsumer({ group: 'ledger', topics: [topic], retry, onError: () => {} })
+    const running = consumer.forEach(({ key }) => {
+      if (String(key) === 'b') throw new Error('the ledger is closed')
+    })
+    t.teardown(async () => await Promise.all([consumer.close(), running]))
+    await tab.go('Consumer groups')
+    await page.getByRole('row', { name: 'ledger' }).getByText('Failing').waitFor()
+    t.same(await cutIn(page.getByRole('row', { name: 'ledger' })), [])
+    await tab.control('ledger').click()
+    await page.getByText('A message has failed, and waits for another attempt').waitFor()
+    const retryRows = page.getByRole('table', { name: 'Partitions' }).getByRole('row', { name: '.retry' })
+    const showAll = page.getByLabel('Show 2 empty retry partitions')
+    await showAll.waitFor()
+    t.match(await retryRows.allInnerTexts(), { length: 1, 0: /Failing/ })
+    await tab.audit()
+    await showAll.check()
+    await retryRows.nth(2).waitFor()
+
+    await tab.go('Topics', topic)
+    await page.locator('.stats > div', { hasText: /^Messages4$/ }).waitFor()
+  },
+
+  async 'reads one word for a failed job, its whole error, and when a delayed job is due' (t, { tab, queue }) {
+    const { page } = tab
+    const error = 'the printer on the second floor has neither paper nor toner'
+    const id = await queue.put('labels', 'a')
+    await queue.bury((await queue.reserve('labels', { timeout: '90s' }))!, { error })
+    await queue.put('labels', 'b', { delay: '3d' })
+    await tab.go('Jobs', 'labels')
+    await page.getByRole('row', { name: 'delayed' }).getByText(/^in (3 d|2 d 23 h)$/).waitFor()
+    const row = page.getByRole('row', { name: error })
+    t.match(await row.innerText(), /\bfailed\b/)
+    t.same(await cutIn(row), [])
+    await tab.control(String(id)).click()
+    await page.getByText('Why this job failed').waitFor()
+    t.notMatch(await page.locator('body').innerText(), /bur(y|ie)/i)
   },
 
   async 'works on a phone' (t, { browser, origin, folder, queue, buryJob }) {

@@ -3,6 +3,7 @@ import { systemClock } from '../../../base/clock.ts'
 import { byPartition, GroupAdmin, type GroupOffset, memberErrors } from '../../../client/admin/group-admin.ts'
 import { positionsOf } from '../../../client/admin/group-lag.ts'
 import { planReset, resetPartitionsOf, type Target } from '../../../client/admin/offset-reset.ts'
+import { deadLetterTopicOf } from '../../../client/admin/skip-message.ts'
 import { openStates } from '../../../client/admin/transaction-admin.ts'
 import { topicsOf } from '../../../client/cluster/topic-ids.ts'
 import { BrokerError } from '../../../client/errors/broker-error.ts'
@@ -16,9 +17,10 @@ import type { InputOf } from '../schemas/endpoint.ts'
 import * as schemas from '../schemas/groups.ts'
 import { searchOrWait } from '../search/search.ts'
 import { holdupsOf } from '../survey/blocked-keys.ts'
+import { GroupFailures } from '../survey/failures.ts'
 import { allGroups, groupPositions, type ListedGroup, memberCounts } from '../survey/groups.ts'
 import { isBehind, isHeld, lagFindings } from '../survey/lag-findings.ts'
-import { ageLimits, type Lag, lagsOf, lagTotals, type Logs, logsOf } from '../survey/lags.ts'
+import { ageLimits, countUnread, type Lag, lagsOf, lagTotals, type Logs, logsOf } from '../survey/lags.ts'
 import { logEnd, offsetsAt } from '../survey/partitions.ts'
 import { explainDenial } from '../survey/rights.ts'
 import { currentSamples, type Samples } from '../survey/samples.ts'
@@ -32,21 +34,26 @@ export const groupRoutes = [
   route(schemas.listGroups, async (context, { query }) => {
     const survey = new Survey(context)
     const page = pageOf(await allGroups(survey), ({ name }) => name, query)
-    const [positions, counts, sample] = await Promise.all([
+    const [positions, counts, sample, visible] = await Promise.all([
       groupPositions(survey, page.items),
       memberCounts(survey, page.items.filter(({ state }) => state !== 'Empty')),
-      currentSamples(survey, sampled)
+      currentSamples(survey, sampled),
+      context.cluster.topics(null)
     ])
-    const logs = await logsOf(survey, await context.cluster.existingTopics(topicsOf(positions)))
-    const lags = Map.groupBy(await lagsOf(survey, logs, positions, ageLimits.list), ({ group }) => group)
+    const read = new Set(topicsOf(positions))
+    const logs = await logsOf(survey, visible.filter(({ name }) => read.has(name)))
+    const all = await lagsOf(survey, logs, positions, ageLimits.list)
+    if (query.count) await countUnread(survey, logs, all)
+    const lags = Map.groupBy(all, ({ group }) => group)
+    const failures = await new GroupFailures(visible, lags).read(survey, page.items)
     const items = page.items.map(group => ({
-      ...summaryOf(group, lags.get(group.name) ?? [], logs, sample),
+      ...summaryOf(group, lags.get(group.name) ?? [], logs, sample, failures),
       members: group.state === 'Empty' ? 0 : counts.get(group.name) ?? null
     }))
     return { ...page, items, incomplete: survey.gaps }
   }),
 
-  route(schemas.getGroup, async (context, { params }) => await describe(context, params.group)),
+  route(schemas.getGroup, async (context, { params, query }) => await describe(context, params.group, query.count)),
 
   route(schemas.deleteGroup, async (context, { params: { group } }) => {
     await explainDenial(context, 'Delete', 'group', group)
@@ -95,9 +102,13 @@ export const groupRoutes = [
     await withoutMembers(group, admin.deleteOffsets(group, offsets, (await admin.find(group))?.type))
   }),
 
-  route(schemas.skipMessage, async (context, { params: { group }, body: { deadLetter, ...message } }) => {
+  route(schemas.skipMessage, async (context, { params: { group }, body: { deadLetter, dryRun, ...message } }) => {
     await explainDenial(context, 'Read', 'group', group)
     if ((await findGroup(new Survey(context), group)).type !== 'share') throw wrongType(group, 'consumer')
+    if (dryRun) {
+      const deadLetterTopic = await deadLetterTopicOf(context.parts, group, message)
+      return { ...message, deadLetterTopic: deadLetter ? deadLetterTopic : null }
+    }
     await messageMemory.reserve(context, unpackedBytesMax)
     return await context.client.admin().skipMessage(group, message, { deadLetter })
   }),
@@ -132,12 +143,14 @@ function summaryOf (
   group: ListedGroup,
   lags: readonly Lag[],
   logs: Logs,
-  sample: Samples
+  sample: Samples,
+  failures: GroupFailures
 ): Omit<schemas.GroupSummary, 'members'> {
   const topics = Array.from(Map.groupBy(lags, ({ topic }) => topic), ([topic, own]) => ({
     topic,
     ...lagTotals(own, logs),
-    inRate: sample('topic.messagesIn', topic)
+    inRate: sample('topic.messagesIn', topic),
+    isRetryTopic: failures.isRetryTopic(group.name, topic)
   }))
   const { lagSeconds, ...lag } = lagTotals(lags, logs)
   return {
@@ -146,6 +159,7 @@ function summaryOf (
     lagSeconds: lagSeconds ?? (sample('group.lagSeconds', group.name) || null),
     inRate: total(topics.map(({ inRate }) => inRate)),
     outRate: sample('group.messagesOut', group.name),
+    failures: failures.of(group.name),
     topics
   }
 }
@@ -159,7 +173,7 @@ async function findGroup (survey: Survey, name: string): Promise<ListedGroup> {
   throw notFound(`there is no group ${shown(name)}; a group begins with its first consumer`, 'GROUP_ID_NOT_FOUND')
 }
 
-async function describe (context: RouteContext, name: string): Promise<schemas.GroupDetails> {
+async function describe (context: RouteContext, name: string, isCounting: boolean): Promise<schemas.GroupDetails> {
   const listed = await findGroup(new Survey(context), name)
   const survey = new Survey(context)
   const admin = new GroupAdmin(context.cluster)
@@ -176,10 +190,13 @@ async function describe (context: RouteContext, name: string): Promise<schemas.G
   )
   const positions = positionsOf({ members }, offsets).map(position => ({ ...position, group: name }))
   // Filter the visible topics instead of asking by name: members may read topics that the caller may not describe.
-  const topics = (await context.cluster.topics(null)).filter(topic => positions.some(one => one.topic === topic.name))
+  const visible = await context.cluster.topics(null)
+  const topics = visible.filter(topic => positions.some(one => one.topic === topic.name))
   const stableEnds = await offsetsAt(survey, topics, logEnd, 'read-committed')
   const logs = await logsOf(survey, topics)
   const lags = (await lagsOf(survey, logs, positions, ageLimits.details)).sort(byPartition)
+  if (isCounting) await countUnread(survey, logs, lags)
+  const failures = await new GroupFailures(visible, new Map([[name, lags]])).read(survey, [listed])
   const rows = lags.map(({ group, ...lag }) => {
     const { leader } = logs.topics.get(lag.topic)!.partitions[lag.partition]!
     const member = readers.get(`${lag.topic}/${lag.partition}`) ?? null
@@ -189,10 +206,11 @@ async function describe (context: RouteContext, name: string): Promise<schemas.G
   const keepsUp = rows.filter(row => row.member !== null && row.end !== 0 && row.lagSeconds !== null && !isBehind(row))
   const partitions = rows.map(row => ({
     ...row,
+    delayedRetries: failures.delayedIn(name, row.topic, row.partition),
     isStuck: !isShared && row.member !== null && isBehind(row) && !isHeld(row) && keepsUp.length > 0
   }))
   const group = {
-    ...summaryOf({ ...listed, state: found?.state ?? listed.state }, lags, logs, sample),
+    ...summaryOf({ ...listed, state: found?.state ?? listed.state }, lags, logs, sample, failures),
     assignor: found?.assignor ?? '',
     members,
     partitions,

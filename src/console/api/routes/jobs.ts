@@ -1,4 +1,5 @@
 /** The routes for tubes and jobs. */
+import { systemClock } from '../../../base/clock.ts'
 import { jobsTopic } from '../../../domain/internal-topics.ts'
 import { debouncedKickText } from '../../../domain/debounced-kicks.ts'
 import { endlessPauseMs, jobBounds } from '../../../domain/job-bounds.ts'
@@ -179,6 +180,7 @@ function showJob (job: SeenJob, showing: Showing): schemas.Job {
   return {
     ...facts,
     ...textsOf(job),
+    dueMs: job.state === 'delayed' ? Math.round(systemClock.wallMs() + job.remainingMs) : null,
     lastError: job.lastError || null,
     stack: job.stack || null,
     ownId: job.ownId || null,

@@ -6,8 +6,9 @@ import { orderedTopic, placedGroups } from '../../../client/ordered/slot-list.ts
 import { pageOf } from '../paging.ts'
 import { route } from '../route.ts'
 import * as schemas from '../schemas/topics.ts'
+import { countMessages, sumOfCounts } from '../survey/counts.ts'
 import { allGroups, groupPositions } from '../survey/groups.ts'
-import { ageLimits, lagsOf, lagTotals, logsOf } from '../survey/lags.ts'
+import { ageLimits, countUnread, lagsOf, lagTotals, type Logs, logsOf } from '../survey/lags.ts'
 import { logEnd, offsetsAt, sizesOf } from '../survey/partitions.ts'
 import { currentSamples } from '../survey/samples.ts'
 import { asTexts, kindsOf, settingsOf } from '../survey/settings.ts'
@@ -18,7 +19,7 @@ export const topicRoutes = [
     const survey = new Survey(context)
     const all = (await context.cluster.topics(null)).filter(({ internal }) => query.internal || !internal)
     const page = pageOf(all, ({ name }) => name, query)
-    const { summaries } = await describe(survey, page.items, ageLimits.list)
+    const { summaries } = await describe(survey, page.items, ageLimits.list, query.count)
     return { ...page, items: summaries, incomplete: survey.gaps }
   }),
 
@@ -29,13 +30,13 @@ export const topicRoutes = [
     return { ...created, ...topic, ...counts }
   }),
 
-  route(schemas.getTopic, async (context, { params }) => {
+  route(schemas.getTopic, async (context, { params, query }) => {
     const survey = new Survey(context)
     const topic = await topicOf(context, params.topic)
     // Read the last stable offsets before the end offsets, so that a stable offset is never shown above the end.
     const stableEnds = await offsetsAt(survey, [topic], logEnd, 'read-committed')
-    const [{ summaries, logs, sizes }, settings, ordered] = await Promise.all([
-      describe(survey, [topic], ageLimits.details),
+    const [{ summaries, logs, sizes, stored }, settings, ordered] = await Promise.all([
+      describe(survey, [topic], ageLimits.details, query.count),
       settingsOf(survey, topic.name),
       topic.internal ? undefined : survey.attempt('the slots', async () => await orderedTopic(context.cluster, topic))
     ])
@@ -48,10 +49,15 @@ export const topicRoutes = [
       start: logs.starts.get(topic.name, index),
       end: logs.ends.get(topic.name, index),
       stableEnd: stableEnds.get(topic.name, index),
+      stored: stored?.(topic.name, index),
       bytes: sizes.get(topic.name, index),
       slots: ordered?.slots[index] ?? null
     }))
-    const skew = skewOf(partitions.flatMap(({ start, end }) => start === null || end === null ? [] : [end - start]))
+    const skew = skewOf(
+      partitions.flatMap(({ start, end, stored }) =>
+        start === null || end === null ? [] : [stored?.count ?? end - start]
+      )
+    )
     return { ...summaries[0]!, partitions, skew, settings, incomplete: survey.gaps }
   }),
 
@@ -65,13 +71,22 @@ export const topicRoutes = [
     await client.admin().addPartitions(params.topic, body.total)
   }),
 
-  route(schemas.truncateTopic, async ({ cluster }, { params, body: { below, partitions, dryRun } }) => {
+  route(schemas.truncateTopic, async (context, { params, body: { below, partitions, count, dryRun } }) => {
+    const { cluster } = context
     const { offsets } = await cluster.topicWithOffsets(params.topic, topic => requirePartitions(topic, partitions))
     const changes = Array.from(offsets, ([partition, { start, end }]) => ({
       partition,
       before: start,
       after: below === 'end' ? end : Math.max(start, Math.min(end, below))
     }))
+    if (count) {
+      const topic = await topicOf(context, params.topic)
+      const ranges = changes.map(({ partition, before, after }) => (
+        { topic, partition, start: before, end: after, owner: `below ${below}` }
+      ))
+      const counts = await countMessages(new Survey(context), ranges)
+      for (const [index, deleted] of counts.entries()) Object.assign(changes[index]!, { deleted })
+    }
     if (dryRun) return { executed: false, changes, warning: await previewDeletion(cluster, params.topic) }
     await deleteBelow(cluster, params.topic, new Map(changes.map(({ partition, after }) => [partition, after])))
     return { executed: true, changes }
@@ -87,13 +102,20 @@ export const topicRoutes = [
   })
 ]
 
-async function describe (survey: Survey, topics: readonly TopicInfo[], limits: Parameters<typeof lagsOf>[3]) {
+async function describe (
+  survey: Survey,
+  topics: readonly TopicInfo[],
+  limits: Parameters<typeof lagsOf>[3],
+  isCounting: boolean
+) {
   const readLags = async () => {
     const positions = await groupPositions(survey, await allGroups(survey))
     const logs = await logsOf(survey, topics)
-    return { logs, lags: Map.groupBy(await lagsOf(survey, logs, positions, limits), ({ topic }) => topic) }
+    const lags = await lagsOf(survey, logs, positions, limits)
+    const [stored] = isCounting ? await Promise.all([countStored(survey, logs), countUnread(survey, logs, lags)]) : []
+    return { logs, stored, lags: Map.groupBy(lags, ({ topic }) => topic) }
   }
-  const [{ logs, lags }, sizes, kinds, sample] = await Promise.all([
+  const [{ logs, stored, lags }, sizes, kinds, sample] = await Promise.all([
     readLags(),
     sizesOf(survey, topics),
     kindsOf(survey, topics),
@@ -118,6 +140,10 @@ async function describe (survey: Survey, topics: readonly TopicInfo[], limits: P
       underReplicated: partitions.filter(({ replicas, inSync }) => inSync.length < replicas.length).length,
       messages: offsets,
       offsets,
+      ...stored && {
+        stored: sumOfCounts(partitions.map(({ index }) => stored(name, index))),
+        unread: groups.flatMap(({ unread }) => unread ?? []).sort((a, b) => b.count - a.count)[0] ?? null
+      },
       bytes: total(partitions.map(({ index }) => sizes.get(name, index))),
       inRate: sample('topic.messagesIn', name),
       outRate: sample('topic.messagesOut', name),
@@ -127,7 +153,20 @@ async function describe (survey: Survey, topics: readonly TopicInfo[], limits: P
       lagSeconds: largest(groups.map(({ lagSeconds }) => lagSeconds))
     }
   })
-  return { summaries, logs, sizes }
+  return { summaries, logs, sizes, stored }
+}
+
+/** Returns a function that gives a partition's count of messages, or null if its offsets are unknown. */
+async function countStored (survey: Survey, { topics, starts, ends }: Logs) {
+  const ranges = [...topics.values()].flatMap(topic =>
+    topic.partitions.flatMap(({ index: partition }) => {
+      const [start, end] = [starts.get(topic.name, partition), ends.get(topic.name, partition)]
+      return start === null || end === null ? [] : [{ topic, partition, start, end, owner: '' }]
+    })
+  )
+  const counts = await countMessages(survey, ranges)
+  const byPlace = new Map(ranges.map(({ topic, partition }, index) => [`${topic.name}/${partition}`, counts[index]]))
+  return (topic: string, partition: number) => byPlace.get(`${topic}/${partition}`) ?? null
 }
 
 /**

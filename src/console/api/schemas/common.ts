@@ -34,6 +34,22 @@ export const dryRun = flag('Returns what would happen, and changes nothing.')
 /** A number that is null if it is unknown, for example while a broker is down or without the right to read it. */
 export const known = v.nullable(v.number())
 
+export const counting = flag(
+  'Also counts messages by reading them. After 8 MiB, further partitions wait for a later request.'
+)
+
+const counted = v.object({
+  count: v.number(),
+  accuracy: doc(
+    v.picklist(['exact', 'estimate', 'at-most']),
+    'An `estimate` comes from samples or an earlier count, or includes open transactions. With `at-most`, offsets ' +
+      'were counted, because the caller lacks Read on the topic or the messages have not been read yet.'
+  )
+})
+export type MessageCount = v.InferOutput<typeof counted>
+export const messageCount = (description: string) =>
+  v.optional(doc(v.nullable(counted), `${description} Present with the option \`count\`.`))
+
 /** Accepts a number or a text, and gives the handler the number that `parse` makes of it. */
 const parsed = (allowed: string, parse: (value: string | number) => number | undefined) =>
   v.pipe(

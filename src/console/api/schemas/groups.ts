@@ -1,6 +1,7 @@
 /** The endpoints for consumer groups and share groups: their lag, offsets and settings. */
 import * as v from 'valibot'
 import {
+  counting,
   doc,
   dryRun,
   duration,
@@ -26,6 +27,13 @@ import { lagFields, lagTotals, rate, settingValue } from './topics.ts'
 
 const ofGroup = { group: text() }
 
+const failures = v.object({
+  hasFailingKeys: doc(v.nullable(v.boolean()), 'Whether an unfinished message of a share group has failed.'),
+  retries: doc(v.number(), 'The failed messages that wait for a retry. With the mode `wait`, one for each partition.'),
+  hasDeadLetters: v.boolean()
+})
+export type Failures = Shape<typeof failures>
+
 const group = {
   name: v.string(),
   type: doc(v.string(), '`share`, or the protocol of a consumer group: `classic` or `consumer`.'),
@@ -34,7 +42,8 @@ const group = {
   ...lagTotals,
   inRate: rate,
   outRate: rate,
-  topics: v.array(v.object({ topic: v.string(), ...lagTotals, inRate: rate }))
+  failures: doc(failures, 'Retries and dead letters show only with Describe on their topics.'),
+  topics: v.array(v.object({ topic: v.string(), ...lagTotals, inRate: rate, isRetryTopic: v.boolean() }))
 }
 
 export const groupSummary = v.object({ ...group, members: known })
@@ -78,6 +87,7 @@ export const groupDetails = v.object({
     end: known,
     stableEnd: doc(known, 'Where read-committed consumers stop. An open transaction keeps it below `end`.'),
     ...lagFields,
+    delayedRetries: doc(known, 'The messages that wait here for their next attempt; null except in a retry topic.'),
     isStuck: doc(v.boolean(), 'Whether its member gets nowhere here, although the group reads other partitions.')
   })),
   blockedKeys: doc(v.array(blockedKey), 'Up to 20 keys that hold up messages in a share group, failing ones first.'),
@@ -102,7 +112,7 @@ export const listGroups = endpoint({
   path: '/groups',
   summary: 'List consumer groups and share groups with their lag',
   right: 'Describe on the group and its topics',
-  query: { search, ...paging() },
+  query: { search, count: counting, ...paging() },
   response: page(groupSummary, { total: v.number() })
 })
 
@@ -112,6 +122,7 @@ export const getGroup = endpoint({
   summary: 'Describe a group, and explain its lag',
   right: 'Describe on the group and its topics',
   params: ofGroup,
+  query: { count: counting },
   response: groupDetails
 })
 
@@ -191,7 +202,8 @@ export const skipMessage = endpoint({
     topic: topicName,
     partition: int32(),
     offset: whole(),
-    deadLetter: v.optional(doc(v.boolean(), 'If false, no dead letter is stored.'), true)
+    deadLetter: v.optional(doc(v.boolean(), 'If false, no dead letter is stored.'), true),
+    dryRun: flag('Returns where the dead letter would be stored, and changes nothing.')
   }),
   response: v.object({
     topic: v.string(),

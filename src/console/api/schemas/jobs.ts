@@ -133,6 +133,7 @@ export const job = v.object({
   state,
   createdMs: v.number(),
   remainingMs: doc(v.number(), 'The time until the job is due, or until its reservation or its result expires.'),
+  dueMs: doc(v.nullable(v.number()), 'When a delayed job becomes ready; null in other states.'),
   reserves: v.number(),
   timeouts: doc(v.number(), "Like `releases`, `buries` and `kicks`, counted since the election of the queue's leader."),
   releases: v.number(),

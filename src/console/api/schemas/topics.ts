@@ -1,12 +1,14 @@
 /** The endpoints for topics and their settings. */
 import * as v from 'valibot'
 import {
+  counting,
   doc,
   dryRun,
   flag,
   incomplete,
   int32,
   known,
+  messageCount,
   page,
   paging,
   search,
@@ -24,6 +26,7 @@ export const rate = doc(known, 'Per second, from the latest samples of the histo
 
 export const lagFields = {
   lag: doc(known, 'The number of offsets that are left to read.'),
+  unread: messageCount('The messages that are left to read.'),
   lagSeconds: doc(known, 'The age of the oldest unread message. It needs Read on the topic.')
 }
 const isLagPartial = doc(v.boolean(), 'Whether `lag` omits partitions, as they have no committed offset or no leader.')
@@ -42,11 +45,13 @@ const topic = {
     'The number of offsets between the start and the end. It includes markers and gaps, so ' +
       'fewer messages may be readable.'
   ),
+  stored: messageCount('The messages that a reader of committed messages gets.'),
   bytes: doc(known, 'The size of one replica. It needs Describe on the cluster.'),
   inRate: rate,
   outRate: rate,
   groups: v.array(v.object({ group: v.string(), ...lagTotals })),
   lag: doc(known, 'The largest lag of a group.'),
+  unread: messageCount('The most messages that a group has left to read.'),
   isLagPartial,
   lagSeconds: known
 }
@@ -65,10 +70,14 @@ export const topicDetails = v.object({
     start: known,
     end: known,
     stableEnd: doc(known, 'Where read-committed consumers stop. An open transaction keeps it below `end`.'),
+    stored: topic.stored,
     bytes: known,
     slots: doc(known, 'The number of ordering slots that lead to this partition.')
   })),
-  skew: doc(known, 'The offsets of the fullest partition, divided by the mean of the others.'),
+  skew: doc(
+    known,
+    'The offsets of the fullest partition, divided by the mean of the others; with `count`, its messages.'
+  ),
   settings: v.array(setting),
   incomplete
 })
@@ -82,7 +91,7 @@ export const listTopics = endpoint({
   path: '/topics',
   summary: 'List topics with their sizes, rates and lags',
   right: 'Describe on the topic',
-  query: { search, internal: flag('Includes the internal topics.'), ...paging() },
+  query: { search, internal: flag('Includes the internal topics.'), count: counting, ...paging() },
   response: page(topicSummary, { total: v.number() })
 })
 
@@ -107,6 +116,7 @@ export const getTopic = endpoint({
   summary: 'Describe a topic with its partitions, groups and settings',
   right: 'Describe on the topic; DescribeConfigs for its settings',
   params: ofTopic,
+  query: { count: counting },
   response: topicDetails
 })
 
@@ -145,11 +155,19 @@ export const truncateTopic = endpoint({
   body: v.strictObject({
     below: doc(v.union([v.literal('end'), whole()]), 'The first offset to keep, or `end` to keep nothing.'),
     partitions: v.optional(v.array(int32())),
+    count: counting,
     dryRun
   }),
   response: v.object({
     executed: v.boolean(),
-    changes: v.array(v.object({ partition: v.number(), before: v.number(), after: v.number() })),
+    changes: v.array(
+      v.object({
+        partition: v.number(),
+        before: v.number(),
+        after: v.number(),
+        deleted: messageCount('The messages between them.')
+      })
+    ),
     warning: v.optional(doc(v.string(), 'Present if a preview could not check that the topic allows the deletion.'))
   })
 })

@@ -1,4 +1,5 @@
 /** Finds consumer groups and their committed offsets, without creating the topic that stores them. */
+import { retryingMark } from '../../../domain/dead-letters.ts'
 import { errorName } from '../../../domain/error-code.ts'
 import { groupsTopic } from '../../../domain/internal-topics.ts'
 import type { GroupOffset } from '../../../client/admin/group-admin.ts'
@@ -85,6 +86,17 @@ const committedOffsets = async (
         partitions.filter(({ committedOffset }) => committedOffset >= 0)
           .map(({ index, committedOffset }) => ({ topic: name, partition: index, offset: committedOffset }))
       )
+    }))
+  })
+
+/** Returns for each group in how many partitions a message waits in its consumer for a retry. */
+export const retriesInPlace = async (survey: Survey, groups: readonly ListedGroup[]): Promise<Map<string, number>> =>
+  await fromCoordinators(survey, 'the committed offsets', groups, async (names, coordinator) => {
+    const request = { groups: names.map(groupId => ({ groupId, topics: null })) }
+    return (await survey.context.request(offsetFetch, 8, request, coordinator)).groups.map(({ topics, ...row }) => ({
+      ...row,
+      result: topics.flatMap(({ partitions }) => partitions)
+        .filter(({ metadata }) => metadata?.split(' ', 1)[0] === retryingMark).length
     }))
   })
 

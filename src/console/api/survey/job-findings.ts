@@ -18,7 +18,7 @@ export function jobFindings (job: SeenJob): Finding[] {
   if (job.outcome === 'cancelled') {
     add('cancelled', 'The job or its flow was cancelled or deleted, or a debounced put has replaced the job.')
   }
-  if (job.outcome === 'failed') add('given-up', 'The job was buried, and its flow has gone on without it.')
+  if (job.outcome === 'failed') add('given-up', 'The job has failed, and its flow has gone on without it.')
   if (state === 'done') return findings
   if (state === 'blocked' && job.children === 0) {
     add('debounced', 'The job runs when the running job with its debounce id has ended.')
@@ -28,7 +28,7 @@ export function jobFindings (job: SeenJob): Finding[] {
   if (state === 'failed') {
     add(
       'child-buried',
-      'A descendant of the job is buried. Kick it to resume the flow, or cancel the flow.'
+      'A descendant of the job has failed. Kick it to resume the flow, or cancel the flow.'
     )
   }
   // Compute the number of failures from `attempts` and `crashes`. The job also counts how often it was released or
@@ -36,7 +36,7 @@ export function jobFindings (job: SeenJob): Finding[] {
   const failures = attempts - crashes - (state === 'reserved' ? 1 : 0)
   if (state === 'buried') {
     const cause = attempts === 0 ? 'before any worker reserved it' : `after it was tried ${times(attempts)}`
-    add('buried', `The job was buried ${cause}, and will not run until it is kicked.`)
+    add('buried', `The job has failed ${cause}, and will not run until it is kicked.`)
   }
   if (job.wasDebounced) {
     add('was-debounced', 'The job was debounced. A kick runs it even if a newer job with its debounce id has run.')
@@ -54,7 +54,7 @@ export function jobFindings (job: SeenJob): Finding[] {
     const next = state === 'delayed' ? ` It runs again in ${spanAsText(remainingMs)}.` : ''
     add(
       'failed',
-      `A worker released or buried the job ${times(failures)}, as it does when its handler fails.${next}` +
+      `A worker gave the job back ${times(failures)}, as it does when its handler fails.${next}` +
         (lastError === '' ? ` ${noErrorText}` : '')
     )
   }
@@ -80,10 +80,10 @@ export function tubeFindings (tube: TubeCounts): Finding[] {
     else add('workers-busy', `${waited}, and all workers are busy. Add workers, or make them faster.`)
   }
   if (buried > 0) {
-    add('buried', `${buried === 1 ? 'A job is' : `${buried} jobs are`} buried, and will not run until kicked.`)
+    add('buried', `${buried === 1 ? 'A job has' : `${buried} jobs have`} failed, and will not run until kicked.`)
   }
   if (failed > 0) {
-    add('child-buried', `${failed === 1 ? 'A job waits' : `${failed} jobs wait`} for a buried descendant to be kicked.`)
+    add('child-buried', `${failed === 1 ? 'A job waits' : `${failed} jobs wait`} for a failed descendant to be kicked.`)
   }
   return findings
 }

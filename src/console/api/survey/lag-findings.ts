@@ -16,7 +16,7 @@ const behindSeconds = 15
 export const isBehind = ({ lagSeconds }: Pick<Partition, 'lagSeconds'>): boolean => (lagSeconds ?? 0) >= behindSeconds
 
 /** Whether the group has reached the last stable offset, and an open transaction keeps it from reading further. */
-export const isHeld = ({ committed, start, stableEnd, end }: Omit<Partition, 'isStuck'>): boolean =>
+export const isHeld = ({ committed, start, stableEnd, end }: Omit<Partition, 'isStuck' | 'delayedRetries'>): boolean =>
   stableEnd !== null && end !== null && stableEnd < end && stableEnd <= (committed ?? start ?? 0)
 
 function named<P extends Pick<Partition, 'topic' | 'partition'>> (
@@ -61,6 +61,11 @@ export function lagFindings (group: Group, open: readonly TransactionInfo[], now
   })
   const failing = group.blockedKeys.filter(({ failingMs }) => failingMs !== null)
   if (failing.length > 0) add('key-failing', failingFinding(failing[0]!))
+  const { retries } = group.failures
+  if (retries > 0) {
+    const subject = retries === 1 ? 'A message has failed, and waits' : `${retries} messages have failed, and wait`
+    add('retrying', `${subject} for another attempt. The consumer's log has the errors.`)
+  }
   const slow = group.blockedKeys.find(({ failingMs, runningMs }) => failingMs === null && (runningMs ?? 0) >= slowKeyMs)
   if (slow !== undefined) add('key-slow', slowFinding(slow))
   for (const [reason, some] of Map.groupBy(group.waits, ({ reason }) => reason)) {

@@ -1,8 +1,11 @@
-/** Computes the lag of many groups at once, in offsets and in seconds. */
+/** Computes the lag of many groups at once, in offsets, in messages and in seconds. */
 import { systemClock } from '../../../base/clock.ts'
 import { ageOfNext, type PartitionLag, type Position, unfinishedOf } from '../../../client/admin/group-lag.ts'
 import type { TopicInfo } from '../../../client/cluster/cluster.ts'
+import { derivedName, retrySuffix } from '../../../domain/dead-letters.ts'
 import { chunksOf } from '../paging.ts'
+import type { MessageCount } from '../schemas/common.ts'
+import { countMessages, sumOfCounts } from './counts.ts'
 import { logEnd, logStart, offsetsAt, type PartitionValues } from './partitions.ts'
 import { largest, type Survey, total } from './survey.ts'
 
@@ -18,7 +21,10 @@ export async function logsOf (survey: Survey, topics: readonly TopicInfo[]): Pro
   return { topics: new Map(topics.map(topic => [topic.name, topic])), starts, ends }
 }
 
-export type Lag = { -readonly [Name in keyof PartitionLag]: PartitionLag[Name] } & { readonly group: string }
+export type Lag = { -readonly [Name in keyof PartitionLag]: PartitionLag[Name] } & {
+  readonly group: string
+  unread?: MessageCount | null
+}
 
 /** Finding the age of an unread message fetches a whole batch, so the number and time of such reads are limited. */
 export const ageLimits = { list: { reads: 40, ms: 300 }, details: { reads: 200, ms: 1500 } } as const
@@ -35,7 +41,9 @@ export async function lagsOf (
     .map(({ group, topic, partition, committed, unfinished }): Lag => {
       const [start, end] = [starts.get(topic, partition), ends.get(topic, partition)]
       // Without a committed offset the lag is unknown, because the consumer's own settings decide where it starts.
-      const isKnown = start !== null && end !== null && (committed !== null || start === end)
+      // Only its retry topic is always read from the start.
+      const isKnown = start !== null && end !== null &&
+        (committed !== null || start === end || topic.endsWith(derivedName({ topic: '', group }, retrySuffix)))
       const lag = isKnown ? unfinishedOf({ unfinished }, Math.max(0, end - Math.max(committed ?? 0, start))) : null
       return { group, topic, partition, committed, start, end, lag, lagSeconds: lag === 0 ? 0 : null }
     })
@@ -45,6 +53,21 @@ export async function lagsOf (
     if (systemClock.monotonicMs() > deadlineMs) break
   }
   return lags
+}
+
+/** Sets `unread` in each of the lags. */
+export async function countUnread (survey: Survey, { topics }: Logs, lags: readonly Lag[]): Promise<void> {
+  for (const lag of lags) lag.unread = lag.lag === 0 ? { count: 0, accuracy: 'exact' } : null
+  const behind = lags.filter(({ lag }) => lag !== null && lag > 0)
+  const ranges = behind.map(({ group, topic, partition, committed, start, end }) => (
+    { topic: topics.get(topic)!, partition, start: Math.max(committed!, start!), end: end!, owner: `group ${group}` }
+  ))
+  for (const [index, { count, accuracy }] of (await countMessages(survey, ranges)).entries()) {
+    const [lag, offsets] = [behind[index]!, ranges[index]!.end - ranges[index]!.start]
+    // A share group has finished some of the offsets, and it is not known which of those hold messages.
+    const isUnsure = accuracy === 'exact' && lag.lag! < offsets && count < offsets
+    lag.unread = { count: Math.min(count, lag.lag!), accuracy: isUnsure ? 'at-most' : accuracy }
+  }
 }
 
 /** Orders the lagging partitions so that the worst one of each group and topic comes before any second worst. */
@@ -69,7 +92,7 @@ async function measureAge (survey: Survey, topic: TopicInfo, lag: Lag): Promise<
   lag.lagSeconds = found.age === undefined ? 0 : found.age
 }
 
-interface LagTotals extends Pick<Lag, 'lag' | 'lagSeconds'> {
+interface LagTotals extends Pick<Lag, 'lag' | 'unread' | 'lagSeconds'> {
   readonly isLagPartial: boolean
 }
 
@@ -78,6 +101,7 @@ export function lagTotals (lags: readonly Lag[], logs: Logs): LagTotals {
   const lag = total(lags.map(({ lag }) => lag))
   return {
     lag,
+    ...lags[0]?.unread !== undefined && { unread: sumOfCounts(lags.map(({ unread }) => unread)) },
     lagSeconds: lag === 0 ? 0 : largest(lags.map(({ lag, lagSeconds }) => lag === 0 ? null : lagSeconds)),
     isLagPartial: Map.groupBy(lags, ({ topic }) => topic).entries().some(([topic, own]) => isPartial(topic, own, logs))
   }

@@ -19,14 +19,30 @@ export async function explainDenial (
   kind: keyof typeof kinds,
   name: string
 ): Promise<void> {
-  const [resourceType, denial] = kinds[kind]
+  if (!await isGranted(context, operation, kind, name, true)) {
+    throw brokerError(kinds[kind][1], null, { [kind]: [operation, name] })
+  }
+}
+
+/** The broker does not audit this question. */
+export const mayRead = async (context: RouteContext, topic: string): Promise<boolean> =>
+  await isGranted(context, 'Read', 'topic', topic, false)
+
+async function isGranted (
+  context: RouteContext,
+  operation: keyof typeof Operation,
+  kind: keyof typeof kinds,
+  name: string,
+  isAttempt: boolean
+): Promise<boolean> {
+  const [resourceType] = kinds[kind]
   const { isEnforced, isAllowed } = await context.request(explainAccess, 0, {
     principal: null,
     host: null,
     resourceType,
     resourceName: kind === 'tube' ? tubeResource(name) : name,
     operation: Operation[operation],
-    isAttempt: true
+    isAttempt
   })
-  if (isEnforced && !isAllowed) throw brokerError(denial, null, { [kind]: [operation, name] })
+  return isAllowed || !isEnforced
 }

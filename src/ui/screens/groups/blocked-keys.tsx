@@ -1,15 +1,20 @@
 /** The keys that hold up messages in a share group, each with a link to the message that the others wait for. */
 import type { VNode } from 'preact'
 import type { GroupDetails } from '../../../console/api/schemas/groups.ts'
-import { Action, onGroup, Opener } from '../../components/action.tsx'
+import { Action, MissingRight, onGroup, onTopic, Opener } from '../../components/action.tsx'
 import { Card, Notice } from '../../components/basics.tsx'
-import { Excerpt } from '../../components/bytes.tsx'
+import { BytesView, Excerpt } from '../../components/bytes.tsx'
 import { Checkbox } from '../../components/fields.tsx'
+import { Loaded } from '../../components/page.tsx'
 import { actionsColumn, numberColumn, Table } from '../../components/table.tsx'
 import { api, link } from '../../state/api.ts'
+import { usePolled } from '../../state/polling.ts'
 import { plural, sentence } from '../../text/format.ts'
 
 type Blocked = GroupDetails['blockedKeys'][number]
+
+/** The dialog for a skip shows this much of the key and the value. */
+const skippedBytesMax = 4096
 
 export function BlockedKeys ({ group }: { group: GroupDetails }): VNode {
   const { name, blockedKeys, members } = group
@@ -25,6 +30,7 @@ export function BlockedKeys ({ group }: { group: GroupDetails }): VNode {
       columns={[
         {
           title: 'Key',
+          wraps: true,
           cell: ({ key }) =>
             key === undefined
               ? <span class='muted' title='You lack Read on the topic, or the message is gone.'>Not readable</span>
@@ -77,6 +83,16 @@ function hintOf ({ omittedKeys, parked }: GroupDetails): string {
 
 function Skip ({ group, blocked }: { group: string, blocked: Blocked }): VNode {
   const { topic, partition, offset, member, lastError } = blocked
+  const query = { isolation: 'read-uncommitted', truncate: skippedBytesMax } as const
+  const message = usePolled(
+    api('GET /topics/:topic/partitions/:partition/messages/:offset', { topic, partition, offset, query }),
+    { isBackground: true, isConstant: true }
+  )
+  const plan = usePolled(
+    api('POST /groups/:group/skip', { group, body: { topic, partition, offset, dryRun: true } }),
+    { isBackground: true, isConstant: true }
+  )
+  const letterTopic = message.problem?.status === 404 ? null : plan.data?.deadLetterTopic
   return <Action
     title={`Skip ${placeOf(blocked)}`}
     submit='Skip message'
@@ -86,15 +102,33 @@ function Skip ({ group, blocked }: { group: string, blocked: Blocked }): VNode {
       api('POST /groups/:group/skip', { group, body: { topic, partition, offset, deadLetter: !drops } })}
     done={({ deadLetterTopic }) =>
       deadLetterTopic === null ? 'Skipped the message.' : `Skipped the message, and stored it in ${deadLetterTopic}.`}>
-    <p>
-      The group gives up this message, and starts the next one of its key. If the group has dead letters, the message
-      first becomes one.
-    </p>
-    {lastError !== null && <Notice tone='bad' title='Last error:'>{lastError}</Notice>}
-    {member !== null &&
-      <Notice tone='warning' title='A member is working on it.'>
-        Its handler may still be running when the next message starts.
-      </Notice>}
-    <Checkbox name='drops' label='Store no dead letter' />
+    {({ drops }) =>
+      <>
+        <p>The group gives up this message, and starts the next one of its key.</p>
+        <Loaded from={message}>
+          {({ key, value }) =>
+            <>
+              <BytesView label='Key' bytes={key} />
+              <BytesView label='Value' bytes={value} />
+            </>}
+        </Loaded>
+        {lastError !== null && <Notice tone='bad' title='Last error:'>{lastError}</Notice>}
+        {member !== null &&
+          <Notice tone='warning' title='A member is working on it.'>
+            Its handler may still be running when the next message starts.
+          </Notice>}
+        <Loaded from={plan}>
+          {({ deadLetterTopic }) =>
+            letterTopic && !drops
+              ? <>
+                <Notice tone='info' title='A dead letter will be kept.'>You can redrive it from {letterTopic}.</Notice>
+                <MissingRight right={onTopic('Write', letterTopic)} />
+              </>
+              : <Notice tone='warning' title='No dead letter will be kept.'>
+                {deadLetterTopic === null && 'This group has no dead letters. '}It will not get the message again.
+              </Notice>}
+        </Loaded>
+        {letterTopic !== null && <Checkbox name='drops' label='Store no dead letter' />}
+      </>}
   </Action>
 }

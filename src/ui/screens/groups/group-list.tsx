@@ -11,6 +11,7 @@ import { rate } from '../../text/format.ts'
 
 export const groupName: Column<GroupSummary> = {
   title: 'Group',
+  wraps: true,
   value: group => group.name,
   cell: ({ name }) => <a href={link('groups', name)} title={name}>{name || '(no name)'}</a>
 }
@@ -20,7 +21,7 @@ export const noGroups = <Empty icon='groups' title='No consumer groups yet'>
 </Empty>
 
 export function GroupList (): VNode {
-  const groups = useList(api('GET /groups'))
+  const groups = useList(api('GET /groups', { query: { count: true } }))
   return <Page title='Consumer groups' about='Open a group to see why it lags.'>
     <Card>
       <div class='toolbar'>
@@ -41,8 +42,7 @@ export function GroupList (): VNode {
               {
                 title: 'State',
                 width: 184,
-                isMinor: true,
-                value: group => group.state,
+                value: group => isFailing(group) ? 'Failing' : group.state,
                 cell: group => <GroupState group={group} />
               },
               { title: 'Topics', wraps: true, isMinor: true, value: topicsOf },
@@ -56,18 +56,27 @@ export function GroupList (): VNode {
   </Page>
 }
 
-export function GroupState ({ group }: { group: Pick<GroupSummary, 'state' | 'lag' | 'lagSeconds'> }): VNode {
-  const { state, lag } = group
-  if (state === 'Empty') return <Badge tone={lag ? 'warning' : undefined}>No members</Badge>
-  const tone = lagTone(group)
+type AnyGroup = Omit<GroupSummary, 'members'>
+
+const isFailing = ({ failures }: AnyGroup): boolean => failures.hasFailingKeys === true || failures.retries > 0
+
+/** "Stable" describes only the membership, so it is left out for a group whose messages fail. */
+export function GroupState ({ group }: { group: AnyGroup }): VNode {
+  const { state, lag, failures: { hasFailingKeys, hasDeadLetters } } = group
+  const tone = state !== 'Empty' && lagTone(group)
   return <>
-    <Badge tone={state === 'Stable' ? 'good' : 'info'}>
-      {/Rebalance$|^Assigning$|^Reconciling$/.test(state) ? 'Rebalancing' : state}
-    </Badge>
+    {isFailing(group) && <Badge tone='bad'>Failing</Badge>}
+    {state === 'Empty'
+      ? <Badge tone={lag ? 'warning' : undefined}>No members</Badge>
+      : state !== 'Stable'
+      ? <Badge tone='info'>{/Rebalance$|^Assigning$|^Reconciling$/.test(state) ? 'Rebalancing' : state}</Badge>
+      : !isFailing(group) && !hasDeadLetters &&
+        <Badge tone={hasFailingKeys === null ? undefined : 'good'}>Stable</Badge>}
+    {hasDeadLetters && <Badge tone='warning'>Dead letters</Badge>}
     {tone && <Badge tone={tone}>Lagging</Badge>}
   </>
 }
 
 function topicsOf (group: GroupSummary): string {
-  return group.topics.map(({ topic }) => topic).join(', ')
+  return group.topics.filter(({ isRetryTopic }) => !isRetryTopic).map(({ topic }) => topic).join(', ')
 }

@@ -2,12 +2,13 @@
 import type { VNode } from 'preact'
 import type { GroupDetails } from '../../../console/api/schemas/groups.ts'
 import { Opener } from '../../components/action.tsx'
-import { Badge, Card, Empty, Stat, Stats } from '../../components/basics.tsx'
+import { Badge, Card, Empty, Notice, Stat, Stats } from '../../components/basics.tsx'
 import { History } from '../../components/history.tsx'
-import { lagColumns, lagText, lagTone } from '../../components/lag.tsx'
+import { Lag, lagColumns, lagTone } from '../../components/lag.tsx'
 import { Findings, Loaded, Page, Tabs } from '../../components/page.tsx'
 import { Settings } from '../../components/settings.tsx'
 import { actionsColumn, Filter, numberColumn, Table } from '../../components/table.tsx'
+import { useAddress } from '../../state/address.ts'
 import { api, link } from '../../state/api.ts'
 import { usePolled } from '../../state/polling.ts'
 import { plural, rate, seconds } from '../../text/format.ts'
@@ -21,7 +22,7 @@ type Partition = GroupDetails['partitions'][number]
 const tabs = { progress: 'Progress', settings: 'Settings' }
 
 export function Group ({ name, tab = 'progress' }: { name: string, tab: string | undefined }): VNode {
-  const details = usePolled(api('GET /groups/:group', { group: name }))
+  const details = usePolled(api('GET /groups/:group', { group: name, query: { count: true } }))
   return <Page
     title={name || '(no name)'}
     parent={{ title: 'Consumer groups', href: link('groups') }}
@@ -42,12 +43,18 @@ export function Group ({ name, tab = 'progress' }: { name: string, tab: string |
       {group =>
         <>
           <Findings title='Why this group lags' findings={group.findings} />
+          {group.failures.hasDeadLetters &&
+            <Notice tone='warning' title='The group has given up on some messages.'>
+              See its <a href={link('dead-letters')}>dead letters</a>.
+            </Notice>}
           <Stats>
             <Stat
               label='Lag'
-              note={group.isLagPartial ? 'unknown in some partitions' : 'unread offsets'}
+              note={group.isLagPartial
+                ? 'unknown in some partitions'
+                : `unread messages${group.unread?.accuracy === 'estimate' ? ', estimated' : ''}`}
               tone={lagTone(group)}>
-              {lagText(group)}
+              <Lag of={group} />
             </Stat>
             <Stat label='Behind by' note='age of the oldest unread' tone={lagTone(group)}>
               {seconds(group.lagSeconds)}
@@ -95,10 +102,16 @@ function Partitions ({ group }: { group: GroupDetails }): VNode {
     const { length } = readers.get(`${topic}/${partition}`) ?? []
     return member === null ? undefined : length > 1 ? plural(length, 'member') : clients.get(member) ?? member
   }
+  const isFailing = ({ topic, partition, delayedRetries }: Partition): boolean =>
+    Boolean(delayedRetries) ||
+    group.blockedKeys.some(key => key.topic === topic && key.partition === partition && key.failingMs !== null)
+  const { query, change } = useAddress()
+  const used = group.partitions.filter(({ delayedRetries, lag }) => delayedRetries !== 0 || lag !== 0)
+  const emptyCount = group.partitions.length - used.length
   return <Card title='Partitions' actions={<Filter label='Filter by topic or member' />}>
     <Table<Partition>
       label='Partitions'
-      rows={group.partitions}
+      rows={query.retries === undefined ? used : group.partitions}
       keyOf={row => `${row.topic} ${row.partition}`}
       textOf={row => `${row.topic} ${readerOf(row) ?? ''}`}
       empty={
@@ -109,6 +122,7 @@ function Partitions ({ group }: { group: GroupDetails }): VNode {
       columns={[
         {
           title: 'Topic',
+          wraps: true,
           value: row => row.topic,
           cell: ({ topic }) => <a href={link('topics', topic)} title={topic}>{topic}</a>
         },
@@ -120,9 +134,15 @@ function Partitions ({ group }: { group: GroupDetails }): VNode {
           value: readerOf,
           cell: row => readerOf(row) ?? <span class='muted'>No member</span>
         },
-        { title: 'Progress', width: 132, isMinor: true, cell: row => <Progress partition={row} /> },
+        {
+          title: 'Progress',
+          width: 132,
+          isMinor: true,
+          cell: row => isFailing(row) ? <Badge tone='bad'>Failing</Badge> : <Progress partition={row} />
+        },
         numberColumn(group.type === 'share' ? 'Start offset' : 'Committed', row => row.committed, { isMinor: true }),
         numberColumn('End', row => row.end, { width: 100, isMinor: true }),
+        used.some(row => row.delayedRetries) && numberColumn('Retries', row => row.delayedRetries, { width: 84 }),
         ...lagColumns<Partition>(),
         actionsColumn(
           124,
@@ -136,6 +156,15 @@ function Partitions ({ group }: { group: GroupDetails }): VNode {
             </a>
         )
       ]} />
+    {emptyCount > 0 && <footer>
+      <label class='check'>
+        <input
+          type='checkbox'
+          checked={query.retries !== undefined}
+          onChange={() => change({ retries: query.retries === undefined ? true : undefined })} />
+        Show {plural(emptyCount, 'empty retry partition')}
+      </label>
+    </footer>}
   </Card>
 }
 
@@ -168,6 +197,7 @@ function Members ({ group }: { group: GroupDetails }): VNode {
         { title: 'Member id', isMinor: true, value: member => member.instanceId ?? member.id },
         {
           title: 'Partitions',
+          wraps: true,
           value: member =>
             member.assignment.map(({ topic, partitions }) => `${topic}: ${partitions.join(', ')}`).join('; ') || 'None'
         }

@@ -56,7 +56,7 @@ export function JobOptions ({ children, initial = {} }: Parent & { initial?: Val
     <Input
       name='keepFailed'
       initial={initial.keepFailed}
-      label='Cancel if buried for'
+      label='Cancel if failed for'
       placeholder='Never'
       hint='Such as 30d.' />
   </Row>
@@ -143,7 +143,7 @@ export function KickAll ({ tube }: { tube: string }): VNode {
   const call = ({ limit }: Values, dryRun?: true) =>
     api('POST /tubes/:tube/kick', { tube, body: { limit: numberOf(limit), dryRun } })
   return <Action
-    title={`Kick the buried jobs of ${tube}`}
+    title={`Kick the failed jobs of ${tube}`}
     submit='Kick'
     needs={onTube('Alter', tube)}
     call={call}

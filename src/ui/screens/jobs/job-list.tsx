@@ -20,17 +20,19 @@ const states: Record<Job['state'] | 'all', string> = {
   ready: 'Ready',
   reserved: 'Reserved',
   delayed: 'Delayed',
-  buried: 'Failed (buried)',
+  buried: 'Failed',
   blocked: 'Blocked',
   failed: 'Child failed',
   done: 'Done'
 }
 const emptyHints: Partial<Record<keyof typeof states, string>> = {
-  buried: 'A job is buried when it has failed for good. While it waits for a retry, it is delayed.',
+  buried: 'A job is listed here when it has no attempts left. While it waits for a retry, it is delayed.',
   blocked: 'A job of a flow is blocked until its children have ended. Put a flow with “ringmq jobs put-flow”.',
-  failed: 'A job of a flow is listed here while one of its descendants is buried.',
+  failed: 'A job of a flow is listed here while one of its descendants has failed.',
   done: 'A finished job is deleted, unless it keeps its result. Choose “Put job”, and fill in “Keep the result for”.'
 }
+
+const adjectiveOf = (state: Job['state'] | undefined): string => states[state ?? 'all'].toLowerCase()
 
 export function Jobs ({ tube, hasBuried }: { tube: string, hasBuried: boolean }): VNode {
   const { query, change, hrefWith } = useAddress()
@@ -58,7 +60,7 @@ export function Jobs ({ tube, hasBuried }: { tube: string, hasBuried: boolean })
     </AddressForm>
     <div class='toolbar'>
       <Segments label='State' options={states} value={state ?? 'all'} onChange={choose} />
-      {hasBuried && <Opener icon='redo' dialog={<KickAll tube={tube} />}>Kick buried jobs</Opener>}
+      {hasBuried && <Opener icon='redo' dialog={<KickAll tube={tube} />}>Kick failed jobs</Opener>}
     </div>
     {query.text && state !== 'done'
       ? <Matches tube={tube} state={state} text={query.text} />
@@ -71,7 +73,7 @@ function FirstJobs ({ tube, state }: { tube: string, state: Job['state'] | undef
   const jobs = usePolled(api('GET /tubes/:tube/jobs', { tube, query }))
   const empty = <Empty
     icon='jobs'
-    title={state === 'failed' ? 'No jobs with a failed child' : `No ${state ?? 'unfinished'} jobs`}>
+    title={state === 'failed' ? 'No jobs with a failed child' : `No ${adjectiveOf(state)} jobs`}>
     {emptyHints[state ?? 'all'] ?? 'Choose “Put job” to add one.'}
   </Empty>
   return <Loaded from={jobs}>
@@ -95,7 +97,8 @@ function Matches ({ tube, ...search }: { tube: string, text: string, state?: Exc
           items={items}
           empty={
             <Empty icon='search' title={cursor === undefined ? 'No matches' : 'No further matches'}>
-              None of the {search.state ?? 'unfinished'} jobs that were examined contains this text.
+              None of the {search.state === 'failed' ? 'waiting' : adjectiveOf(search.state)}{' '}
+              jobs that were examined contains this text.
             </Empty>
           } />
         {next !== null && <footer>
@@ -136,7 +139,8 @@ function JobTable ({ items, empty }: { items: readonly Job[], empty: VNode }): V
             {isDone ? <JobResult job={job} /> : <Excerpt bytes={job.body} />}
           </a>
       },
-      { title: 'Last error', isMinor: true, cell: job => job.lastError },
+      items.some(job => job.lastError !== null) &&
+      { title: 'Last error', wraps: true, isMinor: true, cell: job => job.lastError },
       numberColumn('Attempts', job => job.attempts, { width: 88, isMinor: true }),
       !isDone && numberColumn('Priority', job => job.priority, { width: 84, isMinor: true }),
       numberColumn(isDone ? 'Ended' : 'Put', job => job.createdMs, {
@@ -144,6 +148,8 @@ function JobTable ({ items, empty }: { items: readonly Job[], empty: VNode }): V
         isMinor: true,
         cell: job => <Time ms={job.createdMs} />
       }),
+      items.some(job => job.dueMs !== null) &&
+      numberColumn('Due', job => job.dueMs, { width: 124, cell: job => job.dueMs !== null && <Time ms={job.dueMs} /> }),
       !isDone && { ...actionsColumn<Job>(154, job => <JobActions job={job} isShort />), isMinor: true }
     ]} />
 }

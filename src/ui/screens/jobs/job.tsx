@@ -15,13 +15,12 @@ import { JobActions } from './job-actions.tsx'
 
 /** The badge colour for each job state or outcome. Jobs are sorted in this order, those needing attention first. */
 const tones = {
-  buried: 'bad',
+  failed: 'bad',
   'child failed': 'bad',
   reserved: 'info',
   ready: 'good',
   delayed: undefined,
   blocked: undefined,
-  'given up': 'warning',
   cancelled: 'warning',
   done: undefined,
   unknown: undefined
@@ -31,9 +30,10 @@ const order = Object.keys(tones)
 /** Returns a job's state or, if it is done, how it ended: `outcome` in a `Job`, or `verdict` in a `JobStatus`. */
 export function stateOf (job: Job | JobStatus): keyof typeof tones {
   if (job.state === 'failed') return 'child failed'
+  if (job.state === 'buried') return 'failed'
   if (job.state !== 'done') return job.state
   const end = 'outcome' in job ? job.outcome : job.verdict
-  return end === 'cancelled' ? end : end === 'completed' || end === 'done' ? 'done' : 'given up'
+  return end === 'cancelled' ? end : end === 'completed' || end === 'done' ? 'done' : 'failed'
 }
 
 export const byAttention = (a: Job | JobStatus, b: Job | JobStatus): number =>
@@ -89,12 +89,13 @@ function Details ({ job }: { job: Job }): VNode {
         'Fairness key': job.key,
         'Debounce id': job.debounceId,
         Parent: parent !== null && <a href={hrefWith({ job: parent })}>Job {parent}</a>,
-        'If a child is buried': job.children > 0 && (job.onChildFailure === 'run' ? 'Runs anyway' : 'Waits for a kick'),
+        'If a child fails': job.children > 0 && (job.onChildFailure === 'run' ? 'Runs anyway' : 'Waits for a kick'),
         [isDone ? 'Ended at' : 'Put at']: dateTime(job.createdMs),
+        'Due at': job.dueMs !== null && dateTime(job.dueMs),
         'Due in': state === 'delayed' && duration(job.remainingMs),
         'Reservation ends in': state === 'reserved' && duration(job.remainingMs),
         'Result is kept for': job.keepMs > 0 && duration(isDone ? job.remainingMs : job.keepMs),
-        'Cancelled if buried for': !isDone && job.keepFailedMs > 0 && duration(job.keepFailedMs),
+        'Cancelled if failed for': !isDone && job.keepFailedMs > 0 && duration(job.keepFailedMs),
         Attempts: job.attempts,
         ...!isDone && {
           Priority: count(job.priority),
@@ -102,7 +103,7 @@ function Details ({ job }: { job: Job }): VNode {
           Crashes: job.crashes,
           Timeouts: job.timeouts,
           Releases: job.releases,
-          Buries: job.buries,
+          'Times failed': job.buries,
           Kicks: job.kicks
         }
       }} />
@@ -123,7 +124,7 @@ function runFacts ({ runKey }: Job): Record<string, VNode | string> {
   }
 }
 
-/** Lists a job's children. It loads all pages before sorting, so that a buried child is on top whatever its id. */
+/** Lists a job's children. It loads all pages before sorting, so that a failed child is on top whatever its id. */
 function Children ({ job }: { job: Job }): VNode {
   const { hrefWith } = useAddress()
   const children = useList(

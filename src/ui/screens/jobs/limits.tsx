@@ -134,7 +134,7 @@ function EditLimits ({ tube, limits }: { tube: string, limits: TubeLimits | unde
             {field('burst', 'What an idle tube saves up. The rate is then an average.', 'None')}
           </>}
         </Row>
-        {field('attemptsMax', 'A job that loses its worker or times out is buried after this many attempts.')}
+        {field('attemptsMax', 'A job that loses its worker or times out fails after this many attempts.')}
       </>}
   </Action>
 }

@@ -62,7 +62,7 @@ export function TubeList (): VNode {
   </Page>
 }
 
-/** A table column that shows each tube's number of failed or buried jobs. The number links to a list of the jobs. */
+/** A table column that shows each tube's number of jobs in a state. The number links to a list of the jobs. */
 function troubleColumn (title: string, state: Job['state']): Column<Tube> {
   return numberColumn(title, tube => tube[state], {
     width: 84,
@@ -81,11 +81,11 @@ export function JobCounts ({ countOf }: { countOf: (state: Job['state']) => Know
     <Stat label='Ready' note='wait for a worker'>{count(countOf('ready'))}</Stat>
     <Stat label='Reserved' note='are being worked on'>{count(countOf('reserved'))}</Stat>
     <Stat label='Delayed' note='wait for their time or a retry'>{count(countOf('delayed'))}</Stat>
-    <Stat label='Failed' note='are buried until kicked' tone={Boolean(countOf('buried')) && 'bad'}>
+    <Stat label='Failed' note='wait to be kicked' tone={Boolean(countOf('buried')) && 'bad'}>
       {count(countOf('buried'))}
     </Stat>
     {ifAny('blocked', 'Blocked', 'wait for other jobs')}
-    {ifAny('failed', 'Child failed', 'wait for a buried child', 'bad')}
+    {ifAny('failed', 'Child failed', 'wait for a failed child', 'bad')}
     {ifAny('done', 'Done', 'keep their results')}
   </Stats>
 }

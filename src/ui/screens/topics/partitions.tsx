@@ -4,6 +4,7 @@ import type { TopicDetails } from '../../../console/api/schemas/topics.ts'
 import { Opener } from '../../components/action.tsx'
 import { Badge, Card, Meter, Notice } from '../../components/basics.tsx'
 import { AddressForm, Input, Row } from '../../components/fields.tsx'
+import { Count } from '../../components/message-count.tsx'
 import { Loaded } from '../../components/page.tsx'
 import { actionsColumn, numberColumn, Table } from '../../components/table.tsx'
 import { useAddress } from '../../state/address.ts'
@@ -14,11 +15,11 @@ import { AddPartitions, ChangeLeader, MovePartition, ReleaseSlots } from './topi
 
 type Partition = TopicDetails['partitions'][number]
 
-const offsetsOf = ({ start, end }: Partition): number | null => start === null || end === null ? null : end - start
+const messagesOf = ({ stored }: Partition): number => stored?.count ?? 0
 
 export function Partitions ({ topic }: { topic: TopicDetails }): VNode {
   const { name, partitions, skew } = topic
-  const fullest = partitions.reduce((most, partition) => Math.max(most, offsetsOf(partition) ?? 0), 0)
+  const fullest = partitions.reduce((most, partition) => Math.max(most, messagesOf(partition)), 0)
   const hasSlots = partitions.some(partition => Boolean(partition.slots))
   return <>
     {skew !== null && skew >= 2 && fullest >= 1000 && <Notice tone='warning' title='The partitions are skewed.'>
@@ -48,9 +49,12 @@ export function Partitions ({ topic }: { topic: TopicDetails }): VNode {
             cell: row => <Replicas partition={row} />
           },
           {
-            title: 'Offsets',
-            value: offsetsOf,
-            cell: row => <Meter share={(offsetsOf(row) ?? 0) / fullest}>{count(offsetsOf(row))}</Meter>
+            title: 'Messages',
+            value: messagesOf,
+            cell: row =>
+              <Meter share={messagesOf(row) / fullest}>
+                <Count of={row.stored} />
+              </Meter>
           },
           numberColumn('Start', row => row.start, { width: 96, isMinor: true }),
           numberColumn('End', row => row.end, { width: 104, isMinor: true }),

@@ -6,9 +6,10 @@ import { Action, onCluster, onTopic } from '../../components/action.tsx'
 import { Facts, Notice } from '../../components/basics.tsx'
 import { Checkbox, Input, numberOf, Row, Select, TextArea, type Values } from '../../components/fields.tsx'
 import { SettingField } from '../../components/settings.tsx'
+import { Count, countColumn, totalOf } from '../../components/message-count.tsx'
 import { numberColumn, Table } from '../../components/table.tsx'
 import { api, link } from '../../state/api.ts'
-import { bytes, count, plural, sum } from '../../text/format.ts'
+import { bytes, count, messages, plural } from '../../text/format.ts'
 import { pairsOf } from '../../text/pairs.ts'
 
 type Partition = TopicDetails['partitions'][number]
@@ -87,7 +88,7 @@ export function DeleteTopic ({ topic }: { topic: TopicDetails }): VNode {
     </Notice>
     <Facts
       facts={{
-        Offsets: count(topic.offsets),
+        Messages: <Count of={topic.stored} />,
         Size: bytes(topic.bytes),
         'Read by': topic.groups.map(({ group }) => group).join(', ') || 'No group'
       }} />
@@ -101,6 +102,7 @@ export function Truncate ({ topic }: { topic: string }): VNode {
       body: {
         below: numberOf(below) ?? 'end',
         partitions: partition === undefined ? undefined : [Number(partition)],
+        count: true,
         dryRun
       }
     })
@@ -121,10 +123,9 @@ export function Truncate ({ topic }: { topic: string }): VNode {
           { title: 'Partition', value: change => change.partition },
           numberColumn('Starts at', change => change.before),
           numberColumn('Will start at', change => change.after),
-          numberColumn('Deleted', change => change.after - change.before)
+          countColumn('Messages', change => change.deleted)
         ]} />}
-    done={({ changes }) =>
-      `Deleted up to ${plural(sum(changes, change => change.after - change.before)!, 'message')}.`}>
+    done={({ changes }) => `Messages deleted: ${messages(totalOf(changes.map(change => change.deleted)))}.`}>
     <Row>
       <Input name='below' label='First offset to keep' type='number' min={0} placeholder='Keep nothing' />
       <Input name='partition' label='Partition' type='number' min={0} placeholder='All' />

@@ -4,6 +4,7 @@ import type { TopicSummary } from '../../../console/api/schemas/topics.ts'
 import { Opener } from '../../components/action.tsx'
 import { Badge, Card, Empty, Stat, Stats } from '../../components/basics.tsx'
 import { lagColumns } from '../../components/lag.tsx'
+import { countColumn } from '../../components/message-count.tsx'
 import { Loaded, Page } from '../../components/page.tsx'
 import { Filter, numberColumn, Table } from '../../components/table.tsx'
 import { useAddress } from '../../state/address.ts'
@@ -15,11 +16,13 @@ import { CreateTopic } from './topic-actions.tsx'
 export function TopicList (): VNode {
   const { query, change } = useAddress()
   const internal = query.internal === undefined ? undefined : true
-  const topics = useList(api('GET /topics', { query: { internal } }))
+  const topics = useList(api('GET /topics', { query: { internal, count: true } }))
   const items = topics.data?.items
   return <Page
     title='Topics'
-    about='A topic can have fewer messages than offsets, because markers and removed messages have offsets too.'
+    about={items?.some(({ stored }) => stored && stored.accuracy !== 'exact')
+      ? 'A count with ≈ is an estimate, and one with ≤ is an upper bound.'
+      : undefined}
     actions={<Opener kind='primary' icon='plus' dialog={<CreateTopic />}>Create topic</Opener>}>
     <Stats>
       <Stat label='Topics'>{count(topics.data?.total)}</Stat>
@@ -54,6 +57,7 @@ export function TopicList (): VNode {
             columns={[
               {
                 title: 'Name',
+                wraps: true,
                 value: topic => topic.name,
                 cell: topic =>
                   <>
@@ -63,7 +67,7 @@ export function TopicList (): VNode {
               },
               numberColumn('Partitions', topic => topic.partitions, { width: 92, isMinor: true }),
               numberColumn('Replicas', topic => topic.replicas, { width: 84, isMinor: true }),
-              numberColumn('Offsets', topic => topic.offsets, { isMinor: true }),
+              { ...countColumn<TopicSummary>('Messages', topic => topic.stored), isMinor: true },
               numberColumn('Size', topic => topic.bytes, { width: 92, format: bytes, isMinor: true }),
               numberColumn('In', topic => topic.inRate, { width: 84, format: rate, isMinor: true }),
               numberColumn('Groups', topic => topic.groups.length, { width: 78, isMinor: true }),

@@ -4,13 +4,14 @@ import type { TopicDetails } from '../../../console/api/schemas/topics.ts'
 import { Opener } from '../../components/action.tsx'
 import { Card, Empty, Stat, Stats } from '../../components/basics.tsx'
 import { History } from '../../components/history.tsx'
-import { lagColumns, lagText, lagTone } from '../../components/lag.tsx'
+import { Lag, lagColumns, lagTone } from '../../components/lag.tsx'
+import { accuracyNote, Count } from '../../components/message-count.tsx'
 import { Loaded, Page, Tabs } from '../../components/page.tsx'
 import { Settings } from '../../components/settings.tsx'
 import { Table } from '../../components/table.tsx'
 import { api, link } from '../../state/api.ts'
 import { usePolled } from '../../state/polling.ts'
-import { bytes, count, plural, rate, seconds } from '../../text/format.ts'
+import { bytes, count, rate, seconds } from '../../text/format.ts'
 import { Acls } from '../access/acls.tsx'
 import { DelayedMessages } from '../delayed.tsx'
 import { Messages } from '../messages/messages.tsx'
@@ -33,7 +34,7 @@ const tabs = {
 }
 
 export function Topic ({ name, tab = 'messages' }: { name: string, tab: string | undefined }): VNode {
-  const details = usePolled(api('GET /topics/:topic', { topic: name }))
+  const details = usePolled(api('GET /topics/:topic', { topic: name, query: { count: true } }))
   return <Page
     title={name}
     parent={{ title: 'Topics', href: link('topics') }}
@@ -44,11 +45,15 @@ export function Topic ({ name, tab = 'messages' }: { name: string, tab: string |
       {topic =>
         <>
           <Stats>
-            <Stat label='Offsets' note='messages, markers and gaps'>{count(topic.offsets)}</Stat>
+            <Stat label='Messages' note={accuracyNote(topic.stored)}>
+              <Count of={topic.stored} />
+            </Stat>
             <Stat label='Size'>{bytes(topic.bytes)}</Stat>
             <Stat label='Messages in'>{rate(topic.inRate)}</Stat>
             <Stat label='Partitions × replicas'>{count(topic.partitions.length)} × {topic.replicas}</Stat>
-            <Stat label='Largest lag' tone={lagTone(topic)}>{lagText(topic)}</Stat>
+            <Stat label='Largest lag' note={accuracyNote(topic.unread)} tone={lagTone(topic)}>
+              <Lag of={topic} />
+            </Stat>
             <Stat label='Behind by' tone={lagTone(topic)}>{seconds(topic.lagSeconds)}</Stat>
           </Stats>
           <Tabs tabs={tabs} current={tab} hrefOf={tab => link('topics', name, tab)} />
@@ -94,7 +99,7 @@ function TopicSettings ({ topic }: { topic: TopicDetails }): VNode {
         </Opener>} />
     <Card
       title='Delete'
-      hint={`The topic holds up to ${plural(topic.offsets ?? 0, 'message')}. Deleted messages cannot be restored.`}
+      hint='Deleted messages cannot be restored.'
       actions={
         <>
           <Opener kind='danger' dialog={<Truncate topic={topic.name} />}>Delete messages</Opener>
