@@ -23,7 +23,19 @@ const topics: Readonly<Record<string, Topic>> = {
   client: {
     title: 'Client',
     about: 'The client, its options and its errors. See the [SDK guide](../../guides/sdk.md).',
-    types: ['RingMQ', 'RingMQOptions', 'SecurityOptions', 'RingMQError', 'CallOptions', 'Duration', 'PointInTime']
+    types: [
+      'RingMQ',
+      'RingMQOptions',
+      'SecurityOptions',
+      'RingMQError',
+      'hasCode',
+      'asError',
+      'CallOptions',
+      'Duration',
+      'asDuration',
+      'asSize',
+      'PointInTime'
+    ]
   },
   producers: {
     title: 'Producers',
@@ -65,6 +77,7 @@ const topics: Readonly<Record<string, Topic>> = {
       'GroupConsumer',
       'DeserializerOptions',
       'withContext',
+      'skipTombstones',
       'TryAgainError'
     ]
   },

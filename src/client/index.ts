@@ -8,6 +8,7 @@ export { RingMQError } from './errors/error.ts'
 export { PermanentError } from './errors/permanent-error.ts'
 export { TryAgainError } from './errors/try-again-error.ts'
 export { withContext } from './consumer/deserializers.ts'
+export { asDuration, asError, asSize, hasCode, type KnownErrorCode, skipTombstones } from './narrowing.ts'
 export { RingMQ } from './ringmq.ts'
 export type { RingMQOptions } from './cluster/cluster-options.ts'
 export type {

@@ -9,6 +9,7 @@ import '../base/timing/bundled-croner.ts'
 
 export { RingMQError } from '../client/errors/error.ts'
 export type { RingMQErrorCode } from '../client/errors/error.ts'
+export { asDuration, asError, asSize, hasCode, type KnownErrorCode } from '../client/narrowing.ts'
 export type { Duration, Size } from '../client/arguments.ts'
 export type { JobTick, Timing } from '../base/timing/timing.ts'
 export type { JobScheduleTiming, ScheduleTiming } from '../client/schedule-timing.ts'

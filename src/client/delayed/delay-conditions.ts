@@ -4,6 +4,7 @@ import { allowedDuration, type Bytes, type Duration, durationMs, type RawMessage
 import { invalidArgument, RingMQError } from '../errors/error.ts'
 import type { HeaderBlock } from '../producer/header-block.ts'
 import type { AnyPartitioner } from '../producer/producer-options.ts'
+import { partitionText } from '../producer/serializers.ts'
 import { isNewWarning, warnOnce } from '../warnings.ts'
 
 /** Options that make a delayed message depend on others in its partition. */
@@ -98,6 +99,7 @@ export function checkedDelay (
 function warnIfOutranked (message: RawMessage, delay: DelayConditions, partitioner: AnyPartitioner): void {
   const isNamed = message.partition !== undefined && (partitioner === 'manual' || !('offset' in message))
   const outranked = isNamed ? 'partition' : partitioner === 'key' ? 'key' : 'partitioner'
+  if (!isNamed && partitionText in message && message[partitionText] === delay.partitionBy) return
   if (outranked === 'key' && (message.key == null || isText(message.key, partitionKeyOf(delay)!))) return
   const name = partitionChoosers.find(name => delay[name] !== undefined)!
   if (!isNewWarning(`${name} ${outranked}`)) return

@@ -4,7 +4,8 @@ import { recogniseCopies } from '../../base/host/copies.ts'
 
 /**
  * The codes of {@link RingMQError}, for autocompletion and `switch` statements. The list is open, because the operating
- * system, a database or a newer broker can report other codes. So a code can be compared with any string.
+ * system, a database or a newer broker can report other codes. So a code can be compared with any string. To catch
+ * a misspelt one, use `hasCode`.
  */
 export type RingMQErrorCode =
   'INVALID_ARGUMENT' |

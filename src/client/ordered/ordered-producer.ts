@@ -25,7 +25,7 @@ import { detachContent } from '../producer/copy-message.ts'
  */
 export type OrderedProducerOptions<Key = Bytes, Value = Bytes> = Omit<
   ProducerOptions<Key, Value>,
-  'acks' | 'partitioner' | 'transactionalId' | 'timeout'
+  'acks' | 'partitioner' | 'partitionBy' | 'transactionalId' | 'timeout'
 >
 
 /** The content of an ordered message. The call supplies the topic, and the message group selects the partition. */

@@ -9,6 +9,7 @@ import { RingMQError, shown } from '../errors/error.ts'
 import { errorText } from '../errors/error-text.ts'
 import { namedPartition } from './message-to-send.ts'
 import type { AnyPartitioner, PartitionFunction } from './producer-options.ts'
+import { partitionText } from './serializers.ts'
 
 type Partitions = Pick<TopicInfo, 'partitions'>
 
@@ -94,7 +95,8 @@ export class PartitionChoice {
 const causeBytesMax = 1000
 
 function callPartitioner (partitioner: PartitionFunction, message: RawMessage, partitionCount: number): number {
-  const { topic, key = null, value, headers = {} } = message
+  const { topic, value, headers = {} } = message
+  const key = (message as { [partitionText]?: string })[partitionText] ?? message.key ?? null
   let partition: number
   try {
     const bytes = key === null || Buffer.isBuffer(key) ? key : Buffer.from(key)

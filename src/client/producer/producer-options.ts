@@ -1,4 +1,5 @@
 /** The options of producers, their validation, and the settings derived from them. */
+import { keyPartition } from '../../base/encoding/murmur2.ts'
 import type { Codec } from '../../record/compression.ts'
 import {
   allowedDuration,
@@ -7,11 +8,12 @@ import {
   durationMs,
   type HeaderValue,
   optionsProblem,
+  type ProduceMessage,
   requireObject,
   type Size,
   sizeBytes
 } from '../arguments.ts'
-import { invalidArgument } from '../errors/error.ts'
+import { invalidArgument, RingMQError } from '../errors/error.ts'
 import type { SerializerOptions } from './serializers.ts'
 
 /** The allowed values of each option. The first one is the default. */
@@ -36,7 +38,7 @@ export type AnyPartitioner = Partitioner | PartitionFunction
 /** How a producer compresses batches. */
 export type Compression = typeof choices.compression[number] & keyof typeof Codec
 
-/** A message as a {@link PartitionFunction} gets it, after any serializers. */
+/** A message as a {@link PartitionFunction} gets it, after any serializers. `partitionBy` gets your own values. */
 export interface MessageToPartition {
   readonly topic: string
   /** The number of partitions that the topic has. */
@@ -78,6 +80,12 @@ export interface ProducerOptions<Key = Bytes, Value = Bytes>
    */
   readonly partitioner?: Partitioner | PartitionFunction | undefined
   /**
+   * Returns a text that is hashed in place of the key, such as a field of the value. The function gets each message
+   * before the serializers do. Its result is also the default `partitionBy` of a delayed message with an
+   * `idempotencyKey`, `cancel` or `release`. It cannot be combined with a `partitioner`.
+   */
+  readonly partitionBy?: ((message: ProduceMessage<Key, Value, HeaderValue>) => string) | undefined
+  /**
    * How long a message may wait for others to fill its batch; 0 by default. Messages that are sent in the same turn of
    * the event loop are batched even with 0.
    */
@@ -109,6 +117,7 @@ const optionNames = [
   'timeout',
   'acks',
   'partitioner',
+  'partitionBy',
   'linger',
   'batchBytes',
   'compression',
@@ -131,7 +140,7 @@ export function producerSettings (options: ProducerOptions<never, never> = {}): 
   requireObject('options', options, "{ compression: 'zstd' }")
   const problem = optionsProblem(options, optionNames)
   if (problem !== undefined) throw problem
-  const { transactionalId, linger = 0, partitioner } = options
+  const { transactionalId, linger = 0 } = options
   const lingerMs = durationMs(linger)
   if (lingerMs === undefined || lingerMs > lingerMsMax) {
     throw invalidArgument('linger', linger, `${allowedDuration}; at most ${lingerMsMax / 1000} s`)
@@ -140,14 +149,24 @@ export function producerSettings (options: ProducerOptions<never, never> = {}): 
     transactionalId,
     transactionMs: transactionMsOf(options),
     acks: chosen('acks', options.acks),
-    partitioner: typeof partitioner === 'function'
-      ? partitioner
-      : chosen('partitioner', partitioner, ', or a function'),
+    partitioner: partitionerOf(options),
     compression: chosen('compression', options.compression),
     lingerMs,
     batchBytes: bytes('batchBytes', options.batchBytes, defaultBatchBytes, 1),
     compressionThreshold: bytes('compressionThreshold', options.compressionThreshold, defaultThreshold, 0)
   }
+}
+
+/** The partitioner of a producer with `partitionBy`. It gets that function's result as the key. */
+const byText: PartitionFunction = ({ key, partitionCount }) => keyPartition(key!, partitionCount)
+
+function partitionerOf ({ partitioner, partitionBy }: ProducerOptions<never, never>): AnyPartitioner {
+  if (partitionBy === undefined) {
+    return typeof partitioner === 'function' ? partitioner : chosen('partitioner', partitioner, ', or a function')
+  }
+  if (typeof partitionBy !== 'function') throw invalidArgument('partitionBy', partitionBy, 'a function')
+  if (partitioner === undefined) return byText
+  throw new RingMQError('INVALID_ARGUMENT', 'partitioner and partitionBy both choose the partition; use one')
 }
 
 const functionNames = new WeakMap<PartitionFunction, string>()

@@ -1,4 +1,5 @@
 /** Turns the typed keys and values of a program into the text or bytes that are sent. */
+import { isPromise } from '../../base/host/realms.ts'
 import { type Bytes, optionsProblem } from '../arguments.ts'
 import { invalidArgument, RingMQError } from '../errors/error.ts'
 
@@ -18,7 +19,13 @@ export interface SerializerOptions<Key = Bytes, Value = Bytes> {
   readonly serializers?: Serializers<Key, Value> | undefined
 }
 
-export type AnySerializers = Serializers<never, never>
+export interface AnySerializers extends Serializers<never, never> {
+  /** The producer's option. It runs with the serializers, because the program may change its values afterwards. */
+  readonly partitionBy?: ((message: never) => string) | undefined
+}
+
+/** The key under which a serialized message holds the result of the producer's `partitionBy`. */
+export const partitionText = Symbol('partitionText')
 
 const names = ['key', 'value'] as const
 
@@ -50,5 +57,22 @@ export function serialized<Message> (message: object, serializers: AnySerializer
       throw new RingMQError('INVALID_ARGUMENT', `the serializer of the ${name} has failed: ${String(cause)}`, { cause })
     }
   }
+  if (serializers.partitionBy !== undefined) placeBy(serializers.partitionBy, message, result)
   return result as Message
+}
+
+function placeBy (partitionBy: (message: never) => string, given: object, result: Record<PropertyKey, unknown>): void {
+  let text: unknown
+  try {
+    text = partitionBy(given as never)
+  } catch (cause) {
+    throw new RingMQError('INVALID_ARGUMENT', `the function partitionBy has failed: ${String(cause)}`, { cause })
+  }
+  if (isPromise(text)) text.catch(() => {}) // a rejection would otherwise end the process
+  if (typeof text !== 'string') throw invalidArgument('the result of partitionBy', text, 'a text')
+  result[partitionText] = text
+  // These names of a delayed message would otherwise select its partition.
+  if (result.delay !== undefined && (result.idempotencyKey ?? result.cancel ?? result.release) !== undefined) {
+    result.partitionBy ??= text
+  }
 }

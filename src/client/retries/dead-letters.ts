@@ -1,8 +1,10 @@
 /** The public API for the messages that a group has given up on. The first call loads the implementation. */
 import { copyArgument } from '../../base/copy-argument.ts'
+import { timeoutSignal } from '../../base/host/real-timers.ts'
 import { isUint8Array } from '../../base/host/realms.ts'
 import { type CallOptions, messageProblem, optionsProblem, requireObject, topicProblem } from '../arguments.ts'
-import { invalidArgument } from '../errors/error.ts'
+import { Deserializer, type DeserializerOptions } from '../consumer/deserializers.ts'
+import { invalidArgument, RingMQError } from '../errors/error.ts'
 import type { OpenClient } from '../open-client.ts'
 import type { Transaction } from '../transactions/transaction.ts'
 import type { Choice, DeadLetterBox } from './dead-letter-box.ts'
@@ -10,9 +12,10 @@ import type { DeadLetter, FailedMessage, FailureInfo } from './failed-message.ts
 import type { FailureHandler } from './failure-handler.ts'
 import { checkedPolicy, type CheckedPolicy, type RetryPolicy } from './retry-policy.ts'
 import { copyMessage } from '../producer/copy-message.ts'
+import { warn } from '../warnings.ts'
 
 /** Options of `client.deadLetters()`. */
-export interface DeadLettersOptions {
+export interface DeadLettersOptions<Key = Buffer, Value = Buffer> extends DeserializerOptions<Key, Value> {
   /** The consumer group that failed to process the messages. */
   readonly group: string
   /** The topic that the group read the messages from. */
@@ -49,7 +52,9 @@ export interface HandleOptions {
   readonly transaction?: Transaction | undefined
 }
 
-const optionNames = ['group', 'topic', 'retry'] as const satisfies ReadonlyArray<keyof DeadLettersOptions>
+const optionNames = ['group', 'topic', 'retry', 'deserializers'] as const satisfies ReadonlyArray<
+  keyof DeadLettersOptions
+>
 const filterNames = ['ids', 'key', 'error'] as const satisfies ReadonlyArray<keyof DeadLetterFilter>
 const idPattern = /^\d{1,9}-\d{1,15}$/
 
@@ -59,15 +64,16 @@ interface Opened {
 }
 
 /** Lists, resends (redrives) and drops a topic's messages that a group gave up on. All errors are `RingMQError`s. */
-export class DeadLetters {
+export class DeadLetters<Key = Buffer, Value = Buffer> {
   readonly #topic: string
   readonly #group: string
   readonly #policy: CheckedPolicy
+  readonly #deserializer: Deserializer<Key, Value>
   readonly #load: () => Promise<OpenClient>
   #opened: Promise<Opened> | undefined
 
   /** Get an instance from `client.deadLetters()`. @internal */
-  constructor (options: DeadLettersOptions, load: () => Promise<OpenClient>) {
+  constructor (options: DeadLettersOptions<Key, Value>, load: () => Promise<OpenClient>) {
     requireObject('options', options, "{ group: 'billing', topic: 'orders' }")
     const { group, topic, retry } = options
     const problem = optionsProblem(options, optionNames) ?? topicProblem(topic)
@@ -76,23 +82,25 @@ export class DeadLetters {
     this.#topic = topic
     this.#group = group
     this.#policy = checkedPolicy(retry)
+    this.#deserializer = new Deserializer(options, error => warn(String(error)))
     this.#load = load
   }
 
   /**
-   * Iterates over the dead letters, the oldest of each partition first.
+   * Iterates over the dead letters, the oldest of each partition first. A letter that the deserializers reject is
+   * listed too, with the field `unreadable`.
    *
    * @example for await (const { id, error } of deadLetters.list({ error: 'no connection' })) console.log(id, error)
    */
-  async *list (options: DeadLetterFilter & CallOptions = {}): AsyncGenerator<DeadLetter, void, undefined> {
+  async *list (options: DeadLetterFilter & CallOptions = {}): AsyncGenerator<DeadLetter<Key, Value>, void, undefined> {
     const { signal, ...filter } = options
     const isChosen = choiceOf(filter)
     const { box } = await this.#open()
-    for await (const letter of box.letters(signal)) if (isChosen(letter)) yield letter
+    for await (const letter of box.letters(signal)) if (isChosen(letter)) yield await this.#typed(letter, signal)
   }
 
   /** Returns the dead letter with this id, or undefined if it does not exist or was already redriven or dropped. */
-  async show (id: string, options: CallOptions = {}): Promise<DeadLetter | undefined> {
+  async show (id: string, options: CallOptions = {}): Promise<DeadLetter<Key, Value> | undefined> {
     const letters = this.list({ ids: [id], ...options })
     const [letter] = await this.#call(async () => await Array.fromAsync(letters))
     return letter
@@ -147,6 +155,23 @@ export class DeadLetters {
     if (problem !== undefined) throw problem
     const [copy, reason, { transaction }] = [copyMessage(message), copyArgument(failure), options]
     return await this.#call(async ({ handler }) => await handler.handle(copy, reason, this.#policy, transaction))
+  }
+
+  /** A deserializer's failure does not end the list, because it is often the reason for the letter. */
+  async #typed (letter: DeadLetter, signal: AbortSignal | undefined): Promise<DeadLetter<Key, Value>> {
+    const { timeoutMs } = (await this.#load()).router.cluster
+    try {
+      const converted = this.#deserializer.one(letter)
+      if (typeof converted !== 'function') return converted
+      const late = timeoutSignal(timeoutMs)
+      const typed = await converted(signal === undefined ? late : AbortSignal.any([signal, late]))
+      if (typed !== undefined) return typed
+    } catch (error) {
+      const { key, value } = letter
+      return { ...letter, key: null, value: null, unreadable: { error: error as RingMQError, key, value } }
+    }
+    signal?.throwIfAborted()
+    throw new RingMQError('TIMEOUT', `a deserializer gave no result within ${timeoutMs} ms`, { canRetry: true })
   }
 
   /** Runs `call`, and makes the client's `close` wait until all of its requests have finished. */

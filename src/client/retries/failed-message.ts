@@ -48,7 +48,7 @@ export interface RetriedMessage<Key = Buffer, Value = Buffer> extends ConsumedMe
 }
 
 /** A message that a consumer group has given up on. It holds the original message and the details of its failures. */
-export interface DeadLetter extends ConsumedMessage {
+export interface DeadLetter<Key = Buffer, Value = Buffer> extends ConsumedMessage<Key, Value> {
   /** The message's position in the dead-letter topic, in the form `PARTITION-OFFSET`. */
   readonly id: string
   /** The number of failed attempts. */
@@ -58,6 +58,8 @@ export interface DeadLetter extends ConsumedMessage {
   /** When the message first failed. It is null if a share group has retried it, which stores no such time. */
   readonly firstFailure: Date | null
   readonly lastFailure: Date | null
+  /** The error and the bytes, if a deserializer has failed for this letter. `key` and `value` are then null. */
+  readonly unreadable?: { readonly error: RingMQError, readonly key: Buffer | null, readonly value: Buffer | null }
 }
 
 export interface Failure {

@@ -34,13 +34,14 @@ const batchJobNames = ['value', ...putOptionNames]
 
 /**
  * A kind of job, with the handler that processes it. A process that only puts jobs leaves the handler out.
- * `Read` is the type of a stored result. If you write the type arguments of a task with
- * a `resultSerializer`, include it.
+ * TypeScript infers the types from the handler. It infers none once you write a type argument, so the results of a
+ * `new Task<Order>` are `unknown`. `Read` is the type of a stored result. If you write the type arguments of a task
+ * with a `resultSerializer`, include it.
  *
  * @example
- * const emails = new Task<{ to: string }>(queue, {
+ * const emails = new Task(queue, {
  *   topic: 'emails',
- *   handler: async ({ to }, { signal }) => await send(to, signal)
+ *   handler: async ({ to }: { to: string }, { signal }) => await send(to, signal)
  * })
  * emails.start()
  * await emails.put({ to: 'anna@example.com' }, { delay: '5m' })

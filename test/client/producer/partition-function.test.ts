@@ -45,3 +45,32 @@ t.test('a function that fails is named, and fails only its own call', async t =>
     t.equal(sent.offset, offset)
   }
 })
+
+t.test('partitionBy gets the values before their serializer, and its text is hashed like a key', async t => {
+  const { client } = await openNumbers(t, 8)
+  const serializers = { value: (order: { customer: string }) => JSON.stringify(order) }
+  const producer = client.producer({ serializers, partitionBy: ({ value }) => value!.customer })
+  for (const customer of ['anna', 'ben', 'chiara', 'dmitri']) {
+    const value = { customer }
+    const first = producer.send({ topic, key: 'the same key', value })
+    value.customer = 'changed while the first send waits for its topic'
+    const message = { topic, value: { customer } }
+    const sent = [
+      await first,
+      ...await producer.sendBatch([message, { ...message, delay: '1h' }]),
+      await producer.transaction(tx => tx.send(message)),
+      await producer.send({ ...message, delay: '1h', idempotencyKey: `expiry-${customer}` }),
+      await producer.send({ ...message, delay: 0, cancel: `expiry-${customer}` })
+    ]
+    const { partition } = await client.producer().send({ topic, key: customer, value: '' })
+    t.same(sent.map(one => one.partition), sent.map(() => partition), customer)
+  }
+  t.match(await producer.send({ topic, partition: 5, value: { customer: 'anna' } }), { partition: 5 })
+  await t.rejects(producer.send({ topic, value: null }), {
+    code: 'INVALID_ARGUMENT',
+    message: /partitionBy has failed/
+  })
+  await t.rejects(producer.send({ topic, value: {} as never }), { message: /the result of partitionBy: undefined/ })
+  t.throws(() => client.producer({ partitionBy: () => '', partitioner: 'key' }), { message: /both choose/ })
+  t.throws(() => client.producer({ partitionBy: 'customer' as never }), { message: /allowed: a function/ })
+})

@@ -33,6 +33,26 @@ async function withDeadLetters (t: Test, count: number, partitions = 3): Promise
   return { broker, client }
 }
 
+t.test('deserializers convert the letters, and one that they reject is listed with its bytes', async t => {
+  const { broker, client } = await withDeadLetters(t, 3, 1)
+  const parse = (bytes: Buffer): number => String(bytes) === '1' ? JSON.parse('{') : Number(bytes)
+  for (const value of [parse, async (bytes: Buffer) => parse(bytes)]) {
+    const deadLetters = client.deadLetters({ ...ofOrders, deserializers: { key: String, value } })
+    const letters = await Array.fromAsync(deadLetters.list())
+    t.strictSame(letters.map(({ key, value }) => [key, value]), [['0', 0], [null, null], ['2', 2]])
+    t.same(letters.map(({ unreadable }) => unreadable?.error.code), [undefined, 'DESERIALIZER_FAILED', undefined])
+    t.equal(String(letters[1]!.unreadable!.value), '1')
+    t.match(await deadLetters.show(letters[2]!.id), { value: 2, error: /even/ })
+  }
+  const stopping = new AbortController()
+  const hang = (): Promise<never> => {
+    setImmediate(() => stopping.abort(new Error('enough')))
+    return new Promise(() => {})
+  }
+  const hanging = connect(t, broker).deadLetters({ ...ofOrders, deserializers: { value: hang } })
+  await t.rejects(hanging.list({ signal: stopping.signal }).next(), { message: 'enough' })
+})
+
 t.test('one, some or all are tried again, by nobody else', async t => {
   const { broker, client } = await withDeadLetters(t, 20)
   const other = run(t, client, { ...billing, group: 'others' }, () => {})
