@@ -224,7 +224,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: A tube has buried jobs
+          summary: A tube has failed jobs
           description: Inspect the jobs, then kick or delete them.
       - alert: RingMQHalfMessagesInDoubt
         expr: ringmq_half_messages_in_doubt > 0
