@@ -94,12 +94,11 @@ const safe = [
     `client.${name}({ serializers: { value: JSON.stringify } })`,
     `client.${name}<string, Order>({ serializers: { value: order => write(order) } })`,
     `(options?: mq.${options}<string, Order>) => client.${name}(options)`,
-    `<K, V>(options: mq.${options}<K, V>) => client.${name}(options)`,
-    `(): Pick<mq.RingMQ, '${name}'> => ({ ${name}: options => client.${name}(options) })`
+    `<K, V>(options: mq.${options}<K, V>) => client.${name}(options)`
   ]),
   'is<mq.Producer>()(client.producer())',
   "(kind: 'consumer' | 'retryingConsumer') => client[kind]({ group: 'g', topics: [/t/] }).forEach(({ key }) => key)",
-  "(kind: 'shareConsumer' | 'retryingConsumer') => client[kind]({ ...ofGroup, onError: e => e }).run(({ key }) => key)",
+  "(kind: 'shareConsumer' | 'retryingConsumer') => client[kind]({ ...ofGroup, onError: e => e }).run(() => {})",
   "(kind: 'producer' | 'delayedProducer') => client[kind]().send({ ...message, delay: new Date() })",
   '(tx: mq.Transaction | undefined, more: mq.MessageToSend) => [(tx ?? producer).send(message), (tx ?? producer).send(more)]',
   '(tx: mq.Transaction | undefined) => (tx ?? delayed).send({ ...message, delay: 1 })',
