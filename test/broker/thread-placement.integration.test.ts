@@ -1,6 +1,7 @@
 /** On which threads a real broker runs its partitions, and what an operator sees of that. */
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
 import t from 'tap'
 import type { Broker } from '../../src/index.ts'
 import { runHere } from '../cli/in-process.ts'
@@ -13,6 +14,8 @@ t.setTimeout(600_000)
 const packed = { threads: 2, threadPlacement: 'packed' } as const
 
 async function metric ({ address }: Broker, name: string): Promise<number[]> {
+  // On a busy machine, reading the page without a pause is a load that keeps the broker from packing.
+  await sleep(250)
   const page = await (await fetch(`http://${address}/metrics`)).text()
   const lines = new RegExp(`^ringmq_${name}(?:\\{thread="\\d+"\\})? (\\S+)$`, 'gm')
   return Array.from(page.matchAll(lines), ([, value]) => Number(value))
