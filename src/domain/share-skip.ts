@@ -16,3 +16,9 @@ export const isSkipHolder = (memberId: string | null): boolean => memberId?.star
 
 /** The size to which a handler's error is cut for the list of blocked keys. */
 export const shareErrorBytesMax = 300
+
+/**
+ * A dead letter's header with an offset, a space and a name. The letter is dropped if its partition has one of that
+ * name at or after that offset.
+ */
+export const letterFenceHeader = 'ringmq-dlq-fence'

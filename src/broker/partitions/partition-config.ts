@@ -68,8 +68,10 @@ function flushing (config: BrokerConfig, topic: TopicConfig): Pick<LogConfig, 'f
 }
 
 function dedupConfig (config: BrokerConfig, topic: TopicConfig): PartitionConfig['dedup'] {
-  const by = topic['ringmq.dedup']
-  if (by !== 'id' && by !== 'content') return undefined
+  const chosen = topic['ringmq.dedup']
+  const hasDeadLetters = Boolean(topic['ringmq.retry.of']) && topic['ringmq.delay'] !== 'true'
+  const by = chosen === 'id' || chosen === 'content' ? chosen : hasDeadLetters ? 'fence' : undefined
+  if (by === undefined) return undefined
   return {
     by,
     ttlMs: number(config, topic, 'ringmq.dedup.ttl.ms'),

@@ -17,6 +17,7 @@ import type { OpenClient } from '../open-client.ts'
 import { messageOf as consumedOf } from '../reader/message-feed.ts'
 import { DeadLetterBox } from '../retries/dead-letter-box.ts'
 import { messageOf, originalOf } from '../retries/failed-message.ts'
+import { fenced } from '../retries/letter-fence.ts'
 import { type RetryNames, retryNames } from '../retries/retry-names.ts'
 import { failureSettings, openRetryTopics, raiseSizeLimitFor } from '../retries/retry-topics.ts'
 import { sleep } from '../timers.ts'
@@ -124,15 +125,19 @@ class Skip {
     if (record === undefined) return null
     const read = consumedOf(position, record)
     const original = read.topic === names.topic ? read : originalOf(read, names)
+    const message = { ...original, attempt: attempts, firstFailure: null }
+    const error = `skipped by an operator${lastError === null ? '' : `; the last error was ${lastError}`}`
+    const failure = { message, names, error, atMs: systemClock.wallMs() }
+    const letter = await this.#prepare(messageOf(failure), read, names)
     const hasLetter = await this.#hasLetter(names, original).catch((error: unknown) => {
       if (hasLapsed || !isDenial(error)) throw error
       return false
     })
     if (hasLetter) return names.deadLetters
-    const message = { ...original, attempt: attempts, firstFailure: null }
-    const error = `skipped by an operator${lastError === null ? '' : `; the last error was ${lastError}`}`
-    const failure = { message, names, error, atMs: systemClock.wallMs() }
-    await this.#write(messageOf(failure), names)
+    // Another skip may have taken over while this client was cut off.
+    await this.step('hold')
+    this.#isWriting = true
+    await this.#client.produce(failureSettings).writer.messages.send(letter)
     return names.deadLetters
   }
 
@@ -143,17 +148,15 @@ class Skip {
     return false
   }
 
-  async #write (letter: RawMessage, names: RetryNames): Promise<void> {
-    const { router, produce } = this.#client
+  /** Prepares the letter's topic, and fences the letter against those that the search will not find. */
+  async #prepare (letter: RawMessage, read: ConsumedMessage, names: RetryNames): Promise<RawMessage> {
+    const { router } = this.#client
     const existing = await this.#cluster.existingTopics([letter.topic]).catch(error => {
       throw lookupFailure(error, letter.topic, 'Write', this.#cluster.username)
     })
     if (existing.length === 0) await openRetryTopics(router, [names], false)
     await raiseSizeLimitFor(router, letter)
-    // Another skip may have taken over while this client was cut off.
-    await this.step('hold')
-    this.#isWriting = true
-    await produce(failureSettings).writer.messages.send(letter)
+    return await fenced(this.#cluster, letter, read)
   }
 
   /** Renews the hold until the work ends. No renewal is left in flight, because it could undo a cancellation. */

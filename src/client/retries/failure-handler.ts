@@ -2,7 +2,8 @@
 import { systemClock } from '../../base/clock.ts'
 import { isError } from '../../base/host/realms.ts'
 import { cryptoRandom } from '../../base/prng.ts'
-import { allowedMoment, momentMs, optionsProblem } from '../arguments.ts'
+import { allowedMoment, momentMs, optionsProblem, type RawMessage } from '../arguments.ts'
+import type { ConsumedMessage } from '../consumer/consumed-message.ts'
 import { waitMsAfter } from '../attempts/retry-rules.ts'
 import { invalidArgument } from '../errors/error.ts'
 import { messageOf as consumedOf } from '../reader/message-feed.ts'
@@ -20,6 +21,7 @@ import {
   type RetriedMessage,
   publishFailure
 } from './failed-message.ts'
+import { fenced } from './letter-fence.ts'
 import type { RetryNames } from './retry-names.ts'
 import type { CheckedPolicy } from './retry-policy.ts'
 import { failureSettings, raiseSizeLimitFor, openRetryTopics } from './retry-topics.ts'
@@ -45,23 +47,42 @@ export class FailureHandler {
     const original = this.#original(message)
     const { error, atMs } = described(failure)
     const waitMs = ifStorable(original, waitMsAfter(policy, original.attempt, error, cryptoRandom))
-    return await this.store({ message: original, names: this.#names, error, atMs, waitMs }, transaction)
+    const failed = { message: original, names: this.#names, error, atMs, waitMs }
+    const stored = messageOf(failed)
+    await this.#withTopics(stored, async () => await (transaction ?? this.#messages).send(stored))
+    publishFailure(failed)
+    const due = stored.headers![deliverAtHeader]
+    return { due: due === undefined ? null : new Date(Number(due)) }
   }
 
-  /** Like {@link handle}, for a consumer that has counted the attempts itself. */
-  async store (failed: Failure, transaction?: Transaction): Promise<{ readonly due: Date | null }> {
-    const stored = messageOf(failed)
+  /**
+   * Stores the dead letter of a share group's message, unless another writer has come first.
+   * @param holdsLock  asks the leader whether the consumer still has the message. If not, the result is false
+   */
+  async storeLetter (failed: Failure, read: ConsumedMessage, holdsLock: () => Promise<boolean>): Promise<boolean> {
+    const letter = messageOf(failed)
+    return await this.#withTopics(letter, async () => {
+      const once = await fenced(this.#client.router.cluster, letter, read)
+      if (!await holdsLock()) return false
+      await this.#messages.send(once)
+      publishFailure(failed)
+      return true
+    })
+  }
+
+  get #messages (): MessageWriter {
+    return this.#writer ??= this.#client.produce(failureSettings).writer.messages
+  }
+
+  async #withTopics<T> (stored: RawMessage, write: () => Promise<T>): Promise<T> {
     try {
       await (this.#topics ??= openRetryTopics(this.#client.router, [this.#names]))
       await raiseSizeLimitFor(this.#client.router, stored)
-      await (transaction ?? (this.#writer ??= this.#client.produce(failureSettings).writer.messages)).send(stored)
+      return await write()
     } catch (error) {
       this.#topics = undefined // the topics may have been deleted, or their size limit may be too low
       throw error
     }
-    publishFailure(failed)
-    const due = stored.headers![deliverAtHeader]
-    return { due: due === undefined ? null : new Date(Number(due)) }
   }
 
   #original (

@@ -106,11 +106,13 @@ export class ShareAttempts {
     const { onError } = this.#options
     const { failures } = this.#topics.get(delivery.message.topic)!
     // An operator may have skipped the message, and written its dead letter.
-    await delivery.lock.renew()
-    if (!delivery.lock.isHeld) return AcknowledgeType.giveBack
+    const holdsLock = async (): Promise<boolean> => {
+      await delivery.lock.renew()
+      return delivery.lock.isHeld
+    }
     try {
-      await failures.store(failure)
-      return AcknowledgeType.reject
+      const isStored = await failures.storeLetter(failure, delivery.message, holdsLock)
+      return isStored ? AcknowledgeType.reject : AcknowledgeType.giveBack
     } catch (error) {
       // The message stays unfinished until a later attempt succeeds or stores the dead letter.
       onError(error)

@@ -26,6 +26,7 @@
  * - The batch cannot be parsed, or is too large when decompressed. It is stored unchanged, and its messages are not
  *   remembered.
  */
+import { letterFenceHeader } from '../../../domain/share-skip.ts'
 import { Header } from '../../../pending/header.ts'
 import { hash128 } from '../../../base/encoding/murmur3.ts'
 import { Codec, CompressionError, decompress, UnpackedSizeError } from '../../../record/compression.ts'
@@ -46,12 +47,14 @@ import { RecordError } from '../../../record/records.ts'
 import { MessageTable } from './message-table.ts'
 
 const idName = new TextEncoder().encode('ringmq-id')
+const fenceName = new TextEncoder().encode(letterFenceHeader)
+const space = 0x20
 /** The maximum decompressed size of a batch. The records that remain after deduplication are stored uncompressed. */
 const unpackedBytesMax = 16 * 1024 * 1024
 
 export interface DedupConfig {
-  /** Identifies a message either by its header `ringmq-id`, or by its key and value. */
-  readonly by: 'id' | 'content'
+  /** Identifies a message by its header `ringmq-id`, by its key and value, or by {@link letterFenceHeader}. */
+  readonly by: 'id' | 'content' | 'fence'
   readonly ttlMs: number
   /** The maximum number of messages to remember. */
   readonly messagesMax: number
@@ -85,6 +88,8 @@ export class Deduplication {
    */
   readonly #kept: number[] = []
   #newestMs = -1
+  /** The lowest offset at which an original of the record that was hashed last counts. */
+  #sinceOffset = 0
   #firstOffset = -1
   #lastOffset = -1
 
@@ -205,7 +210,8 @@ export class Deduplication {
       const isKnown = this.#hashRecord(payload)
       const place = isKnown && nowMs !== undefined ? table.find(this.#hash) : -1
       if (
-        place >= 0 && this.#isWithin(table.timeAt(place), timeMs) && nowMs! - table.timeAt(place) <= this.#config.ttlMs
+        place >= 0 && table.offsetAt(place) >= this.#sinceOffset && this.#isWithin(table.timeAt(place), timeMs) &&
+        nowMs! - table.timeAt(place) <= this.#config.ttlMs
       ) {
         const original = table.offsetAt(place)
         if (i === 0) this.#firstOffset = original
@@ -226,6 +232,7 @@ export class Deduplication {
   /** Hashes the record that was parsed last into {@link #hash}. Returns false if the record has no id to hash. */
   #hashRecord (payload: Uint8Array): boolean {
     const { keyAt, headersAt } = this.#parts
+    this.#sinceOffset = 0
     if (this.#config.by === 'content') hash128(this.#view, keyAt, headersAt, this.#hash)
     return this.#config.by === 'content' || this.#hashId(payload, headersAt)
   }
@@ -233,6 +240,7 @@ export class Deduplication {
   #hashId (payload: Uint8Array, headersAt: number): boolean {
     const header = this.#header
     header.bytes = payload
+    const isFenced = this.#config.by === 'fence'
     let isFound = false
     let left = varint(payload, headersAt)
     for (let at = next; left > 0; left--) {
@@ -242,8 +250,12 @@ export class Deduplication {
       header.valueAt = next
       at = next + Math.max(0, header.valueBytes)
       if (!(header.nameBytes >= 0 && at <= this.#parts.end)) throw new RecordError('header longer than its record')
-      if (header.valueBytes <= 0 || !header.is(idName)) continue
-      hash128(this.#view, header.valueAt, at, this.#hash)
+      if (header.valueBytes <= 0 || !header.is(isFenced ? fenceName : idName)) continue
+      if (isFenced) {
+        header.valueBytes = payload.subarray(header.valueAt, at).indexOf(space)
+        if (header.valueBytes <= 0 || (this.#sinceOffset = header.decimal()) < 0) return false
+      }
+      hash128(this.#view, header.valueAt + (isFenced ? header.valueBytes : 0), at, this.#hash)
       isFound = true
     }
     return isFound
