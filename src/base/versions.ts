@@ -169,6 +169,9 @@ export const shareWaitsLevel = 16
 /** From this level on, the response to a job's release and its receipt say whether the job was cancelled instead. */
 export const cancelledReleasesLevel = 16
 
+/** From this level on, share groups tell keys apart by 52 bits of their hash, and save parked keys under those. */
+export const wideKeysLevel = 16
+
 /** The feature level of a cluster whose metadata log records none. */
 export const firstFeatureLevel = 1
 
@@ -203,5 +206,6 @@ export const featureLevels: Readonly<Record<number, string>> = {
     'consumer groups that remember that they have begun; ' +
     'waits that a share consumer chooses; ' +
     'releases that report a cancelled job; ' +
+    'share groups tell keys apart by a wider hash; ' +
     'restores that follow racks; one replica by default in new clusters of two brokers'
 }

@@ -34,6 +34,7 @@ export class ChunkReader {
   /** When to continue after the reads of one event loop turn are used up. */
   resumeAt = 0
   hashesKeys: boolean
+  readonly #hasWideHashes: boolean
   readonly #ports: SharePorts
   readonly #settings: Pick<ShareSettings, 'committedOnly'>
   /** Ascending by offset. */
@@ -43,7 +44,8 @@ export class ChunkReader {
   #turnReads = 0
   #status: 'idle' | 'reading' | 'closed' = 'idle'
 
-  constructor (ports: SharePorts, settings: ShareSettings) {
+  constructor (ports: SharePorts, settings: ShareSettings, hasWideHashes = false) {
+    this.#hasWideHashes = hasWideHashes
     this.#ports = ports
     this.#settings = settings
     this.hashesKeys = settings.isOrdered
@@ -142,7 +144,7 @@ export class ChunkReader {
 
   #open (offset: number, end: number, batches: Uint8Array): Chunk | undefined {
     try {
-      return new Chunk(offset, end, this.#ports.memory.buffers, batches, this.hashesKeys)
+      return new Chunk(offset, end, this.#ports.memory.buffers, batches, this.hashesKeys, this.#hasWideHashes)
     } catch {
       // Memory is short, or a codec's package is missing. That must not restart the partition under its other clients.
       return undefined

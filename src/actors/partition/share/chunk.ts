@@ -20,6 +20,7 @@ import {
 import { next, varint } from '../../../record/record-parts.ts'
 import type { BufferPool } from './buffer-pool.ts'
 import { noKey } from './key-chains.ts'
+import { narrowHash, wideHash } from './key-hashes.ts'
 import { lowerBound } from './rows.ts'
 
 /** A larger batch is not opened. */
@@ -28,7 +29,7 @@ const batchRecordsMax = 1 << 20
 /** A chunk takes no further batch once it has decompressed this much. */
 const chunkBytesMax = 4 << 20
 /** Estimates of the memory for a chunk's objects, for those of a batch, and for a record's columns. */
-const overheadBytes = { chunk: 1024, batch: 256, record: 16 }
+const overheadBytes = { chunk: 1024, batch: 256, record: 20 }
 
 const hash = new Uint32Array(4)
 const noBytes = new Uint8Array(0)
@@ -56,13 +57,20 @@ export class Chunk {
   readonly #offsets: Float64Array
   /** Where each record ends in the payload of its batch. */
   readonly #ends: Int32Array
-  readonly #keys: Int32Array | undefined
+  readonly #keys: Float64Array | undefined
 
   /**
    * @param read  the visible batches from `start` on, or nothing if there are none below `endMax`. The chunk keeps them
    * @throws if decompression fails for a reason that may pass
    */
-  constructor (start: number, endMax: number, pool: BufferPool, read: Uint8Array = noBytes, hashesKeys = false) {
+  constructor (
+    start: number,
+    endMax: number,
+    pool: BufferPool,
+    read: Uint8Array = noBytes,
+    hashesKeys = false,
+    isWide = false
+  ) {
     this.start = start
     this.end = read.length === 0 ? endMax : start
     this.bytes = overheadBytes.chunk + read.buffer.byteLength
@@ -71,11 +79,11 @@ export class Chunk {
     const columns = pool.take(count * overheadBytes.record)
     this.pooled = [read, columns]
     this.#offsets = new Float64Array(columns.buffer, 0, count)
-    this.#ends = new Int32Array(columns.buffer, 12 * count, count)
-    this.#keys = hashesKeys ? new Int32Array(columns.buffer, 8 * count, count) : undefined
+    this.#ends = new Int32Array(columns.buffer, 16 * count, count)
+    this.#keys = hashesKeys ? new Float64Array(columns.buffer, 8 * count, count) : undefined
     this.bytes += columns.length + batches.length * overheadBytes.batch
     for (const batch of batches) {
-      if (!this.#locate(batch)) {
+      if (!this.#locate(batch, isWide)) {
         this.#endAt(batch)
         break
       }
@@ -95,10 +103,7 @@ export class Chunk {
     return this.isOpaque ? this.end - this.count + index : this.#offsets[index]!
   }
 
-  /**
-   * Returns 31 bits of the key's hash, which V8 passes unboxed. The records of opaque batches count as one key. Parked
-   * keys are saved under this hash, so it must never change.
-   */
+  /** Returns the key's hash. The records of opaque batches count as one key. */
   keyAt (index: number): number {
     return this.#keys === undefined ? noKey : this.isOpaque ? 0 : this.#keys[index]!
   }
@@ -136,7 +141,7 @@ export class Chunk {
   }
 
   /** Fills the columns for a batch. Returns false if its records are malformed. */
-  #locate ({ stored, payload, firstIndex, endIndex }: Batch): boolean {
+  #locate ({ stored, payload, firstIndex, endIndex }: Batch, isWide: boolean): boolean {
     const keys = this.#keys
     const view = keys && new DataView(payload.buffer, payload.byteOffset, payload.length)
     const base = baseOffsetOf(stored, 0)
@@ -153,7 +158,7 @@ export class Chunk {
       this.#ends[index] = at
       if (keys === undefined) continue
       if (keyBytes >= 0) hash128(view!, next, next + keyBytes, hash)
-      keys[index] = keyBytes < 0 ? noKey : hash[0]! >>> 1
+      keys[index] = keyBytes < 0 ? noKey : isWide ? wideHash(hash) : narrowHash(hash)
     }
     return at > 0 && at === payload.length && base + previous < nextOffsetOf(stored, 0)
   }

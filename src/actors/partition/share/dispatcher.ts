@@ -1,7 +1,10 @@
 /** Chooses the records that a member gets from an open share state, and scans the log only as far as that needs. */
+import { wideKeysLevel } from '../../../base/versions.ts'
 import type { Outbox } from '../../../runtime/actor.ts'
 import { ChunkReader } from './chunk-reader.ts'
 import type { Chunk } from './chunk.ts'
+import { noKey } from './key-chains.ts'
+import { isWideHash } from './key-hashes.ts'
 import { shareLimits } from './limits.ts'
 import { type GroupFacts, Locks } from './locks.ts'
 import type { ShareAcquire } from './messages.ts'
@@ -27,7 +30,7 @@ export class Dispatcher {
 
   constructor (window: Window, group: GroupFacts, ports: SharePorts) {
     this.window = window
-    this.reader = new ChunkReader(ports, group.settings)
+    this.reader = new ChunkReader(ports, group.settings, usesWideHashes(window, ports.featureLevel()))
     this.scan = new Scan(window, this.reader, group.settings.isOrdered, ports)
     this.locks = new Locks(window, group, ports.events)
     this.turns = new Turns(window, this.locks, group, ports.featureLevel)
@@ -175,4 +178,13 @@ export class Dispatcher {
     this.window.set(row, finished)
     return false
   }
+}
+
+/** A window that was saved with parked keys, or has moved with its rows' keys, must go on with their kind of hash. */
+function usesWideHashes (window: Window, featureLevel: number): boolean {
+  let known = window.parked.values().next().value?.hash ?? noKey
+  for (let row = window.firstRow; known === noKey && window.offsetAt(row) < window.scanOffset; row++) {
+    if (window.stateAt(row) !== finished) known = window.chains.keyAt(row)
+  }
+  return known === noKey ? featureLevel >= wideKeysLevel : isWideHash(known)
 }

@@ -12,14 +12,14 @@ export const noKey = -1
 const removed = -2
 
 export class KeyChains {
-  readonly #keys: Int32Array
+  readonly #keys: Float64Array
   readonly #previous: Int32Array
   readonly #next: Int32Array
   readonly #newest: Int32Array
 
   /** @param capacity  a power of two */
   constructor (capacity: number) {
-    this.#keys = new Int32Array(capacity)
+    this.#keys = new Float64Array(capacity)
     this.#previous = new Int32Array(capacity)
     this.#next = new Int32Array(capacity)
     this.#newest = new Int32Array(2 * capacity).fill(noRow)

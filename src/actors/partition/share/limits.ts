@@ -11,6 +11,10 @@ export const shareLimits = {
   parkedKeysMax: 1000,
   /** Healthy keys are parked if a full window needs longer than this to advance by half of its size. */
   parkAfterMs: 500,
+  /** A parked key waits for keys that are at most this many times slower, to share their reads. */
+  convoySlowdownMax: 64,
+  /** The part of the log that such keys may span, and so may the rows of one. Several must fit into the cache. */
+  convoyBytes: 2 * mib,
   /** How fast the first scans of a thread pass over parked records, and its second scans over other records. */
   passedBytesPerSecond: 128 * mib,
   /**

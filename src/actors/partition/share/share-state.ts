@@ -278,6 +278,7 @@ export class ShareState {
     const { scan, locks } = dispatcher
     const { memory, visible } = this.#ports
     memory.buffers.beginTurn(now)
+    dispatcher.window.parked.now = now
     locks.isDraining = this.#ports.isDraining()
     const { windowMax, smallWindowMax } = shareLimits
     scan.windowMax = memory.isShort || this.store.isCoordinatorFull ? Math.min(smallWindowMax, windowMax) : windowMax

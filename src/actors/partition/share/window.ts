@@ -19,8 +19,8 @@ import { lowerBound, noRow, RowSet } from './rows.ts'
 
 const capacityMin = 64
 /** The size of a row in all columns, those of the chains included. */
-const rowBytes = 36
-const parkedKeyBytes = 160
+const rowBytes = 40
+const parkedKeyBytes = 220
 
 /** Leaves at least a third of the rows free, so that the cost of compacting them is constant per record. */
 const capacityFor = (count: number): number => Math.max(capacityMin, 2 ** Math.ceil(Math.log2(1.5 * count + 1)))

@@ -34,7 +34,7 @@ t.test('a chunk covers whole batches up to its limit, without control batches an
 
 t.test('a chunk counts its memory, and stops once it has decompressed 4 MiB', async t => {
   const small = logOf('ab', 'c')
-  t.equal(open(small).bytes, 1024 + Buffer.concat(small).length + 3 * 16 + 2 * 256)
+  t.equal(open(small).bytes, 1024 + Buffer.concat(small).length + 3 * 20 + 2 * 256)
   const large = open(logOf(gzipped([{ value: new Uint8Array(4 << 20) }]), 'a'))
   t.same([summaryOf(large), large.bytes > 4 << 20], ['0-1: 0', true])
 })

@@ -76,7 +76,7 @@ t.test('windows are kept small while the thread or the coordinator is short of m
 t.test('a state counts its window and its errors, and drops those of finished records', async t => {
   const leader = new Leader('key').append('ab')
   leader.take('A')
-  const bytes = 4096 + 64 * 36
+  const bytes = 4096 + 64 * 40
   t.equal(leader.memory.windowBytes, bytes)
   for (const offset of [0, 1]) leader.reportError('A', offset, 'failed')
   leader.acknowledge('A', 'accept', [0])

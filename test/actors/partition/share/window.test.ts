@@ -145,7 +145,7 @@ t.test('the columns of a window grow with its rows, and shrink once they are fou
     window.shrink()
     return window.bytes
   }
-  t.same([64, 65, 256, 43, 42].map(bytesWith), [64, 128, 256, 256, 64].map(rows => 36 * rows))
+  t.same([64, 65, 256, 43, 42].map(bytesWith), [64, 128, 256, 256, 64].map(rows => 40 * rows))
   window.park([window.firstRow])
-  t.equal(window.bytes, 36 * 64 + 160)
+  t.equal(window.bytes, 40 * 64 + 220)
 })

@@ -34,6 +34,11 @@ export interface ParkedKey extends ParkedRange {
   isChanged: boolean
   /** The last of the second scan's turns that the key was given. */
   turn: number
+  /** When the key last got or finished a head, and a moving average of the binary logarithm of the time for a head. */
+  headSince: number
+  logRecordMs: number
+  /** Whether it waits for slower keys to catch up before the log is read for it. */
+  isAhead: boolean
 }
 
 /** A key with at most this many rows needs more. Reading no earlier keeps the batches cached until their delivery. */
@@ -58,12 +63,16 @@ function uncountDeleted (range: ParkedRange, count: number): void {
 
 export class ParkedKeys {
   size = 0
+  /** The largest size since no key was parked. */
+  peakSize = 0
   /** The number of all parked records. */
   count = 0
   /** The lowest offset that may be parked. */
   start = Infinity
   /** Whether a key may have come to need rows since the second scan last found none. */
   mayNeedRows = true
+  /** The time of the event that is being handled. */
+  now = 0
   readonly #keys = new Map<number, ParkedKey>()
 
   get (hash: number): ParkedKey | undefined {
@@ -97,7 +106,10 @@ export class ParkedKeys {
         isFailing: false,
         isChanged: false,
         deletion,
-        turn: 0
+        turn: 0,
+        headSince: this.now,
+        logRecordMs: 0,
+        isAhead: false
       })
     }
   }
@@ -121,6 +133,8 @@ export class ParkedKeys {
   rowRemoved (hash: number): void {
     const key = this.#keys.get(hash)
     if (key === undefined) return
+    key.logRecordMs += (Math.log2(1 + this.now - key.headSince) - key.logRecordMs) / 16
+    key.headSince = this.now
     key.isFailing = false
     if (--key.rows <= lowRows) this.mayNeedRows = true
   }
@@ -161,6 +175,7 @@ export class ParkedKeys {
       this.start = Math.min(this.start, key.first)
     }
     this.size = this.#keys.size
+    this.peakSize = this.size === 0 ? 0 : Math.max(this.peakSize, this.size)
     this.mayNeedRows = true
   }
 

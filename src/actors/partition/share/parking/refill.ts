@@ -8,6 +8,7 @@ import type { Chunk } from '../chunk.ts'
 import { noKey } from '../key-chains.ts'
 import { shareLimits } from '../limits.ts'
 import type { Window } from '../window.ts'
+import { formConvoys } from './convoys.ts'
 import type { Pace } from './pace.ts'
 import { lowRows, type ParkedKey, rowsPerKey, uncount } from './parked-keys.ts'
 
@@ -17,6 +18,8 @@ const chunksMax = 16
 const rowsPerMs = 4000
 /** After a failed read, other reads come first for this long. */
 const yieldMs = 100
+/** How often the keys that wait for their convoy check whether it has stopped. */
+const convoyCheckMs = 20
 
 export class Refill {
   readonly #window: Window
@@ -26,6 +29,9 @@ export class Refill {
   /** The hash of the key for which a chunk is being read. */
   #awaited = noKey
   #turn = 0
+  /** The offsets that a convoy may span, by the size of the last chunk's records. */
+  #convoySpan = Infinity
+  #convoyCheckAt = Infinity
   /** The rows that this round may add, and that one key may have. */
   #room = 0
   #rowsMax = 0
@@ -41,7 +47,8 @@ export class Refill {
 
   /** Returns when {@link advance} has work next, apart from the end of a read. */
   dueAt (now: number): number {
-    return this.#mayHaveWork && !this.#reader.isReading ? Math.max(this.#pace.resumeAt, now + 1) : Infinity
+    if (this.#reader.isReading) return Infinity
+    return this.#mayHaveWork ? Math.max(this.#pace.resumeAt, now + 1) : this.#convoyCheckAt
   }
 
   /** A key's earlier records could be among the rows that a new leader has not scanned yet. */
@@ -55,10 +62,11 @@ export class Refill {
     const { parked } = window
     // Without order, rows have no keys, so any finished record makes room for any key.
     if (!this.#isOrdered || window.end > this.#reader.readableEnd()) parked.mayNeedRows = true
+    if (now >= this.#convoyCheckAt) parked.mayNeedRows = true
     if (!this.#mayHaveWork || now < this.#pace.resumeAt) return
     this.#room = windowMax - window.count
     this.#rowsMax = this.#isOrdered ? rowsPerKey(windowMax, parked.size) : Infinity
-    const key = parked.get(this.#awaited) ?? this.#nextKey()
+    const key = parked.get(this.#awaited) ?? this.#nextKey(now)
     if (key !== undefined) this.#runRound(key, out, now)
     else if (window.end > this.#reader.readableEnd()) this.#pace.pauseUntil(now + yieldMs)
     else parked.mayNeedRows = false
@@ -76,6 +84,9 @@ export class Refill {
       return
     }
     const found = this.#found
+    if (chunk.count > 0) {
+      this.#convoySpan = shareLimits.convoyBytes * (chunk.end - chunk.start) / chunk.bytes
+    }
     this.#collect(chunk)
     if (wasRead) this.#pace.pass(chunk.bytes * (1 - found.size / Math.max(1, chunk.count)), now)
     this.#collectCached()
@@ -98,12 +109,16 @@ export class Refill {
    * Every other turn goes to the key that is furthest behind, which decides when the backlog ends. The rest go to the
    * key that has waited longest.
    */
-  #nextKey (): ParkedKey | undefined {
+  #nextKey (now: number): ParkedKey | undefined {
     const by = this.#turn % 2 === 0 ? 'first' : 'turn'
     const readableEnd = this.#reader.readableEnd()
+    if (this.#isOrdered) formConvoys(this.#window.parked, this.#convoySpan, now)
+    this.#convoyCheckAt = Infinity
     let next: ParkedKey | undefined
     for (const key of this.#window.parked.values()) {
-      if (this.#needsRows(key) && key.first < readableEnd && (next === undefined || key[by] < next[by])) next = key
+      if (!this.#needsRows(key) || key.first >= readableEnd) continue
+      if (key.isAhead) this.#convoyCheckAt = now + convoyCheckMs
+      else if (next === undefined || key[by] < next[by]) next = key
     }
     if (next !== undefined) next.turn = ++this.#turn
     return next
@@ -114,8 +129,11 @@ export class Refill {
   }
 
   /** A key gets its head even in a full window, whose other rows may never finish. */
-  #takesRow ({ rows, isFailing }: ParkedKey): boolean {
-    return (rows === 0 && this.#isOrdered) || (this.#room > 0 && rows < this.#rowsMax && !isFailing)
+  #takesRow ({ rows, isFailing, first, end, count }: ParkedKey): boolean {
+    if (rows === 0 && this.#isOrdered) return true
+    // Rows that lie further apart would lose their cached batches before their delivery.
+    const isNear = rows <= lowRows || (rows - lowRows) * (end - first) < this.#convoySpan * count
+    return this.#room > 0 && rows < this.#rowsMax && !isFailing && isNear
   }
 
   /** Moves each range that starts in the chunk up to the first record that gets no row. */
@@ -146,7 +164,7 @@ export class Refill {
   #take (key: ParkedKey, offset: number): void {
     this.#found.set(offset, this.#isOrdered ? key.hash : noKey)
     this.#room--
-    key.rows++
+    if (key.rows++ === 0) key.headSince = this.#window.parked.now
     uncount(key, 1)
   }
 }

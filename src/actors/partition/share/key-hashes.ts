@@ -1,0 +1,12 @@
+/**
+ * The numbers by which an ordered group tells keys apart. Parked keys are saved under them, so they must never change.
+ * Two of a million keys often have the same narrow hash, and then wait for each other. Wide hashes need feature level
+ * 16, and lie above all narrow ones.
+ */
+
+const narrowEnd = 2 ** 31
+
+/** @param hash  the result of `hash128` */
+export const narrowHash = (hash: Uint32Array): number => hash[0]! >>> 1
+export const wideHash = (hash: Uint32Array): number => narrowHash(hash) + narrowEnd * (1 + (hash[1]! >>> 11))
+export const isWideHash = (hash: number): boolean => hash >= narrowEnd

@@ -1,0 +1,39 @@
+/**
+ * Keeps parked keys of similar speed together, so that they share their reads. Left alone, each key would pass through
+ * the log at its own speed, and read all of it for itself. docs/internals/parked-keys.md gives the rules.
+ */
+import { shareLimits } from '../limits.ts'
+import type { ParkedKey, ParkedKeys } from './parked-keys.ts'
+
+/** A key does not wait for one that is more than this many times faster, which will pass it anyway. */
+const fasterMax = 4
+/** Nor does it wait for one whose distance is more than this many times its own remaining range. */
+const fartherMax = 16
+/** A head that is unfinished for this many times its key's usual time makes the key count as slower. */
+const lateFactor = 8
+
+/** The last key of a convoy. It waits for no other, so waits do not add up. */
+interface Rear {
+  readonly key: ParkedKey
+  readonly msPerOffset: number
+}
+
+/** Sets {@link ParkedKey.isAhead} for the keys that are more than `span` offsets ahead of their convoy's rear. */
+export function formConvoys (parked: ParkedKeys, span: number, now: number): void {
+  const moving = parked.values().filter(key => !key.isFailing).toArray().sort((a, b) => a.first - b.first)
+  // Few keys save few reads, and so have little reason to wait. A limit that fell as keys finish would split
+  // the convoys again and again.
+  const slowerMax = Math.min(parked.peakSize, shareLimits.convoySlowdownMax)
+  const rears: Rear[] = []
+  for (const key of moving) {
+    if (key.isAhead && key.rows === 0) key.headSince = now
+    const { first, end, count, logRecordMs, headSince } = key
+    const msPerOffset = Math.max(2 ** logRecordMs, (now - headSince) / lateFactor) * count / (end - first)
+    const rear = rears.find(rear =>
+      rear.msPerOffset <= slowerMax * msPerOffset && msPerOffset <= fasterMax * rear.msPerOffset &&
+      rear.key.end > first && first - rear.key.first <= fartherMax * (end - first)
+    )
+    if (rear === undefined) rears.push({ key, msPerOffset })
+    key.isAhead = rear !== undefined && first - rear.key.first > span
+  }
+}
