@@ -56,8 +56,8 @@ const warmUps = {
   short: { min: 20, max: 20 },
   bulk: { min: 5, max: 24 },
   cluster: { min: Math.min(4, clusterWarmUpTurns), max: clusterWarmUpTurns, isConcurrent: true },
-  // The cluster is nearly warm by then.
-  clusterRow: { min: 1, max: 10, msMax: 20_000, isConcurrent: true, keepsAll: true }
+  // A new kind of load makes the JVM compile much of its code again.
+  clusterRow: { min: 1, max: clusterWarmUpTurns, isConcurrent: true, keepsAll: true }
 } satisfies Record<string, WarmUp>
 /** RingMQ collects the garbage of its start at its first rest, which would discard code that the warm-up compiled. */
 const firstRestMs = 7000

@@ -8,9 +8,8 @@ export const compilingShareMax = 0.05
 export interface WarmUp {
   /** Every server gets this many turns. */
   readonly min: number
-  /** A JVM that is not warm gets further turns, up to this many, but none begins after `msMax`. */
+  /** A JVM that is not warm gets further turns, up to this many. */
   readonly max: number
-  readonly msMax?: number
   /** The servers work at the same time, which fills the cores that one of them leaves idle. */
   readonly isConcurrent?: boolean
   /** Warm servers go on with the others. One that idled meanwhile would cost a tenth more in the next round. */
@@ -22,10 +21,9 @@ export interface WarmUp {
  * RingMQ is warm, and its versions get equally many turns.
  */
 export async function warmUp (works: readonly Work[], plan: WarmUp, report: (text: string) => void): Promise<void> {
-  const { min, max, msMax = Infinity, isConcurrent = false, keepsAll = false } = plan
-  const end = performance.now() + msMax
+  const { min, max, isConcurrent = false, keepsAll = false } = plan
   const cold = new Set<Work>()
-  for (let done = 0; done < min || (cold.size > 0 && done < max && performance.now() < end); done++) {
+  for (let done = 0; done < min || (cold.size > 0 && done < max); done++) {
     const run = async (work: Work): Promise<void> => {
       const { compilingShare = 0 } = await work.turn()
       if (compilingShare > 0) {
