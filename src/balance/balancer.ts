@@ -15,6 +15,7 @@
 import type { ActorId } from '../base/ids.ts'
 import { calmLoadMax, calmSecondsMin } from '../net/kafka/moves/thread-load.ts'
 import type { LoadBoard, ThreadFigures } from '../runtime/threads/load-board.ts'
+import { runInLanes } from './lanes.ts'
 import { backoffAfterSpreading, calmMsOf, largeSizeMin, planPacking, planSpreading, threadsNeeded } from './packing.ts'
 import { movesAtOnceMax, planShedding, targetLoadMax, workMin } from './shedding.ts'
 
@@ -32,8 +33,6 @@ const activeMs = 60_000
 
 /** Copying a partition's state blocks both threads, so the pauses of partitions that move together add up. */
 const singlyMovedSizeMin = 8
-/** Moves share the machine, so more of them at a time would only make each pause longer. */
-const movesPerThreadMax = 2
 
 export type MoveReason = 'clients' | 'load' | 'size' | 'calm'
 
@@ -283,19 +282,13 @@ export class Balancer {
   }
 
   async #carryOut (plan: Plan, reason: MoveReason): Promise<void> {
-    const [large, small] = [true, false].map(isLarge =>
-      plan.entries().filter(([{ size }]) => (size >= singlyMovedSizeMin) === isLarge)
-    )
-    const lanes = Math.min(movesAtOnceMax, 1 + movesPerThreadMax * this.#options.threads)
-    await Promise.all(Array.from({ length: lanes }, async (_, lane) => {
-      for (const [resident, to] of lane === 0 ? large! : small!) {
-        // While it waited for its turn, the partition may have left, stopped or begun work that a move would lose.
-        const { partition } = resident
-        if (this.#residents.get(partition.id) === resident && partition.canMove()) {
-          await this.#move(resident, to, reason)
-        }
-      }
-    }))
+    const movesOf = (isLarge: boolean): IteratorObject<Promise<void>> =>
+      plan.entries()
+        .filter(([{ size }]) => (size >= singlyMovedSizeMin) === isLarge)
+        // While it waited for its turn, a partition may have left, stopped or begun work that a move would lose.
+        .filter(([resident]) => this.#residents.get(resident.partition.id) === resident && resident.partition.canMove())
+        .map(async ([resident, to]) => await this.#move(resident, to, reason))
+    await Promise.all([Array.fromAsync(movesOf(true)), runInLanes(movesOf(false), this.#options.now)])
   }
 
   async #move ({ partition }: Resident, to: number, reason: MoveReason): Promise<void> {

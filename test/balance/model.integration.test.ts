@@ -4,8 +4,12 @@ import { LoadBoard } from '../../src/runtime/threads/load-board.ts'
 import { testSeeds } from '../seeds.ts'
 import { runModel } from './model.ts'
 
-async function runMutant (Board: typeof LoadBoard): Promise<void> {
-  for (let seed = 1; seed <= 100; seed++) await runModel(seed, Board)
+/** A mutant may break several rules. Returns whether some seed breaks the given one. */
+async function breaks (Board: typeof LoadBoard, rule: RegExp): Promise<boolean> {
+  for (let seed = 1; seed <= 100; seed++) {
+    if (await runModel(seed, Board).then(() => false, ({ message }: Error) => rule.test(message))) return true
+  }
+  return false
 }
 
 t.test('moves for load, towards clients and onto fewer threads settle', async t => {
@@ -23,12 +27,12 @@ t.test('they alternate if a partition that was given away follows its clients li
   class WithoutHysteresis extends LoadBoard {
     override timesGiven = (): number => 0
   }
-  await t.rejects(runMutant(WithoutHysteresis), /partitions do not settle/)
+  t.ok(await breaks(WithoutHysteresis, /partitions do not settle/))
 })
 
 t.test('overloaded threads choose the same idle one if they do not claim it', async t => {
   class WithoutClaims extends LoadBoard {
     override claim = (): boolean => true
   }
-  await t.rejects(runMutant(WithoutClaims), /two threads give to the same one/)
+  t.ok(await breaks(WithoutClaims, /two threads give to the same one/))
 })

@@ -1,0 +1,31 @@
+/**
+ * Runs the moves of one plan, several at a time. They share the cores and the disk, so too many at once would only make
+ * each pause longer. How many fit depends on the machine and on whether the target threads have compiled their code.
+ * The moves therefore begin in one lane. A quick move opens another lane, and a slow one closes its own.
+ */
+import { movesAtOnceMax } from './shedding.ts'
+
+/** A move is quick if it takes no longer than this, or than `slowdownMax` times the plan's quickest move. */
+const quickMsMax = 50
+const slowdownMax = 1.5
+
+/** @param moves  begins the next move each time it is advanced. A move must not reject. */
+export async function runInLanes (moves: Iterator<Promise<void>>, now: () => number): Promise<void> {
+  let lanes = 0
+  let quickestMs = Infinity
+  const runLane = async (): Promise<void> => {
+    const opened: Array<Promise<void>> = []
+    lanes++
+    for (let beganAt = now(), move = moves.next(); move.done !== true; beganAt = now(), move = moves.next()) {
+      await move.value
+      const tookMs = now() - beganAt
+      const isQuick = tookMs <= quickMsMax || (quickestMs < Infinity && tookMs <= slowdownMax * quickestMs)
+      quickestMs = Math.min(quickestMs, tookMs)
+      if (!isQuick && lanes > 1) break
+      if (isQuick && lanes < movesAtOnceMax) opened.push(runLane())
+    }
+    lanes--
+    await Promise.all(opened)
+  }
+  await runLane()
+}

@@ -1,0 +1,49 @@
+import { setImmediate as turn } from 'node:timers/promises'
+import t from 'tap'
+import { runInLanes } from '../../src/balance/lanes.ts'
+
+/** Runs moves in virtual time. Returns how many were running, itself included, when each began. */
+async function run (count: number, durationOf: (running: number, index: number) => number): Promise<number[]> {
+  let now = 0
+  const running: Array<{ endsAt: number, end: () => void }> = []
+  const widths: number[] = []
+  const moves = Array(count).keys().map(index =>
+    new Promise<void>(resolve => {
+      widths.push(running.length + 1)
+      running.push({ endsAt: now + durationOf(running.length + 1, index), end: resolve })
+    })
+  )
+  let hasEnded = false
+  runInLanes(moves, () => now).then(() => (hasEnded = true))
+  for (await turn(); running.length > 0; await turn()) {
+    if (hasEnded) throw new Error('the plan has ended before its moves')
+    const first = running.sort((a, b) => a.endsAt - b.endsAt).shift()!
+    now = first.endsAt
+    first.end()
+  }
+  if (!hasEnded || widths.length !== count) throw new Error('the plan is incomplete')
+  return widths
+}
+
+t.test('quick moves widen from one at a time to 32', async t => {
+  const widths = await run(200, () => 10)
+  t.strictSame(widths.slice(0, 3), [1, 1, 2])
+  t.equal(Math.max(...widths), 32)
+})
+
+t.test('five moves can share a core and be quick: hardly more than twice as many ever run', async t => {
+  t.ok(Math.max(...await run(500, running => 10 * running)) <= 11)
+})
+
+t.test('on a slow disk, moves widen as long as that does not slow them down', async t => {
+  t.equal(Math.max(...await run(200, () => 400)), 32)
+  t.ok(Math.max(...await run(200, running => 400 * running)) <= 3)
+})
+
+t.test('the machine becomes slow: the moves go on one at a time', async t => {
+  t.strictSame((await run(200, (_, index) => index < 100 ? 10 : 1000)).slice(-5), [1, 1, 1, 1, 1])
+})
+
+t.test('an empty plan ends at once', async t => {
+  t.strictSame(await run(0, () => 0), [])
+})
