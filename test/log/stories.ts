@@ -594,6 +594,30 @@ const journal: Story = async story => {
   }
 }
 
+/** A move writes neither a snapshot nor the epoch file. A state for another log end is not used. */
+async function moves (story: Transcript): Promise<void> {
+  const openWith = async (offset: number): Promise<void> => {
+    const seen: string[] = []
+    await story.open({ flush: 'os' }, {
+      replay: {
+        handedOver: { offset: at(offset), bytes: Uint8Array.of(9) },
+        snapshot: (bytes, offset) => seen.push(`state ${bytes.join()} at ${offset}`),
+        batch: () => seen.push('batch')
+      }
+    })
+    await story.step('replayed', () => seen)
+  }
+  await story.open({ flush: 'os' })
+  await story.append(1, 100)
+  await story.reopen('close')
+  await story.append(2, 100)
+  for (const offset of [3, 4]) {
+    await story.step('close for a move', async ({ log }) => await log.close())
+    await openWith(offset)
+    await story.step('checkpoint', host => host.log.checkpoint(host))
+  }
+}
+
 export const stories: Readonly<Record<string, Story>> = {
   'life-always': life('always'),
   'life-interval': life('interval'),
@@ -609,6 +633,7 @@ export const stories: Readonly<Record<string, Story>> = {
   'large-compaction': largeCompaction,
   'busy-log': busyLog,
   damage,
+  moves,
   'large-repair': largeRepair,
   journal
 }

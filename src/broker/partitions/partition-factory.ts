@@ -311,6 +311,7 @@ export class PartitionFactory {
       await logs.open(topicId, partition, config, state, {
         topic,
         notes,
+        handedOver: handover?.snapshot,
         onExpired: (expired, limits) => {
           if (!isInternal(spec)) this.#retention.add(topic, expired, limits)
         }

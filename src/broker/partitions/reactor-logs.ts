@@ -20,7 +20,7 @@ import { Log, type LogConfig, spaceBytesMin } from '../../log/log.ts'
 import { restartName } from '../../log/recovery/log-restart.ts'
 import { AmnesiaNotes } from '../../replica/amnesia-notes.ts'
 import { type ReplicaState, visibleStartIn } from '../../replica/replica-state.ts'
-import { StateSnapshots } from '../../log/recovery/state-snapshots.ts'
+import { type ProducerStates, StateSnapshots } from '../../log/recovery/state-snapshots.ts'
 import { removeLogFolder } from '../../disk/folder-removal.ts'
 import type { OnExpired } from '../../log/segments/retention.ts'
 import type { Cleaner } from '../../log/compaction/round.ts'
@@ -54,6 +54,7 @@ interface LogOwner {
   readonly topic?: string
   readonly onExpired?: OnExpired
   readonly notes?: AmnesiaNotes
+  readonly handedOver?: ProducerStates | undefined
 }
 
 export class ReactorLogs {
@@ -81,7 +82,7 @@ export class ReactorLogs {
     partition: number,
     config: LogConfig,
     state: ReplicaState,
-    { topic, onExpired, notes = this.notes(topicId, partition) }: LogOwner = {}
+    { topic, onExpired, handedOver, notes = this.notes(topicId, partition) }: LogOwner = {}
   ): ReturnType<typeof Log.open> {
     const { disk, clock, bootId, journals, scans, cleaner, logger, metrics: row } = this.#options
     const opened = await Log.open({
@@ -118,7 +119,7 @@ export class ReactorLogs {
         row.observe(metrics.groupCommitBytes, bytes)
         if (synced) row.observe(metrics.syncSeconds, tookMs / 1000)
       }
-    }, state.replay())
+    }, { ...state.replay(), handedOver })
     if (opened.state === 'damaged') return opened
     const { log } = opened
     const { firstOffset } = log

@@ -67,6 +67,11 @@ export class Checkpointer {
     return saved
   }
 
+  /** Records that the epoch file which recovery has read is durable, so that only a change rewrites it. */
+  trustEpochs (): void {
+    this.#epochsSaved = 0
+  }
+
   /** Whether a checkpoint takes only one write, because its file is open and the epoch file is current. */
   canSaveNow (epochs: LeaderEpochs): boolean {
     return this.#onDisk !== undefined && this.#checkpoint.isOpen && epochs.version === this.#epochsSaved

@@ -133,10 +133,12 @@ async function recoverFiles (options: LogOptions, syncs: SegmentSyncs, replay?: 
   const rows = await StateSnapshots.open(disk, directory, logEndOffset, 'rows', names)
   const first = isNew ? replay?.first?.() : undefined
   if (first !== undefined) replay!.snapshot(first, logEndOffset)
-  else if (replay !== undefined) await replayLog(disk, directory, segments, snapshots, replay)
+  else if (replay !== undefined) await replayLog(disk, directory, recovered, snapshots, replay)
   const visibility = new Visibility(disk, directory, segments, replay?.openTransactions)
   await visibility.load(recovered)
   const checkpoints = new Checkpointer(disk, directory, boot, checkpoint?.sequence ?? 0, options.spares, borrowingDisk)
+  // After a crash, the epoch file's name may not be durable yet.
+  if (replay?.handedOver?.offset === logEndOffset && !wasSuspect) checkpoints.trustEpochs()
   const files = new LogFiles(
     directory,
     disk,

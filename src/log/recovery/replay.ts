@@ -2,7 +2,7 @@
 import type { Offset } from '../../base/ids.ts'
 import { batchBytesOf, nextOffsetOf } from '../../record/record-batch.ts'
 import type { Disk } from '../../disk/disk.ts'
-import type { StateSnapshots } from './state-snapshots.ts'
+import type { ProducerStates, StateSnapshots } from './state-snapshots.ts'
 import { walkBatches } from './scan.ts'
 import { findBatch } from '../segments/segment-files.ts'
 import { segmentPath, type Segment } from '../segments/segment.ts'
@@ -16,6 +16,11 @@ export interface LogReplay {
    * return a different state after a restart.
    */
   readonly first?: () => Uint8Array
+  /**
+   * The owner's state when it closed this log a moment ago, on another thread. It takes the place of the newest
+   * snapshot if the log still ends at its offset.
+   */
+  readonly handedOver?: ProducerStates | undefined
   /** Receives the newest snapshot, which covers the log below `offset`. Called at most once, before any batch. */
   snapshot(bytes: Uint8Array, offset: Offset): void
   /**
@@ -34,16 +39,17 @@ export interface LogReplay {
 export async function replayLog (
   disk: Disk,
   directory: string,
-  segments: readonly Segment[],
+  { segments, logEndOffset }: { readonly segments: readonly Segment[], readonly logEndOffset: Offset },
   snapshots: StateSnapshots,
   replay: LogReplay
 ): Promise<void> {
-  const snapshot = await snapshots.newest()
+  const snapshot = replay.handedOver?.offset === logEndOffset ? replay.handedOver : await snapshots.newest()
   if (snapshot !== undefined) replay.snapshot(snapshot.bytes, snapshot.offset)
   if (segments[0]!.base > (snapshot?.offset ?? 0)) replay.gap?.()
   // Replay even the batches below the log start. Clients no longer read them, but they may hold the Raft group's
   // configuration.
   const from = Math.max(snapshot?.offset ?? 0, segments[0]!.base) as Offset
+  if (from === logEndOffset) return
   await walkLog(disk, directory, segments, from, (bytes, position) => replay.batch(bytes, position))
 }
 
