@@ -5,6 +5,9 @@ import type { Work } from './row.ts'
 /** A server is warm when its compilers take less than this share of its CPU. */
 export const compilingShareMax = 0.05
 
+/** A JVM compiles in waves, so one quiet turn proves little. */
+const warmTurnsMin = 3
+
 export interface WarmUp {
   /** Every server gets this many turns. */
   readonly min: number
@@ -22,17 +25,19 @@ export interface WarmUp {
  */
 export async function warmUp (works: readonly Work[], plan: WarmUp, report: (text: string) => void): Promise<void> {
   const { min, max, isConcurrent = false, keepsAll = false } = plan
-  const cold = new Set<Work>()
+  /** The turns that each server must still spend warm. */
+  const cold = new Map<Work, number>()
   for (let done = 0; done < min || (cold.size > 0 && done < max); done++) {
     const run = async (work: Work): Promise<void> => {
       const { compilingShare = 0 } = await work.turn()
       if (compilingShare > 0) {
         report(`unmeasured turn ${done + 1}: ${figure(100 * compilingShare)}% of CPU for compilers`)
       }
-      if (compilingShare < compilingShareMax) cold.delete(work)
-      else cold.add(work)
+      const left = compilingShare < compilingShareMax ? (cold.get(work) ?? 0) - 1 : warmTurnsMin
+      if (left > 0) cold.set(work, left)
+      else cold.delete(work)
     }
-    const due = done < min || keepsAll ? works : [...cold]
+    const due = done < min || keepsAll ? works : [...cold.keys()]
     if (isConcurrent) await Promise.all(due.map(run))
     else for (const work of due) await run(work)
   }
