@@ -169,7 +169,8 @@ export class RealDisk implements Disk {
       try {
         await underQuota<void>(this.#quotas.syncs, done => fs.fsync(fd, error => done(error, undefined)))
       } finally {
-        await this.#rest<void>(done => fs.close(fd, error => done(error ?? null, undefined)))
+        // Closing a folder writes nothing, and so is not worth a round trip through the pool.
+        fs.closeSync(fd)
       }
     }).finally(release)
   }
