@@ -598,13 +598,16 @@ const journal: Story = async story => {
 async function moves (story: Transcript): Promise<void> {
   const openWith = async (offset: number): Promise<void> => {
     const seen: string[] = []
-    await story.open({ flush: 'os' }, {
-      replay: {
-        handedOver: { offset: at(offset), bytes: Uint8Array.of(9) },
-        snapshot: (bytes, offset) => seen.push(`state ${bytes.join()} at ${offset}`),
-        batch: () => seen.push('batch')
+    await story.open(
+      { flush: 'os' },
+      {
+        replay: {
+          handedOver: { offset: at(offset), bytes: Uint8Array.of(9) },
+          snapshot: (bytes, offset) => seen.push(`state ${bytes.join()} at ${offset}`),
+          batch: () => seen.push('batch')
+        }
       }
-    })
+    )
     await story.step('replayed', () => seen)
   }
   await story.open({ flush: 'os' })
