@@ -248,9 +248,10 @@ export class PublicTypes {
 
   #method (type: string, member: TypeSymbol): Call[] {
     if ((member.flags & SymbolFlags.Method) === 0 || member.name.includes('asyncDispose')) return []
-    // The last overload is the general one. See src/client/overloads.ts.
+    // Beside a deprecated overload, the last one is the general one. See src/client/overloads.ts.
     const nodes = this.#nodes(member) as MethodDeclaration[]
-    const node = nodes.findLast(({ body }) => body === undefined) ?? nodes[0]!
+    const hasDeprecated = nodes.some(node => node.getFullText().includes('@deprecated'))
+    const node = hasDeprecated ? nodes.findLast(({ body }) => body === undefined)! : nodes[0]!
     const name = node.name.getText()
     const call = this.#call(`${type}.`, name, node, this.#doc(member))
     return [name === '[Symbol.asyncIterator]' ? { ...call, title: `for await … of ${type}` } : call]
@@ -278,8 +279,9 @@ export class PublicTypes {
     }
   }
 
-  #parameter ({ name, type, questionToken, initializer }: ParameterDeclaration): string {
-    return `${name.getText()}${questionToken === undefined && initializer === undefined ? '' : '?'}: ${
+  #parameter ({ name, type, questionToken, initializer, dotDotDotToken }: ParameterDeclaration): string {
+    const dots = dotDotDotToken === undefined ? '' : '...'
+    return `${dots}${name.getText()}${questionToken === undefined && initializer === undefined ? '' : '?'}: ${
       this.#typeText(type!)
     }`
   }

@@ -324,6 +324,7 @@ export class RingMQ {
 
   /**
    * Returns the API for listing, redriving and dropping the messages of a topic that a group has given up on.
+   * Without `deserializers`, their keys and values are bytes.
    *
    * @example
    * const deadLetters = client.deadLetters({ group: 'mails', topic: 'orders' })

@@ -98,7 +98,7 @@ const safe = [
   ]),
   'is<mq.Producer>()(client.producer())',
   "(kind: 'consumer' | 'retryingConsumer') => client[kind]({ group: 'g', topics: [/t/] }).forEach(({ key }) => key)",
-  "(kind: 'shareConsumer' | 'retryingConsumer') => client[kind]({ ...ofGroup, onError: e => e }).run(() => {})",
+  "(kind: 'shareConsumer' | 'retryingConsumer') => client[kind]({ ...ofGroup, onError: e => e }).close()",
   "(kind: 'producer' | 'delayedProducer') => client[kind]().send({ ...message, delay: new Date() })",
   '(tx: mq.Transaction | undefined, more: mq.MessageToSend) => [(tx ?? producer).send(message), (tx ?? producer).send(more)]',
   '(tx: mq.Transaction | undefined) => (tx ?? delayed).send({ ...message, delay: 1 })',
