@@ -55,7 +55,11 @@ function stage (t: Test, server: sdk.Broker, groupProtocol: 'classic' | 'consume
     const consumer = kafka.consumer({ groupId: group, maxWaitTimeInMs: 100 })
     let count = 0
     await consumer.subscribe({ topics: [pattern] })
-    await consumer.run({ eachMessage: async () => void count++ })
+    await consumer.run({
+      eachMessage: async () => {
+        count++
+      }
+    })
     if (busy !== undefined) await until(async () => await send(busy, 'probe') && count > 0)
     await consumer.disconnect()
     await sleep(5) // timestamps are whole milliseconds

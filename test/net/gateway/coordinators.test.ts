@@ -10,6 +10,7 @@ import { deleteGroups } from '../../../src/protocol/apis/delete-groups.ts'
 import { describeGroups } from '../../../src/protocol/apis/describe-groups.ts'
 import { findCoordinator } from '../../../src/protocol/apis/find-coordinator.ts'
 import { heartbeat } from '../../../src/protocol/apis/heartbeat.ts'
+import { offsetCommit } from '../../../src/protocol/apis/offset-commit.ts'
 import { listGroups } from '../../../src/protocol/apis/list-groups.ts'
 import { metadata } from '../../../src/protocol/apis/metadata.ts'
 import { offsetFetch } from '../../../src/protocol/apis/offset-fetch.ts'
@@ -265,4 +266,20 @@ t.test('all groups that are run here are listed', async t => {
   t.same(await list(), [NONE, ['a0', 'a1', 'a2', 'b0', 'b1', 'b2', 'moved']])
   lost = 1
   t.same(await list(), [COORDINATOR_NOT_AVAILABLE, ['a0', 'a2', 'b0', 'b2', 'moved']])
+})
+
+t.test('that a group has begun is noted only once no broker of version 0.4.0 would have to replay it', async t => {
+  for (const featureLevel of [15, 16]) {
+    const noted = new Set<unknown>()
+    const react: React = (message, out) => {
+      noted.add(message.hasBegun)
+      respond(out, message, { kind: 'offsets-committed', errorCodes: [] })
+    }
+    const { client } = await open(t, react, { cluster: { ...cluster, featureLevel } })
+    // This broker coordinates some of these groups.
+    for (const groupId of 'abcde') {
+      await client.call(offsetCommit, 10, { groupId, memberId: '', topics: [], hasBegun: true })
+    }
+    t.same([...noted], [featureLevel === 16])
+  }
 })
