@@ -134,18 +134,10 @@ export class RetryingConsumer<Key = Buffer, Value = Buffer> extends GroupConsume
     })
   }
 
+  // It has no overload with `postpone`, or programs could no longer call it on a union with a share consumer.
   /** @prefer forEach */
-  run (
-    work: (message: RetriedMessage<Key, Value>, context: RetryContext) => void | Promise<void>,
-    options?: RetryingRunOptions
-  ): Promise<void>
-  /** @prefer forEach */
-  run (
-    work: (message: RetriedMessage<Key, Value>, context: WorkContext) => void | Promise<void>,
-    options?: RetryingRunOptions
-  ): Promise<void>
   async run (
-    work: (message: RetriedMessage<Key, Value>, context: RetryContext) => void | Promise<void>,
+    work: (message: RetriedMessage<Key, Value>, context: WorkContext) => void | Promise<void>,
     options?: RetryingRunOptions
   ): Promise<void> {
     await this.forEach(work, options)

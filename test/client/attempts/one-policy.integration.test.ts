@@ -23,7 +23,9 @@ const broker = await openBroker(t)
 const warnings: string[] = []
 const onWarning = ({ message }: Error): number => warnings.push(message)
 process.on('warning', onWarning)
-t.teardown(() => void process.off('warning', onWarning))
+t.teardown(() => {
+  process.off('warning', onWarning)
+})
 
 type Options = Pick<ShareConsumerOptions, 'retries' | 'backOff' | 'timeout' | 'onError' | 'deserializers'>
 type Handler = (message: SharedMessage, context: RetryContext) => unknown
@@ -33,7 +35,7 @@ type Kind = typeof kinds[number]
 
 /** Starts a retrying consumer in a mode, or a share consumer with an order. */
 async function start (stage: Stage, kind: Kind, options: Options, handler: Handler, concurrency = 4) {
-  const common = { group: stage.name, topics: [stage.name], onError: (error: unknown) => void stage.errors.push(error) }
+  const common = { group: stage.name, topics: [stage.name], onError: (error: unknown) => stage.errors.push(error) }
   const work: Handler = (message, context) => {
     stage.seen.push(`${message.value}/${message.attempt}`)
     return handler(message, context)
@@ -43,7 +45,7 @@ async function start (stage: Stage, kind: Kind, options: Options, handler: Handl
     ? stage.client.shareConsumer({ ...common, ...options, orderBy: kind })
     : stage.client.retryingConsumer({ ...common, ...options, sessionTimeout: graceMs, retry: { mode: kind } })
   const ended = consumer.run(work as never, { concurrency })
-  return async (): Promise<void> => void await Promise.all([consumer.close(), ended])
+  return async (): Promise<void> => await consumer.close().then(() => ended)
 }
 
 function test (name: string, some: readonly Kind[], body: (t: Test, stage: Stage, kind: Kind) => Promise<void>): void {
@@ -158,6 +160,12 @@ t.test('a plain consumer retries both errors as any other, and warns', async t =
   await stage.send(['a1'])
   const errors = [new PermanentError('bad'), new TryAgainError('down'), new Error('last')]
   const consumer = stage.client.consumer({ group: stage.name, topics: [stage.name], retries: 2, onError: () => {} })
-  await t.rejects(consumer.forEach(() => Promise.reject(errors.shift()!)), { message: 'last' })
+  await t.rejects(
+    consumer.forEach(() => {
+      const error = errors.shift()!
+      throw error
+    }),
+    { message: 'last' }
+  )
   t.match(warnings.filter(text => text.includes(`group ${stage.name} `)), [/PermanentError/, /TryAgainError/])
 })

@@ -21,7 +21,7 @@ function start (
   work: Handler
 ): Started {
   const { client, name } = stage
-  const options = { group: name, topics: [name], onError: (error: unknown) => void stage.errors.push(error), ...more }
+  const options = { group: name, topics: [name], onError: (error: unknown) => stage.errors.push(error), ...more }
   const consumer = way === 'later' || way === 'wait'
     ? client.retryingConsumer({ ...options, retry: { mode: way } })
     : way === 'transactional'
