@@ -3,6 +3,7 @@ import { systemClock } from '../../base/clock.ts'
 import { BoundedMap } from '../../base/collections/bounded.ts'
 import { ErrorCode } from '../../domain/error-code.ts'
 import { BrokerError, lookupFailure, topicError } from '../errors/broker-error.ts'
+import { PartitionGoneError } from '../errors/partition-gone-error.ts'
 import type { Cluster, SizeLimit, TopicInfo } from './cluster.ts'
 import type { Connection } from './connection.ts'
 import { isRetriable, type Outage, retrying } from '../deadlines.ts'
@@ -14,6 +15,13 @@ export type KnownTopic = TopicInfo & SizeLimit
 export interface Route {
   readonly connection: Connection
   readonly topic: KnownTopic
+}
+
+interface CachedTopic {
+  readonly topic: KnownTopic
+  readonly sinceMs: number
+  /** The most partitions that this client has seen in deleted topics of the same name. */
+  readonly formerCount: number
 }
 
 /** Cached metadata expires after this time, because partitions may have been added. */
@@ -29,7 +37,7 @@ export class TopicRouter {
   readonly cluster: Cluster
   readonly sizes = new RequestSizes()
   /** The cached topics by name, oldest first. */
-  readonly #known = new BoundedMap<string, { readonly topic: KnownTopic, readonly sinceMs: number }>(topicsMax)
+  readonly #known = new BoundedMap<string, CachedTopic>(topicsMax)
   /** The lookups in flight, keyed by topic name and by whether the topic may be created. */
   readonly #inFlight = new Map<string, Promise<KnownTopic>>()
   /** Topic names, keyed by the first 8 digits of the topic id. */
@@ -129,8 +137,10 @@ export class TopicRouter {
   }
 
   learn (topic: KnownTopic): void {
+    const { topic: before = topic, formerCount: count = 0 } = this.#known.get(topic.name) ?? {}
+    const formerCount = before.id === topic.id ? count : Math.max(count, before.partitions.length)
     this.#known.delete(topic.name)
-    this.#known.set(topic.name, { topic, sinceMs: systemClock.monotonicMs() })
+    this.#known.set(topic.name, { topic, sinceMs: systemClock.monotonicMs(), formerCount })
     if (this.#byPrefix.size >= topicsMax) this.#byPrefix.clear()
     this.#byPrefix.set(topic.id.slice(0, 8), topic.name)
   }
@@ -144,6 +154,9 @@ export class TopicRouter {
     if (isAgain) this.cluster.distrustLeaders(name)
     const mayHaveMoved = isAgain || this.cluster.hasTimedOutSince(this.#known.get(name)?.sinceMs ?? 0)
     const topic = (mayHaveMoved ? undefined : this.get(name)) ?? await this.find(name, false)
+    if (partition >= topic.partitions.length && partition < (this.#known.get(name)?.formerCount ?? 0)) {
+      throw new PartitionGoneError(name, partition)
+    }
     const leader = topic.partitions[partition]?.leader ?? -1
     if (leader < 0) throw topicError(name, ErrorCode.LEADER_NOT_AVAILABLE, `partition ${partition} has no leader`)
     return { topic, connection: await this.cluster.to(leader, isStalled) }
@@ -173,6 +186,7 @@ export class TopicRouter {
       },
       error => {
         isStalled ||= isStall(error)
+        if (error instanceof PartitionGoneError) return false
         return error instanceof BrokerError ? error.canRetry : canRepeat && isRetriable(error)
       },
       outage

@@ -1,6 +1,7 @@
 /** The state of an unacknowledged batch, and the classification of its failures. */
 import type { BatchBuilder } from './batch-builder.ts'
 import { isShutOut } from '../errors/access-error.ts'
+import { PartitionGoneError } from '../errors/partition-gone-error.ts'
 import { RingMQError } from '../errors/error.ts'
 import { BrokerError } from '../errors/broker-error.ts'
 import { ClosedError, ConnectionError } from '../errors/connection-error.ts'
@@ -79,6 +80,7 @@ export async function settled (response: Promise<BatchResponse>): Promise<void> 
  * @param isNumbered  whether the batch has sequence numbers, which make it safe to send twice
  */
 export function canRepeat ({ deadlineMs = Infinity }: OpenBatch, failure: unknown, isNumbered: boolean): boolean {
+  if (failure instanceof PartitionGoneError) return false
   return isRetriable(failure) && (isNumbered || failure instanceof BrokerError) && hasTimeToRetry(deadlineMs)
 }
 

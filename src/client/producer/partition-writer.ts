@@ -253,9 +253,11 @@ export class PartitionWriter implements Accumulator<BatchBuilder, BatchResponse>
       // Check again: this attempt may have timed out meanwhile, and must not replace a later attempt's producer id.
       if (this.#sequence.producer === undefined) this.#sequence.producer = this.#identity = identity
     }
-    // Throw if the topic was recreated, because the new one may lack this partition and no leader would ever be found.
-    this.#options.routedId?.(topic)
-    const route = await this.#router.leaderOf(topic, partition, isAgain, this.#isStalled)
+    const route = await this.#router.leaderOf(topic, partition, isAgain, this.#isStalled).catch(error => {
+      // Ordered messages choose another partition if their topic was recreated, perhaps without this one.
+      this.#options.routedId?.(topic)
+      throw error
+    })
     // The client asks each broker for its request size limit. With acks=0, await the answer before sending: closing the
     // socket before it arrives would reset the connection and drop the batches still in the socket's buffer.
     if (this.#session.acks === 0) await this.#router.sizes.learn(route.connection)
@@ -368,8 +370,9 @@ export class PartitionWriter implements Accumulator<BatchBuilder, BatchResponse>
       this.#renumber(true)
     } else if (badRecord !== undefined && count > 1) this.#split(first, Math.min(Math.max(badRecord, 1), count - 1))
     else this.#giveUp([first], failure)
-    // If the leader itself rejected the batch permanently, no back-off or leader lookup is needed.
-    if (failure instanceof BrokerError) this.#hasFailed = failure.canRetry
+    // If the leader itself rejected the batch permanently, no back-off or lookup is needed. But a topic that has
+    // forgotten the producer may be a new one, with other partitions.
+    if (failure instanceof BrokerError) this.#hasFailed = failure.canRetry || isForgotten(failure)
   }
 
   /** Replaces a batch with two smaller ones. @param count  the number of messages in the first of them */
