@@ -195,6 +195,10 @@ const trial: Choices = {
     command: 'test/balance/swings/run.ts'
   },
 
+  pairs: {
+    about: "runs 2,000 programs that combine the SDK's features in virtual time, and judges them by a model",
+    command: `${largeYoungHeap} test/pairs/run.ts`
+  },
   soak: {
     about: 'runs the simulator on seed after seed, and continues where it last stopped',
     command: `${largeYoungHeap} test/sim/soak.ts`,

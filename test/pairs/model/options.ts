@@ -1,0 +1,78 @@
+/** What the manual says of options that meet: which ones have an effect, and which are refused or warned of by name. */
+import type { Group, Message } from '../program.ts'
+
+const conditions = ['replace', 'hold', 'cancel', 'release', 'partitionBy'] as const
+
+/** The fields of a message that have no effect. The SDK must warn of each. */
+export function ignoredFields (message: Message): Array<keyof Message> {
+  const names: ReadonlyArray<keyof Message> = message.via !== undefined
+    ? [...conditions, 'idempotencyKey']
+    : message.delay === undefined
+    ? conditions
+    : []
+  return names.filter(name => name in message)
+}
+
+export function effective (message: Message): Message {
+  const ignored: string[] = ignoredFields(message)
+  return Object.fromEntries(Object.entries(message).filter(([name]) => !ignored.includes(name))) as Message
+}
+
+/** The text that selects the partition of a delayed message in place of its key. */
+export const chooserOf = ({ delay, partitionBy, idempotencyKey, cancel, release }: Message): string | undefined =>
+  delay === undefined ? undefined : partitionBy ?? idempotencyKey ?? cancel ?? release
+
+/** Returns the option that the refusal of a message must name, or undefined if its options fit together. */
+export function refusedField (
+  { idempotencyKey, replace, hold, cancel, release, partitionBy }: Message
+): string | undefined {
+  if (idempotencyKey === undefined && replace === true) return 'replace'
+  if (idempotencyKey === undefined && hold !== undefined) return 'hold'
+  if (cancel !== undefined && release !== undefined) return 'release'
+  const namesAnother = idempotencyKey !== undefined && (cancel ?? release ?? idempotencyKey) !== idempotencyKey
+  return namesAnother && partitionBy === undefined ? 'partitionBy' : undefined
+}
+
+/** Returns the options of which the refusal of a consumer must name one. It is empty if they fit together. */
+export function refusedOptions (group: Group): string[] {
+  const { kind, retries, maxRetries, backOff } = group
+  const names = (['initialDelay', 'maxDelay', 'retryDelay'] as const).filter(name =>
+    backOff !== undefined && name in group
+  )
+  return kind === 'share' && retries !== undefined && maxRetries !== undefined ? [...names, 'maxRetries'] : names
+}
+
+/** The options of a consumer that another one outranks. The SDK must warn of each. */
+export const outrankedOptions = ({ retries, maxRetries, initialDelay = 0, maxDelay = Infinity }: Group): string[] => [
+  ...retries !== undefined && (maxRetries ?? retries) !== retries ? ['retries'] : [],
+  ...initialDelay > maxDelay ? ['initialDelay'] : []
+]
+
+export function retriesOf ({ kind, retries, maxRetries, orderBy }: Group): number {
+  if (kind !== 'retrying' && kind !== 'share') return Infinity
+  return maxRetries ?? retries ?? (orderBy === 'key' ? Infinity : 3)
+}
+
+/** Returns the shortest and the longest wait for a retry. */
+export function waitAfter (group: Group, failures: number): readonly [minMs: number, maxMs: number] {
+  const { kind, backOff, isBackOffFixed, retryDelay = 1000, initialDelay = 2000 } = group
+  const doubled = (firstMs: number, msMax: number): number => Math.min(firstMs * 2 ** (failures - 1), msMax)
+  const hourMs = 3_600_000
+  if (kind !== 'retrying' && kind !== 'share') return [0, Infinity]
+  if (backOff !== undefined && isBackOffFixed === true) return [backOff, backOff]
+  if (backOff !== undefined) return [doubled(backOff, hourMs), 1.25 * doubled(backOff, hourMs)]
+  const ms = kind === 'share'
+    ? doubled(retryDelay, 30_000)
+    : doubled(initialDelay, group.maxDelay ?? (initialDelay > 30_000 ? hourMs : 30_000))
+  return [ms, ms]
+}
+
+/** Which messages of a partition a consumer handles one after the other. */
+export function orderOf ({ kind, orderBy, mode, concurrency = 1 }: Group): 'partition' | 'key' | 'none' {
+  if (kind === 'share') return orderBy ?? 'none'
+  if (kind === 'retrying') return mode === 'wait' || concurrency === 1 ? 'partition' : 'key'
+  return orderBy ?? 'partition'
+}
+
+export const names = (texts: readonly string[], name: string): boolean =>
+  texts.some(text => new RegExp(`\\b${name}\\b`).test(text))
