@@ -71,7 +71,8 @@ export class FailureHandler {
   }
 
   get #messages (): MessageWriter {
-    return this.#writer ??= this.#client.produce(failureSettings).writer.messages
+    this.#writer ??= this.#client.produce(failureSettings).writer.messages
+    return this.#writer
   }
 
   async #withTopics<T> (stored: RawMessage, write: () => Promise<T>): Promise<T> {

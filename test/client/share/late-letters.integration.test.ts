@@ -19,7 +19,7 @@ async function race (t: Test, key: string | null) {
   t.teardown(async () => await operator.close())
   const held: Array<() => void> = []
   proxy.onRequest = bytes =>
-    bytes.includes(letterFenceHeader) && held.length < 2 ? new Promise<void>(pass => held.push(pass)) : undefined
+    bytes.includes(letterFenceHeader) && held.length < 2 ? new Promise<void>(resolve => held.push(resolve)) : undefined
   await operator.admin().createTopic({ name: stage.name, partitions: 4 })
   await operator.producer().send({ topic: stage.name, partition: 0, key, value: 'bad' })
   const consumer = stage.start({ maxRetries: 0 }, failing('bad'))
