@@ -235,7 +235,7 @@ export class JobPuts {
   /** @param follows  the sequence number of the put in flight before this one */
   async #attempt (put: Put, connection: Connection, follows?: number): Promise<Response> {
     const { level, requestBytesMax } = this.#requests.probes.of(connection)!
-    const jobs = put.calls.flatMap(({ jobs }) => jobs)
+    const jobs = put.calls.length === 1 ? put.calls[0]!.jobs : put.calls.flatMap(({ jobs }) => jobs)
     checkSize(jobs, requestBytesMax)
     // Older clusters drop the token. There each job needs an idempotency key, or a root job that has one.
     put.canRepeat = level >= jobControlLevel ||

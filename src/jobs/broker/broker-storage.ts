@@ -142,7 +142,7 @@ export class BrokerStorage implements JobStorage {
   }
 
   async add (jobs: readonly NewJob[]): Promise<AddedJob[]> {
-    const toPut = jobs.map(({ topic, ...job }) => ({ ...job, tube: tubeOf(topic) }))
+    const toPut = jobs.map(job => ({ tube: tubeOf(job.topic), ...job }))
     const added: AddedJob[] = []
     for (let start = 0; start < toPut.length;) {
       let end = start + 1
@@ -151,7 +151,7 @@ export class BrokerStorage implements JobStorage {
         end < toPut.length && (bytes += toPut[end]!.body.length) <= atomicBytesMax;
       ) end++
       const put = toPut.slice(start, end)
-      added.push(...await this.#request(async client => await client.put(put), { full: fullErrors }))
+      added.push(...await this.#request(client => client.put(put), { full: fullErrors }))
       start = end
     }
     return added
