@@ -71,7 +71,7 @@ function contestantsOf (group: Group, row: Row): Contestant[] {
   const named = options.servers.length > 0 ? options.servers : ['this', isBulk ? 'kafka' : 'control']
   const possible = ['this', 'control', 'spread']
   if (!isBulk) possible.push('unchecked', 'delay')
-  else if (roundTripMs === undefined && row.afterIdling === undefined) possible.push('kafka')
+  else if (roundTripMs === undefined && row.beforeIdling === undefined) possible.push('kafka')
   if (kind === 'cluster') possible.push('tls')
   const all = [...commits, ...others.filter(({ name }) => possible.includes(name))]
   return all
@@ -231,7 +231,7 @@ console.log(`earlier commit: ${revision}, threads: ${threadCounts.join() || 'def
 console.log('Figures are medians. A ratio is followed by its quartiles and its extremes.')
 for (const { group, entries } of plans) {
   for (const [row, own] of entries) {
-    for (const entry of own.filter(({ name }) => name === 'this' && row.afterIdling !== undefined)) {
+    for (const entry of row.beforeIdling === undefined ? [] : own) {
       entry.idlers = await startIdlers(entry, group, row, { rounds: options.rounds, idleMs })
       report(`${row.name}: the brokers idle for ${idleMs / 1000} s`)
     }

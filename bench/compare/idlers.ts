@@ -7,13 +7,13 @@ import { type Contestant, startTarget } from './targets.ts'
 export async function startIdlers (
   contestant: Contestant,
   group: Group,
-  { beforeIdling, afterIdling }: Row,
+  row: Row,
   { rounds, idleMs }: { readonly rounds: number, readonly idleMs: number }
 ): Promise<Work> {
   const idlers: Array<{ readonly target: Target, readonly rested: Promise<void> }> = []
   while (idlers.length < rounds) {
     const target = await startTarget(contestant, group)
-    await beforeIdling!(target)
+    await row.beforeIdling!(target)
     idlers.push({ target, rested: sleep(idleMs) })
   }
   return {
@@ -21,7 +21,7 @@ export async function startIdlers (
     turn: async () => {
       const { target, rested } = idlers.shift()!
       await rested
-      return await afterIdling!(target).finally(target.stop)
+      return await (await row.open(target)).turn().finally(target.stop)
     }
   }
 }

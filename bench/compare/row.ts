@@ -49,9 +49,8 @@ export interface Row {
   /** How many unmeasured turns every server gets, unless it is the usual number. */
   readonly warmUpTurns?: number
   open(target: Target): Work | Promise<Work>
-  /** With these, this checkout has a new broker for each round, which idles between the two. */
+  /** With this, each round has new brokers, which idle between this and their turn. */
   readonly beforeIdling?: (target: Target) => Promise<void>
-  readonly afterIdling?: (target: Target) => Promise<Turn>
 }
 
 /** Rows that share their servers. */

@@ -77,45 +77,43 @@ async function onNewTopic (target: Target, load: Load, length: Length): Promise<
 /** The figures are those of 64 partitions. Each load lasts for seconds, so that it pays for its own checkpoints. */
 export function partitionsRow (name: string, smoke: boolean): Row {
   const load = { connections: 64, inFlight: 1, valueBytes: 1024 }
-  const lengthOf = (seconds: number): Length => smoke ? { seconds: 1, counted: 1 } : { seconds, counted: seconds - 1 }
+  const lengthOf = (seconds: number): Length => smoke ? { seconds: 1, counted: 1 } : { seconds, counted: 2 }
   return {
     name,
     countsMessages: true,
     warmUpTurns: 1,
+    bytes: 300e6,
     open: target => ({
       turn: async () => {
-        const one = rateOf(await onNewTopic(target, { ...load, partitions: 1 }, lengthOf(2)))
-        const many = await onNewTopic(target, { ...load, partitions: 64 }, lengthOf(3))
-        return { ...many, details: { 'one partition, per second': one, "rate ÷ one partition's": rateOf(many) / one } }
+        const one = rateOf(await onNewTopic(target, { ...load, partitions: 1 }, lengthOf(3)))
+        const many = await onNewTopic(target, { ...load, partitions: 64 }, lengthOf(6))
+        const ratio = { 'one partition, per second': one, "rate ÷ one partition's": rateOf(many) / one }
+        return { ...many, details: { ...many.details, ...ratio } }
       }
     })
   }
 }
 
-/**
- * The load is that of `ringmq bench scaling`. A broker of this checkout meets it once, after its idle time, and seconds
- * 10 to 15 count. A broker that it is compared with stays warm, and needs only one second before its five.
- */
+/** The load is that of `ringmq bench scaling`. Each broker meets it once after its idle time; seconds 10 to 15 count. */
 export function burstRow (name: string, smoke: boolean): Row {
   const threads = availableParallelism()
   const load = { partitions: 2 * threads, connections: 32 * threads, inFlight: 5, valueBytes: 100 }
-  const lengthOf = (seconds: number): Length => smoke ? { seconds: 1, counted: 1 } : { seconds, counted: 5 }
   return {
     name,
     countsMessages: true,
-    warmUpTurns: 1,
     bytes: 500e6,
     beforeIdling: async target => {
       await withClient(target, async client => await client.createTopic(topic, load.partitions))
       await saturate(target, load, { seconds: 1, counted: 1 })
     },
-    open: target => ({ turn: async () => await onNewTopic(target, load, lengthOf(6)) }),
-    afterIdling: async target => {
-      const before = await threadsInUse(target)
-      const turn = await saturate(target, load, lengthOf(15))
-      const inUse = { 'threads with partitions before': before, 'and afterwards': await threadsInUse(target) }
-      return { ...turn, details: { ...turn.details, ...inUse } }
-    }
+    open: target => ({
+      turn: async () => {
+        const before = await threadsInUse(target)
+        const turn = await saturate(target, load, smoke ? { seconds: 1, counted: 1 } : { seconds: 15, counted: 5 })
+        const inUse = { 'threads with partitions before': before, 'and afterwards': await threadsInUse(target) }
+        return { ...turn, details: { ...turn.details, ...inUse } }
+      }
+    })
   }
 }
 
