@@ -122,26 +122,35 @@ export async function raiseSizeLimitFor (router: TopicRouter, message: RawMessag
 async function openTopic (router: TopicRouter, { name, origin, wanted }: WantedTopic): Promise<void> {
   const { cluster } = router
   await retrying(cluster.timeoutMs, async () => {
-    if ((await cluster.existingTopics([name])).length === 0) await createTopic(cluster, name, origin, wanted)
+    if ((await cluster.existingTopics([name])).length === 0) await createTopic(router, name, origin, wanted)
     else await checkTopic(cluster, name, wanted)
   }, error => error instanceof RingMQError && (error.canRetry || error.code === 'TOPIC_ALREADY_EXISTS'))
   await router.find(name, false)
 }
 
 async function createTopic (
-  cluster: Cluster,
+  router: TopicRouter,
   name: string,
   { name: from, partitions }: KnownTopic,
   wanted: Settings
 ): Promise<void> {
-  const settings = (await cluster.topicSettings(from)).filter(({ name }) => inherited.has(name))
+  const settings = (await settingsOf(router, from)).filter(({ name }) => inherited.has(name))
   // Deduplication must be off whatever the brokers' default is, because a message that fails again has the same key and
   // value.
   const all = { ...wanted, 'ringmq.dedup': 'off' }
-  await cluster.createTopic(name, partitions.length, partitions[0]!.replicas.length, [
+  await router.cluster.createTopic(name, partitions.length, partitions[0]!.replicas.length, [
     ...settings,
     ...Object.entries(all).map(([name, value]) => ({ name, value }))
   ])
+}
+
+/** Returns none if the topic has just been deleted. The router can tell that from a broker that is behind. */
+async function settingsOf (router: TopicRouter, topic: string): Promise<Array<{ name: string, value: string }>> {
+  const isMissing = (error: RingMQError): boolean => error.code === 'UNKNOWN_TOPIC_OR_PARTITION'
+  return await router.cluster.topicSettings(topic).catch(async error => {
+    if (isMissing(error) && await router.find(topic, false).then(() => false, isMissing)) return []
+    throw error
+  })
 }
 
 async function checkTopic (cluster: Cluster, name: string, wanted: Settings): Promise<void> {
