@@ -157,7 +157,9 @@ export async function openHost (root: string): Promise<Simulate> {
     stage = { world, network, broker }
     const warnings: string[] = []
     Object.assign(cryptoRandom, world.random('sdk'))
-    process.emitWarning = warning => void warnings.push(String(warning))
+    process.emitWarning = warning => {
+      warnings.push(String(warning))
+    }
     const host: Host = {
       sdk,
       warnings,

@@ -9,7 +9,7 @@ export const receiptTopic = 'receipts'
 export const idOf = ({ headers }: ConsumedMessage): number => Number(headers.id)
 
 type Controls = Pick<Consumer, 'pause' | 'resume' | 'seek'>
-type Context = WorkContext & { readonly postpone?: (ms: number) => unknown }
+type Context = WorkContext & { readonly postpone?: (ms: number) => Promise<void> }
 
 interface Running {
   readonly member: Member
@@ -167,7 +167,7 @@ export class Members {
     }
     if (reaction === 'postpone' && context.postpone !== undefined) {
       end('postponed')
-      return void await context.postpone(postponeMs)
+      return await context.postpone(postponeMs)
     }
     const hangs = reaction === 'hang' && timeout !== undefined
     if (hangs) await host.sleep(10 * timeout, context.signal)
