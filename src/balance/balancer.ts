@@ -87,6 +87,8 @@ export class Balancer {
   #measuredAt: number
   /** The last time at which the load needed this thread. */
   #neededAt: number
+  /** A large plan can outlast its claims. */
+  #isCarryingOut = false
 
   constructor (options: BalancerOptions) {
     this.#options = options
@@ -263,7 +265,7 @@ export class Balancer {
     planFor: (targets: ReadonlyMap<number, ThreadFigures>) => Plan
   ): void {
     const { board, thread } = this.#options
-    if (!board.claim(thread)) return
+    if (this.#isCarryingOut || !board.claim(thread)) return
     const targets = new Map<number, ThreadFigures>()
     for (const [other, figures] of this.#figures(now).entries()) {
       if (other !== thread && isTarget(other, figures) && board.claim(other)) targets.set(other, figures)
@@ -278,7 +280,11 @@ export class Balancer {
       const moves = Array.from(plan, ([{ partition }, to]) => [partition.name, to] as const)
       this.#options.onShed(this.#lastUtilization, Object.fromEntries(moves))
     }
-    this.#carryOut(plan, reason).then(() => changed.forEach(one => board.release(one, true)))
+    this.#isCarryingOut = true
+    this.#carryOut(plan, reason).then(() => {
+      this.#isCarryingOut = false
+      for (const one of changed) board.release(one, true)
+    })
   }
 
   async #carryOut (plan: Plan, reason: MoveReason): Promise<void> {

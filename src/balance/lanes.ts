@@ -5,22 +5,23 @@
  */
 import { movesAtOnceMax } from './shedding.ts'
 
-/** A move is quick if it takes no longer than this, or than `slowdownMax` times the plan's quickest move. */
+/** A move is quick if it takes no longer than this, or than `slowdownMax` times the last move that ran alone. */
 const quickMsMax = 50
 const slowdownMax = 1.5
 
 /** @param moves  begins the next move each time it is advanced. A move must not reject. */
 export async function runInLanes (moves: Iterator<Promise<void>>, now: () => number): Promise<void> {
   let lanes = 0
-  let quickestMs = Infinity
+  let aloneMs = 0
   const runLane = async (): Promise<void> => {
     const opened: Array<Promise<void>> = []
     lanes++
     for (let beganAt = now(), move = moves.next(); move.done !== true; beganAt = now(), move = moves.next()) {
+      const beganAlone = lanes === 1
       await move.value
       const tookMs = now() - beganAt
-      const isQuick = tookMs <= quickMsMax || (quickestMs < Infinity && tookMs <= slowdownMax * quickestMs)
-      quickestMs = Math.min(quickestMs, tookMs)
+      const isQuick = tookMs <= Math.max(quickMsMax, slowdownMax * aloneMs)
+      if (beganAlone) aloneMs = tookMs
       if (!isQuick && lanes > 1) break
       if (isQuick && lanes < movesAtOnceMax) opened.push(runLane())
     }

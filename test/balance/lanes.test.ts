@@ -40,8 +40,13 @@ t.test('on a slow disk, moves widen as long as that does not slow them down', as
   t.ok(Math.max(...await run(200, running => 400 * running)) <= 3)
 })
 
-t.test('the machine becomes slow: the moves go on one at a time', async t => {
-  t.strictSame((await run(200, (_, index) => index < 100 ? 10 : 1000)).slice(-5), [1, 1, 1, 1, 1])
+t.test('the cores become scarce: the moves go on with few at a time', async t => {
+  const widths = await run(200, (running, index) => index < 100 ? 10 : 1000 * running)
+  t.ok(Math.max(...widths.slice(-50)) <= 3)
+})
+
+t.test('one move is unusually quick: the others still run together', async t => {
+  t.equal(Math.max(...await run(200, (_, index) => index === 0 ? 1 : 60)), 32)
 })
 
 t.test('an empty plan ends at once', async t => {
