@@ -12,6 +12,7 @@ import { BlockPool } from '../../src/log/writing/block-pool.ts'
 import { borrowingDisk } from '../../src/disk/borrowing-disk.ts'
 import { HardStateStore, readVotedGroups } from '../../src/disk/hard-state-store.ts'
 import { defaultLogConfig, Log, type LogConfig } from '../../src/log/log.ts'
+import type { ProducerStates } from '../../src/log/recovery/state-snapshots.ts'
 import { AmnesiaNotes } from '../../src/replica/amnesia-notes.ts'
 import { readBurstMs, ReadThrottle } from '../../src/log/reading/read-throttle.ts'
 import { createBuckets, SharedBuckets } from '../../src/runtime/threads/shared-buckets.ts'
@@ -235,6 +236,8 @@ export class Node<State extends DerivedState = DerivedState> {
       const isLost = (await disk.list(directory)).length === 0 &&
         (await readVotedGroups(disk, '/data/meta')).has(group)
       if (isLost && this.cluster.initial.voters.length > 1) await notes.write('surely')
+      const handedOver = (handover as { snapshot?: ProducerStates } | undefined)?.snapshot
+      const replay = { ...replicaState.replay(), handedOver }
       const opened = await Log.open({
         directory,
         disk,
@@ -251,7 +254,7 @@ export class Node<State extends DerivedState = DerivedState> {
         onLoss: async () => await notes.write('maybe'),
         visibleStartIn,
         keptFrom: () => replicaState.keptFrom
-      }, replicaState.replay())
+      }, replay)
       if (opened.state === 'damaged') throw new Error(opened.damage.reason)
       const loss = await notes.read()
       const replica = new Replica({

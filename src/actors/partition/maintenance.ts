@@ -91,6 +91,7 @@ interface RecentBatches {
 export interface MovedMaintenance {
   readonly checkAt: number
   readonly recent: RecentBatches
+  readonly bytesSinceSnapshot: number
 }
 
 export class Maintenance {
@@ -131,11 +132,14 @@ export class Maintenance {
 
   started (out: Outbox, now: number, moved?: MovedMaintenance): void {
     this.#recent = moved?.recent ?? this.#recent
+    this.#bytesSinceSnapshot = moved?.bytesSinceSnapshot ?? this.#bytesSinceSnapshot
     this.#checkAfter(moved === undefined ? this.#checkMs() : Math.max(0, moved.checkAt - now), out, now)
   }
 
   handOver (): MovedMaintenance {
-    return { checkAt: this.#checkAt, recent: this.#recent }
+    // A snapshot that is not saved yet is taken again after the next append.
+    const bytesSinceSnapshot = this.#snapshot === undefined ? this.#bytesSinceSnapshot : snapshotBytes
+    return { checkAt: this.#checkAt, recent: this.#recent, bytesSinceSnapshot }
   }
 
   #checkAfter (delayMs: number, out: Outbox, now: number): void {

@@ -307,16 +307,17 @@ export class PartitionFactory {
     }
     let derived = await this.#derivedOf(spec, config)
     let state = replicas.state(spec.initial, derived)
-    const open = async (): ReturnType<ReactorLogs['open']> =>
+    // The partition's callbacks would keep the whole handover in memory if this one referred to it.
+    const open = async (handedOver?: Handover['snapshot']): ReturnType<ReactorLogs['open']> =>
       await logs.open(topicId, partition, config, state, {
         topic,
         notes,
-        handedOver: handover?.snapshot,
+        handedOver,
         onExpired: (expired, limits) => {
           if (!isInternal(spec)) this.#retention.add(topic, expired, limits)
         }
       })
-    let opened = await open()
+    let opened = await open(handover?.snapshot)
     if (opened.state === 'damaged' && await this.#isHeldByOthers(spec, notes, hasOthers)) {
       logger.error({ topic, partition, ...opened.damage }, 'log is damaged; fetching it again from the other replicas')
       await logs.giveUp(topicId, partition)

@@ -85,44 +85,42 @@ export class ReactorLogs {
     { topic, onExpired, handedOver, notes = this.notes(topicId, partition) }: LogOwner = {}
   ): ReturnType<typeof Log.open> {
     const { disk, clock, bootId, journals, scans, cleaner, logger, metrics: row } = this.#options
-    const opened = await Log.open(
-      {
-        directory: this.#checkedDirectory(topicId, partition),
-        disk,
-        borrowingDisk: this.borrowingDisk,
-        // The metadata must go on, because it tells this broker what it may delete.
-        alwaysBorrows: topicId === metadataTopicId,
-        pool: this.#pool,
-        spares: this.#options.spares,
-        clock,
-        config,
-        bootId,
-        // Even older broker versions must read the metadata log, to learn the cluster's feature level. They cannot replay
-        // the shared write-ahead journal, so this log does not use it.
-        journals: topicId === metadataTopicId ? undefined : journals,
-        scan: scans.scan,
-        cleaner,
-        onRound: roundLogger(
-          logger,
-          { topic, partition, group: `${topicId}-${partition}` },
-          () => row.add(metrics.damagedSegments)
-        ),
-        visibleStartIn,
-        unmarked: this.#unmarked,
-        onRepaired: () => logger.info({ topic, partition }, 'replaced the files of a log after a failed sync'),
-        onLoss: async loss => {
-          if (loss !== undefined) logger.error({ topic, partition, ...loss }, 'the log has lost records')
-          await notes.write('maybe')
-        },
-        keptFrom: () => state.keptFrom,
-        ...onExpired === undefined ? {} : { onExpired },
-        onGroup: (bytes, tookMs, synced) => {
-          row.observe(metrics.groupCommitBytes, bytes)
-          if (synced) row.observe(metrics.syncSeconds, tookMs / 1000)
-        }
+    const replay = { ...state.replay(), handedOver }
+    const opened = await Log.open({
+      directory: this.#checkedDirectory(topicId, partition),
+      disk,
+      borrowingDisk: this.borrowingDisk,
+      // The metadata must go on, because it tells this broker what it may delete.
+      alwaysBorrows: topicId === metadataTopicId,
+      pool: this.#pool,
+      spares: this.#options.spares,
+      clock,
+      config,
+      bootId,
+      // Even older broker versions must read the metadata log, to learn the cluster's feature level. They cannot replay
+      // the shared write-ahead journal, so this log does not use it.
+      journals: topicId === metadataTopicId ? undefined : journals,
+      scan: scans.scan,
+      cleaner,
+      onRound: roundLogger(
+        logger,
+        { topic, partition, group: `${topicId}-${partition}` },
+        () => row.add(metrics.damagedSegments)
+      ),
+      visibleStartIn,
+      unmarked: this.#unmarked,
+      onRepaired: () => logger.info({ topic, partition }, 'replaced the files of a log after a failed sync'),
+      onLoss: async loss => {
+        if (loss !== undefined) logger.error({ topic, partition, ...loss }, 'the log has lost records')
+        await notes.write('maybe')
       },
-      { ...state.replay(), handedOver }
-    )
+      keptFrom: () => state.keptFrom,
+      ...onExpired === undefined ? {} : { onExpired },
+      onGroup: (bytes, tookMs, synced) => {
+        row.observe(metrics.groupCommitBytes, bytes)
+        if (synced) row.observe(metrics.syncSeconds, tookMs / 1000)
+      }
+    }, replay)
     if (opened.state === 'damaged') return opened
     const { log } = opened
     const { firstOffset } = log

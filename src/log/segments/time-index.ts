@@ -4,7 +4,7 @@
  * timestamp below T, because no earlier batch reaches T.
  *
  * The file `<base>.timeindex` is big-endian, with 12 bytes per entry: timestamp i64 | offset minus the segment's base
- * u32. When the segment or the log is closed, an extra entry holds the segment's largest timestamp.
+ * u32. When the segment is closed, an extra entry holds the segment's largest timestamp.
  */
 import { partitionPoint } from '../../base/collections/partition-point.ts'
 import type { Offset } from '../../base/ids.ts'

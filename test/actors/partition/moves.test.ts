@@ -57,3 +57,21 @@ t.test('producers and hashes for deduplication count towards the size, because a
   t.same([partition.size, partition.hasBacklog], [2, false])
   await done(cluster)
 })
+
+t.test('the state moves in memory, unless the log is being reset and may come to end at the same offset', async t => {
+  const cluster = new PartitionCluster({ initial: [1] })
+  await cluster.fill(3, 1, 10)
+  const node = cluster.leader!
+  cluster.produce(node, ['once'], { producerId: 7, producerEpoch: 0, baseSequence: 0 })
+  await cluster.run(100)
+  const { logEndOffset, snapshotOffset } = node.log
+  await node.move()
+  cluster.produce(node, ['once'], { producerId: 7, producerEpoch: 0, baseSequence: 0 })
+  await cluster.run(100)
+  t.same([node.log.logEndOffset, node.log.snapshotOffset], [logEndOffset, snapshotOffset], 'no copy, and no new file')
+
+  const rejection = t.intercept(node.log, 'rejection', { value: 'truncating' })
+  t.equal(cluster.partitions.get(node.member)!.handOver().snapshot, undefined)
+  rejection.restore()
+  await done(cluster)
+})

@@ -49,6 +49,8 @@ export const replayLimits = {
 const stepMs = 1
 /** Writing and loading a row's idempotency key takes as long as this many rows without one. */
 const keyWeight = 8
+/** A leader's move waits until the store has read and applied the log, which takes far longer than copying rows. */
+const unappliedWeight = 50
 
 export interface PendingLogRead extends Message {
   readonly kind: 'pending-log-read'
@@ -145,7 +147,8 @@ export class LogReplay {
   /** Estimates a move's work in the same units. It includes what the store has yet to apply. */
   get movedRows (): number {
     if (this.#isLoading || this.#awaitsRetry) return Infinity
-    return this.weight + this.store.outcomes.count + Math.max(0, this.#replica.highWatermark - this.store.end)
+    const unapplied = Math.max(0, this.#replica.highWatermark - this.store.end)
+    return this.weight + this.store.outcomes.count + unappliedWeight * unapplied
   }
 
   /** Whether the store has applied everything before `offset`, and will not be replaced by a loading snapshot. */

@@ -153,7 +153,7 @@ export class PendingMessages extends Pending {
   get isIdle (): boolean {
     // A store that is behind would make the leader reject idempotency keys on its next thread.
     return this.#queries.count === 0 && !this.isChanging &&
-      this.replay?.hasReached(this.replica.highWatermark) !== false
+      (this.replica.role !== 'leader' || this.replay?.hasReached(this.replica.highWatermark) !== false)
   }
 
   take (records: Uint8Array, prepares: boolean, now: number, out: Outbox): Taken | undefined {
