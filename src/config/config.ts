@@ -67,6 +67,9 @@ export function loadConfig (sources: ConfigSources): LoadedConfig {
     ...unusedSettings(places),
     ...suspiciousValues(settings, given, config)
   )
+  if (config.threadAddresses && config.threadPlacement === 'packed' && places.has('threadPlacement')) {
+    warnings.push(`thread_placement (from ${places.get('threadPlacement')}) has no effect with thread_addresses`)
+  }
   const bindAddr = given.get('bindAddr')
   if (bindAddr?.value === '') {
     warnings.push(

@@ -382,3 +382,12 @@ t.test('thread_port alone gets a warning', t => {
   t.same(loadConfig({ flags: { threadPort: 9100, threadAddresses: true } }).warnings, [])
   t.end()
 })
+
+t.test('packing beside thread addresses gets a warning, unless it is only the default', async t => {
+  const warningsOf = (flags: object): readonly string[] => loadConfig({ flags: { ...flags } }).warnings
+  t.strictSame(warningsOf({ threadPlacement: 'packed', threadAddresses: true }), [
+    'thread_placement (from --thread-placement) has no effect with thread_addresses'
+  ])
+  t.strictSame(warningsOf({ threadAddresses: true }), [])
+  t.strictSame(warningsOf({ threadPlacement: 'spread', threadAddresses: true }), [])
+})
