@@ -98,6 +98,8 @@ export class ConsumerLoop {
         }
       }
     } finally {
+      // A pass that has failed leaves the program's seeks to the next one, which does not come.
+      if (!generation.lost.aborted) await untilAborted(handover.seek(generation.owned).catch(options.onError), expired)
       await handover.end()
     }
   }

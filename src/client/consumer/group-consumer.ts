@@ -1,12 +1,14 @@
 /** The base class of all group consumers: lifecycle, assignment, and pausing and seeking. */
 import { ErrorCode } from '../../domain/error-code.ts'
 import { type AssignedTopic, topicsWith } from './assignment.ts'
+import { idOf } from '../cluster/topic-ids.ts'
+import { retrying } from '../deadlines.ts'
 import { BrokerError } from '../errors/broker-error.ts'
 import type { Assignment } from './reading.ts'
 import { matchesAny } from './membership/topic-patterns.ts'
 import { type ConsumerLoopOptions, requireWhole } from './consumer-options.ts'
 import { type CloseOptions, Runs, type RunOptions, type RunSignals } from '../runs.ts'
-import { invalidArgument } from '../errors/error.ts'
+import { invalidArgument, RingMQError } from '../errors/error.ts'
 import { notAssigned } from './membership/generation.ts'
 import type { Place } from '../reader/find-offsets.ts'
 import type { Isolation } from '../cluster/isolation.ts'
@@ -76,7 +78,14 @@ export abstract class GroupConsumer {
       const message = `partition ${partition} of ${topic} ends at ${end}, before ${offset}`
       throw new BrokerError(ErrorCode.OFFSET_OUT_OF_RANGE, message)
     }
-    this.assignmentOf(topic, partition)
+    const [present] = await retrying(router.cluster.timeoutMs, async () => await router.cluster.existingTopics([topic]))
+    const assignedId = this.assignmentOf(topic, partition).generation.topicIds.get(topic)
+    if (present !== undefined && assignedId !== undefined && idOf(present) !== assignedId) {
+      throw new RingMQError(
+        'NOT_ASSIGNED',
+        `topic ${topic} was created again, and is not assigned to this consumer yet`
+      )
+    }
     this.options.control.seek({ topic, partition, offset })
   }
 

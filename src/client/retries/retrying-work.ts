@@ -71,7 +71,7 @@ const gatherMs = 100
 const backlogBytesMax = 16 * 2 ** 20
 /** The outcome of an attempt that does not count, because its message is about to be read again. */
 const interrupted = Symbol('interrupted')
-/** How long a retry waits if it fails while its original partition is paused. */
+/** How long a retry waits if it is due, or fails, while its original partition is paused. */
 const pausedMs = 1000
 
 export class RetryingWork implements ReadingWork {
@@ -281,6 +281,10 @@ export class RetryingWork implements ReadingWork {
 
   async #attempt (taken: TakenMessage): Promise<Failure | typeof interrupted | undefined> {
     const { message, retry = this.#original(message), backlog } = taken
+    // A retry may lie in another partition than its original, which the program has paused.
+    if (retry.topic !== message.topic && retry.partition !== message.partition && this.#reading.wasPaused(retry)) {
+      return { ...this.#failure(message, retry, undefined), waitMs: pausedMs, isPostponed: true }
+    }
     const postponement = new Postponement()
     try {
       await this.#options.work(retry, new AttemptContext(backlog.handlers, postponement))

@@ -90,9 +90,13 @@ export class GroupModel {
     const { beganMs } = members[0]!
     const open = this.#all.sends.find(({ transaction }) => transaction !== undefined && transaction.endedMs > beganMs)
     if (atMs < Math.min(beganMs, open?.beganMs ?? Infinity) - 1) return 'skips'
-    // A named topic that was created again while the group was down has no offsets, so `start` applies again.
+    // A named topic that was created again has no offsets, so `start` applies to a member that starts before others
+    // have read it.
     const fromMs = group.topics.includes(topic.name) ? topic.beganMs : 0
-    const first = members.find(member => member.endedMs > Math.max(member.beganMs, fromMs) + joinMs)
+    const joiner = topic.former && members.findLast(({ beganMs }) => beganMs >= fromMs && beganMs < fromMs + joinMs)
+    const first = members.find(member =>
+      member.beganMs >= (joiner?.beganMs ?? 0) && member.endedMs > Math.max(member.beganMs, fromMs) + joinMs
+    )
     return first !== undefined && atMs > first.beganMs + joinMs ? 'reads' : 'either'
   }
 
