@@ -107,7 +107,7 @@ export class JobClient {
   readonly #claims: JobClaims
   readonly #shared: JobRequests
   readonly #outcomes: JobRequests
-  readonly #renewals: JobRequests
+  readonly #renewals: Cluster
   readonly #requests: JobRequests
   #watcher: JobWatcher | undefined
 
@@ -116,7 +116,7 @@ export class JobClient {
     const leader = new JobLeader(this.#cluster)
     this.#shared = new JobRequests(cluster, leader)
     this.#outcomes = new JobRequests(this.#cluster, leader)
-    this.#renewals = new JobRequests(cluster.lane('job renewals'), leader)
+    this.#renewals = cluster.lane('job renewals')
     this.#requests = new JobRequests(cluster.lane('job control'), leader)
     this.#puts = new JobPuts(this.#shared)
     this.#claims = new JobClaims(this.#outcomes, jobs => this.finish(jobs))
@@ -162,7 +162,7 @@ export class JobClient {
       (to === 'extended' ? value === undefined : to === 'deleted' && token !== 0) ? undefined : this.#retryTokens()
     )
     const overtakes = this.#outcomes.isBusy && jobs.every(({ to }) => to === 'extended')
-    await (overtakes ? this.#renewals : this.#outcomes).send(jobFinish, isRetry => {
+    await this.#outcomes.send(jobFinish, isRetry => {
       // The broker sets `isRepeated` if a change had been made before. After a retry, that may be this call's own first
       // attempt, so count the attempts and report the flag only for the first.
       attempts++
@@ -190,6 +190,7 @@ export class JobClient {
         })
       }
     }, {
+      bypass: overtakes ? this.#renewals : undefined,
       needsLevel: jobs.some(({ value, resultDropped }) => value !== undefined || resultDropped === true),
       take: ({ jobs }) => {
         for (const [i, { errorCode, isDone, isRepeated, isCancelled }] of jobs.entries()) {

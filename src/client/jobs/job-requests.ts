@@ -49,6 +49,8 @@ export interface StepOptions {
    * response may contain jobs.
    */
   readonly connect?: (node: number) => Promise<Connection>
+  /** A less busy pool for the first attempt. The step does not depend on it, as a broker may refuse new connections. */
+  readonly bypass?: Cluster | undefined
 }
 
 interface RequestOptions<A extends AnyApi> extends StepOptions {
@@ -124,7 +126,7 @@ export class JobRequests {
     take?: (result: T) => void
   ): Promise<T> {
     const { cluster, leader, probes } = this
-    const { needsProbe = false, timeoutMs = cluster.timeoutMs, outage, connect } = options
+    const { needsProbe = false, timeoutMs = cluster.timeoutMs, outage, connect, bypass } = options
     const level = levelOf(options)
     let isSent = false
     let attempts = 0
@@ -137,7 +139,10 @@ export class JobRequests {
         const node = await inTime(leader.find(cluster))
         if (connect === undefined) this.#inFlight++
         try {
-          const connection = await inTime(leader.watch(node, connect?.(node) ?? cluster.to(node)))
+          const opening = isRetry || bypass === undefined
+            ? connect?.(node) ?? cluster.to(node)
+            : bypass.to(node).catch(() => cluster.to(node))
+          const connection = await inTime(leader.watch(node, opening))
           // Some requests must first ask which features the cluster supports. The others also wait while that query is
           // in flight, so that they do not overtake them.
           const probe = level > 0 || needsProbe ? probes.start(connection, level) : probes.inFlight(connection)

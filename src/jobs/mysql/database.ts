@@ -8,7 +8,7 @@
 import { systemClock } from '../../base/clock.ts'
 import { type InTime, isRetriable, retrying, silenceMsOf } from '../../client/deadlines.ts'
 import { RingMQError } from '../../client/errors/error.ts'
-import { sleep } from '../../client/timers.ts'
+import { sleep, startTimer } from '../../client/timers.ts'
 import { isCertificateProblem, messageOf } from '../storage/connection-problems.ts'
 import {
   type ConnectionOptions,
@@ -53,6 +53,9 @@ const loginErrors: ReadonlySet<unknown> = new Set([
 const fullErrors: ReadonlySet<number> = new Set([1021, 1114, 1467])
 /** The errors for a table that takes no row: it is full, forbidden or gone. */
 const tableErrors: ReadonlySet<number> = new Set([...fullErrors, 1142, 1146])
+
+/** After waiting this long for a busy connection, a call tries a new one again. */
+const borrowMsMax = 1000
 
 export interface Receipt {
   /** The statements that write the receipt and commit. */
@@ -99,6 +102,8 @@ export class MySQLDatabase {
   readonly #idle: MySQLConnection[] = []
   /** The connections in a transaction. Those that are lost stay here until the next attempt ends their sessions. */
   readonly #inTransaction = new Set<MySQLConnection>()
+  /** The attempts whose new connection was refused. The oldest gets the next one that becomes free, if any does. */
+  readonly #borrowers: Array<(connection?: MySQLConnection) => void> = []
   /** Undefined while the database is closed. */
   #mysql2: MySQL2 | undefined
 
@@ -130,6 +135,7 @@ export class MySQLDatabase {
     this.#mysql2 = undefined
     for (const connection of this.#idle.splice(0)) connection.end()
     for (const connection of this.#busy) connection.destroy(closedError())
+    while (this.#borrowers.length > 0) this.#borrowers[0]!()
   }
 
   /** Runs a statement that is safe to repeat. */
@@ -267,9 +273,11 @@ export class MySQLDatabase {
     connection.onSilence = onReplaced && (ended => this.#replace(connection, ended, onReplaced).catch(() => {}))
     this.#busy.add(connection)
     try {
-      if (prepared === undefined) await inTime(connection.prepare())
+      const other = prepared === undefined ? await this.#prepareOrBorrow(connection, inTime) : undefined
+      if (other !== undefined) return await this.#try(work, inTime, other, onReplaced)
       const result = await work(connection)
       this.#idle.push(connection)
+      this.#borrowers[0]?.(this.#takeIdle())
       return result
     } catch (error) {
       // Close the idle connections too: they lead to the same server, which is gone, silent or no longer the primary.
@@ -282,6 +290,33 @@ export class MySQLDatabase {
     } finally {
       this.#busy.delete(connection)
     }
+  }
+
+  /** Returns the next free connection if this one is refused. Puts may keep that too busy for a retry to find it. */
+  async #prepareOrBorrow (connection: MySQLConnection, inTime: InTime): Promise<MySQLConnection | undefined> {
+    try {
+      await inTime(connection.prepare())
+      return undefined
+    } catch (error) {
+      if (error instanceof RingMQError) throw error
+      connection.destroy(error as Error)
+      const other = this.#takeIdle() ?? await this.#nextFree()
+      if (other === undefined) throw error
+      return other
+    }
+  }
+
+  async #nextFree (): Promise<MySQLConnection | undefined> {
+    if (!this.#busy.values().some(({ isOpen }) => isOpen)) return undefined
+    return await new Promise(resolve => {
+      const lend = (connection?: MySQLConnection): void => {
+        cancel()
+        this.#borrowers.splice(this.#borrowers.indexOf(lend), 1)
+        resolve(connection)
+      }
+      const cancel = startTimer(Math.min(borrowMsMax, silenceMsOf(this.#options.timeoutMs) / 4), () => lend())
+      this.#borrowers.push(lend)
+    })
   }
 
   /** Closes a silent connection once another one works, unless its step has ended by then. */

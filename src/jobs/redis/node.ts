@@ -5,7 +5,7 @@
  * the others are closed. All responses therefore come from one link, in the order of their requests.
  */
 import { systemClock } from '../../base/clock.ts'
-import { retryDelayMs, silenceMsOf, startDeadline } from '../../client/deadlines.ts'
+import { retryDelayMs, silenceMsMax, silenceMsOf, startDeadline } from '../../client/deadlines.ts'
 import { RingMQError } from '../../client/errors/error.ts'
 import { sleep, startTimer } from '../../client/timers.ts'
 import { endedError, type LinkOptions, RedisLink } from './link.ts'
@@ -41,8 +41,13 @@ export class RedisNode {
   #cancelReconnect: (() => void) | undefined
   /** Takes the urgent requests while this node is busy, and has its own links to the same server. */
   #nextLane: RedisNode | undefined
+  /** The lane whose `#nextLane` this is. */
+  readonly #parent: RedisNode | undefined
+  /** A lane that could not connect takes no requests until this time. */
+  #restsUntilMs = 0
 
-  constructor (options: LinkOptions, address: string, events: NodeEvents) {
+  constructor (options: LinkOptions, address: string, events: NodeEvents, parent?: RedisNode) {
+    this.#parent = parent
     this.#options = options
     this.address = address
     this.#events = events
@@ -56,7 +61,8 @@ export class RedisNode {
   /** Returns the lane for a request of this `Urgency`. */
   laneFor (urgency: number): RedisNode {
     if (urgency === 0 || this.requests.size === 0) return this
-    return (this.#nextLane ??= new RedisNode(this.#options, this.address, this.#events)).laneFor(urgency - 1)
+    const lane = this.#nextLane ??= new RedisNode(this.#options, this.address, this.#events, this)
+    return systemClock.monotonicMs() < lane.#restsUntilMs ? this : lane.laneFor(urgency - 1)
   }
 
   /** Connects, with a single attempt. @throws RingMQError  UNAVAILABLE, STORAGE_FAILED */
@@ -126,6 +132,7 @@ export class RedisNode {
       if (this.requests.size === 0) return
       if (Math.max(this.#heardMs, this.#triedMs) <= sinceMs) {
         this.problem ??= failure(new Error(`${this.address} is silent`))
+        if (!this.#links.values().some(link => link.isServing)) this.#handBack()
         this.#connectLater(0)
         this.#triedMs = systemClock.monotonicMs()
       }
@@ -159,6 +166,7 @@ export class RedisNode {
       link.ended.catch(error => this.#drop(link, error))
       if (oldest?.isServing === true) await this.#awaitUpload(oldest, link)
     } catch (error) {
+      if (this.#links.has(link)) this.#handBack()
       this.#drop(link, link.failure(error))
       throw link.failure(error)
     }
@@ -167,6 +175,17 @@ export class RedisNode {
     link.serve(() => this.#onData(link))
     for (const request of this.requests) this.#send(link, request)
     return link
+  }
+
+  /** Moves the requests of a lane that cannot connect to a healthy one. The server may only refuse new clients. */
+  #handBack (): void {
+    let parent = this.#parent
+    while (parent?.problem !== undefined) parent = parent.#parent
+    if (parent === undefined) return
+    this.#restsUntilMs = systemClock.monotonicMs() + silenceMsMax
+    this.#failures = 0
+    for (const request of this.requests) parent.add(request)
+    this.requests.clear()
   }
 
   /** Waits until the oldest request should have reached the server on the silent link, or either link has ended. */

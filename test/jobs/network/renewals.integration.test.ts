@@ -1,18 +1,25 @@
-/** A reservation is renewed and completed while an earlier upload of its queue is stuck. */
+/** A reservation is renewed and completed while an earlier upload of its queue is stuck, or no connection can be made. */
 import { connect } from 'node:net'
 import t, { type Test } from 'tap'
 import { BrokerStorage, JobQueue, type JobStorage, MySQLStorage, RedisStorage } from '../../../src/jobs/index.ts'
 import { openBroker } from '../../broker/kit.ts'
 import { serve } from '../../client/kit.ts'
+import { until } from '../../until.ts'
 import { Detour, MySQLServer, withoutMySQL } from '../mysql-server.ts'
 import { RedisServer, withoutRedis } from '../redis-server.ts'
 
 const timeout = '10m'
 
-/** A proxy that stops a connection at its next large upload. */
+/** A proxy that stops a connection at its next large upload, and that can refuse new ones. */
 async function stallingProxy (t: Test, target: () => number) {
   let stalled: PromiseWithResolvers<() => void> | undefined
+  const limit = { isReached: false, refusals: 0 }
   const { port } = await serve(t, near => {
+    if (limit.isReached) {
+      limit.refusals++
+      near.destroy()
+      return
+    }
     const far = connect(target(), '127.0.0.1').on('error', () => {})
     far.pipe(near)
     near.on('close', () => far.destroy()).on('data', (bytes: Buffer) => {
@@ -29,7 +36,7 @@ async function stallingProxy (t: Test, target: () => number) {
     const resume = await stalled.promise
     return async () => await Promise.all([resume(), calling])
   }
-  return { port, stall }
+  return { port, stall, limit }
 }
 
 async function check (
@@ -37,7 +44,7 @@ async function check (
   startServer: (proxyPort: number) => Promise<number>,
   storageAt: (port: number) => JobStorage
 ): Promise<void> {
-  const { port, stall } = await stallingProxy(t, () => target)
+  const { port, stall, limit } = await stallingProxy(t, () => target)
   const target: number = await startServer(port)
   await using queue = await new JobQueue({ storage: storageAt(port) }).start()
   await queue.putBatch(Array(3).fill({ topic: 'a', body: '', ttr: '1h', keep: '1h' }))
@@ -49,6 +56,35 @@ async function check (
   await t.resolves(queue.touch(running!), 'a renewal overtakes a completion')
   await Promise.all([endPut(), endCompletion(), queue.delete(running!)])
   t.same([...await queue.allStats()], [['b', { delayed: 0, ready: 1, reserved: 0, buried: 0 }]])
+
+  const [storage, upload] = [storageAt(port), Buffer.alloc(60_000)]
+  await using limited = await new JobQueue({ storage }).start()
+  await limited.putBatch(Array(2).fill({ topic: 'c', body: '', ttr: '1h', keep: '1h' }))
+  const [first, second] = await limited.reserveBatch('c', 2)
+  await limited.touch(first!)
+  // Brokers have a connection for puts anyway, so only a completion keeps a renewal from its usual one.
+  const endUpload = await stall(() =>
+    storage instanceof BrokerStorage ? limited.complete(second!, upload) : limited.put('d', upload)
+  )
+  limit.isReached = true
+  let isDone = false
+  const putting = (async () => {
+    for (let left = 2000; left > 0; left--) {
+      if (isDone) return true
+      await limited.put('d', '')
+    }
+    return false
+  })()
+  const finishing = limited.touch(first!).then(async () => {
+    await limited.complete(first!)
+    isDone = true
+  })
+  await until(() => limit.refusals > 0, 'a connection is refused')
+  await endUpload()
+  t.ok(await putting, 'if new connections are refused, a renewal and a completion share those that are open')
+  limit.isReached = false
+  await finishing
+  await limited.stop({ timeout: 0 })
 }
 
 t.test('Redis', { skip: withoutRedis ?? false }, async t => {
