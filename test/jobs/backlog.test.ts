@@ -72,3 +72,20 @@ t.test('the timeout of close fails the waiting puts', async t => {
   await turn()
   t.same([storage.calls, waiting.cost], [5, 0])
 })
+
+t.test('a completion overtakes waiting puts, so only an awaited put is sure to find the running job', async t => {
+  const storage = new GatedStorage()
+  await using queue = await new JobQueue({ storage }).start()
+  const key = { idempotencyKey: 'key' }
+  await queue.put('a', '', key)
+  const job = (await queue.reserve('a'))!
+  fill(queue)
+  t.same(await queue.add('a', '', key), { id: job.id, isNew: false })
+  const gate = Promise.withResolvers<void>()
+  storage.gate = gate.promise
+  fill(queue)
+  const adding = queue.add('a', '', key)
+  await queue.delete(job)
+  gate.resolve()
+  t.match(await adding, { isNew: true })
+})

@@ -336,7 +336,7 @@ const rows: Record<string, Row> = {
   'throwing callback': {
     queue: async (t, cell) => {
       // A worker that throws leaves its job behind.
-      const { id } = await cell.reserve(100)
+      const { id } = await cell.reserve(shortTtrMs)
       t.match(await cell.queue.reserve('a'), { id, attempts: 2, crashes: 1 })
     },
     task: async (t, cell) => {
