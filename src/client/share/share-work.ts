@@ -84,11 +84,11 @@ export class ShareWork {
 
   add (partition: SharePartition, { records, acquiredRecords, maxSuspects }: Acquired, lease: Lease): void {
     const decoded = this.#decode(partition, records)
-    for (const { firstOffset, lastOffset, deliveryCount, lapses, omittedLapses } of acquiredRecords) {
+    for (const { firstOffset, lastOffset, deliveryCount, lapses, omittedLapses, wasPostponed } of acquiredRecords) {
       // Lapses count as no attempts, because any other message may have caused the crash.
       const attempt = Math.max(1, deliveryCount - lapses)
       const isSuspect = maxSuspects !== 0 && lapses >= suspectLapses
-      const isRetry = deliveryCount > 1
+      const isRetry = deliveryCount > 1 || wasPostponed
       // Each crash that did not count earns more time, so that even a slow culprit is alone in the end.
       const hungMs = lease.lockMs * (maxSuspects === 1 ? 1 + omittedLapses : 1)
       for (let offset = firstOffset; offset <= lastOffset; offset++) {

@@ -59,7 +59,9 @@ export const shareFetch = defineApi({
           /** RingMQ's own, sent only after `acknowledgesElsewhere`: how many locks ended unacknowledged, up to 2. */
           lapses: int8().tagged(10000),
           /** RingMQ's own: the further lapses, which `deliveryCount` leaves out too. */
-          omittedLapses: int16().tagged(10001)
+          omittedLapses: int16().tagged(10001),
+          /** RingMQ's own: whether a member has postponed the records, which makes them retries. */
+          wasPostponed: bool().tagged(10002)
         }).or([]),
         /** RingMQ's own, sent only after `handlers`: the limit on the group if the records are suspects, or else 0. */
         maxSuspects: int32().or(-1).tagged(10000),

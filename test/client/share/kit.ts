@@ -1,5 +1,6 @@
 /** A topic and a share group of the same name, and consumers that record what they are given. */
 import type { Test } from 'tap'
+import type { AttemptHandler } from '../../../src/client/share/share-handler.ts'
 import {
   type DeadLetter,
   RingMQ,
@@ -32,7 +33,7 @@ export class Stage {
 
   start (
     { concurrency, ...options }: Partial<ShareConsumerOptions> & { concurrency?: number } = {},
-    handler: ShareHandler = () => {}
+    handler: AttemptHandler = () => {}
   ): ShareConsumer & { ended: Promise<void> } {
     const consumer = this.client.shareConsumer({
       group: this.name,

@@ -100,3 +100,27 @@ t.test('one message among 40 that kills its consumers becomes the only dead lett
   }
   t.same([finished.size, (await stage.deadLetters()).map(({ value }) => String(value))], [39, ['7']])
 })
+
+t.test('postponed messages that hang leave half of the handlers to a healthy key', async t => {
+  const stage = await openStage(t, 6, 12)
+  await stage.send(['healthy'])
+  const postponed = new Set<string>()
+  const outage = Promise.withResolvers<void>()
+  let [hanging, served] = [0, 0]
+  const consumer = stage.start({ concurrency: 6 }, async ({ value }, { postpone }) => {
+    if (String(value) === 'healthy') {
+      if (hanging >= 3) served++
+      return await stage.send(['healthy'])
+    }
+    if (!postponed.has(String(value))) {
+      postponed.add(String(value))
+      return postpone(1)
+    }
+    hanging++
+    await outage.promise
+  })
+  await until(() => served >= 10, 'the healthy key advances')
+  t.equal(hanging, 3)
+  outage.resolve()
+  await consumer.close()
+})

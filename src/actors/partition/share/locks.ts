@@ -110,7 +110,7 @@ export class Locks {
     rows: readonly number[],
     now: number,
     openResponses?: number
-  ): Pick<ShareAcquired, 'ranges' | 'lapses'> {
+  ): Pick<ShareAcquired, 'ranges' | 'lapses' | 'postponed'> {
     const window = this.#window
     const { lockMs, isOrdered } = this.#group.settings
     let until = this.#deadline(now + lockMs)
@@ -129,22 +129,25 @@ export class Locks {
     }))
     const ranges: number[] = []
     const lapses: number[] = []
+    let postponed: number[] | undefined
     let previous = finished
     for (const row of rows) {
       const offset = window.offsets[row]!
       const state = lock(window.stateAt(row))
       window.set(row, state)
-      const isAlike = state.deliveryCount === previous.deliveryCount && state.lapses === previous.lapses
+      const isAlike = state.deliveryCount === previous.deliveryCount && state.lapses === previous.lapses &&
+        state.postponements === previous.postponements
       if (isAlike && ranges[ranges.length - 2] === offset - 1) ranges[ranges.length - 2] = offset
       else {
         ranges.push(offset, offset, state.deliveryCount)
         lapses.push(state.lapses)
+        if (state.postponements > 0) (postponed ??= []).push(offset)
       }
       previous = state
     }
     this.#add(memberId, rows.length)
     this.#events.acquired(rows.length)
-    return { ranges, lapses }
+    return { ranges, lapses, postponed }
   }
 
   /**
@@ -166,7 +169,7 @@ export class Locks {
       if (type === AcknowledgeType.renew && this.#window.stateAt(rows[0]!).firmUntil !== 0) {
         this.#group.holders.renewing.add(memberId)
       }
-      if (waits !== undefined && !renews(type)) this.#holdBack(rows, waits, now)
+      if (waits !== undefined && !renews(type)) this.#holdBack(rows, waits, type === AcknowledgeType.giveBack, now)
       this.#events.acknowledged(type as AcknowledgeType, rows.length)
     })
     return worst === Validity.valid ? ErrorCode.NONE : ErrorCode.INVALID_RECORD_STATE
@@ -306,14 +309,16 @@ export class Locks {
   }
 
   /** Replaces the back-off of records whose locks have just ended by the waits that their holder has chosen. */
-  #holdBack (rows: readonly number[], pairs: readonly number[], now: number): void {
+  #holdBack (rows: readonly number[], pairs: readonly number[], postpones: boolean, now: number): void {
     const window = this.#window
     const waits = new Map<number, number>()
     for (let at = 0; at < pairs.length; at += 2) waits.set(pairs[at]!, Math.min(pairs[at + 1]!, shareLimits.waitMsMax))
     for (const row of rows) {
       const waitMs = waits.get(window.offsetAt(row))
-      if (waitMs === undefined || window.stateAt(row) === finished) continue
-      window.set(row, survived({ ...window.stateAt(row), until: waitMs > 0 ? now + waitMs : 0 }))
+      const state = window.stateAt(row)
+      if (waitMs === undefined || state === finished) continue
+      const postponements = state.postponements + Number(postpones)
+      window.set(row, survived({ ...state, postponements, until: waitMs > 0 ? now + waitMs : 0 }))
       this.#deadline(now + sweepMs)
     }
   }

@@ -12,6 +12,8 @@ export interface RecordState {
   readonly deliveryCount: number
   /** How many of its locks ended by expiry or with a session, except while it was a suspect that ran alone. */
   readonly lapses: number
+  /** How often a member has given it back with a wait. It is not saved, because the next postponement restores it. */
+  readonly postponements: number
   /** The size of a suspect's group, or 0 before it has one. Only turns/suspects.ts changes it. */
   readonly groupSize: number
   /** The holder of the lock, if there is one. */
@@ -53,6 +55,7 @@ export const deliveryCountMax = 32_767
 export const undelivered: RecordState = {
   deliveryCount: 0,
   lapses: 0,
+  postponements: 0,
   groupSize: 0,
   memberId: null,
   until: 0,
@@ -80,6 +83,13 @@ export const unlocked = (state: RecordState): RecordState => ({
 
 /** Whether the record has a lock that this leader has granted. */
 export const isOwnLock = ({ memberId, isInherited }: RecordState): boolean => memberId !== null && !isInherited
+
+/** Whether the record has been delivered before its present lock, if it has one. */
+export const isRetry = ({ deliveryCount, memberId, postponements }: RecordState): boolean =>
+  deliveryCount > (memberId === null ? 0 : 1) || postponements > 0
+
+/** Whether the record has failed or was postponed, so that its key may stand still for long. */
+export const isStuck = ({ failedAt, postponements }: RecordState): boolean => failedAt !== Infinity || postponements > 0
 
 /** Returns the member whose lock has expired, unless the record has been delivered again. */
 export const lastHolderOf = ({ memberId, expired, deliveryCount }: RecordState): string | null =>

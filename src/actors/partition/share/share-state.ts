@@ -342,7 +342,8 @@ export class ShareState {
     this.#acquiring.shift()
     this.watchers.wokenUntil = 0
     const { settings: { lockMs }, savedSequence } = this.store
-    const { ranges, lapses } = dispatcher.locks.grant(request.memberId, selection.rows, now, request.openResponses)
+    const { memberId, openResponses } = request
+    const { ranges, lapses, postponed } = dispatcher.locks.grant(memberId, selection.rows, now, openResponses)
     const reply: ShareAcquired = {
       kind: 'share-acquired',
       correlation: request.correlation,
@@ -352,8 +353,9 @@ export class ShareState {
       records: selection.toBatches(this.#ports.memory.buffers),
       ranges,
       lapses,
+      postponed,
       suspectsMax: selection.suspectsMax,
-      retryCount: dispatcher.retryCount(request.memberId)
+      retryCount: dispatcher.retryCount(memberId)
     }
     this.#lostCount = 0
     // An empty reply waits only for the first save, which fixes where a new group starts.

@@ -14,7 +14,7 @@ import { assert } from '../../../base/assert.ts'
 import type { Chunk } from './chunk.ts'
 import { KeyChains, noKey } from './key-chains.ts'
 import { ParkedKeys, type ParkedRange } from './parking/parked-keys.ts'
-import { finished, isOwnLock, type RecordState, undelivered } from './record-state.ts'
+import { finished, isOwnLock, isRetry, isStuck, type RecordState, undelivered } from './record-state.ts'
 import { lowerBound, noRow, RowSet } from './rows.ts'
 
 const capacityMin = 64
@@ -275,9 +275,9 @@ export class Window {
     this.parked.checkInvariants(this, scanned)
     const available = scanned.filter(row => states[row]!.until === 0 && this.chains.isHead(row))
     assert(this.available.equals(available), 'the available rows are the heads without a lock or a back-off')
-    const retries = available.filter(row => states[row]!.deliveryCount > 0)
+    const retries = available.filter(row => isRetry(states[row]!))
     assert(this.retries.equals(retries), 'the retries are the available rows that have been delivered')
-    const lockedRetries = scanned.filter(row => isOwnLock(states[row]!) && states[row]!.deliveryCount > 1)
+    const lockedRetries = scanned.filter(row => isOwnLock(states[row]!) && isRetry(states[row]!))
     assert(this.lockedRetries.equals(lockedRetries), 'the locked retries are those that this leader has granted')
   }
 
@@ -298,7 +298,7 @@ export class Window {
 
   #link (row: number, key: number): void {
     this.chains.add(row, key)
-    if (this.parked.size > 0) this.parked.rowAdded(key, this.states[row]!.failedAt !== Infinity)
+    if (this.parked.size > 0) this.parked.rowAdded(key)
     this.#offer(row)
   }
 
@@ -306,7 +306,8 @@ export class Window {
     const state = this.states[row]!
     const isAvailable = state.until === 0 && this.chains.isHead(row)
     this.available.put(row, isAvailable)
-    if (state.deliveryCount <= (state.memberId === null ? 0 : 1)) return
+    if (!isRetry(state)) return
+    if (isStuck(state) && this.chains.isHead(row)) this.parked.headStuck(this.chains.keyAt(row))
     this.retries.put(row, isAvailable)
     this.lockedRetries.put(row, isOwnLock(state))
   }

@@ -39,3 +39,14 @@ t.test('a long wait goes on without members, on another thread and at the next l
   leader.pass(31_000)
   t.same(leader.acquire('x').ranges, [0, 0, 1])
 })
+
+t.test('postponed records take turns as retries, and the member learns which they are', async t => {
+  const leader = new Leader('key').append('abc')
+  leader.acknowledge('x', 'giveBack', leader.take('x'), false, [0, 0, 1, 0, 2, 0])
+  leader.append('defg')
+  for (const offset of [0, 3, 1, 4, 2, 5, 0, 6]) {
+    const { ranges, postponed } = leader.acquire('x', 1)
+    t.same([ranges, postponed], [[offset, offset, 1], offset < 3 ? [offset] : undefined])
+    leader.acknowledge('x', offset < 3 ? 'giveBack' : 'accept', [offset], false, [offset, 0])
+  }
+})

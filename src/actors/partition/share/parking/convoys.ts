@@ -11,6 +11,8 @@ const fasterMax = 4
 const fartherMax = 16
 /** A head that is unfinished for this many times its key's usual time makes the key count as slower. */
 const lateFactor = 8
+/** If such a head is also this old, its key may have stopped, and no other waits for it. */
+const stoppedMs = 1000
 
 /** The last key of a convoy. It waits for no other, so waits do not add up. */
 interface Rear {
@@ -33,7 +35,8 @@ export function formConvoys (parked: ParkedKeys, span: number, now: number): voi
       rear.msPerOffset <= slowerMax * msPerOffset && msPerOffset <= fasterMax * rear.msPerOffset &&
       rear.key.end > first && first - rear.key.first <= fartherMax * (end - first)
     )
-    if (rear === undefined) rears.push({ key, msPerOffset })
+    const hasStopped = now - headSince > Math.max(stoppedMs, lateFactor * 2 ** logRecordMs)
+    if (rear === undefined && !hasStopped) rears.push({ key, msPerOffset })
     key.isAhead = rear !== undefined && first - rear.key.first > span
   }
 }

@@ -29,7 +29,7 @@ export interface Deletion {
 export interface ParkedKey extends ParkedRange {
   /** The number of the key's scanned rows. */
   rows: number
-  /** Whether its head was seen to fail, so that further rows would be of no use. */
+  /** Whether its head has failed or was postponed, so that further rows would be of no use. */
   isFailing: boolean
   isChanged: boolean
   /** The last of the second scan's turns that the key was given. */
@@ -125,9 +125,14 @@ export class ParkedKeys {
     return true
   }
 
-  rowAdded (hash: number, hasFailed: boolean): void {
+  rowAdded (hash: number): void {
     const key = this.#keys.get(hash)
-    if (key !== undefined && key.rows++ === 0) key.isFailing = hasFailed
+    if (key !== undefined) key.rows++
+  }
+
+  headStuck (hash: number): void {
+    const key = this.#keys.get(hash)
+    if (key !== undefined) key.isFailing = true
   }
 
   rowRemoved (hash: number): void {

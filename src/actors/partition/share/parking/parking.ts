@@ -1,6 +1,6 @@
 /** Makes room in a full window whose members want more, by parking the keys with the longest chains. */
 import { shareLimits } from '../limits.ts'
-import { undelivered } from '../record-state.ts'
+import { isStuck, undelivered } from '../record-state.ts'
 import { noRow } from '../rows.ts'
 import type { Window } from '../window.ts'
 import { parkedKeysMax, rowsPerKey } from './parked-keys.ts'
@@ -63,7 +63,7 @@ function longChains (window: Window): Chain[] {
       if (window.stateAt(row) !== undelivered) lengthMin = length
     }
     if (length === lengthMin) continue
-    const isFailing = window.stateAt(head).failedAt !== Infinity
+    const isFailing = isStuck(window.stateAt(head))
     found.push({ head, length, lengthMin, isFailing, isParked: parked.get(chains.keyAt(head)) !== undefined })
   }
   return found.sort((a, b) => b.length - a.length)

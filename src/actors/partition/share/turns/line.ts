@@ -2,17 +2,19 @@
  * Lets the available records of one kind take turns. A record joins the end of the line only when all before it have
  * been offered, so no low offset can come again and again. A record that is given back keeps its place.
  */
-import { finished } from '../record-state.ts'
+import { finished, type RecordState } from '../record-state.ts'
 import type { Window } from '../window.ts'
 
 const placeBytes = 48
+
+const turnsOf = ({ deliveryCount, postponements }: RecordState): number => deliveryCount + postponements
 
 export class Line {
   /** How often the line has been offered to its end. */
   rounds = 0
   readonly #window: Window
   readonly #availableRows: () => Iterable<number>
-  /** The delivery count with which each offset has joined. They are at most as many as the window's rows were then. */
+  /** The number of turns with which each offset has joined. They are at most as many as the window's rows were then. */
   readonly #places = new Map<number, number>()
 
   constructor (window: Window, availableRows: () => Iterable<number>) {
@@ -27,16 +29,16 @@ export class Line {
   /** Yields each available row once, in the order of the line. */
   *rows (): Generator<number> {
     const window = this.#window
-    for (const [offset, deliveryCount] of this.#places) {
+    for (const [offset, turns] of this.#places) {
       const row = window.rowFrom(offset)
       const state = window.offsetAt(row) === offset ? window.stateAt(row) : finished
       if (state.memberId !== null) continue
-      if (state !== finished && state.deliveryCount === deliveryCount && window.available.next(row) === row) yield row
+      if (state !== finished && turnsOf(state) === turns && window.available.next(row) === row) yield row
       else this.#places.delete(offset)
     }
     this.rounds++
     const joined = [...this.#availableRows()].filter(row => !this.#places.has(window.offsetAt(row)))
-    for (const row of joined) this.#places.set(window.offsetAt(row), window.stateAt(row).deliveryCount)
+    for (const row of joined) this.#places.set(window.offsetAt(row), turnsOf(window.stateAt(row)))
     yield* joined
   }
 

@@ -6,7 +6,7 @@ import { suspectGroupsLevel } from '../../../../base/versions.ts'
 import { shareLimits } from '../limits.ts'
 import type { GroupFacts, Locks } from '../locks.ts'
 import type { ShareAcquire } from '../messages.ts'
-import { barredMemberOf, type RecordState, shared } from '../record-state.ts'
+import { barredMemberOf, isRetry, type RecordState, shared } from '../record-state.ts'
 import { noRow } from '../rows.ts'
 import type { Window } from '../window.ts'
 import { Line } from './line.ts'
@@ -86,7 +86,7 @@ export class Turns {
   take ({ suspectsMax, isContested }: Choice, rows: readonly number[], { handlers }: ShareAcquire): void {
     const window = this.#window
     if (isContested) this.#isRetriesTurn = !this.#isRetriesTurn
-    if (rows.some(row => window.stateAt(row).deliveryCount === 0)) this.#isKeysTurn = !this.#isKeysTurn
+    if (rows.some(row => !isRetry(window.stateAt(row)))) this.#isKeysTurn = !this.#isKeysTurn
     if (suspectsMax === 0 || !this.#canGroup) return
     const join = shared(grouped(rows.length, handlers !== undefined))
     for (const row of rows) window.set(row, join(window.stateAt(row)))
@@ -98,7 +98,7 @@ export class Turns {
 
   #firstRows (): IteratorObject<number> {
     const window = this.#window
-    return window.available.rows().filter(row => window.stateAt(row).deliveryCount === 0)
+    return window.available.rows().filter(row => !isRetry(window.stateAt(row)))
   }
 
   #retryRows ({ memberId }: ShareAcquire): IteratorObject<number> {
@@ -108,7 +108,7 @@ export class Turns {
   #lowestFirstRow (): number {
     const { available, firstRow, states } = this.#window
     let row = available.next(firstRow)
-    while (states[row]!.deliveryCount > 0) row = available.next(row + 1)
+    while (isRetry(states[row]!)) row = available.next(row + 1)
     return row
   }
 

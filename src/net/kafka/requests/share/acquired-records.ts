@@ -18,9 +18,14 @@ const scarceBytesMax = 16 * 1024
 interface RecordFields {
   readonly records: Uint8Array
   readonly maxSuspects: number
-  readonly acquiredRecords: ReadonlyArray<
-    { firstOffset: number, lastOffset: number, deliveryCount: number, lapses: number, omittedLapses: number }
-  >
+  readonly acquiredRecords: ReadonlyArray<{
+    firstOffset: number
+    lastOffset: number
+    deliveryCount: number
+    lapses: number
+    omittedLapses: number
+    wasPostponed: boolean
+  }>
 }
 
 export function countOf (ranges: OffsetRanges): number {
@@ -34,7 +39,7 @@ export class AcquiredRecords {
   readonly #context: RequestContext
   readonly #held = new Map<
     PartitionResult,
-    Pick<ShareAcquired, 'ranges' | 'lapses' | 'suspectsMax'> & { readonly lease: ReadLease }
+    Pick<ShareAcquired, 'ranges' | 'lapses' | 'postponed' | 'suspectsMax'> & { readonly lease: ReadLease }
   >()
   /** Whether the client itself keeps suspects apart from other records, as the SDK does. */
   readonly #knowsSuspects: boolean
@@ -60,7 +65,7 @@ export class AcquiredRecords {
   }
 
   /** Keeps a partition's records, or gives them back and returns false if they do not fit. */
-  add (partition: PartitionResult, { records, ranges, lapses, suspectsMax = 0 }: ShareAcquired): boolean {
+  add (partition: PartitionResult, { records, ranges, lapses, postponed, suspectsMax = 0 }: ShareAcquired): boolean {
     this.#recordBytes = Math.max(this.#recordBytes, Math.ceil(records.length / countOf(ranges)))
     this.#session.recordBytes = this.#recordBytes
     if (suspectsMax > 0 && !this.#knowsSuspects && !this.#hasSuspects) {
@@ -74,7 +79,7 @@ export class AcquiredRecords {
       return false
     }
     this.#bytes += records.length
-    this.#held.set(partition, { lease, ranges, lapses, suspectsMax })
+    this.#held.set(partition, { lease, ranges, lapses, postponed, suspectsMax })
     return true
   }
 
@@ -92,7 +97,7 @@ export class AcquiredRecords {
   deliver (partition: PartitionResult, withLapses: boolean): RecordFields | undefined {
     const held = this.#held.get(partition)
     if (held === undefined) return undefined
-    const { lease: { bytes }, ranges, lapses, suspectsMax = 0 } = held
+    const { lease: { bytes }, ranges, lapses, postponed, suspectsMax = 0 } = held
     this.#context.metrics.add(metrics.fetchedMemoryBytes, bytes.length)
     this.#context.options.topicMetrics?.of(partition.topicId as TopicId).add(topicMetrics.fetchedBytes, bytes.length)
     const acquiredRecords = []
@@ -105,7 +110,8 @@ export class AcquiredRecords {
         lastOffset: ranges[i + 1]!,
         deliveryCount: ranges[i + 2]! - omittedLapses,
         lapses: excused - omittedLapses,
-        omittedLapses
+        omittedLapses,
+        wasPostponed: withLapses && postponed?.includes(ranges[i]!) === true
       })
     }
     return { records: bytes, acquiredRecords, maxSuspects: this.#knowsSuspects ? suspectsMax : -1 }
