@@ -42,6 +42,11 @@ export class GroupBeginning {
   readonly #coordinator: Coordinator
   #old: ReadonlyMap<string, OldTopic> = new Map()
   #needsNote = false
+  /**
+   * The old topics without offsets of a group that has run before. Other clients may commit nothing there, so this
+   * consumer commits their starts, whoever reads them. Otherwise the next consumer would take them for new.
+   */
+  unstarted: readonly OldTopic[] = []
 
   constructor (cluster: Cluster, options: ConsumerLoopOptions) {
     this.#options = options
@@ -79,7 +84,8 @@ export class GroupBeginning {
     const { errorCode, topics } = await connection.request(offsetFetch, 7, { groupId, topics: null })
     check(errorCode, null, { group: ['Read', groupId] })
     this.#needsNote = !group.hasBegun
-    const read = new Set([...named, ...topics.map(({ name }) => name)])
+    const started = new Set(topics.map(({ name }) => name))
+    const read = new Set([...named, ...started])
     const hasBegun = group.hasBegun ||
       topics.some(({ partitions }) => partitions.some(one => firstCountIn(one) < Infinity))
     if (hasBegun) return found.filter(({ name }) => read.has(name))
@@ -92,7 +98,9 @@ export class GroupBeginning {
     const sinceMs = group.activeAtMs > 0 ? group.activeAtMs : earliestMs
     const unread = found.filter(({ name }) => !read.has(name))
     if (unread.length > 0) warnOnce(doubtText(groupId, unread, sinceMs))
-    return found.flatMap(topic => read.has(topic.name) ? topic : sinceMs > 0 ? { ...topic, sinceMs } : [])
+    const old = found.flatMap(topic => read.has(topic.name) ? topic : sinceMs > 0 ? { ...topic, sinceMs } : [])
+    this.unstarted = old.filter(({ name }) => !started.has(name))
+    return old
   }
 
   async #describe (connection: Connection): Promise<Described> {

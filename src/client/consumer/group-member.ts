@@ -8,7 +8,7 @@ import { byTopic, committedPartition } from '../cluster/by-topic.ts'
 import type { Cluster } from '../cluster/cluster.ts'
 import type { Connection } from '../cluster/connection.ts'
 import { Coordinator } from '../cluster/coordinator.ts'
-import { deletedTopics, topicsOf } from '../cluster/topic-ids.ts'
+import { deletedTopics, type TopicIds, topicsOf } from '../cluster/topic-ids.ts'
 import { type BrokerError, check } from '../errors/broker-error.ts'
 import { untilAborted } from '../timers.ts'
 import { traceCommit } from '../tracing/tracing.ts'
@@ -102,11 +102,21 @@ export class GroupMember {
     await generation.withEpoch(offsets, async epoch => await this.#commit(generation, epoch, offsets))
   }
 
-  async #commit (generation: Generation, epoch: number, offsets: readonly NextOffset[]): Promise<void> {
+  /** Like {@link commit}, for partitions that other members may own. */
+  async commitStarts (generation: Generation, offsets: readonly NextOffset[], ids: TopicIds): Promise<void> {
+    await generation.withEpoch([], async epoch => await this.#commit(generation, epoch, offsets, ids))
+  }
+
+  async #commit (
+    generation: Generation,
+    epoch: number,
+    offsets: readonly NextOffset[],
+    ids: TopicIds = generation.topicIds
+  ): Promise<void> {
     const { group: groupId, memberId, instanceId, firstCounts } = generation
     let topics = byTopic(withFirstCounts(offsets, firstCounts), committedPartition)
-      .filter(({ name }) => generation.topicIds.has(name))
-      .map(topic => ({ ...topic, topicId: generation.topicIds.get(topic.name)! }))
+      .filter(({ name }) => ids.has(name))
+      .map(topic => ({ ...topic, topicId: ids.get(topic.name)! }))
     let attempts = 0
     await traceCommit(groupId, offsets, async () =>
       await this.#coordinator.request(async connection => {

@@ -75,6 +75,20 @@ export class StartOffsets {
     for (const next of committed) {
       firstCounts.set(next.topic, Math.min(firstCounts.get(next.topic)!, firstCountIn(next)))
     }
+    if (this.#beginning.unstarted.length > 0) await this.#startUnstarted()
+  }
+
+  async #startUnstarted (): Promise<void> {
+    const { generation, member } = this.#assignment
+    const { unstarted } = this.#beginning
+    const present = await this.#presentIds(unstarted.map(({ name }) => name))
+    const topics = unstarted.filter(topic => present.get(topic.name) === idOf(topic))
+      .map(({ name, partitions }) => ({ topic: name, partitions: partitions.map(({ index }) => index) }))
+    const starts = await this.#latest.find(partitionsOf(topics))
+    // An owner's commit that arrives after this check is overwritten, which can only repeat its latest messages.
+    const committed = new Set((await member.offsets(generation, starts)).map(partitionName))
+    await member.commitStarts(generation, starts.filter(one => !committed.has(partitionName(one))), present)
+    this.#beginning.unstarted = []
   }
 
   /** Leaves out partitions whose end is needed but not known yet. */

@@ -50,9 +50,9 @@ function stage (t: Test, server: sdk.Broker, groupProtocol: 'classic' | 'consume
     return seen.filter(one => !isProbe(one)).map(({ value }) => String(value)).sort()
   }
   /** Runs kafkajs, which commits only in the topics that get a message meanwhile. */
-  async function runKafkajs (busy?: string): Promise<void> {
+  async function runKafkajs (busy?: string, beside?: () => Promise<unknown>): Promise<void> {
     const kafka = new kafkajs.Kafka({ brokers: [server.address], logLevel: kafkajs.logLevel.NOTHING })
-    const consumer = kafka.consumer({ groupId: group, maxWaitTimeInMs: 100 })
+    const consumer = kafka.consumer({ groupId: group, maxWaitTimeInMs: 100, heartbeatInterval: 200 })
     let count = 0
     await consumer.subscribe({ topics: [pattern] })
     await consumer.run({
@@ -61,6 +61,7 @@ function stage (t: Test, server: sdk.Broker, groupProtocol: 'classic' | 'consume
       }
     })
     if (busy !== undefined) await until(async () => await send(busy, 'probe') && count > 0)
+    await beside?.()
     await consumer.disconnect()
     await sleep(5) // timestamps are whole milliseconds
   }
@@ -122,6 +123,8 @@ t.test('a group that the SDK of 2ec2ec71 began misses nothing', async t => {
   t.same(await run(['b']), ['new'])
 })
 
+const isStart = ({ topic, offset }: { topic: string, offset?: number }) => !topic.endsWith('busy') && offset === 1
+
 for (const busy of ['busy', undefined]) {
   t.test(`after kafkajs ${busy ? 'with' : 'without'} commits, quiet topics yield only what came since`, async t => {
     const { send, run, runKafkajs, isWarnedOf } = stage(t, broker)
@@ -131,6 +134,19 @@ for (const busy of ['busy', undefined]) {
     await send('new', 'in a new topic')
     t.same(await run(['new', 'quiet', 'still']), ['during the move', 'in a new topic'])
     t.ok(isWarnedOf(''))
+  })
+
+  t.test(`beside kafkajs ${busy ? 'with' : 'without'} commits, the first consumer chooses all starts`, async t => {
+    const { client, group, send, run, runKafkajs } = stage(t, broker)
+    const ends = ['busy', 'calm', 'quiet', 'still']
+    for (const end of ends) await send(end, 'old')
+    await runKafkajs(busy, async () => {
+      const first = client.consumer({ group, topics: [new RegExp(`^${group}-`)], start: 'latest' })
+      first.forEach(() => {})
+      await until(async () => (await client.admin().getGroupInfo(group))!.offsets.some(isStart))
+      await first.close()
+    })
+    t.same(await run(ends), [])
   })
 }
 
