@@ -14,6 +14,7 @@
  * starts again at its first attempt. The value of the `topic` header is never trusted. Otherwise anyone who may write
  * to these two topics could make a message appear to come from another topic that the group reads.
  */
+import { systemClock } from '../../base/clock.ts'
 import type { PointInTime, ProduceMessage, RawMessage } from '../arguments.ts'
 import { messageGivenUp, messageRetried } from '../tracing/diagnostics.ts'
 import { errorText } from '../errors/error-text.ts'
@@ -181,10 +182,16 @@ export function messageOf (failure: Failure): RawMessage {
         ...firstFailureMs !== undefined && { 'first-failure': firstFailureMs },
         ...!isPostponed && { 'last-failure': atMs }
       }),
-      ...(dueMs === undefined ? {} : { [deliverAtHeader]: String(dueMs) })
+      ...(dueMs === undefined ? {} : delayHeaderOf(dueMs, isPostponed))
     }
   }
 }
+
+/** Nothing limits postponements, so with a date they would spin for as long as the broker's clock is ahead. */
+const delayHeaderOf = (dueMs: number, isPostponed: boolean): Record<string, string> =>
+  isPostponed
+    ? { 'ringmq-delay-ms': String(Math.max(0, Math.ceil(dueMs - systemClock.wallMs()))) }
+    : { [deliverAtHeader]: String(dueMs) }
 
 /** Publishes the diagnostics event for a message that will be retried or has become a dead letter. */
 export function publishFailure (failure: Failure): void {

@@ -69,7 +69,9 @@ export async function prepareGroup (router: TopicRouter, options: ShareOptions):
   const backOff = found.get('ringmq.share.backoff.ms')!
   const { orderBy = found.get('ringmq.share.order')!.value } = options
   const storedMs = backOff.isDefault ? defaultRetryDelayMs : Number(backOff.value)
-  const retryDelayMs = Math.min(firstWaitMs ?? storedMs, shareBackOffMsMax)
+  const sendsBackOff = canSendWaits && waits !== undefined
+  // A stored `backOff` would outlast its removal from the program.
+  const retryDelayMs = sendsBackOff ? storedMs : firstWaitMs ?? storedMs
   const wanted = {
     'ringmq.share.order': orderBy,
     'ringmq.share.backoff.ms': String(retryDelayMs),
@@ -96,7 +98,6 @@ export async function prepareGroup (router: TopicRouter, options: ShareOptions):
   await openRetryTopics(router, names)
   await skipEarlierRetries(cluster, group, names, 'share')
   const isOrdered = orderBy === 'key'
-  const sendsBackOff = canSendWaits && waits !== undefined
   const ofGroup = checkedPolicy({ initialDelay: retryDelayMs })
   const retries = options.retries ?? (isOrdered ? Infinity : ofGroup.retries)
   const lockMs = Number(found.get('share.record.lock.duration.ms')!.value)

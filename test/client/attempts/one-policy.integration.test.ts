@@ -169,3 +169,30 @@ t.test('a plain consumer retries both errors as any other, and warns', async t =
   )
   t.match(warnings.filter(text => text.includes(`group ${stage.name} `)), [/PermanentError/, /TryAgainError/])
 })
+
+t.test("a postponed message waits although the broker's clock is ahead", async t => {
+  const ahead = await openBroker(t, { clock: 'manual' })
+  await ahead.clock.advance('1h')
+  const stage = new Stage(t, ahead.address)
+  const headers: unknown[] = []
+  await stage.send(['a1', 'b1'])
+  await start(stage, 'later', {}, (message, { postpone }) => {
+    headers.push(...Object.keys(message.headers))
+    if (String(message.value) === 'a1') return postpone('10m')
+    if (message.attempt < 4) throw new Error('no price') // its retries are due at once
+  })
+  await stage.saw('b1/4')
+  const calls = (): number => stage.seen.filter(call => call === 'a1/1').length
+  t.equal(calls(), 1)
+  await ahead.clock.advance('10m')
+  await until(() => calls() === 2)
+  t.same(headers, [])
+})
+
+test("a share consumer's backOff does not stay behind in its group", ['key'], async (t, stage, kind) => {
+  await stage.send(['a1'])
+  const close = await start(stage, kind, { backOff: '10m' }, () => {})
+  await stage.saw('a1/1')
+  await close()
+  t.equal((await stage.client.admin().getGroupConfig(stage.name))['ringmq.share.backoff.ms'], '1000')
+})
