@@ -54,7 +54,7 @@ export class PassingFailure {
   }
 }
 
-/** The error of a handler whose partition was paused while it ran. The pause takes the place of the back-off. */
+/** The error of a handler whose partition is paused. The pause takes the place of the back-off. */
 class PausedFailure extends PassingFailure {}
 
 export const afterPause = (failure: unknown): unknown =>

@@ -39,7 +39,7 @@ export abstract class GroupConsumer {
   /**
    * Stops delivering messages from a partition, a topic, or all topics until {@link resume} is called. The consumer
    * stays in its group, and the pause survives rebalances. Other partitions continue once the running handlers have
-   * finished. A handler that throws after its partition was paused uses up no retry.
+   * finished. A handler that throws while its partition is paused uses up no retry.
    *
    * @example consumer.pause('orders')
    */

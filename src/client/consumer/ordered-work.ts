@@ -13,7 +13,7 @@ import { WaitEnded } from './deserializers.ts'
 import type { PartitionControl } from './partition-control.ts'
 import type { ConsumedMessage } from './consumed-message.ts'
 import { OffsetProgress, type TrackedMessage } from './offset-progress.ts'
-import { FinalFailure, FailurePolicy, type FailurePolicyOptions } from './failure-policy.ts'
+import { FinalFailure, FailurePolicy, type FailurePolicyOptions, PassingFailure } from './failure-policy.ts'
 import { stallCheckMs, StalledKeys } from './stalled-keys.ts'
 import { untilAborted } from '../timers.ts'
 
@@ -148,16 +148,18 @@ export class OrderedWork implements ReadingWork {
 
   /** Counts a failure, and returns whether the message waits for a retry. */
   #count ({ message, partition }: TrackedMessage, error: unknown): boolean {
-    const { waiting, wasPaused, feed } = this.#reading
+    const { waiting, isPaused, wasPaused, feed } = this.#reading
     const { over, context: { signal } } = partition.handlers
-    const isInterrupted = over.aborted && (signal.aborted || error instanceof WaitEnded || wasPaused(message) ||
+    const isInterrupted = over.aborted && (signal.aborted || error instanceof WaitEnded || isPaused(message) ||
       this.#options.control.seeksIn([message]).length > 0)
     if (isInterrupted) {
       if (error !== signal.reason) new FailurePolicy(this.#options).reportOnly(error)
       return false
     }
     try {
-      new FailurePolicy(this.#options, waiting.findOrAdd(message)).count(error)
+      // Programs outlast an outage by pausing, waiting, resuming and throwing, which must not end `forEach`.
+      const failure = wasPaused(message) ? new PassingFailure(error) : error
+      new FailurePolicy(this.#options, waiting.findOrAdd(message)).count(failure)
       return true
     } catch (final) {
       feed.fail(this.#finalFailure ??= new FinalFailure(final))

@@ -70,25 +70,25 @@ export class ReadingPass {
     }
     const over = AbortSignal.any([context.signal, this.#interrupted.signal])
     setMaxListeners(0, over, context.signal, context.abandoned) // each running handler may add listeners
-    const wasPaused = (one: AssignedPartition): boolean =>
-      control.isPaused(one) || this.#newlyPaused.has(partitionName(one))
-    this.#reading = { ...assignment, feed, context, turns, over, expired, wasPaused }
+    const isPaused = (one: AssignedPartition): boolean => control.isPaused(one)
+    const wasPaused = (one: AssignedPartition): boolean => isPaused(one) || this.#newlyPaused.has(partitionName(one))
+    this.#reading = { ...assignment, feed, context, turns, over, expired, isPaused, wasPaused }
     this.#work = parts.begin(this.#reading)
   }
 
   /** Resolves when the pass is over, no handler or listener is running, and the finished work is committed. */
   async run (): Promise<void> {
     const { options: { control }, handover } = this.#parts
-    const { feed, generation, wasPaused } = this.#reading
+    const { feed, generation, isPaused } = this.#reading
     control.listeners.add(this.#followControl)
     const loops = [this.#followTarget(), this.#followStarts()]
     const loopsEnded = Promise.all(loops.map(async loop => await loop.catch(error => feed.fail(error))))
     try {
       await this.#processBatches()
     } catch (error) {
-      const isPaused = this.#inBatch.some(wasPaused) && !this.#parts.until.aborted && !isGenerationError(error)
+      const isExcused = this.#inBatch.some(isPaused) && !this.#parts.until.aborted && !isGenerationError(error)
       this.#failed.abort()
-      throw isPaused ? afterPause(error) : error
+      throw isExcused ? afterPause(error) : error
     } finally {
       control.listeners.delete(this.#followControl)
       feed.close()

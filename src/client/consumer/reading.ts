@@ -43,7 +43,9 @@ export interface Reading extends Assignment {
   readonly over: AbortSignal
   /** Aborted when `close` has timed out, after which the consumer no longer waits for running handlers. */
   readonly expired: AbortSignal
-  /** Whether the program has paused the partition, even if it has resumed it since. A throw then uses up no retry. */
+  /** Whether the partition is paused. A throw then uses up no retry, and the pause takes the place of the back-off. */
+  readonly isPaused: (partition: AssignedPartition) => boolean
+  /** Like `isPaused`, but also true if the program has resumed the partition since. */
   readonly wasPaused: (partition: AssignedPartition) => boolean
 }
 

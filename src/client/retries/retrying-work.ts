@@ -282,8 +282,8 @@ export class RetryingWork implements ReadingWork {
   async #attempt (taken: TakenMessage): Promise<Failure | typeof interrupted | undefined> {
     const { message, retry = this.#original(message), backlog } = taken
     // A retry may lie in another partition than its original, which the program has paused.
-    if (retry.topic !== message.topic && retry.partition !== message.partition && this.#reading.wasPaused(retry)) {
-      return { ...this.#failure(message, retry, undefined), waitMs: pausedMs, isPostponed: true }
+    if (retry.topic !== message.topic && retry.partition !== message.partition && this.#reading.isPaused(retry)) {
+      return this.#postponed(message, retry, pausedMs)
     }
     const postponement = new Postponement()
     try {
@@ -293,7 +293,7 @@ export class RetryingWork implements ReadingWork {
       this.#options.onError(error)
     }
     const waitMs = postponement.end()
-    return waitMs === undefined ? undefined : { ...this.#failure(message, retry, undefined), waitMs, isPostponed: true }
+    return waitMs === undefined ? undefined : this.#postponed(message, retry, waitMs)
   }
 
   async #fail (
@@ -302,14 +302,13 @@ export class RetryingWork implements ReadingWork {
     error: unknown
   ): Promise<Failure | typeof interrupted> {
     const { policy, onError } = this.#options
-    const { wasPaused } = this.#reading
+    const { isPaused } = this.#reading
     if (signal.aborted || error instanceof WaitEnded) return interrupted
-    const failure = this.#failure(message, original, error)
-    if (!isPermanent(error) && (wasPaused(message) || wasPaused(original))) {
+    if (!isPermanent(error) && (isPaused(message) || isPaused(original))) {
       onError(error)
-      // A retry may lie in another partition than the one that its handler has paused.
-      return over.aborted && wasPaused(message) ? interrupted : { ...failure, waitMs: pausedMs, isPostponed: true }
+      return over.aborted && isPaused(message) ? interrupted : this.#postponed(message, original, pausedMs)
     }
+    const failure = this.#failure(message, original, error)
     const worker = `group ${failure.names.group}`
     const attempt = { worker, subject: original, failures: original.attempt, error, signal }
     const waitMs = await nextWaitMs(policy, attempt, onError)
@@ -323,6 +322,10 @@ export class RetryingWork implements ReadingWork {
 
   #failure (read: ConsumedMessage, message: RetriedMessage, error: unknown): Failure {
     return { message, names: this.#namesOf(read), error, atMs: systemClock.wallMs() }
+  }
+
+  #postponed (read: ConsumedMessage, message: RetriedMessage, waitMs: number): Failure {
+    return { ...this.#failure(read, message, undefined), waitMs, isPostponed: true }
   }
 
   #namesOf ({ topic }: ConsumedMessage): RetryNames {

@@ -52,6 +52,54 @@ for (const way of ways) {
   })
 }
 
+for (const way of ways.filter(way => way !== 'forEach')) {
+  test(`a throw after the partition was resumed uses up a retry (${way})`, async (t, stage) => {
+    await stage.send(['a1'])
+    const [consumer, ended] = start(stage, way, { retries: 1 }, ({ topic }) => {
+      stage.seen.push('a1')
+      consumer.pause(topic)
+      consumer.resume(topic)
+      throw new Error('no price')
+    })
+    if (way === 'run' || way === 'transactional') await t.rejects(ended, { message: 'no price' })
+    else await until(async () => stage.seen.length > 1 && (await stage.deadLetters()).length > 0)
+    t.equal(stage.seen.length, 2)
+  })
+}
+
+test('forEach backs off after such a throw, and goes on', async (t, stage) => {
+  await stage.send(['a1'])
+  const calls: number[] = []
+  const [consumer, ended] = start(stage, 'forEach', { retries: 0 }, ({ topic }) => {
+    if (calls.push(performance.now()) > 4) return
+    consumer.pause(topic)
+    consumer.resume(topic)
+    throw new Error('too many requests')
+  })
+  await Promise.race([ended, until(() => calls.length > 4)])
+  t.ok(calls[4]! - calls[3]! > 350, 'the fourth back-off is about 800 ms')
+})
+
+test('a retry that lies in another partition waits while its own is paused', async (t, stage) => {
+  const { client, name } = stage
+  await client.admin().createTopic({ name, partitions: 2 })
+  const { partition: ofKey } = await client.producer().send({ topic: name, key: 'a', value: 'first' })
+  await stage.send(['a1'], 1 - ofKey)
+  const [consumer] = start(stage, 'later', { backOff: 0 }, ({ value, topic, partition, attempt }) => {
+    if (partition === ofKey || stage.seen.push(`${value}/${attempt}`) > 2) return
+    if (attempt === 2) consumer.pause(topic, partition)
+    throw new Error('too many requests')
+  })
+  await stage.saw('a1/2')
+  let copies = 0
+  client.consumer({ group: `${name}-copies`, topics: [`${name}.${name}.retry`] }).forEach(() => copies++)
+  await until(() => copies > 2)
+  t.same(stage.seen, ['a1/1', 'a1/2'])
+  consumer.resume(name)
+  await until(() => stage.seen.length > 2)
+  t.equal(stage.seen[2], 'a1/2')
+})
+
 test('a pause of another topic during each attempt does not make the retries of forEach endless', async (t, stage) => {
   await stage.send(['a1'])
   const other = `${stage.name}-other`

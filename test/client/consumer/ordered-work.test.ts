@@ -77,6 +77,7 @@ t.test('whatever the messages take', async t => {
         over: over.signal,
         expired: never,
         waiting: new WaitingRetries(),
+        isPaused: () => false,
         wasPaused: () => false
       }
       const work = new OrderedWork(

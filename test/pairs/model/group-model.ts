@@ -222,7 +222,8 @@ export class GroupModel {
     const wasPaused = member.pauses.some(pause =>
       pause.isPaused && covers(pause, stored) && pause.atMs >= beganMs && pause.atMs <= endedMs
     )
-    if (outcome === 'undone' || (outcome === 'failed' && wasPaused)) {
+    const isExcused = wasPaused && (group.kind === 'each' || isPaused(member, stored, endedMs + 0.5))
+    if (outcome === 'undone' || (outcome === 'failed' && isExcused)) {
       this.#turns.push({ ...turn, after: { call, minMs: 0, maxMs: Infinity } })
     } else if (outcome === 'postponed') again(attempt, [postponeMs, postponeMs])
     else if (attempt <= retries && (outcome === 'failed' || retries === Infinity)) {
