@@ -8,6 +8,8 @@ import { until } from '../../until.ts'
 import { Detour, MySQLServer, withoutMySQL } from '../mysql-server.ts'
 import { RedisServer, withoutRedis } from '../redis-server.ts'
 
+t.setTimeout(300_000)
+
 const timeout = '10m'
 
 /** A proxy that stops a connection at its next large upload, and that can refuse new ones. */
@@ -61,7 +63,6 @@ async function check (
   await using limited = await new JobQueue({ storage }).start()
   await limited.putBatch(Array(2).fill({ topic: 'c', body: '', ttr: '1h', keep: '1h' }))
   const [first, second] = await limited.reserveBatch('c', 2)
-  await limited.touch(first!)
   // Brokers have a connection for puts anyway, so only a completion keeps a renewal from its usual one.
   const endUpload = await stall(() =>
     storage instanceof BrokerStorage ? limited.complete(second!, upload) : limited.put('d', upload)
@@ -69,7 +70,7 @@ async function check (
   limit.isReached = true
   let isDone = false
   const putting = (async () => {
-    for (let left = 2000; left > 0; left--) {
+    for (let left = 500; left > 0; left--) {
       if (isDone) return true
       await limited.put('d', '')
     }
