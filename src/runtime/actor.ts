@@ -105,8 +105,9 @@ export interface Actor<M extends Message = Message> {
   /**
    * Returns false while the actor is working on a reply. A move to another thread waits briefly until this returns
    * true. Requests that only wait for another party need not count as work, because they can wait on the new thread.
+   * @param waitedMs  how long the move has been waiting
    */
-  idle?(): boolean
+  idle?(waitedMs: number): boolean
   /**
    * Returns what the actor's next instance cannot learn from its files, as plain data. It is called when the actor
    * leaves its thread, between the last `receive` and `close`. See `ActorContext.handover`.

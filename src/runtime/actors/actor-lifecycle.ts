@@ -290,8 +290,9 @@ export class ActorLifecycle {
   /** Waits up to `settleMs` for a moving actor to reply to the requests it has accepted. It gets only responses. */
   async #settle (cell: Cell): Promise<void> {
     const { scheduler, limits } = this.#host
-    const end = scheduler.clock.monotonicMs() + limits.settleMs
-    while (cell.actor?.idle?.() === false && scheduler.clock.monotonicMs() < end) {
+    const start = scheduler.clock.monotonicMs()
+    const waitedMs = (): number => scheduler.clock.monotonicMs() - start
+    while (waitedMs() < limits.settleMs && cell.actor?.idle?.(waitedMs()) === false) {
       await new Promise<void>(resolve => {
         scheduler.later(1, resolve)
       })

@@ -39,6 +39,15 @@ t.test('the first batch of a transaction waits for the coordinator, the others b
   await done(cluster)
 })
 
+t.test('a move waits only briefly for a coordinator, which may be waiting for a marker that the move holds', async t => {
+  const { cluster, leader } = await setUp()
+  cluster.write(leader, { sequence: 0 })
+  await cluster.run(100)
+  const partition = cluster.partitions.get(leader.member)!
+  t.same([partition.idle(49), partition.idle(50)], [false, true])
+  await done(cluster)
+})
+
 t.test('what a zombie is told does not reach its successor', async t => {
   const { cluster, leader } = await setUp()
   const zombies = [0, 1].map(sequence => cluster.write(leader, { sequence }))

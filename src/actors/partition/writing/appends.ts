@@ -110,6 +110,11 @@ export class Appends {
     return this.#waiting.count + this.#waitingForDisk.count + this.#joins.count + this.#toUnpack.count
   }
 
+  /** How many of those wait for the transaction coordinator. */
+  get joiningCount (): number {
+    return this.#joins.count
+  }
+
   receive (append: Append, out: Outbox, now: number): void {
     if (!this.#toUnpack.takes(append, out, now)) this.#check(append, out, now)
   }
