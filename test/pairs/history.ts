@@ -78,6 +78,8 @@ export interface Handling extends Span {
   /** Where the handler was told that the message is. */
   readonly place: string
   readonly attempt: number | undefined
+  /** How many of its member's pauses and resumes came before its end. */
+  pauseCount?: number
   /** `undone`: the handler was told to stop and threw, or its batch or transaction has failed. */
   outcome: 'done' | 'failed' | 'permanent' | 'postponed' | 'undone'
 }

@@ -157,7 +157,8 @@ export class Members {
     const reaction = reactionTo(message)
     this.#callCounts.set(idOf(message), (this.#callCounts.get(idOf(message)) ?? 0) + 1)
     const end = (outcome: Handling['outcome']): void => {
-      for (const call of calls) Object.assign(call, { outcome, endedMs: host.nowMs })
+      const pauseCount = running.member.pauses.length
+      for (const call of calls) Object.assign(call, { outcome, endedMs: host.nowMs, pauseCount })
       this.#note(outcome, calls)
     }
     this.#note(`member ${this.history.members.indexOf(running.member)} begins`, calls)
@@ -174,11 +175,12 @@ export class Members {
     else await host.sleep(reaction === 'slow' || reaction === 'slow-throw' ? slowMs : quickMs)
     if (reaction === undefined || reaction === 'slow' || (hangs && !context.signal.aborted)) return end('done')
     const isLate = hangs && host.nowMs - calls[0]!.beganMs > timeout - 1
-    end(calls.length > 1 || (context.signal.aborted && !isLate) ? 'undone' : 'failed')
+    const isUndone = calls.length > 1 || (context.signal.aborted && !isLate)
     if (reaction === 'pause') {
       this.setPaused(true, message.topic, message.partition, [running])
       host.sleep(pauseMs).then(() => this.setPaused(false, message.topic, message.partition, [running]))
     }
+    end(isUndone ? 'undone' : 'failed')
     throw new Error('the handler has failed')
   }
 

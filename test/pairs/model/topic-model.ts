@@ -112,6 +112,10 @@ export class TopicModel {
       this.#touch(this.#subjectsOf(next), next.earliestMs, next.dueMs, true)
       if (next.fate === 'held') next.fate = 'removed'
       else this.#deliver(next)
+      if (next.dueMs < this.#topic.endedMs - lateMsMax) continue
+      // It races with the deletion of the topic.
+      next.fate = 'unknown'
+      this.#hasRaced = true
     }
   }
 
