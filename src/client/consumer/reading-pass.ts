@@ -90,10 +90,11 @@ export class ReadingPass {
       this.#failed.abort()
       throw isExcused ? afterPause(error) : error
     } finally {
-      control.listeners.delete(this.#followControl)
       feed.close()
       this.#cluster.close()
       await Promise.resolve(this.#work.finish?.()).finally(async () => {
+        // Handlers have run until now, and a throw after a pause must use up no retry.
+        control.listeners.delete(this.#followControl)
         this.#finished.abort()
         await loopsEnded
       })
@@ -187,6 +188,7 @@ export class ReadingPass {
       if (control.isPaused(source) && !this.#paused.has(source)) this.#newlyPaused.add(partitionName(source))
     }
     if (this.#newlyPaused.size > 0 || control.seeksIn(sources).length > 0) return this.#interrupted.abort()
+    if (this.#reading.over.aborted) return
     for (const source of sources) if (!control.isPaused(source) && this.#paused.delete(source)) feed.resume(source)
   }
 }
