@@ -46,7 +46,9 @@ export async function syncSegments (
   // The kernel may have failed to write batches of the previous process, and only a sync would report that error. So if
   // the machine has not rebooted, a sync may be needed even though all data seems to be on disk.
   const mayHaveError = checkpoint?.sameBoot === true && !checkpoint.state.ordered
-  if (durable?.offset === logEndOffset && !mayHaveError) return
+  // The process may have ended between cutting the file and syncing it. A power loss would then undo the truncation.
+  const wasCutting = checkpoint?.state.indexEntries === -1
+  if (durable?.offset === logEndOffset && !mayHaveError && !wasCutting) return
   for (const segment of segments) {
     if (segment.base < (durable?.segmentBase ?? 0)) continue
     const file = segment.file ?? await disk.open(segmentPath(directory, segment.base, 'log'), 'write')
