@@ -1,4 +1,5 @@
 /** For each public call that stores data: how to make it, and how to see what it has stored. */
+import { retryNames } from '../../../src/client/retries/retry-names.ts'
 import type { Admin, RingMQ } from '../../../src/index.ts'
 import type { Job, JobQueue, Task, TaskDefinition } from '../../../src/jobs/index.ts'
 import { until } from '../../until.ts'
@@ -169,6 +170,15 @@ export const clientCases: Cases<ClientScene> = {
   ),
   'DeadLetters.redrive': steps(deadLetter, letters(() => [{ key: bytes('key') }])),
   'DeadLetters.drop': steps(deadLetter, letters(() => [{ ids: ['0-0'] }])),
+  'RetryContext.postpone': steps(sendOne(), async ({ call, subject, other, topic }) => {
+    const done = new AbortController()
+    await subject.retryingConsumer({ group: 'shop', topics: [topic] }).forEach(
+      (_message, context) => call(context, new Date(laterMs)).then(() => done.abort()),
+      { signal: done.signal }
+    )
+    const { pending, nextDue } = await other.delayedProducer().stats({ topic: retryNames(topic, 'shop').retries })
+    return [pending, Math.round((nextDue!.getTime() - laterMs) / 600_000) === 0]
+  }),
   'Table.set': inTable(() => [bytes('key'), bytes('value')]),
   'Table.delete': inTable(() => [bytes('key')]),
   'BatchContext.commit': steps(sendOne(), async ({ call, subject, topic }) => {
