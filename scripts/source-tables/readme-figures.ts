@@ -3,11 +3,11 @@ import { readFileSync } from 'node:fs'
 import { markdownTable } from '../marked-tables.ts'
 
 const page = 'docs/reference/performance.md'
-const [perGb, twoThreads] = ['RingMQ, CPU seconds per GB', 'RingMQ, two threads']
+const perGb = 'RingMQ, CPU seconds per GB'
 
-/** The README's workload and figure, how their row on the page begins, and the heads of RingMQ's columns there. */
+/** The README's workload and figure, how their row on the page begins, and the head of RingMQ's column there. */
 const rows: ReadonlyArray<
-  readonly [workload: string, figure: string, start: string, head: string, inBrackets?: string]
+  readonly [workload: string, figure: string, start: string, head: string]
 > = [
   ['one broker, one message per request, 64 connections', 'requests/s', 'unsynced | 64 | requests/s', 'RingMQ'],
   ['the same', 'CPU µs per request', 'unsynced | 64 | CPU µs per request', 'RingMQ'],
@@ -23,14 +23,15 @@ const rows: ReadonlyArray<
     'three replicas, 100 partitions, consumers, 1,000 messages/s',
     'CPU µs per message',
     '`ordinary` | CPU µs per message',
-    twoThreads
+    'RingMQ'
   ],
-  ['the same, as fast as possible', 'messages/s', '`flood` | messages/s', twoThreads, 'RingMQ, one thread'],
+  ['the same, as fast as possible', 'messages/s', '`flood` | messages/s', 'RingMQ'],
+  ['the same', 'CPU µs per message', '`flood` | CPU µs per message', 'RingMQ'],
   [
     'three replicas, batches to six partitions',
     'CPU seconds per GB',
     '`replicas-synced` | CPU seconds per GB',
-    twoThreads
+    'RingMQ'
   ]
 ]
 
@@ -40,7 +41,7 @@ export function readmeFigures (): string {
   const tables = readFileSync(page, 'utf8').match(/(?:^\|.*\n)+/gm)!.map(table => table.split('\n'))
   return markdownTable(
     ['workload', 'figure', 'RingMQ', 'Apache Kafka 4.3.1'],
-    rows.map(([workload, figure, start, head, inBrackets]) => {
+    rows.map(([workload, figure, start, head]) => {
       // Of two columns for Kafka, the first belongs to RingMQ's first.
       const found = tables.flatMap(([heads, ...lines]) =>
         lines.filter(line => line.startsWith(`| ${start} |`))
@@ -48,12 +49,7 @@ export function readmeFigures (): string {
       ).filter(under => under(head) !== '')
       if (found.length !== 1) throw new Error(`${page} has ${found.length} rows "${start}" with a figure for "${head}"`)
       const under = found[0]!
-      return [
-        workload,
-        figure,
-        `${under(head)}${inBrackets === undefined ? '' : ` (${under(inBrackets)})`}`,
-        under('Kafka')
-      ]
+      return [workload, figure, under(head), under('Kafka')]
     })
   )
 }
