@@ -14,6 +14,7 @@ import { deleteRecords } from '../../protocol/apis/delete-records.ts'
 import { unlessAborted } from '../arguments.ts'
 import { BrokerError, check } from '../errors/broker-error.ts'
 import type { OffsetRange } from '../cluster/cluster.ts'
+import type { Isolation } from '../cluster/isolation.ts'
 import { retrying } from '../deadlines.ts'
 import { RingMQError } from '../errors/error.ts'
 import { messageOf } from '../reader/message-feed.ts'
@@ -22,6 +23,7 @@ import type { RawSend } from '../producer/message-to-send.ts'
 import type { OpenClient } from '../open-client.ts'
 import { isOutage } from '../consumer/failure-policy.ts'
 import { endOf, messagesIn, readBatches } from '../reader/topic-reader.ts'
+import { sleep } from '../timers.ts'
 import type { TransactionRunner } from '../transactions/transaction-runner.ts'
 import { bytesOf, type DeadLetter, letterOf, redrivenOf } from './failed-message.ts'
 import { type RetryNames, settlementIdOf } from './retry-names.ts'
@@ -38,6 +40,8 @@ const bytesMax = 4 * 2 ** 20
 /** Letters are views, which keep their whole decompressed batches in memory. */
 const heldBytesMax = 32 * 2 ** 20
 const transactionMs = 60_000
+/** The wait for markers is short, because another program's transaction may stay open for long. */
+const [markerLookMs, markerLooksMax] = [20, 100]
 const never = new AbortController().signal
 
 type Ranges = ReadonlyMap<number, OffsetRange>
@@ -101,7 +105,7 @@ export class DeadLetterBox {
   }
 
   /** Returns each partition's offset range, or undefined if the topic does not exist because nothing has failed yet. */
-  async #ranges (): Promise<Ranges | undefined> {
+  async #ranges (isolation: Isolation = 'read-committed'): Promise<Ranges | undefined> {
     const { cluster } = this.#client.router
     const { deadLetters } = this.#names
     return await this.#request(async () => {
@@ -109,7 +113,7 @@ export class DeadLetterBox {
       return (await cluster.topicWithOffsets(
         deadLetters,
         ({ partitions }) => partitions.map(({ index }) => index),
-        'read-committed'
+        isolation
       )).offsets
     })
   }
@@ -166,6 +170,17 @@ export class DeadLetterBox {
     return batch.count
   }
 
+  /** A commit resolves before its markers are written, and until then the ranges end before its notes. */
+  async #rangesAfterCommit (signal: AbortSignal): Promise<Ranges> {
+    const written = (await this.#ranges('read-uncommitted'))!
+    for (let looks = 1;; looks++) {
+      const ranges = (await this.#ranges())!
+      const isWhole = written.entries().every(([partition, { end }]) => ranges.get(partition)!.end >= end)
+      if (isWhole || looks === markerLooksMax) return ranges
+      await sleep(markerLookMs, signal)
+    }
+  }
+
   /**
    * Deletes each partition's records up to the first dead letter that has been neither redriven nor dropped. A
    * partition without such a letter becomes empty, so the topic's message count roughly shows how many letters remain.
@@ -173,7 +188,7 @@ export class DeadLetterBox {
   async #truncate (ranges: Ranges, firstLeft: Map<number, number>, signal: AbortSignal): Promise<void> {
     const { router } = this.#client
     const { deadLetters: name } = this.#names
-    const now = (await this.#ranges())!
+    const now = await this.#rangesAfterCommit(signal)
     const unread = new Map(
       Array.from(now, ([partition, { start, end }]) => [partition, { start: ranges.get(partition)?.end ?? start, end }])
     )
