@@ -26,7 +26,7 @@ import { type Broker, type ConsumedMessage, RingMQ, startBroker, type Transactio
 import { asDuration, asError, asSize, hasCode, skipTombstones } from '${root}/src/index.ts'
 import { type Job, JobQueue, PermanentError, Task } from '${root}/src/jobs/index.ts'
 declare const broker: Broker, client: RingMQ, id: string, job: Job, lines: string[], listener: TransactionListener, message: ConsumedMessage, password: string, queue: JobQueue
-declare const photos: string[], resize: Task<string, string>, zip: Task<string>, reports: Task<{ format: string }>
+declare const photos: string[], resize: Task<string, string>, zip: Task<string>, reports: Task<{ format: string }>, emails: Task<{ to: string }>
 interface Order { item: string }
 declare function store (...values: unknown[]): Promise<void>
 declare function sendMail (value: unknown): Promise<void>

@@ -229,7 +229,7 @@ export class GroupModel {
     const wasPaused = member.pauses.slice(0, call.pauseCount).some(pause =>
       pause.isPaused && covers(pause, stored) && pause.atMs >= beganMs
     )
-    const isExcused = wasPaused && (group.kind === 'each' || isPaused(member, stored, endedMs + 0.5))
+    const isExcused = wasPaused && (group.kind === 'each' || isPaused(member, stored, call.endedMs + 0.5))
     if (outcome === 'undone' || (outcome === 'failed' && isExcused)) {
       this.#turns.push({ ...turn, after: { call, minMs: 0, maxMs: Infinity } })
     } else if (outcome === 'postponed') again(attempt, [postponeMs, postponeMs])
