@@ -57,14 +57,14 @@ export type { JobKey, JobState, NewJob, JobInfo, StoredJob }
 export type Outcome =
   {
     readonly to: 'deleted'
-    readonly from?: WaitingState | undefined
+    readonly from?: 'ready' | 'delayed' | 'blocked' | 'buried' | undefined
     readonly result?: Buffer | undefined
     readonly isResultDropped?: boolean | undefined
     readonly isLate?: boolean | undefined
   } |
   {
     readonly to: 'buried'
-    readonly from?: WaitingState | undefined
+    readonly from?: 'ready' | 'delayed' | 'blocked' | 'buried' | undefined
     readonly priority?: number | undefined
     readonly isUnstarted?: boolean | undefined
     readonly error?: string | undefined
@@ -72,7 +72,7 @@ export type Outcome =
   } |
   {
     readonly to: 'ready'
-    readonly from?: WaitingState | undefined
+    readonly from?: 'ready' | 'delayed' | 'blocked' | 'buried' | undefined
     readonly delayMs: number
     readonly priority?: number | undefined
     readonly postpone?: boolean | undefined
@@ -80,9 +80,6 @@ export type Outcome =
     readonly error?: string | undefined
     readonly stack?: string | undefined
   }
-
-/** The states in which `stats` counts the jobs that are not running. */
-type WaitingState = 'ready' | 'delayed' | 'blocked' | 'buried'
 
 /** How many jobs are in each state. Finished jobs whose results are kept do not count. */
 export type JobCounts = Readonly<Record<JobState, number>> & {

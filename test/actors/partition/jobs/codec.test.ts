@@ -126,6 +126,7 @@ const messages: readonly Hot[] = [
     delayMs: 2 ** 42,
     priority: -1,
     to,
+    from: to === 'ready' ? 'buried' as const : undefined,
     postpone: to === 'ready',
     error: to === 'deleted' ? undefined : 'Error: größer',
     result: to === 'ready' ? undefined : Uint8Array.of(1, 2, 3),
@@ -137,9 +138,16 @@ const messages: readonly Hot[] = [
     isLate: to === 'deleted',
     caller
   }))),
-  { kind: 'job-done', ...answered, errorCode: 0, isDone: true, isRepeated: false },
-  { kind: 'job-done', ...answered, isDone: true, isRepeated: true },
-  { kind: 'job-done', ...responded, errorMessage: 'too many tubes', isDone: false, isRepeated: false }
+  { kind: 'job-done', ...answered, errorCode: 0, isDone: true, isRepeated: false, isCancelled: true },
+  { kind: 'job-done', ...answered, isDone: true, isRepeated: true, isCancelled: false },
+  {
+    kind: 'job-done',
+    ...responded,
+    errorMessage: 'too many tubes',
+    isDone: false,
+    isRepeated: false,
+    isCancelled: false
+  }
 ]
 
 t.test('each hot message', async t => {

@@ -43,7 +43,7 @@ const job = {
   debounceId: '',
   keepFailedMs: 0
 }
-const finished = { id: 1, token: 1, to: 0, delayMs: 0, priority: -1, error: '', value: null, retry: null }
+const finished = { id: 1, token: 1, to: 0, from: -1, delayMs: 0, priority: -1, error: '', value: null, retry: null }
 const wait = { token: 1, isNew: true, removedIds: [], ids: [1], maxWaitMs: 0 }
 
 t.test('below the feature level, the error names it', async t => {
