@@ -5,14 +5,16 @@
  */
 import { movesAtOnceMax } from './shedding.ts'
 
-/** A move is quick if it takes no longer than this, or than `slowdownMax` times the last move that ran alone. */
+/** A move is quick if it takes no longer than this, or than `slowdownMax` times the plan's quickest move. */
 const quickMsMax = 50
 const slowdownMax = 1.5
+/** That time grows with each move that runs alone, so that one unusually quick move does not hold up all others. */
+const forgetting = 1.1
 
 /** @param moves  begins the next move each time it is advanced. A move must not reject. */
 export async function runInLanes (moves: Iterator<Promise<void>>, now: () => number): Promise<void> {
   let lanes = 0
-  let aloneMs = 0
+  let quickestMs = Infinity
   const runLane = async (): Promise<void> => {
     const opened: Array<Promise<void>> = []
     lanes++
@@ -20,8 +22,8 @@ export async function runInLanes (moves: Iterator<Promise<void>>, now: () => num
       const beganAlone = lanes === 1
       await move.value
       const tookMs = now() - beganAt
-      const isQuick = tookMs <= Math.max(quickMsMax, slowdownMax * aloneMs)
-      if (beganAlone) aloneMs = tookMs
+      const isQuick = tookMs <= quickMsMax || (quickestMs < Infinity && tookMs <= slowdownMax * quickestMs)
+      quickestMs = Math.min(tookMs, beganAlone ? forgetting * quickestMs : quickestMs)
       if (!isQuick && lanes > 1) break
       if (isQuick && lanes < movesAtOnceMax) opened.push(runLane())
     }

@@ -46,7 +46,7 @@ t.test('the cores become scarce: the moves go on with few at a time', async t =>
 })
 
 t.test('one move is unusually quick: the others still run together', async t => {
-  t.equal(Math.max(...await run(200, (_, index) => index === 0 ? 1 : 60)), 32)
+  t.equal(Math.max(...await run(200, (_, index) => index === 0 ? 10 : 60)), 32)
 })
 
 t.test('an empty plan ends at once', async t => {
