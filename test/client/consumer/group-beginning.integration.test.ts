@@ -54,7 +54,8 @@ function stage (t: Test, server: sdk.Broker, groupProtocol: 'classic' | 'consume
     const kafka = new kafkajs.Kafka({ brokers: [server.address], logLevel: kafkajs.logLevel.NOTHING })
     const consumer = kafka.consumer({ groupId: group, maxWaitTimeInMs: 100, heartbeatInterval: 200 })
     let count = 0
-    await consumer.subscribe({ topics: [pattern] })
+    // kafkajs lists all topics for a pattern, and fails without a retry if a new partition has no leader yet.
+    await until(async () => await consumer.subscribe({ topics: [pattern] }).then(() => true, () => false))
     await consumer.run({
       eachMessage: async () => {
         count++
