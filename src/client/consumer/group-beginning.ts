@@ -44,7 +44,8 @@ export class GroupBeginning {
   #needsNote = false
   /**
    * The old topics without offsets of a group that has run before. Other clients may commit nothing there, so this
-   * consumer commits their starts, whoever reads them. Otherwise the next consumer would take them for new.
+   * consumer commits their start offsets, even if another member owns them. Otherwise the next consumer would treat
+   * them as new topics, and read their history.
    */
   unstarted: readonly OldTopic[] = []
 

@@ -32,7 +32,7 @@ import { isRejected, ProducerSequence } from '../producer/producer-sequence.ts'
 import { copyMessage } from '../producer/copy-message.ts'
 
 const allReplicas = -1
-/** Of the headers for delays, only those that cancel and release act on a message without a delay. */
+/** Matches the headers that have no effect without a delay. Those that cancel or release a message work without one. */
 const needsDelay = /^ringmq-(deliver|delay(?!-cancel$|-release$))/
 
 interface JoiningPartition {
