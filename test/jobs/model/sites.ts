@@ -79,6 +79,7 @@ const redis: Start = async (scope, { RedisStorage }) => {
   await server.call('CONFIG', 'SET', 'appendonly', 'no')
   return {
     lacksLimits: true,
+    repeatsClaims: true,
     storage: async access => {
       const target = { host: '127.0.0.1', port: server.port }
       const url = access.link === undefined ? server.url : `redis://${await proxied(access, target)}`
@@ -120,6 +121,7 @@ const mysql: Start = async (scope, { MySQLStorage }) => {
   return {
     lacksLimits: true,
     lockedBy: 'any program',
+    repeatsClaims: true,
     repeatsRefused: true,
     lacksReserve: true,
     storage: async access => {
