@@ -58,7 +58,7 @@ class Cell {
 
   async reserve (ttrMs?: number): Promise<Job> {
     await this.put(ttrMs)
-    return (await this.queue.reserve('a'))!
+    return (await eventually(async () => await this.queue.reserve('a')))!
   }
 
   /** Starts a task that buries a job at its first failure, and resolves when the handler of a new job runs. */
@@ -148,15 +148,18 @@ const outage = (event: 'goAway' | 'goSilent'): Row => ({
   }
 })
 
-/** Blocks the event loop once, when all cells of the row have asked for it. */
-const block = { cells: 0, done: gate() }
-async function blockTogether (): Promise<void> {
-  if (--block.cells === 0) {
-    blockEventLoop(shortTtrMs + 200)
-    block.done.resolve()
+const barrier = { cells: 0, arrived: 0, passed: gate() }
+/** Waits until all cells of the row have called it. The last one calls `action` first. */
+async function together (action = () => {}): Promise<void> {
+  const { passed } = barrier
+  if (++barrier.arrived === barrier.cells) {
+    Object.assign(barrier, { arrived: 0, passed: gate() })
+    action()
+    passed.resolve()
   }
-  await block.done.promise
+  await passed.promise
 }
+const blockTogether = async (): Promise<void> => await together(() => blockEventLoop(shortTtrMs + 200))
 
 const rows: Record<string, Row> = {
   stop: {
@@ -313,13 +316,17 @@ const rows: Record<string, Row> = {
   'blocked event loop': {
     timeoutMs: impatientMs,
     queue: async (t, cell) => {
-      const [lost, kept] = [await cell.reserve(shortTtrMs), await cell.reserve()]
+      const kept = await cell.reserve()
+      await together()
+      const lost = await cell.reserve(shortTtrMs)
       await blockTogether()
       await eventually(async () => await cell.queue.touch(kept))
       t.match(await cell.queue.reserve('a'), { id: lost.id, attempts: 2, crashes: 1 })
       await t.rejects(cell.queue.delete(lost), { code: 'NOT_RESERVED' })
     },
     task: async (t, cell) => {
+      // Loading the storages' drivers blocks the event loop too. A job that stalled then would hold up all other tasks.
+      await together()
       const { id, runs } = await cell.handle(async (_, { job, signal }) => {
         if (job.crashes === 0) await once(signal, 'abort').then(() => signal.throwIfAborted())
       }, { ttrMs: shortTtrMs })
@@ -359,7 +366,7 @@ const rows: Record<string, Row> = {
 t.test('the matrix', async t => {
   t.capture(console, 'error', () => {})
   const kinds = await storageKinds(t)
-  block.cells = 2 * kinds.filter(({ skip }) => skip === undefined).length
+  barrier.cells = 2 * kinds.filter(({ skip }) => skip === undefined).length
   for (const [event, { isOutage = false, timeoutMs = longWaitMs, ...checks }] of Object.entries(rows)) {
     await t.test(event, async t => {
       t.jobs = 2 * kinds.length
@@ -368,7 +375,15 @@ t.test('the matrix', async t => {
           t.test(
             `${subject}, ${kind.name}`,
             { skip: kind.skip ?? false },
-            async t => await check(t, await Cell.open(t, kind, timeoutMs))
+            async t => {
+              try {
+                await check(t, await Cell.open(t, kind, timeoutMs))
+              } catch (error) {
+                // The other cells would wait for this one in vain, and their timeout would hide this error.
+                barrier.passed.resolve()
+                throw error
+              }
+            }
           )
         }
       }
