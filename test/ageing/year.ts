@@ -1,5 +1,5 @@
 /** Takes brokers through a year, and measures what they hold at the end of each week. */
-import { setFlagsFromString } from 'node:v8'
+import { getHeapSpaceStatistics, setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
 import type { BrokerConfig } from '../../src/config/config.ts'
 import type { Trace } from '../sim/trace.ts'
@@ -19,7 +19,7 @@ export interface Week {
   /** With deleted files that are still open. */
   readonly diskBytes: number
   readonly descriptors: number
-  /** Heap and buffers of the whole process, without the simulated disks. */
+  /** Heap and buffers of the whole process, without compiled code and the simulated disks. */
   readonly memoryBytes: number
   readonly start: StartCost
   /** Messages that were stored and have not reached the consumer. */
@@ -84,6 +84,10 @@ function measure ({ brokers }: Machines): Pick<Week, 'files' | 'diskBytes' | 'de
   collectGarbage()
   collectGarbage()
   const { heapUsed, arrayBuffers } = process.memoryUsage()
+  // The compiler's output grows by 10 MiB in the first months, at a pace that depends on how busy the machine is.
+  const codeBytes = sum(
+    getHeapSpaceStatistics().filter(space => /code|trusted/.test(space.space_name)).map(space => space.space_used_size)
+  )
   // A simulated disk has each file twice, as cached and as synced, in pages of 4 KiB.
   const diskMemoryBytes = sum(
     disks.flatMap(({ sizes }) => [...sizes.values()]).map(bytes => 2 * 4096 * Math.ceil(bytes / 4096))
@@ -94,6 +98,6 @@ function measure ({ brokers }: Machines): Pick<Week, 'files' | 'diskBytes' | 'de
       sum(sizes.values()) + sum(open.map(({ path, bytes }) => sizes.has(path) ? 0 : bytes))
     ),
     descriptors: highest(({ open }) => open.length),
-    memoryBytes: heapUsed + arrayBuffers - diskMemoryBytes
+    memoryBytes: heapUsed + arrayBuffers - codeBytes - diskMemoryBytes
   }
 }
