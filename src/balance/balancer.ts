@@ -294,7 +294,7 @@ export class Balancer {
         // While it waited for its turn, a partition may have left, stopped or begun work that a move would lose.
         .filter(([resident]) => this.#residents.get(resident.partition.id) === resident && resident.partition.canMove())
         .map(async ([resident, to]) => await this.#move(resident, to, reason))
-    await Promise.all([Array.fromAsync(movesOf(true)), runInLanes(movesOf(false), this.#options.now)])
+    await Promise.all([Array.fromAsync(movesOf(true)), runInLanes(movesOf(false), plan.size, this.#options.now)])
   }
 
   async #move ({ partition }: Resident, to: number, reason: MoveReason): Promise<void> {

@@ -14,7 +14,7 @@ async function run (count: number, durationOf: (running: number, index: number) 
     })
   )
   let hasEnded = false
-  runInLanes(moves, () => now).then(() => (hasEnded = true))
+  runInLanes(moves, count, () => now).then(() => (hasEnded = true))
   for (await turn(); running.length > 0; await turn()) {
     if (hasEnded) throw new Error('the plan has ended before its moves')
     const first = running.sort((a, b) => a.endsAt - b.endsAt).shift()!
@@ -25,28 +25,30 @@ async function run (count: number, durationOf: (running: number, index: number) 
   return widths
 }
 
-t.test('quick moves widen from one at a time to 32', async t => {
-  const widths = await run(200, () => 10)
+t.test('quick moves widen from one at a time to as many as end the plan in five seconds, and at most 32', async t => {
+  t.equal(Math.max(...await run(100, () => 50)), 1)
+  const widths = await run(400, () => 50)
   t.strictSame(widths.slice(0, 3), [1, 1, 2])
-  t.equal(Math.max(...widths), 32)
+  t.equal(Math.max(...widths), 4)
+  t.equal(Math.max(...await run(4000, () => 50)), 32)
 })
 
 t.test('five moves can share a core and be quick: hardly more than twice as many ever run', async t => {
-  t.ok(Math.max(...await run(500, running => 10 * running)) <= 11)
+  t.ok(Math.max(...await run(5000, running => 10 * running)) <= 11)
 })
 
 t.test('on a slow disk, moves widen as long as that does not slow them down', async t => {
-  t.equal(Math.max(...await run(200, () => 400)), 32)
+  t.equal(Math.max(...await run(200, () => 400)), 16)
   t.ok(Math.max(...await run(200, running => 400 * running)) <= 3)
 })
 
 t.test('the cores become scarce: the moves go on with few at a time', async t => {
-  const widths = await run(200, (running, index) => index < 100 ? 10 : 1000 * running)
+  const widths = await run(1000, (running, index) => index < 100 ? 50 : 1000 * running)
   t.ok(Math.max(...widths.slice(-50)) <= 3)
 })
 
 t.test('one move is unusually quick: the others still run together', async t => {
-  t.equal(Math.max(...await run(200, (_, index) => index === 0 ? 10 : 60)), 32)
+  t.equal(Math.max(...await run(200, (_, index) => index === 0 ? 10 : 60)), 3)
 })
 
 t.test('an empty plan ends at once', async t => {
