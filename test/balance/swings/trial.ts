@@ -92,6 +92,8 @@ export async function runTrial (options: TrialOptions): Promise<Outcome> {
     await topicWithThree(admin, cluster.addresses, topic, partitions).finally(async () => await admin.close())
     using clients = await startPacedClients(cluster.addresses, { topic, partitions, perSecond })
     await until(async () => (await clients.look()).arrived > 2 * partitions, 'messages arrive')
+    // A broker loads its HTTP code at the first request, and that pause must not count as one of a move.
+    await Promise.all(cluster.nodes.map(viewOf))
     await sleep(options.warmUpMs)
     return await swingAll(cluster, clients, options)
   } catch (error) {
