@@ -43,7 +43,6 @@ const rowNames = namedRows.map(([name]) => name!)
 const others: readonly Contestant[] = [
   { name: 'this', root: projectRoot },
   { ...earlier, name: 'control' },
-  { name: 'packed', root: projectRoot, flags: ['--thread-placement', 'packed'] },
   { name: 'spread', root: projectRoot, flags: ['--thread-placement', 'spread'] },
   { name: 'tls', root: projectRoot, hasTlsLinks: true },
   { name: 'kafka' },
@@ -70,7 +69,7 @@ function contestantsOf (group: Group, row: Row): Contestant[] {
   const words = namedRows.flatMap(([name, ...words]) => name === row.name ? words : [])
   const [ownCounts, ownServers] = [words.filter(isCount), words.filter(word => !isCount(word))]
   const named = options.servers.length > 0 ? options.servers : ['this', isBulk ? 'kafka' : 'control']
-  const possible = ['this', 'control', 'packed', 'spread']
+  const possible = ['this', 'control', 'spread']
   if (!isBulk) possible.push('unchecked', 'delay')
   else if (roundTripMs === undefined && row.beforeIdling === undefined) possible.push('kafka')
   if (kind === 'cluster') possible.push('tls')

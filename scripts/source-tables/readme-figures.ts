@@ -22,16 +22,15 @@ const rows: ReadonlyArray<
   [
     'three replicas, 100 partitions, consumers, 1,000 messages/s',
     'CPU µs per message',
-    '`ordinary` | spread | CPU µs per message',
+    '`ordinary` | CPU µs per message',
     'RingMQ'
   ],
-  ['the same, packed', 'CPU µs per message', '`ordinary` | packed | CPU µs per message', 'RingMQ'],
-  ['the same, packed, as fast as possible', 'messages/s', '`flood` | packed | messages/s', 'RingMQ'],
-  ['the same', 'CPU µs per message', '`flood` | packed | CPU µs per message', 'RingMQ'],
+  ['the same, as fast as possible', 'messages/s', '`flood` | messages/s', 'RingMQ'],
+  ['the same', 'CPU µs per message', '`flood` | CPU µs per message', 'RingMQ'],
   [
     'three replicas, batches to six partitions',
     'CPU seconds per GB',
-    '`replicas-synced` | spread | CPU seconds per GB',
+    '`replicas-synced` | CPU seconds per GB',
     'RingMQ'
   ]
 ]

@@ -95,7 +95,7 @@ export const settings = {
   ),
   threadPlacement: setting(
     'thread_placement',
-    'spread',
+    'packed',
     oneOf('packed', 'spread'),
     '`packed` runs busy partitions on as few threads as the load needs; `spread`, which `thread_addresses` implies, ' +
       'divides them among all threads'

@@ -125,7 +125,7 @@ t.test('compare', { skip: !existsSync('.git') && 'there are no commits to compar
     t.match(stdout, new RegExp(`^\\| ${row} \\| earlier \\| this \\| control \\|$`, 'm'))
   }
   t.equal(stdout.match(/^\| CPU ÷ earlier \| – (\| \d[^|]+){2}\|$/gm)?.length, 13, 'each row has both ratios')
-  const flags = ['--smoke', '--rows', 'creation/this,64-synced/this,burst/packed/spread,burst-tls/packed/spread']
+  const flags = ['--smoke', '--rows', 'creation/this,64-synced/this,burst/this/spread,burst-tls/this/spread']
   const named = await runProgram(process.execPath, [join('bench', 'compare.ts'), ...flags], { withinMs: 300_000 })
   t.match(named.stdout, /^\| context switches each \| \d[^]*^\| rate ÷ one partition's \| \d/m)
   t.equal(named.stdout.match(/^\| rate ÷ spread \| \d[^|]+\| – \|$/gm)?.length, 2, 'both bursts have their ratio')

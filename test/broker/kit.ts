@@ -11,12 +11,17 @@ export interface Teardowns {
   teardown(end: () => unknown): void
 }
 
+/** A test that asks for several threads wants its partitions on all of them, unless it sets `threadPlacement`. */
+export const placementFor = ({ threads }: BrokerOptions): BrokerOptions =>
+  Number(threads) > 1 ? { threadPlacement: 'spread' } : {}
+
 /** A broker in this process that ends with the test. */
 export async function openBroker (t: Test, options: BrokerOptions = {}): Promise<Broker> {
   const broker = await startBroker({
     dataDir: 'memory',
     port: 0,
     loggingLevel: 'fatal',
+    ...placementFor(options),
     ...options
   })
   t.teardown(async () => await broker.close())

@@ -11,7 +11,8 @@ import { append, batchOf, createTopic, messagesOf, whenLed } from './requests.ts
 
 t.setTimeout(600_000)
 
-const packed = { threads: 2, threadPlacement: 'packed' } as const
+/** Leaves the setting at its default, which `openBroker` would not. */
+const byDefault = { threads: 2, threadPlacement: undefined } as const
 
 async function metric ({ address }: Broker, name: string): Promise<number[]> {
   // On a busy machine, reading the page without a pause is a load that keeps the broker from packing.
@@ -22,9 +23,9 @@ async function metric ({ address }: Broker, name: string): Promise<number[]> {
 }
 
 t.test('a new topic goes to the first thread, unless a setting says otherwise', async t => {
-  const cases = [[{}, [4, 0]], [{ threadPlacement: undefined }, [2, 2]], [{ threadAddresses: true }, [2, 2]]] as const
+  const cases = [[{}, [4, 0]], [{ threadPlacement: 'spread' }, [2, 2]], [{ threadAddresses: true }, [2, 2]]] as const
   for (const [options, expected] of cases) {
-    const broker = await openBroker(t, { ...packed, dataDir: await temporaryFolder(t), ...options })
+    const broker = await openBroker(t, { ...byDefault, dataDir: await temporaryFolder(t), ...options })
     await createTopic(await openClient(t, broker), 'orders', 4)
     t.strictSame(await metric(broker, 'thread_partitions'), expected)
     await broker.close()
@@ -34,7 +35,7 @@ t.test('a new topic goes to the first thread, unless a setting says otherwise', 
 t.test('a start spreads the partitions, and those that get work are packed again', async t => {
   const folder = await temporaryFolder(t)
   const loggingFile = join(folder, 'log')
-  const options = { ...packed, dataDir: join(folder, 'data'), loggingFile, loggingLevel: 'info' } as const
+  const options = { ...byDefault, dataDir: join(folder, 'data'), loggingFile, loggingLevel: 'info' } as const
   const first = await openBroker(t, options)
   const admin = await openClient(t, first)
   for (const topic of ['orders', 'idle']) await createTopic(admin, topic, 2)

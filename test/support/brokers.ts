@@ -4,7 +4,7 @@ import type { Test } from 'tap'
 import { type Broker, type BrokerHooks, type BrokerOptions, startBroker } from '../../src/index.ts'
 import { freePort } from '../ports.ts'
 import { until } from '../until.ts'
-import { temporaryFolder } from '../broker/kit.ts'
+import { placementFor, temporaryFolder } from '../broker/kit.ts'
 
 interface Status {
   readonly controller: number | null
@@ -76,6 +76,7 @@ export class Brokers {
         threads: 1,
         raftElectionRtt,
         jobsPort: await freePort(),
+        ...placementFor({ ...this.#options, ...options }),
         ...this.#options,
         ...options,
         nodeId: `b${index}`,

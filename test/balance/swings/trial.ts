@@ -76,7 +76,6 @@ export async function runTrial (options: TrialOptions): Promise<Outcome> {
   const env = forced !== undefined ? forcedMovesEnv({ ...forced, topic, count: partitions }) : {
     NODE_OPTIONS: `-r ${JSON.stringify(join(import.meta.dirname, 'slow-appends.cjs'))}`,
     SLOW_APPEND_MS: String(1000 * busyThreads / perSecond),
-    RINGMQ_THREAD_PLACEMENT: 'packed',
     SLOW_TURN_MS: String(options.turnMs),
     HAS_BACKOFF: String(options.hasBackoff)
   }

@@ -49,7 +49,7 @@ export function Broker ({ id, tab = 'load' }: { id: number, tab: string | undefi
           <Tabs tabs={{ load: 'Load', settings: 'Settings' }} current={tab} hrefOf={tab => link('brokers', id, tab)} />
           {tab === 'settings' ? <Settings settings={broker.settings} /> : <>
             <History plots={brokerPlots} broker={id} />
-            {threads.length > 0 && <Card title='Threads' hint='Each thread serves its own partitions and connections.'>
+            {threads.length > 0 && <Card title='Threads' hint='By default, a light load runs on few threads.'>
               <Table<(typeof threads)[number]>
                 label='Threads'
                 rows={threads}
