@@ -266,15 +266,17 @@ export class EntryWriter {
   }
 
   #jobColumns ({ ttrMs, tube, crashes = 0 }: JobColumns): void {
-    if (tube !== this.#tube) {
+    // A receipt has no tube and follows each put, so it must not displace the name that the next put will need.
+    if (tube !== '' && tube !== this.#tube) {
       this.#tube = tube
       this.#tubeBytes = utf8.encode(tube)
     }
+    const nameBytes = tube === '' ? 0 : this.#tubeBytes.length
     const at = setInt64(this.#entriesView, this.#entriesEnd, ttrMs)
     this.#entriesView.setUint8(this.#entriesEnd, crashes)
-    this.#entriesView.setUint8(at, this.#tubeBytes.length)
-    this.#entries.set(this.#tubeBytes, at + 1)
-    this.#entriesEnd = at + 1 + this.#tubeBytes.length
+    this.#entriesView.setUint8(at, nameBytes)
+    if (nameBytes > 0) this.#entries.set(this.#tubeBytes, at + 1)
+    this.#entriesEnd = at + 1 + nameBytes
   }
 }
 
@@ -347,6 +349,7 @@ export class EntryCursor implements JobColumns {
   #holdsJobs = false
   /** The encoding of {@link tube}, cached because consecutive jobs usually share a tube. */
   #tubeBytes: Uint8Array = new Uint8Array(0)
+  #tubeName = ''
 
   /**
    * @param valueAt  the position in `bytes` of the record value that holds the entries
@@ -427,10 +430,11 @@ export class EntryCursor implements JobColumns {
     const nameBytes = view.getUint8(at)
     this.crashes = view.getUint8(this.#at)
     this.ttrMs = (view.getUint32(this.#at) & 0xff_ffff) * twoTo32 + view.getUint32(this.#at + 4)
-    if (!this.#isTube(at + 1, nameBytes)) {
+    if (nameBytes > 0 && !this.#isTube(at + 1, nameBytes)) {
       this.#tubeBytes = new Uint8Array(view.buffer, view.byteOffset + at + 1, nameBytes).slice()
-      this.tube = text.decode(this.#tubeBytes)
+      this.#tubeName = text.decode(this.#tubeBytes)
     }
+    this.tube = nameBytes === 0 ? '' : this.#tubeName
     this.#at = at + 1 + nameBytes
   }
 
