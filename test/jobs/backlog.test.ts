@@ -2,7 +2,7 @@
 import { setImmediate as turn, setTimeout as sleep } from 'node:timers/promises'
 import t from 'tap'
 import { RingMQError } from '../../src/client/errors/error.ts'
-import { JobQueue, MemoryStorage } from '../../src/jobs/index.ts'
+import { JobQueue, MemoryStorage, Task } from '../../src/jobs/index.ts'
 import { waiting } from '../../src/jobs/queue/backlog.ts'
 import type { NewJob } from '../../src/jobs/storage/storage.ts'
 import { override } from '../support/override.ts'
@@ -73,19 +73,49 @@ t.test('the timeout of close fails the waiting puts', async t => {
   t.same([storage.calls, waiting.cost], [5, 0])
 })
 
-t.test('a completion overtakes waiting puts, so only an awaited put is sure to find the running job', async t => {
+for (const by of ['job', 'id'] as const) {
+  t.test(`a deletion by ${by} keeps its place between waiting puts of the same key, and later calls see it`, async t => {
+    await using queue = await new JobQueue().start()
+    const key = { idempotencyKey: 'key' }
+    await queue.put('a', '', key)
+    const job = (await queue.reserve('a'))!
+    fill(queue)
+    const results = await Promise.all([
+      queue.add('a', '', key),
+      queue.delete(by === 'job' ? job : job.id),
+      queue.peek(job.id),
+      queue.touch(job).catch((error: RingMQError) => error.code),
+      queue.add('a', '', key)
+    ])
+    t.same(results, [{ id: 1, isNew: false }, undefined, undefined, 'NOT_RESERVED', { id: 60_002, isNew: true }])
+  })
+}
+
+t.test('a task completes a job after the puts of its handler, and renewals pass them', async t => {
   const storage = new GatedStorage()
   await using queue = await new JobQueue({ storage }).start()
-  const key = { idempotencyKey: 'key' }
-  await queue.put('a', '', key)
+  await queue.putBatch([{ topic: 'a', body: '' }, { topic: 'b', body: '' }])
+  const other = (await queue.reserve('b'))!
+  const [gate, handled, completed] = [Promise.withResolvers<void>(), Promise.withResolvers(), Promise.withResolvers()]
+  storage.gate = gate.promise
+  const task = new Task(queue, { topic: 'a', handler: () => handled.resolve([fill(queue)]) })
+  task.on('completed', () => completed.resolve(storage.calls)).start()
+  await handled.promise
+  await queue.touch(other)
+  await turn()
+  gate.resolve()
+  t.equal(await completed.promise, 7)
+  await queue.delete(other)
+})
+
+t.test('a completion passes waiting puts if its storage would let it pass those in flight', async t => {
+  const storage = Object.assign(new GatedStorage(), { overtakesPuts: true })
+  await using queue = await new JobQueue({ storage }).start()
+  await queue.put('a', '')
   const job = (await queue.reserve('a'))!
-  fill(queue)
-  t.same(await queue.add('a', '', key), { id: job.id, isNew: false })
   const gate = Promise.withResolvers<void>()
   storage.gate = gate.promise
   fill(queue)
-  const adding = queue.add('a', '', key)
-  await queue.delete(job)
+  await t.resolves(queue.delete(job))
   gate.resolve()
-  t.match(await adding, { isNew: true })
 })

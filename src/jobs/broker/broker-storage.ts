@@ -66,6 +66,8 @@ export function storageOn (open: () => Promise<Cluster>): BrokerStorage {
 export class BrokerStorage implements JobStorage {
   readonly isShared = true
   readonly canWait = true
+  /** @internal */
+  readonly overtakesPuts = true
   readonly #source: ClusterOptions | (() => Promise<Cluster>)
   /** The connections that this storage owns and must close. Undefined if it uses those of an existing client. */
   #cluster: Cluster | undefined

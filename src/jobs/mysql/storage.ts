@@ -91,6 +91,8 @@ export class MySQLStorage implements JobStorage {
   /** A reservation expires while its call waits. So completions overtake puts, and renewals all other calls. */
   readonly #completions: CallRounds<'change'>
   readonly #renewals: CallRounds<'change'>
+  /** The unfinished puts with a key or `debounceId`. A completion that overtook one could change its result. */
+  #keyedPuts = 0
   readonly #puts: MySQLPuts
   readonly #flows: MySQLFlows
   readonly #statuses: MySQLStatuses
@@ -172,13 +174,20 @@ export class MySQLStorage implements JobStorage {
 
   async add (jobs: readonly NewJob[]): Promise<AddedJob[]> {
     const canStore = this.#tables.canStore(jobs)
-    return await this.#rounds.run(canStore ? 'put' : 'lonePut', async () => {
+    return await this.#runPut(canStore ? 'put' : 'lonePut', jobs, async () => {
       if (!canStore) await this.#tables.prepareFor(jobs)
       // Workers of older versions never unblock a debounced job, so this producer does it periodically. One repair
       // serves all topics, so the topic name is left empty.
       if (jobs.some(({ debounceId }) => debounceId !== undefined)) this.#successors.add('')
       return await this.#puts.put(jobs)
     })
+  }
+
+  #runPut<T> (kind: 'put' | 'lonePut', jobs: readonly NewJob[], put: () => Promise<T>): Promise<T> {
+    const putting = this.#rounds.run(kind, put)
+    if (jobs.every(({ uniqueId, debounceId }) => (uniqueId ?? debounceId) === undefined)) return putting
+    this.#keyedPuts++
+    return putting.finally(() => this.#keyedPuts--)
   }
 
   async claim (topics: readonly string[], count: number, token: string): Promise<StoredJob[]> {
@@ -200,7 +209,7 @@ export class MySQLStorage implements JobStorage {
     const finish = (outcome: Outcome): Promise<boolean> =>
       this.#flows.finish(id, { condition: conditionOf(token, outcome), token, outcome, onCancelled })
     const hasPuts = this.#rounds.countOf('put') + this.#rounds.countOf('lonePut') > 0
-    const rounds = token !== undefined && hasPuts ? this.#completions : this.#rounds
+    const rounds = token !== undefined && hasPuts && this.#keyedPuts === 0 ? this.#completions : this.#rounds
     return await rounds.run('change', async () => {
       const extra = outcome.to === 'deleted' ? outcome.result : outcome.stack
       if (extra === undefined) return await finish(outcome)
@@ -257,7 +266,7 @@ export class MySQLStorage implements JobStorage {
   }
 
   async addFlow (jobs: readonly NewFlowJob[], onChildFailure: ChildFailurePolicy): Promise<AddedJob> {
-    return await this.#rounds.run('lonePut', async () => await this.#flows.put(jobs, onChildFailure))
+    return await this.#runPut('lonePut', jobs, async () => await this.#flows.put(jobs, onChildFailure))
   }
 
   async cancel (id: number): Promise<Cancellation> {

@@ -11,6 +11,7 @@ import { getHeapStatistics } from 'node:v8'
 import { systemClock } from '../../base/clock.ts'
 import { waitingBytesMax } from '../../client/admission.ts'
 import { RingMQError } from '../../client/errors/error.ts'
+import type { Label } from './call-order.ts'
 import type { NewJob } from '../storage/storage.ts'
 
 interface Load {
@@ -25,6 +26,8 @@ interface Wave extends Load {
   /** When its last call was made. */
   joinedMs: number
   isStarting: boolean
+  /** The jobs that its calls name by id. */
+  readonly ids: Set<number>
 }
 
 /** Measured: a put in flight takes at least 4,900 bytes, and each further job of a batch about 250. */
@@ -61,14 +64,21 @@ export class Backlog {
     if (this.#bytes > 0 && this.#bytes + bytes > waitingBytesMax) return this.#refuse()
     if (mustWait && waiting.cost + cost > waiting.costMax) return this.#refuse()
     this.#bytes += bytes
-    if (mustWait) return this.#join(cost, bytes).then(start)
+    if (mustWait) return this.#join(cost, bytes).start.promise.then(start)
     this.#inFlightCost += cost
     return start()
   }
 
   /** Starts another call after the puts that are waiting now, and before later ones. */
-  follow<T> (start: () => Promise<T>): Promise<T> {
-    return this.isEmpty ? start() : this.#join(0, 0).then(start)
+  follow<T> (labels: readonly Label[], start: () => Promise<T>): Promise<T> {
+    const wave = this.#join(0, 0)
+    for (const label of labels) if (typeof label === 'number') wave.ids.add(label)
+    return wave.start.promise.then(start)
+  }
+
+  /** Whether a waiting call names one of the jobs among these labels. */
+  hasCallAbout (labels: readonly Label[]): boolean {
+    return labels.some(label => typeof label === 'number' && this.#waves.some(({ ids }) => ids.has(label)))
   }
 
   /** Records that a put has settled, with this error if it has failed. */
@@ -88,16 +98,17 @@ export class Backlog {
     return this.#inFlightCost === 0 || this.#inFlightCost + cost <= inFlightCostMax
   }
 
-  #join (cost: number, bytes: number): Promise<void> {
+  #join (cost: number, bytes: number): Wave {
     let wave = this.#waves.at(-1)
     if (wave === undefined || wave.isStarting || wave.cost + cost > waveCostMax) {
-      this.#waves.push(wave = { cost: 0, bytes: 0, start: Promise.withResolvers(), joinedMs: 0, isStarting: false })
+      wave = { cost: 0, bytes: 0, start: Promise.withResolvers(), joinedMs: 0, isStarting: false, ids: new Set() }
+      this.#waves.push(wave)
     }
     wave.cost += cost
     wave.bytes += bytes
     wave.joinedMs = systemClock.monotonicMs()
     waiting.cost += cost
-    return wave.start.promise
+    return wave
   }
 
   #advance (): void {

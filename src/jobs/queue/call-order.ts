@@ -21,6 +21,8 @@ export interface Relations {
   readonly whileWaiting?: readonly Label[]
   /** Whether the call is related to puts, and so must not overtake those that wait in the backlog. */
   readonly followsPuts?: boolean
+  /** Whether the call may end a job. It then follows the backlog too, unless its storage would reorder it anyway. */
+  readonly mayEnd?: boolean
 }
 
 interface Outage {

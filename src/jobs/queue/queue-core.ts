@@ -42,7 +42,6 @@ export class QueueCore {
   readonly storage: JobStorage
   readonly held = new HeldJobs()
   readonly releases = new ReleaseCounts()
-  readonly order = new CallOrder()
   readonly workers: WaitingWorkers
   readonly waiters: StatusWaiters
   /** Polls whether running jobs were cancelled. It is separate from the polls for `waitFor`, which may be slow. */
@@ -52,6 +51,7 @@ export class QueueCore {
   /** Whether this queue has set limits or debounced a job. If so, finishing any job may allow another to start. */
   holdsJobsBack = false
   readonly #calls = new StorageCalls()
+  readonly #order = new CallOrder()
   readonly #backlog = new Backlog()
   readonly #draining = new AbortController()
   readonly #cutting = new AbortController()
@@ -125,14 +125,21 @@ export class QueueCore {
       if (this.#isClosed) throw this.cut.reason
       return this.mustStart ? this.start().then(() => request(this.storage)) : request(this.storage)
     }
-    const inOrder = relations === undefined ? send : () => this.order.run(relations, send)
-    return this.#calls.run(relations?.followsPuts === true ? () => this.#backlog.follow(inOrder) : inOrder, bytes)
+    if (relations === undefined) return this.#calls.run(send, bytes)
+    const inOrder = (): Promise<T> => this.#order.run(relations, send)
+    const start = this.#followsBacklog(relations) ? () => this.#backlog.follow(relations.after, inOrder) : inOrder
+    return this.#calls.run(start, bytes)
   }
 
-  /** Resolves when the earlier puts have reached the storage, and the related calls have settled. */
+  /** Resolves when the related puts have reached the storage, and the other related calls have settled. */
   endOf (relations: Relations): Promise<unknown> | undefined {
-    const endOf = (): Promise<unknown> | undefined => this.order.endOf(relations)
-    return this.#backlog.isEmpty ? endOf() : this.#backlog.follow(async () => await endOf())
+    if (!this.#followsBacklog(relations)) return this.#order.endOf(relations)
+    return this.#backlog.follow([], async () => await this.#order.endOf(relations))
+  }
+
+  #followsBacklog ({ after, followsPuts = false, mayEnd = false }: Relations): boolean {
+    if (this.#backlog.isEmpty) return false
+    return followsPuts || (mayEnd && this.storage.overtakesPuts !== true) || this.#backlog.hasCallAbout(after)
   }
 
   /** Makes a request that needs an optional feature. @throws RingMQError  NOT_SUPPORTED */

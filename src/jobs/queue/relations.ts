@@ -1,6 +1,6 @@
 /**
  * Which of a queue's calls wait for which earlier ones (call-order.ts). Puts do not wait for each other, because every
- * storage keeps them in order. No call about a job's id waits for a put, and no call waits for a read.
+ * storage keeps them in order. No call about a job's id waits for a put in flight, and no call waits for a read.
  */
 import type { JobKey, NewJob } from '../storage/storage.ts'
 import type { Label, Relations } from './call-order.ts'
@@ -17,9 +17,10 @@ const keyCall = (verb: 'put' | 'cancel', topic: string, key: string): Label => `
 /** A storage may store a larger put in several steps. */
 export const atomicBytesMax = 16 * 2 ** 20
 
-const changing = (labels: readonly Label[], more: readonly Label[] = []): Relations => ({
+const changing = (labels: readonly Label[], endings: readonly Label[] = []): Relations => ({
   after: labels,
-  labels: [anyChange, ...labels, ...more]
+  labels: [anyChange, ...labels, ...endings],
+  mayEnd: endings.length > 0
 })
 
 export const changes = {
@@ -37,6 +38,8 @@ export const changes = {
 
 export const reads = {
   job: (id: number): Relations => ({ after: [id] }),
+  /** What a handler has left unawaited, before its task ends the job. */
+  handler: (id: number): Relations => ({ after: [id], mayEnd: true }),
   key: (topic: string, key: string): Relations => ({
     after: [keyCall('put', topic, key), keyCall('cancel', topic, key), ending(topic), anyEnding],
     followsPuts: true
@@ -44,7 +47,7 @@ export const reads = {
   setting: (topic: string): Relations => ({ after: [setting(topic)] }),
   schedule: (name: string): Relations => ({ after: [`schedule ${name}`] }),
   /** The next jobs, for a `reserve` that does not wait for any. */
-  ready: (topics: readonly string[]): Relations => ({ after: [heldPut, ...topics.map(setting)] }),
+  ready: (topics: readonly string[]): Relations => ({ after: [heldPut, ...topics.map(setting)], followsPuts: true }),
   all: { after: [anyChange], followsPuts: true } as Relations
 }
 

@@ -81,6 +81,8 @@ type Counted = readonly [
  */
 export class RedisStorage implements JobStorage {
   readonly isShared = true
+  /** @internal */
+  readonly overtakesPuts = true
   readonly #options: RedisConnectionOptions
   readonly #prefix: string
   readonly #successors = new SuccessorWatch(async topic => await this.#topics.run('settleSuccessors', topic, []) === 1)

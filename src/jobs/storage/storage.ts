@@ -103,6 +103,8 @@ export interface JobStorage
    * `sweep` does nothing.
    */
   readonly canWait?: boolean | undefined
+  /** Whether `finish` may overtake any earlier put, and so need not wait for the queue's backlog. @internal */
+  readonly overtakesPuts?: boolean
 
   /**
    * Prepares the storage for use.

@@ -169,9 +169,9 @@ export class Reservation implements StatusWatcher {
    * @throws RingMQError  NOT_RESERVED; any error of the storage
    */
   async finish (outcome: Outcome): Promise<void> {
-    // The handler need not have awaited its own calls about the job.
-    const ownCalls = this.#queue.order.endOf(reads.job(this.id))
-    if (ownCalls !== undefined) await ownCalls
+    // The handler need not have awaited its own calls about the job, or its puts. Their errors are the handler's.
+    const ownCalls = this.#queue.endOf(reads.handler(this.id))
+    if (ownCalls !== undefined) await ownCalls.catch(nothing)
     for (let failures = 1; !this.#isOver && !this.#isFinished; failures++) {
       const earlier = this.#hold.outcome
       try {

@@ -94,9 +94,18 @@ t.test('Redis', { skip: withoutRedis ?? false }, async t => {
 })
 
 t.test('MySQL', { skip: withoutMySQL ?? false }, async t => {
-  const start = async (): Promise<number> =>
-    Number(new URL((await Detour.open(t, await MySQLServer.start(t))).url).port)
-  await check(t, start, port => new MySQLStorage({ url: `mysql://root@127.0.0.1:${port}/test`, timeout }))
+  const storageAt = (port: number): JobStorage =>
+    new MySQLStorage({ url: `mysql://root@127.0.0.1:${port}/test`, timeout })
+  const port = Number(new URL((await Detour.open(t, await MySQLServer.start(t))).url).port)
+  await check(t, async () => port, storageAt)
+
+  await using queue = await new JobQueue({ storage: storageAt(port) }).start()
+  const key = { idempotencyKey: 'key' }
+  const id = await queue.put('e', '', key)
+  const job = (await queue.reserve('e'))!
+  const filling = queue.putBatch(Array(2000).fill({ topic: 'f', body: '' }))
+  const [added] = await Promise.all([queue.add('e', '', key), queue.delete(job), filling])
+  t.same(added, { id, isNew: false }, 'a completion does not overtake a put with its key')
 })
 
 t.test('brokers', async t => {
