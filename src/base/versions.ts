@@ -172,6 +172,9 @@ export const cancelledReleasesLevel = 16
 /** From this level on, share groups tell keys apart by 52 bits of their hash, and save parked keys under those. */
 export const wideKeysLevel = 16
 
+/** From this level on, a dead-letter topic stores the fences of its letters, and drops those that come late. */
+export const letterFenceLevel = 16
+
 /** The feature level of a cluster whose metadata log records none. */
 export const firstFeatureLevel = 1
 
@@ -207,5 +210,6 @@ export const featureLevels: Readonly<Record<number, string>> = {
     'waits that a share consumer chooses; ' +
     'releases that report a cancelled job; ' +
     'share groups tell keys apart by a wider hash; ' +
+    'one dead letter although its writer loses its lock; ' +
     'restores that follow racks; one replica by default in new clusters of two brokers'
 }

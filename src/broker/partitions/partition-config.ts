@@ -1,5 +1,7 @@
 /** Works out the configuration of a partition and its log from the broker's configuration and the topic's settings. */
+import { letterFenceLevel } from '../../base/versions.ts'
 import type { BrokerConfig } from '../../config/config.ts'
+import { holdsDeadLetters } from '../../domain/dead-letters.ts'
 import { heldBy, isInternal, jobsTopic } from '../../domain/internal-topics.ts'
 import { dedupMessagesMax, hasCleanupPolicy, topicSetting } from '../../config/topic-config.ts'
 import { suspendsExpiry } from '../../config/suspended-expiry.ts'
@@ -67,10 +69,10 @@ function flushing (config: BrokerConfig, topic: TopicConfig): Pick<LogConfig, 'f
   }
 }
 
-function dedupConfig (config: BrokerConfig, topic: TopicConfig): PartitionConfig['dedup'] {
+function dedupConfig (config: BrokerConfig, topic: TopicConfig, featureLevel: number): PartitionConfig['dedup'] {
   const chosen = topic['ringmq.dedup']
-  const hasDeadLetters = Boolean(topic['ringmq.retry.of']) && topic['ringmq.delay'] !== 'true'
-  const by = chosen === 'id' || chosen === 'content' ? chosen : hasDeadLetters ? 'fence' : undefined
+  const isFenced = featureLevel >= letterFenceLevel && holdsDeadLetters(topic)
+  const by = chosen === 'id' || chosen === 'content' ? chosen : isFenced ? 'fence' : undefined
   if (by === undefined) return undefined
   return {
     by,
@@ -90,7 +92,7 @@ export function compactionConfig (config: BrokerConfig, topic: TopicConfig): Com
   }
 }
 
-export function partitionConfig (config: BrokerConfig, topic: TopicConfig): PartitionConfig {
+export function partitionConfig (config: BrokerConfig, topic: TopicConfig, featureLevel = 0): PartitionConfig {
   const usesAppendTime = topic['message.timestamp.type'] === 'LogAppendTime'
   // With LogAppendTime the leader overwrites the producer's timestamps, so their limits do not apply.
   const timestampLimit = (name: string): number =>
@@ -113,7 +115,7 @@ export function partitionConfig (config: BrokerConfig, topic: TopicConfig): Part
     halfCheckMs: number(config, topic, 'ringmq.half.check.interval.ms'),
     halfChecksMax: number(config, topic, 'ringmq.half.check.max'),
     transactionTimeoutMsMax: config.transactionTimeoutMsMax,
-    dedup: dedupConfig(config, topic)
+    dedup: dedupConfig(config, topic, featureLevel)
   }
 }
 

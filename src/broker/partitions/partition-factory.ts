@@ -281,8 +281,9 @@ export class PartitionFactory {
     const { topicId, topic, partition } = spec
     // Clients stamp messages with the real time, which runs ahead of a manual clock, so allow future timestamps.
     const defaults = clock.isManual && { 'message.timestamp.after.max.ms': `${Number.MAX_SAFE_INTEGER}` }
-    const configOf = (settings: Readonly<Record<string, string>>): PartitionConfig =>
-      partitionConfig(context.init.config, { ...defaults, ...settings })
+    const featureLevel = (): number => Math.max(spec.featureLevel, this.#options.featureLevel())
+    const configOf = (settings: Readonly<Record<string, string>>, level = 0): PartitionConfig =>
+      partitionConfig(context.init.config, { ...defaults, ...settings }, Math.max(level, featureLevel()))
     const config = configOf(spec.config)
     const Jobs = heldBy(spec) === jobsTopic.holds ? await this.#options.pendingJobs() : undefined
     const schedules = this.#scheduleSupportOf(spec)
@@ -396,7 +397,7 @@ export class PartitionFactory {
         jobLimits,
         tubeRights: this.#options.tubeRights,
         onDebouncedKick: (tube, count) => this.#logDebouncedKick(tube, count),
-        featureLevel: () => Math.max(spec.featureLevel, this.#options.featureLevel()),
+        featureLevel,
         move: thread => ({ run: () => balancer.follow(id, thread) }),
         wheel: wheelId(context.threads, context.thread),
         machineMs: clock.machineMs,
