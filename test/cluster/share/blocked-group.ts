@@ -20,6 +20,8 @@ export class BlockedGroup {
   readonly unfinished = Map.groupBy([...backlog, 'last'], keyOf)
   /** The values that {@link fetchUntil} has got. */
   readonly seen: string[] = []
+  /** Their offsets. */
+  readonly offsets = new Map<string, number>()
   readonly admin: Admin
   readonly #cluster: Cluster
   readonly #clients: Clients
@@ -66,7 +68,10 @@ export class BlockedGroup {
       const request = { ...ids, shareSessionEpoch: 0, maxWaitMs: 100, maxRecords: 100, topics }
       const leader = this.#cluster.addresses[await this.#cluster.leaderOf(this.topic, 0) ?? 0]!
       const response = await raw.call(leader, apis.shareFetch, 2, request)
-      this.seen.push(...recordsIn(response.topics[0]?.partitions[0]?.records ?? null).map(({ value }) => value))
+      for (const { value, offset } of recordsIn(response.topics[0]?.partitions[0]?.records ?? null)) {
+        this.seen.push(value)
+        this.offsets.set(value, offset)
+      }
       return await holds()
     }, String(holds))
   }
@@ -76,10 +81,17 @@ export class BlockedGroup {
     return [...new Set((await savesOf(this.#cluster, this.group)).map(({ bytes }) => decode<[number]>(bytes)[0]))]
   }
 
+  /** Skips the first record of a key, which {@link fetchUntil} must have got. */
+  async skip (key: string, admin = this.admin): Promise<void> {
+    const offset = this.offsets.get(this.unfinished.get(key)!.shift()!)!
+    await admin.skipMessage(this.group, { topic: this.topic, partition: 0, offset })
+  }
+
   /** Accepts all records, and returns their values by key. A slow machine may repeat a record, which counts once. */
   async drain (): Promise<Map<string, string[]>> {
     const values = new Set<string>()
-    await acceptAll(this.#cluster, this.#clients.raw, this, value => values.add(value).size > backlog.length)
+    const count = this.unfinished.values().reduce((sum, { length }) => sum + length, 0)
+    await acceptAll(this.#cluster, this.#clients.raw, this, value => values.add(value).size >= count)
     return Map.groupBy(values, keyOf)
   }
 }
