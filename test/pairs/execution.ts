@@ -155,14 +155,7 @@ export class Execution {
       case 'reset': {
         const { group, events } = members.history
         if (topic === undefined || !reads(group, topic.name) || members.count > 0 || events.length === 0) return
-        try {
-          await admin.resetOffsets(members.name, { topic: topic.name, to: 'earliest' })
-        } catch (error) {
-          // A consumer that was closed while it joined can stay in its group until its session ends.
-          const hasJustJoined = members.history.members.some(({ beganMs, endedMs }) => endedMs - beganMs < 1000)
-          if (hasJustJoined && (error as RingMQError).code === 'NON_EMPTY_GROUP') return
-          throw error
-        }
+        await admin.resetOffsets(members.name, { topic: topic.name, to: 'earliest' })
         for (let partition = 0; partition < topic.sizes.at(-1)!; partition++) {
           events.push({ is: 'seek', topic, partition, offset: 0 })
         }

@@ -311,13 +311,12 @@ export class Group {
   }
 
   /**
-   * Completes the rebalance if all members have joined. The first rebalance of an empty group always waits for its full
-   * delay.
+   * Completes the rebalance if all members have joined. The first rebalance of an empty group waits for its full
+   * delay, unless its members have left again: tools would take the group for one that is in use.
    */
   #maybeComplete (out: ReplySink, now: number): void {
-    if (this.state === 'PreparingRebalance' && this.#initialWaitMs === null && this.members.haveAllJoined) {
-      this.#complete(out, now)
-    }
+    const isGathering = this.#initialWaitMs !== null && this.members.size > 0
+    if (this.state === 'PreparingRebalance' && !isGathering && this.members.haveAllJoined) this.#complete(out, now)
   }
 
   /**

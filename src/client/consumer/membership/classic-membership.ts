@@ -5,6 +5,7 @@
  *  JoinGroup (waits for the others) -> the leader assigns partitions -> SyncGroup -> heartbeats … -> rejoin
  * ```
  */
+import { systemClock } from '../../../base/clock.ts'
 import { realDelay } from '../../../base/host/real-timers.ts'
 import { ErrorCode } from '../../../domain/error-code.ts'
 import type { ResponseToRead } from '../../../protocol/api.ts'
@@ -18,6 +19,7 @@ import { type Coordinator, coordinatorOf } from '../../cluster/coordinator.ts'
 import { idsOf, topicsOf } from '../../cluster/topic-ids.ts'
 import { isRetriable, retrying } from '../../deadlines.ts'
 import { BrokerError, check } from '../../errors/broker-error.ts'
+import { endsWithin } from '../../timers.ts'
 import { warnOnce } from '../../warnings.ts'
 import { assignedTopics, assignmentBytes, subscribedTopics, subscriptionBytes } from '../assignment.ts'
 import { assignors } from './assignors.ts'
@@ -37,6 +39,9 @@ export class ClassicMembership implements Membership {
   readonly #subscription: Subscription
   readonly #coordinator: Coordinator
   #memberId = ''
+  /** The connection of the latest join, and a promise that resolves once its JoinGroup has ended. */
+  #joining: Connection | undefined
+  #joinEnded: Promise<unknown> = Promise.resolve()
 
   constructor (cluster: Cluster, options: SessionOptions, subscription: Subscription, coordinator: Coordinator) {
     this.#cluster = cluster
@@ -54,8 +59,9 @@ export class ClassicMembership implements Membership {
         stop.throwIfAborted()
         return new ClassicSession(this.#cluster, this.#options, joined)
       } catch (error) {
+        if (stop.aborted) throw error
         if (error instanceof BrokerError && error.code === 'MEMBER_ID_REQUIRED') continue
-        if (stop.aborted || !isGenerationError(error)) throw error
+        if (!isGenerationError(error)) throw error
         if (error.code === 'UNKNOWN_MEMBER_ID') this.#memberId = ''
         await realDelay(rejoinPauseMs)
       }
@@ -63,7 +69,26 @@ export class ClassicMembership implements Membership {
   }
 
   async leave (timeoutMs: number): Promise<void> {
-    if (this.#memberId === '') return
+    try {
+      if (this.#memberId === '') await this.#awaitMemberId(timeoutMs)
+    } finally {
+      this.#joining?.close()
+    }
+    if (this.#memberId !== '') await this.#requestLeave(timeoutMs)
+  }
+
+  /**
+   * Awaits a first JoinGroup in flight, because the coordinator keeps the member that only the response names. A static
+   * member gets no response until the rebalance ends, so it leaves by its instance id, which may overtake the join.
+   */
+  async #awaitMemberId (timeoutMs: number): Promise<void> {
+    const deadlineMs = systemClock.monotonicMs() + timeoutMs
+    while (!await endsWithin(this.#joinEnded, rejoinPauseMs) && systemClock.monotonicMs() < deadlineMs) {
+      if (this.#options.instanceId !== null) await this.#requestLeave(timeoutMs)
+    }
+  }
+
+  async #requestLeave (timeoutMs: number): Promise<void> {
     const request = {
       groupId: this.#options.group,
       members: [{ memberId: this.#memberId, groupInstanceId: this.#options.instanceId }]
@@ -91,8 +116,7 @@ export class ClassicMembership implements Membership {
   async #joinAt (node: number, stop: AbortSignal): Promise<Joined> {
     const connection = await this.#cluster.openTo(node, this.#options.rebalanceMs + this.#cluster.responseTimeoutMs)
     const ended = new AbortController()
-    const close = (): void => connection.close()
-    stop.addEventListener('abort', close, { once: true })
+    this.#joining = connection
     try {
       stop.throwIfAborted()
       return await Promise.race([
@@ -101,9 +125,8 @@ export class ClassicMembership implements Membership {
         this.#untilCut(node, ended.signal)
       ])
     } finally {
-      stop.removeEventListener('abort', close)
       ended.abort()
-      close()
+      connection.close()
     }
   }
 
@@ -136,7 +159,7 @@ export class ClassicMembership implements Membership {
       rebalanceMs: rebalanceTimeoutMs
     } = this.#options
     const topics = this.#subscription.names
-    const joined = await connection.request(joinGroup, 7, {
+    const joining = connection.request(joinGroup, 7, {
       groupId,
       sessionTimeoutMs,
       rebalanceTimeoutMs,
@@ -145,6 +168,8 @@ export class ClassicMembership implements Membership {
       protocolType,
       protocols: Array.from(assignors.keys(), name => ({ name, metadata: subscriptionBytes(topics) }))
     })
+    this.#joinEnded = Promise.allSettled([joining])
+    const joined = await joining
     if (joined.memberId !== '') this.#memberId = joined.memberId
     if (joined.errorCode === ErrorCode.INVALID_SESSION_TIMEOUT) {
       const allowed = "by default they allow '6s' to '30m', and a bare number means milliseconds"

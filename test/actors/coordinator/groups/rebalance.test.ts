@@ -91,6 +91,16 @@ t.test('the first members of a group are gathered for a while', t => {
   t.end()
 })
 
+t.test('gathering ends when all members have left, so that offsets can be reset at once', t => {
+  const kit = new GroupKit({ initialRebalanceDelayMs: 100 })
+  const [a, b] = [kit.enter(), kit.enter()]
+  kit.leave({ memberId: a.memberId, instanceId: null })
+  t.ok(kit.waits(b.joining), 'the other member still waits for more')
+  kit.leave({ memberId: b.memberId, instanceId: null })
+  t.equal(kit.commit(), 0)
+  t.end()
+})
+
 t.test('gathering ends with the rebalance timeout, whoever comes', t => {
   const kit = new GroupKit({ initialRebalanceDelayMs: 100 })
   const a = kit.enter({ rebalanceTimeoutMs: 250 })
