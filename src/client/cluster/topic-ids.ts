@@ -64,6 +64,8 @@ export async function deletedTopics (
  * can continue without these offsets.
  */
 export class InputDeletedError extends RingMQError {
+  readonly topic: string
+
   constructor (topic: string, isReplaced: boolean) {
     super(
       isReplaced ? 'UNKNOWN_TOPIC_ID' : 'UNKNOWN_TOPIC_OR_PARTITION',
@@ -72,5 +74,6 @@ export class InputDeletedError extends RingMQError {
       } while its messages were being processed`,
       { canRetry: true }
     )
+    this.topic = topic
   }
 }

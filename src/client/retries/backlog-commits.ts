@@ -1,7 +1,6 @@
 /** Commits the progress of a retrying consumer while its handlers run, one commit at a time in each partition. */
 import { systemClock } from '../../base/clock.ts'
 import { realTimers } from '../../base/host/real-timers.ts'
-import { InputDeletedError } from '../cluster/topic-ids.ts'
 import type { Reading } from '../consumer/reading.ts'
 import { isFinal, isOutage, pauseAfter } from '../consumer/failure-policy.ts'
 import { partitionName } from '../consumer/finished-offsets.ts'
@@ -181,9 +180,8 @@ export class BacklogCommits {
   }
 }
 
-/** Whether retrying the commit is pointless: the partitions are lost, the topic is gone, or the error is fatal. */
-const endsReading = (error: unknown): boolean =>
-  isGenerationError(error) || isFinal(error) || error instanceof InputDeletedError
+/** Whether retrying the commit is pointless: the partitions are lost, or the error is fatal. */
+const endsReading = (error: unknown): boolean => isGenerationError(error) || isFinal(error)
 
 function heldUp (error: unknown, { next, failures }: Progress): unknown {
   if (!(error instanceof RingMQError) || failures.length === 0) return error

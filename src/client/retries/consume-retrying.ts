@@ -68,7 +68,7 @@ export async function consumeRetrying (
     onError: loop.onError,
     names: new Map<string, RetryNames>(),
     marks: new StartMarks(loop.messagesMax),
-    store: new FailureStore(router, writer)
+    store: new FailureStore(router, writer, loop.onError)
   }
   const prepare = (matched: readonly string[]): Promise<void> => open(matched, false)
   const companions = (matched: readonly string[]): string[] => {

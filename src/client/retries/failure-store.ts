@@ -7,6 +7,7 @@ import type { RawSend } from '../producer/message-to-send.ts'
 import type { GroupMember } from '../consumer/group-member.ts'
 import type { Generation } from '../consumer/membership/generation.ts'
 import { ProducerWriter } from '../producer/producer-writer.ts'
+import { InputDeletedError } from '../cluster/topic-ids.ts'
 import type { TopicRouter } from '../cluster/topic-router.ts'
 import type { TransactionRunner } from '../transactions/transaction-runner.ts'
 import type { NextOffset } from '../consumer/consumed-message.ts'
@@ -33,10 +34,12 @@ const inFlightBytesMax = 32 * 2 ** 20
 export class FailureStore {
   readonly #router: TopicRouter
   readonly #writer: TransactionRunner | ProducerWriter
+  readonly #onError: (error: unknown) => void
 
-  constructor (router: TopicRouter, writer: TransactionRunner | ProducerWriter) {
+  constructor (router: TopicRouter, writer: TransactionRunner | ProducerWriter, onError: (error: unknown) => void) {
     this.#router = router
     this.#writer = writer
+    this.#onError = onError
   }
 
   /**
@@ -53,7 +56,14 @@ export class FailureStore {
     const next = progress.map(({ next }) => next)
     const failures = progress.flatMap(({ failures }) => failures)
     if (failures.length === 0) return await member.commit(generation, next)
-    await this.#put(failures, next, generation, member, isAgain)
+    try {
+      await this.#put(failures, next, generation, member, isAgain)
+    } catch (error) {
+      if (!(error instanceof InputDeletedError)) throw error
+      // The transaction was aborted. Only the deleted topic's progress may be lost with it.
+      this.#onError(error)
+      return await this.store(progress.filter(({ next }) => next.topic !== error.topic), generation, member)
+    }
     for (const failure of failures) publishFailure(failure)
   }
 

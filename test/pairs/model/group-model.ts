@@ -212,16 +212,9 @@ export class GroupModel {
     const { group } = this.#history
     const { stored, attempt } = turn
     const { outcome, member, beganMs } = call
-    // A retrying consumer commits all its topics in one transaction, which the deletion of one of them aborts.
-    const mayRepeat = group.kind === 'retrying' &&
-      this.#all.topics.some(topic =>
-        topic !== stored.topic && reads(group, topic.name) && topic.endedMs > beganMs - 1000 &&
-        topic.endedMs < this.#storedMs(call)
-      )
-    if (mayRepeat) this.#turns.push({ ...turn, isOptional: true })
     if (outcome === 'done') return
     // What a consumer has not stored when the topic is deleted goes with the topic.
-    const isOptional = mayRepeat || (turn.isAside ? turn.isOptional : stored.topic.endedMs < this.#storedMs(call))
+    const isOptional = turn.isAside ? turn.isOptional : stored.topic.endedMs < this.#storedMs(call)
     const isAside = turn.isAside || (group.kind === 'retrying' && group.mode !== 'wait')
     const retries = retriesOf(group)
     const again = (attempt: number, [minMs, maxMs]: readonly [number, number]): unknown =>
