@@ -1,8 +1,10 @@
 /** Holds the `pause`, `resume` and `seek` requests for a consumer's partitions. This state survives rebalances. */
+import { sleep } from '../timers.ts'
 import type { AssignedPartition } from './assignment.ts'
 import { partitionName } from './finished-offsets.ts'
 import type { NextOffset } from './consumed-message.ts'
 import type { Assignment } from './reading.ts'
+import { Changes } from './membership/changes.ts'
 import { keepRecent } from './membership/topic-patterns.ts'
 import { RecreatedTopics } from './recreated-topics.ts'
 
@@ -14,6 +16,7 @@ export class PartitionControl {
   /** Maps a topic, such as a retry topic, to the topic that it is paused and resumed together with. */
   readonly #followed = new Map<string, string>()
   readonly #seeks = new Map<string, NextOffset>()
+  readonly #pauseChanges = new Changes()
   readonly recreated = new RecreatedTopics()
   /** The assignment of each consuming call, such as `run` or `forEach`, that has joined the group. */
   readonly assignments = new Set<Assignment>()
@@ -33,6 +36,14 @@ export class PartitionControl {
     }
     this.#pauses.set(name, isPaused)
     for (const listener of this.listeners) listener()
+    this.#pauseChanges.announce()
+  }
+
+  /** Resolves when the partition is not paused, or the signal is aborted. */
+  async untilResumed (partition: AssignedPartition, signal: AbortSignal): Promise<void> {
+    while (this.isPaused(partition) && !signal.aborted) {
+      await sleep(Infinity, AbortSignal.any([this.#pauseChanges.next, signal]))
+    }
   }
 
   /** Pauses and resumes the partitions of each topic together with those of its origin. */

@@ -66,6 +66,7 @@ export async function consumeRetrying (
     concurrency,
     messagesMax: loop.messagesMax,
     onError: loop.onError,
+    control: loop.control,
     names: new Map<string, RetryNames>(),
     marks: new StartMarks(loop.messagesMax),
     store: new FailureStore(router, writer, loop.onError)

@@ -33,6 +33,7 @@ import type { AssignedPartition } from '../consumer/assignment.ts'
 import type { Reading, ReadingWork } from '../consumer/reading.ts'
 import { WaitEnded } from '../consumer/deserializers.ts'
 import { partitionName } from '../consumer/finished-offsets.ts'
+import type { PartitionControl } from '../consumer/partition-control.ts'
 import { PartitionHandlers } from '../consumer/partition-handlers.ts'
 import type { WaitingRetry } from '../consumer/waiting-retries.ts'
 import type { MessageBatch } from '../reader/message-feed.ts'
@@ -50,6 +51,7 @@ export type RetriedWork = (message: RetriedMessage, context: AttemptContext) => 
 export interface RetryingWorkOptions extends BacklogCommitsOptions {
   readonly policy: CheckedPolicy
   readonly work: RetriedWork
+  readonly control: PartitionControl
   /** The maximum number of messages that are processed concurrently. */
   readonly concurrency: number
   /** The maximum number of messages in one batch. */
@@ -71,7 +73,7 @@ const gatherMs = 100
 const backlogBytesMax = 16 * 2 ** 20
 /** The outcome of an attempt that does not count, because its message is about to be read again. */
 const interrupted = Symbol('interrupted')
-/** How long a retry waits if it is due, or fails, while its original partition is paused. */
+/** How long a message waits at least if it fails while its original partition is paused. */
 const pausedMs = 1000
 
 export class RetryingWork implements ReadingWork {
@@ -201,9 +203,12 @@ export class RetryingWork implements ReadingWork {
   /** Returns the ordering key. Messages with the same ordering key are processed one after another. */
   #orderingKeyOf (message: ConsumedMessage): string {
     const { concurrency, policy } = this.#options
-    if (concurrency === 1 || policy.mode === 'wait') return partitionName(message)
-    const { key, offset } = message
-    return partitionName(message) + (key === null ? `/${offset}` : `:${key.toString('latin1')}`)
+    const { topic, key, offset } = message
+    // A retry that waits for the end of a pause must not hold up those of other partitions.
+    const origin = this.#namesOf(message).topic === topic ? '' : `<${this.#original(message).partition}`
+    const name = partitionName(message) + origin
+    if (concurrency === 1 || policy.mode === 'wait') return name
+    return name + (key === null ? `/${offset}` : `:${key.toString('latin1')}`)
   }
 
   /** Starts workers for waiting messages, up to the concurrency limit, and schedules a commit if a worker is idle. */
@@ -246,9 +251,9 @@ export class RetryingWork implements ReadingWork {
   }
 
   async #workOn (sequence: Sequence): Promise<void> {
-    const { turns, waiting } = this.#reading
+    const { turns, waiting, isPaused } = this.#reading
     const { handlers } = sequence.first.backlog
-    const { marks } = this.#options
+    const { marks, control } = this.#options
     do {
       while (turns.isDue()) await turns.next()
       const { first: taken } = sequence
@@ -258,7 +263,13 @@ export class RetryingWork implements ReadingWork {
       const isMarked = this.#isIsolating && !isGivenUp
       if (isMarked && !this.#isOver) await (this.#marking = marks.mark(message, this.#reading))
       if (this.#isOver || handlers.isReleased) return
-      const failure = isGivenUp ? this.#giveUp(message) : await this.#attempt(taken)
+      const original = taken.retry ?? this.#original(message)
+      // A retry may lie in another partition than its original, which the program has paused.
+      if (original.topic !== message.topic && !isGivenUp && isPaused(original)) {
+        if (isMarked) await (this.#marking = marks.unmark(message, this.#reading))
+        return this.#setAside(sequence, control.untilResumed(original, handlers.over))
+      }
+      const failure = isGivenUp ? this.#giveUp(message) : await this.#attempt(taken, original)
       if (failure === interrupted) return
       if (failure !== undefined) {
         // The message was recorded as "in progress" to detect crashes. Clear that before storing the failure, which may
@@ -279,21 +290,17 @@ export class RetryingWork implements ReadingWork {
     this.#ready.add(sequence)
   }
 
-  async #attempt (taken: TakenMessage): Promise<Failure | typeof interrupted | undefined> {
-    const { message, retry = this.#original(message), backlog } = taken
-    // A retry may lie in another partition than its original, which the program has paused.
-    if (retry.topic !== message.topic && retry.partition !== message.partition && this.#reading.isPaused(retry)) {
-      return this.#postponed(message, retry, pausedMs)
-    }
+  async #attempt (taken: TakenMessage, original: RetriedMessage): Promise<Failure | typeof interrupted | undefined> {
+    const { message, backlog } = taken
     const postponement = new Postponement()
     try {
-      await this.#options.work(retry, new AttemptContext(backlog.handlers, postponement))
+      await this.#options.work(original, new AttemptContext(backlog.handlers, postponement))
     } catch (error) {
-      if (postponement.end() === undefined) return await this.#fail(taken, retry, error)
+      if (postponement.end() === undefined) return await this.#fail(taken, original, error)
       this.#options.onError(error)
     }
     const waitMs = postponement.end()
-    return waitMs === undefined ? undefined : this.#postponed(message, retry, waitMs)
+    return waitMs === undefined ? undefined : this.#postponed(message, original, waitMs)
   }
 
   async #fail (
@@ -348,12 +355,17 @@ export class RetryingWork implements ReadingWork {
     return retry
   }
 
-  /** Retries the first message of a sequence in place after its back-off, without occupying a worker until then. */
+  /** Retries the first message of a sequence in place after its back-off. */
   #waitFor (sequence: Sequence, { failures, firstFailure, dueMs }: WaitingRetry): void {
     const { first } = sequence
     first.retry = { ...this.#original(first.message), attempt: failures + 1, firstFailure }
-    this.#noteSurvival(first.backlog)
-    programSleep(dueMs - programClock.monotonicMs(), first.backlog.handlers.over).then(() => {
+    this.#setAside(sequence, programSleep(dueMs - programClock.monotonicMs(), first.backlog.handlers.over))
+  }
+
+  /** Continues a sequence after a wait, without occupying a worker until then. */
+  #setAside (sequence: Sequence, wait: Promise<void>): void {
+    this.#noteSurvival(sequence.first.backlog)
+    wait.then(() => {
       this.#ready.add(sequence)
       this.#dispatch()
     })
