@@ -26,6 +26,7 @@ const topics: Readonly<Record<string, Topic>> = {
     types: [
       'RingMQ',
       'RingMQOptions',
+      'StrictRingMQ',
       'SecurityOptions',
       'RingMQError',
       'hasCode',

@@ -10,6 +10,7 @@ export { TryAgainError } from './errors/try-again-error.ts'
 export { withContext } from './consumer/deserializers.ts'
 export { asDuration, asError, asSize, hasCode, type KnownErrorCode, skipTombstones } from './narrowing.ts'
 export { RingMQ } from './ringmq.ts'
+export type { StrictRingMQ } from './strict.ts'
 export type { RingMQOptions } from './cluster/cluster-options.ts'
 export type {
   Credential,

@@ -1,7 +1,4 @@
-/**
- * The public client class. This module stays small, because the first call loads the implementation. `overloads.ts`
- * explains the overloads.
- */
+/** The public client class. This module stays small, because the first call loads the implementation. */
 import { formatAddress } from '../base/address.ts'
 import { BoundedMap } from '../base/collections/bounded.ts'
 import { nextTurn } from '../base/host/real-timers.ts'
@@ -13,7 +10,7 @@ import type { Bytes } from './arguments.ts'
 import { clusterAt, type RingMQOptions } from './cluster/cluster-options.ts'
 import type { Cluster, ClusterOptions } from './cluster/cluster.ts'
 import { Consumer } from './consumer/consumer.ts'
-import type { ConsumerOptions, GroupOptions, TransactionalConsumerOptions } from './consumer/consumer-options.ts'
+import type { ConsumerOptions, TransactionalConsumerOptions } from './consumer/consumer-options.ts'
 import { type CloseOptions, Runs } from './runs.ts'
 import { DelayedProducer, type DelayedProducerOptions } from './delayed/delayed-producer.ts'
 import { RingMQError } from './errors/error.ts'
@@ -21,7 +18,6 @@ import { LazyParts } from './producer/lazy-parts.ts'
 import type { OpenClient } from './open-client.ts'
 import { OrderedProducer, type OrderedProducerOptions, orderedOptions } from './ordered/ordered-producer.ts'
 import type { OrderedWriter } from './ordered/ordered-writer.ts'
-import type { Deserializing, IfSerialized, LacksDeserializer, LacksSerializer, Serializing } from './overloads.ts'
 import { Producer } from './producer/producer.ts'
 import { type ProducerOptions, producerSettings, settingsText } from './producer/producer-options.ts'
 import { Reader, type ReaderOptions } from './reader/reader.ts'
@@ -31,11 +27,6 @@ import { type TransactionOptions, TransactionProducer } from './half/transaction
 import { ShareConsumer, type ShareConsumerOptions } from './share/share-consumer.ts'
 import { Table, type TableOptions } from './table/table.ts'
 import { TransactionalConsumer } from './transactions/transactional-consumer.ts'
-
-/** The options that a share consumer has in common with the other group consumers. */
-type AnyGroupOptions = {
-  [Name in keyof GroupOptions]: Name extends keyof ShareConsumerOptions ? ShareConsumerOptions[Name] : never
-}
 
 /**
  * The maximum number of producers in each cache. A program should use few producers anyway, because the cluster
@@ -101,18 +92,8 @@ export class RingMQ {
 
   /** Returns the API for delayed messages and schedules. Without options, every call returns the same instance. */
   delayedProducer<Key = Bytes, Value = Bytes> (
-    options: DelayedProducerOptions<Key, Value> & Serializing<Key, Value>
-  ): DelayedProducer<Key, Value>
-  /** @deprecated Type arguments convert nothing. Pass `serializers`, or the sends fail. */
-  delayedProducer<Key = Bytes, Value = Bytes> (
-    options?: DelayedProducerOptions<Key, Value> & LacksSerializer,
-    ...none: IfSerialized<Key, Value>
-  ): DelayedProducer<Key, Value>
-  delayedProducer (): DelayedProducer
-  delayedProducer<Key = Bytes, Value = Bytes> (
     options?: DelayedProducerOptions<Key, Value>
-  ): DelayedProducer<Key, Value>
-  delayedProducer<Key, Value> (options?: DelayedProducerOptions<Key, Value>): DelayedProducer<Key, Value> {
+  ): DelayedProducer<Key, Value> {
     return this.#delayedProducer.withOptions(options)
   }
 
@@ -143,17 +124,7 @@ export class RingMQ {
    * await producer.send({ topic: 'orders', key: 'anna', value: 'a lamp' })
    * @throws RingMQError  INVALID_ARGUMENT
    */
-  producer<Key = Bytes, Value = Bytes> (
-    options: ProducerOptions<Key, Value> & Serializing<Key, Value>
-  ): Producer<Key, Value>
-  /** @deprecated Type arguments convert nothing. Pass `serializers`, or the sends fail. */
-  producer<Key = Bytes, Value = Bytes> (
-    options?: ProducerOptions<Key, Value> & LacksSerializer,
-    ...none: IfSerialized<Key, Value>
-  ): Producer<Key, Value>
-  producer (): Producer
-  producer<Key = Bytes, Value = Bytes> (options?: ProducerOptions<Key, Value>): Producer<Key, Value>
-  producer<Key, Value> (options?: ProducerOptions<Key, Value>): Producer<Key, Value> {
+  producer<Key = Bytes, Value = Bytes> (options?: ProducerOptions<Key, Value>): Producer<Key, Value> {
     const settings = producerSettings(options)
     const text = settingsText(settings)
     const name = settings.transactionalId ?? text
@@ -182,18 +153,8 @@ export class RingMQ {
    * @throws RingMQError  INVALID_ARGUMENT
    */
   orderedProducer<Key = Bytes, Value = Bytes> (
-    options: OrderedProducerOptions<Key, Value> & Serializing<Key, Value>
-  ): OrderedProducer<Key, Value>
-  /** @deprecated Type arguments convert nothing. Pass `serializers`, or the sends fail. */
-  orderedProducer<Key = Bytes, Value = Bytes> (
-    options?: OrderedProducerOptions<Key, Value> & LacksSerializer,
-    ...none: IfSerialized<Key, Value>
-  ): OrderedProducer<Key, Value>
-  orderedProducer (): OrderedProducer
-  orderedProducer<Key = Bytes, Value = Bytes> (
     options?: OrderedProducerOptions<Key, Value>
-  ): OrderedProducer<Key, Value>
-  orderedProducer<Key, Value> (options?: OrderedProducerOptions<Key, Value>): OrderedProducer<Key, Value> {
+  ): OrderedProducer<Key, Value> {
     const settings = producerSettings(orderedOptions(options))
     const name = settingsText(settings)
     const load = async (): Promise<OrderedWriter> => (await this.#open()).produceOrdered(settings)
@@ -207,16 +168,7 @@ export class RingMQ {
    *
    * @example await client.consumer({ group: 'mails', topics: ['orders'] }).forEach(({ value }) => sendMail(value))
    */
-  consumer<Key = Buffer, Value = Buffer> (
-    options: ConsumerOptions<Key, Value> & Deserializing<Key, Value>
-  ): Consumer<Key, Value>
-  /** @deprecated Type arguments convert nothing. Pass `deserializers`, or you get a Buffer. */
-  consumer<Key = Buffer, Value = Buffer> (
-    options: ConsumerOptions<Key, Value> & LacksDeserializer
-  ): Consumer<Key, Value>
-  consumer (options: GroupOptions): Consumer
-  consumer<Key = Buffer, Value = Buffer> (options: ConsumerOptions<Key, Value>): Consumer<Key, Value>
-  consumer<Key, Value> (options: ConsumerOptions<Key, Value>): Consumer<Key, Value> {
+  consumer<Key = Buffer, Value = Buffer> (options: ConsumerOptions<Key, Value>): Consumer<Key, Value> {
     return new Consumer(options, this.#runs, this.#open)
   }
 
@@ -226,13 +178,7 @@ export class RingMQ {
    * @example
    * for await (const { offset, value } of client.reader({ topic: 'orders' })) console.log(offset, String(value))
    */
-  reader<Key = Buffer, Value = Buffer> (
-    options: ReaderOptions<Key, Value> & Deserializing<Key, Value>
-  ): Reader<Key, Value>
-  /** @deprecated Type arguments convert nothing. Pass `deserializers`, or you get a Buffer. */
-  reader<Key = Buffer, Value = Buffer> (options: ReaderOptions<Key, Value> & LacksDeserializer): Reader<Key, Value>
-  reader<Key = Buffer, Value = Buffer> (options: ReaderOptions<Key, Value>): Reader<Key, Value>
-  reader<Key, Value> (options: ReaderOptions<Key, Value>): Reader<Key, Value> {
+  reader<Key = Buffer, Value = Buffer> (options: ReaderOptions<Key, Value>): Reader<Key, Value> {
     return new Reader(options, this.#runs, this.#open)
   }
 
@@ -245,11 +191,7 @@ export class RingMQ {
    * await prices.set('lamp', 20)
    * console.log(prices.get('lamp'))
    */
-  table<Key = Buffer, Value = Buffer> (options: TableOptions<Key, Value> & Deserializing<Key, Value>): Table<Key, Value>
-  /** @deprecated Type arguments convert nothing. Pass `deserializers`, or you get a Buffer. */
-  table<Key = Buffer, Value = Buffer> (options: TableOptions<Key, Value> & LacksDeserializer): Table<Key, Value>
-  table<Key = Buffer, Value = Buffer> (options: TableOptions<Key, Value>): Table<Key, Value>
-  table<Key, Value> (options: TableOptions<Key, Value>): Table<Key, Value> {
+  table<Key = Buffer, Value = Buffer> (options: TableOptions<Key, Value>): Table<Key, Value> {
     return new Table(options, this.producer(), this.#runs, this.#open)
   }
 
@@ -262,17 +204,6 @@ export class RingMQ {
    * await consumer.forEach(({ key, value }, tx) => { tx.send({ topic: 'invoices', key, value: invoiceOf(value) }) })
    */
   transactionalConsumer<Key = Buffer, Value = Buffer> (
-    options: TransactionalConsumerOptions<Key, Value> & Deserializing<Key, Value>
-  ): TransactionalConsumer<Key, Value>
-  /** @deprecated Type arguments convert nothing. Pass `deserializers`, or you get a Buffer. */
-  transactionalConsumer<Key = Buffer, Value = Buffer> (
-    options: TransactionalConsumerOptions<Key, Value> & LacksDeserializer
-  ): TransactionalConsumer<Key, Value>
-  transactionalConsumer (options: GroupOptions): TransactionalConsumer
-  transactionalConsumer<Key = Buffer, Value = Buffer> (
-    options: TransactionalConsumerOptions<Key, Value>
-  ): TransactionalConsumer<Key, Value>
-  transactionalConsumer<Key, Value> (
     options: TransactionalConsumerOptions<Key, Value>
   ): TransactionalConsumer<Key, Value> {
     return new TransactionalConsumer(options, this.#runs, this.#open)
@@ -287,17 +218,8 @@ export class RingMQ {
    * await consumer.forEach(({ value }) => sendMail(value))
    */
   retryingConsumer<Key = Buffer, Value = Buffer> (
-    options: RetryingConsumerOptions<Key, Value> & Deserializing<Key, Value>
-  ): RetryingConsumer<Key, Value>
-  /** @deprecated Type arguments convert nothing. Pass `deserializers`, or you get a Buffer. */
-  retryingConsumer<Key = Buffer, Value = Buffer> (
-    options: RetryingConsumerOptions<Key, Value> & LacksDeserializer
-  ): RetryingConsumer<Key, Value>
-  retryingConsumer (options: GroupOptions): RetryingConsumer
-  retryingConsumer<Key = Buffer, Value = Buffer> (
     options: RetryingConsumerOptions<Key, Value>
-  ): RetryingConsumer<Key, Value>
-  retryingConsumer<Key, Value> (options: RetryingConsumerOptions<Key, Value>): RetryingConsumer<Key, Value> {
+  ): RetryingConsumer<Key, Value> {
     return new RetryingConsumer(options, this.#runs, this.#open)
   }
 
@@ -309,33 +231,19 @@ export class RingMQ {
    * const consumer = client.shareConsumer({ group: 'mails', topics: ['orders'], orderBy: 'key' })
    * await consumer.run(({ value }) => sendMail(value), { concurrency: 20 })
    */
-  shareConsumer<Key = Buffer, Value = Buffer> (
-    options: ShareConsumerOptions<Key, Value> & Deserializing<Key, Value>
-  ): ShareConsumer<Key, Value>
-  /** @deprecated Type arguments convert nothing. Pass `deserializers`, or you get a Buffer. */
-  shareConsumer<Key = Buffer, Value = Buffer> (
-    options: ShareConsumerOptions<Key, Value> & LacksDeserializer
-  ): ShareConsumer<Key, Value>
-  shareConsumer (options: AnyGroupOptions): ShareConsumer
-  shareConsumer<Key = Buffer, Value = Buffer> (options: ShareConsumerOptions<Key, Value>): ShareConsumer<Key, Value>
-  shareConsumer<Key, Value> (options: ShareConsumerOptions<Key, Value>): ShareConsumer<Key, Value> {
+  shareConsumer<Key = Buffer, Value = Buffer> (options: ShareConsumerOptions<Key, Value>): ShareConsumer<Key, Value> {
     return new ShareConsumer(options, this.#runs, this.#open)
   }
 
   /**
    * Returns the API for listing, redriving and dropping the messages of a topic that a group has given up on.
-   * Without `deserializers`, their keys and values are bytes.
    *
    * @example
    * const deadLetters = client.deadLetters({ group: 'mails', topic: 'orders' })
    * for await (const { id, error } of deadLetters.list()) console.log(id, error)
    * await deadLetters.redrive({ all: true })
    */
-  deadLetters<Key = Buffer, Value = Buffer> (
-    options: DeadLettersOptions<Key, Value> & { readonly deserializers: object }
-  ): DeadLetters<Key, Value>
-  deadLetters (options: DeadLettersOptions): DeadLetters
-  deadLetters<Key, Value> (options: DeadLettersOptions<Key, Value>): DeadLetters<Key, Value> {
+  deadLetters (options: DeadLettersOptions): DeadLetters {
     return new DeadLetters(options, this.#open)
   }
 

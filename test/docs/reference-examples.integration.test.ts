@@ -22,7 +22,7 @@ const shortNames: Readonly<Record<string, string>> = {
 
 /** What the program around an example has. */
 const surroundings = `
-import { type Broker, type ConsumedMessage, RingMQ, startBroker, type TransactionListener, TryAgainError, withContext } from '${root}/src/index.ts'
+import { type Broker, type ConsumedMessage, RingMQ, startBroker, type StrictRingMQ, type TransactionListener, TryAgainError, withContext } from '${root}/src/index.ts'
 import { asDuration, asError, asSize, hasCode, skipTombstones } from '${root}/src/index.ts'
 import { type Job, JobQueue, PermanentError, Task } from '${root}/src/jobs/index.ts'
 declare const broker: Broker, client: RingMQ, id: string, job: Job, lines: string[], listener: TransactionListener, message: ConsumedMessage, password: string, queue: JobQueue
@@ -79,6 +79,7 @@ const manualSurroundings = `
 declare const client: import('ringmq').RingMQ, consumer: import('ringmq').Consumer, lines: string[]
 declare const message: import('ringmq').ConsumedMessage, queue: import('ringmq/jobs').JobQueue
 declare const RingMQ: typeof import('ringmq').RingMQ, startBroker: typeof import('ringmq').startBroker
+type StrictRingMQ = import('ringmq').StrictRingMQ
 declare const Task: typeof import('ringmq/jobs').Task
 type TaskOf<Value, Result = unknown> = import('ringmq/jobs').Task<Value, Result>
 declare const emails: TaskOf<{ to: string }>, imports: TaskOf<{ url: string }>, index: TaskOf<{ document: number }>

@@ -1,4 +1,4 @@
-/** What an editor says about programs: it strikes out exactly the unsafe calls, and infers the right types. */
+/** What an editor says: it strikes out exactly the unsafe calls of a strict client, and infers the right types. */
 import { globSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
@@ -6,10 +6,11 @@ import ts from 'typescript'
 import { useCurrentBuild } from '../../scripts/build/current.mjs'
 import { blocksOf, root } from '../docs/pages.ts'
 
+const strictType = "import('ringmq').StrictRingMQ"
 const surroundings = `
-declare const client: import('ringmq').RingMQ, producer: import('ringmq').Producer
-declare const delayed: import('ringmq').DelayedProducer, queue: import('ringmq/jobs').JobQueue
-declare const RingMQ: typeof import('ringmq').RingMQ
+declare const RingMQ: typeof import('ringmq').RingMQ, queue: import('ringmq/jobs').JobQueue
+declare const client: ${strictType}
+const [producer, delayed] = [client.producer(), client.delayedProducer()]
 `
 
 const head = `
@@ -96,10 +97,8 @@ const safe = [
     `(options?: mq.${options}<string, Order>) => client.${name}(options)`,
     `<K, V>(options: mq.${options}<K, V>) => client.${name}(options)`
   ]),
-  'is<mq.Producer>()(client.producer())',
-  "(kind: 'consumer' | 'retryingConsumer') => client[kind]({ group: 'g', topics: [/t/] }).forEach(({ key }) => key)",
-  "(kind: 'shareConsumer' | 'retryingConsumer') => client[kind]({ ...ofGroup, onError: e => e }).close()",
-  "(kind: 'producer' | 'delayedProducer') => client[kind]().send({ ...message, delay: new Date() })",
+  '(): [mq.RingMQ, mq.Producer, mq.DelayedProducer] => [client, producer, delayed]',
+  '(plain: mq.RingMQ): mq.StrictRingMQ => plain',
   '(tx: mq.Transaction | undefined, more: mq.MessageToSend) => [(tx ?? producer).send(message), (tx ?? producer).send(more)]',
   '(tx: mq.Transaction | undefined) => (tx ?? delayed).send({ ...message, delay: 1 })',
   "producer.send({ ...message, cancel: 'a', delay: new Date() })",
@@ -121,11 +120,18 @@ const safe = [
     `client.${name}({ ...ofGroup, deserializers: { value: parse } })` +
     `.${start}(skipTombstones(async ({ value, offset }, { signal }) => is<number>()(signal && value.id + offset)))`
   ),
+  ...[['retryingConsumer', 'forEach'], ['retryingConsumer', 'run'], ['shareConsumer', 'run']].flatMap((
+    [name, start]
+  ) => [
+    `client.${name}(ofGroup).${start}((_, context) => is<mq.RetryContext>()(context))`,
+    `client.${name}(ofGroup).${start}((_, { postpone }: mq.RetryContext) => postpone('1s'))`,
+    `client.${name}(ofGroup).${start}(skipTombstones((_, { postpone }) => postpone('1s')))`
+  ]),
   'client.transactionalConsumer(ofGroup).forEach(skipTombstones(({ value }, tx) => { tx.send({ topic: "t", value }) }))',
   'new Task(queue, ofTopic).on("failed", ({ error }) => is<Error>()(asError(error)))',
   'new Task(queue, { ...ofTopic, handler: async ({ id }: Order, { signal }) => signal ? id : 0 })' +
   '.on("completed", ({ value, result }) => [is<Order>()(value), is<number>()(result)])',
-  'client.deadLetters({ group: "g", topic: "t", deserializers: { value: parse } }).show("0-1")' +
+  'client.deadLetters({ group: "g", topic: "t" }).withDeserializers({ value: parse }).show("0-1")' +
   '.then(letter => is<Order | null>()(letter!.value))',
   "(letters: ReturnType<mq.RingMQ['deadLetters']>) => is<mq.DeadLetters>()(letters)",
   'client.producer({ serializers: { value: write }, partitionBy: ({ value }) => String(is<Order | null>()(value)) })'
@@ -144,13 +150,14 @@ const wrong = [
 const calls = /\.(\w*(consumer|producer)|reader|table|send|sendBatch)[<(]/i
 const examples = ['README.md', ...globSync('docs/**/*.md', { cwd: root })].flatMap(page => blocksOf(page, 'js', 'ts'))
   .filter(({ code }) => calls.test(code))
+  .map(({ code, place }) => ({ place, code: code.replace(/(?<=const \w+)(?= = new RingMQ)/g, `: ${strictType}`) }))
 const lines = [...unsafe, ...safe, ...wrong]
 
 const folder = join(import.meta.dirname, 'in-the-editor')
 const files = new Map([
-  [join(folder, 'surroundings.d.ts'), surroundings],
+  [join(folder, 'surroundings.ts'), surroundings],
   [join(folder, 'cases.ts'), head + lines.map(line => `;(${line})\n`).join('')],
-  ...examples.map(({ code, place }) => [join(folder, `${place.replace(/\W/g, '-')}.ts`), code] as const)
+  ...examples.map(({ code, place }) => [join(folder, `${place.replace(/\W/g, '-')}.ts`), `${code}\nexport {}`] as const)
 ])
 
 useCurrentBuild()
@@ -169,7 +176,7 @@ const service = ts.createLanguageService({
     lib: ['lib.esnext.d.ts'],
     types: [],
     module: ts.ModuleKind.NodeNext,
-    moduleDetection: ts.ModuleDetectionKind.Force,
+    moduleDetection: ts.ModuleDetectionKind.Legacy,
     paths: { ringmq: [join(root, 'dist/index.d.ts')], 'ringmq/*': [join(root, 'dist/*/index.d.ts')] }
   })
 })

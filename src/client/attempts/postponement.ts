@@ -22,6 +22,15 @@ export interface RetryContext extends WorkContext {
   readonly postpone: (delay: Duration | Date) => Promise<void>
 }
 
+/**
+ * A real consumer always gives its handler a `RetryContext`, so calls omit this type argument. It lets a test's
+ * stand-in for a consumer call handlers with a context that lacks `postpone`.
+ */
+export interface StandIn<Context> {
+  /** The least context that a stand-in must supply. */
+  readonly context: Context
+}
+
 /** It takes effect only when the handler has ended, or the key's next attempt could run beside it. */
 export class Postponement {
   #dueMs: number | undefined

@@ -156,10 +156,6 @@ export class DelayedProducer<Key = Bytes, Value = Bytes> {
    *
    * @example const { id } = await delayed.send({ topic: 'orders', value: 'check payment', delay: '30m' })
    */
-  send (message: Omit<OutgoingMessage<Key, Value>, 'delay'> & { delay: Duration }): Promise<{ id: string }>
-  /** @deprecated The call fails without a `delay`, which may be 0. */
-  send (message: OutgoingMessage<Key, Value> & { delay?: undefined }): Promise<{ id: string }>
-  send (message: OutgoingMessage<Key, Value>): Promise<{ id: string }>
   async send (message: OutgoingMessage<Key, Value>): Promise<{ id: string }> {
     warnOfSendOptions(arguments[1])
     const checked = checkedMessage(serialized(message, this.#serializers), 'key')

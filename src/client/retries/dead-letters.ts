@@ -3,7 +3,7 @@ import { copyArgument } from '../../base/copy-argument.ts'
 import { timeoutSignal } from '../../base/host/real-timers.ts'
 import { isUint8Array } from '../../base/host/realms.ts'
 import { type CallOptions, messageProblem, optionsProblem, requireObject, topicProblem } from '../arguments.ts'
-import { Deserializer, type DeserializerOptions } from '../consumer/deserializers.ts'
+import { Deserializer, type DeserializerOptions, type Deserializers } from '../consumer/deserializers.ts'
 import { invalidArgument, RingMQError } from '../errors/error.ts'
 import type { OpenClient } from '../open-client.ts'
 import type { Transaction } from '../transactions/transaction.ts'
@@ -15,7 +15,7 @@ import { copyMessage } from '../producer/copy-message.ts'
 import { warn } from '../warnings.ts'
 
 /** Options of `client.deadLetters()`. */
-export interface DeadLettersOptions<Key = Buffer, Value = Buffer> extends DeserializerOptions<Key, Value> {
+export interface DeadLettersOptions {
   /** The consumer group that failed to process the messages. */
   readonly group: string
   /** The topic that the group read the messages from. */
@@ -52,7 +52,7 @@ export interface HandleOptions {
   readonly transaction?: Transaction | undefined
 }
 
-const optionNames = ['group', 'topic', 'retry', 'deserializers'] as const satisfies ReadonlyArray<
+const optionNames = ['group', 'topic', 'retry'] as const satisfies ReadonlyArray<
   keyof DeadLettersOptions
 >
 const filterNames = ['ids', 'key', 'error'] as const satisfies ReadonlyArray<keyof DeadLetterFilter>
@@ -65,6 +65,7 @@ interface Opened {
 
 /** Lists, resends (redrives) and drops a topic's messages that a group gave up on. All errors are `RingMQError`s. */
 export class DeadLetters<Key = Buffer, Value = Buffer> {
+  readonly #options: DeadLettersOptions
   readonly #topic: string
   readonly #group: string
   readonly #policy: CheckedPolicy
@@ -73,17 +74,34 @@ export class DeadLetters<Key = Buffer, Value = Buffer> {
   #opened: Promise<Opened> | undefined
 
   /** Get an instance from `client.deadLetters()`. @internal */
-  constructor (options: DeadLettersOptions<Key, Value>, load: () => Promise<OpenClient>) {
+  constructor (
+    options: DeadLettersOptions,
+    load: () => Promise<OpenClient>,
+    types: DeserializerOptions<Key, Value> = {}
+  ) {
     requireObject('options', options, "{ group: 'billing', topic: 'orders' }")
     const { group, topic, retry } = options
     const problem = optionsProblem(options, optionNames) ?? topicProblem(topic)
     if (problem !== undefined) throw problem
     if (typeof group !== 'string' || group === '') throw invalidArgument('group', group, 'the name of a group')
+    this.#options = { group, topic, retry: copyArgument(retry) }
     this.#topic = topic
     this.#group = group
     this.#policy = checkedPolicy(retry)
-    this.#deserializer = new Deserializer(options, error => warn(String(error)))
+    this.#deserializer = new Deserializer(types, error => warn(String(error)))
     this.#load = load
+  }
+
+  /**
+   * Returns the same dead letters with converted keys and values, instead of bytes. Pass your consumer's
+   * `deserializers`.
+   *
+   * @example for await (const { value } of deadLetters.withDeserializers({ value: String }).list()) console.log(value)
+   */
+  withDeserializers<K = Buffer, V = Buffer> (
+    deserializers: Deserializers<K | PromiseLike<K>, V | PromiseLike<V>>
+  ): DeadLetters<K, V> {
+    return new DeadLetters<K, V>(this.#options, this.#load, { deserializers })
   }
 
   /**

@@ -2,7 +2,7 @@
  * The public API of the consumer that retries failed messages with a back-off. The first call loads the implementation.
  */
 import type { CallOptions, Duration } from '../arguments.ts'
-import type { RetryContext } from '../attempts/postponement.ts'
+import type { RetryContext, StandIn } from '../attempts/postponement.ts'
 import { checkedRetries } from '../attempts/retry-rules.ts'
 import { checkedTimeoutMs, type TimeLimit, withTimeLimit } from '../attempts/time-limit.ts'
 import {
@@ -100,17 +100,8 @@ export class RetryingConsumer<Key = Buffer, Value = Buffer> extends GroupConsume
    *
    * @example await consumer.forEach(({ value }) => sendMail(value))
    */
-  forEach (
-    work: (message: RetriedMessage<Key, Value>, context: RetryContext) => unknown,
-    options?: RetryingRunOptions
-  ): Promise<void>
-  // A program may take the handler's type from the last signature, and call it with a context of its own.
-  forEach (
-    work: (message: RetriedMessage<Key, Value>, context: WorkContext) => unknown,
-    options?: RetryingRunOptions
-  ): Promise<void>
-  async forEach (
-    work: (message: RetriedMessage<Key, Value>, context: RetryContext) => unknown,
+  async forEach<Fake extends StandIn<WorkContext> = never> (
+    work: (message: RetriedMessage<Key, Value>, context: RetryContext | Fake['context']) => unknown,
     options: RetryingRunOptions = {}
   ): Promise<void> {
     checkCall(work, options, ['concurrency'])
@@ -134,10 +125,9 @@ export class RetryingConsumer<Key = Buffer, Value = Buffer> extends GroupConsume
     })
   }
 
-  // It has no overload with `postpone`, or programs could no longer call it on a union with a share consumer.
   /** @prefer forEach */
-  async run (
-    work: (message: RetriedMessage<Key, Value>, context: WorkContext) => void | Promise<void>,
+  async run<Fake extends StandIn<WorkContext> = never> (
+    work: (message: RetriedMessage<Key, Value>, context: RetryContext | Fake['context']) => void | Promise<void>,
     options?: RetryingRunOptions
   ): Promise<void> {
     await this.forEach(work, options)

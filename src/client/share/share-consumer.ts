@@ -9,7 +9,7 @@ import {
   requireObject,
   requireTopics
 } from '../arguments.ts'
-import type { RetryContext } from '../attempts/postponement.ts'
+import type { RetryContext, StandIn } from '../attempts/postponement.ts'
 import { checkedBackOff, checkedRetries, twoNames } from '../attempts/retry-rules.ts'
 import { checkedTimeoutMs, type TimeLimit, withTimeLimit } from '../attempts/time-limit.ts'
 import type { Isolation } from '../cluster/isolation.ts'
@@ -20,7 +20,7 @@ import type { OpenClient } from '../open-client.ts'
 import type { MessageBackOff } from '../retries/retry-policy.ts'
 import { type CloseOptions, Runs } from '../runs.ts'
 import { traced } from '../tracing/tracing.ts'
-import type { AttemptHandler, SharedMessage, ShareHandler } from './share-handler.ts'
+import type { AttemptHandler, ShareContext, SharedMessage } from './share-handler.ts'
 import type { ShareOptions } from './share-setup.ts'
 
 /**
@@ -128,14 +128,8 @@ export class ShareConsumer<Key = Buffer, Value = Buffer> {
    *   has members that use another `orderBy` or `isolation`
    * @example await client.shareConsumer({ group: 'mails', topics: ['orders'] }).run(({ value }) => sendMail(value))
    */
-  run (
-    work: (message: SharedMessage<Key, Value>, context: RetryContext) => unknown,
-    options?: ShareRunOptions
-  ): Promise<void>
-  // A program may take the handler's type from the last signature, and call it with a context of its own.
-  run (work: ShareHandler<Key, Value>, options?: ShareRunOptions): Promise<void>
-  async run (
-    work: (message: SharedMessage<Key, Value>, context: RetryContext) => unknown,
+  async run<Fake extends StandIn<ShareContext> = never> (
+    work: (message: SharedMessage<Key, Value>, context: RetryContext | Fake['context']) => unknown,
     options: ShareRunOptions = {}
   ): Promise<void> {
     checkCall(work, options, ['concurrency'])

@@ -365,7 +365,7 @@ export const storeNothing: Readonly<Record<string, readonly string[]>> = {
   ShareConsumer: ['run'],
   Reader: ['fetch', 'seek'],
   Table: ['get', 'has', 'forEach'],
-  DeadLetters: ['list'],
+  DeadLetters: ['list', 'withDeserializers'],
   JobQueue: ['holds', 'reserve', 'reserveBatch', 'search', 'peekNext', 'peekBatch', 'waitFor', 'getSchedule'],
   BrokerClock: ['advance'],
   Task: ['waitFor', 'on', 'off'],

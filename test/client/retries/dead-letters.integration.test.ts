@@ -37,7 +37,7 @@ t.test('deserializers convert the letters, and one that they reject is listed wi
   const { broker, client } = await withDeadLetters(t, 3, 1)
   const parse = (bytes: Buffer): number => String(bytes) === '1' ? JSON.parse('{') : Number(bytes)
   for (const value of [parse, async (bytes: Buffer) => parse(bytes)]) {
-    const deadLetters = client.deadLetters({ ...ofOrders, deserializers: { key: String, value } })
+    const deadLetters = client.deadLetters(ofOrders).withDeserializers({ key: String, value })
     const letters = await Array.fromAsync(deadLetters.list())
     t.strictSame(letters.map(({ key, value }) => [key, value]), [['0', 0], [null, null], ['2', 2]])
     t.same(letters.map(({ unreadable }) => unreadable?.error.code), [undefined, 'DESERIALIZER_FAILED', undefined])
@@ -49,7 +49,7 @@ t.test('deserializers convert the letters, and one that they reject is listed wi
     setImmediate(() => stopping.abort(new Error('enough')))
     return new Promise(() => {})
   }
-  const hanging = connect(t, broker).deadLetters({ ...ofOrders, deserializers: { value: hang } })
+  const hanging = connect(t, broker).deadLetters(ofOrders).withDeserializers({ value: hang })
   await t.rejects(hanging.list({ signal: stopping.signal }).next(), { message: 'enough' })
 })
 

@@ -78,7 +78,11 @@ export const cases: Readonly<Record<string, readonly [declarations: string, ...r
     'export interface A { a: 1«→ | 2» }; export function b(a: A): void',
     'A.a: has gained 2'
   ],
-  'a new overload': ['export function a(b: 1): 1; «→export function a(b: 2): 2»'],
+  'a new overload': ['export function a(b: 1): 1; «→export function a(b: 2): 2»', 'a: has a new signature'],
+  'a method that becomes generic': ['export class A { a«→<T = 1>»(): «1→T» }', 'A.a(): was 1, and is unknown'],
+  'a new type parameter whose constraint has the old type': [
+    "export class A { a«→<T extends { b: 1 | 2 } = { b: 1 }>»(): «1 | 2→T['b']» }"
+  ],
   'a lost overload': ['export function a(b: 1): 1; «export function a(b: 2): 1→»', 'a(b): was 2, and is 1'],
 
   'a callback that gets more': ['export function a(b: (c: 1«→ | 2») => void): void', 'a(b)(c): has gained 2'],

@@ -1,6 +1,8 @@
 /** A released type keeps its members' types, so that the release's programs go on compiling. */
+import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
+import ts from 'typescript'
 import { projectRoot } from '../../../bench/harness.ts'
 import { useCurrentBuild } from '../../../scripts/build/current.mjs'
 import * as last from '../2ec2ec71/release.ts'
@@ -8,6 +10,7 @@ import * as version3 from '../be458845/release.ts'
 import { cases } from './cases.ts'
 import { compareExports } from './compare.ts'
 import { compile, emitDeclarations, entryPointsIn } from './declarations.ts'
+import { programOf } from './uses.ts'
 
 t.setTimeout(300_000)
 
@@ -32,7 +35,17 @@ t.test('releases', { skip: last.withoutRelease || version3.withoutRelease, timeo
     await emitDeclarations(last.openRelease().root, join(folder, 'last')),
     entryPointsIn(join(projectRoot, 'dist'))
   ]
-  const program = compile([earlier, released, today])
+  const uses = { released: join(folder, 'released.mts'), today: join(folder, 'today.mts') }
+  writeFileSync(uses.released, programOf(released.ringmq!))
+  writeFileSync(uses.today, programOf(today.ringmq!))
+  const program = compile([earlier, released, today, uses])
+  for (const [version, path] of Object.entries(uses)) {
+    const source = program.getSourceFile(path)!
+    const errors = [...program.getSyntacticDiagnostics(source), ...program.getSemanticDiagnostics(source)]
+      .map(({ start, messageText }) => source.text.split('\n')[source.getLineAndCharacterOfPosition(start!).line]! +
+        ` // ${ts.flattenDiagnosticMessageText(messageText, '\n').split('\n')[0]}`)
+    t.strictSame(errors, [], `unions, stand-ins and wrappers of methods compile with the types: ${version}`)
+  }
   t.strictSame(compareExports(program, released, today), [], "today's exports keep the types of the last release")
   t.strictSame(compareExports(program, earlier, released), [
     'BlockedKey.lastError: is new and required',

@@ -119,13 +119,21 @@ class Comparison {
   }
 
   #compare (old: ts.Type, next: ts.Type, place: Place, maker: Maker = 'anyone'): void {
-    next = this.#defaults.get(next) ?? next
+    next = this.#withoutAdded(next)
     if (isUnresolved(old) || isUnresolved(next)) return this.#report(place, 'cannot be resolved')
     if (old === next || this.#open.some(pair => pair[0] === old && pair[1] === next)) return
     if (this.#open.length === depthMax) throw new Error(`${place.path} expands without end`)
     this.#open.push([old, next])
     if (!this.#compareByName(old, next, place)) this.#compareStructure(old, next, place, maker)
     this.#open.pop()
+  }
+
+  /** Resolves a type parameter that the release lacks, or a member of one that covers the rest of its union. */
+  #withoutAdded (type: ts.Type): ts.Type {
+    const alternatives = alternativesOf(type)
+    const member = alternatives.find(one => this.#defaults.has((one as ts.IndexedAccessType).objectType))?.getConstraint()
+    const isCovering = member && alternatives.every(one => this.#checker.isTypeAssignableTo(one, member))
+    return isCovering ? member : this.#defaults.get(type) ?? type
   }
 
   /**
@@ -235,7 +243,8 @@ class Comparison {
   }
 
   #compareOverloads (old: readonly ts.Signature[], next: readonly ts.Signature[], place: Place, maker: Maker): void {
-    if (next.length > old.length && maker === 'anyone') this.#report(place, 'has a new signature')
+    // See uses.ts for the programs that an overload breaks.
+    if (next.length > old.length && (old.length > 0 || maker === 'anyone')) this.#report(place, 'has a new signature')
     for (const signature of old) {
       const attempts = next.map(successor => this.#try(() => this.#compareSignatures(signature, successor, place, maker)))
       this.#changes.push(...fewest(attempts) ?? [`${place.path}: cannot be called`])
@@ -250,6 +259,9 @@ class Comparison {
       return node?.dotDotDotToken ? 'a rest parameter' : node && checker.isOptionalParameter(node) ? 'optional' : 'required'
     }
     this.#compareTypeParameters(old.typeParameters ?? [], next.typeParameters ?? [], input)
+    // In a call that has become generic, `Parameters` and `ReturnType` see the constraints, and not the defaults.
+    const generic = old.typeParameters === undefined ? next.typeParameters ?? [] : []
+    for (const added of generic) this.#defaults.set(added, added.getConstraint() ?? checker.getUnknownType())
     for (const [index, parameter] of old.parameters.entries()) {
       const [successor, here] = [next.parameters[index], at(input, `(${parameter.name})`)]
       if (successor === undefined) this.#report(here, 'is gone')
@@ -267,6 +279,7 @@ class Comparison {
     const resultOf = (signature: ts.Signature): ts.Type =>
       checker.getTypePredicateOfSignature(signature)?.type ?? signature.getReturnType()
     this.#compare(resultOf(old), resultOf(next), at(place, '()'))
+    for (const added of generic) this.#defaults.delete(added)
   }
 
   /** Returns the changes that a comparison finds, without reporting them. */

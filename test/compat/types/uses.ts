@@ -1,0 +1,109 @@
+/**
+ * Uses of methods other than a plain call. They compile with the last release, and must go on compiling, although the
+ * comparison of members would find their parameters and results unchanged. Most fail if a method gains an overload.
+ */
+
+const readers = ['consumer', 'retryingConsumer', 'shareConsumer', 'transactionalConsumer', 'reader', 'table']
+const groups = readers.slice(0, 4)
+const writers = ['producer', 'orderedProducer', 'delayedProducer']
+
+const typeOf = (method: string): string => `mq.${method[0]!.toUpperCase()}${method.slice(1)}`
+const optionsOf = (method: string): string => groups.includes(method) ? 'ofGroup' : 'ofTopic'
+const pairsOf = (names: readonly string[]): string[][] =>
+  names.flatMap((name, index) => names.slice(index + 1).map(other => [name, other]))
+
+/** @param owner  the name of a variable, whose type is the class */
+const standIns = (owner: string, method: string): string[] => [
+  `(): Pick<typeof ${owner}, '${method}'> => ({ ${method}: given => ${owner}.${method}(given) })`,
+  `(): Pick<typeof ${owner}, '${method}'> => ({ ${method} (...all) { return ${owner}.${method}(...all) } })`,
+  `${owner}.${method} = given => ${owner}.${method}(given)`,
+  `(...all: Parameters<typeof ${owner}.${method}>): ReturnType<typeof ${owner}.${method}> => ${owner}.${method}(...all)`,
+  `(...all: Parameters<typeof ${owner}.${method}>) => ${owner}.${method}.apply(${owner}, all)`,
+  `mock.method(${owner}, '${method}').mock.mockImplementation(given => ${owner}.${method}(given))`
+]
+
+/** @param options  an expression whose functions convert the values to orders */
+function factoryUses (method: string, options: string, key: string): string[] {
+  const [type, typed] = [typeOf(method), `${typeOf(method)}<${key}, Order>`]
+  return [
+    ...standIns('client', method),
+    `is<${type}<unknown, unknown>>()(null! as ReturnType<mq.RingMQ['${method}']>)`,
+    `is<${type}Options<unknown, unknown>>()(mock.method(client, '${method}').mock.calls[0]!.arguments[0]!)`,
+    `is<${typed}>()(null! as ReturnType<typeof client.${method}<${key}, Order>>)`,
+    `is<${typed}>()(client.${method}.bind(client)(${options}))`,
+    `is<${typed}[]>()([${options}].map(client.${method}.bind(client)))`,
+    `is<${typed}>()(traced(client.${method}.bind(client))(${options}))`,
+    `client.${method}.call(client, anything)`,
+    `class extends mq.RingMQ { override ${method}<K = ${key}, V = ${key}> (options?: ${type}Options<K, V>) ` +
+    `{ return super.${method}(options!) } }`
+  ]
+}
+
+/** A stand-in for a consumer calls the handler with a context that has only the released members. */
+const handlerUses = (type: string, method: string, context: string): string[] => [
+  `(): Pick<mq.${type}, '${method}'> => ({ ${method}: async work => { await work(anything, { signal, abandoned: signal }) } })`,
+  `(context: mq.${context}): Pick<mq.${type}, '${method}'> => ({ ${method}: async work => { await work(anything, context) } })`,
+  `(real: mq.${type}): Pick<mq.${type}, '${method}'> => ({ ${method}: (work, options) => ` +
+  `real.${method}((message, { signal, abandoned }) => work(message, { signal, abandoned }), options) })`,
+  `(real: mq.${type}): Pick<mq.${type}, '${method}'> => ({ ${method}: (...all) => real.${method}(...all) })`,
+  `(work: Parameters<mq.${type}['${method}']>[0]) => work(anything, { signal, abandoned: signal })`,
+  `(real: mq.${type}) => mock.method(real, '${method}').mock.mockImplementation(async work => ` +
+  '{ await work(anything, { signal, abandoned: signal }) })',
+  `(real: mq.${type}) => traced(real.${method}.bind(real))((_, { signal }) => signal.throwIfAborted())`,
+  `(real: mq.${type}) => real.${method}(traced(({ offset }, { signal }) => { is<number>()(signal && offset) }))`,
+  `(real: mq.${type}) => real.${method}(logged(({ offset }, { signal }) => { is<number>()(signal && offset) }))`,
+  `(real: mq.${type}) => real.${method}(mock.fn((_, { signal }) => signal.throwIfAborted()))`,
+  `(real: mq.${type}) => real.${method}((_, context: mq.${context}) => context.signal.throwIfAborted())`,
+  `(either: mq.${type}<string, Order> | mq.${type}<string, Date>) => either.${method}(({ key }) => console.log(key?.length))`
+]
+
+const uses = [
+  ...readers.flatMap(method => factoryUses(method, `{ ...${optionsOf(method)}, deserializers }`, 'Buffer')),
+  ...writers.flatMap(method => factoryUses(method, '{ serializers }', 'mq.Bytes')),
+  ...pairsOf(readers).map(([one, other]) => `(kind: '${one}' | '${other}') => ` +
+    `is<${typeOf(one!)}<Buffer, Order> | ${typeOf(other!)}<Buffer, Order>>()` +
+    `(client[kind]({ ...${optionsOf(one!)}, ...${optionsOf(other!)}, deserializers }))`),
+  ...pairsOf(groups).map(([one, other]) => `(kind: '${one}' | '${other}') => client[kind](ofGroup).close()`),
+  ...pairsOf(writers).flatMap(([one, other]) => ['', '{}', '{ serializers }'].map(options =>
+    `(kind: '${one}' | '${other}') => client[kind](${options})`)),
+  "(kind: 'consumer' | 'retryingConsumer') => client[kind]({ group: 'g', topics: [/t/] }).forEach(({ key }) => key)",
+  "(kind: 'shareConsumer' | 'retryingConsumer') => client[kind]({ ...ofGroup, onError: e => e }).close()",
+  "(kind: 'producer' | 'delayedProducer') => client[kind]().send({ ...message, delay: new Date() })",
+
+  ...standIns('client', 'deadLetters'),
+  "(letters: mq.DeadLetters): Pick<mq.RingMQ, 'deadLetters'> => ({ deadLetters: ({ topic }) => letters })",
+  "is<mq.DeadLetters>()(null! as ReturnType<mq.RingMQ['deadLetters']>)",
+  'class extends mq.RingMQ { override deadLetters (options: mq.DeadLettersOptions) { return super.deadLetters(options) } }',
+
+  ...handlerUses('RetryingConsumer', 'forEach', 'WorkContext'),
+  ...handlerUses('RetryingConsumer', 'run', 'WorkContext'),
+  ...handlerUses('ShareConsumer', 'run', 'ShareContext'),
+  '(either: mq.Consumer | mq.RetryingConsumer) => either.forEach(({ key }, { signal }) => [key, signal.aborted])',
+  '(either: mq.ShareConsumer | mq.RetryingConsumer) => either.run((_, { signal }) => signal.throwIfAborted())',
+
+  ...standIns('producer', 'send'),
+  ...standIns('producer', 'sendBatch'),
+  ...standIns('delayed', 'send'),
+  '[message].map(producer.send.bind(producer))',
+  "(): Pick<mq.Producer, 'send'> => ({ send: async given => (is<mq.OutgoingMessage>()(given), anything) })",
+  '(tx: mq.Transaction | undefined, more: mq.MessageToSend) => (tx ?? producer).send(more)',
+  '(tx: mq.Transaction | undefined) => (tx ?? delayed).send({ ...message, delay: 1 })',
+  ...['Producer', 'DelayedProducer'].map(type =>
+    `(either: mq.${type}<string, Order> | mq.${type}<string, Date>) => either.send({ topic: 't', value: null, delay: 1 })`),
+  "(either: mq.Producer<string, Order> | mq.Producer<string, Date>) => either.sendBatch([{ topic: 't', value: null }])"
+]
+
+/** Returns a program with one use on each line. @param entry  the declaration file of `ringmq` */
+export const programOf = (entry: string): string => `
+import { mock } from 'node:test'
+import * as mq from ${JSON.stringify(entry.replace(/\.d\.ts$/, '.js'))}
+interface Order { id: number }
+declare const client: mq.RingMQ, producer: mq.Producer, delayed: mq.DelayedProducer, anything: any, signal: AbortSignal
+declare const serializers: { value: (order: Order) => string }, deserializers: { value: (bytes: Buffer) => Order }
+declare function traced<All extends unknown[], Result> (call: (...all: All) => Result): (...all: All) => Result
+declare function logged<M, C> (work: (message: M, context: C) => void): (message: M, context: C) => void
+type Same<A, B> = (<T>() => T extends A ? 1 : 2) extends <T>() => T extends B ? 1 : 2 ? true : false
+declare function is<Wanted> (): <Found>(value: Found, ...same: Same<Found, Wanted> extends true ? [] : [never]) => void
+const [ofGroup, ofTopic, message] = [{ group: 'g', topics: ['t'] }, { topic: 't' }, { topic: 't', value: 'v' }]
+${uses.map(use => `;(${use})`).join('\n')}
+`
