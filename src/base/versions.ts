@@ -175,6 +175,9 @@ export const wideKeysLevel = 16
 /** From this level on, a dead-letter topic stores the fences of its letters, and drops those that come late. */
 export const letterFenceLevel = 16
 
+/** From this level on, a request can change some limits of a tube, and leave the others as the leader has them. */
+export const partialLimitsLevel = 16
+
 /** The feature level of a cluster whose metadata log records none. */
 export const firstFeatureLevel = 1
 
@@ -209,6 +212,7 @@ export const featureLevels: Readonly<Record<number, string>> = {
     'consumer groups that remember that they have begun; ' +
     'waits that a share consumer chooses; ' +
     'releases that report a cancelled job; ' +
+    'changes of single limits of a tube; ' +
     'share groups tell keys apart by a wider hash; ' +
     'one dead letter although its writer loses its lock; ' +
     'restores that follow racks; one replica by default in new clusters of two brokers'

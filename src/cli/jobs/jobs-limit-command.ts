@@ -22,13 +22,18 @@ export async function limitTube ({ cluster }: Session, flags: JobsFlags, name: s
   checkTubes([name])
   const changes = changesOf(flags)
   const client = new JobClient(cluster)
-  const [tube] = await client.tubes(name)
-  const limits = { ...unlimited, ...flags.clear !== true && tube?.limits, ...changes }
-  // Without a burst, the rate is enforced strictly. Only --rate and --burst affect this; both set `changes.burst`.
-  if (changes.burst !== undefined) limits.isStrict = limits.rate > 0 && limits.burst === 0
-  if (limits.burst > 0 && limits.rate === 0) throw new CliError('--burst needs --rate', exitCode.usage)
+  let [tube] = await client.tubes(name)
   const isChange = flags.clear === true || Object.keys(changes).length > 0
-  if (isChange) await client.setLimits(name, limits)
+  if (isChange) {
+    // Without a burst, the rate is enforced strictly. Only --rate and --burst affect this; both set `changes.burst`.
+    const named = { ...changes, ...changes.burst !== undefined && { isStrict: changes.burst === 0 } }
+    const wanted = { ...unlimited, ...flags.clear !== true && tube?.limits, ...named }
+    if (wanted.burst > 0 && wanted.rate === 0) throw new CliError('--burst needs --rate', exitCode.usage)
+    // The leader keeps the other limits, which somebody may just have changed. Older brokers take those that were read.
+    await client.setLimits(name, { ...wanted, only: flags.clear === true ? [] : Object.keys(named) })
+    tube = (await client.tubes(name))[0]
+  }
+  const limits = { ...unlimited, ...tube?.limits }
   if (flags.json === true) return printJson({ tube: name, ...limits })
   const text = limitsAsText(limits)
   printLine(text === '' ? `tube ${name} has no limits` : `tube ${name} is limited to: ${text}`)

@@ -46,7 +46,7 @@ export interface SeenJob
   readonly onChildFailure: JobOptions['onChildFailure']
 }
 
-export type TubeLimits = Omit<RequestOf<typeof jobLimits>, 'tube' | 'retry'>
+export type TubeLimits = Omit<RequestOf<typeof jobLimits>, 'tube' | 'retry' | 'only'>
 
 export interface TubeCounts extends Omit<ResponseToRead<typeof jobTubes>['tubes'][number], 'heldBy'> {
   /** Why the tube's ready jobs are not handed out. */
@@ -365,7 +365,7 @@ export class JobClient {
     }
   }
 
-  /** Replaces all limits of a tube. Omitted or 0 means no limit. `isStrict` defaults to true if there is no `burst`. */
+  /** Replaces the limits of a tube. Omitted or 0 means no limit. `isStrict` defaults to true if there is no `burst`. */
   async setLimits (tube: string, limits: Omit<RequestToWrite<typeof jobLimits>, 'tube' | 'retry'>): Promise<void> {
     const { perMs = 0, burst = 0, isStrict = burst === 0 } = limits
     const tokens = this.#retryTokens()

@@ -338,13 +338,19 @@ export const jobWait = defineApi({
   }
 })
 
-/** Replaces all limits of a tube, which need not exist. `jobTubes` reads them. */
+/** Replaces the limits of a tube, which need not exist. `jobTubes` reads them. */
 export const jobLimits = defineApi({
   key: 10046,
   name: 'jobLimits',
   versions: [0, 0],
   flexibleSince: 0,
-  request: { tube: string(), ...tubeLimits, retry: retryToken.tagged(1) },
+  request: {
+    tube: string(),
+    ...tubeLimits,
+    retry: retryToken.tagged(1),
+    /** If not empty, only the limits with these names change. It is ignored below feature level 16. */
+    only: array(string()).or([]).tagged(2)
+  },
   response: jobsError
 })
 

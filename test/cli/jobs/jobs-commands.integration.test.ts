@@ -1,5 +1,6 @@
 /** Tests the jobs commands against a running broker. */
 import t from 'tap'
+import { JobClient } from '../../../src/client/jobs/job-client.ts'
 import { openBroker, temporaryFolder } from '../../broker/kit.ts'
 import { until } from '../../until.ts'
 import { type Output, runHere } from '../in-process.ts'
@@ -340,4 +341,19 @@ t.test('limits are changed one by one, and stats names the one that holds jobs b
   )
   t.match(await run('limit', 'mail', '--clear'), { stdout: 'tube mail has no limits\n' })
   t.match(await counts('mail'), { limits: null, heldBy: null })
+})
+
+t.test('a change of one limit keeps what another operator has changed since the command read the limits', async t => {
+  const { setLimits } = JobClient.prototype
+  const other = { concurrency: 7, rate: 10, perMs: 1000 }
+  await run('limit', 'shared', '--concurrency', '2', '--key-concurrency', '1')
+  t.capture(JobClient.prototype, 'setLimits', async function (this: JobClient, tube, limits) {
+    await setLimits.call(this, tube, other)
+    await setLimits.call(this, tube, limits)
+  })
+  t.same(
+    JSON.parse((await run('limit', 'shared', '--attempts', '3', '--json')).stdout),
+    { tube: 'shared', ...other, keyConcurrency: 0, burst: 0, attemptsMax: 3, isStrict: true }
+  )
+  t.match(await run('limit', 'shared', '--clear', '--attempts', '4'), { stdout: /limited to: attempts 4\n/ })
 })

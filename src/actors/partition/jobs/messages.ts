@@ -467,8 +467,14 @@ export const jobRequests = {
     waitMs: isAmount,
     caller
   }),
-  /** Replaces all limits of a tube, which need not exist. {@link ListTubes} reads them. */
-  'set-limits': request('job-done', Operation.Alter, 'repeatable', { tube: isTube, limits: isTubeLimits, retry }),
+  /** Replaces the limits of a tube, which need not exist. {@link ListTubes} reads them. */
+  'set-limits': request('job-done', Operation.Alter, 'repeatable', {
+    tube: isTube,
+    limits: isTubeLimits,
+    /** The names of the limits that change. By default, all do. */
+    only: optional(listOf(isText, listMax)),
+    retry
+  }),
   /** Stops handing out the tube's jobs for `pauseMs`. `isDone` is false in the response if the tube is unknown. */
   'pause-tube': request('job-done', Operation.Alter, 'repeatable', {
     tube: isTube,

@@ -52,7 +52,7 @@ t.test('below the feature level, the error names it', async t => {
     [handleJobFinish, { jobs: [{ ...finished, value: body }] }],
     [handleJobWait, wait],
     [handleJobChildren, { parents: [1], after: 0, limit: 1 }],
-    [handleJobLimits, { tube: 'a', concurrency: 1 }],
+    [handleJobLimits, { tube: 'a', only: [], concurrency: 1 }],
     [handleScheduleSet, { topic: 'a', headers: [] }],
     [handleScheduleList, { topic: '' }]
   ] as const
@@ -69,7 +69,7 @@ t.test('the control of jobs needs the next level', async t => {
     [handleJobCancel, { id: 1 }],
     [handleJobFind, { id: 0, tube: 'a', state: 0, ownId: 'key' }],
     [handleJobTubes, { tube: 'a', kick: 0, pauseMs: 1, isEndless: true }],
-    [handleJobLimits, { tube: 'a', rate: 1, perMs: 60_001 }]
+    [handleJobLimits, { tube: 'a', only: [], rate: 1, perMs: 60_001 }]
   ] as const
   for (const [handler, request] of requests) {
     t.match(responseTo(handler, request, schedulesLevel), { errorMessage: /level 14, and the cluster is at 13/ })

@@ -45,11 +45,9 @@ export class LimitRows {
 
   handle (request: SetLimits, out: Outbox): void {
     const { replica, busy, tables, entries, receipts, responses, featureLevel } = this.#options
-    const { tube: name, limits } = request
+    const { tube: name } = request
     const levelProblem = schedulesLevelProblem('limits', featureLevel())
     if (levelProblem !== undefined) return responses.reject(request, ErrorCode.UNSUPPORTED_VERSION, out, levelProblem)
-    const problem = limitsProblem(limits)
-    if (problem !== undefined) return responses.reject(request, ErrorCode.INVALID_REQUEST, out, problem)
     const waiting = this.#waiting.get(name)
     if (waiting !== undefined) {
       waiting.push(request)
@@ -58,12 +56,16 @@ export class LimitRows {
     const limiter = tables.tubes.find(name)?.limiter
     const row = limiter === undefined ? -1 : tables.rows.find(limiter.id)
     if (busy.has(row)) return busy.wait(row, () => this.handle(request, out))
+    // No other change is in flight now, so these are the limits that the request changes.
+    const limits = changed(limiter?.limits ?? noLimits, request)
+    const problem = limitsProblem(limits)
+    if (problem !== undefined) return responses.reject(request, ErrorCode.INVALID_REQUEST, out, problem)
     const done = (): void => responses.done(request, true, out)
     // The limits are already set, so there is nothing to write. Confirm leadership before replying, because a newer
     // leader may have changed the limits.
     if (isSame(limits, limiter?.limits ?? noLimits)) return responses.confirm(out, done)
     if (!replica.canAppend) return responses.fail(request, out)
-    if (row === -1) this.#create(request, out)
+    if (row === -1) this.#create(request, limits, out)
     else if (isSame(limits, noLimits)) receipts.cover(request, () => entries.end(row, 0, done))
     else receipts.cover(request, () => entries.change(row, { optional: this.#columnsOf(limits, limiter) }, done))
     out.turnEnd()
@@ -151,13 +153,13 @@ export class LimitRows {
     return { ...numbers, isStrict: isStrict(limits) ? 1 : 0, usage }
   }
 
-  #create (request: SetLimits, out: Outbox): void {
+  #create (request: SetLimits, limits: TubeLimits, out: Outbox): void {
     const { newJobs, responses, time, jobLimits: { limitedTubesMax } } = this.#options
     if (this.#limited.size + this.#waiting.size >= limitedTubesMax) {
       const text = `at most ${limitedTubesMax} tubes may have limits: remove those of tubes that are no longer used`
       return responses.reject(request, ErrorCode.POLICY_VIOLATION, out, text)
     }
-    const optional = this.#columnsOf(request.limits, undefined)
+    const optional = this.#columnsOf(limits, undefined)
     newJobs.putSetting(this.#nextId++, request, { state: RowState.limits, due: 0, optional }, time.dateMs)
     this.#waiting.set(request.tube, [])
   }
@@ -180,6 +182,11 @@ export class LimitRows {
 const isStrict = (limits: TubeLimits): boolean => limits.isStrict === true && limits.rate > 0
 const isSame = (a: TubeLimits, b: TubeLimits): boolean =>
   names.every(name => a[name] === b[name]) && isStrict(a) === isStrict(b)
+
+function changed (before: TubeLimits, { limits, only }: SetLimits): TubeLimits {
+  const from = (name: keyof TubeLimits): TubeLimits => only?.includes(name) === false ? before : limits
+  return { ...limitsOf(name => from(name)[name]), isStrict: from('isStrict').isStrict === true }
+}
 
 function limitsOf (valueOf: (name: typeof names[number]) => number): Omit<TubeLimits, 'isStrict'> {
   const limits = { ...noLimits }

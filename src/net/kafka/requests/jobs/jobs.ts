@@ -1,6 +1,7 @@
 /**
  * The job queue APIs on the Kafka port. Clients send them to the leader of `__jobs`, which the first request creates.
  */
+import { partialLimitsLevel } from '../../../../base/versions.ts'
 import { noActor } from '../../../../actors/controller/messages.ts'
 import {
   earlierState,
@@ -274,14 +275,18 @@ export const handleJobTubes: JobHandler<'jobTubes'> = (exchange, request, contex
   }))
 }
 
-export const handleJobLimits: JobHandler<'jobLimits'> = (exchange, { tube, retry, ...limits }, context) => {
-  if (!isTubeName(tube) || !isValidRetry(retry)) return reject(exchange, ErrorCode.INVALID_REQUEST)
+export const handleJobLimits: JobHandler<'jobLimits'> = (exchange, { tube, retry, only, ...limits }, context) => {
+  const names = Object.keys(limits).filter(name => only.includes(name))
+  if (!isTubeName(tube) || !isValidRetry(retry) || names.length < only.length) {
+    return reject(exchange, ErrorCode.INVALID_REQUEST)
+  }
+  const isPartial = names.length > 0 && context.metadata.cluster.featureLevel >= partialLimitsLevel
   return rejectsForLevel(exchange, context) ||
     (limits.perMs > jobBounds.unrecordedPeriodMsMax && rejectsControl(exchange, context)) ||
     askLeader<JobDone>(
       exchange,
       context,
-      { kind: 'set-limits', tube, limits, retry: retryOf(retry, exchange, context) },
+      { kind: 'set-limits', tube, limits, ...isPartial && { only: names }, retry: retryOf(retry, exchange, context) },
       reply => reply
     )
 }
@@ -298,8 +303,8 @@ export const jobRoutes = {
   jobLimits: { handle: handleJobLimits, rightOf: 'set-limits', change: limitsAsText }
 } satisfies { [Name in JobApi]: JobRoute<Name> }
 
-function limitsAsText ({ tube, retry, isStrict, ...limits }: RequestOf<typeof jobLimits>): string {
-  const given = Object.entries(limits).filter(([, value]) => value !== 0)
+function limitsAsText ({ tube, retry, only, isStrict, ...limits }: RequestOf<typeof jobLimits>): string {
+  const given = Object.entries(limits).filter(([name, value]) => value !== 0 || only.includes(name))
   return given.length === 0
     ? 'remove the limits'
     : `limit ${given.map(([name, value]) => `${name}=${value}`).join(' ')}${isStrict ? ' strictly' : ''}`
