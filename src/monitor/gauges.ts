@@ -23,7 +23,7 @@ const own: readonly Exported[] = [
     'consumergroup',
     'Unfinished offsets of a share group that were deleted; 0 after 15 minutes without a loss'
   ],
-  ['group.messagesOut', 'consumergroup_committed_rate', 'consumergroup', 'Messages per second that a group commits']
+  ['group.messagesOut', 'consumergroup_committed_rate', 'consumergroup', 'Offsets per second that a group commits']
 ]
 
 /** Cluster-wide gauges. Only the active controller exports them, because other brokers' values may be out of date. */

@@ -223,7 +223,7 @@ export function alertRules (config: MonitorConfig): Readonly<Record<RuleName, Ru
         (sample, topic) => sample.get('topic.skew', topic) > skew
       ),
       summary: (topic, rate) =>
-        `One partition of topic ${topic} gets ${Math.round(rate)} messages/s, far above the rest`
+        `One partition of topic ${topic} grows by ${Math.round(rate)} offsets/s, far more than the rest`
     },
     RoutingFailures: {
       ...own,

@@ -20,7 +20,7 @@ const max = (unit: SeriesKind['unit'], help: string): SeriesKind => ({ unit, mer
 
 export const seriesKinds = {
   'broker.messagesIn': sum('count/s', 'Messages appended by leaders'),
-  'broker.messagesOut': sum('count/s', 'Messages that consumer groups have committed'),
+  'broker.messagesOut': sum('count/s', 'Offsets that consumer groups have committed'),
   'broker.bytesIn': sum('bytes/s', 'Bytes appended by leaders'),
   'broker.bytesOut': sum('bytes/s', 'Bytes fetched by clients'),
   'broker.requests': sum('count/s', 'Requests completed'),
@@ -43,7 +43,7 @@ export const seriesKinds = {
   'broker.transactions': sum('count', 'Open transactions'),
   'thread.utilization': max('ratio', 'Share of time that the thread was busy'),
   'topic.messagesIn': sum('count/s', 'Messages appended'),
-  'topic.messagesOut': sum('count/s', 'Messages that consumer groups have committed'),
+  'topic.messagesOut': sum('count/s', 'Offsets that consumer groups have committed'),
   'topic.bytesIn': sum('bytes/s', 'Bytes appended'),
   'topic.bytesOut': sum('bytes/s', 'Bytes fetched by clients'),
   'topic.logBytes': sum('bytes', 'Size of the logs of all replicas'),
@@ -51,7 +51,7 @@ export const seriesKinds = {
   'topic.skew': max('ratio', 'Rate of the busiest partition of an ordered topic, over the mean of the others'),
   'group.lag': max('count', 'Offsets that the group has not read'),
   'group.lagSeconds': max('seconds', 'Estimated age of the oldest message that the group has not read'),
-  'group.messagesOut': max('count/s', 'Messages that the group has committed'),
+  'group.messagesOut': max('count/s', 'Offsets that the group has committed'),
   'group.members': max('count', 'Members of the group'),
   'tube.ready': max('count', 'Jobs that wait for a worker'),
   'tube.delayed': max('count', 'Jobs that are not due yet'),

@@ -9,5 +9,9 @@ export function addTopCommand (program: Command): void {
   ], async (session, flags) => await (await import('./top-command.ts')).top(session, flags))
     .option('--interval <duration>', 'time between updates (default: 2s)')
     .option('--once', 'print all rows once and exit, as with --json or when the output is not a terminal')
-    .addHelpText('after', '\nKeys: t, g and j show only topics, groups or job tubes; a shows all; q quits.')
+    .addHelpText(
+      'after',
+      '\nThe columns lag and read/s count offsets, which include transaction markers.' +
+        '\nKeys: t, g and j show only topics, groups or job tubes; a shows all; q quits.'
+    )
 }

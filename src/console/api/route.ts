@@ -5,7 +5,7 @@ import type { Endpoint, InputOf, Shape } from './schemas/endpoint.ts'
 
 type Output<E extends Endpoint> = E['response'] extends GenericSchema ? Shape<E['response']>
   : E['response'] extends readonly string[] ? Response
-  : void
+  : void | Response
 
 export type Handler<E extends Endpoint> = (
   context: RouteContext,
@@ -20,6 +20,10 @@ export interface Route {
 
 /** Pairs an endpoint with its handler. To fail a request, the handler throws a `Refusal` or any error of the SDK. */
 export const route = <E extends Endpoint>(endpoint: E, handle: Handler<NoInfer<E>>): Route => ({ endpoint, handle })
+
+/** Responds for an endpoint without a result. Its status 204 allows no body, so a header carries the warning. */
+export const doneWithWarning = (text: string): Response =>
+  new Response(null, { status: 204, headers: { 'ringmq-warning': text } })
 
 /** The routes, grouped by the heading under which the OpenAPI document and the API reference list them. */
 export type Sections = Readonly<Record<string, readonly Route[]>>

@@ -9,6 +9,7 @@ import { useMe } from '../state/me.ts'
 import { actionsDone, refreshAll, usePolled } from '../state/polling.ts'
 import { Problem, send } from '../state/request.ts'
 import type { Call } from '../text/command.ts'
+import { sentence } from '../text/format.ts'
 import { Button, type ButtonProps, Notice } from './basics.tsx'
 import { Command } from './code.tsx'
 import { announce, closeDialog, Dialog, openDialog } from './dialog.tsx'
@@ -85,13 +86,17 @@ export function Action<Result, Preview> (props: ActionProps<Result, Preview>): V
     setSending(true)
     setProblem(undefined)
     try {
-      const result = await send(props.call(sent))
+      let warning: string | undefined
+      const result = await send(props.call(sent), undefined, text => {
+        warning = text
+      })
       announce(props.done(result, sent))
       // The user may have closed this dialog and opened another while the request was in flight.
       if (form.current !== null) {
         closeDialog()
         if (props.next !== undefined) navigate(props.next(sent, result))
       }
+      if (warning !== undefined) openDialog(<Warning done={props.done(result, sent)} text={warning} />)
       actionsDone.set(actionsDone.value + 1)
     } catch (error) {
       if (form.current === null) announce(`${props.title}: ${Problem.from(error).message}`, 'bad')
@@ -130,6 +135,15 @@ export function Action<Result, Preview> (props: ActionProps<Result, Preview>): V
         </button>
       </footer>
     </form>
+  </Dialog>
+}
+
+/** A warning stays until the user closes it, because a toast would vanish before it is read. */
+function Warning ({ done, text }: { done: string, text: string }): VNode {
+  return <Dialog title='Warning'>
+    <div class='body'>
+      <Notice tone='warning' title={done}>{sentence(text)}</Notice>
+    </div>
   </Dialog>
 }
 

@@ -3,7 +3,11 @@ import type { PlotSpec } from '../components/history.tsx'
 import { byteRate, bytes, compact, percent, rate, seconds } from '../text/format.ts'
 
 export const clusterPlots: readonly PlotSpec[] = [
-  { title: 'Messages', format: rate, lines: { 'broker.messagesIn': 'In', 'broker.messagesOut': 'Read by groups' } },
+  {
+    title: 'Messages',
+    format: rate,
+    lines: { 'broker.messagesIn': 'In', 'broker.messagesOut': 'Offsets read by groups' }
+  },
   { title: 'Throughput', format: byteRate, lines: { 'broker.bytesIn': 'In', 'broker.bytesOut': 'Out' } },
   { title: 'Produce latency', format: seconds, lines: { 'broker.produceP50': 'Median', 'broker.produceP99': 'p99' } }
 ]
@@ -17,21 +21,30 @@ export const brokerPlots: readonly PlotSpec[] = [
 ]
 
 export const topicPlots: readonly PlotSpec[] = [
-  { title: 'Messages', format: rate, lines: { 'topic.messagesIn': 'In', 'topic.messagesOut': 'Read by groups' } },
+  {
+    title: 'Messages',
+    format: rate,
+    lines: { 'topic.messagesIn': 'In', 'topic.messagesOut': 'Offsets read by groups' }
+  },
   { title: 'Throughput', format: byteRate, lines: { 'topic.bytesIn': 'In', 'topic.bytesOut': 'Out' } },
   { title: 'Size', format: bytes, lines: { 'topic.logBytes': 'All replicas' } },
   { title: 'Delayed and half messages', format: compact, lines: { 'topic.pending': 'Waiting' } }
 ]
 
 export const groupPlots: readonly PlotSpec[] = [
-  { title: 'Lag', format: compact, lines: { 'group.lag': 'Offsets' } },
+  {
+    title: 'Lag in offsets',
+    note: 'Transaction markers take offsets too, so this can be more than the unread messages.',
+    format: compact,
+    lines: { 'group.lag': 'Offsets' }
+  },
   {
     title: 'Seen unread for',
     note: 'Counted from when the brokers first saw this backlog. The messages can be older.',
     format: seconds,
     lines: { 'group.lagSeconds': 'Estimate' }
   },
-  { title: 'Reading', format: rate, lines: { 'group.messagesOut': 'Committed' } }
+  { title: 'Reading', format: rate, lines: { 'group.messagesOut': 'Offsets committed' } }
 ]
 
 export const delayedPlots: readonly PlotSpec[] = [

@@ -90,7 +90,11 @@ function Details ({ transaction }: { transaction: Result<'GET /transactions/:id'
         { title: 'Topic', value: row => row.topic },
         { title: 'Partition', width: 84, value: row => row.partition },
         numberColumn('First offset', row => row.firstOffset, { isMinor: true }),
-        numberColumn('Held back', ({ end, stableEnd }) => end === null || stableEnd === null ? null : end - stableEnd)
+        numberColumn(
+          'Offsets held back',
+          ({ end, stableEnd }) => end === null || stableEnd === null ? null : end - stableEnd,
+          { width: 150 }
+        )
       ]} />
   </>
 }

@@ -31,8 +31,15 @@ export class Problem extends Error {
 
 const timeoutMs = 45_000
 
-/** @throws Problem */
-export async function send<Result> (call: Call<Result>, signal?: AbortSignal): Promise<Result> {
+/**
+ * @param onWarning  is told if a change has succeeded with a warning
+ * @throws Problem
+ */
+export async function send<Result> (
+  call: Call<Result>,
+  signal?: AbortSignal,
+  onWarning?: (text: string) => void
+): Promise<Result> {
   let response: Response
   let text: string
   try {
@@ -53,7 +60,8 @@ export async function send<Result> (call: Call<Result>, signal?: AbortSignal): P
     const outcome = call.method === 'GET' ? '' : ' The request may or may not have taken effect.'
     throw new Problem(0, `The broker does not respond. Check that it runs and that you can reach it.${outcome}`)
   }
-  const body = parsed(text)
+  const [body, warning] = [parsed(text), response.headers.get('ringmq-warning')]
+  if (warning !== null) onWarning?.(warning)
   if (response.ok && (body !== undefined || text === '')) return body as Result
   // The body may not be the broker's JSON error, because a proxy in front of the broker may have responded.
   const { title, detail, logins, signIn } = (body ?? {}) as ProblemBody

@@ -54,6 +54,11 @@ t.test('markers, aborted and delayed messages and elections are not counted', as
   await ok('PUT /groups/late/offsets', { offsets: [{ topic, partition: 0, offset: 4 }] })
   t.same(await counted(async () => (await listed('late')).unread), exactly(96), 'a lag begins inside a batch')
   t.equal((await listed('late')).lag, plain.offsets - 4)
+  const reset = async (to: unknown) =>
+    (await ok('POST /groups/late/reset', { to, count: true, dryRun: true })).changes[0]
+  t.same(await counted(async () => (await reset('latest')).passed), exactly(96), 'a reset skips messages')
+  t.same(await counted(async () => (await reset('earliest')).passed), exactly(4), 'or repeats them')
+  t.same(await counted(async () => (await reset('earliest')).unread), exactly(100))
   const preview = async () => await ok(`POST /topics/${topic}/truncate`, { below: 11, count: true, dryRun: true })
   t.same(await counted(async () => (await preview()).changes[0].deleted), exactly(10))
 

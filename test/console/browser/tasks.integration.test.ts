@@ -45,6 +45,16 @@ const tasks: Record<string, Task> = {
     })
   },
 
+  async 'is warned when added partitions end deduplication' (t, { tab, client }) {
+    await client.admin().createTopic({ name: 'imports', partitions: 1, config: { 'ringmq.dedup': 'id' } })
+    await tab.go('Topics', 'imports', 'Partitions', 'Add partitions')
+    await tab.action.getByRole('button', { name: 'Add', exact: true }).click()
+    const warning = tab.page.getByRole('dialog', { name: 'Warning' })
+    await checkText(t, warning, 'The topic now has 2 partitions', 'deduplication in topic imports misses')
+    await tab.audit()
+    await warning.getByRole('button', { name: 'Close' }).click()
+  },
+
   async 'finds one message among a million' (t, { tab, client, createTopic, flood }) {
     const { page } = tab
     await createTopic('haystack', 3)
@@ -85,7 +95,7 @@ const tasks: Record<string, Task> = {
     await tab.go('Consumer groups', 'mailer', 'Reset offsets')
     await tab.action.getByLabel('Reset to').selectOption('An offset')
     await tab.fill({ Offset: String(end - 3) })
-    await tab.action.getByText('The group will read up to 3 messages again').waitFor()
+    await tab.action.getByText(/Messages to read again: (≤ )?3\. Messages to skip: 0\./).waitFor()
     t.equal(await committed(), end)
     await tab.submit('Reset')
     t.equal(await committed(), end - 3)

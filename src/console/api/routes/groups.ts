@@ -5,6 +5,7 @@ import { positionsOf } from '../../../client/admin/group-lag.ts'
 import { planReset, resetPartitionsOf, type Target } from '../../../client/admin/offset-reset.ts'
 import { deadLetterTopicOf } from '../../../client/admin/skip-message.ts'
 import { openStates } from '../../../client/admin/transaction-admin.ts'
+import type { TopicInfo } from '../../../client/cluster/cluster.ts'
 import { topicsOf } from '../../../client/cluster/topic-ids.ts'
 import { BrokerError } from '../../../client/errors/broker-error.ts'
 import { shown } from '../../../client/errors/error.ts'
@@ -17,6 +18,7 @@ import type { InputOf } from '../schemas/endpoint.ts'
 import * as schemas from '../schemas/groups.ts'
 import { searchOrWait } from '../search/search.ts'
 import { holdupsOf } from '../survey/blocked-keys.ts'
+import { countMessages } from '../survey/counts.ts'
 import { GroupFailures } from '../survey/failures.ts'
 import { allGroups, groupPositions, type ListedGroup, memberCounts } from '../survey/groups.ts'
 import { isBehind, isHeld, lagFindings } from '../survey/lag-findings.ts'
@@ -130,7 +132,10 @@ export const groupRoutes = [
         await resetPartitionsOf(cluster, topic, requirePartitions(topic, body.partitions), committed, target)
       )
     )
-    const changes = partitions.flat().map(one => ({ ...planReset(target, one), end: one.range.end })).sort(byPartition)
+    const plans = partitions.flat().map(one => ({ change: planReset(target, one), range: one.range }))
+    const counts = body.count ? await countResets(new Survey(context), topics, plans) : []
+    const changes = plans.map(({ change, range }, index) => ({ ...change, end: range.end, ...counts[index] }))
+      .sort(byPartition)
     const offsets = changes.flatMap(({ topic, partition, after }) =>
       after === null ? [] : [{ topic, partition, offset: after }]
     )
@@ -138,6 +143,28 @@ export const groupRoutes = [
     return { executed: !body.dryRun, members: found?.members?.length ?? 0, changes }
   })
 ]
+
+/** Counts the messages that each change passes over, and those that it leaves unread. */
+async function countResets (
+  survey: Survey,
+  topics: readonly TopicInfo[],
+  plans: ReadonlyArray<{ change: ReturnType<typeof planReset>, range: { start: number, end: number } }>
+) {
+  const byName = new Map(topics.map(topic => [topic.name, topic]))
+  const ranges = plans.flatMap(({ change: { topic, partition, before, after }, range }) => {
+    const stored = (offset: number | null): number => Math.max(range.start, Math.min(range.end, offset ?? range.end))
+    const [from, to] = [stored(before ?? after), stored(after ?? before)]
+    const place = { topic: byName.get(topic)!, partition }
+    return [
+      { ...place, start: Math.min(from, to), end: Math.max(from, to), owner: `reset ${from} ${to}` },
+      { ...place, start: to, end: range.end, owner: `reset ${to}` }
+    ]
+  })
+  const counts = await countMessages(survey, ranges)
+  return plans.map(({ change: { after } }, index) => (
+    { passed: counts[2 * index]!, unread: after === null ? null : counts[2 * index + 1]! }
+  ))
+}
 
 function summaryOf (
   group: ListedGroup,

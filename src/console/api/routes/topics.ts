@@ -1,10 +1,10 @@
 /** The routes for topics and their settings. */
 import { creationOf, untilLed } from '../../../client/admin/admin.ts'
-import { deleteBelow, previewDeletion } from '../../../client/admin/topic-admin.ts'
+import { addPartitions, deleteBelow, previewDeletion } from '../../../client/admin/topic-admin.ts'
 import type { TopicInfo } from '../../../client/cluster/cluster.ts'
 import { orderedTopic, placedGroups } from '../../../client/ordered/slot-list.ts'
 import { pageOf } from '../paging.ts'
-import { route } from '../route.ts'
+import { doneWithWarning, route } from '../route.ts'
 import * as schemas from '../schemas/topics.ts'
 import { countMessages, sumOfCounts } from '../survey/counts.ts'
 import { allGroups, groupPositions } from '../survey/groups.ts'
@@ -67,8 +67,9 @@ export const topicRoutes = [
     await client.admin().alterTopic(params.topic, asTexts(body))
   }),
 
-  route(schemas.addPartitions, async ({ client }, { params, body }) => {
-    await client.admin().addPartitions(params.topic, body.total)
+  route(schemas.addPartitions, async ({ cluster }, { params, body }) => {
+    const warning = await addPartitions(cluster, params.topic, body.total)
+    return warning === undefined ? undefined : doneWithWarning(warning)
   }),
 
   route(schemas.truncateTopic, async (context, { params, body: { below, partitions, count, dryRun } }) => {

@@ -10,6 +10,7 @@ import {
   incomplete,
   int32,
   known,
+  messageCount,
   moment,
   page,
   paging,
@@ -232,6 +233,7 @@ export const resetOffsets = endpoint({
     topic: v.optional(doc(topicName, 'By default, all topics in which the group has offsets.')),
     partitions: v.optional(v.array(int32())),
     share: flag('Creates a share group, if the group does not exist yet.'),
+    count: counting,
     dryRun
   }),
   response: v.object({
@@ -243,6 +245,8 @@ export const resetOffsets = endpoint({
       before: known,
       after: known,
       end: v.number(),
+      passed: messageCount('The messages between `before` and `after`, which the group skips or reads again.'),
+      unread: messageCount('The messages from `after` on.'),
       note: v.string()
     }))
   })

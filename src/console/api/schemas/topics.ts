@@ -141,6 +141,9 @@ export const addPartitions = endpoint({
   method: 'POST',
   path: '/topics/:topic/partitions',
   summary: 'Add partitions to a topic',
+  description:
+    'Some keys then select other partitions. If that affects deduplication, compaction or delayed messages, ' +
+    'the response says so in the header `RingMQ-Warning`.',
   right: 'Alter on the topic',
   params: ofTopic,
   body: v.strictObject({ total: doc(int32(1), 'The new number of partitions, including the existing ones.') })

@@ -130,7 +130,7 @@ function slowFinding ({ topic, partition, offset, runningMs }: Group['blockedKey
 }
 
 function speedFinding (inRate: number, outRate: number | null, group: Group): [code: string, detail: string] {
-  const perSecond = (rate: number): string => `${Number(rate.toPrecision(3))} messages a second`
+  const rounded = (rate: number): number => Number(rate.toPrecision(3))
   const remedy = group.type === 'share'
     ? 'Add members, or make the handler faster.'
     : group.members.length < group.partitions.length
@@ -144,8 +144,12 @@ function speedFinding (inRate: number, outRate: number | null, group: Group): [c
       'or keep failing on the message at the committed offset, or they are paused.'
     ]
   }
-  const rates = `The group processes ${perSecond(outRate)}, and ${perSecond(inRate)} arrive.`
-  return outRate > inRate
-    ? ['catching-up', `${rates} It will have caught up in about ${spanAsText(group.lag! / (outRate - inRate) * 1000)}.`]
-    : ['too-slow', `${rates} ${remedy}`]
+  const rates = `The group commits ${rounded(outRate)} offsets a second, and ${rounded(inRate)} messages arrive.`
+  if (outRate <= inRate) return ['too-slow', `${rates} ${remedy}`]
+  // Transaction markers take offsets too, so a group can commit more offsets than messages arrive, and still lose.
+  const unread = group.unread?.count ?? group.lag!
+  const gain = outRate * unread / group.lag! - inRate
+  return gain > 0
+    ? ['catching-up', `${rates} It will have caught up in about ${spanAsText(unread / gain * 1000)}.`]
+    : ['behind', `${rates} Not every offset holds a message, so it may not catch up. ${remedy}`]
 }

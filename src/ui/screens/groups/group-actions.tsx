@@ -5,10 +5,11 @@ import type { GroupDetails } from '../../../console/api/schemas/groups.ts'
 import { Action, onGroup } from '../../components/action.tsx'
 import { Notice } from '../../components/basics.tsx'
 import { Input, momentOf, Row, Select, type Values } from '../../components/fields.tsx'
+import { Count, countColumn, totalOf } from '../../components/message-count.tsx'
 import { SettingField } from '../../components/settings.tsx'
 import { numberColumn, Table } from '../../components/table.tsx'
 import { api, type Body, link, type Result } from '../../state/api.ts'
-import { count, plural, sum } from '../../text/format.ts'
+import { plural } from '../../text/format.ts'
 
 type Reset = Result<'POST /groups/:group/reset'>
 
@@ -29,6 +30,7 @@ export function ResetOffsets ({ group: { name, type, topics } }: { group: GroupD
         to: targetOf(values),
         topic: values.topic,
         partitions: values.partitions?.match(/\d+/g)?.map(Number),
+        count: dryRun,
         dryRun
       }
     })
@@ -81,19 +83,18 @@ function targetOf ({ to, ago = '', time, offset, shift }: Values): Body<'POST /g
 }
 
 function Changes ({ reset: { members, changes }, isShared }: { reset: Reset, isShared: boolean }): VNode {
-  const shiftOf = ({ before, after }: Reset['changes'][number]): number =>
-    before === null || after === null ? 0 : after - before
+  const passedIf = (isChosen: (shift: number) => boolean): VNode =>
+    <Count
+      of={totalOf(changes.filter(({ before, after }) => isChosen(after! - before!)).map(({ passed }) => passed))} />
   return <>
     {members > 0 &&
       <Notice tone='warning' title={`The group has ${plural(members, 'member')}.`}>
         Stop its consumers first, or the reset is refused.
       </Notice>}
     <p>
-      The group will read up to{' '}
-      <strong>{plural(sum(changes, change => Math.max(-shiftOf(change), 0))!, 'message')}</strong> again, and skip up to
-      {' '}
-      <strong>{count(sum(changes, change => Math.max(shiftOf(change), 0)))}</strong>.
-      {isShared && ' It will also get every later message again that it has already finished.'}
+      Messages to read again: <strong>{passedIf(shift => shift < 0)}</strong>. Messages to skip:{' '}
+      <strong>{passedIf(shift => shift > 0)}</strong>.
+      {isShared && ' The group will also get every later message again that it has already finished.'}
     </p>
     <Table<Reset['changes'][number]>
       label='New offsets'
@@ -104,10 +105,7 @@ function Changes ({ reset: { members, changes }, isShared }: { reset: Reset, isS
         { title: 'Partition', width: 84, value: change => change.partition },
         numberColumn('Now', change => change.before, { width: 100 }),
         numberColumn('After', change => change.after, { width: 100 }),
-        numberColumn('Lag after', ({ after, end }) => after === null ? null : end - after, {
-          width: 104,
-          isMinor: true
-        }),
+        { ...countColumn<Reset['changes'][number]>('Lag after', change => change.unread), width: 104, isMinor: true },
         changes.some(change => change.note !== '') && { title: 'Note', value: change => change.note }
       ]} />
   </>

@@ -48,7 +48,7 @@ export function GroupList (): VNode {
               { title: 'Topics', wraps: true, isMinor: true, value: topicsOf },
               numberColumn('Members', group => group.members, { width: 92, isMinor: true }),
               numberColumn('Arriving', group => group.inRate, { width: 92, format: rate, isMinor: true }),
-              numberColumn('Reading', group => group.outRate, { width: 92, format: rate, isMinor: true }),
+              numberColumn('Offsets read', group => group.outRate, { width: 116, format: rate, isMinor: true }),
               ...lagColumns<GroupSummary>()
             ]} />}
       </Loaded>

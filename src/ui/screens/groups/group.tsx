@@ -59,8 +59,8 @@ export function Group ({ name, tab = 'progress' }: { name: string, tab: string |
             <Stat label='Behind by' note='age of the oldest unread' tone={lagTone(group)}>
               {seconds(group.lagSeconds)}
             </Stat>
-            <Stat label='Arriving' note='in its topics'>{rate(group.inRate)}</Stat>
-            <Stat label='Reading' note='by its commits'>{rate(group.outRate)}</Stat>
+            <Stat label='Arriving' note='messages in its topics'>{rate(group.inRate)}</Stat>
+            <Stat label='Reading' note='offsets committed'>{rate(group.outRate)}</Stat>
             <Stat label='Members' note={`coordinated by broker ${group.coordinator}`}>{group.members.length}</Stat>
           </Stats>
           {group.type !== 'classic' && <Tabs tabs={tabs} current={tab} hrefOf={tab => link('groups', name, tab)} />}

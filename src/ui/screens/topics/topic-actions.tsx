@@ -145,7 +145,7 @@ export function AddPartitions ({ topic }: { topic: TopicDetails }): VNode {
     <Notice tone='info'>
       The topic has{' '}
       {plural(length, 'partition')}, and the number can never shrink. New messages of a key may go to another partition
-      than the old ones.
+      than the old ones, which deduplication and compaction then miss.
     </Notice>
   </Action>
 }
