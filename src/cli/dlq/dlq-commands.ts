@@ -32,7 +32,9 @@ export async function listDeadLetters (session: Session, flags: DlqFlags): Promi
   const found = await find(session, flags)
   const isOne = found.length === 1 && (topic !== undefined || group !== undefined)
   if (isOne) return await listLetters(session, found[0]!, flags)
-  if (key !== undefined || error !== undefined || session.config.count >= 0) one(session, flags, found)
+  if (key !== undefined || error !== undefined || session.config.count >= 0) {
+    return await listLetters(session, await one(session, flags, found), flags)
+  }
   const counts: LetterCount[] = []
   for (const names of found) {
     const { topic, group, deadLetters } = names
@@ -85,7 +87,7 @@ function withKey (passes: Choice, key: string | undefined, decoder: MessageDecod
 
 export async function showDeadLetters (session: Session, flags: DlqFlags, ids: readonly string[]): Promise<void> {
   const isChosen = choiceOf({ ids })
-  const names = one(session, flags, await find(session, flags))
+  const names = await one(session, flags, await find(session, flags))
   const letters: DeadLetter[] = []
   for await (const letter of new DeadLetterBox(clientOn(session.cluster), names).letters()) {
     if (isChosen(letter) && letters.push(letter) === ids.length) break
@@ -132,7 +134,7 @@ export async function settleDeadLetters (
     )
   }
   const passes = choiceOf({ ...filter, key: undefined })
-  const names = one(session, flags, await find(session, flags))
+  const names = await one(session, flags, await find(session, flags))
   const decoder = await openDecoder(session, names.topic, flags)
   const isChosen = withKey(passes, key, decoder)
   const count = await new DeadLetterBox(clientOn(session.cluster), names).settle(settlement, isChosen)
@@ -157,12 +159,17 @@ const selectionText = ({ topic, group }: DlqFlags): string =>
 const rightsText = ({ cluster }: Session): string => cluster.isSecured ? ' that this client may see' : ''
 
 /**
- * Returns the one pair of topic and consumer group that the flags select.
+ * Returns the one pair of topic and consumer group that the flags select. Groups without dead letters do not count.
  * @throws CliError  the flags do not select exactly one topic and group
  */
-function one (session: Session, { topic, group }: DlqFlags, found: readonly RetryNames[]): RetryNames {
+async function one (session: Session, { topic, group }: DlqFlags, found: readonly RetryNames[]): Promise<RetryNames> {
   if (topic === undefined && group === undefined) throw new CliError('no topic named; use --topic NAME', exitCode.usage)
   if (found.length === 1) return found[0]!
+  if (topic !== undefined) {
+    const withLetters: RetryNames[] = []
+    for (const names of found) if (await mayHaveLetters(session, names)) withLetters.push(names)
+    if (withLetters.length === 1) return withLetters[0]!
+  }
   const wanted = selectionText({ topic, group })
   if (found.length === 0) {
     const command = commandLine('dlq list', session.config)
@@ -178,4 +185,14 @@ function one (session: Session, { topic, group }: DlqFlags, found: readonly Retr
     }`,
     exitCode.usage
   )
+}
+
+async function mayHaveLetters ({ cluster }: Session, names: RetryNames): Promise<boolean> {
+  try {
+    for await (const _ of new DeadLetterBox(clientOn(cluster), names).letters()) return true
+    return false
+  } catch (error) {
+    if (!isDenial(error)) throw error
+    return true
+  }
 }

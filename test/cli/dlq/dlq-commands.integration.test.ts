@@ -86,6 +86,7 @@ t.test('list, show, redrive, drop', async t => {
     code: 0,
     stdout: 'no dead letters of orders for group billing\n'
   })
+  t.match(await run(t, 'show', '0-0', '--topic', 'orders'), { code: 0, stdout: /for mails/ }, 'only one group has some')
   const { seen } = consume(t, client, billing, () => {})
   await until(() => seen.length === 2)
   t.same(seen.toSorted(), ['chair/1', 'lamp/1'])
