@@ -23,10 +23,16 @@ export class PartitionControl {
   /** The functions to call after each pause, resume or seek request. */
   readonly listeners = new Set<() => void>()
 
-  isPaused ({ topic: read, partition }: AssignedPartition): boolean {
-    const topic = this.#followed.get(read) ?? read
-    const pauses = this.#pauses
-    return pauses.get(partitionName({ topic, partition })) ?? pauses.get(`${topic}/`) ?? pauses.get('') ?? false
+  isPaused (partition: AssignedPartition): boolean {
+    const origin = this.#followed.get(partition.topic)
+    if (origin === undefined) return this.#pauses.get(partitionName(partition)) ?? this.#isTopicPaused(partition.topic)
+    // Any partition of a retry topic can hold retries from any partition of its origin.
+    return this.#isTopicPaused(origin) &&
+      this.#pauses.entries().every(([name, isPaused]) => isPaused || !name.startsWith(`${origin}/`))
+  }
+
+  #isTopicPaused (topic: string): boolean {
+    return this.#pauses.get(`${topic}/`) ?? this.#pauses.get('') ?? false
   }
 
   setPaused (isPaused: boolean, topic: string | undefined, partition: number | undefined): void {
@@ -46,7 +52,7 @@ export class PartitionControl {
     }
   }
 
-  /** Pauses and resumes the partitions of each topic together with those of its origin. */
+  /** Pauses each topic while all of its origin is paused. */
   follow (origins: ReadonlyArray<readonly [topic: string, origin: string]>): void {
     keepRecent(this.#followed, origins)
   }

@@ -75,3 +75,17 @@ t.test('a pause holds a retry in another partition than its original, without co
   t.strictSame(calls, [lamp, sofa, sofa, lamp])
   t.equal(await retryCount(), 2, 'each retry was stored once')
 })
+
+t.test("a retry runs although it lies in the retry topic's partition with the number of a paused one", async t => {
+  const { client, raw } = await openNumbers(t, 2)
+  const key = numbers(20).find(key => keyPartition(Buffer.from(key), 2) === 1)
+  await put(raw, [`${key}:lamp`], 0)
+  const consumer = client.retryingConsumer({ ...group, backOff: () => 0 })
+  consumer.pause('numbers', 1)
+  const [attempts, stop] = [[] as number[], new AbortController()]
+  await consumer.forEach(({ attempt }) => {
+    if (attempts.push(attempt) === 1) throw new Error('the database is away')
+    stop.abort()
+  }, { signal: stop.signal })
+  t.strictSame(attempts, [1, 2])
+})
