@@ -1,4 +1,5 @@
 /** Pauses, seeks and rejoins neither reset a message's attempts nor use them up. */
+import { setTimeout as sleep } from 'node:timers/promises'
 import t, { type Test } from 'tap'
 import type { ConsumedMessage, GroupConsumer, RetryingConsumerOptions } from '../../../src/index.ts'
 import { openBroker } from '../../broker/kit.ts'
@@ -93,7 +94,8 @@ test('a retry that lies in another partition waits while its own is paused', asy
   await stage.saw('a1/2')
   let copies = 0
   client.consumer({ group: `${name}-copies`, topics: [`${name}.${name}.retry`] }).forEach(() => copies++)
-  await until(() => copies > 2)
+  await until(() => copies > 1, 'the second retry is due')
+  await sleep(300)
   t.same(stage.seen, ['a1/1', 'a1/2'])
   consumer.resume(name)
   await until(() => stage.seen.length > 2)
