@@ -119,3 +119,11 @@ t.test('a completion passes waiting puts if its storage would let it pass those 
   await t.resolves(queue.delete(job))
   gate.resolve()
 })
+
+t.test('the jobs of a waiting batch keep their bodies', async t => {
+  await using queue = await new JobQueue().start()
+  const bodies = ['first', '', 'ü', 'x'.repeat(5000)]
+  fill(queue)
+  await queue.putBatch(bodies.map(body => ({ topic: 'a', body })))
+  t.same((await queue.peekBatch('a', 'ready', 9)).map(({ body }) => String(body)), bodies)
+})

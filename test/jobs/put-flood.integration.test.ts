@@ -25,3 +25,17 @@ t.test('each put is stored or refused', async t => {
   t.same(counts, { stored: ready, TOO_MANY_WAITING: 1_000_000 - ready })
   t.ok(ready > 130_000, `${ready} are stored`)
 })
+
+t.test('the batches that may wait fit into the heap', async t => {
+  const program = `
+    import { JobQueue } from '${new URL('../../src/jobs/index.ts', import.meta.url)}'
+    const queue = await new JobQueue().start()
+    const batch = Array(1000).fill({ topic: 'rows', body: 'row', keep: '1h' })
+    const puts = Array.from({ length: 2500 }, () => queue.putBatch(batch))
+    puts.at(-1).catch(({ code }) => {
+      console.log(code)
+      process.exit()
+    })`
+  const flags = ['--max-old-space-size=512', '--input-type=module']
+  t.match(await promisify(execFile)(process.execPath, [...flags, '-e', program]), { stdout: 'TOO_MANY_WAITING' })
+})

@@ -35,6 +35,8 @@ const [callCost, jobCost] = [3800, 290]
 /** This is enough for 4,000 single puts, or for five of the largest batches. */
 const inFlightCostMax = 4000 * (callCost + jobCost)
 const waveCostMax = inFlightCostMax / 4
+/** Jobs with larger bodies reach the limit of bytes before they can fill the heap. */
+const smallBodyBytes = 4096
 
 /**
  * The cost of the waiting puts of all queues. It may reach the size of the heap: a put is refused only if the heap
@@ -64,7 +66,10 @@ export class Backlog {
     if (this.#bytes > 0 && this.#bytes + bytes > waitingBytesMax) return this.#refuse()
     if (mustWait && waiting.cost + cost > waiting.costMax) return this.#refuse()
     this.#bytes += bytes
-    if (mustWait) return this.#join(cost, bytes).start.promise.then(start)
+    if (mustWait) {
+      const packs = jobs.length > 1 && bytes < jobs.length * smallBodyBytes
+      return this.#join(cost, bytes).start.promise.then(packs ? withPackedBodies(jobs, start) : start)
+    }
     this.#inFlightCost += cost
     return start()
   }
@@ -149,10 +154,23 @@ export class Backlog {
   }
 }
 
+/** A `Buffer` takes most of a waiting job's heap, so the jobs share one until the returned function starts them. */
+function withPackedBodies<T> (jobs: ReadonlyArray<{ body: Buffer }>, start: () => T): () => T {
+  const bodies = Buffer.concat(jobs.map(({ body }) => body))
+  const lengths = Uint32Array.from(jobs, ({ body }) => body.length)
+  for (const job of jobs) job.body = bodies
+  return () => {
+    let at = 0
+    // A storage may keep a body, which must not keep the others in memory.
+    for (const [index, job] of jobs.entries()) job.body = Buffer.from(bodies.subarray(at, at += lengths[index]!))
+    return start()
+  }
+}
+
 function loadOf (jobs: readonly NewJob[]): Load {
   const load = { cost: callCost, bytes: 0 }
-  for (const { body, uniqueId = '', debounceId = '' } of jobs) {
-    load.cost += jobCost + uniqueId.length + debounceId.length
+  for (const { body, uniqueId = '', debounceId = '', key = '' } of jobs) {
+    load.cost += jobCost + uniqueId.length + debounceId.length + key.length
     load.bytes += body.length
   }
   return load
