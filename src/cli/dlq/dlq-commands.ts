@@ -188,11 +188,13 @@ async function one (session: Session, { topic, group }: DlqFlags, found: readonl
 }
 
 async function mayHaveLetters ({ cluster }: Session, names: RetryNames): Promise<boolean> {
+  const letters = new DeadLetterBox(clientOn(cluster), names).letters()
   try {
-    for await (const _ of new DeadLetterBox(clientOn(cluster), names).letters()) return true
-    return false
+    return (await letters.next()).done !== true
   } catch (error) {
     if (!isDenial(error)) throw error
     return true
+  } finally {
+    await letters.return(undefined)
   }
 }
