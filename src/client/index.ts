@@ -128,7 +128,7 @@ export type {
 } from './retries/dead-letters.ts'
 export type { DeadLetter, FailedMessage, FailureInfo, RetriedMessage } from './retries/failed-message.ts'
 export type { RetryingConsumer, RetryingConsumerOptions, RetryingRunOptions } from './retries/retrying-consumer.ts'
-export type { RetryContext } from './attempts/postponement.ts'
+export type { RetryContext, StandIn } from './attempts/postponement.ts'
 export type { MessageBackOff, RetryMode, RetryPolicy } from './retries/retry-policy.ts'
 export type { ShareContext, SharedMessage, ShareHandler } from './share/share-handler.ts'
 export type { ShareConsumer, ShareConsumerOptions, ShareRunOptions } from './share/share-consumer.ts'

@@ -164,7 +164,8 @@ t.test('a burst comes every ten minutes: no partition is kept back for having mo
 t.test('a light load uses more partitions than a thread holds: they stay on enough threads', async t => {
   const { run, counts } = open({ threads: 3, partitions: 600, placement: 'restarted', isReplicated: true })
   await run(2, 0.1)
-  await run(120, 0)
+  // Packing is not urgent, so these 200 partitions move one at a time.
+  await run(240, 0)
   t.equal(counts()[2], 0)
   t.ok(Math.max(...counts()) <= sizeMax)
 })
