@@ -248,10 +248,7 @@ export class PublicTypes {
 
   #method (type: string, member: TypeSymbol): Call[] {
     if ((member.flags & SymbolFlags.Method) === 0 || member.name.includes('asyncDispose')) return []
-    // Beside a deprecated overload, the last one is the general one. See src/client/overloads.ts.
-    const nodes = this.#nodes(member) as MethodDeclaration[]
-    const hasDeprecated = nodes.some(node => node.getFullText().includes('@deprecated'))
-    const node = hasDeprecated ? nodes.findLast(({ body }) => body === undefined)! : nodes[0]!
+    const node = this.#nodes(member)[0] as MethodDeclaration
     const name = node.name.getText()
     const call = this.#call(`${type}.`, name, node, this.#doc(member))
     return [name === '[Symbol.asyncIterator]' ? { ...call, title: `for await … of ${type}` } : call]

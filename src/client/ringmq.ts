@@ -18,7 +18,6 @@ import { LazyParts } from './producer/lazy-parts.ts'
 import type { OpenClient } from './open-client.ts'
 import { OrderedProducer, type OrderedProducerOptions, orderedOptions } from './ordered/ordered-producer.ts'
 import type { OrderedWriter } from './ordered/ordered-writer.ts'
-import type { Deserializing, LacksDeserializer } from './overloads.ts'
 import { Producer } from './producer/producer.ts'
 import { type ProducerOptions, producerSettings, settingsText } from './producer/producer-options.ts'
 import { Reader, type ReaderOptions } from './reader/reader.ts'
@@ -169,15 +168,7 @@ export class RingMQ {
    *
    * @example await client.consumer({ group: 'mails', topics: ['orders'] }).forEach(({ value }) => sendMail(value))
    */
-  consumer<Key = Buffer, Value = Buffer> (
-    options: ConsumerOptions<Key, Value> & Deserializing<Key, Value>
-  ): Consumer<Key, Value>
-  /** @deprecated Type arguments convert nothing. Pass `deserializers`, or you get a Buffer. */
-  consumer<Key = Buffer, Value = Buffer> (
-    options: ConsumerOptions<Key, Value> & LacksDeserializer
-  ): Consumer<Key, Value>
-  consumer<Key = Buffer, Value = Buffer> (options: ConsumerOptions<Key, Value>): Consumer<Key, Value>
-  consumer<Key, Value> (options: ConsumerOptions<Key, Value>): Consumer<Key, Value> {
+  consumer<Key = Buffer, Value = Buffer> (options: ConsumerOptions<Key, Value>): Consumer<Key, Value> {
     return new Consumer(options, this.#runs, this.#open)
   }
 

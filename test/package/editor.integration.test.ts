@@ -63,9 +63,7 @@ const unsafe = [
   "producer.sendBatch([message, { ...message, delay: 0, cancel: 'a' }, { ...message, cancel: 'b' }])",
   "producer.sendBatch(['a'].map(cancel => ({ ...message, cancel })))",
   "client.producer({ serializers: { value: write } }).send({ topic: 't', value: order, cancel: 'a' })",
-  "delayed.send({ ...message, cancel: 'a' })",
-  '(plain: mq.RingMQ) => plain.consumer<string, Order>(ofGroup)',
-  "(plain: mq.RingMQ) => plain.producer().send({ ...message, cancel: 'a' })"
+  "delayed.send({ ...message, cancel: 'a' })"
 ]
 
 const safe = [

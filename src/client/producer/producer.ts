@@ -6,7 +6,6 @@ import { type RawSend, type SentMessage, warnOfSendOptions } from './message-to-
 import { checkedMessage, type OutgoingMessage } from './outgoing-message.ts'
 import type { Handlers } from '../runs.ts'
 import type { OpenTransaction } from '../transactions/open-transaction.ts'
-import type { Effective, LacksDelay, Undated } from '../overloads.ts'
 import type { ProducerOptions, ProducerSettings } from './producer-options.ts'
 import type { ProducerWriter } from './producer-writer.ts'
 import { type AnySerializers, checkSerializers, serialized } from './serializers.ts'
@@ -58,10 +57,6 @@ export class Producer<Key = Bytes, Value = Bytes> {
    * @example const { partition, offset } = await producer.send({ topic: 'orders', key: 'anna', value: 'a lamp' })
    * @example await producer.send({ topic: 'orders', value: 'check payment', delay: '30m', idempotencyKey: 'order-17' })
    */
-  send (message: Undated<OutgoingMessage<Key, Value>> & Effective): Promise<SentMessage>
-  /** @deprecated `cancel` and the other conditions have no effect without a `delay`. Add `delay: 0`. */
-  send (message: OutgoingMessage<Key, Value> & LacksDelay): Promise<SentMessage>
-  send (message: OutgoingMessage<Key, Value>): Promise<SentMessage>
   send (message: OutgoingMessage<Key, Value>): Promise<SentMessage> {
     if (arguments.length > 1) warnOfSendOptions(arguments[1])
     let checked: RawSend

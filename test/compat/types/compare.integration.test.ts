@@ -2,6 +2,7 @@
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
+import ts from 'typescript'
 import { projectRoot } from '../../../bench/harness.ts'
 import { useCurrentBuild } from '../../../scripts/build/current.mjs'
 import * as last from '../2ec2ec71/release.ts'
@@ -9,7 +10,7 @@ import * as version3 from '../be458845/release.ts'
 import { cases } from './cases.ts'
 import { compareExports } from './compare.ts'
 import { compile, emitDeclarations, entryPointsIn } from './declarations.ts'
-import { lostToOverloads, programOf } from './uses.ts'
+import { programOf } from './uses.ts'
 
 t.setTimeout(300_000)
 
@@ -41,14 +42,11 @@ t.test('releases', { skip: last.withoutRelease || version3.withoutRelease, timeo
   for (const [version, path] of Object.entries(uses)) {
     const source = program.getSourceFile(path)!
     const errors = [...program.getSyntacticDiagnostics(source), ...program.getSemanticDiagnostics(source)]
-      .map(({ start }) => source.text.split('\n')[source.getLineAndCharacterOfPosition(start!).line]!.slice(2, -1))
-    const expected = version === 'today' ? lostToOverloads : []
-    t.strictSame(errors, expected, `unions, stand-ins and wrappers of methods compile with the types: ${version}`)
+      .map(({ start, messageText }) => source.text.split('\n')[source.getLineAndCharacterOfPosition(start!).line]! +
+        ` // ${ts.flattenDiagnosticMessageText(messageText, '\n').split('\n')[0]}`)
+    t.strictSame(errors, [], `unions, stand-ins and wrappers of methods compile with the types: ${version}`)
   }
-  t.strictSame(compareExports(program, released, today), [
-    'Producer.send: has a new signature',
-    'RingMQ.consumer: has a new signature'
-  ], "today's exports keep the types of the last release, and only two methods have gained deprecated overloads")
+  t.strictSame(compareExports(program, released, today), [], "today's exports keep the types of the last release")
   t.strictSame(compareExports(program, earlier, released), [
     'BlockedKey.lastError: is new and required',
     'BlockedKey.runningMs: is new and required',

@@ -93,14 +93,6 @@ const uses = [
   "(either: mq.Producer<string, Order> | mq.Producer<string, Date>) => either.sendBatch([{ topic: 't', value: null }])"
 ]
 
-/** Only an overload can mark an unsafe call, and no method with overloads can be used in these ways. */
-export const lostToOverloads = [
-  'is<mq.Consumer<Buffer, Order>[]>()([{ ...ofGroup, deserializers }].map(client.consumer.bind(client)))',
-  'is<mq.Consumer<Buffer, Order>>()(traced(client.consumer.bind(client))({ ...ofGroup, deserializers }))',
-  "(): Pick<mq.Producer, 'send'> => ({ send: async given => (is<mq.OutgoingMessage>()(given), anything) })",
-  "(either: mq.Producer<string, Order> | mq.Producer<string, Date>) => either.send({ topic: 't', value: null, delay: 1 })"
-]
-
 /** Returns a program with one use on each line. @param entry  the declaration file of `ringmq` */
 export const programOf = (entry: string): string => `
 import { mock } from 'node:test'
