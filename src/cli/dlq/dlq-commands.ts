@@ -33,7 +33,7 @@ export async function listDeadLetters (session: Session, flags: DlqFlags): Promi
   const isOne = found.length === 1 && (topic !== undefined || group !== undefined)
   if (isOne) return await listLetters(session, found[0]!, flags)
   if (key !== undefined || error !== undefined || session.config.count >= 0) {
-    return await listLetters(session, await one(session, flags, found), flags)
+    return await listLetters(session, await oneWithLetters(session, flags, found), flags)
   }
   const counts: LetterCount[] = []
   for (const names of found) {
@@ -87,7 +87,7 @@ function withKey (passes: Choice, key: string | undefined, decoder: MessageDecod
 
 export async function showDeadLetters (session: Session, flags: DlqFlags, ids: readonly string[]): Promise<void> {
   const isChosen = choiceOf({ ids })
-  const names = await one(session, flags, await find(session, flags))
+  const names = await oneWithLetters(session, flags, await find(session, flags))
   const letters: DeadLetter[] = []
   for await (const letter of new DeadLetterBox(clientOn(session.cluster), names).letters()) {
     if (isChosen(letter) && letters.push(letter) === ids.length) break
@@ -134,7 +134,8 @@ export async function settleDeadLetters (
     )
   }
   const passes = choiceOf({ ...filter, key: undefined })
-  const names = await one(session, flags, await find(session, flags))
+  // A team whose own dead letters are gone must not drop those of another by leaving out its group.
+  const names = await (settlement === 'drop' ? one : oneWithLetters)(session, flags, await find(session, flags))
   const decoder = await openDecoder(session, names.topic, flags)
   const isChosen = withKey(passes, key, decoder)
   const count = await new DeadLetterBox(clientOn(session.cluster), names).settle(settlement, isChosen)
@@ -159,17 +160,12 @@ const selectionText = ({ topic, group }: DlqFlags): string =>
 const rightsText = ({ cluster }: Session): string => cluster.isSecured ? ' that this client may see' : ''
 
 /**
- * Returns the one pair of topic and consumer group that the flags select. Groups without dead letters do not count.
+ * Returns the one pair of topic and consumer group that the flags select.
  * @throws CliError  the flags do not select exactly one topic and group
  */
-async function one (session: Session, { topic, group }: DlqFlags, found: readonly RetryNames[]): Promise<RetryNames> {
+function one (session: Session, { topic, group }: DlqFlags, found: readonly RetryNames[]): RetryNames {
   if (topic === undefined && group === undefined) throw new CliError('no topic named; use --topic NAME', exitCode.usage)
   if (found.length === 1) return found[0]!
-  if (topic !== undefined) {
-    const withLetters: RetryNames[] = []
-    for (const names of found) if (await mayHaveLetters(session, names)) withLetters.push(names)
-    if (withLetters.length === 1) return withLetters[0]!
-  }
   const wanted = selectionText({ topic, group })
   if (found.length === 0) {
     const command = commandLine('dlq list', session.config)
@@ -185,6 +181,15 @@ async function one (session: Session, { topic, group }: DlqFlags, found: readonl
     }`,
     exitCode.usage
   )
+}
+
+/** Like {@link one}, but prefers the topic's only group that has dead letters. */
+async function oneWithLetters (session: Session, flags: DlqFlags, found: readonly RetryNames[]): Promise<RetryNames> {
+  const withLetters: RetryNames[] = []
+  if (flags.topic !== undefined && found.length > 1) {
+    for (const names of found) if (await mayHaveLetters(session, names)) withLetters.push(names)
+  }
+  return one(session, flags, withLetters.length === 1 ? withLetters : found)
 }
 
 async function mayHaveLetters ({ cluster }: Session, names: RetryNames): Promise<boolean> {

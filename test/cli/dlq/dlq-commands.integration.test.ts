@@ -87,6 +87,7 @@ t.test('list, show, redrive, drop', async t => {
     stdout: 'no dead letters of orders for group billing\n'
   })
   t.match(await run(t, 'show', '0-0', '--topic', 'orders'), { code: 0, stdout: /for mails/ }, 'only one group has some')
+  t.match(await run(t, 'drop', '--all', '--topic', 'orders'), { code: 2 }, "another group's are not dropped unasked")
   const { seen } = consume(t, client, billing, () => {})
   await until(() => seen.length === 2)
   t.same(seen.toSorted(), ['chair/1', 'lamp/1'])
