@@ -178,6 +178,15 @@ export const letterFenceLevel = 16
 /** From this level on, a request can change some limits of a tube, and leave the others as the leader has them. */
 export const partialLimitsLevel = 16
 
+/** From this level on, members of the classic protocol and of KIP-848 share the partitions of one group. */
+export const mixedGroupsLevel = 16
+
+/** From this level on, a leader seals its log before a transfer, so that its successor need not write an entry. */
+export const sealedTransfersLevel = 16
+
+/** From this level on, the metadata stores cluster-wide defaults for the settings of topics. */
+export const topicDefaultsLevel = 16
+
 /** The feature level of a cluster whose metadata log records none. */
 export const firstFeatureLevel = 1
 
@@ -215,5 +224,8 @@ export const featureLevels: Readonly<Record<number, string>> = {
     'changes of single limits of a tube; ' +
     'share groups tell keys apart by a wider hash; ' +
     'one dead letter although its writer loses its lock; ' +
+    'groups with members of both protocols; ' +
+    'leadership transfers that take no offset; ' +
+    'defaults of topics that change at run time; ' +
     'restores that follow racks; one replica by default in new clusters of two brokers'
 }
