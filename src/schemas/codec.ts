@@ -36,7 +36,11 @@ export interface ProtobufCodec extends Codec {
   readonly indexes: readonly number[]
 }
 
+/** The references that have no effect on a schema, each with the reason. */
+export type Ignored = ReadonlyMap<string, string>
+
 export interface ProtobufSchema {
+  readonly ignored: Ignored
   /** The full names of the file's messages. */
   readonly names: readonly string[]
   /** An estimate of the memory that its types take, including the imported ones. */

@@ -7,6 +7,7 @@ import {
   CodecError,
   codecLimits,
   FirstMessageError,
+  type Ignored,
   type ProtobufSchema,
   type SchemaSource
 } from './codec.ts'
@@ -18,8 +19,15 @@ export interface Schema {
   readonly format: Format
   /** An estimate of its memory, which can be a hundred times the length of its text. */
   readonly heapBytes: number
-  /** Only a Protobuf schema has several types of messages to choose from. @throws CodecError */
-  message(which?: readonly number[] | string, bytes?: Uint8Array): Codec & { readonly indexes?: readonly number[] }
+  readonly ignored?: Ignored
+  /** Chooses a type by its name, or a Protobuf message by its indexes. @throws CodecError */
+  message(which?: readonly number[] | string, bytes?: Uint8Array): MessageCodec
+}
+
+interface MessageCodec extends Codec {
+  readonly indexes?: readonly number[]
+  /** The position of an Avro type in the union that is the whole schema. */
+  readonly branch?: number | undefined
 }
 
 /** A key or value as JSON, or the reason why it cannot be decoded. */
@@ -40,12 +48,18 @@ export async function compile (format: Format, source: SchemaSource): Promise<Sc
   if (format === 'avro') {
     const codec = (await import('./avro/avro-codec.ts')).avroCodec(source)
     const jsonValues = text.replace(/[^,[{]+/g, '').length
-    return { format, heapBytes: 2 * text.length + 150 * jsonValues, message: () => codec }
+    return {
+      format,
+      heapBytes: 2 * text.length + 150 * jsonValues,
+      ignored: codec.ignored,
+      message: which => typeof which === 'string' ? codec.named(which) : codec
+    }
   }
   const file = (await import('./protobuf/protobuf-schema.ts')).protobufSchema(source)
   return {
     format,
     heapBytes: 2 * text.length + file.heapBytes,
+    ignored: file.ignored,
     message: (which, bytes) => which === undefined ? firstMessage(file) : file.message(which, bytes)
   }
 }
@@ -85,18 +99,27 @@ function oneLine (json: string): string {
   return new JsonText(json).text
 }
 
-/** Confluent's serializers omit the length of a message whose whole Avro schema is `bytes`. */
+/** Adapts a schema to messages with its id, which consumers read with the whole schema. */
 export function asRegistered (schema: Schema): Schema {
-  const codec = schema.format === 'avro' ? schema.message() : undefined
-  if (codec?.name !== 'bytes') return schema
+  if (schema.format === 'protobuf') return schema
+  const whole = schema.message().name === 'bytes' ? bareBytes(schema.message()) : schema.message()
+  const chosen = (typed: string): Codec => {
+    if (schema.format === 'json') throw new CodecError('a JSON Schema has no message types to choose from')
+    const { name, branch, encode } = schema.message(typed)
+    if (name === whole.name) return whole
+    if (branch === undefined) throw new CodecError(`${name} is only a part of its messages`)
+    return { ...whole, name, encode: json => Buffer.concat([Uint8Array.from(varint(2 * branch)), encode(json)]) }
+  }
+  return { ...schema, message: which => typeof which === 'string' ? chosen(which) : whole }
+}
+
+/** Confluent's serializers omit the length of a message whose whole Avro schema is `bytes`. */
+function bareBytes (codec: Codec): Codec {
   const withoutLength = (bytes: Uint8Array): Uint8Array => bytes.subarray(bytes.findIndex(byte => byte < 0x80) + 1)
   return {
-    ...schema,
-    message: () => ({
-      name: codec.name,
-      decode: bytes => codec.decode(Buffer.concat([Uint8Array.from(varint(2 * bytes.length)), bytes])),
-      encode: json => withoutLength(codec.encode(json))
-    })
+    name: codec.name,
+    decode: bytes => codec.decode(Buffer.concat([Uint8Array.from(varint(2 * bytes.length)), bytes])),
+    encode: json => withoutLength(codec.encode(json))
   }
 }
 

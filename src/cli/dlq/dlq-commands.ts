@@ -137,6 +137,7 @@ export async function settleDeadLetters (
   // A team whose own dead letters are gone must not drop those of another by leaving out its group.
   const names = await (settlement === 'drop' ? one : oneWithLetters)(session, flags, await find(session, flags))
   const decoder = await openDecoder(session, names.topic, flags)
+  if (decoder !== undefined && key === undefined) printNote('note: without --key, no message needs to be decoded')
   const isChosen = withKey(passes, key, decoder)
   const count = await new DeadLetterBox(clientOn(session.cluster), names).settle(settlement, isChosen)
   if (flags.json === true) {

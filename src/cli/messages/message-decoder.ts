@@ -7,8 +7,9 @@ import { type Content, type Frame, frameOf, keyTest, type Part } from '../../sch
 import type { Session } from '../client-session.ts'
 import { CliError, exitCode } from '../failure.ts'
 import { printNote } from '../terminal/output.ts'
+import { readSchemaFile, type SchemaFile } from './schema-files.ts'
 import type { SchemaFlags } from './schema-flags.ts'
-import { openRegistry, readSchemaFile, registryAdvice, type SchemaFile } from './schema-sources.ts'
+import { openRegistry, registryAdvice } from './schema-sources.ts'
 
 const notesMax = 10
 
@@ -55,6 +56,10 @@ export class MessageDecoder {
 
   #shown (content: Content, key: Decoding | undefined, value: Decoding | undefined): DecodedMessage {
     for (const part of [key, value]) this.#note('some messages are left as bytes', part?.error)
+    const name = value?.schema?.name
+    if (this.#file?.isChosen === true && name !== undefined && name !== this.#file.codec.name) {
+      this.#note('--message-type does not apply to some messages', `their prefix stands for ${name}`)
+    }
     return {
       key: key?.json === undefined ? content.key : Buffer.from(key.json),
       value: value?.json === undefined ? content.value : Buffer.from(value.json),
@@ -92,18 +97,26 @@ export class MessageDecoder {
 }
 
 /** The whole value is tried first, because plain Avro may begin with what looks like a prefix. */
-function decodeByFile ({ schema, codec }: SchemaFile, content: Content): Decoding | undefined {
+function decodeByFile (file: SchemaFile, content: Content): Decoding | undefined {
+  const { schema, codec } = file
   if (content.value === null) return undefined
   const frame = frameOf(content, 'value')
-  if (frame?.payload !== undefined) return decodeFrame(schema, frame)
+  if (frame?.payload !== undefined) return decodeFramed(file, frame)
   const about = { format: schema.format, name: codec.name }
   try {
     return { json: codec.decode(content.value), schema: about }
   } catch (error) {
     if (!(error instanceof CodecError)) throw error
-    if (frame !== undefined && frame.foreign === undefined) return decodeFrame(schema, frame)
+    if (frame !== undefined && frame.foreign === undefined) return decodeFramed(file, frame)
     return { error: `the bytes do not fit ${codec.name}: ${error.message}`, schema: about }
   }
+}
+
+/** A Protobuf prefix names its message. Avro's id may stand for the chosen record, or for the file's whole union. */
+function decodeFramed ({ schema, codec, isChosen }: SchemaFile, frame: Frame): Decoding {
+  if (!isChosen || schema.format !== 'avro') return decodeFrame(schema, frame)
+  const chosen = decodeFrame({ ...schema, message: () => codec }, frame)
+  return chosen.error === undefined ? chosen : decodeFrame(schema, frame)
 }
 
 const fieldsOf = (part: Part, { json, error, schema }: Decoding): object => ({

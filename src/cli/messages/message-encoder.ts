@@ -13,7 +13,8 @@ import {
   type ParseLine,
   type ProduceFlags
 } from './produce-input.ts'
-import { failureOf, openRegistry, readSchemaFile, registryAdvice } from './schema-sources.ts'
+import { readSchemaFile } from './schema-files.ts'
+import { failureOf, openRegistry, registryAdvice } from './schema-sources.ts'
 
 const adviceWaitMs = 2000
 const utf8 = new TextDecoder()
@@ -26,6 +27,7 @@ export async function openEncoder (
 ): Promise<[Envelope, ParseLine | undefined]> {
   const problem = flagProblem(flags)
   if (problem !== undefined) throw new CliError(problem, exitCode.usage)
+  noteIdleFlags(flags)
   const { subject, subjectVersion, messageType } = flags
   const [registry, file] = [openRegistry(session, flags), await readSchemaFile(flags)]
   const encoderOf = async (choice: SubjectChoice): Promise<Encode> => {
@@ -71,6 +73,14 @@ export async function notePlainParts (session: Session, flags: ProduceFlags, has
     hasPlainKey && flags.keySubject === undefined && note('key', '--key-subject'),
     (flags.subject ?? flags.tombstone ?? flags.fromJson) === undefined && note('value', '--subject')
   ])
+}
+
+function noteIdleFlags ({ subject, subjectVersion, schema, messageType, tombstone }: ProduceFlags): void {
+  if (tombstone !== true && (subject ?? schema) !== undefined) return
+  const ofValues = { '--schema': schema, '--message-type': messageType, '--subject-version': subjectVersion }
+  for (const [flag, value] of Object.entries(ofValues)) {
+    if (value !== undefined) printNote(`note: ${flag} is ignored, because it is for values, and no value is encoded`)
+  }
 }
 
 function flagProblem (

@@ -36,9 +36,9 @@ export function addSchemaFlags (command: Command, use: 'decode' | 'encode' | 'ke
   return command
     .option(
       '--schema <file>',
-      `${use} values with an .avsc or .proto file instead of a registry; repeat it for referenced files`,
+      `${use} values with an .avsc or .proto file instead of a registry; repeat it for further files`,
       collect
     )
-    .option('--message-type <name>', "the Protobuf message (default: the schema's first)")
+    .option('--message-type <name>', "the Avro record, or the Protobuf message (default: the schema's first)")
     .optionsGroup('Options:')
 }

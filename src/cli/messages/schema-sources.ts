@@ -1,7 +1,5 @@
-/** Finds the registry or the schema files that a command uses. */
-import { basename, resolve } from 'node:path'
+/** Finds the registry that a command uses, and turns the errors of schemas into its failures. */
 import { type SettingName, settingVariable } from '../../config/config.ts'
-import { expandHome } from '../../config/home-path.ts'
 import {
   type RegistryAccess,
   registryAccessOf,
@@ -9,13 +7,11 @@ import {
   registrySettings
 } from '../../config/registry-settings.ts'
 import { checkValues, ConfigError, type Given } from '../../config/setting.ts'
-import { type Codec, CodecError, FirstMessageError } from '../../schemas/codec.ts'
+import { CodecError, FirstMessageError } from '../../schemas/codec.ts'
 import { RegistryError } from '../../schemas/registry-client.ts'
 import { Registry } from '../../schemas/registry.ts'
-import { compile, type Schema } from '../../schemas/schema.ts'
 import type { Session } from '../client-session.ts'
 import { CliError, exitCode } from '../failure.ts'
-import { readText } from '../secret-files.ts'
 import type { SchemaFlags } from './schema-flags.ts'
 
 export const registryAdvice = 'use --schema-registry-url URL, or --schema FILE'
@@ -46,35 +42,6 @@ function checked (given: ReadonlyMap<string, Given>): RegistryAccess | undefined
   if (problems.length === 0) problems.push(...registryProblems(values))
   if (problems.length > 0) throw new ConfigError(problems)
   return registryAccessOf(values)
-}
-
-export interface SchemaFile {
-  readonly schema: Schema
-  readonly codec: Codec
-}
-
-/** Reads the files of --schema. The first has the message's type, and the others have what it refers to. */
-export async function readSchemaFile ({ schema: paths, messageType }: SchemaFlags): Promise<SchemaFile | undefined> {
-  if (paths === undefined) return undefined
-  const [text, ...others] = paths.map(path => readText(expandHome(path), 'the schema')) as [string, ...string[]]
-  const imports = Array.from([text, ...others].join('\n').matchAll(/["']([^"'\s]+\.proto)["']/g), ([, name]) => name!)
-    .sort((a, b) => b.length - a.length)
-  const nameOf = (path: string): string =>
-    imports.find(name => resolve(path).replaceAll('\\', '/').endsWith(`/${name}`)) ??
-      imports.find(name => basename(name) === basename(path)) ?? path
-  const references = new Map(others.map((other, index) => [nameOf(paths[index + 1]!), other]))
-  try {
-    const isAvro = /^\s*["[{]/.test(text.replace(/\/\/.*|\/\*[^]*?\*\//g, ''))
-    const schema = await compile(isAvro ? 'avro' : 'protobuf', { text, references })
-    return { schema, codec: schema.message(messageType) }
-  } catch (error) {
-    if (error instanceof CodecError && error.message.includes('is not defined')) {
-      error.message += error.message.includes('the type "object"')
-        ? '; messages with a JSON Schema need no --schema'
-        : '; repeat --schema for each file that it refers to'
-    }
-    throw failureOf(error, `${paths[0]} cannot be used`)
-  }
 }
 
 export function failureOf (error: unknown, what: string): unknown {

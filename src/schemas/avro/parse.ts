@@ -2,7 +2,7 @@
  * Parses an Avro schema with its references. It refuses only what would make messages unreadable, because registries
  * hold schemas with invalid defaults and names. A default is checked when it is used.
  */
-import { CodecError, codecLimits, definitionCounter, type SchemaSource } from '../codec.ts'
+import { CodecError, codecLimits, definitionCounter, type Ignored, type SchemaSource } from '../codec.ts'
 import { described, isJsonObject, type JsonObject, parseJson, shortened } from '../values/walk.ts'
 import { logicalTypeOf } from './logical-types.ts'
 import { type AvroType, type Field, jsonKindOfType, primitives, type UnionType } from './types.ts'
@@ -12,40 +12,61 @@ interface Scope {
   /** The enclosing field or schema, for errors. */
   readonly place: string
   readonly depth: number
+  /** The name of the reference that is being parsed. */
+  readonly reference: string | undefined
+}
+
+interface ParsedAvro {
+  readonly root: AvroType
+  /** The named types of the schema itself, without those of its references. */
+  readonly defined: readonly AvroType[]
+  readonly ignored: Ignored
 }
 
 /** @throws CodecError */
-export function parseAvro ({ text, references }: SchemaSource): AvroType {
+export function parseAvro ({ text, references }: SchemaSource): ParsedAvro {
   const parser = new Parser()
-  const root = parser.parse(text, 'the Avro schema')
-  for (const [name, text] of references ?? []) parser.parse(text, `the reference ${shortened(name)}`)
-  parser.link()
-  return root
+  const root = parser.parse(text)
+  const defined = parser.namedTypes()
+  for (const [name, text] of references ?? []) parser.parse(text, name)
+  const used = parser.link()
+  const unused = [...references?.keys() ?? []].filter(name => !used.has(name))
+  return { root, defined, ignored: new Map(unused.map(name => [name, 'no other file needs its types'])) }
 }
 
 class Parser {
   readonly #countDefinition = definitionCounter()
-  readonly #named = new Map<string, AvroType>()
+  readonly #named = new Map<string, { readonly type: AvroType, readonly reference: string | undefined }>()
   /** Uses of names. They are filled in at the end, so that the order of definitions does not matter. */
   readonly #uses: Array<[AvroType, Scope]> = []
   readonly #unions: Array<[UnionType, Scope]> = []
 
-  parse (text: string, place: string): AvroType {
+  parse (text: string, reference?: string): AvroType {
+    const place = reference === undefined ? 'the Avro schema' : `the reference ${shortened(reference)}`
     // Java's parser allows comments, so many files begin with a licence. Blanks keep the positions in errors right.
     const json = text.replace(
       /"[^"\\]*(?:\\.[^"\\]*)*"?|\/\/.*|\/\*[^]*?(?:\*\/|$)/g,
       part => part.startsWith('"') ? part : part.replace(/./g, ' ')
     )
     const schema = primitives.find(name => name === json.trim()) ?? parseJson(json, place)
-    return this.#type(schema, { namespace: '', place, depth: 0 })
+    return this.#type(schema, { namespace: '', place, depth: 0, reference })
   }
 
-  link (): void {
+  namedTypes (): AvroType[] {
+    return Array.from(this.#named.values(), ({ type }) => type)
+  }
+
+  /** Returns the references whose types another text uses. */
+  link (): Set<string | undefined> {
+    const used = new Set<string | undefined>()
     for (const [use, scope] of this.#uses) {
-      const type = this.#named.get(fullName(use.name, scope.namespace)) ?? this.#named.get(use.name)
-      Object.assign(use, type ?? invalid(scope, `the type ${described(use.name)} is not defined`))
+      const { type, reference } = this.#named.get(fullName(use.name, scope.namespace)) ?? this.#named.get(use.name) ??
+        invalid(scope, `the type ${described(use.name)} is not defined`)
+      Object.assign(use, type)
+      if (reference !== scope.reference) used.add(reference)
     }
     for (const [union, scope] of this.#unions) indexBranches(union, scope)
+    return used
   }
 
   #type (schema: unknown, outer: Scope): AvroType {
@@ -80,7 +101,7 @@ class Parser {
     const inner = { ...scope, namespace: name.split('.').slice(0, -1).join('.'), place: `the type ${name}` }
     const type = this.#namedType(schema, name, inner)
     // Serializers copy referenced types into the schema, so a name may be defined again.
-    if (!this.#named.has(name)) this.#named.set(name, type)
+    if (!this.#named.has(name)) this.#named.set(name, { type, reference: scope.reference })
     return type
   }
 

@@ -8,7 +8,7 @@ import {
   type FileDescriptorProto,
   FileDescriptorSetSchema
 } from '@bufbuild/protobuf/wkt'
-import { CodecError, codecLimits, definitionCounter, type SchemaSource } from '../codec.ts'
+import { CodecError, codecLimits, definitionCounter, type Ignored, type SchemaSource } from '../codec.ts'
 import { shortened } from '../values/walk.ts'
 import { builtInFile } from './built-in-files.ts'
 import { descriptorOf } from './descriptor.ts'
@@ -19,12 +19,15 @@ const fieldNumberMax = 2 ** 29 - 1
 const namePartsMax = 48
 
 /** @throws CodecError */
-export function link ({ text, references }: SchemaSource): { file: DescFile, registry: FileRegistry } {
+export function link (
+  { text, references }: SchemaSource
+): { file: DescFile, registry: FileRegistry, ignored: Ignored } {
   const linker = new Linker(new Map([...references ?? [], [rootPath, text]]))
   linker.load(rootPath, [])
+  const ignored = linker.loadOthers()
   const files = create(FileDescriptorSetSchema, { file: [...linker.files.values()] })
   const registry = explained(rootPath, () => createFileRegistry(files))
-  return { file: registry.getFile(rootPath)!, registry }
+  return { file: registry.getFile(rootPath)!, registry, ignored }
 }
 
 class Linker {
@@ -35,6 +38,8 @@ class Linker {
   readonly #types = new Map<string, FieldType>()
   /** A missing import is an error only if a field needs it. Many imports define nothing but options. */
   readonly #missing = new Set<string>()
+  /** Set once the schema and its imports are loaded, whose types no further file may replace. */
+  #isSealed = false
 
   constructor (texts: ReadonlyMap<string, string>) {
     this.#texts = texts
@@ -51,24 +56,59 @@ class Linker {
       for (const imported of file.dependency) this.load(imported, [...importers, path])
       const top = { ...file, nestedType: file.messageType, field: [] }
       const scope = file.package && `.${file.package}`
-      this.#declare(top, scope)
-      this.#resolve(top, scope)
+      this.#define(top, scope)
       const dependency = file.dependency.filter(imported => this.files.has(imported))
       this.files.set(path, Object.assign(file, { name: path, dependency, extension: top.extension, service: [] }))
     })
   }
 
-  #declare (members: Members, scope: string): void {
+  /** Loads the files that the schema does not import. They may have extensions, or the payloads of an `Any`. */
+  loadOthers (): Ignored {
+    this.#isSealed = true
+    const ignored = new Map<string, string>()
+    const others = [...this.#texts.keys()].filter(path => !this.files.has(path))
+    const hasAny = this.#types.has('.google.protobuf.Any')
+    for (const path of others) {
+      try {
+        this.load(path, [])
+      } catch (error) {
+        ignored.set(path, (error as CodecError).message)
+      }
+    }
+    const loaded = others.flatMap(path => this.files.get(path) ?? [])
+    if (
+      !hasAny && !loaded.some(({ extension, messageType }) => hasExtensions({ extension, nestedType: messageType }))
+    ) {
+      for (const { name } of loaded) ignored.set(name, 'the schema neither imports it nor has an Any')
+    }
+    return ignored
+  }
+
+  /** Adds either all types of a file, or none. */
+  #define (top: Members, scope: string): void {
+    const types = [...this.#typesOf(top, scope)]
+    const [taken] = types.find(([name]) => this.#isSealed && this.#types.has(name)) ?? []
+    if (taken !== undefined) throw new CodecError(`${taken.slice(1)} is already defined`)
+    for (const [name, type] of types) this.#types.set(name, type)
+    try {
+      this.#resolve(top, scope)
+    } catch (error) {
+      for (const [name] of types) this.#types.delete(name)
+      throw error
+    }
+  }
+
+  *#typesOf (members: Members, scope: string): Generator<[string, FieldType]> {
     if (scope.length > codecLimits.nameLengthMax || scope.split('.').length > namePartsMax) {
       throw new Error(`the name ${shortened(scope.slice(1))} is too long`)
     }
     for (const { name, value } of members.enumType) {
       if (value.length === 0) throw new Error(`the enum ${name} has no values`)
-      this.#types.set(`${scope}.${name}`, FieldType.ENUM)
+      yield [`${scope}.${name}`, FieldType.ENUM]
     }
     for (const message of members.nestedType) {
-      this.#types.set(`${scope}.${message.name}`, FieldType.MESSAGE)
-      this.#declare(message, `${scope}.${message.name}`)
+      yield [`${scope}.${message.name}`, FieldType.MESSAGE]
+      yield* this.#typesOf(message, `${scope}.${message.name}`)
     }
   }
 
@@ -105,6 +145,9 @@ class Linker {
 }
 
 type Members = Pick<DescriptorProto, 'nestedType' | 'enumType' | 'field' | 'extension'>
+
+const hasExtensions = ({ extension, nestedType }: Pick<Members, 'extension' | 'nestedType'>): boolean =>
+  extension.length > 0 || nestedType.some(hasExtensions)
 
 /** Both packages report an invalid schema with plain errors. */
 function explained<Result> (path: string, work: () => Result): Result {

@@ -2,6 +2,7 @@
 import type { DescFile, Registry } from '@bufbuild/protobuf'
 import type { DescriptorProto } from '@bufbuild/protobuf/wkt'
 import { checkSchemaLength, CodecError, type ProtobufCodec, type ProtobufSchema, type SchemaSource } from '../codec.ts'
+import { typeNamed } from '../type-choice.ts'
 import { decoding, encoding, shortened } from '../values/walk.ts'
 import { impliedEntries } from './descriptor.ts'
 import { link } from './link.ts'
@@ -22,7 +23,7 @@ interface Position {
 /** @throws CodecError */
 export function protobufSchema (source: SchemaSource): ProtobufSchema {
   checkSchemaLength(source)
-  const { file, registry } = link(source)
+  const { file, registry, ignored } = link(source)
   const types = messageTypesOf(registry)
   const { messageType, package: name } = definingFile(file).proto
   const codecs = positionsOf(messageType, { name, indexes: [], protocIndexes: [] }).map(position => {
@@ -37,11 +38,12 @@ export function protobufSchema (source: SchemaSource): ProtobufSchema {
   const byIndexes = new Map(codecs.map(codec => [codec.indexes.join(), codec]))
   const byProtocIndexes = new Map(codecs.map(codec => [codec.protocIndexes.join(), codec]))
   return {
+    ignored,
     names: codecs.map(({ name }) => name),
     heapBytes: heapBytesOf(registry),
     message (which = [], bytes) {
+      if (typeof which === 'string') return typeNamed(codecs, which)
       if (codecs.length === 0) throw new CodecError('the Protobuf schema defines no message')
-      if (typeof which === 'string') return named(codecs, which.replace(/^\./, ''))
       const key = which.join() || '0'
       const other = byProtocIndexes.get(key)
       const codec = byIndexes.get(key) ?? other
@@ -77,15 +79,6 @@ function positionsOf (messages: readonly DescriptorProto[], parent: Position): P
     }
     return message.options?.mapEntry ? [] : [position, ...positionsOf(message.nestedType, position)]
   })
-}
-
-function named (codecs: readonly ProtobufCodec[], wanted: string): ProtobufCodec {
-  const matches = codecs.filter(({ name }) => name.endsWith(`.${wanted}`))
-  const codec = codecs.find(({ name }) => name === wanted) ?? (matches.length === 1 ? matches[0] : undefined)
-  if (codec !== undefined) return codec
-  const choices = shortened((matches.length > 0 ? matches : codecs).map(({ name }) => name).join(', '), 600)
-  const count = matches.length > 0 ? 'several messages' : 'no message'
-  throw new CodecError(`the schema has ${count} named ${shortened(wanted)}; choose one of ${choices}`)
 }
 
 function fits (codec: ProtobufCodec, bytes: Uint8Array): boolean {
