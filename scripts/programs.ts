@@ -123,6 +123,10 @@ const trial: Choices = {
     about: 'restarts three brokers by their readiness probes under load, with a gigabyte to catch up',
     command: 'test/cluster/catch-up/run.ts'
   },
+  transfers: {
+    about: 'counts the offsets that 100 transfers and ten rolling restarts take, beside the last version',
+    command: 'test/cluster/transfers/run.ts'
+  },
   disks: {
     about: "cuts a file system's power, fails its writes and fills it; needs root",
     command: 'test/disk/trial/run.ts'

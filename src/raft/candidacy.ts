@@ -3,7 +3,7 @@
  * current, even after the election has timed out and a new pre-vote has begun, because votes arrive late when disks are
  * slow.
  */
-import type { MemberId, Term } from '../base/ids.ts'
+import type { MemberId, Offset, Term } from '../base/ids.ts'
 import { type Configuration, hasQuorum, isVoter, membersOf } from './configuration.ts'
 import type { PreVoted, Voted } from './messages.ts'
 import type { Member } from './member.ts'
@@ -30,9 +30,22 @@ export class Candidacy {
   #transferred = false
   /** The number of consecutive elections that timed out before all live voters had responded. */
   #undecided = 0
+  /** The last seal that this member has heard of; see transfer.ts. */
+  #seal: { readonly term: Term, readonly end: Offset } | undefined
 
   constructor (raft: Member) {
     this.#raft = raft
+  }
+
+  /** Records that the leader of the current term has sealed its log at `end`, and that this member holds all of it. */
+  noteSeal (end: Offset): void {
+    this.#seal = { term: this.#raft.term, end }
+  }
+
+  /** Whether this member inherits a sealed log if it wins now. Before a later term, another leader may have written. */
+  get inherits (): boolean {
+    const { term, log } = this.#raft
+    return this.#seal?.term === term - 1 && this.#seal.end === log.endOffset
   }
 
   /** Starts a new pre-vote round. */

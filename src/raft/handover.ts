@@ -27,6 +27,6 @@ export function handoverOf (raft: Raft): RaftHandover | undefined {
     return { ...common, inSync: raft.inSync.announced, role: { verified: raft.verified, isAsleep: raft.quiescent } }
   }
   const followers = leading.progress.values().filter(({ standing }) => standing.isInSync).map(({ member }) => member)
-  const { termStart, readRound } = leading
-  return { ...common, inSync: [self, ...followers], role: { termStart, readRound } }
+  const { termStart, readRound, hasInherited } = leading
+  return { ...common, inSync: [self, ...followers], role: { termStart, readRound, hasInherited } }
 }

@@ -19,6 +19,7 @@ export interface Member extends Pick<RaftOptions, 'self' | 'log' | 'port' | 'con
   readonly inSync: InSyncSet
   send(message: RaftMessage): void
   becomeFollower(term: Term, leader: MemberId): void
+  campaign(sealedEnd?: Offset): void
   wake(): void
   sleep(): void
   advanceHighWatermark(end: Offset): void

@@ -45,6 +45,14 @@ export interface RaftOptions {
   readonly intendedMembers?: readonly MemberId[]
 }
 
+/** What a leader knows of its term when it begins, or goes on after a move. */
+export interface LeaderStart {
+  readonly termStart: Offset
+  /** The rounds of ReadIndex go on, or a late response to an earlier round would confirm a new read. */
+  readonly readRound: number
+  readonly hasInherited: boolean
+}
+
 /** The role that a member keeps through a move; see handover.ts. It is valid for one start only. */
 export interface RaftHandover {
   /** The term and the vote are durable. */
@@ -54,8 +62,5 @@ export interface RaftHandover {
   readonly endOffset: Offset
   readonly highWatermark: Offset
   readonly inSync: readonly MemberId[]
-  readonly role:
-    /** The rounds of ReadIndex go on, or a late response to an earlier round would confirm a new read. */
-    { readonly termStart: Offset, readonly readRound: number } |
-    { readonly verified: Offset, readonly isAsleep: boolean }
+  readonly role: LeaderStart | { readonly verified: Offset, readonly isAsleep: boolean }
 }

@@ -138,6 +138,8 @@ export interface RaftPort {
   isAmnesiaNoted(): boolean
   /** Whether the leader may now begin to remove itself from the voters. If not, it asks again at each heartbeat. */
   mayLeave?(): boolean
+  /** Whether a transfer may seal the log. All members must understand that; they obey a seal whatever this returns. */
+  readonly maySeal?: (() => boolean) | undefined
   /** Whether a member's broker should lead only if no other can. This is a hint, and safety does not depend on it. */
   readonly isUnfit?: ((member: MemberId) => boolean) | undefined
   /** Returns a uniformly distributed number in [0, 1). */

@@ -25,6 +25,8 @@ export interface ReplicaOptions {
   readonly self: MemberId
   /** Whether a member's broker is unfit to lead. */
   readonly isUnfit?: (member: MemberId) => boolean
+  /** See {@link RaftPort.maySeal}. */
+  readonly maySeal?: (() => boolean) | undefined
   readonly votes: ActorId
   /** The actor that manages this thread's connections to other brokers. */
   readonly peers: ActorId

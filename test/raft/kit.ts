@@ -27,6 +27,8 @@ export interface MemberOptions {
   readonly random?: () => number
   readonly machine: Machine
   readonly links?: RaftLinks | undefined
+  /** Whether transfers seal the log, as they do in users' topics. */
+  readonly seals?: boolean
 }
 
 export const unlimitedLinks: RaftLinks = {
@@ -131,6 +133,9 @@ export class Member implements RaftPort {
   }
   accepts (): boolean {
     return true
+  }
+  maySeal (): boolean {
+    return this.options.seals === true
   }
   isAmnesiaNoted (): boolean {
     return false

@@ -80,7 +80,12 @@ const byKind = {
 /** Without brands, which plain numbers do not have. */
 type Plain<T> = { readonly [Key in keyof T]: T[Key] extends number ? number : T[Key] }
 
-export const raftMessages = fc.oneof(...Object.values(byKind)) as unknown as fc.Arbitrary<RaftMessage>
+const ofSeals = [
+  fc.record({ kind: fc.constant('timeout-now'), ...between, sealedEnd: offset }),
+  byKind['append-entries'].map(message => ({ ...message, isEstablished: true }))
+]
+
+export const raftMessages = fc.oneof(...Object.values(byKind), ...ofSeals) as unknown as fc.Arbitrary<RaftMessage>
 
 /** One of each kind, the same in every run. */
 export function oneOfEachKind (): RaftMessage[] {

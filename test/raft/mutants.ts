@@ -17,6 +17,21 @@ export interface Mutant {
 const change = (file: string, find: string, replace: string): readonly Change[] => [{ file, find, replace }]
 
 export const mutants: Readonly<Record<string, Mutant>> = {
+  'a sealed leader appends again after the timeout': {
+    changes: change('transfer.ts', 'return this.#endTerm(this.sealedEnd)', 'this.sealedEnd = undefined'),
+    scenario: 'a late seal',
+    found: /finality/
+  },
+  'a log is inherited in a later term': {
+    changes: change('candidacy.ts', 'this.#seal?.term === term - 1', 'this.#seal !== undefined'),
+    scenario: 'a rival of the successor',
+    found: /finality/
+  },
+  'a log is sealed before it is committed': {
+    changes: change('transfer.ts', 'if (highWatermark < endOffset) return', ''),
+    scenario: 'a seal beside a write',
+    found: /durability|electability/
+  },
   'an older term is committed by counting': {
     changes: change('quorum.ts', 'if (end <= termStart && !single) return current', ''),
     scenario: 'figure 8',
@@ -214,7 +229,7 @@ export const mutants: Readonly<Record<string, Mutant>> = {
     found: /leader completeness/
   },
   'a voter that has forgotten believes a mark that its leader has not established': {
-    changes: change('follower.ts', 'if (log.termAt(mark - 1 as Offset) !== term) return', ''),
+    changes: change('follower.ts', 'if (!this.#coversEarlierTerms(mark)) return', ''),
     scenario: 'a voter that has forgotten',
     found: /electability/
   },
@@ -279,9 +294,9 @@ export const visibleChanges: Readonly<
   },
   'leadership is handed over to who lacks something': {
     changes: change(
-      'leader.ts',
-      'if (match === this.#raft.log.endOffset) this.#sendTimeoutNow(member)',
-      'if (match >= 0) this.#sendTimeoutNow(member)'
+      'transfer.ts',
+      'if (!this.#isTargetReady) return',
+      ''
     ),
     transcript: 'transfer'
   },

@@ -64,6 +64,7 @@ export class Run {
         messageBytesMax: likely(0.5) ? 150 : 1_000
       },
       random: () => this.random.next(),
+      seals: seed % 3 > 0,
       links: seed % 2 === 0
         ? undefined
         : { ...unlimitedLinks, mayRetry: () => likely(0.7), queueCampaign: () => this.pick([0, 0, 3]) }
@@ -191,6 +192,7 @@ export class Run {
       const { raft, crashed } = member
       if (crashed) continue
       if (raft.role === 'leader' && member.log.full) this.count('steps under a full leader')
+      if (raft.leading?.hasInherited === true) this.count('steps with an inherited log')
       const mark = marks.get(member) ?? 0
       if (raft.highWatermark < mark) return `the high watermark of ${member.self}, which runs, went back`
       if (raft.highWatermark > mark && raft.role === 'leader' && !shape.amnesia && !this.isOnQuorum(member)) {

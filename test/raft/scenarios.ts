@@ -24,6 +24,15 @@ function led (ids: readonly number[], options: GroupOptions): Group {
   return group
 }
 
+/** Member 1 leads a group whose transfers seal, and has committed a batch. */
+function sealing (machine: Machine): Group {
+  const group = led([1, 2, 3], { timing: { ...clockless.timing, electionTicks: 2 }, seals: true, machine })
+  group.at(1).propose('a')
+  group.settle()
+  group.run(2)
+  return group
+}
+
 export const scenarios: Readonly<Record<string, (machine: Machine) => Scenario>> = {
   /** Everybody tries to lead; promises are forgotten if they were not on disk. */
   elections: machine => ({
@@ -69,6 +78,30 @@ export const scenarios: Readonly<Record<string, (machine: Machine) => Scenario>>
     budget: { campaign: 1, propose: 2, crash: 1 },
     bagMax: 5
   }),
+
+  'a seal beside a write': machine => {
+    const group = sealing(machine)
+    group.at(1).propose('b')
+    group.collect()
+    return { group, budget: { transfer: 2, crash: 1, diskFailure: 1 }, bagMax: 4 }
+  },
+
+  'a late seal': machine => {
+    const group = sealing(machine)
+    group.at(1).raft.leading!.transfer(2 as MemberId)
+    group.collect()
+    return { group, budget: { tick: 2, propose: 1, campaign: 1 }, bagMax: 4 }
+  },
+
+  /** The successor has lost the next term to a member whose first entry is only in its own log. */
+  'a rival of the successor': machine => {
+    const group = sealing(machine)
+    group.at(1).raft.leading!.transfer(2 as MemberId)
+    group.settle(({ kind }) => kind === 'timeout-now')
+    group.at(3).raft.campaign()
+    group.settle(({ to, kind }) => to !== 2 && kind !== 'append-entries')
+    return { group, budget: { campaign: 2, propose: 1 }, bagMax: 4 }
+  },
 
   /** Figure 8 of the paper at (c): the second entry is of an older term than the one that may overwrite it. */
   'figure 8': machine => {

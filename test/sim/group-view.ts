@@ -58,6 +58,8 @@ export class ReplicaView implements Moving {
   term = 0
   highWatermark = 0
   durableEnd = 0
+  /** Whether it leads several voters, and calls its end final although its term has no entry. */
+  hasInherited = false
   /** How often either of the two has fallen. */
   setbacks = 0
   /** As this replica has them. */
@@ -111,7 +113,9 @@ export class ReplicaView implements Moving {
       log.logEndOffset < this.logEnd || log.logStartOffset > this.logEnd || !this.speaks
   }
 
-  take ({ role, term, highWatermark, log }: Replica): void {
+  take ({ role, term, highWatermark, log, established, configuration }: Replica): void {
+    this.hasInherited = role === 'leader' && established && log.logEndOffset > 0 && log.lastTerm < term &&
+      configuration.voters.length > 1
     if (highWatermark < this.highWatermark || log.durableEndOffset < this.durableEnd) this.setbacks++
     this.role = role
     this.term = term

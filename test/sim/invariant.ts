@@ -92,6 +92,8 @@ export interface Invariant {
   restored?(group: GroupView, replica: ReplicaView, snapshot: Uint8Array): void
   /** The leader tells a broker to begin its log anew, with this state. */
   reset?(group: GroupView, broker: number, state: Uint8Array): void
+  /** A successor hears that the leader of `term` has sealed its log at `end`. */
+  sealed?(group: GroupView, term: number, end: number): void
   /** A broker called a term and a vote saved. */
   voteSaved?(broker: number, group: string, state: HardState): void
   /** A broker drops the vote of a group whose topic may have been deleted. */

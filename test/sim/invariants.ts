@@ -28,6 +28,7 @@ import { LossIsKnown } from './invariants/loss-is-known.ts'
 import { MailboxBounded } from './invariants/mailbox-bounded.ts'
 import { MembersKeepTheirLogs } from './invariants/members-keep-their-logs.ts'
 import { MonotonicGeneration } from './invariants/monotonic-generation.ts'
+import { SealsHold } from './invariants/seals-hold.ts'
 import { MonotonicHighWatermark } from './invariants/monotonic-high-watermark.ts'
 import { NeverEarly } from './invariants/never-early.ts'
 import { NewestPutRuns } from './invariants/newest-put-runs.ts'
@@ -77,6 +78,7 @@ export function invariants (violate: Violate, promises: Promises): readonly Inva
     new CommittedIsDurable(violate, promises),
     new CommittedNeverLost(violate, promises),
     new AcknowledgedIsCommitted(violate),
+    new SealsHold(violate, promises),
     new MonotonicHighWatermark(violate, promises),
     new MembersKeepTheirLogs(violate),
     new InSyncIsTrue(violate),

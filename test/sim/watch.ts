@@ -558,6 +558,10 @@ export class Watch {
     const view = this.#byLog.get(log)
     if (view === undefined) return
     if (message.kind === 'timeout-now') view.group.transferred = true
+    if (message.kind === 'timeout-now' && message.sealedEnd !== undefined) {
+      this.#world.note('sealed', view.broker, () => `${view.group.name} at ${message.sealedEnd}`)
+      for (const invariant of this.#observed.sealed) invariant.sealed(view.group, message.term, message.sealedEnd)
+    }
     if (message.kind === 'reset-log') {
       for (const invariant of this.#observed.reset) invariant.reset(view.group, view.broker, message.state)
     }

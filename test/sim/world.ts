@@ -157,13 +157,13 @@ export class World {
    * Begins asynchronous work, and lets time pass until it is done.
    * @throws Violation
    */
-  complete (what: string, withinMs: number, work: () => Promise<unknown>): void {
-    let isDone = false
+  complete<T> (what: string, withinMs: number, work: () => Promise<T>): T {
+    const results: T[] = []
     this.spawn(async () => {
-      await work()
-      isDone = true
+      results.push(await work())
     })
-    this.await(what, withinMs, () => isDone)
+    this.await(what, withinMs, () => results.length > 0)
+    return results[0]!
   }
 
   #step (event: Planned): void {

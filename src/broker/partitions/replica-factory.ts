@@ -11,6 +11,7 @@ import type { RaftGroupKey, MemberId, ThreadIndex } from '../../base/ids.ts'
 import type { Logger } from '../../base/logging/logger.ts'
 import { type MetricRow, metrics } from '../../base/metrics/metrics.ts'
 import type { RandomSource } from '../../base/prng.ts'
+import { sealedTransfersLevel } from '../../base/versions.ts'
 import type { Log } from '../../log/log.ts'
 import type { AmnesiaNote, AmnesiaNotes } from '../../replica/amnesia-notes.ts'
 import type { ReadThrottle } from '../../log/reading/read-throttle.ts'
@@ -57,6 +58,7 @@ export class ReplicaFactory {
   readonly #timing: ReplicaTiming
   readonly #limits: RaftLimits
   readonly #isUnfit = (member: MemberId): boolean => this.#options.metadata()?.unfitCauses.has(member) === true
+  readonly #maySeal: () => boolean
   readonly #creditTo: ReplicaOptions['creditTo']
 
   constructor (options: ReplicasOptions) {
@@ -64,6 +66,7 @@ export class ReplicaFactory {
     this.#options = options
     this.#timing = timingOf(config)
     const featureLevel = (): number => options.metadata()?.cluster.featureLevel ?? 0
+    this.#maySeal = () => featureLevel() >= sealedTransfersLevel
     this.links = new ThreadLinks(options.clock, config.raftRttMs, featureLevel, config.enableFollowerRead)
     const messageBytesMax = Math.min(config.performanceMaxBatchBytes, messageBytesCeiling)
     this.#limits = { inflightBytesMax, inflightMessagesMax, messageBytesMax }
@@ -122,6 +125,8 @@ export class ReplicaFactory {
       // The metadata log is not throttled, because a returning broker can do nothing until it has the metadata.
       readEntries: entriesReader(log.directory, reader, group === metadataGroupKey ? undefined : throttle),
       isUnfit: this.#isUnfit,
+      // No client sees the offsets of internal logs.
+      maySeal: catchUp.isInternal === true ? undefined : this.#maySeal,
       ...catchUp,
       handover: isWhole ? catchUp.handover : undefined,
       creditTo: this.#creditTo,

@@ -30,14 +30,17 @@ export function rewriteGroups (table: GroupTable, boundsOf: BoundsOf, at: number
 
 /** Lowers the offsets that lie beyond their logs, because their groups would skip the next messages. */
 function fitOffsets (offsets: CommittedOffsets, boundsOf: BoundsOf): void {
-  for (const [topicId, at, rows] of offsets.save()) {
+  for (const [topicId, at, rows, notes] of offsets.save()) {
+    const metadata = new Map(notes)
     // Each offset takes three numbers. The loop runs backwards, because deleting an offset moves the later ones.
     for (let end = rows.length; end > 0; end -= 3) {
       const [partition, offset, leaderEpoch] = rows.slice(end - 3, end) as [number, number, number]
       const log = boundsOf(topicId, partition)
       if (log === undefined) offsets.delete(topicId, [partition])
       else if (offset > log.end || leaderEpoch > log.lastTerm) {
-        offsets.commit(topicId, [[partition, Math.min(offset, log.visibleEnd), -1, '']], at)
+        // The epoch of a valid offset can be newer than the log, because a leader need not write in its term.
+        const note = offset > log.end ? '' : metadata.get(partition) ?? ''
+        offsets.commit(topicId, [[partition, Math.min(offset, log.visibleEnd), -1, note]], at)
       }
     }
   }

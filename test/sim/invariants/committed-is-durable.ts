@@ -41,8 +41,9 @@ export class CommittedIsDurable implements Invariant {
     if (last === undefined || possible.length === 0) return
     const alone = possible.some(({ voters, outgoing }) => voters.length === 1 && outgoing.length === 0)
     // Raft, 5.4.2: an entry of an older term is committed by one of this term behind it. A single voter needs nobody's
-    // consent.
-    if (last.term !== term && !alone) {
+    // consent, and the heir of a sealed log only learns what its predecessor has committed.
+    const isInherited = replica.hasInherited && highWatermark <= group.committedEnd
+    if (last.term !== term && !alone && !isInherited) {
       this.#violate(
         'CommittedIsDurable',
         `${group.name}: broker ${replica.broker}, leader of term ${term}, commits offset ${

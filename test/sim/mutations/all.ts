@@ -48,6 +48,7 @@ import {
 } from './transactions.ts'
 import { trustOldMetadata } from './trust-old-metadata.ts'
 import { voteWithoutPersisting } from './vote-without-persisting.ts'
+import { seals } from './seals.ts'
 import { sessions } from './sessions.ts'
 import { threads } from './threads.ts'
 import { workflows } from './workflows.ts'
@@ -112,6 +113,7 @@ export const mutations: readonly Mutation[] = [
   ...journal,
   ...diskFailures,
   ...offsets,
+  ...seals,
   ...sessions,
   ...workflows,
   ...backups,

@@ -10,6 +10,7 @@ import { offsets } from './offsets.ts'
 import { racks } from './racks.ts'
 import { regressions } from './regressions.ts'
 import type { Scenario } from './scenario.ts'
+import { seals } from './seals.ts'
 import { sessions } from './sessions.ts'
 import { threads } from './threads.ts'
 import { workflows } from './workflows.ts'
@@ -25,6 +26,7 @@ export type ScenarioName =
   keyof typeof offsets |
   keyof typeof racks |
   keyof typeof regressions |
+  keyof typeof seals |
   keyof typeof sessions |
   keyof typeof threads |
   keyof typeof workflows
@@ -36,6 +38,7 @@ export const scenarios: Readonly<Record<ScenarioName, Scenario>> = {
   ...diskFailures,
   ...compaction,
   ...offsets,
+  ...seals,
   ...sessions,
   ...racks,
   ...workflows,

@@ -22,11 +22,14 @@ function sparse (changes: Partial<SparseShape>, more: Partial<Shape> = {}): Omit
   return { subject: 'sparse', shape: { ...sparseBase, ...more, sparse: shape } }
 }
 
+/** Unlike a transfer, this leaves a hidden batch in the log. */
+const failover = { fault: 'kill', on: 'leader', forMs: 500 } as const
+
 export const offsets = {
   'idle-elections': {
-    story: 'the leader of an idle partition changes twice while consumers wait',
+    story: 'the leader of an idle partition changes three times while consumers wait',
     ...sparse({ writesMs: 1000 }),
-    script: [{ handTo: 'second' }, { handTo: 'third' }, { waitMs: 1500 }]
+    script: [failover, { handTo: 'first' }, failover, { waitMs: 1500 }]
   },
   'hidden-runs': {
     story: 'a broker restarts with a log whose few messages lie between long runs of delayed ones',
@@ -40,7 +43,7 @@ export const offsets = {
     story: 'retention empties a log that ends with hidden batches, which is then moved',
     ...sparse({ replicas: 2, retentionMs: 1000, writesMs: 1000 }),
     script: [
-      { handTo: 'second' },
+      { fault: 'kill', on: 'first' },
       { waitMs: 5000 },
       { moveTo: ['spare'] },
       { waitMs: 500 }

@@ -67,7 +67,7 @@ export class Player {
       this.#wait(jitterMs * this.#field.random.next())
       if ('fault' in step) this.#strike(step)
       else if ('moveTo' in step) this.#move(step)
-      else if ('handTo' in step) this.#handOver(this.#brokerOf(step.handTo))
+      else if ('handTo' in step) this.#handOver(this.#brokerOf(step.handTo), step.waits)
       else if ('waitMs' in step) this.#wait(step.waitMs)
       else {
         const { number } = this.#brokerOf(step.on)
@@ -107,7 +107,7 @@ export class Player {
   }
 
   /** Makes the broker the preferred leader, and asks for its election. */
-  #handOver (broker: SimBroker): void {
+  #handOver (broker: SimBroker, waits = true): void {
     const { client } = this.#options
     this.#reassign([broker.number, ...this.#voters.filter(voter => voter !== broker.number)])
     const request = { electionType: 0, topics: [{ name: client.topic, partitions: [0] }], timeoutMs }
@@ -120,7 +120,7 @@ export class Player {
       }
     }
     ask()
-    this.#until(`broker ${broker.number} leads`, () => this.#leader === broker)
+    if (waits) this.#until(`broker ${broker.number} leads`, () => this.#leader === broker)
     isOver = true
   }
 
@@ -142,13 +142,14 @@ export class Player {
     return this.#group.newestConfiguration()?.configuration.voters ?? []
   }
 
-  /** The leader of the newest term, if it still runs and has committed an entry of its own. */
+  /** The leader of the newest term, if it still runs and has committed an entry of its own, or needs none. */
   get #leader (): SimBroker | undefined {
     const { leaders, replicas, committed } = this.#group
     const term = Math.max(...leaders.keys())
     const broker = this.#field.brokers.find(({ number }) => number === leaders.get(term))
     const replica = broker === undefined ? undefined : replicas.get(broker.number)
-    const leads = replica?.role === 'leader' && broker!.accept !== undefined && committed.at(-1)?.term === term
+    const leads = replica?.role === 'leader' && broker!.accept !== undefined &&
+      (committed.at(-1)?.term === term || replica.hasInherited)
     return leads ? broker : undefined
   }
 

@@ -50,8 +50,8 @@ export interface MoveStep {
 export type Step =
   FaultStep |
   MoveStep |
-  /** Has the leader hand over to another voter, and waits until that one leads. */
-  { readonly handTo: Role } |
+  /** Has the leader hand over to another voter, and waits until that one leads unless `waits` is false. */
+  { readonly handTo: Role, readonly waits?: boolean } |
   { readonly waitMs: number } |
   /** Waits until the trace has had this note about a broker since the script began. */
   { readonly awaitNote: string, readonly on: Role } |

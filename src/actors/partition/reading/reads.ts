@@ -181,7 +181,7 @@ export class Reads {
   #diverging ({ offset, lastFetchedEpoch = -1 }: Fetch): { readonly epoch: number, readonly endOffset: number } | null {
     if (lastFetchedEpoch < 0) return null
     const { log, readable, term } = this.#replica
-    // A partition's only replica can become leader without writing anything in its new term. A client that names this
+    // A replica can become leader without writing anything in its new term. A client that names this
     // term has not diverged, although the check below would say so.
     if (readable && lastFetchedEpoch === term && log.lastTerm < term) return null
     // A follower that lacks the client's records may simply be lagging. The records are known to be lost only once the
@@ -189,6 +189,8 @@ export class Reads {
     if (!readable && log.lastTerm <= lastFetchedEpoch) return null
     const end = log.epochEndOffset(lastFetchedEpoch as Term)
     if (end === undefined) return null // retention has removed that epoch
+    // The same holds once such a term is over, if the client stands where the messages ended at that time.
+    if (end.term < lastFetchedEpoch && offset <= end.endOffset && log.skipHidden(offset) >= end.endOffset) return null
     return end.term < lastFetchedEpoch || end.endOffset < offset ? { epoch: end.term, endOffset: end.endOffset } : null
   }
 
