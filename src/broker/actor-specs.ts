@@ -71,6 +71,8 @@ export interface ReactorInit {
   readonly choosesReplicas?: boolean
   /** Whether `performance.write_cache_size` is set, so that the cache must not grow beyond it in a burst. */
   readonly isWriteCacheGiven?: boolean
+  /** The settings that a file, flag, variable or option names. */
+  readonly givenSettings?: ReadonlyArray<keyof BrokerConfig>
   /** The settings as operators see them, for DescribeBroker. */
   readonly shownSettings?: readonly ShownSetting[]
   readonly metrics: SharedArrayBuffer

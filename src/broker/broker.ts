@@ -236,6 +236,7 @@ export async function startBroker (options: BrokerOptions = {}, hooks: BrokerHoo
     choosesReplicas: !isGiven('defaultReplicationFactor'),
     ownsProcess: hooks.ownsProcess === true,
     isWriteCacheGiven: isGiven('performanceWriteCacheBytes'),
+    givenSettings: (Object.keys(config) as Array<keyof typeof config>).filter(isGiven),
     shownSettings: shownSettings(config, hooks.sources, sizing.defaults),
     securityFiles: (await securityFiles).current
   }))

@@ -73,6 +73,7 @@ import { SharedSlots } from '../runtime/threads/shared-slots.ts'
 import { Scans } from '../maintenance/scans.ts'
 import { burstFactor, creditRequests, keptOpenMax, requestMemoryBytes, weightLimits } from './reactor/thread-budgets.ts'
 import { noAudit } from '../security/audit.ts'
+import { withInherited } from '../config/cluster-defaults.ts'
 
 /** The bytes that one thread's connections may have in flight to one partition. Distant replicas need this many. */
 const creditBytesMax = 12 * 1024 * 1024
@@ -359,7 +360,9 @@ class Reactor {
           // Clients are waiting for a partition that has run before, and for those of groups, transactions and jobs.
           return await this.#openings.run(!fresh || isInternal(spec), async () => {
             if (isStopped()) throw new Error(stoppedBeforeStart)
-            return await this.#partitions.make(context, spec, this.#gateway?.metadata.byId(spec.topicId)?.config)
+            const metadata = this.#gateway?.metadata
+            const own = metadata?.byId(spec.topicId)?.config
+            return await this.#partitions.make(context, spec, own && withInherited(own, metadata!.cluster))
           }).catch((error: unknown) => {
             // The next measurement would come too late, because a broker that has been ready once stays ready.
             if (isDiskFull(error) && !wasPostponed) this.#partitions.countPostponed(1)

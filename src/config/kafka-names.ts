@@ -9,7 +9,7 @@ import { topicSettings } from './topic-config.ts'
 /** A name that ends with `*` is a prefix. `key` is null if no broker setting corresponds. */
 export type KafkaName = readonly [name: string, key: string | null, note?: string]
 
-const ofTopics = (name: string): string => `set \`${name}\` on each topic`
+const ofTopics = (name: string): string => `run \`ringmq cluster defaults --set ${name}=VALUE\``
 const internalTopics = 'the brokers choose the partitions and replicas of internal topics'
 
 const listed: readonly KafkaName[] = [
@@ -27,6 +27,7 @@ const listed: readonly KafkaName[] = [
   ['num.network.threads', 'threads', 'keep the default of one per core'],
   ['num.io.threads', 'threads', 'keep the default of one per core'],
   ['max.connections', 'max_connections'],
+  ['max.connections.per.ip', null, '`max_connections` limits all addresses together'],
   ['connections.max.idle.ms', 'performance.connection_idle_timeout'],
   ['socket.request.max.bytes', 'max_request_bytes'],
   ['message.max.bytes', 'message_max_bytes'],
@@ -71,7 +72,7 @@ const listed: readonly KafkaName[] = [
   ['sasl.kerberos.*', null, 'there is no Kerberos']
 ]
 
-/** Adds the defaults for topics and groups that only Kafka can set for a whole broker. */
+/** Adds the defaults for topics and groups that only Kafka has in a broker's file. */
 export function kafkaNames (): KafkaName[] {
   const topics = topicSettings.flatMap(({ name, brokerWide, idle, reason }): KafkaName[] =>
     brokerWide === undefined || idle === true || name.startsWith('ringmq.') ||

@@ -1,5 +1,5 @@
 /**
- * The rates of Kafka's replication throttle. They are the only broker settings that are stored in the cluster's
+ * The rates of Kafka's replication throttle. Like the defaults of topics, they are stored in the cluster's
  * metadata, so that they can change while the brokers run.
  */
 import type { ValueRange } from './setting-value.ts'

@@ -113,5 +113,7 @@ export interface DescribedSetting {
   readonly value: string | null
   /** The default value; null if there is none. */
   readonly fallback: string | null
+  /** Whether the configuration names the setting, even if only to repeat its default. */
+  readonly isGiven?: boolean
   readonly doc: string
 }

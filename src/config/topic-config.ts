@@ -20,6 +20,8 @@ export interface TopicSetting extends ValueRange {
   readonly doc: string
   /** Kafka's name for the broker's setting that applies to topics without their own value. */
   readonly brokerWide?: string
+  /** The name and value under which Kafka reports the built-in default, if `brokerWide` has none there. */
+  readonly lastSynonym?: { readonly name: string, readonly value: string }
   /** The default: a value, or the broker's setting that it comes from. */
   readonly fallback: string | { readonly setting: BrokerDefault }
   readonly idle?: true
@@ -53,6 +55,7 @@ export const topicSettings: readonly TopicSetting[] = [
     min: -1,
     fallback: { setting: 'logRetentionMs' },
     brokerWide: 'log.retention.ms',
+    lastSynonym: { name: 'log.retention.hours', value: '168' },
     doc: 'Age in milliseconds above which a closed segment is deleted; -1 keeps everything.'
   },
   {
@@ -76,6 +79,7 @@ export const topicSettings: readonly TopicSetting[] = [
     min: 1,
     fallback: '604800000',
     brokerWide: 'log.roll.ms',
+    lastSynonym: { name: 'log.roll.hours', value: '168' },
     doc: 'Age in milliseconds at which a segment is closed, so that retention can delete it. ' +
       'It is checked about once a minute.'
   },
@@ -208,6 +212,7 @@ export const topicSettings: readonly TopicSetting[] = [
     min: 0,
     fallback: never,
     brokerWide: 'log.flush.interval.ms',
+    lastSynonym: { name: 'log.flush.scheduler.interval.ms', value: never },
     doc: 'Longest time in milliseconds until a batch is on disk. It cannot make syncs rarer than `log.flush`.'
   },
   {
@@ -294,6 +299,7 @@ export const topicSettings: readonly TopicSetting[] = [
     min: 0,
     fallback: '0',
     brokerWide: 'log.roll.jitter.ms',
+    lastSynonym: { name: 'log.roll.jitter.hours', value: '0' },
     idle: true,
     doc: 'How much earlier than `segment.ms` a segment may be closed; RingMQ never closes one earlier.'
   },
@@ -430,7 +436,7 @@ const removed = new Set(['message.format.version', 'message.timestamp.difference
 
 export const topicSetting = (name: string): TopicSetting | undefined => byName.get(name)
 
-/** Returns whether the `cleanup.policy` in a topic's own settings includes this policy. */
+/** Returns whether the `cleanup.policy` in a topic's settings includes this policy. */
 export function hasCleanupPolicy (config: Readonly<Record<string, string>>, policy: 'compact' | 'delete'): boolean {
   return listElements(config['cleanup.policy'] ?? 'delete').includes(policy)
 }
@@ -479,7 +485,7 @@ export function canonicalValue (setting: TopicSetting, stored: string): string {
 }
 
 /** Truncates a client's input, so that an error message that quotes it fits into a protocol string. */
-const shortened = (text: string): string => text.length <= 100 ? text : `${text.slice(0, 100)}…`
+export const shortened = (text: string): string => text.length <= 100 ? text : `${text.slice(0, 100)}…`
 
 /**
  * Returns why a topic name is invalid, or undefined. Every name must pass this check before it is used in a path or a

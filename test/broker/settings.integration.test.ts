@@ -12,6 +12,8 @@ import { listConfigResources } from '../../src/protocol/apis/list-config-resourc
 import { openBroker, openClient, temporaryFolder } from './kit.ts'
 import type { RawClient } from '../support/raw-client.ts'
 import { append, batchOf, createTopic } from './requests.ts'
+import { alterConfigs } from '../../src/protocol/apis/alter-configs.ts'
+import { withInherited } from '../../src/config/cluster-defaults.ts'
 
 t.setTimeout(600_000)
 
@@ -129,8 +131,7 @@ t.test('only what was set counts as set, and defaults say where they come from',
     [['cleanup.policy', 'delete'], ['retention.ms', longMax]]
   )
   t.strictSame(topic['retention.ms']!.synonyms, [
-    { name: 'retention.ms', value: longMax, source: ofTopic },
-    { name: 'log.retention.ms', value: '604800000', source: ofDefault }
+    { name: 'retention.ms', value: longMax, source: ofTopic }
   ])
   t.match(topic['segment.bytes'], {
     value: '1048576',
@@ -224,13 +225,77 @@ t.test('settings that change outlive a restart', async t => {
   t.strictSame(await own(again), [['retention.ms', longMax], [throttled, '1:1']])
 })
 
-t.test("unlike in Kafka, a broker's defaults cannot change while it runs", async t => {
-  const client = await openClient(t, await openBroker(t))
-  const configs = [{ name: 'log.retention.ms', configOperation: 0, value: '60000' }]
-  const resources = [{ resourceType: 4, resourceName: '', configs }]
-  t.match(await client.call(incrementalAlterConfigs, 1, { resources, validateOnly: false }), {
-    resources: [{ errorCode: ErrorCode.INVALID_REQUEST, errorMessage: /cannot change while the broker runs/ }]
+async function setForBrokers (client: RawClient, name: string, value: string, resourceName = '', configOperation = 0) {
+  const resources = [{ resourceType: brokerType, resourceName, configs: [{ name, configOperation, value }] }]
+  return (await client.call(incrementalAlterConfigs, 1, { resources, validateOnly: false })).resources[0]!
+}
+
+t.test("defaults outrank the configuration and outlive a restart, with Kafka's sources and synonyms", async t => {
+  const options = { dataDir: await temporaryFolder(t), threads: 1, logRetentionMs: 604_800_000 }
+  const first = await openBroker(t, options)
+  let client = await openClient(t, first)
+  const sources = async (type: number, resource: string, name: string): Promise<string> =>
+    (await settingsOf(client, type, resource))[name]!.synonyms.map(one => `${one.source}:${one.name}=${one.value}`)
+      .join(' ')
+  const sendLarge = async (topic: string) => (await append(client, topic, 0, batchOf(['x'.repeat(500)]))).errorCode
+  await createTopic(client, 'a')
+  await createTopic(client, 'own', 1, { 'retention.ms': '7', 'max.message.bytes': '1000' })
+  await setForBrokers(client, 'log.retention.ms', ' +9')
+  await setForBrokers(client, 'message.max.bytes', '200')
+  t.same([await sendLarge('a'), await sendLarge('own')], [ErrorCode.MESSAGE_TOO_LARGE, 0])
+  await first.close()
+  client = await openClient(t, await openBroker(t, options))
+  const inherited = '3:log.retention.ms=9 4:log.retention.ms=604800000 5:log.retention.hours=168'
+  t.equal(await sources(topicType, 'a', 'retention.ms'), inherited)
+  t.equal(await sources(topicType, 'own', 'retention.ms'), `1:retention.ms=7 ${inherited}`)
+  t.equal(await sources(brokerType, '1', 'log.retention.ms'), inherited)
+  t.equal(await sources(brokerType, '', 'log.retention.ms'), '3:log.retention.ms=9')
+  t.equal(await sendLarge('a'), ErrorCode.MESSAGE_TOO_LARGE)
+  const resources = [{ resourceType: brokerType, resourceName: '', configs: [{ name: 'log.roll.ms', value: '5' }] }]
+  await client.call(alterConfigs, 2, { resources, validateOnly: false })
+  t.same(Object.keys(await settingsOf(client, brokerType, '')), ['log.roll.ms'], 'AlterConfigs replaces them all')
+  t.equal(await sendLarge('a'), 0)
+})
+
+t.test("a later topic must suit the defaults, which outrank the broker's settings for new topics", async t => {
+  const client = await openClient(t, await openBroker(t, { deduplicationEnabled: true, compressionEnabled: true }))
+  await setForBrokers(client, 'log.cleanup.policy', 'compact', '', 2)
+  await setForBrokers(client, 'compression.type', 'lz4')
+  await createTopic(client, 'a')
+  t.match(await settingsOf(client, topicType, 'a'), {
+    'cleanup.policy': { value: 'delete,compact' },
+    'compression.type': { value: 'lz4' },
+    'ringmq.dedup': { value: 'off' }
   })
+  const configs = [{ name: 'ringmq.delay', value: 'true' }]
+  const topics = [{ name: 'b', numPartitions: 1, replicationFactor: 1, configs }]
+  t.match(await client.call(createTopics, 7, { topics }), { topics: [{ errorMessage: /inherits one of these/ }] })
+})
+
+t.test("a default of log.flush does not weaken a topic's flush.messages", async t => {
+  const flushOf = (own: Record<string, string>): string =>
+    logConfig(brokerConfig(), withInherited(own, { brokerConfigs: { '': { 'log.flush': 'os' } } })).flush
+  t.same([flushOf({}), flushOf({ 'flush.messages': '1' })], ['os', 'always'])
+})
+
+t.test("a setting that cannot change is refused with RingMQ's name for it", async t => {
+  const client = await openClient(t, await openBroker(t))
+  for (
+    const [name, broker, errorMessage] of [
+      ['num.partitions', '', /use num_partitions in broker.yaml/],
+      ['num_partitions', '', /set it in broker.yaml/],
+      ['max.connections.per.ip', '', /RingMQ does not have this Kafka setting/],
+      ['background.threads', '1', /RingMQ has no such setting/],
+      ['log.retention.hours', '', /log.retention_ms.*log.retention.ms needs no restart/],
+      ['message.max.bytes', '1', /--entity-default.*message_max_bytes/],
+      ['retention.ms', '1', /its default is log.retention.ms/],
+      ['ringmq.delay', '', /has no default/],
+      ['log.segment.bytes', '', /is 5, allowed: whole numbers from 65536/]
+    ] as const
+  ) {
+    t.match(await setForBrokers(client, name, '5', broker), { errorCode: ErrorCode.INVALID_REQUEST, errorMessage })
+  }
+  t.match(await setForBrokers(client, 'cleanup.policy', 'delete', '1'), { errorCode: 0 }, 'it applies already')
 })
 
 t.test('ListConfigResources names topics and brokers', async t => {

@@ -38,7 +38,7 @@ t.test('no Kafka setting is taken for a typing error', async t => {
 
 t.test('files, variables, options and flags name the counterpart in their own spelling', async t => {
   t.throws(() => load('log.retention.hours: 2160'), /use log.retention_ms: write the unit/)
-  t.throws(() => load('log.cleanup.policy: compact'), /set cleanup.policy on each topic/)
+  t.throws(() => load('log.cleanup.policy: compact'), /ringmq cluster defaults --set cleanup.policy=/)
   t.throws(() => load('ssl.keystore.location: x'), /use security.dir/)
   t.match(unknownVariables({ RINGMQ_LOG_DIRS: 'x' }), [/use RINGMQ_DATA_DIR/])
   t.throws(() => brokerConfig({ logDirs: 'x' } as object), /use dataDir/)

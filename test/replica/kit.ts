@@ -38,6 +38,7 @@ import type { Actor } from '../../src/runtime/actor.ts'
 import { FaultyDisk, losingAll } from '../disk/faulty-disk.ts'
 import { VirtualScheduler } from '../runtime/virtual-scheduler.ts'
 import { type BatchSeen, splitBatches } from '../log/kit.ts'
+import type { MetadataRead, ReadMetadata } from '../../src/actors/controller/messages.ts'
 
 export const groupId = 1 as ActorId
 export const votesId = 2 as ActorId
@@ -207,8 +208,11 @@ export class Node<State extends DerivedState = DerivedState> {
       }))
     )
     started(system.start(controllerId, async () => ({
-      receive: message => {
+      receive: (message, out) => {
         this.told.push(message)
+        if (message.kind !== 'read-metadata' || !this.reachesController) return
+        const { replyTo, correlation } = message as ReadMetadata
+        out.tell<MetadataRead>(replyTo, { kind: 'metadata-read', correlation, errorCode: 0, errorMessage: null })
       }
     })))
     started(system.start(clientId, async () => ({

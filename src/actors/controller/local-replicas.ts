@@ -38,6 +38,7 @@ import type { Held } from './metadata/snapshot.ts'
 import { targetOf, type Assignment, type MetadataState, type TopicState } from './metadata/state.ts'
 import type { Placer } from './options.ts'
 import type { PartitionConfigured } from '../partition/messages.ts'
+import { withInherited } from '../../config/cluster-defaults.ts'
 
 const placementRetryMs = 1000
 const removalRetryMs = 10_000
@@ -365,7 +366,7 @@ export class LocalReplicas {
       topicId,
       topic: name,
       partition,
-      config,
+      config: withInherited(config, this.#options.state),
       initial,
       voters,
       returningIdEnd,
@@ -374,7 +375,8 @@ export class LocalReplicas {
     }
   }
 
-  #tellConfig ({ config }: TopicState, actor: ActorId, out: Outbox): void {
+  #tellConfig (topic: TopicState, actor: ActorId, out: Outbox): void {
+    const config = withInherited(topic.config, this.#options.state)
     const { featureLevel } = this.#options.state
     out.tell<PartitionConfigured>(actor, { kind: 'partition-configured', config, featureLevel })
   }

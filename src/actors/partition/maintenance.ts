@@ -23,6 +23,8 @@ import type { Compaction } from './cleanup/compaction.ts'
 import type { Deletions } from './cleanup/deletions.ts'
 import type { PartitionConfig } from './messages.ts'
 import type { PartitionState } from './partition-state.ts'
+import type { RetentionGuard } from './cleanup/retention-guard.ts'
+import type { MetadataRead } from '../controller/messages.ts'
 
 /** The interval of checkpoints, and of syncs in flush mode `interval`, while a partition is being written to. */
 const maintenanceMs = 1000
@@ -54,7 +56,7 @@ interface RetentionCheck extends Message {
 interface CheckpointDue extends Message {
   readonly kind: 'checkpoint-due'
 }
-export type MaintenanceMessage = MaintenanceDue | RetentionCheck | CheckpointDue
+export type MaintenanceMessage = MaintenanceDue | RetentionCheck | CheckpointDue | MetadataRead
 const checkpointDue: CheckpointDue = { kind: 'checkpoint-due' }
 const maintenanceDue: MaintenanceDue = { kind: 'maintenance' }
 const retentionCheck: RetentionCheck = { kind: 'retention-check' }
@@ -68,8 +70,8 @@ export interface MaintenanceOptions extends Dates {
   readonly check: BatchCheck
   readonly checkpoints: CheckpointPace | undefined
   readonly limits: () => PartitionConfig
-  /** Returns whether the topic's settings are known to be current, which they are not just after a start. */
-  readonly hasCurrentSettings: () => boolean
+  /** Omitted if the settings cannot be outdated, as on a standalone broker or in the partition of jobs. */
+  readonly guard: RetentionGuard | undefined
 }
 
 interface Snapshot {
@@ -161,6 +163,10 @@ export class Maintenance {
     else if (message.kind === 'checkpoint-due') {
       this.#awaitsCheckpoint = false
       this.#checkpoint(out)
+    } else if (message.kind === 'metadata-read') {
+      if (this.#options.guard?.confirms(message, now) !== true) return
+      this.#removeFiles(out, now, true)
+      this.watchLog(out, now)
     } else this.#checkAfter(this.#applyRetention(out, now) ? this.#checkMs() : 2 * maintenanceMs, out, now)
   }
 
@@ -354,23 +360,28 @@ export class Maintenance {
     return isCovered
   }
 
-  /**
-   * Whether retention may delete records. The topic may have become compacted while this broker was down, so retention
-   * waits until the topic's settings are known to be current. There are three exceptions: a full disk, which may be
-   * unable to store new settings; a nearly full disk with pending messages; and a partition of jobs.
-   */
-  mayExpire (): boolean {
-    return this.#options.hasCurrentSettings() || this.#replica.log.rejection === 'full' ||
-      this.#pending.needsPromptRetention
+  /** Whether retention may delete records at once. Otherwise it does so when the settings have been confirmed. */
+  mayExpire (out: Outbox, now: number): boolean {
+    const { guard, wallMs } = this.#options
+    if (guard === undefined) return true
+    const { log } = this.#replica
+    const isDue = log.mayHaveExpired({
+      wallMs: wallMs(now),
+      expiryMs: expiryMsOf(this.#options, now),
+      limit: Math.min(this.#deletableEnd(), log.highWatermark) as Offset,
+      hiddenBytes: this.#pending.hiddenBytes
+    })
+    return guard.request(isDue, log.rejection === 'full' || this.#pending.needsPromptRetention, out, now)
   }
 
   /** Deletes the segments that are no longer needed. Returns false if one must first be covered by a snapshot. */
-  #removeFiles (out: Outbox, now: number): boolean {
+  #removeFiles (out: Outbox, now: number, isConfirmed = false): boolean {
     const { log } = this.#replica
     this.#pending.releaseFiles(out, this.#compaction.isActive)
     const neededFrom = this.#replica.state.neededFrom(log.snapshotOffset)
     this.#noteSaved()
-    const [limit, expiryMs] = [this.mayExpire() ? this.#deletableEnd() : 0, expiryMsOf(this.#options, now)]
+    const limit = isConfirmed || this.mayExpire(out, now) ? this.#deletableEnd() : 0
+    const expiryMs = expiryMsOf(this.#options, now)
     log.applyRetention(this.#options.wallMs(now), out, limit, this.#pending.hiddenBytes, expiryMs)
     const [first, second = first] = log.readableSegments
     const isCovered = neededFrom === Infinity && second!.base <= log.snapshotOffset

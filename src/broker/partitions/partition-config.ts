@@ -31,7 +31,7 @@ function number (config: BrokerConfig, topic: TopicConfig, name: string): number
   return Math.min(value, Number.MAX_SAFE_INTEGER)
 }
 
-/** @param topic  the topic's own settings, which override the broker's */
+/** @param topic  the topic's own and inherited settings, which override the broker's */
 export function logConfig (config: BrokerConfig, topic: TopicConfig): LogConfig {
   const keepsAll = !hasCleanupPolicy(topic, 'delete')
   const isCompacted = hasCleanupPolicy(topic, 'compact')
@@ -54,7 +54,8 @@ export function logConfig (config: BrokerConfig, topic: TopicConfig): LogConfig 
  * everything else. Without it, Kafka's flush settings can only make a topic sync more often than the broker's default.
  */
 function flushing (config: BrokerConfig, topic: TopicConfig): Pick<LogConfig, 'flush' | 'flushIntervalMs'> {
-  const { logFlush, logFlushIntervalMs } = config
+  const { logFlushIntervalMs } = config
+  const logFlush = topic['log.flush'] as LogConfig['flush'] | undefined ?? config.logFlush
   if (isInternal({ config: topic })) return { flush: config.logInternalFlush, flushIntervalMs: logFlushIntervalMs }
   const own = topic['ringmq.flush'] as LogConfig['flush'] | undefined
   const [messages, everyMs] = [number(config, topic, 'flush.messages'), number(config, topic, 'flush.ms')]

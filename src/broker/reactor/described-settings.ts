@@ -61,12 +61,12 @@ const constants: ReadonlyArray<[name: string, type: ValueType, value: string, do
   ['inter.broker.protocol.version', 'string', '4.3', 'The Kafka version that clients may assume.']
 ]
 
-export function describedSettings (
-  { config, defaults, listenerConfigs, broker: { nodeId, host, port }, listeners: advertised }: ReactorInit
-): ReadonlyMap<string, DescribedSetting> {
-  const ofConfig = (setting: keyof BrokerConfig): Pick<DescribedSetting, 'value' | 'fallback'> => ({
+export function describedSettings (init: ReactorInit): ReadonlyMap<string, DescribedSetting> {
+  const { config, defaults, listenerConfigs, broker: { nodeId, host, port }, listeners: advertised } = init
+  const ofConfig = (setting: keyof BrokerConfig): Pick<DescribedSetting, 'value' | 'fallback' | 'isGiven'> => ({
     value: text(config[setting]),
-    fallback: text(defaults[setting])
+    fallback: text(defaults[setting]),
+    isGiven: init.givenSettings?.includes(setting) === true
   })
   const own = (name: string, type: ValueType, value: string, doc: string): DescribedSetting => ({
     name,

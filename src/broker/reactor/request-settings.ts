@@ -16,6 +16,7 @@ type Settings = Pick<
   'enableFollowerRead' |
   'brokerSettings' |
   'choosesReplicas' |
+  'shownSettings' |
   'topicDefaults' |
   'compress' |
   'threads' |
@@ -38,6 +39,7 @@ export function requestSettings (context: ThreadContext<ReactorInit>, logger: Lo
     enableFollowerRead: config.enableFollowerRead,
     choosesReplicas: init.choosesReplicas === true,
     brokerSettings: describedSettings(init),
+    shownSettings: new Map(init.shownSettings?.map(setting => [setting.name, setting])),
     logLevel: sharedLevel === undefined ? undefined : announced(new SharedLevel(sharedLevel), logger),
     topicDefaults: {
       ...compressionDefaults(config),

@@ -121,6 +121,8 @@ export interface RetentionMoment {
 
 /** Applies retention to one log. It reads the timestamps of each closed segment from its files only once. */
 export class Retention {
+  /** The newest check. One that comes while timestamps are being read takes the place of the earlier one. */
+  #moment: RetentionMoment | undefined
   readonly #disk: Disk
   readonly #scan: Scan
   readonly #onExpired: OnExpired
@@ -144,6 +146,7 @@ export class Retention {
    * from disk, it starts a background job instead, and the log later passes that job's result to {@link expired}.
    */
   check (config: LogConfig, moment: RetentionMoment, out: EffectSink): Offset | undefined {
+    this.#moment = moment
     const closed = this.#closed
     if (closed.length === 0 || this.#jobs.has('retention')) return undefined
     const { retentionMs } = config
@@ -156,9 +159,16 @@ export class Retention {
         await this.#loadTimestamps(segment, oldestMs, moment.wallMs)
         if (isTooOld(segment, oldestMs, moment.wallMs) === false) break
       }
-      return moment
+      return this.#moment
     })
     return undefined
+  }
+
+  mayHaveExpired (config: LogConfig, { wallMs, expiryMs, limit, hiddenBytes }: RetentionMoment): boolean {
+    const [oldest] = this.#closed
+    if (oldest === undefined) return false
+    if (config.retentionMs >= 0 && isTooOld(oldest, expiryMs - config.retentionMs, wallMs) === undefined) return true
+    return expiredSegments(this.#files.readableSegments, { ...config, limit, hiddenBytes }, wallMs, expiryMs).count > 0
   }
 
   /** The closed segments that are not below the log start. Empty if all written data lies below the start. */

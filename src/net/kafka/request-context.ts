@@ -15,6 +15,7 @@ import type { MetadataCache } from '../gateway/metadata-cache.ts'
 import type { FetchReader } from './fetch-reader.ts'
 import type { Exchange, Session } from './session.ts'
 import type { ThreadAddresses } from './thread-addresses.ts'
+import type { ShownSetting } from '../../config/shown-settings.ts'
 
 export interface BrokerIdentity {
   readonly nodeId: number
@@ -41,6 +42,8 @@ export interface RequestOptions {
   readonly autoCreateTopics: boolean
   /** The settings that a new topic gets unless the client that creates it sets them. */
   readonly topicDefaults?: Readonly<Record<string, string>>
+  /** The broker's settings by their keys in `broker.yaml`. */
+  readonly shownSettings?: ReadonlyMap<string, ShownSetting>
   /** Compresses a batch according to its topic's `compression.type`. If absent, batches are stored unchanged. */
   readonly compress?: (batch: Uint8Array, type: string) => Uint8Array
   /** The broker's settings by name, for DescribeConfigs. They are also the defaults of topics. */

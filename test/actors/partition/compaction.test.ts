@@ -251,7 +251,9 @@ t.test('after a start, retention and new entries wait for current settings', asy
     const node = cluster.at(1)
     await cluster.put('a=1', 'a=2')
     node.tell({ kind: 'partition-assigned', voters: [1], generation: 0, settled: true, certain: false })
+    node.reachesController = false
     await cluster.run(100_000)
+    node.reachesController = true
     t.same(recordsOf(node), ['a=1', 'a=2'])
     cluster.assign([1], 0, true)
     await cluster.hold(left)

@@ -238,7 +238,8 @@ export class Active {
         return [records, { kind: 'topics-deleted', results }]
       }
       case 'alter-configs': {
-        const decisions = [decideAlterConfigs(request.topics, state), decideBrokerConfigs(request.brokers ?? [], state)]
+        const ofTopics = decideAlterConfigs(request.topics, state)
+        const decisions = [ofTopics, decideBrokerConfigs(request.brokers ?? [], state, ofTopics.records)]
         const results = decisions.flatMap(({ results }) => results)
         return [decisions.flatMap(({ records }) => records), { kind: 'configs-altered', results }]
       }

@@ -1,26 +1,33 @@
-/** Decides on changes to the broker settings that the metadata stores. */
+/** Decides on changes to the broker settings that the metadata stores: throttles, and the defaults of topics. */
+import { settingsByDefault, withInherited } from '../../../config/cluster-defaults.ts'
+import { readTopicSetting, type TopicSetting } from '../../../config/topic-config.ts'
 import { allBrokers, isRate, rateRange } from '../../../config/replication-rates.ts'
 import { readValue } from '../../../config/setting-value.ts'
 import { ErrorCode } from '../../../domain/error-code.ts'
 import type { NodeId } from '../../../base/ids.ts'
-import { brokerConfigLevel } from '../../../base/versions.ts'
-import type { BrokerConfigRequest, NamedResult } from '../messages.ts'
+import { brokerConfigLevel, topicDefaultsLevel } from '../../../base/versions.ts'
+import type { BrokerConfigRequest, ConfigChange, NamedResult } from '../messages.ts'
 import type { MetadataRecord } from '../metadata/record.ts'
 import type { MetadataState } from '../metadata/state.ts'
 import { problem, type Problem } from './draft.ts'
+import { configProblem, levelProblem, wantedValue } from './config-decisions.ts'
 
 type Config = Readonly<Record<string, string>>
 
+/** @param earlier  the records of the same request, which `state` does not include yet */
 export function decideBrokerConfigs (
   requests: readonly BrokerConfigRequest[],
-  state: MetadataState
+  state: MetadataState,
+  earlier: readonly MetadataRecord[] = []
 ): { readonly records: readonly MetadataRecord[], readonly results: readonly NamedResult[] } {
   const changed = new Map<string, Config>()
   const results = requests.map((request): NamedResult => {
     const { broker } = request
     const before = changed.get(broker) ?? state.brokerConfigs[broker] ?? {}
-    const altered = brokerProblem(broker, state) ?? alter(before, request)
+    const altered = brokerProblem(broker, state) ?? alter(before, request, state.featureLevel)
     if ('errorCode' in altered) return { name: broker, ...altered }
+    const conflict = broker === allBrokers ? inheritanceProblem(altered.config, state, earlier) : undefined
+    if (conflict !== undefined) return { name: broker, ...conflict }
     if (JSON.stringify(altered.config) !== JSON.stringify(before)) changed.set(broker, altered.config)
     return { name: broker, errorCode: ErrorCode.NONE, errorMessage: null }
   })
@@ -40,20 +47,68 @@ function brokerProblem (broker: string, { featureLevel, brokers }: MetadataState
 }
 
 /** Returns a broker's settings with all requested changes applied, or an error if any change is invalid. */
-function alter (before: Config, { replace, changes }: BrokerConfigRequest): { readonly config: Config } | Problem {
+function alter (
+  before: Config,
+  { broker, replace, changes }: BrokerConfigRequest,
+  featureLevel: number
+): { readonly config: Config } | Problem {
   const config = new Map(replace ? [] : Object.entries(before))
-  for (const { name, operation, value } of changes) {
+  for (const change of changes) {
+    const { name, operation } = change
     if (operation === 'delete') {
       config.delete(name)
       continue
     }
-    if (!isRate(name)) return problem(ErrorCode.INVALID_REQUEST, `${name} cannot change while the broker runs`)
-    if (operation !== 'set') {
-      return problem(ErrorCode.INVALID_CONFIG, `${name} is not a list: it can only be set or deleted`)
-    }
-    const read = readValue(value ?? '', rateRange)
-    if (read.problem !== undefined) return problem(ErrorCode.INVALID_CONFIG, `${name} allows ${read.problem}`)
-    config.set(name, read.value)
+    const setting = broker === allBrokers ? settingsByDefault.get(name) : undefined
+    const value = setting === undefined ? readRate(change) : readDefault(change, setting, before[name], featureLevel)
+    if (typeof value !== 'string') return value
+    config.set(name, value)
   }
   return { config: Object.fromEntries(config) }
+}
+
+function readRate ({ name, operation, value }: ConfigChange): string | Problem {
+  if (!isRate(name)) return problem(ErrorCode.INVALID_REQUEST, `${name} cannot change while the broker runs`)
+  if (operation !== 'set') {
+    return problem(ErrorCode.INVALID_CONFIG, `${name} is not a list: it can only be set or deleted`)
+  }
+  const read = readValue(value ?? '', rateRange)
+  return read.value ?? problem(ErrorCode.INVALID_CONFIG, `${name} allows ${read.problem}`)
+}
+
+function readDefault (
+  change: ConfigChange,
+  { name }: TopicSetting,
+  before: string | undefined,
+  featureLevel: number
+): string | Problem {
+  const tooEarly = levelProblem(change.name, topicDefaultsLevel, featureLevel)
+  if (tooEarly !== undefined) return problem(ErrorCode.INVALID_CONFIG, tooEarly)
+  const wanted = wantedValue({ ...change, name }, before)
+  if (wanted.problem !== undefined) return problem(ErrorCode.INVALID_CONFIG, wanted.problem)
+  const read = readTopicSetting(name, wanted.value)
+  // Kafka has another code for an invalid value of a broker than for one of a topic.
+  return read.value ?? problem(ErrorCode.INVALID_REQUEST, `the default of ${read.problem}`)
+}
+
+/** Returns an error if a new topic, or one that is valid now, could not inherit these defaults. */
+function inheritanceProblem (
+  defaults: Config,
+  { topics, featureLevel, brokerConfigs }: MetadataState,
+  earlier: readonly MetadataRecord[]
+): Problem | undefined {
+  // At a level that has defaults, no setting depends on the number of replicas.
+  const before = { replicas: Infinity, featureLevel, brokerConfigs }
+  const after = { ...before, brokerConfigs: { [allBrokers]: defaults } }
+  const contradiction = configProblem(withInherited({}, after), after)
+  if (contradiction !== undefined) return problem(ErrorCode.INVALID_CONFIG, `the default of ${contradiction}`)
+  const altered = new Map(earlier.flatMap(one => one.kind === 'topic-config-changed' ? [[one.id, one.config]] : []))
+  const [first, ...others] = topics.values().flatMap(({ id, name, config }) => {
+    const own = altered.get(id) ?? config
+    const reason = configProblem(own, after)
+    return reason === undefined || configProblem(own, before) !== undefined ? [] : [{ name, reason }]
+  })
+  if (first === undefined) return undefined
+  const more = others.length === 0 ? '' : ` and ${others.length} more`
+  return problem(ErrorCode.INVALID_CONFIG, `the defaults do not suit topic ${first.name}${more}: ${first.reason}`)
 }

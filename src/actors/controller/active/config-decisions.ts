@@ -5,6 +5,7 @@ import { listElements, type ReadValue } from '../../../config/setting-value.ts'
 import { hasCleanupPolicy, readTopicSetting, topicSetting } from '../../../config/topic-config.ts'
 import { compactionLevel, dedupLevel, keyPartitionsLevel } from '../../../base/versions.ts'
 import type { ConfigChange, ConfigRequest } from '../messages.ts'
+import { type WithDefaults, withInherited } from '../../../config/cluster-defaults.ts'
 
 type Config = Readonly<Record<string, string>>
 
@@ -13,7 +14,7 @@ export type DecidedConfig =
   { readonly problem?: undefined, readonly config: Config, readonly changed: boolean }
 
 /** The facts that a topic's settings are validated against. */
-export interface ConfigContext {
+export interface ConfigContext extends WithDefaults {
   readonly replicas: number
   readonly featureLevel: number
 }
@@ -37,8 +38,15 @@ export function alteredConfig (
   return problem === undefined ? decided : { problem }
 }
 
-/** Returns why this topic cannot have these settings, or undefined if it can. */
-export function configProblem (config: Config, { replicas, featureLevel }: ConfigContext): string | undefined {
+/** Returns why this topic cannot have these settings together with those that it inherits, or undefined if it can. */
+export function configProblem (own: Config, context: ConfigContext): string | undefined {
+  const problem = effectiveProblem(withInherited(own, context), context)
+  return problem === undefined || problem === effectiveProblem(own, context)
+    ? problem
+    : `${problem}; the topic inherits one of these from the cluster's defaults, so give it a value of its own`
+}
+
+function effectiveProblem (config: Config, { replicas, featureLevel }: ConfigContext): string | undefined {
   return insyncProblem(config, { replicas, featureLevel }) ??
     lagProblem(config) ??
     newValueProblem(config, featureLevel) ??
@@ -52,7 +60,7 @@ export function configProblem (config: Config, { replicas, featureLevel }: Confi
 
 const isDeduplicated = (config: Config): boolean => (config['ringmq.dedup'] ?? 'off') !== 'off'
 
-function levelProblem (setting: string, neededLevel: number, featureLevel: number): string | undefined {
+export function levelProblem (setting: string, neededLevel: number, featureLevel: number): string | undefined {
   if (featureLevel >= neededLevel) return undefined
   return `${setting} needs feature level ${neededLevel}, and the cluster is at level ${featureLevel}; ` +
     'after all brokers are upgraded, run: ringmq cluster upgrade'
@@ -123,7 +131,8 @@ function changedConfig (
   return { config: Object.fromEntries(config), changed }
 }
 
-function wantedValue ({ name, operation, value }: ConfigChange, before: string | undefined): ReadValue {
+/** Returns the text that a change asks for, which is not validated yet. */
+export function wantedValue ({ name, operation, value }: ConfigChange, before: string | undefined): ReadValue {
   if (value === null) return { problem: `${name} has no value` }
   if (operation === 'set') return { value }
   const setting = topicSetting(name)

@@ -25,6 +25,7 @@ import type {
 } from '../messages.ts'
 import type { Members, MetadataRecord, TopicCreated } from '../metadata/record.ts'
 import { targetOf, type MetadataState } from '../metadata/state.ts'
+import { withInherited } from '../../../config/cluster-defaults.ts'
 
 export interface Decision<Result> {
   readonly records: readonly MetadataRecord[]
@@ -84,7 +85,11 @@ function createTopic (topic: TopicRequest, context: TopicContext, draft: Draft):
   if ('errorCode' in assignments) return assignments
   const replicas = assignments[0]!.length
   const { config } = decided
-  const wrong = configProblem(config, { replicas, featureLevel: state.featureLevel })
+  const wrong = configProblem(config, {
+    replicas,
+    featureLevel: state.featureLevel,
+    brokerConfigs: state.brokerConfigs
+  })
   if (wrong !== undefined) return problem(ErrorCode.INVALID_CONFIG, wrong)
   const shortage = draft.reserve(assignments)
   if (shortage !== undefined) return shortage
@@ -115,7 +120,7 @@ export function decideCreatePartitions (
       records.push({ kind: 'topic-config-changed', id: before.id, config })
     }
     records.push(decided)
-    const warning = growthWarning(topic.name, before.config, pinned)
+    const warning = growthWarning(topic.name, withInherited(before.config, context.state), pinned)
     return { name: topic.name, errorCode: ErrorCode.NONE, errorMessage: warning }
   })
   return { records, results }
@@ -220,7 +225,8 @@ export function decideAlterConfigs (topics: readonly ConfigRequest[], state: Met
       request.changes.every(({ name }) => isThrottledReplicas(name))
     if (isInternal(topic) && !onlyThrottles) return { name: request.topic, ...internalProblem(topic.name) }
     const replicas = Math.min(...topic.partitions.map(partition => targetOf(partition).length))
-    const altered = alteredConfig(topic.config, request, { replicas, featureLevel: state.featureLevel })
+    const { featureLevel, brokerConfigs } = state
+    const altered = alteredConfig(topic.config, request, { replicas, featureLevel, brokerConfigs })
     if (altered.problem !== undefined) return rejection(ErrorCode.INVALID_CONFIG, altered.problem)
     if (altered.changed) records.push({ kind: 'topic-config-changed', id: topic.id, config: altered.config })
     return { name: request.topic, errorCode: ErrorCode.NONE, errorMessage: null }

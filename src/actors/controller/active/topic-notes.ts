@@ -1,6 +1,7 @@
-/** Builds the log lines for topics that were created, changed or deleted. */
+/** Builds the log lines for topics that were created, changed or deleted, and for their defaults. */
 import type { MetadataRecord } from '../metadata/record.ts'
 import type { MetadataState } from '../metadata/state.ts'
+import { allBrokers } from '../../../config/replication-rates.ts'
 
 export interface Note {
   readonly fields: Readonly<Record<string, unknown>>
@@ -26,6 +27,10 @@ export function topicNotes (records: readonly MetadataRecord[], state: MetadataS
         }]
       case 'topic-config-changed':
         return [{ fields: { topic: nameOf(record.id), config: record.config }, text: 'topic settings changed' }]
+      case 'broker-config-changed':
+        return record.broker === allBrokers
+          ? [{ fields: { config: record.config }, text: 'cluster defaults changed' }]
+          : []
       case 'topic-renamed':
         return [{
           fields: { topic: nameOf(record.id), name: record.name },

@@ -15,6 +15,7 @@ import { assertFit, assertLevel } from '../registration.ts'
 import type { SecurityFeed } from '../security-feed.ts'
 import type { MetadataRecord } from './record.ts'
 import type { Change, MetadataState, TopicState } from './state.ts'
+import { allBrokers } from '../../../config/replication-rates.ts'
 
 export interface ChangedParts {
   readonly options: ControllerOptions
@@ -53,7 +54,8 @@ export class CommittedChanges {
       publisher.topic(topic.id, out)
     }
     if (change.deleted !== undefined) this.#deleted(change.deleted, out)
-    if (record.kind === 'feature-finalized') {
+    const changesDefaults = record.kind === 'broker-config-changed' && record.broker === allBrokers
+    if (changesDefaults || record.kind === 'feature-finalized') {
       for (const topic of this.#state.topics.values()) replicas.configured(topic, out)
     }
     if (change.brokers === true) this.#brokersChanged(record, out)

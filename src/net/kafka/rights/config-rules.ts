@@ -65,7 +65,8 @@ const textOf = ({ resourceType, resourceName }: Configured): string =>
 
 /** Only the values of known settings are logged, because other values could be passwords. */
 const isLoggable = (name: string, value: string): boolean =>
-  topicSettings.some(setting => setting.name === name) || groupSettingProblem(name, value) === undefined ||
+  topicSettings.some(setting => setting.name === name || setting.brokerWide === name) ||
+  groupSettingProblem(name, value) === undefined ||
   isRate(name) || name === rootLogger
 
 const settingText = ({ name, value }: Setting): string =>

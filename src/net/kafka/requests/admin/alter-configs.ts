@@ -1,12 +1,12 @@
 /**
- * AlterConfigs and IncrementalAlterConfigs. The controller changes the settings of topics and the replication rates of
- * brokers, and a group's coordinator changes those of the group. A broker changes its own log level, and its other
- * settings cannot change while it runs.
+ * AlterConfigs and IncrementalAlterConfigs. The controller changes the settings of topics, their cluster-wide defaults
+ * and the replication rates of brokers, and a group's coordinator changes those of the group. A broker changes its own
+ * log level, and its other settings cannot change while it runs.
  */
 import type { ConfigChange, ConfigsAltered } from '../../../../actors/controller/messages.ts'
 import { allBrokers, isRate } from '../../../../config/replication-rates.ts'
 import { ErrorCode } from '../../../../domain/error-code.ts'
-import { brokerConfigLevel, groupProtocolsLevel } from '../../../../base/versions.ts'
+import { brokerConfigLevel, groupProtocolsLevel, topicDefaultsLevel } from '../../../../base/versions.ts'
 import type { RequestOf, ResponseOf } from '../../../../protocol/api.ts'
 import type { alterConfigs } from '../../../../protocol/apis/alter-configs.ts'
 import type { incrementalAlterConfigs } from '../../../../protocol/apis/incremental-alter-configs.ts'
@@ -18,6 +18,7 @@ import { configOperations, configResource, done, isThisBroker, type Outcome, rej
 import { GroupConfigs } from './group-configs.ts'
 import { repeated } from '../distinct.ts'
 import { continueLater } from '../respond-later.ts'
+import { fixedProblem, repeatsDefault } from './fixed-settings.ts'
 
 const deadlineMs = 30_000
 
@@ -80,8 +81,13 @@ function alter (
   exchange: Exchange,
   context: RequestContext,
   validateOnly: boolean,
-  resources: readonly Resource[]
+  requested: readonly Resource[]
 ): void {
+  const resources = requested.map(one =>
+    one.resourceType === configResource.broker && one.resourceName !== allBrokers
+      ? { ...one, changes: one.changes.filter(change => !repeatsDefault(change, context)) }
+      : one
+  )
   const keyOf = ({ resourceType, resourceName }: Resource): string => `${resourceType}/${resourceName}`
   const twice = repeated(resources.map(keyOf))
   const outcomes = resources.map(resource =>
@@ -150,8 +156,9 @@ function alterAtController (
 function decidedHere (
   { resourceType, resourceName, replace, changes, unknownOperation }: Resource,
   validateOnly: boolean,
-  { options, metadata }: RequestContext
+  context: RequestContext
 ): Outcome | undefined {
+  const { options, metadata } = context
   const [again] = repeated(changes.map(({ name }) => name))
   if (again !== undefined) return rejection(`${again} is named twice`)
   if (unknownOperation !== undefined) return rejection(`there is no operation ${unknownOperation}`)
@@ -166,7 +173,7 @@ function decidedHere (
       return resourceName === '' ? rejection('the name of the topic is missing') : undefined
     case configResource.broker:
       return isThisBroker(resourceName, options.broker.nodeId)
-        ? decidedForBroker(written, metadata.cluster.featureLevel)
+        ? decidedForBroker(resourceName, written, context)
         : notHere
     case configResource.brokerLogger:
       if (replace) return rejection('only IncrementalAlterConfigs can change a log level')
@@ -186,12 +193,16 @@ function decidedHere (
 }
 
 /** Answers a change of broker settings, unless the controller must. `written` names those set, not deleted. */
-function decidedForBroker (written: readonly string[], featureLevel: number): Outcome | undefined {
-  const fixed = written.find(name => !isRate(name))
-  if (fixed !== undefined) {
-    return rejection(`${fixed} cannot change while the broker runs: its settings are in its configuration`)
+function decidedForBroker (broker: string, written: readonly string[], context: RequestContext): Outcome | undefined {
+  for (const name of written) {
+    const problem = fixedProblem(name, broker, context)
+    if (problem !== undefined) return rejection(problem)
   }
-  return decidedBelow(brokerConfigLevel, written, featureLevel)
+  const { featureLevel } = context.metadata.cluster
+  const defaults = written.filter(name => !isRate(name))
+  return defaults.length > 0
+    ? decidedBelow(topicDefaultsLevel, defaults, featureLevel)
+    : decidedBelow(brokerConfigLevel, written, featureLevel)
 }
 
 /** Answers a change while the cluster is below the level it needs, because an older broker would not understand it. */

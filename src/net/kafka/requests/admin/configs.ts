@@ -25,11 +25,13 @@ import { configResource, configSource, isThisBroker, type Outcome, rejection } f
 import { GroupConfigs, noCoordinator } from './group-configs.ts'
 import { mergedBy } from '../distinct.ts'
 import { respondLater } from '../respond-later.ts'
+import { inheritedValue, settingsByDefault } from '../../../../config/cluster-defaults.ts'
 
 type Resource = RequestOf<typeof describeConfigs>['resources'][number]
 type Result = ResponseOf<typeof describeConfigs>['results'][number]
 type Entry = Result['configs'][number]
-type Settings = ReadonlyMap<string, DescribedSetting>
+type Config = Readonly<Record<string, string>>
+type Definition = Pick<DescribedSetting, 'name' | 'type' | 'doc'>
 interface Synonym {
   readonly name: string
   readonly value: string
@@ -40,6 +42,8 @@ interface Detail {
   readonly documentation?: boolean
 }
 
+/** The settings that the metadata can store for all brokers. */
+const sharedSettings = [...Array.from(settingsByDefault, ([name, setting]) => ({ ...setting, name })), ...rateSettings]
 const typeCodes = { boolean: 1, string: 2, int: 3, long: 5, double: 6, list: 7 } as const
 /** If a response has more resources than this, the client's next request waits until the response is sent. */
 const largeResponse = 100
@@ -65,7 +69,7 @@ export function handleDescribeConfigs (
     })
   )
   const detail = { synonyms: includeSynonyms, documentation: includeDocumentation }
-  const ofTopic = topicDescriber(context.options.brokerSettings, detail)
+  const ofTopic = topicDescriber(context, detail)
   const isGroup = ({ resourceType, resourceName }: Resource): boolean =>
     resourceType === configResource.group && resourceName !== '' && hasGroupSettings(context)
   const respond = (groups?: ReadonlyMap<string, GroupSettingValues>): ResponseOf<typeof describeConfigs> => ({
@@ -120,17 +124,21 @@ function describe (
       const topic = metadata.byName(name)
       return topic === undefined
         ? rejection(`there is no topic ${name}`, ErrorCode.UNKNOWN_TOPIC_OR_PARTITION)
-        : ofTopic(settingsInForce(topic, gateway))
+        : ofTopic(topic.config, settingsInForce(topic, gateway))
     }
     case configResource.broker: {
       if (!isThisBroker(name, nodeId)) return rejection(`this is broker ${nodeId}`)
       const stored = metadata.cluster.brokerConfigs ?? {}
-      if (name === allBrokers) return storedRates(stored, [allBrokers], detail)
+      if (name === allBrokers) return storedSettings(stored, sharedSettings, [allBrokers], detail)
       const configured = Array.from(
         options.brokerSettings.values().map(setting => withChosenReplicas(setting, { options, metadata })),
-        setting => entryOf(setting, synonymsOf(setting), setting.value, true, detail)
+        setting => {
+          const shared = stored[allBrokers]?.[setting.name]
+          const isReadOnly = !settingsByDefault.has(setting.name)
+          return entryOf(setting, synonymsOf(setting, shared), shared ?? setting.value, isReadOnly, detail)
+        }
       )
-      return [...configured, ...storedRates(stored, [String(nodeId), allBrokers], detail)]
+      return [...configured, ...storedSettings(stored, rateSettings, [String(nodeId), allBrokers], detail)]
     }
     case configResource.brokerLogger:
       if (name === allBrokers || !isThisBroker(name, nodeId)) return rejection(`this is broker ${nodeId}`)
@@ -147,11 +155,16 @@ function describe (
 }
 
 /**
- * Describes the replication throttle settings that have a value.
+ * Describes those of the settings for which the metadata has a value.
  * @param brokers  the keys of `stored` that apply, in order of precedence
  */
-function storedRates (stored: BrokerConfigs, brokers: readonly string[], detail: Detail): Entry[] {
-  return rateSettings.flatMap(setting => {
+function storedSettings (
+  stored: BrokerConfigs,
+  settings: readonly Definition[],
+  brokers: readonly string[],
+  detail: Detail
+): Entry[] {
+  return settings.flatMap(setting => {
     const { name } = setting
     const synonyms = brokers.flatMap(broker => {
       const value = stored[broker]?.[name]
@@ -167,32 +180,31 @@ function storedRates (stored: BrokerConfigs, brokers: readonly string[], detail:
  * default reuse the same description object for every topic.
  */
 export function topicDescriber (
-  broker: Settings,
+  { options, metadata: { cluster } }: RequestContext,
   detail: Detail = {}
-): (own: Readonly<Record<string, string>>) => readonly Entry[] {
-  const describe = (setting: TopicSetting, own: string | undefined): Entry => {
+): (stored: Config, shown?: Config) => readonly Entry[] {
+  const describe = (setting: TopicSetting, own: string | undefined, inherited: string | undefined): Entry => {
     const { name, brokerWide, fallback } = setting
-    const defaults = synonymsOf(broker.get(brokerWide ?? ''))
+    const ofBroker = options.brokerSettings.get(brokerWide ?? '')
+    const defaults = synonymsOf(ofBroker, inherited)
     const synonyms = own === undefined
       ? defaults
       : [{ name, value: canonicalValue(setting, own), source: configSource.topic }, ...defaults]
-    return entryOf(
-      setting,
-      synonyms,
-      synonyms[0]?.value ?? (typeof fallback === 'string' ? fallback : null),
-      false,
-      detail
-    )
+    const value = synonyms[0]?.value ?? ofBroker?.value ?? (typeof fallback === 'string' ? fallback : null)
+    return entryOf(setting, synonyms, value, false, detail)
   }
-  const shared = topicSettings.map(setting => describe(setting, undefined))
-  return own =>
-    topicSettings.map((setting, i) =>
-      own[setting.name] === undefined ? shared[i]! : describe(setting, own[setting.name])
-    )
+  const usual = topicSettings.map(setting => inheritedValue(setting, {}, cluster))
+  const shared = topicSettings.map((setting, i) => describe(setting, undefined, usual[i]))
+  return (stored, shown = stored) =>
+    topicSettings.map((setting, i) => {
+      const own = shown[setting.name]
+      const inherited = inheritedValue(setting, stored, cluster)
+      return own === undefined && inherited === usual[i] ? shared[i]! : describe(setting, own, inherited)
+    })
 }
 
 function entryOf (
-  { name, type, doc }: Pick<DescribedSetting, 'name' | 'type' | 'doc'>,
+  { name, type, doc }: Definition,
   synonyms: readonly Synonym[],
   value: string | null,
   readOnly: boolean,
@@ -210,12 +222,21 @@ function entryOf (
   }
 }
 
-/** Returns the value in use, followed by the default that it overrides. */
-function synonymsOf (setting: DescribedSetting | undefined): readonly Synonym[] {
+/**
+ * Returns the value in use, followed by those that it overrides.
+ * @param shared  the cluster's default, if one applies
+ */
+function synonymsOf (setting: DescribedSetting | undefined, shared: string | undefined): readonly Synonym[] {
   if (setting === undefined) return []
-  const { name, value, fallback } = setting
-  const given = value === null || value === fallback ? [] : [{ name, value, source: configSource.brokerFile }]
-  return fallback === null ? given : [...given, { name, value: fallback, source: configSource.fallback }]
+  const { name, value, fallback, isGiven } = setting
+  const given: Synonym[] = shared === undefined ? [] : [{ name, value: shared, source: configSource.allBrokers }]
+  if (value !== null && (isGiven === true || value !== fallback)) {
+    given.push({ name, value, source: configSource.brokerFile })
+  }
+  const last = settingsByDefault.get(name)?.lastSynonym
+  // Kafka's list never begins with another name, whose value may have another unit.
+  if (fallback === null || (last !== undefined && given.length === 0)) return given
+  return [...given, { name, value: fallback, ...last, source: configSource.fallback }]
 }
 
 export function handleListConfigResources (

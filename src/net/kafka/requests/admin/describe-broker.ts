@@ -5,6 +5,7 @@ import type { describeBroker } from '../../../../protocol/apis/describe-broker.t
 import type { RequestContext } from '../../request-context.ts'
 import type { Exchange } from '../../session.ts'
 import { withChosenReplicas } from './topic-defaults.ts'
+import { allBrokers } from '../../../../config/replication-rates.ts'
 
 export function handleDescribeBroker (
   exchange: Exchange,
@@ -18,9 +19,19 @@ export function handleDescribeBroker (
     ({ settings = [], ...facts }) =>
       exchange.respond({
         ...facts,
-        settings: withSettings ? settings.map(one => withChosenReplicas(one, context)) : []
+        settings: withSettings ? settings.map(one => withClusterDefault(withChosenReplicas(one, context), context)) : []
       }),
     (error: Error) => exchange.respond({ errorCode: ErrorCode.UNKNOWN_SERVER_ERROR, errorMessage: error.message })
   )
   return true
+}
+
+/** Shows the cluster's default in place of the setting that it outranks. */
+function withClusterDefault<Setting extends { readonly name: string }> (
+  setting: Setting,
+  { options, metadata }: RequestContext
+): Setting {
+  const name = options.shownSettings?.get(setting.name)?.brokerWide
+  const value = name && metadata.cluster.brokerConfigs?.[allBrokers]?.[name]
+  return value === undefined ? setting : { ...setting, value, source: 'cluster' }
 }

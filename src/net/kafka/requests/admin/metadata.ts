@@ -23,7 +23,7 @@ import { controllerOf, liveBrokers } from './cluster.ts'
 import { distinctBy } from '../distinct.ts'
 import { respondWithBrokers } from '../doubtful-lookups.ts'
 import { chargeMutations } from './mutation-quota.ts'
-import { topicDefaults } from './topic-defaults.ts'
+import { newTopicSettings } from './topic-defaults.ts'
 
 type MetadataRequest = RequestOf<typeof metadata>
 type MetadataResponse = ResponseOf<typeof metadata>
@@ -64,7 +64,7 @@ export function handleMetadata (exchange: Exchange, requested: MetadataRequest, 
   }
   const creation = {
     kind: 'create-topics',
-    topics: missing.map(name => ({ name, partitions: -1, replicas: -1, config: topicDefaults(context) })),
+    topics: missing.map(name => ({ name, partitions: -1, replicas: -1, config: newTopicSettings({}, context) })),
     validateOnly: false,
     timeoutMs: autoCreateMs
   } as const

@@ -1,24 +1,23 @@
-/** The default settings of topics that clients create. The controller creates internal topics without them. */
+/** The settings that a broker gives to topics that clients create. Internal topics are created without them. */
+import { withInherited } from '../../../../config/cluster-defaults.ts'
 import { hasCleanupPolicy } from '../../../../config/topic-config.ts'
 import { dedupLevel } from '../../../../base/versions.ts'
 import type { RequestContext } from '../../request-context.ts'
 
 type Settings = Readonly<Record<string, string>>
 
-const none: Settings = {}
-
 /**
- * Returns the default settings for new topics. There are none until the whole cluster supports deduplication, because
- * the active controller may still run an older version that rejects them.
+ * Adds this broker's settings for new topics to a topic's own, unless the cluster has a default for them. A compacted
+ * topic is never deduplicated by default. Nothing is added until the whole cluster supports deduplication, because the
+ * active controller may still run an older version that rejects it.
  */
-export function topicDefaults ({ options, metadata }: RequestContext): Settings {
-  return metadata.cluster.featureLevel < dedupLevel ? none : options.topicDefaults ?? none
-}
-
-/** Adds the defaults to a new topic's own settings. A compacted topic is never deduplicated by default. */
-export function withDefaults (own: Settings, defaults: Settings): Settings {
-  const { 'ringmq.dedup': _dedup, ...others } = defaults
-  return { ...hasCleanupPolicy(own, 'compact') ? others : defaults, ...own }
+export function newTopicSettings (own: Settings, { options, metadata: { cluster } }: RequestContext): Settings {
+  if (cluster.featureLevel < dedupLevel) return own
+  const effective = withInherited(own, cluster)
+  const added = Object.entries(options.topicDefaults ?? {}).filter(([name]) =>
+    !(name in effective) && (name !== 'ringmq.dedup' || !hasCleanupPolicy(effective, 'compact'))
+  )
+  return { ...Object.fromEntries(added), ...own }
 }
 
 /** Shows the number of replicas that the cluster has chosen in place of an unset `default_replication_factor`. */

@@ -23,7 +23,7 @@ import { repeated } from '../distinct.ts'
 import { withPins } from '../pending/waiting-keys.ts'
 import { continueLater } from '../respond-later.ts'
 import { chargeMutations, rejectOverQuota } from './mutation-quota.ts'
-import { topicDefaults, withDefaults } from './topic-defaults.ts'
+import { newTopicSettings } from './topic-defaults.ts'
 
 type WantedTopic = RequestOf<typeof createTopics>['topics'][number]
 
@@ -35,9 +35,8 @@ export function handleCreateTopics (
   type Response = ResponseOf<typeof createTopics>
   const twice = repeated(request.topics.map(({ name }) => name))
   const problems = request.topics.map(topic => twice.has(topic.name) ? undefined : problemOf(topic))
-  const defaults = topicDefaults(context)
   const topics = request.topics.filter(({ name }, i) => !twice.has(name) && problems[i] === undefined).map(topic =>
-    topicRequest(topic, defaults)
+    topicRequest(topic, context)
   )
   const rejected = [
     ...request.topics.flatMap(({ name }, i) =>
@@ -50,7 +49,7 @@ export function handleCreateTopics (
       configs: []
     }))
   ]
-  const describe = topicDescriber(context.options.brokerSettings)
+  const describe = topicDescriber(context)
   const succeeded = (results: readonly TopicResult[]): Response => ({
     topics: [
       ...rejected,
@@ -90,7 +89,7 @@ export function handleCreateTopics (
 
 function topicRequest (
   { name, numPartitions, replicationFactor, assignments, configs }: WantedTopic,
-  defaults: TopicRequest['config']
+  context: RequestContext
 ): TopicRequest {
   const isManual = assignments.length > 0
   const byIndex = assignments.toSorted((a, b) => a.partitionIndex - b.partitionIndex)
@@ -100,9 +99,9 @@ function topicRequest (
     replicas: isManual ? assignments[0]!.brokerIds.length : replicationFactor,
     // MessagePack, which carries the request to the controller's thread, cannot decode the key `__proto__`. The key is
     // renamed, so that the controller rejects it like any other unknown setting.
-    config: withDefaults(
+    config: newTopicSettings(
       Object.fromEntries(configs.map(({ name, value }) => [name === '__proto__' ? '(__proto__)' : name, value!])),
-      defaults
+      context
     ),
     assignments: isManual ? byIndex.map(({ brokerIds }) => brokerIds as NodeId[]) : null
   }

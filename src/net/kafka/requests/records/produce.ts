@@ -19,6 +19,7 @@ import type { Requester } from '../../../gateway/requests-in-flight.ts'
 import { LeaderHints } from './leader-hints.ts'
 import { undeliverableCode } from '../undeliverable.ts'
 import { endsStreams } from '../transactions/streams-errors.ts'
+import { inheritedValue, settingsByDefault, type WithDefaults } from '../../../../config/cluster-defaults.ts'
 
 type Request = RequestOf<typeof produce>
 type Response = ResponseOf<typeof produce>
@@ -94,14 +95,16 @@ function emptyResult ({ index }: TopicRequest['partitions'][number]): Result {
   }
 }
 
+const compressionType = settingsByDefault.get('compression.type')!
+
 /**
  * Returns the codec into which this handler recompresses the topic's batches, or undefined to pass them on unchanged.
  * Topics with delayed messages are not recompressed, because the partition would have to decompress each batch. With
  * `uncompressed`, decompressing is left to the partition, because here a batch would outgrow the memory that was
  * reserved for its request.
  */
-function compressionOf (topic: TopicImage | undefined): string | undefined {
-  const type = topic?.config['compression.type']
+function compressionOf (topic: TopicImage | undefined, cluster: WithDefaults): string | undefined {
+  const type = topic && (topic.config['compression.type'] ?? inheritedValue(compressionType, topic.config, cluster))
   return type === 'producer' || type === 'uncompressed' || topic?.config['ringmq.delay'] === 'true' ? undefined : type
 }
 
@@ -180,7 +183,7 @@ class ProduceRequest implements Requester {
     let part = -1
     for (const topic of this.#request.topics) {
       const image = this.#context.metadata.find(topic.name, topic.topicId)
-      const compression = isOwn ? undefined : compressionOf(image)
+      const compression = isOwn ? undefined : compressionOf(image, this.#context.metadata.cluster)
       for (const partition of topic.partitions) {
         const { index, records } = partition
         const result = results[++part]!
