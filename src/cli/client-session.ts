@@ -5,13 +5,12 @@ import { type ClientConfig, loadClient, type LoadedClientConfig } from '../confi
 import type { ConfigFile } from '../config/config-file.ts'
 import { brokerVariable } from '../config/config.ts'
 import { expandHome } from '../config/home-path.ts'
-import type { RegistryAccess } from '../config/registry-settings.ts'
 import type { LogOutput, Logger } from '../base/logging/logger.ts'
 import { decodeText } from '../base/text/text-encoding.ts'
 import type { Cluster } from '../client/cluster/cluster.ts'
 import { isProperties } from './arguments.ts'
 import { CliError, describeFailure, exitCode, type FailurePlace } from './failure.ts'
-import type { Credentials } from './profiles/profile.ts'
+import type { Credentials, RegistryProfile } from './profiles/profile.ts'
 import type { NamedBrokers, ProfileFlags } from './profiles/target.ts'
 
 /** This file is read if it exists and no --config is given. */
@@ -62,7 +61,7 @@ export interface Session {
   /** The client's logger, or undefined if no log file is configured. */
   readonly logger: Logger | undefined
   /** The schema registry that the profile names. */
-  readonly registry: RegistryAccess | undefined
+  readonly registry: RegistryProfile | undefined
   /** Aborted when the command has ended. */
   readonly ended: AbortSignal
 }
@@ -110,6 +109,9 @@ export async function withSession (
     import('./profiles/profile.ts')
   ])
   const commandConfig = flags.commandConfig ?? flags.config?.findLast(isProperties)
+  if (flags.config?.some(path => isProperties(path) && path !== commandConfig)) {
+    console.error("ringmq: only one file of Kafka's properties is read: that of --command-config, or else the last")
+  }
   const target = chooseTarget({ profile: flags.profile, commandConfig }, namedBrokers(flags, loaded))
   const config = {
     ...loaded.config,

@@ -1,5 +1,5 @@
 /** The settings that name a schema registry, for a broker's console and for the CLI's profiles. */
-import { orEmpty, path, serviceUrl, setting, text, type Values } from './setting.ts'
+import { orEmpty, path, serviceUrls, setting, text, type Values } from './setting.ts'
 
 const file = path('a file, or empty')
 
@@ -7,8 +7,8 @@ export const registrySettings = {
   schemaRegistryUrl: setting(
     'schema_registry.url',
     '',
-    orEmpty(serviceUrl),
-    "Address of a schema registry with Confluent's API, with which the console reads and writes Avro and Protobuf"
+    orEmpty(serviceUrls),
+    "Instances of a schema registry with Confluent's API, with which the console reads and writes Avro and Protobuf"
   ),
   schemaRegistryUser: setting('schema_registry.user', '', text('a name, or empty'), 'User or API key at the registry'),
   schemaRegistryPasswordFile: setting(
@@ -32,16 +32,23 @@ type RegistryConfig = Values<typeof registrySettings>
 
 /** A registry's address and login. An empty text means that the setting is not given. */
 export interface RegistryAccess {
+  /** The addresses of its instances, with commas between them. */
   readonly url: string
   readonly user?: string | undefined
-  /** Kafka's client.properties hold the password itself. */
+  /** Kafka's client.properties hold the password or the token itself. */
   readonly password?: string | undefined
+  readonly token?: string
   readonly passwordFile?: string
   readonly tokenFile?: string
   readonly caFile?: string | undefined
   readonly certFile?: string
   readonly keyFile?: string
+  /** Certificates and a key as PEM, in place of their files. */
+  readonly tls?: Partial<Record<'ca' | 'cert' | 'key', string>> & { readonly checksHost: boolean }
+  readonly headers?: Readonly<Record<string, string>>
 }
+
+export const instancesOf = (url: string): string[] => url.split(',').map(one => one.trim().replace(/\/+$/, ''))
 
 export const registryAccessOf = (config: RegistryConfig): RegistryAccess | undefined =>
   config.schemaRegistryUrl === '' ? undefined : {
@@ -60,6 +67,6 @@ export function registryProblems (config: RegistryConfig): string[] {
     !user !== !passwordFile && 'schema_registry.user and schema_registry.password_file need each other',
     !certFile !== !keyFile && 'schema_registry.cert_file and schema_registry.key_file need each other',
     !!user && !!tokenFile && 'schema_registry.user and schema_registry.token_file exclude each other',
-    !!(caFile || certFile) && !/^https:/i.test(url) && 'schema_registry.url needs https://, as certificates are set'
+    !!(caFile || certFile) && /(^|,)http:/i.test(url) && 'schema_registry.url needs https://, as certificates are set'
   ].filter(problem => problem !== false)
 }

@@ -310,10 +310,12 @@ export const httpsUrl = shaped(text => {
   const url = URL.parse(text)
   return url?.protocol === 'https:' && url.username === '' && url.password === ''
 }, 'an https:// address without a user or password')
-export const serviceUrl = shaped(
-  text => /^https?:\/\/[^\s@?#,]+$/i.test(text) && URL.canParse(text),
-  'one http:// or https:// address without a user, password or query'
-)
+const serviceUrl = shaped(text => /^https?:\/\/[^\s@?#,]+$/i.test(text) && URL.canParse(text), 'an address')
+/** The instances of one service. The value is one text with commas, even if a file has a list. */
+export const serviceUrls: Kind<string> = {
+  schema: v.pipe(listOf(serviceUrl).schema, v.check(urls => urls.length <= 32), v.transform(urls => urls.join(','))),
+  allowed: 'up to 32 http:// or https:// addresses without a user, password or query, as a list or with commas'
+}
 export const network = shaped(text => {
   const [, host, bits = 0] = /^([^/%]+)(?:\/(\d{1,3}))?$/.exec(text) ?? []
   return v.is(v.pipe(v.string(), v.ip()), host) && Number(bits) <= (host.includes(':') ? 128 : 32)

@@ -1,47 +1,24 @@
 /** Finds the registry that a command uses, and turns the errors of schemas into its failures. */
-import { type SettingName, settingVariable } from '../../config/config.ts'
-import {
-  type RegistryAccess,
-  registryAccessOf,
-  registryProblems,
-  registrySettings
-} from '../../config/registry-settings.ts'
-import { checkValues, ConfigError, type Given } from '../../config/setting.ts'
 import { CodecError, FirstMessageError } from '../../schemas/codec.ts'
 import { RegistryError } from '../../schemas/registry-client.ts'
 import { Registry } from '../../schemas/registry.ts'
 import type { Session } from '../client-session.ts'
 import { CliError, exitCode } from '../failure.ts'
+import { chooseRegistry } from '../profiles/registry-access.ts'
 import type { SchemaFlags } from './schema-flags.ts'
 
 export const registryAdvice = 'use --schema-registry-url URL, or --schema FILE'
 
-/** A login is sent only to the registry that is named with it, and never to another one that the flag names. */
-export function openRegistry (session: Session, { schemaRegistryUrl: flag }: SchemaFlags): Registry | undefined {
-  const isChosen = (url: string): boolean => flag === undefined || flag.replace(/\/+$/, '') === url.replace(/\/+$/, '')
-  const ofProfile = session.registry !== undefined && isChosen(session.registry.url) ? session.registry : undefined
-  const variable = process.env[settingVariable('schemaRegistryUrl')]
-  const given = new Map<string, Given>()
-  if (ofProfile !== undefined) given.set('schemaRegistryUrl', { value: ofProfile.url, from: session.config.profile! })
-  else if (!variable || isChosen(variable)) {
-    for (const name of Object.keys(registrySettings)) {
-      const typed = settingVariable(name as SettingName)
-      given.set(name, { value: process.env[typed] ?? '', from: typed, typed })
-    }
-  }
-  if (flag !== undefined) given.set('schemaRegistryUrl', { value: flag, from: 'flag', typed: '--schema-registry-url' })
-  const access = checked(given)
-  const registry = access && new Registry(ofProfile ?? access)
-  session.ended.addEventListener('abort', () => registry?.close())
-  return registry
-}
+/** A command has one registry, so that it prints each note once, and remembers which instance responds. */
+const opened = new WeakMap<Session, Registry | undefined>()
 
-function checked (given: ReadonlyMap<string, Given>): RegistryAccess | undefined {
-  const problems: string[] = []
-  const values = checkValues(registrySettings, given, problems)
-  if (problems.length === 0) problems.push(...registryProblems(values))
-  if (problems.length > 0) throw new ConfigError(problems)
-  return registryAccessOf(values)
+export function openRegistry (session: Session, flags: SchemaFlags): Registry | undefined {
+  if (!opened.has(session)) {
+    const access = chooseRegistry(flags.schemaRegistryUrl, session.registry, session.config.profile)
+    opened.set(session, access && new Registry(access))
+    session.ended.addEventListener('abort', () => opened.get(session)?.close())
+  }
+  return opened.get(session)
 }
 
 export function failureOf (error: unknown, what: string): unknown {

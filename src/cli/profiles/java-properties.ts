@@ -9,20 +9,30 @@ const unescaped = (text: string): string =>
       code === undefined ? escapes[character] ?? character : String.fromCharCode(parseInt(code, 16))
   )
 
+export interface Property {
+  readonly key: string
+  readonly value: string
+  /** The number of its first line, from 1. */
+  readonly line: number
+  /** Whether `=` or `:` follows the key. Java also takes any other line for a property. */
+  readonly isAssigned: boolean
+}
+
 /**
  * Parses a text as `java.util.Properties.load` does, and trims the values as Kafka does.
  * @param text  with \n as its line ending
  */
-export function parseProperties (text: string): Map<string, string> {
-  const properties = new Map<string, string>()
+export function parseProperties (text: string): Property[] {
+  const properties: Property[] = []
   const lines = text.split('\n').map(line => line.replace(/^[ \t\f]+/, ''))
   for (let at = 0; at < lines.length; at++) {
     if (/^(?:[#!]|$)/.test(lines[at]!)) continue
+    const first = at + 1
     let line = ''
     for (; at < lines.length && isContinued(lines[at]!); at++) line += lines[at]!.slice(0, -1)
     line += lines[at] ?? ''
-    const [, key, value] = /^((?:\\.|[^\\=: \t\f])*)[ \t\f]*[=:]?(.*)$/s.exec(line)!
-    properties.set(unescaped(key!), unescaped(value!).trim())
+    const [, key, sign, value] = /^((?:\\.|[^\\=: \t\f])*)[ \t\f]*([=:]?)(.*)$/s.exec(line)!
+    properties.push({ key: unescaped(key!), value: unescaped(value!).trim(), line: first, isAssigned: sign !== '' })
   }
   return properties
 }

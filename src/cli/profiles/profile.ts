@@ -7,6 +7,11 @@ import { readSecret } from '../secret-files.ts'
 import { canPrompt, promptHidden } from '../terminal/prompt.ts'
 import { type Source, type TlsCredentials, tlsCredentials, type TlsSources } from './tls-credentials.ts'
 
+export interface RegistryProfile extends RegistryAccess {
+  /** The stores of Kafka's properties, which only a command that uses the registry opens. */
+  readonly tlsSources?: TlsSources | undefined
+}
+
 export interface Profile {
   /** How error messages refer to the profile. */
   readonly label: string
@@ -16,7 +21,7 @@ export interface Profile {
   readonly isBound: boolean
   /** The key that names the trusted CA in this kind of file. */
   readonly caKey: string
-  readonly registry?: RegistryAccess | undefined
+  readonly registry?: RegistryProfile | undefined
   readonly tls?: TlsSources | undefined
   readonly sasl?: {
     readonly mechanism: SaslMechanism

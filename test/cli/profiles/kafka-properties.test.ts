@@ -32,7 +32,7 @@ f\=g=\u00e4\t=#
 h
 a=last
 i=ends${'\\'}`
-  t.strictSame(Object.fromEntries(parseProperties(text)), {
+  t.strictSame(Object.fromEntries(parseProperties(text).map(({ key, value }) => [key, value])), {
     a: 'last',
     b: 'two words',
     c: 'three',
@@ -115,4 +115,37 @@ t.test('properties are recognized under any file name', async t => {
   }
   writeFileSync(path, 'broker_addrs: [a]\nsecurity.protocol: SSL')
   t.throws(() => findProfile(path), /unknown key/)
+})
+
+t.test('a note names each key without an effect, and never a secret', async t => {
+  const printed = t.capture(console, 'error')
+  const notesOf = (text: string): string => {
+    read(text)
+    return printed().map(({ args }) => args[0]).join('\n')
+  }
+  const registry = 'schema.registry.url=http://registry.test\n'
+  t.equal(notesOf(`${scram('a')}${registry}ssl.truststore.type=PEM\nssl.truststore.certificates=x`), '')
+  for (
+    const [lines, note] of [
+      ['acks=1\nlinger.ms=5', /ignored: acks \(use produce --acks\), linger.ms$/],
+      ['ssl.truststore.locaton=a\nssl.truststore.password=hunter2', /ssl.truststore.locaton, ssl.truststore.password$/],
+      ['ssl.ca.location=a\nssl.truststore.location=b', /ignored: ssl.truststore.location$/],
+      ['sasl.password=hunter2', /ignored: sasl.password$/],
+      ['sasl.mechanism=PLAIN', /sasl.mechanism on line 2 \(it is set again\)$/],
+      ['hunter2==\nmy.hunter2', /the key on line 4, the key on line 5$/],
+      ['sasl.jaas.config=a.B required username=a tokenauth=true;', /options of sasl.jaas.config other than/],
+      ['basic.auth.user.info=a:hunter2', /ignored: basic.auth.user.info$/],
+      [`${registry}basic.auth.user.info=hunter2`, /USER:PASSWORD.*ignored: basic.auth.user.info$/s],
+      [`${registry}schema.registry.ssl.ca.location=a`, /ignored: schema.registry.ssl.ca.location$/],
+      [`${registry}config.providers=env\nbasic.auth.user.info=\${env:hunter2}`, /config provider/],
+      [
+        `${registry}bearer.auth.credentials.source=OAUTHBEARER\nbearer.auth.client.secret=hunter2`,
+        /TOKEN_FILE.*secret$/s
+      ]
+    ] as const
+  ) {
+    const notes = notesOf(scram('hunter2') + lines)
+    t.match(notes, note)
+    t.notMatch(notes, 'hunter2')
+  }
 })

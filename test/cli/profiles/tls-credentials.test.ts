@@ -38,6 +38,6 @@ t.test("Kafka's properties take stores in PKCS #12, and say how to convert other
   t.has(await read('store.p12', 'right'), { ...client.tls, ca: issuer.cert })
   await t.rejects(read('store.p12', 'wrong'), /wrong password in ssl.keystore.password/)
   await t.rejects(read('chain.pem', ''), /set ssl.keystore.type=PEM/)
-  write('store.jks', Buffer.from('feedfeed00000002', 'hex'))
-  await t.rejects(read('store.jks', 'right'), /keytool -importkeystore -srckeystore FILE -destkeystore /)
+  write('store.jceks', Buffer.from('cececece00000002', 'hex'))
+  await t.rejects(read('store.jceks', 'right'), /keytool -importkeystore -srckeystore FILE -destkeystore /)
 })
