@@ -31,7 +31,11 @@ const security = await securityFolder(t)
 const issuer = new Issued(await temporaryFolder(t), 'root')
 const client = issuer.issue('client', 'client')
 const secured = await serveRegistry(t, shop, await security.serverCertificate())
-const mutual = await serveRegistry(t, shop, { ...await security.serverCertificate(), ca: issuer.cert, requestCert: true })
+const mutual = await serveRegistry(t, shop, {
+  ...await security.serverCertificate(),
+  ca: issuer.cert,
+  requestCert: true
+})
 const pathOf = (name: string): string => join(client.dir, name).replaceAll('\\', '/')
 
 function write (name: string, content: string | Buffer): string {
@@ -124,7 +128,10 @@ await t.test('the certificates of Java and librdkafka apply', async t => {
 const skip = spawnSync('keytool', ['-J-version']).error !== undefined && 'Java is not installed'
 await t.test("keytool's JKS stores apply", { skip }, async t => {
   const keytool = (line: string) =>
-    execFileSync('keytool', `-J-XX:TieredStopAtLevel=1 ${line} -noprompt`.split(' '), { cwd: client.dir, stdio: 'pipe' })
+    execFileSync('keytool', `-J-XX:TieredStopAtLevel=1 ${line} -noprompt`.split(' '), {
+      cwd: client.dir,
+      stdio: 'pipe'
+    })
   keytool('-importcert -file trusted.pem -keystore all.jks -storetype JKS -storepass of-store')
   keytool('-importkeystore -srckeystore store.p12 -srcstorepass secret -destkeystore all.jks -deststorepass of-store')
   const stores = ['truststore', 'keystore'].map(kind => `${kind}.location=${pathOf('all.jks')}`)

@@ -12,6 +12,7 @@ import { CodecError, codecLimits, definitionCounter, type Ignored, type SchemaSo
 import { shortened } from '../values/walk.ts'
 import { builtInFile } from './built-in-files.ts'
 import { descriptorOf } from './descriptor.ts'
+import { restoredName } from './proto-text.ts'
 
 const rootPath = '(schema)'
 const fieldNumberMax = 2 ** 29 - 1
@@ -156,6 +157,6 @@ function explained<Result> (path: string, work: () => Result): Result {
   } catch (cause) {
     if (cause instanceof CodecError) throw cause
     const subject = path === rootPath ? 'the Protobuf schema' : `the import ${shortened(path)}`
-    throw new CodecError(`${subject} is invalid: ${shortened((cause as Error).message, 600)}`, { cause })
+    throw new CodecError(`${subject} is invalid: ${shortened(restoredName((cause as Error).message), 600)}`, { cause })
   }
 }

@@ -1,8 +1,12 @@
 /** Prepares the text of a .proto file for protobufjs, and notes what its parser forgets. */
+import { tokensOf } from './proto-tokens.ts'
 
-/** protobufjs drops everything that is named `__proto__`, so that name gets a stand-in. */
-const standIn = '__proto__ringmq__'
-export const restoredName = (name: string): string => name.replaceAll(standIn, '__proto__')
+/**
+ * Marks a name that protobufjs would mistake. It drops `__proto__`, takes `_x` for the oneof of an optional field `x`,
+ * and takes some names of types for keywords.
+ */
+const nameMark = 'ringmq__name__'
+export const restoredName = (name: string): string => name.replaceAll(nameMark, '')
 
 /**
  * protobufjs compares each field with the other fields, options and reserved ranges of its message, which would take
@@ -14,9 +18,6 @@ const blockDepthMax = 64
 
 /** protobufjs refuses many valid groups. Each is rewritten as a message, and a field whose type begins with this. */
 export const groupMark = '__group__.'
-
-const tokenPattern =
-  /\s+|\/\/[^\n]*|\/\*[^]*?(?:\*\/|$)|"[^"\\\n]*(?:\\.[^"\\\n]*)*"?|'[^'\\\n]*(?:\\.[^'\\\n]*)*'?|[\w.]+|[^]/g
 
 export interface PreparedText {
   readonly text: string
@@ -41,7 +42,7 @@ interface Block {
 /** @throws Error */
 export function prepareText (source: string, countDefinition: () => void): PreparedText {
   const rewriter = new Rewriter()
-  for (const [token] of source.replace(/\r\n?/g, '\n').matchAll(tokenPattern)) {
+  for (const token of tokensOf(source)) {
     if (token === ';' || token === '{') countDefinition()
     rewriter.take(token)
   }
@@ -55,23 +56,25 @@ class Rewriter {
   #previous: readonly [string, string] = ['', '']
   #statement = { keyword: '', commas: 0 }
   #syntax = 'proto2'
+  /** protobufjs wants this statement before the first type. */
+  #package = ''
   #group: string | undefined
   #optionDepth = 0
   #comparisons = 0
 
   take (token: string): void {
     const [beforeLast, last] = this.#previous
-    if (/^(\s|\/[/*])/.test(token)) this.#parts.push(token.replace(/[^\n]+/g, ' '))
+    if (token.trim() === '') this.#parts.push(token)
     else if (this.#optionDepth > 0 || (token === '{' && last === '=' && beforeLast !== 'features')) {
       // Custom options do not affect the encoding, and protobufjs knows only a part of their syntax.
       this.#optionDepth += Number(token === '{') - Number(token === '}')
       if (this.#optionDepth === 0) this.#add('{}')
-    } else this.#add(token.replaceAll('__proto__', standIn).replace(/^0X/, '0x'))
+    } else this.#add(token.replace(/\b_/g, `${nameMark}_`))
   }
 
   finish (): PreparedText {
     if (this.#blocks.length > 1 || this.#optionDepth > 0) throw new Error('a closing brace is missing')
-    return { text: this.#parts.join(''), syntax: this.#syntax, declared: this.#declared }
+    return { text: this.#package + this.#parts.join(''), syntax: this.#syntax, declared: this.#declared }
   }
 
   #add (token: string): void {
@@ -87,6 +90,13 @@ class Rewriter {
       parts[parts.lastIndexOf('group')] = groupMark + last
       parts[parts.lastIndexOf(last)] = last.toLowerCase()
       this.#group = last
+    } else if (
+      token === '=' && /^(map|service|export|local)$/.test(beforeLast) && beforeLast === this.#statement.keyword
+    ) {
+      parts[parts.lastIndexOf(beforeLast, parts.lastIndexOf(last) - 1)] = nameMark + beforeLast
+    } else if (token === ';' && beforeLast === 'package' && this.#blocks.length === 1 && this.#package === '') {
+      this.#package = `package ${last};`
+      for (const moved of [last, beforeLast]) parts[parts.lastIndexOf(moved)] = ''
     } else if (last === '=' && /^(syntax|edition)$/.test(beforeLast) && this.#blocks.length === 1) {
       this.#syntax = token.slice(1, -1)
     }

@@ -39,14 +39,18 @@ export interface ProtocReport {
   readonly differences: string[]
 }
 
-/** Imports are looked up in all the folders. */
-export function compareWithProtoc (folders: readonly string[], valuesPerFile: number): ProtocReport {
+/** Imports are looked up in all the folders, and in `includes`. */
+export function compareWithProtoc (
+  folders: readonly string[],
+  valuesPerFile: number,
+  includes: readonly string[] = []
+): ProtocReport {
   const report: ProtocReport = { files: 0, refusedByProtoc: 0, types: 0, values: 0, differences: [] }
   const scratch = mkdtempSync(join(tmpdir(), 'ringmq-protoc-'))
   const set = join(scratch, 'set')
   const run = (flags: string[], input = ''): Buffer => execFileSync(protoc, flags, { input, stdio: 'pipe' })
   for (const folder of folders) {
-    const roots = [folder, ...folders]
+    const roots = [folder, ...folders, ...includes]
     const textOf = (path: string): string => readFileSync(roots.map(root => join(root, path)).find(existsSync)!, 'utf8')
     for (const path of globSync('**/*.proto', { cwd: folder })) {
       try {
