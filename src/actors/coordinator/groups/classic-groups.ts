@@ -3,7 +3,7 @@
  * of the coordinator, and withholds a {@link Group}'s replies until its log entries are committed.
  */
 import { assert } from '../../../base/assert.ts'
-import { type RandomSource, uuidHex } from '../../../base/prng.ts'
+import type { RandomSource } from '../../../base/prng.ts'
 import { ErrorCode } from '../../../domain/error-code.ts'
 import type { BusyKeys } from '../../../replica/busy-keys.ts'
 import type { Outbox } from '../../../runtime/actor.ts'
@@ -12,13 +12,10 @@ import type { Budget, Usage } from './budget.ts'
 import type { GroupEntry } from './group-entry.ts'
 import type { GroupTable } from './group-table.ts'
 import { Group, type GroupContext } from './group.ts'
-import { joinBytes, objectBytes, textBytes } from './member.ts'
+import { joinBytes, newMemberId, objectBytes, textBytes } from './member.ts'
 import type { GroupRequest, Heartbeat, JoinGroup, LeaveGroup, SyncGroup } from './messages.ts'
 import type { ReplacedMembers } from './replaced-members.ts'
 import { HeldReplies, rejectSync, type ReplySink, respond } from './replies.ts'
-
-/** Client ids are truncated to this length when they become part of member ids, which are sent and stored often. */
-const clientIdLengthMax = 255
 
 export interface ClassicGroupsOptions {
   readonly table: GroupTable
@@ -113,8 +110,14 @@ export class ClassicGroups {
    * remains in the table.
    */
   dropUnused (groupId: string): void {
+    if (this.get(groupId)?.isUnused && !this.#busy.isBusy(groupId) && !this.#busy.isAwaited(groupId)) this.drop(groupId)
+  }
+
+  /** Drops the in-memory state of a group that is empty, or whose members now belong to a consumer group. */
+  drop (groupId: string): void {
     const live = this.#live.get(groupId)
-    if (live?.group.isUnused !== true || this.#busy.isBusy(groupId) || this.#busy.isAwaited(groupId)) return
+    if (live === undefined) return
+    live.group.dissolve()
     this.#live.delete(groupId)
     this.#budget.live.bytes -= live.countedBytes
     if (live.isUnsaved) this.#budget.live.groups--
@@ -149,16 +152,21 @@ export class ClassicGroups {
 
   // --- requests of members
 
-  /** Returns the error code that rejects a join before it reaches its group, or 0. */
-  checkJoin (request: JoinGroup): number {
-    const { groupId, memberId, sessionTimeoutMs } = request
+  /** Returns the error code that rejects a join whatever members the group has, or 0. */
+  checkRequest (request: JoinGroup): number {
+    const { groupId, sessionTimeoutMs } = request
     if (groupId === '') return ErrorCode.INVALID_GROUP_ID
     if (this.#table.groups.get(groupId)?.type === 'share') return ErrorCode.INCONSISTENT_GROUP_PROTOCOL
     if (this.#replaced.has(request)) return ErrorCode.FENCED_INSTANCE_ID
-    const { sessionTimeoutMinMs, sessionTimeoutMaxMs, groupsMax, allMembersMax, entryBytesMax } = this.#budget.config
-    if (sessionTimeoutMs < sessionTimeoutMinMs || sessionTimeoutMs > sessionTimeoutMaxMs) {
-      return ErrorCode.INVALID_SESSION_TIMEOUT
-    }
+    const { sessionTimeoutMinMs, sessionTimeoutMaxMs } = this.#budget.config
+    const isAllowed = sessionTimeoutMs >= sessionTimeoutMinMs && sessionTimeoutMs <= sessionTimeoutMaxMs
+    return isAllowed ? ErrorCode.NONE : ErrorCode.INVALID_SESSION_TIMEOUT
+  }
+
+  /** Returns the error code that rejects a valid join before it reaches its classic group, or 0. */
+  checkJoin (request: JoinGroup): number {
+    const { groupId, memberId } = request
+    const { groupsMax, allMembersMax, entryBytesMax } = this.#budget.config
     const members = this.#live.get(groupId)?.group.members
     if (members === undefined && memberId !== '') return ErrorCode.UNKNOWN_MEMBER_ID
     if (members === undefined && !this.#table.groups.has(groupId) && this.#budget.groups >= groupsMax) {
@@ -176,8 +184,8 @@ export class ClassicGroups {
   /** Lets a member join, once {@link checkJoin} has accepted the request. */
   join (request: JoinGroup, out: Outbox, now: number): void {
     const live = this.#live.get(request.groupId) ?? this.#open(request.groupId, now)
-    const newMemberId = request.memberId === '' ? this.#newMemberId(request) : ''
-    this.#step(live, replies => live.group.join(request, newMemberId, replies, now), out, now)
+    const memberId = request.memberId === '' ? newMemberId(request, this.#random) : ''
+    this.#step(live, replies => live.group.join(request, memberId, replies, now), out, now)
   }
 
   sync (request: SyncGroup, out: Outbox, now: number): void {
@@ -285,9 +293,5 @@ export class ClassicGroups {
     const bytes = objectBytes + Math.max(0, ownBytes - (this.#table.groups.get(groupId)?.bytes ?? 0))
     this.#budget.live.bytes += bytes - live.countedBytes
     live.countedBytes = bytes
-  }
-
-  #newMemberId ({ instanceId, clientId }: JoinGroup): string {
-    return `${(instanceId ?? clientId).slice(0, clientIdLengthMax)}-${uuidHex(this.#random)}`
   }
 }

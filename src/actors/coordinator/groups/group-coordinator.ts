@@ -1,7 +1,8 @@
 /**
  * Coordinates the consumer groups of one {@link GroupTable} while its replica leads. It routes each message to its
  * group, enforces the limits over all groups, and serves the requests that concern several groups. The classic protocol
- * is in {@link ClassicGroups}, and the newer protocols are in {@link AssignedGroups}.
+ * is in {@link ClassicGroups}, and the newer protocols are in {@link AssignedGroups}. {@link ClassicMembers} lets
+ * classic members take part in a consumer group.
  *
  * ```
  *   request ──▶ Group: one step, at once ──▶ entries? ── no ──▶ send the replies
@@ -43,6 +44,7 @@ import type {
   OffsetCommit,
   OffsetDelete
 } from './messages.ts'
+import { ClassicMembers } from './mixed/classic-members.ts'
 import { OffsetFetches } from './offset-fetches.ts'
 import { OffsetRequests } from './offset-requests.ts'
 import { ReplacedMembers } from './replaced-members.ts'
@@ -91,6 +93,7 @@ export class GroupCoordinator implements Actor<GroupMessage> {
   readonly #expiry: GroupExpiry
   readonly #classic: ClassicGroups
   readonly #assigned: AssignedGroups
+  readonly #mixed: ClassicMembers
   readonly #descriptions: GroupDescriptions
   readonly #shareStates: ShareStateRequests
   readonly #admin: GroupAdminRequests
@@ -115,6 +118,7 @@ export class GroupCoordinator implements Actor<GroupMessage> {
     const assigned = new AssignedGroups({ ...shared, random, replaced: this.#replaced, classic, catalog, canDecide })
     this.#classic = classic
     this.#assigned = assigned
+    this.#mixed = new ClassicMembers({ ...shared, random, replaced: this.#replaced, assigned, catalog, canDecide })
     this.#descriptions = new GroupDescriptions(table, classic, assigned)
     this.#expiry = new GroupExpiry({
       table,
@@ -227,10 +231,10 @@ export class GroupCoordinator implements Actor<GroupMessage> {
         this.#join(message, out, now)
         break
       case 'sync-group':
-        this.#classic.sync(message, out, now)
+        this.#serverOf(message.groupId).sync(message, out, now)
         break
       case 'heartbeat':
-        this.#classic.heartbeat(message, out, now)
+        this.#serverOf(message.groupId).heartbeat(message, out, now)
         break
       case 'member-heartbeat':
         this.#assigned.heartbeat(message, out, now)
@@ -348,15 +352,22 @@ export class GroupCoordinator implements Actor<GroupMessage> {
 
   // --- members
 
+  /** Returns the component that serves the classic members of a group. */
+  #serverOf (groupId: string): ClassicGroups | ClassicMembers {
+    return this.#assigned.hasMembers(groupId) ? this.#mixed : this.#classic
+  }
+
   #join (request: JoinGroup, out: Outbox, now: number): void {
-    const rejection = this.#classic.checkJoin(request)
+    const invalid = this.#classic.checkRequest(request)
+    if (invalid === ErrorCode.NONE && this.#mixed.admits(request)) return this.#mixed.join(request, out, now)
+    const rejection = invalid || this.#classic.checkJoin(request)
     if (rejection !== ErrorCode.NONE) return rejectJoin(request, request.memberId, rejection, out)
-    if (this.#assigned.hasMembers(request.groupId)) return this.#joinAssigned(request, out, now)
+    if (this.#assigned.hasMembers(request.groupId)) return this.#postponeJoin(request, out, now)
     this.#classic.join(request, out, now)
   }
 
-  /** The client retries until the members of the newer protocol have left, as in a deployment that is rolled back. */
-  #joinAssigned (request: JoinGroup, out: Outbox, now: number): void {
+  /** A client that cannot take part in a consumer group retries until the group's members have left. */
+  #postponeJoin (request: JoinGroup, out: Outbox, now: number): void {
     const { groupId, memberId, instanceId, protocolType } = request
     if (memberId !== '') return rejectJoin(request, memberId, ErrorCode.UNKNOWN_MEMBER_ID, out)
     const isStatic = instanceId !== null && protocolType === 'consumer'

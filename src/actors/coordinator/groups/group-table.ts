@@ -82,10 +82,13 @@ export class GroupTable implements StateMachine<GroupEntry> {
 
   /**
    * The snapshot format. `groups-2` adds transactions, `groups-3` settings and the newer types of group, and `groups-4`
-   * the groups that have begun. The oldest format that holds the state is written, so that older brokers can read it.
+   * the groups that have begun or mix protocols. The oldest format that holds the state is written, so that older
+   * brokers can read it.
    */
   get form (): string {
-    if (this.#groups.values().some(({ hasBegun }) => hasBegun)) return 'groups-4'
+    if (this.#groups.values().some(({ hasBegun, roster }) => hasBegun || (roster?.classicCount ?? 0) > 0)) {
+      return 'groups-4'
+    }
     const hasRosters = this.#groups.values().some(({ roster }) => roster !== undefined)
     if (hasRosters || !this.#settings.isEmpty || !this.#shares.isUnused) return 'groups-3'
     return this.#staged.isUnused ? 'groups-1' : 'groups-2'
@@ -208,7 +211,7 @@ export class GroupTable implements StateMachine<GroupEntry> {
   checkInvariants (): void {
     const counted = new Usage()
     for (const [id, { changed, roster, offsets, bytes }] of this.#groups) {
-      assert(changed === undefined || roster === undefined, 'a group has the members of one protocol')
+      assert(changed === undefined || roster === undefined, 'a group stores its members in one form')
       assert(bytes === textBytes(id) + (roster?.bytes ?? changedBytes(changed)), "a group's size matches its members")
       roster?.checkInvariants()
       offsets.checkInvariants(counted)

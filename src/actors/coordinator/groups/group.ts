@@ -133,6 +133,16 @@ export class Group {
     }
   }
 
+  /** Releases the deadlines and the counted resources of a stable or empty group, in which no request waits. */
+  dissolve (): void {
+    for (const memberId of this.members.invited.keys()) this.#removeInvited(memberId)
+    for (const member of this.members) {
+      this.#deadlines.clear(member.session)
+      this.members.remove(member)
+    }
+    this.#deadlines.clear(this.#sync)
+  }
+
   // --- joining
 
   /** Replies to the join now, or when its rebalance is complete. A new member gets the id `newMemberId`. */

@@ -1,5 +1,6 @@
 /** One member of a group: its join settings, its assignment, and its waiting requests. */
 import type { ActorId } from '../../../base/ids.ts'
+import { type RandomSource, uuidHex } from '../../../base/prng.ts'
 import type { Deadline } from '../../../runtime/deadlines.ts'
 import type { SavedMember } from './group-entry.ts'
 import type { JoinGroup } from './messages.ts'
@@ -19,6 +20,8 @@ export const noBytes = new Uint8Array(0)
 export const objectBytes = 512
 /** The estimated memory cost of one protocol of a member, excluding its name and metadata. */
 const protocolBytes = 128
+/** Client ids are truncated to this length when they become part of member ids, which are sent and stored often. */
+const clientIdLengthMax = 255
 
 /** The settings that a member sends in JoinGroup. */
 type JoinSettings = Pick<SavedMember, 'sessionTimeoutMs' | 'rebalanceTimeoutMs' | 'protocols'>
@@ -97,6 +100,10 @@ export class Member {
   }
 }
 
+export function newMemberId ({ instanceId, clientId }: JoinGroup, random: RandomSource): string {
+  return `${(instanceId ?? clientId).slice(0, clientIdLengthMax)}-${uuidHex(random)}`
+}
+
 /** Returns the settings of a JoinGroup. The metadata is copied, because the request's buffer is reused. */
 export function joinSettingsOf ({ sessionTimeoutMs, rebalanceTimeoutMs, protocols }: JoinGroup): JoinSettings {
   return {
@@ -111,7 +118,11 @@ type Joining = Pick<SavedMember, 'instanceId' | 'clientId' | 'clientHost'> & { r
 
 /** Estimates a member's memory cost from its JoinGroup. The short member id is covered by {@link objectBytes}. */
 export function joinBytes ({ instanceId, clientId, clientHost, protocols }: Joining): number {
-  let bytes = objectBytes + textBytes(instanceId, clientId, clientHost)
+  return objectBytes + textBytes(instanceId, clientId, clientHost) + protocolsBytes(protocols)
+}
+
+export function protocolsBytes (protocols: Iterable<Protocol>): number {
+  let bytes = 0
   for (const protocol of protocols) {
     const [name, metadata] = 'name' in protocol ? [protocol.name, protocol.metadata] : protocol
     bytes += protocolBytes + textBytes(name) + metadata.length

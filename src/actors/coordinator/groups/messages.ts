@@ -10,7 +10,7 @@ import type { ActorId, TopicId } from '../../../base/ids.ts'
 import type { CheckTopics, ForgetTopic } from '../../../replica/placement-messages.ts'
 import type { Reply, Request, Message } from '../../../runtime/actor.ts'
 import type { MarkersWritten, WriteMarkers } from '../transactions/messages.ts'
-import type { AssignedType } from './assigned/entries.ts'
+import type { AssignedType, MemberProfile } from './assigned/entries.ts'
 import type {
   AssignedState,
   DescribeMembers,
@@ -38,6 +38,8 @@ export interface JoinGroup extends Request {
   readonly clientId: string
   /** The client's address as users see it, for example `/127.0.0.1`. */
   readonly clientHost: string
+  /** Only a consumer group needs it, because there the coordinator chooses the member's topics. */
+  readonly caller?: MemberProfile['caller']
   readonly sessionTimeoutMs: number
   /** How long a rebalance waits for this member. Request versions without this field use the session timeout. */
   readonly rebalanceTimeoutMs: number

@@ -13,7 +13,7 @@ import type { Budget } from '../budget.ts'
 import type { GroupTable } from '../group-table.ts'
 import { textBytes } from '../member.ts'
 import { type AssignedType, MemberEpoch, type MemberSaved, type RosterEntry, type RosterMember } from './entries.ts'
-import { fencedInstance, rejection, unknownMember, updatedMember } from './heartbeat-checks.ts'
+import { fencedInstance, isReplaceable, rejection, unknownMember, updatedMember } from './heartbeat-checks.ts'
 import { HeartbeatPace } from './heartbeat-pace.ts'
 import { MemberSessions } from './member-sessions.ts'
 import type { MemberHeartbeat, MemberHeartbeatTaken, Rejection } from './messages.ts'
@@ -72,6 +72,17 @@ export class AssignedGroup {
   get isNew (): boolean {
     return this.roster.epoch === 0 && !this.#context.table.groups.has(this.groupId)
   }
+  /**
+   * Whether only classic members remain, and all have synced the newest epoch. A classic group has one generation, and
+   * sticky assignors distrust the claims of a member that reports an older one.
+   */
+  get canBecomeClassic (): boolean {
+    const { roster, sessions } = this
+    return roster.isAllClassic &&
+      roster.members.values().every(({ memberId, epoch }) =>
+        epoch === roster.epoch && !sessions.isRebalancing(memberId)
+      )
+  }
   get #settings (): SessionSettings {
     return this.#context.table.settings.of(this.groupId).sessions[this.type]
   }
@@ -79,9 +90,7 @@ export class AssignedGroup {
   heartbeat (request: MemberHeartbeat, now: number): Outcome {
     const { memberId, instanceId, epoch } = request
     const known = this.roster.members.get(memberId)
-    const present = instanceId === null || known?.instanceId === instanceId
-      ? known
-      : this.roster.staticMember(instanceId)
+    const present = this.roster.presentOf(memberId, instanceId)
     const problem = this.checkIdentity(request, known, present)
     if (problem !== undefined) return { reply: problem }
     if (epoch >= MemberEpoch.Join) return this.#stay(request, present, now)
@@ -97,11 +106,12 @@ export class AssignedGroup {
    */
   checkIdentity (request: MemberHeartbeat, known?: RosterMember, present?: RosterMember): Rejection | undefined {
     if (request.epoch === MemberEpoch.Join && known === undefined) {
-      if (present === undefined || present.epoch === MemberEpoch.Away) return undefined
+      if (present === undefined || isReplaceable(present)) return undefined
       return rejection(ErrorCode.UNRELEASED_INSTANCE_ID, 'another member still has this instance id')
     }
     if (present === undefined) return unknownMember
     if (present !== known) return fencedInstance
+    if (present.classic !== undefined) return unknownMember
     if (request.epoch <= MemberEpoch.Join || new Reconciler(this.roster).acceptsEpoch(present, request)) {
       return undefined
     }
@@ -122,7 +132,50 @@ export class AssignedGroup {
       this.#reportedEarly.delete(memberId)
     }
     budget.live.members += (after === undefined ? 0 : 1) - before.length
-    if (after !== undefined) this.sessions.renew(after, this.#settings.sessionTimeoutMs, now)
+    if (after !== undefined) this.renew(after, now)
+  }
+
+  renew (member: RosterMember, now: number): void {
+    this.sessions.renew(member, (member.classic ?? this.#settings).sessionTimeoutMs, now)
+  }
+
+  /** Returns why the member may not join, or may not replace `present`. */
+  checkProfile (member: RosterMember, present?: RosterMember): Rejection | undefined {
+    return this.#checkLimits(member, present) ?? this.#checkPattern(member, present)
+  }
+
+  /**
+   * Updates the target for a member's request, and returns the member after its next step, within the limits.
+   * @param updated  the member with the request's fields, or `present` itself if they change nothing
+   */
+  advance (
+    updated: RosterMember,
+    present: RosterMember | undefined,
+    now: number,
+    step: () => RosterMember
+  ): RosterMember | Rejection {
+    const { roster, target } = this
+    if (updated !== present) {
+      const problem = this.checkProfile(updated, present)
+      if (problem !== undefined) return problem
+      if (present === undefined || !hasSameTarget(updated, present)) target.invalidate(updated.memberId)
+    }
+    if (target.isDue(now)) {
+      const members = [...roster.members.values()]
+      target.compute(
+        present === undefined ? [...members, updated] : members.with(members.indexOf(present), updated),
+        now
+      )
+    }
+    const after = step()
+    const growth = ownershipBytes(after) - ownershipBytes(present)
+    const { bytes, config } = this.#context.budget
+    if (growth > 0 && bytes + growth > config.bytesMax + assignmentReserveBytes) {
+      target.discard()
+      return full
+    }
+    target.track(after)
+    return after
   }
 
   /** Applies a change to the roster, and returns its log entries. */
@@ -163,37 +216,23 @@ export class AssignedGroup {
 
   #stay (request: MemberHeartbeat, present: RosterMember | undefined, now: number): Outcome {
     const { roster, target } = this
-    const { sessionTimeoutMs, heartbeatIntervalMs } = this.#settings
-    const updated = updatedMember(present, request)
-    if (updated.epoch !== MemberEpoch.Join) this.sessions.renew(updated, sessionTimeoutMs, now)
-    const isUpdated = !isDeepStrictEqual(updated, present)
-    const problem = isUpdated ? this.#checkLimits(updated, present) ?? this.#checkPattern(updated, present) : undefined
-    if (problem !== undefined) return { reply: problem }
-    if (isUpdated) target.invalidate(updated.memberId)
-    if (target.isDue(now)) {
-      const members = [...roster.members.values()]
-      target.compute(
-        present === undefined ? [...members, updated] : members.with(members.indexOf(present), updated),
-        now
-      )
-    }
+    const { heartbeatIntervalMs } = this.#settings
+    const described = updatedMember(present, request)
+    const updated = isDeepStrictEqual(described, present) ? present! : described
+    if (updated.epoch !== MemberEpoch.Join) this.renew(updated, now)
     const reconciler = new Reconciler(roster)
-    target.noteHeartbeat(request, now)
-    const after = this.#step(reconciler, updated, request)
-    const growth = ownershipBytes(after) - ownershipBytes(present)
-    const { bytes, config } = this.#context.budget
-    if (growth > 0 && bytes + growth > config.bytesMax + assignmentReserveBytes) {
-      target.discard()
-      return { reply: full }
-    }
-    target.track(after)
+    const after = this.advance(updated, present, now, () => {
+      target.noteHeartbeat(request, now)
+      return this.#step(reconciler, updated, request)
+    })
+    if ('errorCode' in after) return { reply: after }
     const reply = {
       memberId: after.memberId,
       epoch: after.epoch,
       intervalMs: this.pace.nextIntervalMs(request, heartbeatIntervalMs, target.state === 'Stable', now),
       assignment: reconciler.sendsAssignment(after, request) ? merged(after.assigned) : null
     }
-    if (!isUpdated && after === updated) return { reply }
+    if (after === present) return { reply }
     return { change: { before: present === undefined ? [] : [present], after }, reply }
   }
 
@@ -250,4 +289,10 @@ export class AssignedGroup {
     return topics.flatMap(name => this.#context.index.byName(name) ?? [])
       .map(({ id, name, partitionCount }) => [id, roster.isSubscribed(name) ? 0 : partitionCount])
   }
+}
+
+/** Each join of a classic member changes its metadata, which must not discard the target that it has come for. */
+function hasSameTarget (updated: RosterMember, present: RosterMember): boolean {
+  const inputs = ['memberId', 'epoch', 'topics', 'pattern', 'caller', 'assignor'] as const
+  return inputs.every(field => isDeepStrictEqual(updated[field], present[field]))
 }

@@ -5,21 +5,24 @@
 import { assert } from '../../../../base/assert.ts'
 import type { TopicId } from '../../../../base/ids.ts'
 import { type RandomSource, uuidHex } from '../../../../base/prng.ts'
+import { mixedGroupsLevel } from '../../../../base/versions.ts'
 import { ErrorCode } from '../../../../domain/error-code.ts'
 import type { BusyKeys } from '../../../../replica/busy-keys.ts'
+import type { Decided } from '../../../../replica/log-entries.ts'
 import type { Outbox } from '../../../../runtime/actor.ts'
 import { Deadline, Deadlines } from '../../../../runtime/deadlines.ts'
 import { type Budget, Usage } from '../budget.ts'
 import type { ClassicGroups } from '../classic-groups.ts'
 import type { GroupEntry } from '../group-entry.ts'
 import type { GroupTable } from '../group-table.ts'
-import { textBytes } from '../member.ts'
-import type { GroupRequest, GroupTimer, LeaveGroup, Left, OffsetCommit } from '../messages.ts'
+import { type Caller, textBytes } from '../member.ts'
+import type { GroupReply, GroupRequest, GroupTimer, LeaveGroup, Left, OffsetCommit } from '../messages.ts'
+import { downgraded, upgraded } from '../mixed/conversion.ts'
 import type { ReplacedMembers } from '../replaced-members.ts'
 import { HeldReplies, reject } from '../replies.ts'
 import { type AssignedContext, AssignedGroup, type Change, type Outcome } from './assigned-group.ts'
 import { MemberEpoch, type RosterMember } from './entries.ts'
-import { checkFields, fencedInstance, rejection, unknownMember } from './heartbeat-checks.ts'
+import { checkFields, fencedInstance, rejection, unknownMember, updatedMember } from './heartbeat-checks.ts'
 import type { AssignedState, GroupMembers, MemberHeartbeat, MemberHeartbeatTaken, Rejection } from './messages.ts'
 import { merged } from './partitions.ts'
 import { heldBy, ownershipBytes, profileBytes, type Roster } from './roster.ts'
@@ -29,6 +32,7 @@ import { type TopicCatalog, TopicIndex } from './topic-index.ts'
 const groupTimer: GroupTimer = { kind: 'group-timer' }
 /** How long the removal of overdue members is put off while the log rejects writes. */
 const retryMs = 1000
+const wait = ErrorCode.COORDINATOR_LOAD_IN_PROGRESS
 
 export interface AssignedGroupsOptions {
   readonly table: GroupTable
@@ -39,7 +43,7 @@ export interface AssignedGroupsOptions {
   readonly wallMs: (now: number) => number
   /** Whether the log accepts entries. */
   readonly canDecide: () => boolean
-  readonly classic: Pick<ClassicGroups, 'hasMembers' | 'replaceStatic'>
+  readonly classic: Pick<ClassicGroups, 'get' | 'hasMembers' | 'replaceStatic' | 'restore' | 'drop'>
   readonly replaced: ReplacedMembers
 }
 
@@ -71,6 +75,10 @@ export class AssignedGroups {
     return this.#groups.has(groupId)
   }
 
+  get (groupId: string): AssignedGroup | undefined {
+    return this.#groups.get(groupId)
+  }
+
   /** Whether no partitions of the group are about to move. */
   isSettled (groupId: string): boolean {
     return (this.#groups.get(groupId)?.target.state ?? 'Stable') === 'Stable'
@@ -100,9 +108,7 @@ export class AssignedGroups {
     if (group === undefined) return
     group.pace.noteCommit(busyMs, now)
     group.sessions.postpone(busyMs)
-    if (group.roster.members.size > 0) return
-    this.#groups.delete(groupId)
-    this.#computing.delete(group.target)
+    if (group.roster.members.size === 0) this.#drop(group)
   }
 
   passDeadlines (out: Outbox, now: number): void {
@@ -129,22 +135,48 @@ export class AssignedGroups {
 
   /** The group may be busy only with the changes of other heartbeats of this turn. */
   heartbeat (received: MemberHeartbeat, out: Outbox, now: number): void {
-    const { groupId, type, replyTo } = received
+    const { groupId, type } = received
     const needsId = received.memberId === '' && received.epoch === MemberEpoch.Join
     const request = needsId ? { ...received, memberId: uuidHex(this.#options.random) } : received
-    const problem = checkFields(request) ?? this.#handleSuccession(request, out, now) ?? this.checkGroup(request)
+    const problem = checkFields(request) ?? this.#checkReplaced(request) ?? this.checkGroup(request) ??
+      this.#takeOverClassic(request, out, now)
     if (problem !== undefined) return this.#respond(request, problem, out, now)
     const group = this.#groups.get(groupId) ?? new AssignedGroup(groupId, type, this.#context, now)
     const { change, reply } = group.heartbeat(request, now)
     if (group.target.isComputing) this.#computing.add(group.target)
-    if (change === undefined) return this.#respond(request, reply, out, now)
+    if (change === undefined) this.#respond(request, reply, out, now)
+    else this.tryCommit(group, change, request, taken(request, reply), out, now)
+  }
+
+  /** Commits the change of a member's request. Rejects the request and returns false if the log accepts no entries. */
+  tryCommit (group: AssignedGroup, change: Change, to: Caller, reply: GroupReply, out: Outbox, now: number): boolean {
     if (!this.#options.canDecide()) {
       group.abandon(change)
-      return reject(request, out)
+      reject(to, out)
+      return false
+    }
+    const { before: [old], after } = change
+    if (old && after && old.memberId !== after.memberId && (old.classic ?? after.classic) !== undefined) {
+      this.#options.replaced.add(group.groupId, old.memberId)
     }
     const replies = new HeldReplies()
-    replies.tell(replyTo, taken(request, reply))
+    replies.tell(to.replyTo, reply)
     this.commit(group, change, replies, out, now)
+    return true
+  }
+
+  /** Turns a group into a classic one. Until that is committed, it is described as before. */
+  downgrade (group: AssignedGroup, out: Outbox, now: number): void {
+    const { busy, classic, wallMs } = this.#options
+    const { groupId, roster } = group
+    const handOver = (committed: boolean): void => {
+      if (!committed) return
+      group.follow({ before: [...roster.members.values()] }, now)
+      this.#drop(group)
+      classic.drop(groupId)
+      classic.restore(groupId, now)
+    }
+    busy.decide(groupId, [downgraded(groupId, roster, wallMs(now))], handOver, out, now)
   }
 
   /** Removes the member whose instance id a classic member has joined with. Returns false if there is none. */
@@ -157,7 +189,7 @@ export class AssignedGroups {
     return true
   }
 
-  /** Keeps members of different protocols out of one group, where they would read the same partitions. */
+  /** Keeps share consumers and other consumers out of one group, where they would read the same partitions. */
   checkGroup ({ groupId, type, epoch }: MemberHeartbeat): Rejection | undefined {
     const isClassic = this.#options.classic.hasMembers(groupId)
     const group = this.#groups.get(groupId) ?? this.#options.table.groups.get(groupId)
@@ -166,8 +198,6 @@ export class AssignedGroups {
       return rejection(ErrorCode.GROUP_ID_NOT_FOUND, `this id belongs to a ${present} group, not to a ${type} group`)
     }
     if (epoch !== MemberEpoch.Join && !this.#groups.has(groupId)) return unknownMember
-    const wait = ErrorCode.COORDINATOR_LOAD_IN_PROGRESS
-    if (isClassic) return rejection(wait, 'the group still has members that use the classic protocol')
     return this.#index.refresh() ? undefined : rejection(wait, 'the coordinator does not know the topics yet')
   }
 
@@ -202,40 +232,28 @@ export class AssignedGroups {
 
   /** Withholds the replies until the change is committed, because the next coordinator might not know it otherwise. */
   commit (group: AssignedGroup, change: Change, replies: HeldReplies, out: Outbox, now: number): void {
-    const { budget, busy, wallMs } = this.#options
-    const { groupId } = group
-    const added = new Usage()
-    added.groups = group.isNew ? 1 : 0
-    added.bytes = Math.max(0, bytesOf(change.after) - bytesOf(change.before[0])) + added.groups * textBytes(groupId)
-    budget.undecided.change(added, 1)
-    this.#groups.set(groupId, group)
-    group.follow(change, now)
-    busy.decide(
-      groupId,
-      group.propose(change, wallMs(now)),
-      (committed, out) => {
-        budget.undecided.change(added, -1)
-        if (committed) replies.release(out)
-        else replies.reject(out)
-      },
-      out,
-      now
-    )
+    this.#decide(group, [change], out, now, (committed, out) => committed ? replies.release(out) : replies.reject(out))
+  }
+
+  /** Starts to compute the group's target, if that is due. */
+  refreshTarget ({ target, roster }: AssignedGroup, now: number): void {
+    if (target.isDue(now)) target.compute([...roster.members.values()], now)
+    if (target.isComputing) this.#computing.add(target)
   }
 
   stateOf (groupId: string, now: number): AssignedState {
     const group = this.#groups.get(groupId)
     if (group === undefined) return 'Empty'
-    if (group.target.isDue(now)) group.target.compute([...group.roster.members.values()], now)
-    if (group.target.isComputing) this.#computing.add(group.target)
+    this.refreshTarget(group, now)
     // Kafka's tools know no other state of a share group with members.
     return group.type === 'share' ? 'Stable' : group.target.state
   }
 
   describe (groupId: string, { type, epoch, members }: Roster, now: number): GroupMembers {
     const state = this.stateOf(groupId, now)
-    const described = Array.from(members.values(), member => ({
+    const described = Array.from(members.values(), ({ classic, ...member }) => ({
       ...member,
+      isClassic: classic !== undefined,
       assigned: merged(member.assigned),
       target: merged(this.#groups.get(groupId)!.target.of(member))
     }))
@@ -256,7 +274,7 @@ export class AssignedGroups {
     const patterns: string[] = []
     for (const [groupId, group] of this.#groups) {
       group.checkInvariants(busy.isBusy(groupId))
-      assert(!classic.hasMembers(groupId), 'the members of a group use one protocol')
+      assert(!classic.hasMembers(groupId) || busy.isBusy(groupId), 'a group has two forms only during its upgrade')
       assert(!group.target.isComputing || this.#computing.has(group.target), 'a computation gets its next slice')
       for (const { pattern } of group.roster.members.values()) patterns.push(pattern)
       counted.members += group.roster.members.size
@@ -271,14 +289,76 @@ export class AssignedGroups {
     return this.#options.table.groups.get(groupId)?.roster
   }
 
-  /** Lets a joining static member replace its classic predecessor, and rejects a member that was itself replaced. */
-  #handleSuccession (request: MemberHeartbeat, out: Outbox, now: number): Rejection | undefined {
-    const { groupId, memberId, instanceId, epoch } = request
-    const { replaced, classic, canDecide } = this.#options
-    if (epoch !== MemberEpoch.Join) return replaced.has(request) ? fencedInstance : undefined
-    replaced.delete(groupId, memberId)
-    if (instanceId !== null && canDecide()) classic.replaceStatic(groupId, instanceId, out, now)
+  #drop ({ groupId, target }: AssignedGroup): void {
+    this.#groups.delete(groupId)
+    this.#computing.delete(target)
+  }
+
+  /** The log keeps all of the changes or none. */
+  #decide (group: AssignedGroup, changes: readonly Change[], out: Outbox, now: number, decided: Decided): void {
+    const { budget, busy, wallMs } = this.#options
+    const { groupId, target } = group
+    const added = new Usage()
+    added.groups = group.isNew ? 1 : 0
+    added.bytes = added.groups * textBytes(groupId)
+    for (const { before, after } of changes) added.bytes += Math.max(0, bytesOf(after) - bytesOf(before[0]))
+    budget.undecided.change(added, 1)
+    this.#groups.set(groupId, group)
+    if (target.isComputing) this.#computing.add(target)
+    for (const change of changes) group.follow(change, now)
+    const finish: Decided = (committed, out) => {
+      budget.undecided.change(added, -1)
+      decided(committed, out)
+    }
+    busy.decide(groupId, changes.flatMap(change => group.propose(change, wallMs(now))), finish, out, now)
+  }
+
+  #checkReplaced (request: MemberHeartbeat): Rejection | undefined {
+    const { replaced } = this.#options
+    if (request.epoch === MemberEpoch.Join) replaced.delete(request.groupId, request.memberId)
+    return replaced.has(request) ? fencedInstance : undefined
+  }
+
+  /** Turns a classic group into a consumer group for a joining member, or returns why that member cannot join yet. */
+  #takeOverClassic (request: MemberHeartbeat, out: Outbox, now: number): Rejection | undefined {
+    const { groupId, instanceId } = request
+    const { classic, canDecide } = this.#options
+    if (this.#groups.has(groupId) || !classic.hasMembers(groupId)) return undefined
+    if (!canDecide()) return rejection(wait, 'the coordinator cannot store changes')
+    const group = new AssignedGroup(groupId, 'consumer', this.#context, now)
+    const joining = updatedMember(undefined, request)
+    // A join that fails must not disturb the classic members.
+    const problem = group.checkProfile(joining)
+    if (problem !== undefined) return problem
+    const members = this.#upgradedMembers(groupId, joining)
+    if (typeof members === 'string') {
+      if (instanceId !== null) classic.replaceStatic(groupId, instanceId, out, now)
+      if (!classic.hasMembers(groupId)) return undefined
+      return rejection(wait, `the group still has members that use the classic protocol, and ${members}`)
+    }
+    const handOver = (committed: boolean): void => {
+      if (committed) classic.drop(groupId)
+    }
+    if (members.length === 0) classic.drop(groupId)
+    else this.#decide(group, members.map(after => ({ before: [], after })), out, now, handOver)
     return undefined
+  }
+
+  /** Returns the members of a classic group in their new form, or else the obstacle. */
+  #upgradedMembers (groupId: string, joining: RosterMember): RosterMember[] | string {
+    const { classic, catalog, table, budget, budget: { config } } = this.#options
+    const { state } = classic.get(groupId)!
+    if (catalog.featureLevel() < mixedGroupsLevel) return `the cluster is below feature level ${mixedGroupsLevel}`
+    if (state === 'Empty') return []
+    // Only the leader's assignment shows which partitions the members read, and whether they need user data.
+    if (state !== 'Stable') return 'they are rebalancing'
+    const members = upgraded(table.groups.get(groupId)!.changed!, this.#index)
+    if (typeof members === 'string') return members
+    // Both forms count against the limits until the change is committed. Each entry repeats the group's id.
+    const bytes = members.reduce((sum, member) => sum + bytesOf(member) + textBytes(groupId), bytesOf(joining))
+    const fits = members.length < Math.min(config.membersMax, config.allMembersMax - budget.live.members) &&
+      bytes <= config.entryBytesMax && budget.hasCapacityFor(bytes)
+    return fits ? members : 'they exceed a limit of the coordinator'
   }
 
   /** Responds to a heartbeat that changes nothing. It waits if it could reveal an uncommitted change of another. */

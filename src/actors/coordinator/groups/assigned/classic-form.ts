@@ -5,7 +5,7 @@
 import { ErrorCode } from '../../../../domain/error-code.ts'
 import type { DescribedGroup } from '../messages.ts'
 import type { GroupMembers } from './messages.ts'
-import { merged } from './partitions.ts'
+import { merged, type NamedPartitions } from './partitions.ts'
 
 export function classicForm ({ groupId, type, state, assignor, members }: GroupMembers): DescribedGroup {
   return {
@@ -15,13 +15,18 @@ export function classicForm ({ groupId, type, state, assignor, members }: GroupM
     protocolType: type,
     protocolName: state === 'Empty' ? '' : assignor,
     members: members.map(({ memberId, instanceId, clientId, clientHost, topics, assigned, revoking, target }) => {
-      const held = merged([...assigned, ...revoking])
+      const held = [...assigned, ...revoking]
       const names = new Set([...topics, ...[...held, ...target].map(({ name }) => name)])
-      const rows = held.map(({ name, partitions }) => Buffer.concat([text(name), list(partitions.map(int32))]))
       const metadata = versionZero(Array.from(names, text))
-      return { memberId, instanceId, clientId, clientHost, metadata, assignment: versionZero(rows) }
+      return { memberId, instanceId, clientId, clientHost, metadata, assignment: assignmentBytes(held) }
     })
   }
+}
+
+export function assignmentBytes (topics: readonly NamedPartitions[]): Buffer {
+  return versionZero(
+    merged(topics).map(({ name, partitions }) => Buffer.concat([text(name), list(partitions.map(int32))]))
+  )
 }
 
 /** Encodes a subscription or assignment of the consumer protocol: version 0, the topics, and no user data. */

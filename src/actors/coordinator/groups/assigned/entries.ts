@@ -1,6 +1,7 @@
 /** The log entries of groups whose partitions the coordinator assigns. Their format must stay compatible forever. */
 import type { TopicId } from '../../../../base/ids.ts'
 import type { AuditedClient } from '../../../../security/audit.ts'
+import type { SavedMember } from '../group-entry.ts'
 import type { NamedPartitions } from './partitions.ts'
 
 export type AssignedType = 'consumer' | 'share'
@@ -13,7 +14,9 @@ export interface Grant extends NamedPartitions {
   readonly since: number
 }
 
-/** The properties of a member that its heartbeats set. */
+export type ClassicProfile = Pick<SavedMember, 'sessionTimeoutMs' | 'protocols'>
+
+/** The properties of a member that its requests set. */
 export interface MemberProfile {
   readonly memberId: string
   readonly instanceId: string | null
@@ -28,10 +31,12 @@ export interface MemberProfile {
   /** The subscribed regular expression, or an empty string. */
   readonly pattern: string
   readonly assignor: string | null
+  /** From the last JoinGroup, if the member uses the classic protocol. Since feature level 16. */
+  readonly classic?: ClassicProfile
 }
 
 export interface Ownership {
-  /** Rises with each change of `assigned` or `revoking`, so a request's epoch shows what its sender has seen. */
+  /** Rises with each change that the member must learn of, so a request's epoch shows what its sender has seen. */
   readonly epoch: number
   readonly previousEpoch: number
   readonly assigned: readonly Grant[]
@@ -43,7 +48,7 @@ export interface RosterMember extends MemberProfile, Ownership {}
 
 interface RosterChange {
   readonly id: string
-  /** The group's type from now on. The coordinator changes it only while the group is empty. */
+  /** The group's type from now on. A change drops the members, so an upgrade saves them all in one batch. */
   readonly type: AssignedType
   readonly at: number
 }

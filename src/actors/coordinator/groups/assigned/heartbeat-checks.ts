@@ -40,12 +40,17 @@ function joinProblem ({ type, rebalanceTimeoutMs, topics, pattern, owned }: Memb
   return topics === null && pattern === null ? 'a joining member must name topics or a pattern' : undefined
 }
 
+/** Whether a static member's successor may join. A classic member does not announce that it stops. */
+export function isReplaceable ({ epoch, classic }: RosterMember): boolean {
+  return epoch === MemberEpoch.Away || classic !== undefined
+}
+
 /** @param present  the member so far, or the static member that it succeeds */
 export function updatedMember (present: RosterMember | undefined, request: MemberHeartbeat): RosterMember {
   const { memberId, clientId, clientHost, caller } = request
   // A join states the whole subscription. Java's consumer omits the pattern then if it no longer has one.
   const old = request.epoch === MemberEpoch.Join ? undefined : present
-  const isNew = present === undefined || present.epoch === MemberEpoch.Away
+  const isNew = present === undefined || isReplaceable(present)
   const topics = request.topics === null ? old?.topics ?? [] : [...new Set(request.topics)].sort()
   const pattern = request.pattern ?? old?.pattern ?? ''
   // A static member may restart with another subscription, and librdkafka reads whatever it is assigned.
@@ -66,6 +71,6 @@ export function updatedMember (present: RosterMember | undefined, request: Membe
     epoch: isNew ? MemberEpoch.Join : present.epoch,
     previousEpoch: present?.previousEpoch ?? MemberEpoch.Join,
     assigned: kept === undefined ? assigned : assigned.filter(({ name }) => kept.has(name)),
-    revoking: present?.revoking ?? []
+    revoking: isNew ? [] : present.revoking
   }
 }

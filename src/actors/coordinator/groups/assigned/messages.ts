@@ -6,7 +6,9 @@ import type { NamedPartitions, Partitions } from './partitions.ts'
 export type AssignedState = 'Empty' | 'Assigning' | 'Reconciling' | 'Stable'
 
 /** Joins a group, stays in it or leaves it. Apart from `caller`, a null field is unchanged since the last heartbeat. */
-export interface MemberHeartbeat extends Request, Omit<MemberProfile, 'rebalanceTimeoutMs' | 'topics' | 'pattern'> {
+export interface MemberHeartbeat
+  extends Request, Omit<MemberProfile, 'rebalanceTimeoutMs' | 'topics' | 'pattern' | 'classic'>
+{
   readonly kind: 'member-heartbeat'
   readonly type: AssignedType
   readonly groupId: string
@@ -58,7 +60,8 @@ export interface GroupMembers {
   readonly members: readonly DescribedMember[]
 }
 
-export interface DescribedMember extends MemberProfile {
+export interface DescribedMember extends Omit<MemberProfile, 'classic'> {
+  readonly isClassic: boolean
   readonly epoch: number
   readonly assigned: readonly NamedPartitions[]
   readonly revoking: readonly NamedPartitions[]

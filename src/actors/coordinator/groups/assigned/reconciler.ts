@@ -34,6 +34,10 @@ export class Reconciler {
     return this.#roster.type === 'share' || this.#roster.membersOn(id, partition) === 0
   }
 
+  freeOf (partitions: readonly NamedPartitions[]): NamedPartitions[] {
+    return select(partitions, (id, partition) => this.isFree(id, partition))
+  }
+
   /** Whether the member has given up all that it had to. Null proves nothing: franz-go sends it while it revokes. */
   hasRevoked ({ revoking }: RosterMember, owned: MemberHeartbeat['owned']): boolean {
     return revoking.length === 0 || (owned !== null && intersection(revoking, owned).length === 0)
@@ -64,7 +68,12 @@ export class Reconciler {
     // Older producers do not name a member.
     if (isTransactional && generation < 0 && memberId === '' && instanceId === null) return ErrorCode.NONE
     const member = this.#roster.members.get(memberId)
-    if (member === undefined) return ErrorCode.UNKNOWN_MEMBER_ID
+    if (member === undefined) {
+      const isFenced = this.#roster.classicCount > 0 && this.#roster.presentOf(memberId, instanceId) !== undefined
+      return isFenced ? ErrorCode.FENCED_INSTANCE_ID : ErrorCode.UNKNOWN_MEMBER_ID
+    }
+    // After a join, an eager member reads again from the committed offsets, also in the partitions that it keeps.
+    if (member.classic !== undefined) return generation === member.epoch ? ErrorCode.NONE : ErrorCode.ILLEGAL_GENERATION
     const committed = topics.map(({ id, partitions }) => ({ id, partitions: partitions.map(one => one.partition) }))
     if (this.mayCommit(member, generation, committed)) return ErrorCode.NONE
     return isTransactional ? ErrorCode.ILLEGAL_GENERATION : ErrorCode.STALE_MEMBER_EPOCH
@@ -78,7 +87,7 @@ export class Reconciler {
     const [kept, lost] = [intersection(member.assigned, target), difference(member.assigned, target)]
     if (lost.length > 0 && !isNew && this.#roster.type === 'consumer') return this.#advance(member, kept, lost)
     const since = this.#roster.nextEpoch
-    const gained = select(difference(target, kept), (id, partition) => this.isFree(id, partition))
+    const gained = this.freeOf(difference(target, kept))
     if (!isNew && gained.length + lost.length + member.revoking.length === 0) return member
     return this.#advance(member, [...kept, ...gained.map(topic => ({ ...topic, since }))], [])
   }

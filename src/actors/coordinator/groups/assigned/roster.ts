@@ -2,7 +2,7 @@
 import { isDeepStrictEqual } from 'node:util'
 import { assert } from '../../../../base/assert.ts'
 import type { TopicId } from '../../../../base/ids.ts'
-import { objectBytes, textBytes } from '../member.ts'
+import { objectBytes, protocolsBytes, textBytes } from '../member.ts'
 import {
   type AssignedType,
   type Grant,
@@ -45,6 +45,7 @@ export class Roster {
   /** Counts the members that name each topic in their subscription. */
   readonly #subscribers = new Map<string, number>()
   #memberBytes = 0
+  #classicCount = 0
 
   constructor (type: AssignedType) {
     this.type = type
@@ -62,6 +63,13 @@ export class Roster {
   }
   get bytes (): number {
     return objectBytes + this.#memberBytes + this.firstCounts.size * topicBytes
+  }
+  /** The number of members that use the classic protocol. */
+  get classicCount (): number {
+    return this.#classicCount
+  }
+  get isAllClassic (): boolean {
+    return this.#classicCount === this.#members.size
   }
   get nextEpoch (): number {
     return this.epoch % epochMax + 1
@@ -108,6 +116,12 @@ export class Roster {
     return this.#members.values().find(member => member.instanceId === instanceId)
   }
 
+  /** Returns the member with a request's instance id, or with its member id if it has none. */
+  presentOf (memberId: string, instanceId: string | null): RosterMember | undefined {
+    const known = this.#members.get(memberId)
+    return instanceId === null || known?.instanceId === instanceId ? known : this.staticMember(instanceId)
+  }
+
   checkInvariants (): void {
     const subscribers = new Map<string, number>()
     const holders = new Map<TopicId, Map<number, number>>()
@@ -132,6 +146,8 @@ export class Roster {
     }
     assert(isDeepStrictEqual(subscribers, this.#subscribers), 'the counts of subscribers match the members')
     assert(isDeepStrictEqual(holders, this.#holders), 'the counts of holders match the members')
+    const classic = [...this.#members.values()].filter(member => member.classic !== undefined)
+    assert(classic.length === this.#classicCount, 'the classic members are counted')
     assert(bytes === this.#memberBytes, "the roster's size matches the members")
   }
 
@@ -148,6 +164,7 @@ export class Roster {
 
   #count (member: RosterMember, sign: 1 | -1): void {
     this.#memberBytes += sign * (profileBytes(member) + ownershipBytes(member))
+    if (member.classic !== undefined) this.#classicCount += sign
     for (const name of member.topics) add(this.#subscribers, name, sign)
     for (const { id, partitions } of heldBy(member)) {
       const counts = this.#holders.get(id) ?? new Map<number, number>()
@@ -165,8 +182,9 @@ export function heldBy ({ assigned, revoking }: Ownership): Grant[] {
 
 export function profileBytes (profile: MemberProfile | undefined): number {
   if (profile === undefined) return 0
-  const { memberId, instanceId, rackId, clientId, caller, pattern, topics } = profile
-  const own = objectBytes + textBytes(memberId, instanceId, rackId, clientId, caller?.principal, pattern)
+  const { memberId, instanceId, rackId, clientId, caller, pattern, topics, classic } = profile
+  const own = objectBytes + textBytes(memberId, instanceId, rackId, clientId, caller?.principal, pattern) +
+    protocolsBytes(classic?.protocols ?? [])
   return topics.reduce((bytes, name) => bytes + nameBytes + textBytes(name), own)
 }
 

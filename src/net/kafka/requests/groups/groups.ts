@@ -29,6 +29,7 @@ import type { offsetDelete } from '../../../../protocol/apis/offset-delete.ts'
 import type { offsetFetch } from '../../../../protocol/apis/offset-fetch.ts'
 import type { syncGroup } from '../../../../protocol/apis/sync-group.ts'
 import { zeroUuid } from '../../../../protocol/schema.ts'
+import type { AuditedClient } from '../../../../security/audit.ts'
 import type { Exchange, Session } from '../../session.ts'
 import type { RequestContext } from '../../request-context.ts'
 import { askGroup, askGroups, groupDeadlineMs } from './ask-groups.ts'
@@ -51,6 +52,12 @@ export function clientOf ({ clientId, connection }: Session): { clientId: string
   return { clientId: clientId ?? '', clientHost: `/${connection.remote.replace(/:\d+$/, '')}` }
 }
 
+/** Returns the user whose rights limit a member's subscription, or null if security is off. */
+export function callerOf ({ caller }: Session, { gateway }: RequestContext): AuditedClient | null {
+  const { principal, host, listener } = caller
+  return gateway.security === undefined ? null : { principal, host, listener }
+}
+
 export function handleJoinGroup (
   exchange: Exchange,
   request: RequestOf<typeof joinGroup>,
@@ -69,6 +76,7 @@ export function handleJoinGroup (
       memberId,
       instanceId: groupInstanceId,
       ...clientOf(session),
+      caller: callerOf(session, context),
       sessionTimeoutMs,
       rebalanceTimeoutMs,
       protocolType,

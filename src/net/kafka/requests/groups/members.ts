@@ -17,7 +17,7 @@ import type { RequestContext } from '../../request-context.ts'
 import type { Exchange } from '../../session.ts'
 import { groupOperations, operationsNotRequested } from '../authorized-operations.ts'
 import { askGroup, askGroups, groupDeadlineMs } from './ask-groups.ts'
-import { clientOf } from './groups.ts'
+import { callerOf, clientOf } from './groups.ts'
 
 /** Apart from `isStopping`, the messages of share groups have a subset of the fields of consumer groups. */
 type Heartbeat =
@@ -26,7 +26,7 @@ type Heartbeat =
 type Description = ResponseOf<typeof consumerGroupDescribe>['groups'][number]
 type MemberRow = NonNullable<Description['members']>[number]
 
-const consumerProtocol = 1
+const MemberType = { Classic: 0, Consumer: 1 } as const
 /** No cluster has more topics. */
 const subscribedMax = 50_000
 
@@ -68,10 +68,9 @@ export function handleMemberHeartbeat (exchange: Exchange, request: Heartbeat, c
 function heartbeatOf (
   { api, session }: Exchange,
   request: Heartbeat,
-  { gateway }: RequestContext
+  context: RequestContext
 ): Omit<MemberHeartbeat, 'replyTo' | 'correlation'> {
   const { groupId, memberId, rackId, instanceId = null, rebalanceTimeoutMs = -1 } = request
-  const { principal, host, listener } = session.caller
   return {
     kind: 'member-heartbeat',
     type: api.name === 'shareGroupHeartbeat' ? 'share' : 'consumer',
@@ -82,7 +81,7 @@ function heartbeatOf (
     instanceId,
     rackId,
     ...clientOf(session),
-    caller: gateway.security === undefined ? null : { principal, host, listener },
+    caller: callerOf(session, context),
     rebalanceTimeoutMs: rebalanceTimeoutMs < 0 ? null : rebalanceTimeoutMs,
     topics: request.subscribedTopicNames,
     pattern: request.subscribedTopicRegex ?? null,
@@ -144,7 +143,7 @@ function memberRow (member: DescribedMember): MemberRow {
     subscribedTopicRegex: member.pattern,
     assignment: rows(member.assigned),
     targetAssignment: rows(member.target),
-    memberType: consumerProtocol
+    memberType: member.isClassic ? MemberType.Classic : MemberType.Consumer
   }
 }
 
