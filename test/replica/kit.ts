@@ -98,6 +98,7 @@ function checking (actor: Actor, replica: Replica): Actor {
 }
 
 export class Node<State extends DerivedState = DerivedState> {
+  reachesController = true
   readonly member: MemberId
   readonly cluster: Cluster<State>
   disk: FaultyDisk
