@@ -41,7 +41,8 @@ export async function readSchemaFile ({ schema: paths, messageType }: SchemaFlag
 }
 
 function readFile (path: string): File {
-  const text = readText(expandHome(path), 'the schema')
+  // protoc accepts any bytes in comments.
+  const text = readText(expandHome(path), 'the schema', { mayBeLatin1: /\.proto$/i.test(path) })
   return { path, text, format: /^\s*["[{]/.test(text.replace(/\/\/.*|\/\*[^]*?\*\//g, '')) ? 'avro' : 'protobuf' }
 }
 
