@@ -56,7 +56,7 @@ export interface SubjectChoice {
   readonly subject: string
   /** The latest version by default. */
   readonly version?: number | undefined
-  /** The name of a Protobuf message; the file's first by default. */
+  /** A Protobuf message (by default the first), or a branch of an Avro union. */
   readonly messageType?: string | undefined
 }
 

@@ -1,6 +1,6 @@
 /**
- * Reads Kafka's client.properties as a profile, with the keys of the Java client or of librdkafka. A note names the keys
- * that have no effect. As in Kafka, paths are relative to the working folder.
+ * Reads Kafka's client.properties as a profile, with the keys of the Java client or of librdkafka. A note names the
+ * keys that have no effect. As in Kafka, paths are relative to the working folder.
  */
 import { brokers, checkValues, ConfigError, setting } from '../../config/setting.ts'
 import { saslMechanisms } from '../../sasl/mechanisms.ts'

@@ -34,7 +34,10 @@ export function javaStoreIn (
 
 function entriesIn (body: Buffer): { keys: Buffer[], certificates: X509Certificate[] } {
   let at = header.length
-  const take = (length: number): Buffer => body.subarray(at, at += length)
+  const take = (length: number): Buffer => {
+    at += length
+    return body.subarray(at - length, at)
+  }
   const integer = (length = 4): number => take(length).readUIntBE(0, length)
   const keys: Buffer[] = []
   const certificates: X509Certificate[] = []

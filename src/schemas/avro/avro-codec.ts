@@ -22,7 +22,7 @@ export function avroCodec (source: SchemaSource): AvroCodec {
     ...codecOf(root),
     ignored,
     named (name) {
-      const types = [...root.kind === 'union' ? root.branches : [root], ...defined]
+      const types = [...root.kind === 'union' ? root.branches : [], ...defined, root]
       const type = typeNamed([...new Map(types.map(type => [type.name, type])).values()], name)
       const branch = root.kind === 'union' ? root.branches.findIndex(({ name }) => name === type.name) : -1
       return { ...codecOf(type), branch: branch < 0 ? undefined : branch }

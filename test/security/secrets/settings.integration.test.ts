@@ -120,10 +120,11 @@ t.test('mistakes in the syntax of YAML and JSON', async t => {
 
 t.test("Kafka's client.properties", async t => {
   const search = new Search()
+  const notes = t.capture(console, 'error')
   const keys = [
     ...['bootstrap.servers', 'security.protocol', 'sasl.mechanism', 'sasl.jaas.config', 'sasl.password'],
     ...['ssl.key.password', 'ssl.keystore.password', 'ssl.keystore.type', 'ssl.keystore.key', 'ssl.truststore.type'],
-    'sasl.oauthbearer.token.endpoint.url'
+    ...['sasl.oauthbearer.token.endpoint.url', 'schema.registry.url']
   ]
   const malformed = passwords.flatMap(
     password => [jaasWith(password).slice(0, -2), jaasWith(password).replaceAll('"', '')]
@@ -133,6 +134,7 @@ t.test("Kafka's client.properties", async t => {
     for (const value of [...values, ...malformed, 'file://user:Xq7Zk9@127.0.0.1/token']) {
       for (const key of keys) {
         await search.after(key, () => readKafkaProperties('client.properties', `${start}${key}=${value}`).brokers)
+        search.add(key, notes().map(({ args }) => args))
       }
     }
   }
