@@ -115,6 +115,16 @@ t.test('a client that is back soon could not read there: it reads here', async t
   t.match(await read(await kit.connect(t), 'b'), { preferredReadReplica: 2 }, 'another client is not concerned')
 })
 
+t.test('a tool that verifies replicas may read from a follower, even if consumers may not', async t => {
+  const { kit, requested } = await openKit(t, false)
+  const client = await kit.connect(t)
+  const topics = [{ name: topic, topicId, partitions: [{ index: 2, fetchOffset: 0, partitionMaxBytes: 1000 }] }]
+  for (const [version, replicaId] of [[12, -2], [18, -2], [18, -1]] as const) {
+    await client.call(fetch, version, { maxWaitMs: 0, minBytes: 1, replicaId, replicaState: { replicaId }, topics })
+  }
+  t.match(requested, [{ replicaOk: true }, { replicaOk: true }, { replicaOk: false }])
+})
+
 t.test('the followers of an unfit broker serve no reads', async t => {
   const { kit, requested } = await openKit(t, true, clusterImage(brokers.with(0, brokerImage(1, { unfit: 'disk' }))))
   await read(await kit.connect(t), 'a', { index: 2 })

@@ -51,6 +51,9 @@ const skipMsMax = 5000
 /** A shorter `skipMsMax` for a fetch that already has records from another partition, so as not to delay them. */
 const skipBesideRecordsMsMax = 50
 
+/** With this replica id, tools such as kafka-replica-verification read from a follower as a consumer would. */
+const debuggingReplicaId = -2
+
 const noBytes = new Uint8Array(0)
 const none: readonly never[] = []
 
@@ -81,10 +84,14 @@ export function handleFetch (exchange: Exchange, request: Request, context: Requ
   return true
 }
 
-function modeOf ({ isolationLevel, rackId }: Request, { options, metadata }: RequestContext): FetchMode {
+function modeOf (
+  { isolationLevel, rackId, replicaId, replicaState }: Request,
+  { options, metadata }: RequestContext
+): FetchMode {
   const rack = options.enableFollowerRead === true ? rackId : ''
+  const asksFollower = rack !== '' || (replicaState?.replicaId ?? replicaId) === debuggingReplicaId
   // A follower whose disk or link has failed would look to the client like a partition without new messages.
-  const replicaOk = rack !== '' && !metadata.isInDoubt && !metadata.broker(metadata.cluster.self)?.unfit
+  const replicaOk = asksFollower && !metadata.isInDoubt && !metadata.broker(metadata.cluster.self)?.unfit
   return { committedOnly: isolationLevel === 1, rack, replicaOk }
 }
 
