@@ -84,8 +84,15 @@ export const crcOf = (bytes: Uint8Array, at: number): number => int32At(bytes, a
 export const attributesOf = (bytes: Uint8Array, at: number): number => int16At(bytes, at + 21)
 export const lastOffsetDeltaOf = (bytes: Uint8Array, at: number): number => int32At(bytes, at + 23)
 export const baseTimestampOf = (bytes: Uint8Array, at: number): number => int64At(bytes, at + 27)
-/** Returns ms since 1970, or -1 for none. If `isLogAppendTime` is true, this time applies to all the records. */
-export const maxTimestampOf = (bytes: Uint8Array, at: number): number => int64At(bytes, at + 35)
+/**
+ * Returns ms since 1970, or -1 for none. If `isLogAppendTime` is true, this time applies to all the records.
+ * An imported time beyond the safe integers counts as the largest of them, so that indexes and searches see it.
+ */
+export function maxTimestampOf (bytes: Uint8Array, at: number): number {
+  const timestamp = int64At(bytes, at + 35)
+  if (!Number.isNaN(timestamp)) return timestamp
+  return bytes[at + 35]! < 0x80 ? Number.MAX_SAFE_INTEGER : -1
+}
 /** Returns -1 if the producer is not idempotent. */
 export const producerIdOf = (bytes: Uint8Array, at: number): number => int64At(bytes, at + 43)
 /** Whether the producer is idempotent, which means that its id is not negative. */
@@ -136,6 +143,10 @@ function isTimestamp (bytes: Uint8Array, at: number): boolean {
   return high >= 0 ? high < highMax : high === -1 && int32At(bytes, at + 4) === -1
 }
 
+/** Whether a producer may send the header's timestamps. Only an import can store others. */
+export const hasValidTimes = (bytes: Uint8Array, at: number): boolean =>
+  isTimestamp(bytes, at + 27) && isTimestamp(bytes, at + 35)
+
 /**
  * Validates the header at `at`. These are all checks of {@link validateBatch} except the checksum and the exact end.
  */
@@ -148,7 +159,7 @@ function headerFault (bytes: Uint8Array, at: number, end: number): BatchFault {
   if (count < 1 || count !== lastOffsetDeltaOf(bytes, at) + 1) return BatchFault.count
   // The record count of a compressed batch can be checked only after decompression.
   if (codecOf(bytes, at) === 0 && count * recordBytesMin > size - batchHeaderBytes) return BatchFault.count
-  return isTimestamp(bytes, at + 27) && isTimestamp(bytes, at + 35) ? BatchFault.none : BatchFault.timestamp
+  return hasValidTimes(bytes, at) ? BatchFault.none : BatchFault.timestamp
 }
 
 /**

@@ -3,7 +3,7 @@
  * parse a batch. This is not for hot paths: values are views, but every record allocates an object.
  */
 import { writeHeader } from './frame-records.ts'
-import { batchHeaderBytes, stamp } from './record-batch.ts'
+import { baseTimestampOf, batchHeaderBytes, stamp } from './record-batch.ts'
 
 export interface RecordHeader {
   readonly key: string
@@ -12,7 +12,9 @@ export interface RecordHeader {
 
 export interface Record {
   readonly offsetDelta: number
+  /** It is NaN if it needs more than 53 bits, and `wideDelta` then has it. {@link timestampOf} handles both. */
   readonly timestampDelta: number
+  readonly wideDelta?: bigint
   readonly key: Uint8Array | null
   readonly value: Uint8Array | null
   readonly headers: readonly RecordHeader[]
@@ -39,8 +41,8 @@ class RecordReader {
     return this.#bytes.length - this.at
   }
 
-  /** Reads a zigzag varint of up to 10 bytes, and rejects a value outside the safe integers. */
-  varint (): number {
+  /** Reads a zigzag varint of up to 10 bytes, and rejects a value outside the safe integers unless it may be NaN. */
+  varint (mayBeNaN = false): number {
     let value = 0
     let scale = 1
     for (let i = 0; i < 10; i++) {
@@ -48,8 +50,9 @@ class RecordReader {
       if (byte === undefined) throw new RecordError('record cut short in a varint')
       value += (byte & 0x7f) * scale
       if (byte < 0x80) {
-        if (!Number.isSafeInteger(value)) throw new RecordError('varint outside the safe integers')
-        return value % 2 === 0 ? value / 2 : -(value + 1) / 2
+        if (Number.isSafeInteger(value)) return value % 2 === 0 ? value / 2 : -(value + 1) / 2
+        if (mayBeNaN) return NaN
+        throw new RecordError('varint outside the safe integers')
       }
       scale *= 128
     }
@@ -90,7 +93,8 @@ export function* readRecords (payload: Uint8Array, count: number, headersMax?: n
     if (length < 0 || length > reader.left) throw new RecordError('record longer than its batch')
     const end = reader.at + length
     reader.skip(1)
-    const timestampDelta = reader.varint()
+    const timeAt = reader.at
+    const timestampDelta = reader.varint(true)
     const offsetDelta = reader.varint()
     const key = reader.bytes()
     const value = reader.bytes()
@@ -108,8 +112,30 @@ export function* readRecords (payload: Uint8Array, count: number, headersMax?: n
       headers.push({ key: utf8Decoder.decode(name), value: reader.bytes() })
     }
     if (reader.at !== end) throw new RecordError('record length does not match its fields')
-    yield { offsetDelta, timestampDelta, key, value, headers }
+    const record = { offsetDelta, timestampDelta, key, value, headers }
+    yield Number.isNaN(timestampDelta) ? { ...record, wideDelta: wideVarint(payload, timeAt) } : record
   }
+}
+
+/**
+ * Returns the time that its producer gave a record of the batch at `at`. Beyond the safe integers, it is the nearest
+ * number. The sum is exact, because an ordinary time may be counted from one in nanoseconds.
+ */
+export function timestampOf (bytes: Uint8Array, at: number, { timestampDelta, wideDelta }: Record): number {
+  const timestamp = baseTimestampOf(bytes, at) + timestampDelta
+  if (!Number.isNaN(timestamp)) return timestamp
+  const base = new DataView(bytes.buffer, bytes.byteOffset + at).getBigInt64(27)
+  return Number(BigInt.asIntN(64, base + (wideDelta ?? BigInt(timestampDelta))))
+}
+
+/** Reads a zigzag varint of up to 10 bytes exactly. */
+export function wideVarint (bytes: Uint8Array, at: number): bigint {
+  let raw = 0n
+  for (let shift = 0n, byte = 0x80; byte >= 0x80 && shift < 70n; shift += 7n) {
+    byte = bytes[at++]!
+    raw |= BigInt(byte & 0x7f) << shift
+  }
+  return raw >> 1n ^ -(raw & 1n)
 }
 
 export interface RecordInput {

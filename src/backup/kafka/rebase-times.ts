@@ -6,6 +6,7 @@ import { crc32c } from '../../base/encoding/crc32c.ts'
 import { type Codec, compress, decompress } from '../../record/compression.ts'
 import { batchHeaderBytes, batchPrefixBytes, codecOf } from '../../record/record-batch.ts'
 import { next, varint } from '../../record/record-parts.ts'
+import { wideVarint } from '../../record/records.ts'
 
 const unpackedBytesMax = 256 << 20
 const [lengthAt, checksumAt, attributesAt, baseTimeAt, maxTimeAt] = [8, 17, 21, 27, 35]
@@ -21,8 +22,7 @@ export function rebaseTimes (batch: Uint8Array): Uint8Array {
     end = Math.max(1, varint(records, end)) + next
     const timeAt = next + 1
     varint(records, timeAt)
-    const raw = records.subarray(timeAt, next).reduceRight((sum, byte) => sum << 7n | BigInt(byte & 0x7f), 0n)
-    const head = [records[timeAt - 1]!, ...varlong(BigInt.asIntN(64, (raw >> 1n ^ -(raw & 1n)) + shift))]
+    const head = [records[timeAt - 1]!, ...varlong(BigInt.asIntN(64, wideVarint(records, timeAt) + shift))]
     parts.push(Uint8Array.of(...varlong(BigInt(head.length + end - next)), ...head), records.subarray(next, end))
   }
   const rebased = Buffer.concat([header, codec === 0 ? Buffer.concat(parts) : compress(codec, Buffer.concat(parts))])

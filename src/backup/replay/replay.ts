@@ -7,14 +7,13 @@ import { readTopicSetting } from '../../config/topic-config.ts'
 import { Codec, decompress } from '../../record/compression.ts'
 import {
   baseOffsetOf,
-  baseTimestampOf,
   batchHeaderBytes,
   codecOf,
   isLogAppendTime,
   maxTimestampOf,
   recordCountOf
 } from '../../record/record-batch.ts'
-import { readRecords } from '../../record/records.ts'
+import { readRecords, timestampOf } from '../../record/records.ts'
 import type { Outcomes, PartitionCopy } from '../manifest.ts'
 import type { Store } from '../stores/store.ts'
 import { committedBatches } from './committed-batches.ts'
@@ -103,11 +102,13 @@ export class TopicReplay {
   async #produceBatch (batch: Uint8Array, logStart: number, writer: TopicWriter): Promise<void> {
     const block = new HeaderBlock()
     const payload = decompress(codecOf(batch, 0), batch.subarray(batchHeaderBytes), unpackedBytesMax)
-    for (const { offsetDelta, timestampDelta, key, value, headers } of readRecords(payload, recordCountOf(batch, 0))) {
+    for (const record of readRecords(payload, recordCountOf(batch, 0))) {
+      const { offsetDelta, key, value, headers } = record
       if (baseOffsetOf(batch, 0) + offsetDelta < logStart) continue
+      // An imported time may lie outside the range that a producer can send.
       const timestamp = isLogAppendTime(batch, 0)
         ? maxTimestampOf(batch, 0)
-        : baseTimestampOf(batch, 0) + timestampDelta
+        : Math.max(-1, Math.min(timestampOf(batch, 0, record), Number.MAX_SAFE_INTEGER))
       block.clear()
       for (const header of headers) block.add(header.key, header.value)
       while (!writer.offer(key, value, timestamp, block)) await writer.waitForCapacity()

@@ -48,7 +48,9 @@ export function letterAsText (
     DeadLetter
 ): string[] {
   return [
-    `${id}  from ${topic}, partition ${partition}, offset ${offset}, sent at ${new Date(timestamp).toISOString()}`,
+    `${id}  from ${topic}, partition ${partition}, offset ${offset}, sent at ${
+      new Date(timestamp).toJSON() ?? timestamp
+    }`,
     `  failed ${attempts === 1 ? 'once' : `${attempts} times`}${
       lastFailure === null
         ? ''

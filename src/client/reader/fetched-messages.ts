@@ -12,7 +12,7 @@ import {
   nextOffsetOf,
   recordCountOf
 } from '../../record/record-batch.ts'
-import { omittedHeaders, readRecords, RecordError, type RecordHeader } from '../../record/records.ts'
+import { omittedHeaders, readRecords, RecordError, type RecordHeader, timestampOf } from '../../record/records.ts'
 
 export interface FetchedBatches {
   readonly partition: number
@@ -97,17 +97,13 @@ export function* messagesIn (
       if (isWanted?.(payload) === false) continue
       const appendTime = isLogAppendTime(bytes, at) ? maxTimestampOf(bytes, at) : undefined
       const baseTimestamp = baseTimestampOf(bytes, at)
-      for (
-        const { offsetDelta, timestampDelta, key, value, headers } of readRecords(
-          payload,
-          recordCountOf(bytes, at),
-          headersMax
-        )
-      ) {
+      for (const record of readRecords(payload, recordCountOf(bytes, at), headersMax)) {
+        const { offsetDelta, timestampDelta, key, value, headers } = record
         const offset = base + offsetDelta
         if (offset < start) continue
         if (offset >= end) return
-        yield { offset, timestamp: appendTime ?? baseTimestamp + timestampDelta, key, value, headers }
+        const time = appendTime ?? baseTimestamp + timestampDelta
+        yield { offset, timestamp: Number.isNaN(time) ? timestampOf(bytes, at, record) : time, key, value, headers }
       }
     } catch (error) {
       const isDamage = error instanceof RecordError || error instanceof CompressionError

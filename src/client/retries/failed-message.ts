@@ -107,9 +107,9 @@ const textOf = (headers: Headers, name: string): string | undefined =>
  * Parses a numeric header. It returns undefined if the header is missing or malformed, since any client can write to
  * the topic.
  */
-function numberOf (headers: Headers, name: string): number | undefined {
+function numberOf (headers: Headers, name: string, form = /^\d{1,15}$/): number | undefined {
   const text = textOf(headers, name)
-  return text !== undefined && /^\d{1,15}$/.test(text) ? Number(text) : undefined
+  return text !== undefined && form.test(text) ? Number(text) : undefined
 }
 
 /** Reconstructs the original message from a record of the retry topic or the dead-letter topic. */
@@ -121,7 +121,8 @@ export function originalOf (message: ConsumedMessage, names: RetryNames): Retrie
     topic: textOf(headers, 'topic') === undefined ? message.topic : names.topic,
     partition: numberOf(headers, 'partition') ?? message.partition,
     offset: numberOf(headers, 'offset') ?? message.offset,
-    timestamp: numberOf(headers, 'timestamp') ?? message.timestamp,
+    // An imported message may have its time in nanoseconds.
+    timestamp: numberOf(headers, 'timestamp', /^\d{1,19}$/) ?? message.timestamp,
     key,
     value,
     headers: without(headers, isFailureHeader),

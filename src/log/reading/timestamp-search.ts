@@ -3,7 +3,6 @@ import type { Offset } from '../../base/ids.ts'
 import { CompressionError } from '../../record/compression.ts'
 import {
   baseOffsetOf,
-  baseTimestampOf,
   batchBytesOf,
   batchHeaderBytes,
   codecOf,
@@ -14,7 +13,7 @@ import {
   nextOffsetOf,
   recordCountOf
 } from '../../record/record-batch.ts'
-import { readRecords, RecordError } from '../../record/records.ts'
+import { readRecords, RecordError, timestampOf } from '../../record/records.ts'
 import { type Disk, isMissing } from '../../disk/disk.ts'
 import { segmentSpanMax } from '../segments/offset-index.ts'
 import { walkBatches } from '../recovery/scan.ts'
@@ -253,7 +252,7 @@ function findRecord (
     const payload = codec === 0 ? stored : decompress?.(codec, stored)
     if (payload === undefined) return whole
     for (const record of readRecords(payload, recordCountOf(bytes, at))) {
-      const ownTimestamp = baseTimestampOf(bytes, at) + record.timestampDelta
+      const ownTimestamp = Math.min(timestampOf(bytes, at, record), Number.MAX_SAFE_INTEGER)
       // A record without a timestamp takes the batch's largest timestamp, in which the broker has stored the arrival
       // time.
       const timestamp = ownTimestamp < 0 ? whole.timestamp : ownTimestamp

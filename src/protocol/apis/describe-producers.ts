@@ -1,6 +1,6 @@
 /** Returns the producer state of partitions, for tools that look for hanging transactions. */
 import { defineApi } from '../api.ts'
-import { array, int16, int32, int64, string } from '../schema.ts'
+import { array, int16, int32, int64, saturatedInt64, string } from '../schema.ts'
 
 export const describeProducers = defineApi({
   key: 61,
@@ -25,7 +25,7 @@ export const describeProducers = defineApi({
           producerId: int64(),
           producerEpoch: int32(),
           lastSequence: int32().or(-1),
-          lastTimestamp: int64().or(-1),
+          lastTimestamp: saturatedInt64().or(-1),
           coordinatorEpoch: int32().or(-1),
           currentTxnStartOffset: int64().or(-1)
         })

@@ -37,7 +37,7 @@ export const listOffsets = defineApi({
       partitions: array({
         index: int32(),
         errorCode: int16(),
-        timestamp: int64().or(-1),
+        timestamp: saturatedInt64().or(-1),
         offset: int64().or(-1),
         leaderEpoch: int32().since(4).or(-1)
       })
