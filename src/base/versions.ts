@@ -187,6 +187,9 @@ export const sealedTransfersLevel = 16
 /** From this level on, the metadata stores cluster-wide defaults for the settings of topics. */
 export const topicDefaultsLevel = 16
 
+/** From this level on, every broker enforces quotas while security is off, so they can be set then too. */
+export const anonymousQuotasLevel = 16
+
 /** The feature level of a cluster whose metadata log records none. */
 export const firstFeatureLevel = 1
 
@@ -227,5 +230,6 @@ export const featureLevels: Readonly<Record<number, string>> = {
     'groups with members of both protocols; ' +
     'leadership transfers that take no offset; ' +
     'defaults of topics that change at run time; ' +
+    'quotas without security; ' +
     'restores that follow racks; one replica by default in new clusters of two brokers'
 }

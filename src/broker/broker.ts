@@ -469,7 +469,7 @@ function reactorInit (
     shares: createShares(threads),
     cleanerSlots: createSharedSlots(cleanerRoundsMax),
     loginSlots: createSharedSlots(Math.max(1, Math.floor(poolSize() / 4))),
-    connectionCounts: createConnectionCounts(config.securityMode === 'off' ? 0 : threads),
+    connectionCounts: createConnectionCounts(threads),
     replicationBuckets: createBuckets(),
     linkWindows: createLinkWindows(threads),
     readBuckets: createBuckets(),

@@ -428,7 +428,7 @@ class Reactor {
   #makeNetwork ({ self, incarnation }: ActorContext): Actor {
     const { init, system, thread, threads } = this.#context
     const config = this.#config
-    const gateway = this.#gateway = new Gateway({
+    const gateway: Gateway = this.#gateway = new Gateway({
       self,
       incarnation,
       controller: controllerId(threads),
@@ -437,6 +437,7 @@ class Reactor {
       runtime: system,
       writes: this.#ports.sockets.batch,
       openRights: this.#security?.openRights,
+      loadQuotas: () => this.#loadQuotas(gateway),
       audit: this.#security?.audit ?? noAudit,
       credits: new Credits({ countMax: creditRequests(threads), bytesMax: creditBytesMax })
     })
@@ -489,6 +490,13 @@ class Reactor {
     gateway.scheduleWarnings = secured && (() => firstWarnings(this.#partitions.scheduleWarnings(), 'schedules'))
     this.#jobs = undefined
     return gateway
+  }
+
+  #loadQuotas (gateway: Gateway): void {
+    import('./reactor/open-quotas.ts').then(({ openQuotas }) => {
+      if (gateway !== this.#gateway || gateway.quotas !== undefined || this.#draining) return
+      openQuotas(this.#context, gateway, this.#ports.clock, this.#metrics)
+    }, (error: unknown) => this.#logger.error({ error }, 'quotas do not apply, because their code cannot be loaded'))
   }
 
   readonly #acceptDelegated = (handle: PreparedHandle): void =>

@@ -159,13 +159,11 @@ t.test('quotas are validated, merged, filtered and removed', async t => {
   t.same(await describe(false), [3, 4])
 })
 
-t.test('with security off, there are no users or quotas, and none can be planted', async t => {
+t.test('with security off, there are no users, and none can be planted', async t => {
   const client = await openClient(t, await openBroker(t))
   const disabled = [{ errorCode: ErrorCode.SECURITY_DISABLED }]
   const deletions = [{ name: 'a', mechanism: 1 }]
-  const entries = [{ entity: [{ entityType: 'user' }], ops: [] }]
   t.match(await client.call(apis.alterUserScramCredentials, 0, { deletions, upsertions: [] }), { results: disabled })
-  t.match(await client.call(apis.alterClientQuotas, 0, { entries, validateOnly: false }), { entries: disabled })
   t.same((await client.call(apis.describeUserScramCredentials, 0, {})).results, [])
   t.same((await client.call(apis.describeClientQuotas, 0, { components: [], strict: false })).entries, [])
 })

@@ -104,7 +104,8 @@ export class Publisher {
         topics: this.#images(this.#changed),
         ...this.#changedPartitions.size > 0 && { partitions: this.#partitionImages() },
         deleted: this.#deleted,
-        cluster: this.#clusterChanged ? cluster() : null,
+        // The cluster's image says whether there are quotas.
+        cluster: this.#clusterChanged || security !== undefined ? cluster() : null,
         ...security === undefined ? {} : { security }
       }
       for (const gateway of gateways) out.tell(gateway, message)

@@ -71,6 +71,7 @@ export function openJobs (
     server.tubes.tell()
     leader.confirmTubes(done)
   }
+  if (admit === undefined && gateway.quotas !== undefined) server.enforce(gateway.quotas)
   gateway.attach(server)
   return server
 }

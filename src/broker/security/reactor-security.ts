@@ -6,7 +6,6 @@ import { listenersOf } from '../../config/listeners.ts'
 import { MetricRow, metrics } from '../../base/metrics/metrics.ts'
 import { admit, type Admit } from '../../net/beanstalk/admission.ts'
 import type { Gateway, GatewayOptions } from '../../net/gateway/gateway.ts'
-import { Quotas } from '../../net/gateway/quotas.ts'
 import { Rights } from '../../net/gateway/rights.ts'
 import { SecurityCache } from '../../net/gateway/security-cache.ts'
 import type { KafkaLogins } from '../../net/kafka/login/kafka-logins.ts'
@@ -14,11 +13,11 @@ import { guard } from '../../net/kafka/rights/rules.ts'
 import type { Guard } from '../../net/kafka/routes.ts'
 import type { ThreadContext } from '../../runtime/program.ts'
 import type { Audit } from '../../security/audit.ts'
-import { ConnectionCounts } from '../../runtime/threads/connection-counts.ts'
 import { respelled } from '../../security/subject-spelling.ts'
-import { networkId, type ReactorInit } from '../actor-specs.ts'
+import type { ReactorInit } from '../actor-specs.ts'
 import { openAudit } from './open-audit.ts'
 import { loginOpener } from './open-logins.ts'
+import { openQuotas } from '../reactor/open-quotas.ts'
 import type { ReactorPorts } from '../reactor/reactor-ports.ts'
 
 export interface ReactorSecurity {
@@ -42,8 +41,6 @@ export function openSecurity (context: ThreadContext<ReactorInit>, ports: Reacto
   const policy = { isEnforced: securityMode === 'on', superUsers }
   const { audit, close } = openAudit(context, ports)
   const openLogins = loginOpener(context, ports)
-  const { clock } = ports
-  const gateways = Array.from({ length: context.threads }, (_, thread) => networkId(thread))
   // Gauges are summed over all threads, so only thread 0 sets the `adminOnly` gauge, to keep it at 0 or 1.
   const row = policy.isEnforced && context.thread === 0 ? new MetricRow(context.init.metrics, 1) : undefined
   return {
@@ -54,8 +51,7 @@ export function openSecurity (context: ThreadContext<ReactorInit>, ports: Reacto
       return { security, rights: new Rights(policy, security, audit) }
     },
     secure: (gateway, metrics, requestMemoryBytes) => {
-      const connections = new ConnectionCounts(context.init.connectionCounts, context.thread)
-      gateway.quotas = new Quotas({ gateway, security: gateway.security!, gateways, connections, clock, metrics })
+      openQuotas(context, gateway, ports.clock, metrics)
       return { guard, logins: openLogins(gateway, metrics, requestMemoryBytes) }
     },
     admitToJobs: ({ logins, rights, quotas }) => (connection, listener, port, resume) =>

@@ -6,7 +6,8 @@ import type { ClientFlags, Session } from '../client-session.ts'
 import { commandLine } from '../command-line.ts'
 import { CliError, exitCode } from '../failure.ts'
 import { canonicalIp } from '../ip-address.ts'
-import { printJson, printLine, printResult } from '../terminal/output.ts'
+import { identify } from '../security/own-apis.ts'
+import { printJson, printLine, printNote, printResult } from '../terminal/output.ts'
 import { Table } from '../terminal/table.ts'
 import { reject } from '../terminal/times.ts'
 import { noteUnknownUser } from '../user/unknown-user.ts'
@@ -36,7 +37,9 @@ export async function setQuota ({ cluster }: Session, flags: QuotaFlags): Promis
   const admin = new SecurityAdmin(cluster)
   await admin.setQuotas(entity, values)
   printResult(flags, `set for ${entityAsText(entity)}: ${valuesAsText(values)}`)
-  if (typeof entity.user === 'string') await noteUnknownUser(admin, entity.user)
+  if (entity.user !== undefined && (await identify(cluster).catch(() => undefined))?.mode === 'off') {
+    printNote('note: security is off, so every client is the user ANONYMOUS; use --client-id to tell them apart')
+  } else if (typeof entity.user === 'string') await noteUnknownUser(admin, entity.user)
 }
 
 export async function listQuotas ({ cluster, config }: Session, { json }: ClientFlags): Promise<void> {
@@ -44,7 +47,9 @@ export async function listQuotas ({ cluster, config }: Session, { json }: Client
     .toSorted((a, b) => entityAsText(a.entity) < entityAsText(b.entity) ? -1 : 1)
   if (json === true) return printJson(quotas)
   if (quotas.length === 0) {
-    return printLine(`no quotas yet; set one with: ${commandLine('quota set --user NAME --produce-rate 10MB', config)}`)
+    return printLine(
+      `no quotas yet; set one with: ${commandLine('quota set --client-id ID --produce-rate 10MB', config)}`
+    )
   }
   const table = new Table(['clients', 'limits on each broker'])
   for (const { entity, values } of quotas) table.push([entityAsText(entity), valuesAsText(values)])

@@ -11,6 +11,7 @@ export function addQuotaCommands (program: Command): void {
       .option('--ip <address>', "an IP address, or '*' likewise")
 
   namesClients(add('set', 'set limits, which each broker enforces separately', [
+    'set --client-id nightly-export --produce-rate 1MB',
     'set --user shop --produce-rate 10MB --consume-rate 20MB',
     "set --user '*' --request-percentage 50",
     'set --ip 10.0.0.7 --connection-rate 20'

@@ -60,7 +60,6 @@ export function admit (
     throttle,
     rejection,
     closed: () => {
-      throttle?.close()
       for (const end of ends) end()
     }
   }

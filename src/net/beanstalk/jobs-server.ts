@@ -17,7 +17,7 @@ import { Connection } from '../connection.ts'
 import { FramePool } from '../frame-pool.ts'
 import { countedCommands } from './commands.ts'
 import type { ConnectedClient } from '../gateway/client-reports.ts'
-import type { Throttle } from '../gateway/throttle.ts'
+import type { Quotas } from '../gateway/quotas.ts'
 import type { ProtocolServer } from '../gateway/gateway.ts'
 import { TrafficMeter } from '../traffic-meter.ts'
 import { WriteJoiner } from '../write-joiner.ts'
@@ -62,7 +62,7 @@ export interface JobsServerParts {
 }
 
 /** What the list of connections shows of a session. */
-type Client = Pick<ConnectedClient, 'caller' | 'meter'> & { readonly throttle: Throttle | undefined }
+type Client = Pick<ConnectedClient, 'caller' | 'meter'>
 
 export class JobsServer implements ProtocolServer, SessionHost {
   readonly port: JobsPort
@@ -80,6 +80,8 @@ export class JobsServer implements ProtocolServer, SessionHost {
   /** `Connection` requires a buffer for merging small writes. Sessions have nothing to merge, so this one is empty. */
   readonly #joiner = new WriteJoiner(0)
   readonly #sessions = new Map<Session, Client>()
+  /** Set only without security, because `admit` applies the quotas otherwise. */
+  #quotas: Quotas | undefined
   #next = 1
 
   constructor (options: JobsServerOptions, parts: JobsServerParts) {
@@ -98,10 +100,12 @@ export class JobsServer implements ProtocolServer, SessionHost {
   /** Starts a session on an accepted socket. */
   accept (handle: unknown, remote: string, listener: ListenerConfig): void {
     const admission = this.#admit?.({ remote, channel: channelOf(handle) }, listener, this.port, () => session.dirty())
+    const admitted = admission?.rejection ?? this.#quotas?.openAnonymous(remote, () => session.dirty())
     const rejection = this.isDraining
       ? stopReason
-      : admission?.rejection ??
-        rejectionOf(handle, this.#options.total(metrics.jobConnections), this.#options, 'for jobs')
+      : typeof admitted === 'string'
+      ? admitted
+      : rejectionOf(handle, this.#options.total(metrics.jobConnections), this.#options, 'for jobs')
     const session: Session = new Session(this, admission, owner => new Connection({
       id: this.#next++,
       handle,
@@ -114,11 +118,19 @@ export class JobsServer implements ProtocolServer, SessionHost {
       joiner: this.#joiner,
       sockets: this.#sockets
     }))
+    if (typeof admitted === 'object') session.throttle = admitted
     const caller = admission?.caller ?? anonymousCaller(originOf(session.connection, listener.name))
-    this.#sessions.set(session, { caller, throttle: admission?.throttle, meter: new TrafficMeter(this.port.now) })
+    this.#sessions.set(session, { caller, meter: new TrafficMeter(this.port.now) })
     this.metrics.add(metrics.jobConnectionsOpened)
     this.metrics.add(metrics.jobConnections)
     if (rejection !== undefined) session.connection.destroy(rejection)
+  }
+
+  enforce (quotas: Quotas): void {
+    this.#quotas = quotas
+    for (const [session, { caller }] of this.#sessions) {
+      session.throttle = quotas.reopen(caller, 0, () => session.dirty())
+    }
   }
 
   closed (session: Session): void {
@@ -128,7 +140,7 @@ export class JobsServer implements ProtocolServer, SessionHost {
   }
 
   clients (): ConnectedClient[] {
-    return Array.from(this.#sessions, ([{ connection, openCommands }, { caller, throttle, meter }]) => ({
+    return Array.from(this.#sessions, ([{ connection, openCommands, throttle }, { caller, meter }]) => ({
       protocol: 'beanstalk',
       connection,
       meter,

@@ -3,6 +3,7 @@
  * event loop turn in one write.
  */
 import type { Connection, ConnectionOwner, FirstReceiver, Lender } from '../connection.ts'
+import type { Throttle } from '../gateway/throttle.ts'
 import type { Admission } from './admission.ts'
 import { Client, type ClientLine } from './client.ts'
 import { startCommand } from './commands.ts'
@@ -19,6 +20,8 @@ export interface SessionHost extends ClientHost {
 
 export class Session implements ConnectionOwner, FirstReceiver, InputOwner, ClientLine, Lender {
   readonly connection: Connection
+  /** Applies the client's quotas. Undefined while the gateway has none. */
+  throttle: Throttle | undefined
   readonly #host: SessionHost
   readonly #admission: Admission | undefined
   readonly #client: Client
@@ -41,6 +44,7 @@ export class Session implements ConnectionOwner, FirstReceiver, InputOwner, Clie
   constructor (host: SessionHost, admission: Admission | undefined, open: (session: Session) => Connection) {
     this.#host = host
     this.#admission = admission
+    this.throttle = admission?.throttle
     this.#ignoresInput = admission?.rejection !== undefined
     this.#client = new Client(host, this, admission?.rights)
     this.#input = new Input(host.pool, host.backlog, this)
@@ -90,7 +94,7 @@ export class Session implements ConnectionOwner, FirstReceiver, InputOwner, Clie
   takeLine (bytes: Uint8Array, start: number, end: number): boolean {
     this.checkLine(bytes, start, end)
     if (this.#ignoresInput) return true
-    const throttle = this.#admission?.throttle
+    const { throttle } = this
     if (throttle?.select('') !== true) return startCommand(this.#client, this.#line.reset(bytes, start, end))
     // The beanstalkd protocol cannot tell a client that it is over its quota, so the command is just delayed.
     if (isPut(bytes, start)) throttle.holdIfExhausted('producer_byte_rate')
@@ -117,7 +121,7 @@ export class Session implements ConnectionOwner, FirstReceiver, InputOwner, Clie
   }
 
   takeBody (memory: Uint8Array, size: number, isEnded: boolean): void {
-    this.#admission?.throttle?.charge('producer_byte_rate', size)
+    this.throttle?.charge('producer_byte_rate', size)
     this.#client.takeBody(memory, size, isEnded)
   }
 
@@ -145,6 +149,7 @@ export class Session implements ConnectionOwner, FirstReceiver, InputOwner, Clie
     this.#ignoresInput = true
     this.#input.close()
     this.#client.leave()
+    this.throttle?.close()
     this.#admission?.closed()
     this.#host.closed(this)
   }
@@ -175,7 +180,7 @@ export class Session implements ConnectionOwner, FirstReceiver, InputOwner, Clie
     this.#isDirty = false
     const { text } = this.#client
     if (text.size > 0) {
-      if (this.#reads) this.#admission!.throttle!.chargeRead(text.size)
+      if (this.#reads) this.throttle!.chargeRead(text.size)
       const hasLeft = this.connection.send(text.take(), this)
       if (!hasLeft) this.#unsent++
       text.taken(hasLeft)

@@ -82,6 +82,8 @@ export interface GatewayOptions {
   readonly writes?: WriteBatch | undefined
   /** Creates this thread's cache of users and ACLs, and its permission checks. Undefined if security is off. */
   readonly openRights?: ((source: SecuritySource) => { security: SecurityCache, rights: Rights }) | undefined
+  /** Leads to a call of {@link Gateway.enforce}. It is repeated while quotas exist that are not enforced. */
+  readonly loadQuotas?: () => void
   readonly audit?: Audit
 }
 
@@ -95,6 +97,8 @@ export interface ProtocolServer {
   topicDeleted?(id: TopicId): void
   /** Takes the message with which the same server on any thread reports a closed connection's share session. */
   shareSessionDetached?(message: Message): void
+  /** Applies the first quotas of a broker without security to the connections that are already open. */
+  enforce?(quotas: Quotas): void
   /** Returns the open connections, for an administrator. */
   clients?(): ConnectedClient[]
   /** Closes all connections, because the actor ends. */
@@ -149,7 +153,7 @@ export class Gateway implements Actor {
   readonly rights: Rights | undefined
   /** Authenticates the clients of all protocols. Undefined if security is off. */
   logins: Logins | undefined
-  /** Undefined if security is off. */
+  /** Without security, it is undefined until the cluster has a quota. */
   quotas: Quotas | undefined
   /** Tells the job queue's leader which tubes this thread's clients use. Undefined until the first job client. */
   reportTubes: ((done: () => void) => void) | undefined
@@ -171,6 +175,9 @@ export class Gateway implements Actor {
   readonly #inFlight: RequestsInFlight
   readonly #joins = new MergedJoins(this)
   readonly #servers: ProtocolServer[] = []
+  readonly #loadQuotas: GatewayOptions['loadQuotas']
+  /** The cache that this actor keeps current: `security`, or one that serves only `quotas`. */
+  #cache: SecurityCache | undefined
   #out!: Outbox
   /** The long polls that respond at the end of this event loop turn. */
   readonly #woken: TimeWaiter[] = []
@@ -187,8 +194,9 @@ export class Gateway implements Actor {
     this.controller = controller
     this.links = links
     this.audit = audit ?? noAudit
-    const secured = openRights?.(this.#securitySource())
-    this.security = secured?.security
+    const secured = openRights?.(this.securitySource())
+    this.#loadQuotas = options.loadQuotas
+    this.security = this.#cache = secured?.security
     this.rights = secured?.rights
     this.coordinators = new Coordinators(this.metadata, groups)
     this.#runtime = runtime
@@ -200,7 +208,7 @@ export class Gateway implements Actor {
     })
   }
 
-  #securitySource (): SecuritySource {
+  securitySource (): SecuritySource {
     return {
       sync: (version, done) => {
         this.call(this.controller, { kind: 'sync-security', version }, subscribeDeadlineMs, reply => {
@@ -213,7 +221,20 @@ export class Gateway implements Actor {
 
   /** Whether this thread has the metadata that it needs to serve clients. */
   get isReady (): boolean {
-    return this.metadata.ready && this.security?.isLoaded !== false
+    return this.metadata.ready && (this.#cache?.isLoaded ?? this.metadata.cluster.hasQuotas !== true)
+  }
+
+  /** @param cache  the one from which the quotas are read */
+  enforce (quotas: Quotas, cache: SecurityCache): void {
+    this.quotas = quotas
+    this.#cache = cache
+    for (const server of this.#servers) server.enforce?.(quotas)
+    if (this.metadata.ready) cache.sync()
+  }
+
+  #syncSecurity (): void {
+    if (this.#cache !== undefined) this.#cache.sync()
+    else if (this.metadata.cluster.hasQuotas === true) this.#loadQuotas?.()
   }
 
   /** Adds a server, which ends when this actor does. */
@@ -245,7 +266,7 @@ export class Gateway implements Actor {
         break
       case 'sweep':
         for (const server of this.#servers) server.sweep(sweepMs)
-        if (this.metadata.ready) this.security?.sync()
+        if (this.metadata.ready) this.#syncSecurity()
         this.quotas?.sweep()
         this.#out.timer(sweepMs, sweep)
         break
@@ -303,7 +324,7 @@ export class Gateway implements Actor {
 
   #replaceMetadata ({ topics, cluster }: MetadataImage | MetadataReplaced): void {
     this.metadata.replace(topics, cluster)
-    this.security?.sync()
+    this.#syncSecurity()
   }
 
   #changeMetadata (change: MetadataChanged): void {
@@ -311,7 +332,9 @@ export class Gateway implements Actor {
       for (const server of this.#servers) server.topicDeleted?.(id)
     }
     this.metadata.change(change)
-    if (change.security !== undefined) this.security?.change(change.security)
+    if (change.security === undefined) return
+    if (this.#cache === undefined) this.#syncSecurity()
+    else this.#cache.change(change.security)
   }
 
   #reportSecurity ({ replyTo, correlation }: ReportSecurity): void {

@@ -4,7 +4,7 @@ import type { ActorId } from '../../base/ids.ts'
 import type { Message } from '../../base/effect.ts'
 import { type MetricRow, metrics, quotaNames } from '../../base/metrics/metrics.ts'
 import type { TimerId } from '../../runtime/actor.ts'
-import { type Caller, hostOf } from '../../security/caller.ts'
+import { anonymousPrincipal, type Caller, hostOf } from '../../security/caller.ts'
 import type { ConnectionCounts } from '../../runtime/threads/connection-counts.ts'
 import type { QuotaName } from '../../security/quota.ts'
 import { QuotaBuckets, type Spending } from '../../security/quota-buckets.ts'
@@ -76,7 +76,16 @@ export class Quotas implements ThrottleHost {
     return new Throttle(this, key, resume)
   }
 
-  /** Creates the throttle of a connection that moved here from another thread, without checking its limits again. */
+  /** Like {@link open}, for a broker without security. As in Kafka, each of its clients is the user ANONYMOUS. */
+  openAnonymous (remote: string, resume: () => void): Throttle | string {
+    const throttle = this.open(remote, resume)
+    if (typeof throttle === 'string') return throttle
+    const rejection = throttle.logIn(anonymousPrincipal)
+    if (rejection !== undefined) throttle.close()
+    return rejection ?? throttle
+  }
+
+  /** Creates the throttle of a connection that is already admitted, such as one from another thread. */
   reopen ({ host, principal }: Caller, throttleMs: number, resume: () => void): Throttle {
     this.addConnection(addressKey(host), undefined)
     const throttle = new Throttle(this, addressKey(host), resume)

@@ -4,12 +4,14 @@ import type { Logger } from '../../base/logging/logger.ts'
 import { type Metric, type MetricRow, metrics } from '../../base/metrics/metrics.ts'
 import { Writer } from '../../protocol/writer.ts'
 import { type ConnectionCapacity, idleReason, logClosed, rejectionOf, stopReason } from '../client-policy.ts'
-import type { ClientSockets } from '../client-socket.ts'
+import { channelOf, type ClientSockets } from '../client-socket.ts'
 import { nodeSockets } from '../node-sockets.ts'
 import { RateLimitedLogger } from '../rate-limited-logger.ts'
 import { Connection, type ConnectionLimits } from '../connection.ts'
 import { type FrameMemory, FramePool } from '../frame-pool.ts'
 import type { Gateway } from '../gateway/gateway.ts'
+import type { Quotas } from '../gateway/quotas.ts'
+import type { Throttle } from '../gateway/throttle.ts'
 import { WriteJoiner } from '../write-joiner.ts'
 import type { KafkaLogins } from './login/kafka-logins.ts'
 import { ConnectionMoves, type MoveOptions, type Parcel } from './moves/connection-moves.ts'
@@ -111,7 +113,7 @@ export class ClientConnections {
     thread: ThreadAddresses | undefined
   ): void {
     const shortage = this.#findPlace(handle)
-    const admitted = shortage ?? this.#parts.gateway.quotas?.open(remote, () => session.connection.resume())
+    const admitted = shortage ?? this.#admit(handle, remote, () => session.connection.resume())
     const rejection = typeof admitted === 'string' ? admitted : undefined
     const session = this.#open(rejection === undefined ? this.#host : this.#surplus, handle, remote, listener)
     session.connection.lastActiveMs = session.openedAt = now
@@ -120,6 +122,22 @@ export class ClientConnections {
     const { isTls, delegated } = session.connection.channel
     if (rejection !== undefined) this.#surplus.add(session, rejection, now)
     else if (thread === undefined && !isTls && delegated === undefined) this.moves?.watch(session)
+  }
+
+  #admit (handle: unknown, remote: string, resume: () => void): Throttle | string | undefined {
+    const { gateway: { quotas }, logins } = this.#parts
+    if (quotas === undefined || logins !== undefined) return quotas?.open(remote, resume)
+    // No administrator can log in to lift a limit on connections that is too low, so the HTTP API must get in.
+    const { delegated } = channelOf(handle)
+    return delegated === undefined ? quotas.openAnonymous(remote, resume) : quotas.reopen(delegated, 0, resume)
+  }
+
+  enforce (quotas: Quotas): void {
+    for (const session of this.#sessions) {
+      if (!this.isSurplus(session)) {
+        session.throttle = quotas.reopen(session.caller, 0, () => session.connection.resume())
+      }
+    }
   }
 
   /** Returns a reason to reject a new connection, or undefined. Threads accepting at once can overshoot the limit. */

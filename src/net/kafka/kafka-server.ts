@@ -25,6 +25,7 @@ import type { PreparedHandle } from '../client-socket.ts'
 import type { Connection } from '../connection.ts'
 import type { ConnectedClient } from '../gateway/client-reports.ts'
 import type { Gateway, ProtocolServer } from '../gateway/gateway.ts'
+import type { Quotas } from '../gateway/quotas.ts'
 import type { MetadataCache } from '../gateway/metadata-cache.ts'
 import { RateLimitedLogger } from '../rate-limited-logger.ts'
 import { ClientConnections, type ConnectionOptions, type ConnectionParts } from './client-connections.ts'
@@ -107,6 +108,10 @@ export class KafkaServer implements ProtocolServer, SessionHost, RequestContext 
   }
 
   // ---- connections
+
+  enforce (quotas: Quotas): void {
+    this.connections.enforce(quotas)
+  }
 
   /**
    * Starts a session on an accepted socket.

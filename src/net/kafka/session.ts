@@ -107,7 +107,7 @@ export class Session implements ConnectionOwner, Flushable, Waiter {
   /** The identity of the client. It is final before the first request reaches a handler. */
   caller: Caller
   login: SessionLogin | undefined
-  /** Applies the client's quotas. Undefined if security is off. */
+  /** Applies the client's quotas. Undefined while the gateway has none. */
   throttle: Throttle | undefined
   /** The monotonic time in milliseconds at which the connection was accepted. */
   openedAt = 0

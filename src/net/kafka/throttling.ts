@@ -6,7 +6,7 @@ import type { Throttle } from '../gateway/throttle.ts'
 type FetchResponse = ResponseOf<typeof apis.fetch>
 
 interface Throttled {
-  readonly session: { readonly throttle: Throttle | undefined, end(reason: string): void }
+  readonly session: { readonly throttle: Throttle | undefined, readonly login?: unknown, end(reason: string): void }
   readonly api: AnyApi
   response: unknown
   respond(response: unknown): void
@@ -56,8 +56,9 @@ export function handleWithQuotas<Exchange extends Throttled, Request, Context> (
   }
   if (!handler(exchange, request, context)) return false
   // Schedules are not charged here, because the leader may reject the first attempt while it loads the scheduling code.
-  // The leader charges the quota itself once it stores the schedule.
-  if (isProducing && exchange.api !== apis.scheduleSet) throttle.charge('producer_byte_rate', bytes)
+  // The leader charges the quota itself once it stores the schedule, but it knows no owner without security.
+  const isChargedLater = exchange.api === apis.scheduleSet && exchange.session.login !== undefined
+  if (isProducing && !isChargedLater) throttle.charge('producer_byte_rate', bytes)
   throttle.endWork(startedMs)
   return true
 }

@@ -74,6 +74,8 @@ export interface ClusterImage {
   readonly brokerConfigs?: BrokerConfigs
   /** The silences, each of which mutes alerts for a time. Some may have expired. Omitted if there are none. */
   readonly silences?: readonly Silence[]
+  /** Set while any client quota exists. A broker without security loads their code only then. */
+  readonly hasQuotas?: true
   readonly lastBackup?: BackupNote
   readonly placement?: PlacementImage
 }

@@ -136,7 +136,9 @@ export class ConsoleGate {
     const isProven = caller.mechanism !== 'none' && caller.mechanism !== 'listener'
     const problem = isProven ? undefined : this.#hostProblem(exchange)
     if (problem !== undefined || stream.destroyed) return problem
-    if (stream.client.isSurplus === true && caller.principal !== adminPrincipal) return tooManyConnections
+    // Without security there is no administrator, but a quota that admits too few connections must be removable.
+    const isExempt = logins === undefined ? exchange.path === '/api/v1/quotas' : caller.principal === adminPrincipal
+    if (stream.client.isSurplus === true && !isExempt) return tooManyConnections
     stream.client.admit!(caller)
     if (!this.#mayKeep(exchange, caller.principal)) response.setHeader('connection', 'close')
     const ofBroker = {

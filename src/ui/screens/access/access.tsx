@@ -14,7 +14,8 @@ const tabs = { users: 'Users', acls: 'ACLs', quotas: 'Quotas', explain: 'Why ref
 export function Access ({ tab = 'users' }: { tab: string | undefined }): VNode {
   return <Page title='Access'>
     {useMe().mode === 'off' && <Notice tone='info' title='Security is off.'>
-      Users and ACLs protect nothing until it is on. <code>ringmq security init</code> sets it up.
+      Users and ACLs protect nothing until it is on. <code>ringmq security init</code>{' '}
+      sets it up. Quotas for client ids and addresses apply anyway.
     </Notice>}
     <Tabs tabs={tabs} current={tab} hrefOf={tab => link('access', tab)} />
     {tab === 'users' && <Users />}

@@ -7,6 +7,7 @@ import { Input, numberOf, Row, Select, type Values } from '../../components/fiel
 import { Loaded } from '../../components/page.tsx'
 import { actionsColumn, Filter, numberColumn, Table } from '../../components/table.tsx'
 import { api } from '../../state/api.ts'
+import { useMe } from '../../state/me.ts'
 import { useList } from '../../state/polling.ts'
 import { byteRate, type Known, percent, rate } from '../../text/format.ts'
 
@@ -82,7 +83,9 @@ function entityText ({ entity }: Quota): string {
 }
 
 function SetQuota ({ quota }: { quota?: Quota }): VNode {
-  const entityOf = ({ type = 'user', name }: Values): Quota['entity'] => quota?.entity ?? { [type]: name ?? null }
+  const hasUsers = useMe().mode !== 'off'
+  const types = Object.entries(entityTypes).filter(([type]) => hasUsers || type !== 'user')
+  const entityOf = ({ type = types[0]![0], name }: Values): Quota['entity'] => quota?.entity ?? { [type]: name ?? null }
   const limitsOf = (values: Values) => limits.filter(limit => limit.isOfAddress === 'ip' in entityOf(values))
   // If the user has cleared a limit's field, send null to remove the limit. Omit fields that were empty all along.
   const changesOf = (values: Values) =>
@@ -99,7 +102,7 @@ function SetQuota ({ quota }: { quota?: Quota }): VNode {
     {values =>
       <>
         {quota === undefined && <Row>
-          <Select name='type' label='Applies to' options={Object.entries(entityTypes)} />
+          <Select name='type' label='Applies to' options={types} />
           <Input name='name' label='Name' placeholder='The default for all' />
         </Row>}
         <div class='columns narrow'>

@@ -1,12 +1,17 @@
 /** The common steps of the handlers for users, ACLs and quotas: reading current tables, and audited changes. */
-import type { Outcome, SecurityAltered, SecurityResult } from '../../../../actors/controller/messages.ts'
+import type {
+  Outcome,
+  SecurityAltered,
+  SecurityResult,
+  SecuritySynced
+} from '../../../../actors/controller/messages.ts'
 import { aclText, resourceText } from '../../../../domain/acl.ts'
 import { ErrorCode, errorName } from '../../../../domain/error-code.ts'
 import { encodeInPlace } from '../../../../base/encoding/msgpack.ts'
 import type { Change } from '../../../../security/audit.ts'
 import type { SecurityEdit } from '../../../../security/edit.ts'
-import { entityText } from '../../../../security/quota.ts'
-import { securityLimits } from '../../../../security/tables.ts'
+import { entityText, type Quota } from '../../../../security/quota.ts'
+import { securityLimits, SecurityTables } from '../../../../security/tables.ts'
 import type { RequestContext } from '../../request-context.ts'
 import type { Exchange } from '../../session.ts'
 import { askController, controllerDeadlineMs } from '../ask-controller.ts'
@@ -23,6 +28,7 @@ export const invalid = (errorMessage: string): Rejected => rejected(ErrorCode.IN
 // These messages are short, because a response repeats them for each element of the request.
 export const securityOff = rejected(ErrorCode.SECURITY_DISABLED, 'security.mode is off')
 export const tooLarge = rejected(ErrorCode.POLICY_VIOLATION, 'split the request')
+const noResponse = rejected(ErrorCode.REQUEST_TIMED_OUT, 'the controller does not respond')
 
 /** The timeouts for changes and reads at the controller. These Kafka requests have no timeout field of their own. */
 const alterMs = 10_000
@@ -35,9 +41,31 @@ const authorLengthMax = 256
  * acknowledged. If the controller cannot confirm that, the copy is used as it is.
  */
 export function respondWhenCurrent (exchange: Exchange, context: RequestContext, response: () => unknown): void {
-  const respond = (): void => exchange.respond(response())
+  whenCurrent(exchange, context, () => exchange.respond(response()))
+}
+
+function whenCurrent (exchange: Exchange, context: RequestContext, then: () => void): void {
   exchange.session.holdForLargeResponse()
-  callForClient(exchange, context, context.gateway.controller, { kind: 'read-metadata', timeoutMs: 0 }, readMs, respond)
+  callForClient(exchange, context, context.gateway.controller, { kind: 'read-metadata', timeoutMs: 0 }, readMs, then)
+}
+
+/** Like {@link respondWhenCurrent}. Without security, the controller is asked, because the thread may have no copy. */
+export function respondWithQuotas (
+  exchange: Exchange,
+  context: RequestContext,
+  response: (quotas: Quota[]) => unknown
+): void {
+  const { security, controller, metadata } = context.gateway
+  const respond = (tables?: Pick<SecurityTables, 'quotas'> | null): void =>
+    exchange.respond(response([...tables?.quotas.values() ?? []]))
+  whenCurrent(exchange, context, () => {
+    if (security !== undefined || metadata.cluster.hasQuotas !== true) return respond(security?.tables)
+    callForClient(exchange, context, controller, { kind: 'sync-security', version: 0 }, readMs, reply => {
+      if (reply.kind !== 'security-synced') return exchange.respond(noResponse)
+      const { tables } = reply as SecuritySynced
+      respond(tables && SecurityTables.unpack(tables))
+    })
+  })
 }
 
 export interface Alteration<Item> {
@@ -45,6 +73,7 @@ export interface Alteration<Item> {
   /** Converts an element of the request into an edit for the controller, or into an error if it is invalid. */
   readonly editOf: (item: Item) => SecurityEdit | Rejected
   readonly validateOnly?: boolean
+  readonly needsSecurity?: boolean
   /** Builds the response from one result for each item. */
   readonly response: (results: readonly SecurityResult[]) => unknown
 }
@@ -53,10 +82,10 @@ export interface Alteration<Item> {
 export function alterSecurity<Item> (
   exchange: Exchange,
   context: RequestContext,
-  { items, editOf, validateOnly = false, response }: Alteration<Item>
+  { items, editOf, validateOnly = false, needsSecurity = true, response }: Alteration<Item>
 ): void {
   const rejectAll = (rejection: Rejected): void => exchange.respond(response(items.map(() => rejection)))
-  if (context.gateway.security === undefined) return rejectAll(securityOff)
+  if (needsSecurity && context.gateway.security === undefined) return rejectAll(securityOff)
   if (items.length > securityLimits.requestEntries) return rejectAll(tooLarge)
   const parts = items.map(editOf)
   const edits = parts.filter(part => 'kind' in part)

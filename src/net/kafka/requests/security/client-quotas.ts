@@ -1,4 +1,5 @@
 /** The APIs that list and change client quotas (KIP-546). */
+import { anonymousQuotasLevel } from '../../../../base/versions.ts'
 import { ErrorCode } from '../../../../domain/error-code.ts'
 import type { RequestOf, ResponseOf } from '../../../../protocol/api.ts'
 import type { alterClientQuotas } from '../../../../protocol/apis/alter-client-quotas.ts'
@@ -19,7 +20,7 @@ import { spellingProblem } from '../../../../security/subject-spelling.ts'
 import { nameLengthMax } from '../../../../security/tables.ts'
 import type { RequestContext } from '../../request-context.ts'
 import type { Exchange } from '../../session.ts'
-import { alterSecurity, invalid, rejected, type Rejected, respondWhenCurrent } from './ask-security.ts'
+import { alterSecurity, invalid, rejected, type Rejected, respondWithQuotas } from './ask-security.ts'
 import { repeated } from '../distinct.ts'
 
 type Describe = RequestOf<typeof describeClientQuotas>
@@ -28,8 +29,13 @@ type Entry = RequestOf<typeof alterClientQuotas>['entries'][number]
 
 const MatchType = { exact: 0, default: 1, any: 2 } as const
 const unknownType = `the entity types are ${entityTypes.join(', ')}`
+const needsUpgrade = rejected(
+  ErrorCode.SECURITY_DISABLED,
+  `without security, quotas need feature level ${anonymousQuotasLevel}; ` +
+    'upgrade all brokers, then run ringmq cluster upgrade'
+)
 
-/** Lists the quotas that match the request's filter. With security off, the list is empty. */
+/** Lists the quotas that match the request's filter. */
 export function handleDescribeClientQuotas (
   exchange: Exchange,
   { components, strict }: Describe,
@@ -42,9 +48,9 @@ export function handleDescribeClientQuotas (
   }
   const isSelected = (entity: QuotaEntity): boolean =>
     (!strict || Object.keys(entity).length === components.length) && components.every(one => matches(one, entity))
-  respondWhenCurrent(exchange, context, (): ResponseOf<typeof describeClientQuotas> => ({
+  respondWithQuotas(exchange, context, (quotas): ResponseOf<typeof describeClientQuotas> => ({
     errorCode: ErrorCode.NONE,
-    entries: [...context.gateway.security?.tables.quotas.values() ?? []]
+    entries: quotas
       .filter(({ entity }) => isSelected(entity))
       .map(({ entity, values }) => ({
         entity: Object.entries(entity).map(([entityType, entityName]) => ({ entityType, entityName })),
@@ -82,13 +88,18 @@ export function handleAlterClientQuotas (
   context: RequestContext
 ): boolean {
   const seen = new Set<string>()
+  // An older broker would ignore a new quota. One that is already stored, as by an import, can always be removed.
+  const maySet = context.gateway.security !== undefined || context.metadata.cluster.featureLevel >= anonymousQuotasLevel
   alterSecurity(exchange, context, {
+    needsSecurity: false,
     items: entries,
     editOf: entry => {
       const entity = entityOf(entry)
       if ('errorCode' in entity) return entity
+      const sets = entry.ops.some(({ remove }) => !remove)
+      if (sets && !maySet) return needsUpgrade
       const misspelling = spellingProblem(principalOf(entity.user ?? ''), context.options.security?.listeners)
-      if (misspelling !== undefined && entry.ops.some(({ remove }) => !remove)) return invalid(misspelling)
+      if (misspelling !== undefined && sets) return invalid(misspelling)
       const isRepeated = seen.size === seen.add(entityKey(entity)).size
       return isRepeated ? invalid('a request can name an entity only once') : editOf(entity, entry)
     },
