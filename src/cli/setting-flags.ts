@@ -1,4 +1,4 @@
-/** The flag `--set NAME=VALUE` of the commands for topics and groups. */
+/** The flag `--set NAME=VALUE` of the commands for topics, groups and defaults. */
 import { suggestion } from '../base/text/nearest.ts'
 import { BrokerError } from '../client/errors/broker-error.ts'
 import { withoutUnit } from '../config/topic-config.ts'
@@ -18,15 +18,18 @@ interface Change {
   readonly value: string | null
 }
 
-export function settingsOf ({ set = [] }: Pick<ClientFlags, 'set'>): Setting[] {
+const plainValue = (name: string, text: string): string =>
+  withoutUnit(name, text, warning => printNote(`ringmq: ${warning}`))
+
+export function settingsOf ({ set = [] }: Pick<ClientFlags, 'set'>, read = plainValue): Setting[] {
   return set.map(word => {
     const [name = '', ...value] = word.split('=')
-    return { name, value: withoutUnit(name, value.join('='), warning => printNote(`ringmq: ${warning}`)) }
+    return { name, value: read(name, value.join('=')) }
   })
 }
 
-export function changesOf (flags: Pick<ClientFlags, 'set'>): Change[] {
-  const changes = settingsOf(flags).map(({ name, value }) => ({ name, value: value === '' ? null : value }))
+export function changesOf (flags: Pick<ClientFlags, 'set'>, read = plainValue): Change[] {
+  const changes = settingsOf(flags, read).map(({ name, value }) => ({ name, value: value === '' ? null : value }))
   if (changes.length > 0) return changes
   throw new CliError('no setting named; use --set NAME=VALUE, and repeat it for more', exitCode.usage)
 }

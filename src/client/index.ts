@@ -21,6 +21,7 @@ export type {
   TokenLogin
 } from './security/security-options.ts'
 export type { Admin, GroupDetails, NewTopic, PartitionDetails, TopicDetails, TopicSummary } from './admin/admin.ts'
+export type { TopicDefault } from './admin/topic-defaults.ts'
 export type { OffsetChange, ResetOffsetsOptions } from './admin/group-reset.ts'
 export type { ReleasedSlots, ReleaseSlotsOptions } from './ordered/slot-release.ts'
 export type { Acl, AclFilter, AclOperation } from './admin/acls.ts'

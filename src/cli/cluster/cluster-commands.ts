@@ -26,6 +26,7 @@ import { apiVersions } from '../../protocol/apis/api-versions.ts'
 import { formatAddress } from '../../base/address.ts'
 import { reportCoverage, Wait, type WaitFlags } from './wait.ts'
 
+export { defaults } from './defaults-command.ts'
 export { rebalance } from './rebalance-command.ts'
 
 export interface ClusterFlags extends ClientFlags, WaitFlags {

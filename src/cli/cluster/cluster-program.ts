@@ -2,6 +2,7 @@
 import type { Command } from 'commander'
 import { addClientGroup } from '../client-command.ts'
 import type { ClusterFlags } from './cluster-commands.ts'
+import { collect } from '../command.ts'
 
 export function addClusterCommands (program: Command): void {
   const add = addClientGroup(
@@ -66,6 +67,13 @@ export function addClusterCommands (program: Command): void {
       commands.transferLeader(session, flags, topic!, partition!)
   ))
     .option('--to <broker>', 'broker by id or name')
+  add(
+    'defaults',
+    'show or change the settings of all topics that have no value of their own',
+    ['defaults', 'defaults --set retention.ms=30d', 'defaults --set retention.ms='],
+    commands => commands.defaults
+  )
+    .option('--set <name=value>', 'a cluster-wide default, or NAME= to remove it; repeat it for more', collect)
   add(
     'upgrade',
     'raise the feature level after all brokers are upgraded; this cannot be undone',

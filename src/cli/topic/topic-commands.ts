@@ -91,10 +91,10 @@ export async function alterTopic ({ config, cluster }: Session, flags: ClientFla
   const topic = requireTopic(config)
   const changes = changesOf(flags)
   const policy = changes.findLast(({ name }) => name === 'cleanup.policy')
-  const before = policy && await cluster.topicSettings(topic).catch(ignoreDenial)
+  const before = policy && await policyOf(cluster, topic)
   await suggesting(changes, settingNames, () => cluster.alterTopicSettings(topic, changes))
   printResult(flags, `changed topic ${topic}: ${changesAsText(changes)}`, { topic, changes })
-  if (policy && before && exposesKeys(before, policy.value === null ? [] : [{ ...policy, value: policy.value }])) {
+  if (before !== undefined && exposesKeys(before, policy?.value ?? await policyOf(cluster, topic) ?? before)) {
     printNote(
       `note: retention now deletes old keys of ${topic}, even their newest values, by retention.ms and ` +
         'retention.bytes; to keep them, set cleanup.policy=compact at once'
@@ -103,13 +103,19 @@ export async function alterTopic ({ config, cluster }: Session, flags: ClientFla
 }
 
 /** Whether a cleanup.policy change lets retention delete keys: it adds `delete`, or leaves only `delete`. */
-function exposesKeys (before: readonly Setting[], after: readonly Setting[]): boolean {
+function exposesKeys (before: string, after: string): boolean {
   if (!hasPolicy(after, 'delete')) return false
   return !hasPolicy(before, 'delete') || (hasPolicy(before, 'compact') && !hasPolicy(after, 'compact'))
 }
 
-const hasPolicy = (settings: readonly Setting[], policy: 'compact' | 'delete'): boolean =>
-  hasCleanupPolicy(Object.fromEntries(settings.map(({ name, value }) => [name, value])), policy)
+/** Returns a topic's own or inherited cleanup.policy, if the client may read it. */
+async function policyOf (cluster: Session['cluster'], topic: string): Promise<string | undefined> {
+  const settings = await cluster.effectiveSettings(topic, ['cleanup.policy']).catch(ignoreDenial)
+  return settings?.get('cleanup.policy') ?? undefined
+}
+
+const hasPolicy = (value: string, policy: 'compact' | 'delete'): boolean =>
+  hasCleanupPolicy({ 'cleanup.policy': value }, policy)
 
 export async function listTopics ({ config, cluster }: Session, { json, internal }: ClientFlags): Promise<void> {
   const all = (await cluster.topics(null)).sort((a, b) => a.name < b.name ? -1 : 1)
@@ -193,7 +199,7 @@ export async function describeTopic ({ config, cluster }: Session, { json }: Cli
     ])
   }
   console.log(table.toString())
-  if (offsets.size > 0 && hasPolicy(settings ?? [], 'compact')) {
+  if (offsets.size > 0 && settings !== undefined && hasPolicy(await policyOf(cluster, topic.name) ?? '', 'compact')) {
     printNote('note: the offsets include those of messages that compaction has removed')
   }
 }

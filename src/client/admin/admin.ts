@@ -23,6 +23,7 @@ import type { PlacementStatus, RebalanceOptions, RebalancePlan, Rebalancer } fro
 import type { SecurityAdmin, UserOptions, UserSummary } from './security-admin.ts'
 import type { MessagePosition, SkipMessageOptions, SkippedMessage } from './skip-message.ts'
 import { warnOnce } from '../warnings.ts'
+import type { TopicDefault } from './topic-defaults.ts'
 
 /** A topic to create with `admin.createTopic` or `admin.ensureTopic`. */
 export interface NewTopic {
@@ -208,6 +209,30 @@ export class Admin {
           name,
           Object.entries(config).map(([name, value]) => value === null ? { name, value } : setting(name, value))
         )
+    )
+  }
+
+  /** Returns the values that topics have unless they set their own, each with its source. */
+  async getTopicDefaults (): Promise<TopicDefault[]> {
+    return await this.#read(async ({ router }) =>
+      await (await import('./topic-defaults.ts')).topicDefaults(router.cluster)
+    )
+  }
+
+  /**
+   * Changes cluster-wide defaults atomically. They apply at once to all topics without a value of their own, and
+   * outrank the brokers' configuration. A value of null removes a default.
+   *
+   * @example await admin.alterTopicDefaults({ 'retention.ms': '30d', 'min.insync.replicas': null })
+   */
+  async alterTopicDefaults (config: Readonly<Record<string, string | null>>): Promise<void> {
+    requireObject('config', config, "{ 'retention.ms': '30d' }")
+    const changes = Object.entries(config).map(([name, value]) => ({
+      name,
+      value: value === null ? null : String(value)
+    }))
+    await this.#run(async ({ router }) =>
+      await (await import('./topic-defaults.ts')).alterTopicDefaults(router.cluster, changes, warnOnce)
     )
   }
 

@@ -5,6 +5,7 @@ import { Access } from './access/access.tsx'
 import { Alerts } from './alerts.tsx'
 import { BrokerList } from './brokers/broker-list.tsx'
 import { Broker } from './brokers/broker.tsx'
+import { TopicDefaults } from './brokers/topic-defaults.tsx'
 import { Connections } from './connections.tsx'
 import { DeadLetters, DeadLettersOfGroup } from './dead-letters.tsx'
 import { DelayedTopics } from './delayed.tsx'
@@ -66,7 +67,8 @@ export const sections: readonly Section[] = [
     path: 'brokers',
     title: 'Brokers',
     icon: 'brokers',
-    screen: (id, tab) => id === undefined ? <BrokerList /> : <Broker id={Number(id)} tab={tab} />
+    screen: (id, tab) =>
+      id === undefined ? <BrokerList /> : id === 'defaults' ? <TopicDefaults /> : <Broker id={Number(id)} tab={tab} />
   },
   { path: 'connections', title: 'Connections', icon: 'connections', screen: () => <Connections /> },
   { path: 'access', title: 'Access', icon: 'shield', screen: tab => <Access tab={tab} /> }

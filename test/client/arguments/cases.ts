@@ -197,6 +197,10 @@ export const clientCases: Cases<ClientScene> = {
     admin(topic => [topic, { 'retention.ms': '7d' }]),
     asAdmin(async (admin, topic) => (await admin.getTopicInfo(topic)).config)
   ),
+  'Admin.alterTopicDefaults': steps(
+    admin(() => [{ 'segment.jitter.ms': '1s' }]),
+    asAdmin(async admin => await admin.getTopicDefaults())
+  ),
   'Admin.deleteRecords': steps(sendOne(), admin(topic => [topic, { 0: 1 }])),
   'Admin.releaseSlots': steps(
     ({ other, topic }) => other.orderedProducer().send({ ...message(topic), messageGroup: 'a' }),

@@ -547,6 +547,20 @@ t.test('adding partitions warns of deduplication in a header, and keeps its stat
   t.match(await grow(3), [204, /deduplication in topic imports misses the duplicates/])
 })
 
+t.test('a cluster-wide default shows in the list of defaults, in topics and in brokers', async t => {
+  await ok('POST /topics', { name: 'inherits', settings: { 'segment.ms': '1d' } })
+  await ok('PATCH /cluster/defaults', { 'retention.ms': '30d' })
+  const settingAt = async (path: string, name: string) =>
+    (await api(`GET ${path}`)).json.settings.find((one: { name: string }) => one.name === name)
+  const inherited = { value: '2592000000', source: 'cluster' }
+  t.match(await settingAt('/cluster/defaults', 'retention.ms'), { ...inherited, default: '604800000' })
+  t.match(await settingAt('/topics/inherits', 'retention.ms'), inherited)
+  t.match(await settingAt('/topics/inherits', 'segment.ms'), { source: 'topic', default: '604800000' })
+  t.match(await settingAt('/brokers/1', 'log.retention_ms'), inherited)
+  t.equal((await api('PATCH /cluster/defaults', { 'retention.ms': 'long' })).status, 400)
+  await ok('PATCH /cluster/defaults', { 'retention.ms': null })
+})
+
 t.test('sending follows added partitions and a raised size limit', async t => {
   await ok('POST /topics', { name: 'grows', partitions: 1, settings: { 'max.message.bytes': 2000 } })
   const sendLarge = async (key: number) => await api(`POST /topics/grows/messages?key=${key}`, 'x'.repeat(3000))

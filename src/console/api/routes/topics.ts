@@ -67,6 +67,15 @@ export const topicRoutes = [
     await client.admin().alterTopic(params.topic, asTexts(body))
   }),
 
+  route(schemas.getTopicDefaults, async ({ client }) => ({
+    settings: (await client.admin().getTopicDefaults())
+      .map(({ fallback, ...one }) => ({ ...one, default: fallback }))
+  })),
+
+  route(schemas.alterTopicDefaults, async ({ client }, { body }) => {
+    await client.admin().alterTopicDefaults(asTexts(body))
+  }),
+
   route(schemas.addPartitions, async ({ cluster }, { params, body }) => {
     const warning = await addPartitions(cluster, params.topic, body.total)
     return warning === undefined ? undefined : doneWithWarning(warning)

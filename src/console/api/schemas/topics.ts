@@ -137,6 +137,23 @@ export const alterTopic = endpoint({
   body: v.record(text(), v.nullable(settingValue))
 })
 
+export const getTopicDefaults = endpoint({
+  method: 'GET',
+  path: '/cluster/defaults',
+  summary: 'List the settings that topics have unless they set their own',
+  right: 'DescribeConfigs on the cluster',
+  response: v.object({ settings: v.array(setting) })
+})
+
+export const alterTopicDefaults = endpoint({
+  method: 'PATCH',
+  path: '/cluster/defaults',
+  summary: 'Change cluster-wide defaults of topics; null removes one',
+  description: "They apply at once to all topics without a value of their own, and outrank the brokers' configuration.",
+  right: 'AlterConfigs on the cluster',
+  body: v.record(text(), v.nullable(settingValue))
+})
+
 export const addPartitions = endpoint({
   method: 'POST',
   path: '/topics/:topic/partitions',

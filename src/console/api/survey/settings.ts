@@ -8,9 +8,10 @@ import { chunksOf } from '../paging.ts'
 import type { Setting } from '../schemas/common.ts'
 import type { TopicSummary } from '../schemas/topics.ts'
 import type { Survey } from './survey.ts'
+import { unlistedDefault } from '../../../client/admin/topic-defaults.ts'
 
 const topicResource = 2
-const sources = { topic: 1, default: 5 }
+const sources: Readonly<Record<number, string>> = { 1: 'topic', 3: 'cluster', 5: 'default' }
 
 /** Classifies topics by their settings, such as compacted. Those whose settings are unreadable count as `plain`. */
 export async function kindsOf (
@@ -46,9 +47,9 @@ export async function settingsOf (survey: Survey, topic: string): Promise<Settin
   return configs.map(({ name, value, configSource, synonyms, documentation }) => ({
     name,
     value,
-    source: configSource === sources.topic ? 'topic' : configSource === sources.default ? 'default' : 'broker',
-    default: configSource === sources.topic
-      ? synonyms.find(({ source }) => source !== sources.topic)?.value ?? null
+    source: sources[configSource] ?? 'broker',
+    default: sources[configSource] === 'topic'
+      ? synonyms[1]?.value ?? unlistedDefault(name) ?? null
       : value,
     description: documentation ?? ''
   }))

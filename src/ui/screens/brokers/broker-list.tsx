@@ -16,7 +16,12 @@ export function BrokerList (): VNode {
   const brokers = useList(api('GET /brokers'))
   return <Page
     title='Brokers'
-    actions={(cluster?.brokers ?? 0) > 1 && <Opener dialog={<Rebalance />}>Rebalance</Opener>}>
+    actions={
+      <>
+        <a class='button' href={link('brokers', 'defaults')}>Defaults of topics</a>
+        {(cluster?.brokers ?? 0) > 1 && <Opener dialog={<Rebalance />}>Rebalance</Opener>}
+      </>
+    }>
     <Placement />
     <Stats>
       <Stat label='Brokers up' tone={cluster && cluster.brokersUp < cluster.brokers && 'bad'}>

@@ -61,7 +61,7 @@ export function CreateTopic (): VNode {
       <Select
         name='cleanup'
         label='Cleanup'
-        options={[['', 'Delete old messages'], ['compact', 'Keep the last of each key']]} />
+        options={[['', 'Default'], ['delete', 'Delete old messages'], ['compact', 'Keep the last of each key']]} />
     </Row>
     <TextArea
       name='settings'

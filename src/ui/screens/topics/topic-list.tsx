@@ -23,7 +23,12 @@ export function TopicList (): VNode {
     about={items?.some(({ stored }) => stored && stored.accuracy !== 'exact')
       ? 'A count with ≈ is an estimate, and one with ≤ is an upper bound.'
       : undefined}
-    actions={<Opener kind='primary' icon='plus' dialog={<CreateTopic />}>Create topic</Opener>}>
+    actions={
+      <>
+        <a class='button' href={link('brokers', 'defaults')}>Defaults</a>
+        <Opener kind='primary' icon='plus' dialog={<CreateTopic />}>Create topic</Opener>
+      </>
+    }>
     <Stats>
       <Stat label='Topics'>{count(topics.data?.total)}</Stat>
       <Stat label='Partitions'>{count(items && sum(items, topic => topic.partitions))}</Stat>

@@ -1,0 +1,89 @@
+/** Reads and changes the cluster-wide defaults of topics, which the protocol treats as settings of all brokers. */
+import { suggestion } from '../../base/text/nearest.ts'
+import { topicDefaultsLevel } from '../../base/versions.ts'
+import { settingsByDefault } from '../../config/cluster-defaults.ts'
+import { allBrokers } from '../../config/replication-rates.ts'
+import { topicSetting, withoutUnit } from '../../config/topic-config.ts'
+import { ErrorCode } from '../../domain/error-code.ts'
+import { describeConfigs } from '../../protocol/apis/describe-configs.ts'
+import { incrementalAlterConfigs } from '../../protocol/apis/incremental-alter-configs.ts'
+import type { Cluster } from '../cluster/cluster.ts'
+import { retrying } from '../deadlines.ts'
+import { BrokerError, check } from '../errors/broker-error.ts'
+
+/** The value of a setting in the topics that have none of their own. */
+export interface TopicDefault {
+  /** The name of the topic setting, such as `retention.ms`. */
+  readonly name: string
+  readonly value: string
+  /** Whether it is set for the cluster, configured on the broker that responded, or built in. */
+  readonly source: 'cluster' | 'broker' | 'default'
+  /** The value that applies on that broker without a cluster-wide default. */
+  readonly fallback: string
+  readonly description: string
+}
+
+const brokerResource = 4
+const sources: Readonly<Record<number, TopicDefault['source']>> = { 3: 'cluster', 5: 'default' }
+const [set, remove] = [0, 1]
+
+/** Returns every setting that can have a cluster-wide default, sorted by name. */
+export async function topicDefaults (cluster: Cluster): Promise<TopicDefault[]> {
+  const configurationKeys = [...settingsByDefault.keys()]
+  // Only the broker that took a change is sure to show it at once. Its id is unknown, and it rejects those of others.
+  const resources = (await cluster.brokers())
+    .map(({ id }) => ({ resourceType: brokerResource, resourceName: String(id), configurationKeys }))
+  const { results } = await (await cluster.any()).request(describeConfigs, 4, { resources, includeSynonyms: true })
+  const own = results.find(({ errorCode }) => errorCode !== ErrorCode.INVALID_REQUEST)
+  if (own === undefined) throw new BrokerError(ErrorCode.BROKER_NOT_AVAILABLE, 'the broker that responded is fenced')
+  check(own.errorCode, own.errorMessage, { cluster: 'DescribeConfigs', user: cluster.username })
+  return own.configs.map(({ name, value, configSource, synonyms }) => {
+    const setting = settingsByDefault.get(name)!
+    const fallback = synonyms.find(one => one.name === name && sources[one.source] !== 'cluster')?.value ??
+      unlistedDefault(setting.name) ?? ''
+    const source = sources[configSource] ?? 'broker'
+    return { name: setting.name, value: value ?? fallback, source, fallback, description: setting.doc }
+  }).sort((a, b) => a.name < b.name ? -1 : 1)
+}
+
+/** Returns the built-in value of a topic setting whose synonyms in DescribeConfigs omit it, or state it in hours. */
+export function unlistedDefault (name: string): string | undefined {
+  const last = topicSetting(name)?.lastSynonym
+  return last?.name.endsWith('.hours') === true ? String(Number(last.value) * 3_600_000) : last?.value
+}
+
+/**
+ * Changes defaults atomically. They may have the names of topic settings, or those that Kafka's brokers use. A value
+ * may have a unit, and null removes the default.
+ */
+export async function alterTopicDefaults (
+  cluster: Cluster,
+  changes: ReadonlyArray<{ readonly name: string, readonly value: string | null }>,
+  warn: (warning: string) => void
+): Promise<void> {
+  const configs = changes.map(({ name: given, value }) => {
+    const name = topicSetting(given)?.brokerWide ?? given
+    const setting = settingsByDefault.get(name)
+    if (value !== null) return { name, configOperation: set, value: withoutUnit(setting?.name ?? name, value, warn) }
+    // The broker explains a wrong name only if it is set, and would report this removal as done.
+    if (setting === undefined) {
+      throw new BrokerError(ErrorCode.INVALID_CONFIG, `there is no default ${name}${similar(name)}`)
+    }
+    return { name, configOperation: remove, value }
+  })
+  const resources = [{ resourceType: brokerResource, resourceName: allBrokers, configs }]
+  await retrying(cluster.timeoutMs, async () => {
+    const response = await (await cluster.any()).request(incrementalAlterConfigs, 1, { resources, validateOnly: false })
+    const { errorCode, errorMessage } = response.resources[0]!
+    check(errorCode, errorMessage && explained(errorMessage), { cluster: 'AlterConfigs', user: cluster.username })
+  }, error => error instanceof BrokerError && error.code === 'NOT_CONTROLLER')
+}
+
+const similar = (name: string): string => suggestion(name, Array.from(settingsByDefault.values(), one => one.name))
+
+/** Corrects a typing error, or the response of an older broker, for which no default can change. */
+function explained (message: string): string {
+  const name = /^(\S+) cannot change while/.exec(message)?.[1] ?? ''
+  if (settingsByDefault.has(name)) return `${name} needs feature level ${topicDefaultsLevel}: upgrade all brokers`
+  return message.endsWith('no such setting') ? `there is no default ${name}${similar(name)}` : message
+}

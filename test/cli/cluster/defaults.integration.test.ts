@@ -1,0 +1,53 @@
+/** The defaults of topics through the command line, and beside a broker of the last release. */
+import { join } from 'node:path'
+import t from 'tap'
+import { checkOut } from '../../../bench/earlier-commit.ts'
+import type * as sdk from '../../../src/index.ts'
+import { openBroker } from '../../broker/kit.ts'
+import { Brokers } from '../../support/brokers.ts'
+import { until } from '../../until.ts'
+import { runHere } from '../in-process.ts'
+
+t.setTimeout(600_000)
+
+t.test('defaults are set by either name and with units, listed with their sources, and removed', async t => {
+  const { address } = await openBroker(t, { logRetentionBytes: 5e9 })
+  const run = async (line: string) => await runHere(t, [...line.split(' '), '--broker', address])
+  const listed = async () =>
+    JSON.parse((await run('cluster defaults --json')).stdout)
+      .filter(({ name }: sdk.TopicDefault) => name.startsWith('retention.'))
+  await run('cluster defaults --set retention.ms=1d --set log.retention.bytes=1GiB')
+  t.has(await listed(), [
+    { name: 'retention.bytes', value: '1073741824', source: 'cluster', fallback: '5000000000' },
+    { name: 'retention.ms', value: '86400000', source: 'cluster', fallback: '604800000' }
+  ])
+  await run('cluster defaults --set retention.ms= --set retention.bytes= --set cleanup.policy=compact')
+  t.match(await listed(), [{ source: 'broker' }, { value: '604800000', source: 'default' }])
+  for (const value of ['1d', '']) {
+    t.match(await run(`cluster defaults --set retension.ms=${value}`), { stderr: /did you mean retention.ms/ })
+  }
+  await run('topic create prices')
+  t.match(await run('topic alter prices --set cleanup.policy=delete'), { stderr: /retention now deletes old keys/ })
+  t.equal((await run('topic alter prices --set cleanup.policy=')).stderr, '')
+})
+
+t.test('beside a broker of 2ec2ec71, every broker refuses a default until that one is upgraded', async t => {
+  const released: typeof sdk = await import(join(checkOut('2ec2ec71'), 'src/index.ts'))
+  const brokers = await Brokers.stopped(t, { runsHere: true })
+  const discoveryEndpoints = brokers.listed.map(port => `127.0.0.1:${port}`)
+  const place = { nodeId: 'b0', dataDir: brokers.dataDir(0), raftAddr: discoveryEndpoints[0]!, discoveryEndpoints }
+  const [older] = await Promise.all([
+    released.startBroker({ ...place, port: 0, threads: 1, raftElectionRtt: 40, loggingLevel: 'fatal' }),
+    brokers.start(1),
+    brokers.start(2)
+  ])
+  t.teardown(async () => await older.close())
+  const setAt = async ({ address }: sdk.Broker) =>
+    await runHere(t, ['cluster', 'defaults', '--set', 'retention.ms=30d', '--broker', address])
+  for (const broker of [older, ...brokers.running.values()]) {
+    t.match(await setAt(broker), { stderr: /log.retention.ms needs feature level 16/ })
+  }
+  await older.close()
+  await brokers.start(0)
+  await until(async () => (await setAt(brokers.running.get(1)!)).code === 0)
+})
