@@ -41,6 +41,7 @@ import { Coordinators } from './coordinators.ts'
 import { forwardToLeader } from './leader-requests.ts'
 import { MergedJoins } from './merged-joins.ts'
 import { MetadataCache } from './metadata-cache.ts'
+import { NewPartitions } from './new-partitions.ts'
 import type { MonitorQuery, MonitorResponded, QueryMonitor } from './monitor-queries.ts'
 import type { QuotaReport, Quotas } from './quotas.ts'
 import { type Requester, RequestsInFlight } from './requests-in-flight.ts'
@@ -147,6 +148,7 @@ export class Gateway implements Actor {
   readonly links: ActorId
   readonly audit: Audit
   readonly metadata = new MetadataCache()
+  readonly newPartitions = new NewPartitions()
   /** The users, ACLs and quotas. Undefined if security is off. */
   readonly security: SecurityCache | undefined
   /** Undefined if security is off. */
@@ -268,6 +270,7 @@ export class Gateway implements Actor {
         for (const server of this.#servers) server.sweep(sweepMs)
         if (this.metadata.ready) this.#syncSecurity()
         this.quotas?.sweep()
+        this.newPartitions.sweep(this.now)
         this.#out.timer(sweepMs, sweep)
         break
       case 'quota-report':
@@ -331,6 +334,7 @@ export class Gateway implements Actor {
     for (const id of change.deleted) {
       for (const server of this.#servers) server.topicDeleted?.(id)
     }
+    this.newPartitions.note(change, this.metadata, this.now)
     this.metadata.change(change)
     if (change.security === undefined) return
     if (this.#cache === undefined) this.#syncSecurity()

@@ -4,7 +4,7 @@ import { ErrorCode } from '../../../domain/error-code.ts'
 import { isInternal, jobsTopic } from '../../../domain/internal-topics.ts'
 import { zeroUuid } from '../../../protocol/schema.ts'
 import type { RequestContext } from '../request-context.ts'
-import { namesToCreate } from '../requests/admin/metadata.ts'
+import { listedTopics, namesToCreate } from '../requests/admin/metadata.ts'
 import type { Exchange } from '../session.ts'
 import { allowedOperations, withClusterOperations } from './authorized-operations.ts'
 import { audited, changeOf, nameOrId, topicRows } from './changes.ts'
@@ -62,7 +62,7 @@ const namedTopics: Rule<'metadata'> = next => (exchange, request, context) => {
 
 /** Filters out forbidden topics before the handler runs, so that its paging cursor cannot reveal one's name. */
 const visibleTopics: Rule<'describeTopicPartitions'> = next => (exchange, request, context) => {
-  const topics = [...context.metadata.topics()].filter(({ name }) => isShown(exchange, { name }, context))
+  const topics = listedTopics(exchange, context).filter(({ name }) => isShown(exchange, { name }, context))
   if (topics.length > 0) return next(exchange, { ...request, topics }, context)
   exchange.respond({ topics: [] })
   return true

@@ -112,7 +112,7 @@ function describe (exchange: Exchange, request: MetadataRequest, context: Reques
   // Clients give up on a topic that is called unknown, unless they know to ask another broker.
   const canDenyTopics = ready && (!isInDoubt || request.comparesBrokers)
   const described = topics === null
-    ? [...context.metadata.topics()].map(topic => ({
+    ? listedTopics(exchange, context).map(topic => ({
       ...describeTopic(exchange, topic, context, threads),
       topicAuthorizedOperations
     }))
@@ -140,6 +140,15 @@ function describe (exchange: Exchange, request: MetadataRequest, context: Reques
   }
 }
 
+/** RingMQ's own clients see new partitions at once. They wait for leaders, and a backup must not miss a topic. */
+function shownCount ({ session }: Exchange, topic: TopicImage, { gateway }: RequestContext): number {
+  return session.comparesBrokers ? topic.partitions.length : gateway.newPartitions.shownCount(topic)
+}
+
+export function listedTopics (exchange: Exchange, context: RequestContext): TopicImage[] {
+  return [...context.metadata.topics()].filter(topic => shownCount(exchange, topic, context) > 0)
+}
+
 /** @param threads  if given, leaders are reported as individual threads instead of brokers */
 function describeTopic (
   exchange: Exchange,
@@ -149,7 +158,9 @@ function describeTopic (
 ): MetadataTopic {
   const { name, id } = topic
   const internal = isInternal(topic)
-  const partitions = topic.partitions.map((partition, index) =>
+  // A client that names a new topic gets its partitions without leaders, and retries.
+  const count = shownCount(exchange, topic, context) || topic.partitions.length
+  const partitions = topic.partitions.slice(0, count).map((partition, index) =>
     describePartition(exchange, partition, index, context, internal ? undefined : threads)
   )
   const keyPartitions = exchange.session.comparesBrokers ? pinnedPartitions(topic) : 0
@@ -190,7 +201,7 @@ export function handleDescribeTopicPartitions (
   const { topics, cursor, responsePartitionLimit } = request
   const names = (topics.length > 0
     ? [...new Set(topics.map(topic => topic.name))]
-    : [...context.metadata.topics()].map(topic => topic.name)).toSorted()
+    : listedTopics(exchange, context).map(topic => topic.name)).toSorted()
   const described: Array<PagedResponse['topics'][number]> = []
   let nextCursor: PagedResponse['nextCursor'] = null
   let remaining = Math.min(Math.max(1, responsePartitionLimit), 2000)
