@@ -22,6 +22,8 @@ export interface Founder extends PeerAddress {
   readonly directoryId: string
   /** Set only in a cluster that restores a backup, which places replicas before any broker has registered its rack. */
   readonly rack?: string
+  /** The defaults of topics that its configuration names. Also set only for a restore. */
+  readonly topicDefaults?: Readonly<Record<string, string>>
 }
 
 /**

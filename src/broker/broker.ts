@@ -69,6 +69,7 @@ import { createBuckets } from '../runtime/threads/shared-buckets.ts'
 import { sizingFields, startFields } from './log-lines/start.ts'
 import { cleanerRoundsMax, sizeBroker, type Sizing, thisMachine } from './main/sizing.ts'
 import { mailboxLimits } from './reactor/thread-budgets.ts'
+import { configuredDefaults } from '../config/configured-defaults.ts'
 
 /** Callbacks and controls for a program that runs a broker. */
 export interface BrokerHooks {
@@ -212,6 +213,7 @@ export async function startBroker (options: BrokerOptions = {}, hooks: BrokerHoo
       sizing,
       mayMissJobs,
       lowerSecurity: lowerSecurity === true,
+      topicDefaults: configuredDefaults(config, isGiven),
       heldPorts,
       logger: log.logger,
       signal: AbortSignal.any([stopped.signal, ...hooks.signal === undefined ? [] : [hooks.signal]]),
@@ -394,11 +396,12 @@ interface Place {
 /** Locks the folder, reserves the ports, then finds the cluster. The spawned threads load their modules meanwhile. */
 async function findPlace (
   config: BrokerConfig,
-  { calls, sizing, mayMissJobs, lowerSecurity, heldPorts, logger, signal, onProgress }: {
+  { calls, sizing, mayMissJobs, lowerSecurity, topicDefaults, heldPorts, logger, signal, onProgress }: {
     calls: PeerCalls
     sizing: Sizing
     mayMissJobs: boolean
     lowerSecurity: boolean
+    topicDefaults: Record<string, string>
     heldPorts: HeldPorts
     logger: Logger
     signal: AbortSignal
@@ -435,7 +438,7 @@ async function findPlace (
     }
     const membership = directory !== undefined && (config.restoreFrom !== '' || await directory.isRestoring())
       ? await (await import('../recovery/restore/open-restore.ts')).openRestore(
-        { ...options, directory, lowerSecurity },
+        { ...options, directory, lowerSecurity, topicDefaults },
         poolSize()
       ).findMembership()
       : await findMembership(options)

@@ -135,14 +135,16 @@ export class ListedBrokers {
       nodeId: 0,
       founders: [],
       ...marked(this.#self.restore),
-      ...this.#rack
+      ...this.#forRestore
     }
   }
 
-  /** The founders of a restore record their racks, so that all of them place the replicas alike. */
-  get #rack (): { rack?: string } {
+  /** The founders of a restore record their racks and defaults, so that all of them compute the same metadata. */
+  get #forRestore (): Pick<Discovered, 'rack' | 'topicDefaults'> {
     const { restore, request: { rack } } = this.#self
-    return restore === undefined || rack === null ? {} : { rack }
+    if (restore === undefined) return {}
+    const { topicDefaults = {} } = restore
+    return { ...rack !== null && { rack }, ...Object.keys(topicDefaults).length > 0 && { topicDefaults } }
   }
 
   async #probeAll (): Promise<Map<string, ProbeResult>> {
@@ -258,7 +260,7 @@ export class ListedBrokers {
     const brokers: FoundingBroker[] = []
     const silent = new Map<string, string[]>()
     const isListed = endpoints.includes(this.#endpoint)
-    if (isListed) brokers.push({ endpoint: this.#endpoint, nodeName, directoryId, ...this.#rack })
+    if (isListed) brokers.push({ endpoint: this.#endpoint, nodeName, directoryId, ...this.#forRestore })
     for (const [endpoint, one] of results) {
       if (typeof one === 'string') {
         silent.set(one, [...silent.get(one) ?? [], endpoint])
@@ -289,7 +291,8 @@ export class ListedBrokers {
           endpoint,
           nodeName: one.nodeName,
           directoryId: one.directoryId,
-          ...one.rack !== undefined && { rack: one.rack }
+          ...one.rack !== undefined && { rack: one.rack },
+          ...one.topicDefaults && { topicDefaults: one.topicDefaults }
         })
       }
     }

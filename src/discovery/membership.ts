@@ -146,7 +146,7 @@ export function sortedEndpoints (endpoints: readonly string[]): string[] {
 }
 
 /** A broker that takes part in founding a cluster, with its address as written in `discovery.endpoints`. */
-export interface FoundingBroker extends Pick<Founder, 'nodeName' | 'directoryId' | 'rack'> {
+export interface FoundingBroker extends Pick<Founder, 'nodeName' | 'directoryId' | 'rack' | 'topicDefaults'> {
   readonly endpoint: string
 }
 
@@ -165,13 +165,14 @@ export function foundedBy (
   return {
     ...originOf(origin),
     clusterId: hash.update(origin.backupId ?? '').digest('hex').slice(0, 32),
-    founders: inOrder.map(({ endpoint, nodeName, directoryId, rack }, index) => ({
+    founders: inOrder.map(({ endpoint, nodeName, directoryId, rack, topicDefaults }, index) => ({
       member: index + 1 as MemberId,
       nodeId: index + 1 as NodeId,
       nodeName,
       directoryId,
       ...parseAddress(endpoint)!,
-      ...rack !== undefined && { rack }
+      ...rack !== undefined && { rack },
+      ...topicDefaults && { topicDefaults }
     }))
   }
 }

@@ -12,6 +12,8 @@ import type { Waiting } from './waiting.ts'
 /** The steps by which a broker restores a backup while it founds a cluster. */
 export interface Restore {
   readonly backupId: string
+  /** The defaults of topics that this broker's configuration names. */
+  readonly topicDefaults?: Readonly<Record<string, string>>
   /** Throws if the backup cannot be restored. Only the first call contacts the store. */
   check(): Promise<void>
   /** Durably writes the logs with which this member begins. A member that is not a founder begins with none. */

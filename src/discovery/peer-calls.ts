@@ -22,6 +22,8 @@ export interface Discovered extends HostPort {
   readonly backupId?: string
   /** The rack of a broker that wants to restore a backup. Since feature level 16, which all such founders share. */
   readonly rack?: string
+  /** The defaults of topics that the configuration of such a broker names. */
+  readonly topicDefaults?: Readonly<Record<string, string>>
 }
 
 /** The registration that a joining broker sends to the controller. A repeated request gets the same ids. */

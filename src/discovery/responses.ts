@@ -35,7 +35,8 @@ export function readDiscovered (value: unknown): Discovered {
     nodeId: clusterId === undefined ? 0 : number(fields, 'nodeId', 0),
     founders: clusterId === undefined ? [] : list(fields, 'founders', readFounder),
     ...fields.backupId !== undefined && { backupId: text(fields, 'backupId', idPattern) },
-    ...readRack(fields)
+    ...readRack(fields),
+    ...readDefaults(fields)
   }
 }
 
@@ -103,12 +104,21 @@ function readFounder (value: unknown): Founder {
     ...readPeer(fields),
     nodeName: text(fields, 'nodeName', namePattern),
     directoryId: text(fields, 'directoryId', idPattern),
-    ...readRack(fields)
+    ...readRack(fields),
+    ...readDefaults(fields)
   }
 }
 
 function readRack (fields: Fields): { rack?: string } {
   return fields.rack === null || fields.rack === undefined ? {} : { rack: text(fields, 'rack', /^[^\n]{1,4096}$/) }
+}
+
+function readDefaults (fields: Fields): Pick<Founder, 'topicDefaults'> {
+  if (fields.topicDefaults === undefined) return {}
+  const values = object(fields.topicDefaults)
+  const names = Object.keys(values)
+  if (names.length > listMax || !names.every(name => namePattern.test(name))) throw malformed('topicDefaults')
+  return { topicDefaults: Object.fromEntries(names.map(name => [name, text(values, name, namePattern)])) }
 }
 
 const malformed = (field: string): Error => new Error(`not understood: its field ${field} is wrong`)

@@ -10,6 +10,7 @@ import { type MovedState, movedState, type MovedTopic } from '../kafka/state/mov
 import type { KafkaState } from '../kafka/state/state.ts'
 import { type Findings, inBoth, type Report, shortened } from './findings.ts'
 import type { Both, ComparedLog } from './side.ts'
+import { defaultOf } from '../kafka/state/moved-settings.ts'
 
 type Topic = KafkaState['topics'][number]
 /** By topic and partition. */
@@ -22,6 +23,12 @@ export function compareStates ([kafka, ringmq]: Both<KafkaState>, logs: Logs, re
   const recreated = new Set(ringmq.users)
   const moved = movedState({ ...kafka, users: kafka.users?.filter(name => !recreated.has(name)) })
   for (const warning of moved.warnings) expected.add('import', 'import', warning)
+
+  for (const [name, value] of Object.entries(moved.defaults)) {
+    // The brokers' configuration may set another on purpose. The topics are compared by their effective values.
+    const other = ringmq.brokerSettings.map(broker => defaultOf(broker, name)).find(found => found !== value)
+    if (other !== undefined) expected.add('setting', 'defaults of topics', `${name} is ${inBoth(value, other)}`)
+  }
 
   const originals = new Map(kafka.topics.map(topic => [topic.name, topic]))
   for (const [name, wanted, found] of paired(moved.topics, ringmq.topics, topic => topic.name)) {

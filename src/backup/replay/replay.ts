@@ -24,7 +24,13 @@ const compressions = Object.keys(Codec) as Compression[]
 /** Retention would delete the old messages at once, so it stays off after the replay. */
 const noRetention = { 'retention.ms': '-1', 'retention.bytes': '-1' }
 /** Until the replay ends, the topic accepts every message as it is: it neither delays, drops nor stamps any. */
-const acceptingAll = { 'max.message.bytes': `${2 ** 31 - 1}`, 'message.timestamp.after.max.ms': `${2n ** 63n - 1n}` }
+const acceptingAll = {
+  'cleanup.policy': 'delete',
+  'max.message.bytes': `${2 ** 31 - 1}`,
+  'message.timestamp.type': 'CreateTime',
+  'message.timestamp.after.max.ms': `${2n ** 63n - 1n}`,
+  'message.timestamp.before.max.ms': `${2n ** 63n - 1n}`
+}
 /** These settings name brokers or another topic's consumer group, and do not apply to the new topic. */
 const notCopied = /^ringmq\.retry\.|\.throttled\.replicas$/
 
@@ -72,7 +78,8 @@ export class TopicReplay {
 
   /** Gives the target the original's settings, except for retention. */
   async configure (): Promise<void> {
-    const defaults = Object.keys(acceptingAll).map(name => [name, null])
+    // The cluster's default policy could compact messages that the original has kept.
+    const defaults = Object.keys(acceptingAll).filter(name => name !== 'cleanup.policy').map(name => [name, null])
     const copied = Object.entries(this.#topic.config).filter(([name, value]) =>
       !notCopied.test(name) && readTopicSetting(name, value).problem === undefined
     )

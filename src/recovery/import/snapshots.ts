@@ -15,6 +15,8 @@ import { groupsTopic, internalConfig, internalReplicas } from '../../domain/inte
 import { LogEntries } from '../../replica/log-entries.ts'
 import { securityLimits } from '../../security/tables.ts'
 import { metadataEntries, replicaState } from '../salvage/stored-states.ts'
+import { settingsByDefault } from '../../config/cluster-defaults.ts'
+import { allBrokers } from '../../config/replication-rates.ts'
 
 // A state machine's log starts at 1, so that a replica that is added later needs the snapshot.
 const end = 1 as Offset
@@ -44,11 +46,16 @@ export function snapshotsOf (moved: MovedState, at: number): Pick<Cut, 'metadata
   return { metadata: { end, lastTerm, state: metadataOf(moved) }, partitions: coordinatorsOf(moved, at) }
 }
 
-function metadataOf ({ topics, acls, quotas }: MovedState): Uint8Array {
+function metadataOf ({ topics, defaults, acls, quotas }: MovedState): Uint8Array {
   const entries = metadataEntries()
   const { machine } = entries
   machine.apply({ kind: 'feature-finalized', level: featureRange.max })
-  for (const { name, topicId: id, config, replicaCounts } of [...topics, groupsAsTopic]) {
+  machine.apply({ kind: 'broker-config-changed', broker: allBrokers, config: defaults })
+  // A moved topic omits the values that are built in, and must not inherit Kafka's defaults in their place.
+  const builtIn = Object.keys(defaults).map(name => settingsByDefault.get(name)!)
+    .flatMap(({ name, fallback }) => typeof fallback === 'string' ? [[name, fallback] as const] : [])
+  const complete = topics.map(topic => ({ ...topic, config: { ...Object.fromEntries(builtIn), ...topic.config } }))
+  for (const { name, topicId: id, config, replicaCounts } of [...complete, groupsAsTopic]) {
     // Only the number of members matters, because a restore places the replicas anew.
     const assignments = replicaCounts.map(length => Array.from({ length }, (_, index) => index + 1 as MemberId))
     const partitions = assignments.length

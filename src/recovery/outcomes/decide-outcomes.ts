@@ -19,6 +19,8 @@ import { narrowByEarlierCuts, readCoordinator } from './coordinators.ts'
 import { DamagedLog } from './damaged-log.ts'
 import { OutcomeSearch } from './outcome-search.ts'
 import { checkWaitingRows } from './waiting-rows.ts'
+import { withInherited } from '../../config/cluster-defaults.ts'
+import { hasCleanupPolicy } from '../../config/topic-config.ts'
 
 /** How many logs are searched at once. Each holds one chunk in memory. */
 const concurrency = 4
@@ -98,12 +100,13 @@ export async function decideOutcomes (
 const hasWholeMetadata = ({ losses }: Manifest): boolean =>
   losses?.every(({ topic }) => topic !== metadataLog.topic) === true
 
-function logsOf (store: Store, manifest: Manifest, { topics }: MetadataState): DamagedLog[] {
+function logsOf (store: Store, manifest: Manifest, { topics, brokerConfigs }: MetadataState): DamagedLog[] {
   const members = new Set(topics.values().flatMap(({ partitions }) => partitions.flatMap(({ replicas }) => replicas)))
   const endsTogether = isCut(manifest) || (members.size === 1 && hasWholeMetadata(manifest))
   const losses = Map.groupBy(manifest.losses ?? [], logOf)
   return manifest.partitions.filter(({ topicId }) => topics.has(topicId)).map(copy => {
-    const isCompacted = copy.cleanEnd > 0 || /compact/.test(topics.get(copy.topicId)!.config['cleanup.policy'] ?? '')
+    const config = withInherited(topics.get(copy.topicId)!.config, { brokerConfigs })
+    const isCompacted = copy.cleanEnd > 0 || hasCleanupPolicy(config, 'compact')
     return new DamagedLog({
       store,
       copy,

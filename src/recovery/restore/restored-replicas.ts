@@ -39,6 +39,9 @@ import { type LogStart, LogWriter } from './log-writer.ts'
 import { rewriteGroups } from './restored-groups.ts'
 import { addJobQueue, restoredMetadata, skippedIds } from './restored-metadata.ts'
 import { RestoredTransactions } from './restored-transactions.ts'
+import { withImportedDefaults } from './imported-defaults.ts'
+import { withInherited } from '../../config/cluster-defaults.ts'
+import { allBrokers } from '../../config/replication-rates.ts'
 
 /**
  * How many logs are written at once. Each holds two chunks in memory, so only a few may be large.
@@ -52,6 +55,8 @@ const endsPerBatch = 10_000
 
 export interface RestoredReplicasOptions {
   readonly config: BrokerConfig
+  /** The defaults of topics that this broker's configuration names. */
+  readonly topicDefaults?: TopicState['config']
   readonly membership: Membership
   readonly store: Store
   readonly manifest: Manifest
@@ -93,7 +98,7 @@ export class RestoredReplicas {
     const groups = [...metadata.state.topics.values()].flatMap(({ id, config, partitions }) =>
       partitions.map(({ replicas: voters }, partition) => {
         const key = groupOf(id, partition)
-        return { key, config, voters, copy: this.#copies.get(key) }
+        return { key, config: withInherited(config, metadata.state), voters, copy: this.#copies.get(key) }
       })
     )
     // The running broker creates the logs that the backup lacks. The job queue's is written here, to skip job ids.
@@ -117,7 +122,14 @@ export class RestoredReplicas {
         'some topics get fewer replicas than they had, because the new cluster has too few brokers'
       )
     }
-    metadata.state.load(restoredMetadata(saved, founders, manifest))
+    const configured = (founders.length === 1 ? [options] : founders).map(({ topicDefaults = {} }) => topicDefaults)
+    const settled = manifest.isFinal === undefined ? saved : withImportedDefaults(saved, configured)
+    for (const [name, value] of Object.entries(saved.brokerConfigs?.[allBrokers] ?? {})) {
+      const isKept = settled.brokerConfigs?.[allBrokers]?.[name] !== undefined
+      const outcome = isKept ? 'is a cluster-wide default' : "of Kafka gives way to the brokers' configuration"
+      logger.info({}, `${name}=${value} ${outcome}`)
+    }
+    metadata.state.load(restoredMetadata(settled, founders, manifest))
     metadata.held = () => []
     const decided = await withOutcomes(store, manifest)
     for (const line of describeLosses(decided.losses)) logger.warn({}, line)

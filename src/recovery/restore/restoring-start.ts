@@ -25,6 +25,8 @@ import { RestoredReplicas } from './restored-replicas.ts'
 
 export interface RestoringStartOptions extends FindOptions {
   readonly config: BrokerConfig
+  /** The defaults of topics that the configuration names. */
+  readonly topicDefaults?: Readonly<Record<string, string>>
   readonly directory: DataDirectory
   readonly disk: Disk
   /** Whether the operator has confirmed a lower security mode than the backup's. */
@@ -37,6 +39,7 @@ const securityRanks: Record<SecurityMode, number> = { off: 0, migrate: 1, on: 2 
 
 export class RestoringStart implements Restore {
   readonly backupId: string
+  readonly topicDefaults: Readonly<Record<string, string>>
   readonly #options: RestoringStartOptions
   readonly #topicsFolder: string
   #store: Store | undefined
@@ -45,6 +48,7 @@ export class RestoringStart implements Restore {
   constructor (options: RestoringStartOptions) {
     this.#options = options
     this.backupId = options.config.restoreBackup
+    this.topicDefaults = options.topicDefaults ?? {}
     this.#topicsFolder = join(options.directory.path, 'topics')
   }
 

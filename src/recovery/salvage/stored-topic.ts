@@ -10,6 +10,7 @@ import type { Store } from '../../backup/stores/store.ts'
 import { isInternal, transactionsTopic } from '../../domain/internal-topics.ts'
 import { readCoordinator } from '../outcomes/coordinators.ts'
 import { metadataEntries } from './stored-states.ts'
+import { withInherited } from '../../config/cluster-defaults.ts'
 
 /** How many of a cluster's older backups are searched for an earlier topic of the same name. */
 const earlierBackupsMax = 100
@@ -68,7 +69,8 @@ async function findNewest (
 
 /** @throws BackupError  if the backup lacks the topic or one of its objects */
 export async function storedTopic (store: Store, manifest: Manifest, name: string): Promise<StoredTopic> {
-  const topic = metadataEntries(await getObject(store, manifest.metadata)).machine.state.topicByName(name)
+  const { state } = metadataEntries(await getObject(store, manifest.metadata)).machine
+  const topic = state.topicByName(name)
   if (topic === undefined) throw new BackupError('notFound', `backup ${manifest.id} has no topic ${name}`)
   if (isInternal(topic)) {
     throw new BackupError('usage', `${name} is an internal topic, which only a restore brings back`)
@@ -84,7 +86,7 @@ export async function storedTopic (store: Store, manifest: Manifest, name: strin
   return {
     partitionCount: topic.partitions.length,
     replicas: targetOf(topic.partitions[0]!).length,
-    config: topic.config,
+    config: withInherited(topic.config, state),
     copies,
     outcomesOf: copy => outcomesOf(manifest, copy),
     committing: async () => await (committing ??= committingProducers(store, manifest))

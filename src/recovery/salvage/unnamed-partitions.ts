@@ -12,7 +12,7 @@ import { internalConfig, internalReplicas, internalTopic } from '../../domain/in
 
 /** A restore keeps only the number of these replicas. */
 const replicas = Array.from({ length: internalReplicas }, (_, index) => index + 1 as MemberId)
-const keepAll = { 'retention.ms': '-1', 'retention.bytes': '-1' }
+const keepAll = { 'cleanup.policy': 'delete', 'retention.ms': '-1', 'retention.bytes': '-1' }
 
 export function fitTopics (
   state: MetadataState,

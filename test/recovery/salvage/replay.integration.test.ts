@@ -50,7 +50,12 @@ t.test('every codec, tombstones, headers, old timestamps and large messages', as
   t.same(...await replayed(topic))
   const { partitions, config } = await admin.getTopicInfo('mixed-2')
   t.equal(partitions.length, 6)
-  t.same(config, { 'max.message.bytes': '1000', 'retention.ms': '-1', 'retention.bytes': '-1' })
+  t.same(config, {
+    'max.message.bytes': '1000',
+    'cleanup.policy': 'delete',
+    'retention.ms': '-1',
+    'retention.bytes': '-1'
+  })
 })
 
 t.test('only committed messages, from a log start inside a batch', async t => {

@@ -1,4 +1,6 @@
-/** Translates the settings of Kafka's topics and groups, and points out those of its brokers, which do not move. */
+/** Translates the settings of Kafka's topics and groups and its defaults for topics, and points out the rest. */
+import { settingsByDefault } from '../../../config/cluster-defaults.ts'
+import { builtInValue } from '../../../config/configured-defaults.ts'
 import { isThrottledReplicas } from '../../../config/replication-rates.ts'
 import { readTopicSetting, topicSetting } from '../../../config/topic-config.ts'
 import {
@@ -42,6 +44,26 @@ export function movedTopicSettings (topic: string, settings: Settings, note: Not
   return config
 }
 
+/** Returns a broker's default for topics in its stored form. Kafka also takes some durations in minutes or hours. */
+export function defaultOf (broker: Settings, name: string): string | undefined {
+  const scaled = (unit: string, ms: number): string | undefined => {
+    const count = broker[name.replace(/\.ms$/, unit)]?.value ?? undefined
+    return count && String(Math.max(-1, Number(count) * ms))
+  }
+  const value = broker[name]?.value ?? scaled('.minutes', 60_000) ?? scaled('.hours', 3_600_000)
+  return value === undefined ? undefined : readTopicSetting(settingsByDefault.get(name)!.name, value).value
+}
+
+/** Returns the defaults for topics on which Kafka's brokers agree, unless RingMQ has the same built in. */
+export function movedDefaults (brokers: readonly Settings[]): Record<string, string> {
+  return Object.fromEntries(
+    settingsByDefault.entries().flatMap(([name, setting]) => {
+      const [value, ...others] = new Set(brokers.map(broker => defaultOf(broker, name)))
+      return value === undefined || others.length > 0 || value === builtInValue(setting) ? [] : [[name, value]]
+    })
+  )
+}
+
 /** A group keeps its own settings, and those for its type that it has inherited from Kafka's brokers. */
 export function movedGroupSettings (
   { groups, groupSettings }: KafkaState,
@@ -76,11 +98,17 @@ export const valuesOf = (brokers: readonly Settings[], name: string): string[] =
 ]
 
 export function noteBrokerSettings (brokers: readonly Settings[], note: Note): void {
+  for (const [name, value] of Object.entries(movedDefaults(brokers))) {
+    note("Kafka's defaults become cluster-wide defaults, except those that broker.yaml sets", `${name}=${value}`)
+  }
   for (const [name, { value, source }] of brokers.flatMap(settings => Object.entries(settings))) {
     const matters = [topicDefault, clientsNotice, clientLimit].some(pattern => pattern.test(name))
     if (value === null || source === 'default' || !matters) continue
+    const inMs = name.replace(/\.(hours|minutes)$/, '.ms')
+    const defaults = new Set(settingsByDefault.has(inMs) ? brokers.map(broker => defaultOf(broker, inMs)) : [])
+    if (defaults.size === 1 && !defaults.has(undefined)) continue
     note("the brokers' settings do not move, though existing topics keep their values", `${name}=${value}`)
-    if (topicDefault.test(name) && brokers.some(other => other[name]?.value !== value)) {
+    if (defaults.size > 1) {
       note("Kafka's brokers differ in these defaults, so each topic gets those of its first replica", name)
     }
   }

@@ -7,7 +7,13 @@ import { BackupError } from '../../backup-error.ts'
 import { nameOf, type PartitionEnd } from './final-check.ts'
 import type { KafkaGroup } from './groups.ts'
 import { type MovedSecurity, movedSecurity } from './moved-security.ts'
-import { movedGroupSettings, movedTopicSettings, type Note, noteBrokerSettings } from './moved-settings.ts'
+import {
+  movedDefaults,
+  movedGroupSettings,
+  movedTopicSettings,
+  type Note,
+  noteBrokerSettings
+} from './moved-settings.ts'
 import { someNames } from './requests.ts'
 import type { KafkaState } from './state.ts'
 
@@ -21,6 +27,8 @@ export interface MovedTopic {
 
 export interface MovedState extends MovedSecurity {
   readonly topics: readonly MovedTopic[]
+  /** The defaults of topics, by their names for brokers. */
+  readonly defaults: Readonly<Record<string, string>>
   /** Only those that have offsets. None has the type `streams`. */
   readonly groups: readonly KafkaGroup[]
   /** Only for the groups that have any. */
@@ -42,6 +50,7 @@ export function movedState (state: KafkaState, ends: readonly PartitionEnd[] = [
   const moved = {
     topics: state.topics.map(topic => movedTopic(topic, note)),
     groups: state.groups.map(group => movedGroup(group, note)).filter(({ offsets }) => offsets.length > 0),
+    defaults: movedDefaults(state.brokerSettings),
     groupSettings: movedGroupSettings(state, note),
     ...movedSecurity(state, note)
   }

@@ -63,6 +63,15 @@ t.test("the brokers' settings are printed, with their differences and a longer r
   )
 })
 
+t.test('a default moves only if the brokers agree on its value, in whichever unit', async t => {
+  const { defaults } = move(brokersWith(
+    { 'log.retention.hours': '1', 'message.max.bytes': '5', 'log.roll.hours': '168' },
+    { 'log.retention.minutes': '60', 'log.retention.hours': '9', 'message.max.bytes': '6', 'log.roll.hours': '168' }
+  ))
+  t.strictSame(defaults, { 'log.retention.ms': '3600000' })
+  t.strictSame(move(brokersWith({ 'log.retention.hours': '-1' })).defaults, { 'log.retention.ms': '-1' })
+})
+
 t.test('topics keep their ids and replica counts, except that two become three', async t => {
   const orders = topic('orders', {}, [1, 2, 3, 5])
   const moved = move({ topics: [orders], brokers: [{ nodeId: 0, rack: 'east' }] })
