@@ -1,3 +1,6 @@
+/** The failures of backups, imports and restores. */
+import { printable } from '../base/text/printable.ts'
+
 /**
  * What kind of failure ended a backup or restore. The command line chooses its exit code by it.
  * - `usage`: an argument or setting is invalid.
@@ -17,6 +20,13 @@ export class BackupError extends Error {
   constructor (problem: BackupProblem, message: string, options?: ErrorOptions) {
     super(message, options)
     this.problem = problem
+  }
+}
+
+/** A failure with several causes. Its message has a line for each, and no other line breaks. */
+export class SeveralCauses extends BackupError {
+  constructor (problem: BackupProblem, heading: string, causes: readonly string[]) {
+    super(problem, [`${heading}:`, ...causes].map(printable).join('\n  - '))
   }
 }
 

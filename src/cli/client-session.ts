@@ -1,5 +1,6 @@
 /** The parts that all client commands share: flags, configuration file, log, connection and error handling. */
 import { existsSync, readFileSync } from 'node:fs'
+import { SeveralCauses } from '../backup/backup-error.ts'
 import { formatAddress, parseBroker } from '../base/address.ts'
 import { type ClientConfig, loadClient, type LoadedClientConfig } from '../config/client-config.ts'
 import type { ConfigFile } from '../config/config-file.ts'
@@ -134,6 +135,8 @@ export async function withSession (
     logger?.info({ command: name }, 'command done')
   } catch (error) {
     logger?.error({ command: name, error }, 'command failed')
+    // A CliError would put all its causes on one line.
+    if (error instanceof SeveralCauses) throw error
     const { text, code } = describeFailure(error, { ...placeOf(config), isCluster: cluster.brokerCount > 1 })
     throw new CliError(text, code)
   } finally {

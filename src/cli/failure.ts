@@ -1,5 +1,5 @@
 /** Turns any error into an exit code and one line that says what failed, where, and what to try. */
-import { BackupError } from '../backup/backup-error.ts'
+import { BackupError, SeveralCauses } from '../backup/backup-error.ts'
 import { lostMajorityAdvice } from '../domain/lost-majority.ts'
 import { ConfigError } from '../config/config.ts'
 import { printable } from '../base/text/printable.ts'
@@ -69,6 +69,7 @@ export function describeFailure (
   if (error instanceof ConfigError) {
     return { text: error.problems.map(printable).join('\nringmq: '), code: exitCode.usage }
   }
+  if (error instanceof SeveralCauses) return { text: error.message, code: exitCode[error.problem] }
   const text = printable(describeError(error, place))
   const needsAdvice = text.includes('a majority of the brokers') && !text.includes(lostMajorityAdvice)
   return { text: needsAdvice ? `${text}; ${lostMajorityAdvice}` : text, code: codeOf(error) }

@@ -4,11 +4,12 @@ import { Semaphore } from '../../base/semaphore.ts'
 import { forEach } from '../copy/concurrency.ts'
 import { copyTuning } from '../copy/tuning.ts'
 import { Leaders } from '../kafka/leaders.ts'
-import type { PartitionEnd } from '../kafka/state/final-check.ts'
 import { movedState } from '../kafka/state/moved-state.ts'
-import { checkReplicated } from '../kafka/state/replication.ts'
+import { refuseAll } from '../kafka/state/obstacles.ts'
+import { replicationObstacles } from '../kafka/state/replication.ts'
 import { tombstoneMsOf } from '../kafka/state/settings.ts'
 import { type KafkaState, readState } from '../kafka/state/state.ts'
+import type { PartitionEnd } from '../kafka/state/survey.ts'
 import { Findings, type Report } from './findings.ts'
 import { PartitionComparison } from './partition.ts'
 import { askBoth, type Both, ComparedLog, type Side } from './side.ts'
@@ -42,7 +43,7 @@ export async function compareClusters (
   const logs = commonLogs(sides, states)
   const allLogs = [...logs.values()].flat(2)
   await forEach(allLogs, surveysMax, log => log.survey())
-  checkReplicated({ state: states[0], ends: kafkaEnds(logs) })
+  checkReplicated(states[0], logs)
 
   const report = { differences: new Findings(), expected: new Findings() }
   let done = 0
@@ -63,7 +64,7 @@ export async function compareClusters (
     const text = `the end in ${side.name} moved from ${highWatermark} to ${log.highWatermark} during the comparison`
     report.differences.add('end', name, text)
   })
-  checkReplicated({ state: latest[0], ends: kafkaEnds(logs) })
+  checkReplicated(latest[0], logs)
   compareStates(latest, logs, report)
   const compared = {
     topics: topics.length,
@@ -73,6 +74,10 @@ export async function compareClusters (
     quotas: quotas.length
   }
   return { ...report, compared }
+}
+
+function checkReplicated (state: KafkaState, logs: Logs): void {
+  refuseAll('the comparison could miss messages', replicationObstacles({ state, ends: kafkaEnds(logs) }))
 }
 
 const kafkaEnds = (logs: Logs): PartitionEnd[] =>

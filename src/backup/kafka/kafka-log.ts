@@ -37,6 +37,7 @@ interface View extends Led {
 export class KafkaLog implements LogSource {
   readonly #leaders: Leaders
   readonly #name: string
+  readonly #onOddTimes: (() => void) | undefined
   #facts: LogFacts = { bytes: 0, tombstoneMs: undefined }
   #led: Led
   #view: View | undefined
@@ -46,7 +47,9 @@ export class KafkaLog implements LogSource {
   /** Whether the last read ended early. Only then is there enough to read for a request of its own. */
   #hasMore = false
 
-  constructor (leaders: Leaders, led: Led) {
+  /** @param onOddTimes  called after a read of timestamps that RingMQ would refuse from a producer */
+  constructor (leaders: Leaders, led: Led, onOddTimes?: () => void) {
+    this.#onOddTimes = onOddTimes
     this.#leaders = leaders
     this.#led = led
     this.#name = describePartition(led)
@@ -98,8 +101,9 @@ export class KafkaLog implements LogSource {
       if (offset < nothing.firstOffset || isRewritten || isHeadUnknown || mayLackTombstones) return nothing
       const { bytes, aborted } = await this.#fetch(Math.max(offset, view.logStart), end, bytesMax) ??
         { bytes: emptyBatchAt(end - 1), aborted: null }
-      const { batches, end: next } = translate(bytes, aborted, { start: offset, end }, view.eras)
+      const { batches, end: next, hasOddTimes } = translate(bytes, aborted, { start: offset, end }, view.eras)
       if (batches.buffer !== bytes.buffer) this.#leaders.buffers.recycle(bytes)
+      if (hasOddTimes) this.#onOddTimes?.()
       this.#hasMore = next < end
       return { ...nothing, batches }
     })

@@ -13,6 +13,7 @@ import {
   batchMagic,
   clearTransactional,
   hasProducer,
+  hasValidTimes,
   int16At,
   isControl,
   isTransactional,
@@ -78,11 +79,12 @@ export function translate (
   transactions: Fetched['abortedTransactions'],
   { start, end }: Range,
   eras: readonly Era[]
-): { readonly batches: Uint8Array, readonly end: number } {
+): { readonly batches: Uint8Array, readonly end: number, readonly hasOddTimes: boolean } {
   const upcoming = (transactions ?? []).toSorted((a, b) => b.firstOffset - a.firstOffset)
   const aborting = new Set<number>()
   const parts: Uint8Array[] = []
   let [keptAt, at, next, era] = [0, 0, start, eras[0]!]
+  let hasOddTimes = false
   const termAt = (offset: number): number => {
     if (offset >= era.end) era = eraOf(eras, offset)
     return era.term
@@ -120,6 +122,8 @@ export function translate (
     } else if (isTransactional(bytes, at) && aborting.has(producerIdOf(bytes, at))) insertGaps(base, next)
     else {
       const hasHorizon = (bytes[at + flagsAt]! & deleteHorizonFlag) !== 0
+      // A delete horizon takes the place of the base timestamp, and no producer has chosen it.
+      hasOddTimes ||= hasHorizon ? maxTimestampOf(bytes, at) === Number.MAX_SAFE_INTEGER : !hasValidTimes(bytes, at)
       stamp(bytes, at, base, termAt(base))
       if (hasHorizon || hasProducer(bytes, at)) clearProducer(bytes, at)
       if (!hasHorizon || Math.abs(baseTimestampOf(bytes, at)) < horizonMsMax) continue
@@ -128,7 +132,7 @@ export function translate (
     keptAt = at + batchBytesOf(bytes, at)
   }
   const rest = bytes.subarray(keptAt, at)
-  return { batches: parts.length === 0 ? rest : Buffer.concat([...parts, rest]), end: next }
+  return { batches: parts.length === 0 ? rest : Buffer.concat([...parts, rest]), end: next, hasOddTimes }
 }
 
 function clearProducer (bytes: Uint8Array, at: number): void {

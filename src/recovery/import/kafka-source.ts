@@ -3,11 +3,20 @@ import { PartitionState } from '../../actors/partition/partition-state.ts'
 import { BackupError } from '../../backup/backup-error.ts'
 import { KafkaLog } from '../../backup/kafka/kafka-log.ts'
 import type { Leaders } from '../../backup/kafka/leaders.ts'
-import { checkFinal, type Survey } from '../../backup/kafka/state/final-check.ts'
+import { finalObstacles, remainingClients } from '../../backup/kafka/state/final-check.ts'
+import { findHanging } from '../../backup/kafka/state/hanging.ts'
 import { type MovedState, movedState } from '../../backup/kafka/state/moved-state.ts'
-import { checkReplicated, replicationProblem } from '../../backup/kafka/state/replication.ts'
+import {
+  asObstacle,
+  type Obstacle,
+  obstacleText,
+  type OnObstacle,
+  refuseAll
+} from '../../backup/kafka/state/obstacles.ts'
+import { absentBrokers } from '../../backup/kafka/state/replication.ts'
 import { tombstoneMsOf } from '../../backup/kafka/state/settings.ts'
 import { type KafkaState, readState } from '../../backup/kafka/state/state.ts'
+import type { PartitionEnd, Survey } from '../../backup/kafka/state/survey.ts'
 import type { KafkaTopic } from '../../backup/kafka/topics.ts'
 import type { PartitionName } from '../../backup/manifest.ts'
 import {
@@ -34,7 +43,6 @@ export interface KafkaSourceOptions {
 }
 
 interface Found extends Survey {
-  readonly moved: MovedState
   readonly cut: Cut
 }
 
@@ -43,6 +51,8 @@ export class KafkaSource implements ClusterSource {
   readonly #leaders: Leaders
   readonly #options: KafkaSourceOptions
   readonly #logs = new Map<string, KafkaLog>()
+  /** The warnings so far, because each survey finds most of them again. */
+  readonly #warned = new Set<string>()
   #first: Found | undefined
 
   constructor (leaders: Leaders, options: KafkaSourceOptions) {
@@ -68,9 +78,10 @@ export class KafkaSource implements ClusterSource {
     if (!this.kafka.isFinal) return await copy((await this.#prepareCut()).cut)
     const result = await copy(this.#first!.cut)
     this.#options.onStep?.('checking for changes')
-    const last = await this.#survey()
-    const warning = checkFinal(last, this.#first)
-    checkReplicated(last)
+    const blockers: Obstacle[] = []
+    const last = await this.#survey(obstacle => blockers.push(obstacle))
+    this.#judge(last, blockers)
+    const warning = remainingClients(last)
     if (warning !== undefined) this.#options.onWarning(warning)
     return result
   }
@@ -87,21 +98,17 @@ export class KafkaSource implements ClusterSource {
   }
 
   async #prepareCut (): Promise<Found> {
-    const { onStep, onWarning } = this.#options
+    const { onStep } = this.#options
     onStep?.('reading metadata')
-    const { state, ends } = await this.#survey()
-    const moved = movedState(state, ends)
+    const blockers: Obstacle[] = []
+    const block: OnObstacle = obstacle => blockers.push(obstacle)
+    const survey = await this.#survey(block)
+    const { state, ends } = survey
+    const moved = movedState(state, ends, block)
     const createdMs = systemClock.wallMs()
-    for (const text of moved.warnings) if (this.#first?.moved.warnings.includes(text) !== true) onWarning(text)
-    if (this.kafka.isFinal) {
-      checkFinal({ state, ends })
-      checkReplicated({ state, ends })
-    } else if (this.#first === undefined) {
-      // A rehearsal runs beside producers, whose newest messages are always beyond the high watermark.
-      const problem = replicationProblem({ state, ends: [] })
-      if (problem !== undefined) onWarning(`--final would fail now. ${problem}`)
-    }
-    const { metadata, partitions: coordinators } = snapshotsOf(moved, createdMs)
+    const { metadata, partitions: coordinators } = snapshotsOf(moved, createdMs, block)
+    if (blockers.length === 0) { for (const text of moved.warnings) this.#warnOnce(text) }
+    this.#judge(survey, blockers)
     const snapshot = replicaState(new PartitionState(), undefined).snapshot()
     const logs = state.topics.flatMap(topic => this.#partitionsOf(topic)).map(partition => ({
       ...partition,
@@ -114,23 +121,56 @@ export class KafkaSource implements ClusterSource {
     const partitions = [...logs, ...coordinators]
     onStep?.('copying')
     const cut = { ...factsOf(state, moved), createdMs, pauseMs: 0, metadata, excludedIds, partitions }
-    return { state, ends, moved, cut }
+    return { ...survey, cut }
+  }
+
+  /**
+   * Both kinds of run find the same obstacles. A final import refuses them, and a rehearsal prints them.
+   * @param blockers  the obstacles that stop a rehearsal too
+   */
+  #judge (survey: Survey, blockers: readonly Obstacle[]): void {
+    for (const text of absentBrokers(survey)) this.#warnOnce(text)
+    // What could not be read would look as if it had been deleted since the first survey.
+    const obstacles = finalObstacles(survey, blockers.length === 0 ? this.#first : survey)
+    if (this.kafka.isFinal) return refuseAll('Kafka is not ready for --final', [...blockers, ...obstacles])
+    for (const obstacle of obstacles) this.#warnOnce(`--final would fail now: ${obstacleText(obstacle)}`)
+    refuseAll('Kafka is not ready for an import', blockers)
+  }
+
+  #warnOnce (text: string): void {
+    if (!this.#warned.has(text)) this.#options.onWarning(text)
+    this.#warned.add(text)
   }
 
   /** Reads the committed offsets before the ends, so that none lies beyond its log. */
-  async #survey (): Promise<Survey> {
-    const state = await readState(this.#leaders.port, this.#options.excluded, this.kafka.isFinal)
+  async #survey (onObstacle: OnObstacle): Promise<Survey> {
+    const { port } = this.#leaders
+    const state = await readState(port, this.#options.excluded, { ...this.kafka, onObstacle })
     if (this.#first === undefined) this.#warnOfUnknownNames(state)
+    const ends = (await Promise.all(state.topics.map(topic => this.#endsOf(topic, state, onObstacle)))).flat()
+    // This only refines an obstacle that the ends show anyway, so its failure must not stop a rehearsal.
+    const hanging = await findHanging(port, { state, ends }).catch(asObstacle(({ cause }) => this.#warnOnce(cause), []))
+    return { state, ends, hanging }
+  }
+
+  async #endsOf (
+    one: KafkaState['topics'][number],
+    { sizes }: KafkaState,
+    onObstacle: OnObstacle
+  ): Promise<PartitionEnd[]> {
+    // A broker may have led hundreds of a topic's partitions, so one failure stands for all with the same replicas.
+    const failures = new Map<string, Obstacle>()
     const ends = await Promise.all(
-      state.topics.flatMap(one =>
-        this.#partitionsOf(one).map(async ({ topic, partition, log }) => {
-          const facts = { bytes: state.sizes.get(topic)?.[partition] ?? 0, tombstoneMs: tombstoneMsOf(one.settings) }
-          const found = await unlessDeleted(log.survey(facts))
-          return found === undefined ? [] : { topic, partition, ...found }
-        })
-      )
+      this.#partitionsOf(one).map(async ({ topic, partition, log }) => {
+        const facts = { bytes: sizes.get(topic)?.[partition] ?? 0, tombstoneMs: tombstoneMsOf(one.settings) }
+        const fail: OnObstacle = failure =>
+          failures.set(one.partitions[partition]!.replicaNodes.toSorted().join(), failure)
+        const found = await unlessDeleted(log.survey(facts)).catch(asObstacle(fail, undefined))
+        return found === undefined ? [] : { topic, partition, ...found }
+      })
     )
-    return { state, ends: ends.flat() }
+    for (const failure of failures.values()) onObstacle(failure)
+    return ends.flat()
   }
 
   #warnOfUnknownNames ({ topics, excludedNames }: KafkaState): void {
@@ -145,11 +185,18 @@ export class KafkaSource implements ClusterSource {
     return partitions.map(({ index: partition, leaderId, leaderEpoch }) => {
       const name = { topic, topicId, partition }
       const key = groupOf(topicId, partition)
-      if (!this.#logs.has(key)) this.#logs.set(key, new KafkaLog(this.#leaders, { ...name, leaderId, leaderEpoch }))
+      if (!this.#logs.has(key)) {
+        const onOddTimes = (): void => this.#warnOnce(oddTimesWarning(topic))
+        this.#logs.set(key, new KafkaLog(this.#leaders, { ...name, leaderId, leaderEpoch }, onOddTimes))
+      }
       return { ...name, log: this.#logs.get(key)! }
     })
   }
 }
+
+const oddTimesWarning = (topic: string): string =>
+  `${topic} has timestamps that are negative or as large as nanoseconds; these messages move, but RingMQ refuses ` +
+  'new ones, so make their producers send milliseconds since 1970'
 
 /** The cluster's id becomes the name of a folder, and Kafka accepts any text for it. */
 function factsOf ({ clusterId }: KafkaState, { securityMode }: MovedState): ClusterFacts {

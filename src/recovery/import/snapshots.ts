@@ -3,9 +3,9 @@ import { partitionsMax } from '../../actors/controller/options.ts'
 import { groupConfigDefaults, partitionBytesMax } from '../../actors/coordinator/groups/group-config.ts'
 import type { GroupEntry, SavedOffset } from '../../actors/coordinator/groups/group-entry.ts'
 import { GroupTable } from '../../actors/coordinator/groups/group-table.ts'
-import { BackupError } from '../../backup/backup-error.ts'
 import type { KafkaGroup } from '../../backup/kafka/state/groups.ts'
 import type { MovedState, MovedTopic } from '../../backup/kafka/state/moved-state.ts'
+import { type OnObstacle, refuse } from '../../backup/kafka/state/obstacles.ts'
 import { snapshotBounds } from '../../backup/manifest.ts'
 import type { CutPartition, Cut, LogSource } from '../../backup/source.ts'
 import type { MemberId, Offset, Term, TopicId } from '../../base/ids.ts'
@@ -37,16 +37,30 @@ const groupsAsTopic: MovedTopic = {
 }
 const author = 'import'
 
+type CheckLimit = (what: string, count: number, max: number) => void
+
 /**
  * Returns the metadata, and the partitions of the group coordinators.
  * @param at  the time of the import, from which the retention of the offsets counts
- * @throws BackupError  `rejected` if the state exceeds a limit of RingMQ
+ * @param onObstacle  learns of each limit of RingMQ that the state exceeds
  */
-export function snapshotsOf (moved: MovedState, at: number): Pick<Cut, 'metadata' | 'partitions'> {
-  return { metadata: { end, lastTerm, state: metadataOf(moved) }, partitions: coordinatorsOf(moved, at) }
+export function snapshotsOf (
+  moved: MovedState,
+  at: number,
+  onObstacle: OnObstacle = refuse
+): Pick<Cut, 'metadata' | 'partitions'> {
+  const checkLimit: CheckLimit = (what, count, max) => {
+    if (count <= max) return
+    const cause = `the import has ${count} ${what}, and RingMQ holds at most ${max}`
+    onObstacle({ cause, remedy: 'delete those that are not in use' })
+  }
+  return {
+    metadata: { end, lastTerm, state: metadataOf(moved, checkLimit) },
+    partitions: coordinatorsOf(moved, at, checkLimit)
+  }
 }
 
-function metadataOf ({ topics, defaults, acls, quotas }: MovedState): Uint8Array {
+function metadataOf ({ topics, defaults, acls, quotas }: MovedState, checkLimit: CheckLimit): Uint8Array {
   const entries = metadataEntries()
   const { machine } = entries
   machine.apply({ kind: 'feature-finalized', level: featureRange.max })
@@ -71,7 +85,11 @@ function metadataOf ({ topics, defaults, acls, quotas }: MovedState): Uint8Array
   return entries.snapshot()
 }
 
-function coordinatorsOf ({ topics, groups, groupSettings }: MovedState, at: number): CutPartition[] {
+function coordinatorsOf (
+  { topics, groups, groupSettings }: MovedState,
+  at: number,
+  checkLimit: CheckLimit
+): CutPartition[] {
   const ids = new Map(topics.map(({ name, topicId }) => [name, topicId]))
   const tables = groupsAsTopic.replicaCounts.map(() => new GroupTable())
   const tableOf = (id: string): GroupTable => tables[groupPartition(id, tables.length)]!
@@ -89,7 +107,7 @@ function entriesOf (group: KafkaGroup, ids: ReadonlyMap<string, TopicId>, at: nu
   const { id, type, protocolType, offsets } = group
   // Kafka's leader epochs differ from the terms, so a consumer that got one would suspect a truncation.
   const topics = Array.from(
-    Map.groupBy(offsets, ({ topic }) => ids.get(topic)!),
+    Map.groupBy(offsets.filter(({ topic }) => ids.has(topic)), ({ topic }) => ids.get(topic)!),
     ([topicId, rows]) =>
       [topicId, rows.map(({ partition, offset, metadata }): SavedOffset => [partition, offset, -1, metadata])] as const
   )
@@ -98,10 +116,4 @@ function entriesOf (group: KafkaGroup, ids: ReadonlyMap<string, TopicId>, at: nu
   if (protocolType === '') return [committed]
   const empty = { generation: 1, protocolName: null, leader: '', members: [], assigned: false }
   return [{ kind: 'group', id, at, protocolType, ...empty }, committed]
-}
-
-function checkLimit (what: string, count: number, max: number): void {
-  if (count <= max) return
-  const text = `the import has ${count} ${what}, and RingMQ holds at most ${max}; delete those that are not in use`
-  throw new BackupError('rejected', text)
 }

@@ -46,7 +46,7 @@ t.test('a final import and a comparison refuse while Kafka may hold back acknowl
   t.match(await compare(), { code: 0 })
 
   log.isrNodes = [0]
-  const belowMinimum = /start broker 1 .*below min.insync.replicas \(clicks-0\)/
+  const belowMinimum = /below min.insync.replicas.*\(clicks-0\); start broker 1 /
   await refuses(belowMinimum, '--final')
   t.match(await compare(), { code: 7, stderr: belowMinimum })
   t.match((await run()).stderr, belowMinimum, 'a rehearsal warns')
@@ -54,10 +54,10 @@ t.test('a final import and a comparison refuse while Kafka may hold back acknowl
 
   // A follower that has just crashed or frozen still counts as in sync.
   Object.assign(log, replicated, { unreplicated: 50 })
-  const beyond = /check that broker 1 is running.*beyond their high watermark \(clicks-0\)/
+  const beyond = /beyond their high watermark \(clicks-0\).*check that broker 1 is running/
   await refuses(beyond, '--final')
   t.match(await compare(), { code: 7, stderr: beyond })
-  t.notMatch((await run()).stderr, /hold back/, 'producers may run during a rehearsal')
+  t.match((await run()).stderr, beyond, 'producers may run during a rehearsal')
 
   log.write('b').unreplicated = 0
   kafka.beforeFetch(1, () => (log.unreplicated = 1))

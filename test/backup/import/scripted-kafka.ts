@@ -31,14 +31,14 @@ export class ScriptedLog {
   epochs = [{ epoch: 0, start: 0 }]
   readonly aborted: Array<Record<'producerId' | 'firstOffset' | 'lastOffset', number>> = []
   /** The first offset of each producer's open transaction. */
-  readonly #open = new Map<number, number>()
+  readonly open = new Map<number, number>()
 
   get epoch (): number {
     return this.epochs.at(-1)!.epoch
   }
 
   get stableEnd (): number {
-    return Math.min(this.end, ...this.#open.values())
+    return Math.min(this.end, ...this.open.values())
   }
 
   append (batch: Uint8Array): this {
@@ -55,16 +55,16 @@ export class ScriptedLog {
   }
 
   transact (producerId: number, words: string): this {
-    if (!this.#open.has(producerId)) this.#open.set(producerId, this.end)
+    if (!this.open.has(producerId)) this.open.set(producerId, this.end)
     return this.write(words, { producerId, attributes: 0x10 })
   }
 
   /** The marker has a delete horizon, which moves its key. */
   finish (producerId: number, outcome: 'abort' | 'commit'): this {
     if (outcome === 'abort') {
-      this.aborted.push({ producerId, firstOffset: this.#open.get(producerId)!, lastOffset: this.end })
+      this.aborted.push({ producerId, firstOffset: this.open.get(producerId)!, lastOffset: this.end })
     }
-    this.#open.delete(producerId)
+    this.open.delete(producerId)
     const key = Uint8Array.of(0, 0, 0, Number(outcome === 'commit'))
     const records = [{ key, value: new Uint8Array(6), timestampDelta: -86_400_000 }]
     return this.write('', { records, producerId, attributes: 0x70 })
@@ -189,6 +189,17 @@ export class ScriptedKafka {
         topics: (topics ?? visible).map(({ name }) => this.#describe(name!))
       }
     },
+    describeProducers: ({ topics }: RequestOf<typeof apis.describeProducers>) => ({
+      topics: topics.map(({ name, partitionIndexes }) => ({
+        name,
+        partitions: partitionIndexes.map(index => ({
+          index,
+          errorCode: 0,
+          activeProducers: [...this.topics.get(name)!.logs[index]!.open]
+            .map(([producerId, currentTxnStartOffset]) => ({ producerId, producerEpoch: 1, currentTxnStartOffset }))
+        }))
+      }))
+    }),
     listGroups: () => ({ errorCode: 0, groups: [] }),
     offsetFetch: ({ groups }: RequestOf<typeof apis.offsetFetch>) => ({
       groups: groups.map(({ groupId }) => ({ groupId, errorCode: ErrorCode.NOT_COORDINATOR, topics: [] }))

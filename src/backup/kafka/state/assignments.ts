@@ -12,13 +12,13 @@ import { inParts, someNames } from './requests.ts'
 /**
  * Returns topic names by group id. A group that Kafka does not describe has none, as when it reads a hidden topic. A
  * final import then warns about that group.
- * @param withOffsets  the groups whose offsets show what they read, so that their rebalances are not awaited
+ * @param assumedTopics  returns the topics to assume for a group that is rebalancing, or undefined to await it
  */
 export async function assignmentsOf (
   port: KafkaPort,
   node: number,
   groups: ReadonlyArray<Record<'id' | 'type' | 'protocolType', string>>,
-  withOffsets: ReadonlySet<string>
+  assumedTopics: (groupId: string) => string[] | undefined
 ): Promise<Map<string, string[]>> {
   const assigned = new Map<string, string[]>()
   const classic = groups.filter(one => one.type === 'classic' && one.protocolType === 'consumer').map(({ id }) => id)
@@ -29,11 +29,14 @@ export async function assignmentsOf (
   for (const { groupId, errorCode, groupState, members } of described) {
     checkCoordinator(errorCode)
     // Kafka describes no assignments during a rebalance.
-    if (groupState.endsWith('Rebalance') && !withOffsets.has(groupId)) {
+    const topics = groupState.endsWith('Rebalance')
+      ? assumedTopics(groupId)
+      : members.flatMap(one => assignedTopics(one.memberAssignment) ?? []).map(({ topic }) => topic)
+    if (topics === undefined) {
       const text = `the group ${someNames([groupId])} is rebalancing, so its topics are unknown`
       throw new BrokerError(ErrorCode.REBALANCE_IN_PROGRESS, text, true)
     }
-    assigned.set(groupId, members.flatMap(one => assignedTopics(one.memberAssignment) ?? []).map(({ topic }) => topic))
+    assigned.set(groupId, topics)
   }
   for (const [type, api] of [['consumer', consumerGroupDescribe], ['share', shareGroupDescribe]] as const) {
     const ids = groups.filter(one => one.type === type).map(({ id }) => id)

@@ -3,50 +3,75 @@ import { isDeepStrictEqual } from 'node:util'
 import { printable } from '../../../base/text/printable.ts'
 import { aclText } from '../../../domain/acl.ts'
 import { entityText } from '../../../security/quota.ts'
-import { BackupError } from '../../backup-error.ts'
 import { movedTopicSettings } from './moved-settings.ts'
-import { someNames } from './requests.ts'
-import type { KafkaState } from './state.ts'
+import type { Obstacle } from './obstacles.ts'
+import { replicationObstacles } from './replication.ts'
+import { nameOf, type Survey } from './survey.ts'
 
-export interface PartitionEnd {
-  readonly topic: string
-  readonly partition: number
-  /** The last stable offset. */
-  readonly end: number
-  readonly highWatermark: number
-  /** The end of the leader's log, which no client can read beyond the high watermark. */
-  readonly logEnd: number
-}
-
-/** Kafka's state, and the ends of its topics as they were read afterwards. */
-export interface Survey {
-  readonly state: KafkaState
-  readonly ends: readonly PartitionEnd[]
-}
-
-export const nameOf = ({ topic, partition }: { topic: string, partition: number }): string => `${topic}-${partition}`
+const orExclude = 'or exclude the topics of those that stay'
+const findHanging = 'if that does not help, run "kafka-transactions.sh find-hanging"'
 
 /**
- * Call it with each survey of a run, the last of which must follow the copying.
- * @returns a warning about the clients that may go on, because they seem to use only excluded topics
- * @throws BackupError  `rejected`, with all causes
+ * Lists what stops only a final import, beginning with what remains when the clients have stopped. A rehearsal prints
+ * this same list. Call it with each survey of a run.
  */
-export function checkFinal (now: Survey, first: Survey = now): string | undefined {
-  const { excludedNames, groups, transactions = [] } = now.state
+export function finalObstacles (now: Survey, first: Survey = now): Obstacle[] {
+  return [...replicationObstacles(now), ...hangingObstacles(now), ...clientObstacles(now), ...changes(now, first)]
+    .filter(({ names }) => names?.length !== 0)
+}
+
+/** Returns a warning about the clients that are no obstacle, because they seem to use only excluded topics. */
+export function remainingClients ({ state: { groups, transactions = [] } }: Survey): string | undefined {
+  const names = [
+    ...groups.filter(({ hasMembers }) => hasMembers).map(({ id }) => `group ${id}`),
+    ...transactions.filter(({ isOpen }) => isOpen).map(({ id }) => `transaction ${id}`)
+  ]
+  if (names.length === 0) return undefined
+  return `some clients are still active; check that they use only excluded topics: ${printable(names.join(', '))}`
+}
+
+function hangingObstacles ({ hanging = [] }: Survey): Obstacle[] {
+  return hanging.map(({ topic, partition, startOffset }) => ({
+    cause: `a hanging transaction holds back ${nameOf({ topic, partition })} from offset ${startOffset} on`,
+    remedy: "stopping clients will not end it, so Kafka's administrator must run " +
+      '"kafka-transactions.sh --bootstrap-server HOST:PORT --command-config FILE abort ' +
+      `--topic ${topic} --partition ${partition} --start-offset ${startOffset}" ` +
+      '("kafka-transactions.sh find-hanging" lists it after 15 minutes)'
+  }))
+}
+
+function clientObstacles ({ state, ends, hanging = [] }: Survey): Obstacle[] {
+  const { excludedNames, groups, transactions = [] } = state
   const hasExclusions = excludedNames.length > 0
-  const [active, open] = [groups.filter(({ hasMembers }) => hasMembers), transactions.filter(({ isOpen }) => isOpen)]
+  const explained = new Set(hanging.map(nameOf))
+  return [{
+    cause: 'groups have members',
+    names: groups.filter(one => one.hasMembers && (!hasExclusions || one.isAssigned || one.offsets.length > 0))
+      .map(({ id }) => id),
+    remedy: `stop these consumers for the switch and wait until their sessions expire, ${orExclude}`
+  }, {
+    cause: 'transactions are open',
+    names: hasExclusions ? [] : transactions.filter(({ isOpen }) => isOpen).map(({ id }) => id),
+    remedy: 'stop their producers for the switch, and wait for their transaction.timeout.ms or run ' +
+      '"kafka-transactions.sh forceTerminateTransaction --transactionalId ID"'
+  }, {
+    cause: 'open transactions hold offsets of groups',
+    names: groups.filter(({ isCommitting }) => isCommitting).map(({ id }) => id),
+    remedy: `stop their producers for the switch; ${findHanging}`
+  }, {
+    // The high watermark is read after the end, so a plain write between the two looks like an open transaction.
+    cause: 'partitions are being written to, or have open transactions',
+    names: ends.filter(one => one.end < one.highWatermark).map(nameOf).filter(name => !explained.has(name)),
+    remedy: `stop their producers for the switch, ${orExclude}; ${findHanging}`
+  }]
+}
+
+function changes (now: Survey, first: Survey): Obstacle[] {
   const changed = (entriesOf: (survey: Survey) => Array<readonly [string, unknown]>): string[] => {
     const [before, after] = [new Map(entriesOf(first)), new Map(entriesOf(now))]
     return [...new Set(before.keys()).union(after)].filter(key => !isDeepStrictEqual(before.get(key), after.get(key)))
   }
-  const causes = Object.entries({
-    'groups have members, which may stay until their sessions expire': active
-      .filter(({ offsets, isAssigned }) => !hasExclusions || isAssigned || offsets.length > 0).map(({ id }) => id),
-    'transactions are open': hasExclusions ? [] : open.map(({ id }) => id),
-    'open transactions hold offsets of groups': groups.filter(one => one.isCommitting).map(({ id }) => id),
-    // The high watermark is read after the end, so a plain write between the two looks like an open transaction.
-    'partitions are being written to, or have open transactions': now.ends.filter(one => one.end < one.highWatermark)
-      .map(nameOf),
+  return Object.entries({
     'topics were created, deleted or changed during the run': changed(({ state }) =>
       // A reassignment or an upgrade changes settings that do not move anyway.
       state.topics.map(({ name, topicId, partitions, settings }) => {
@@ -64,12 +89,5 @@ export function checkFinal (now: Survey, first: Survey = now): string | undefine
       ...(state.quotas ?? []).map(({ entity, values }) => [entityText(entity), values] as const),
       ...state.groupSettings.entries().filter(([, all]) => Object.values(all).some(({ source }) => source === 'own'))
     ])
-  }).flatMap(([cause, names]) => names.length === 0 ? [] : `${cause} (${someNames(names)})`)
-  if (causes.length > 0) {
-    const remedy = 'stop all clients, or exclude the topics of those that stay, and try again'
-    throw new BackupError('rejected', `--final needs an idle Kafka, but ${causes.join('; ')}; ${remedy}`)
-  }
-  const others = [...active.map(({ id }) => `group ${id}`), ...open.map(({ id }) => `transaction ${id}`)].map(printable)
-  if (others.length === 0) return undefined
-  return `some clients are still active; check that they use only excluded topics: ${others.join(', ')}`
+  }).map(([cause, names]) => ({ cause, names, remedy: `stop all clients for the switch, ${orExclude}` }))
 }

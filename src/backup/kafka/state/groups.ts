@@ -34,8 +34,8 @@ export interface KafkaGroup {
   readonly offsets: readonly GroupOffset[]
 }
 
-/** What a final import must know about the groups if other clients may still be running. */
-export type GroupLookups = Readonly<Record<'assignments' | 'commits', boolean>>
+/** What an import must know about the groups if other clients may still be running. */
+export type GroupLookups = Readonly<Record<'assignments' | 'commits' | 'awaitsRebalances', boolean>>
 
 type Row =
   { readonly index: number, readonly errorCode: number } &
@@ -93,7 +93,11 @@ export async function readGroups (
     }))
     const active = found.filter(({ hasMembers }) => lookups.assignments && hasMembers)
     const withOffsets = new Set(fetched.filter(group => group.topics.length > 0).map(({ groupId }) => groupId))
-    const assigned = await assignmentsOf(port, node, active, withOffsets)
+    const assigned = await assignmentsOf(port, node, active, id => {
+      // The offsets of a group already show what it reads. Without any, it may read every topic.
+      if (withOffsets.has(id)) return []
+      return lookups.awaitsRebalances ? undefined : [...counts.keys()]
+    })
     return found.map(group => ({
       ...group,
       isCommitting: committing.has(group.id),

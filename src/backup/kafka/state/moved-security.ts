@@ -6,8 +6,8 @@ import { canonicalAddress } from '../../../security/ip-address.ts'
 import { entityText, isEntityType, type Quota, quotaProblem } from '../../../security/quota.ts'
 import { respelled } from '../../../security/subject-spelling.ts'
 import { aclKey, nameLengthMax } from '../../../security/tables.ts'
-import { BackupError } from '../../backup-error.ts'
 import { type Note, valuesOf } from './moved-settings.ts'
+import type { OnObstacle } from './obstacles.ts'
 import type { Settings } from './settings.ts'
 import type { KafkaState } from './state.ts'
 
@@ -20,7 +20,7 @@ export interface MovedSecurity {
 /** An IPv6 address as Java writes it. Kafka compares hosts as texts, so no other spelling has ever matched. */
 const javaIpv6 = /^(?!0:0:0:0:0:ffff:)((0|[1-9a-f][\da-f]{0,3})(:|$)){8}$/
 
-export function movedSecurity (state: KafkaState, note: Note): MovedSecurity {
+export function movedSecurity (state: KafkaState, note: Note, onObstacle: OnObstacle): MovedSecurity {
   const { hasAuthorizer, hasLoggedIn, brokerSettings, acls, quotas, users } = state
   const isSecured = hasAuthorizer || hasLoggedIn || brokerSettings.some(asksForLogins)
   for (const [what, list] of Object.entries({ ACLs: acls, quotas, ...isSecured && { users } })) {
@@ -34,7 +34,7 @@ export function movedSecurity (state: KafkaState, note: Note): MovedSecurity {
   if (isSecured) noteLogins(state, note)
   return {
     securityMode: isSecured ? 'on' : 'off',
-    acls: movedAcls(state, note),
+    acls: movedAcls(state, note, onObstacle),
     quotas: quotas?.flatMap(quota => movedQuota(quota, note)) ?? []
   }
 }
@@ -89,7 +89,7 @@ function noteLogins (state: KafkaState, note: Note): void {
   for (const name of pluginsOf(state)) note('the rights, denials and user names that plugins define do not move', name)
 }
 
-function movedAcls (state: KafkaState, note: Note): Acl[] {
+function movedAcls (state: KafkaState, note: Note, onObstacle: OnObstacle): Acl[] {
   const { acls = [] } = state
   const [hasPlugins, hasTokens] = [pluginsOf(state).length > 0, offers(state, 'OAUTHBEARER')]
   const allowsAnyone = acls.some(acl => acl.permissionType === Permission.Allow && acl.principal === anyPrincipal)
@@ -110,7 +110,12 @@ function movedAcls (state: KafkaState, note: Note): Acl[] {
 
   function denied (acl: Acl): Acl[] {
     if ([acl.resourceName, acl.principal, acl.host].some(({ length }) => length > nameLengthMax)) {
-      throw new BackupError('rejected', `the ACL "${aclText(acl)}" cannot move, because ${aclProblem(acl)}; replace it`)
+      onObstacle({
+        cause: `an ACL cannot move, because ${aclProblem(acl)}`,
+        names: [aclText(acl)],
+        remedy: 'replace it'
+      })
+      return []
     }
     const problem = aclProblem(acl)
     // It concerns a resource or operation that RingMQ does not have.

@@ -3,8 +3,6 @@ import type { TopicId } from '../../../base/ids.ts'
 import { printable } from '../../../base/text/printable.ts'
 import type { GroupSettingValues } from '../../../domain/group-settings.ts'
 import { internalTopic } from '../../../domain/internal-topics.ts'
-import { BackupError } from '../../backup-error.ts'
-import { nameOf, type PartitionEnd } from './final-check.ts'
 import type { KafkaGroup } from './groups.ts'
 import { type MovedSecurity, movedSecurity } from './moved-security.ts'
 import {
@@ -14,8 +12,10 @@ import {
   type Note,
   noteBrokerSettings
 } from './moved-settings.ts'
+import { type OnObstacle, refuse } from './obstacles.ts'
 import { someNames } from './requests.ts'
 import type { KafkaState } from './state.ts'
+import { nameOf, type PartitionEnd } from './survey.ts'
 
 export interface MovedTopic {
   readonly name: string
@@ -39,20 +39,28 @@ export interface MovedState extends MovedSecurity {
 
 /**
  * @param ends  adds a warning about committed offsets that lie beyond them
- * @throws BackupError  `rejected` if a topic has a name that RingMQ reserves, or if a denial cannot be stored
+ * @param onObstacle  learns of the topic names that RingMQ reserves, and of the denials that it cannot store
  */
-export function movedState (state: KafkaState, ends: readonly PartitionEnd[] = []): MovedState {
+export function movedState (
+  state: KafkaState,
+  ends: readonly PartitionEnd[] = [],
+  onObstacle: OnObstacle = refuse
+): MovedState {
   const notes = new Map<string, Set<string>>()
   const note: Note = (text, subject) => {
     if (!notes.has(text)) notes.set(text, new Set())
     if (subject !== undefined) notes.get(text)!.add(subject)
   }
+  const reserved = state.topics.map(({ name }) => name).filter(name => internalTopic(name) !== undefined)
+  for (const name of reserved) {
+    onObstacle({ cause: `RingMQ reserves the topic name ${name}`, remedy: `leave it out with --exclude ${name}` })
+  }
   const moved = {
-    topics: state.topics.map(topic => movedTopic(topic, note)),
+    topics: state.topics.filter(({ name }) => !reserved.includes(name)).map(topic => movedTopic(topic, note)),
     groups: state.groups.map(group => movedGroup(group, note)).filter(({ offsets }) => offsets.length > 0),
     defaults: movedDefaults(state.brokerSettings),
     groupSettings: movedGroupSettings(state, note),
-    ...movedSecurity(state, note)
+    ...movedSecurity(state, note, onObstacle)
   }
   const highs = new Map(ends.map(one => [nameOf(one), one.highWatermark]))
   for (const { id, offsets } of moved.groups) {
@@ -61,7 +69,7 @@ export function movedState (state: KafkaState, ends: readonly PartitionEnd[] = [
   }
   noteBrokerSettings(state.brokerSettings, note)
   if (state.brokers.some(({ rack }) => rack !== null)) {
-    note('a restore ignores racks when it places replicas; run "ringmq cluster rebalance" afterwards')
+    note("racks do not move; give RingMQ's brokers theirs before the restore, which places the replicas by them")
   }
   if (state.transactions === undefined) {
     note('this Kafka does not list transactions, so --final notices only the open ones that hold messages or offsets')
@@ -74,9 +82,6 @@ export function movedState (state: KafkaState, ends: readonly PartitionEnd[] = [
 }
 
 function movedTopic ({ name, topicId, settings, partitions }: KafkaState['topics'][number], note: Note): MovedTopic {
-  if (internalTopic(name) !== undefined) {
-    throw new BackupError('rejected', `RingMQ reserves the topic name ${name}; leave it out with --exclude ${name}`)
-  }
   const counts = partitions.map(({ replicaNodes }) => replicaNodes.length)
   if (counts.includes(2)) note('topics with two replicas get three, because a majority must survive a failure', name)
   if (counts.some(count => count > 3 || count !== counts[0])) {

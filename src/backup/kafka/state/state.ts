@@ -5,6 +5,7 @@
 import type { KafkaPort } from '../kafka-port.ts'
 import { type KafkaTopic, type KafkaTopics, listTopics } from '../topics.ts'
 import { type KafkaGroup, readGroups } from './groups.ts'
+import { asObstacle, type OnObstacle } from './obstacles.ts'
 import { type KafkaSecurity, readSecurity } from './security.ts'
 import { readBrokerSettings, readGroupSettings, readTopicSettings, type Settings } from './settings.ts'
 import { checkTopicsVisible, type KafkaTransaction, readTransactions, type Sizes } from './visibility.ts'
@@ -27,6 +28,12 @@ export interface KafkaState extends KafkaTopics, KafkaSecurity {
   readonly hasLoggedIn: boolean
 }
 
+export interface ImportRun {
+  readonly isFinal: boolean
+  /** Takes the failures after which reading can go on. The state is then incomplete, and must not be imported. */
+  readonly onObstacle: OnObstacle
+}
+
 /**
  * Call it before reading the ends of the logs, so that no committed offset is newer than they are.
  * @throws BackupError  `denied` with the missing right, or `unreachable` if a coordinator stays away
@@ -34,25 +41,29 @@ export interface KafkaState extends KafkaTopics, KafkaSecurity {
 export async function readState (
   port: KafkaPort,
   excluded: readonly string[] = [],
-  isFinal = false
+  run?: ImportRun
 ): Promise<KafkaState> {
+  const or = <Result>(fallback: Result) => asObstacle(run?.onObstacle, fallback)
   // This comes first, because it proves Describe on the cluster, without which later lists would be filtered.
   const security = await readSecurity(port)
   const listed = await listTopics(port)
   const { sizes, hidden } = await checkTopicsVisible(port, listed, security.acls ?? [], excluded)
+    .catch(or({ sizes: new Map(), hidden: excluded }))
   const ofUsers = listed.topics.filter(({ isInternal }) => !isInternal)
   const settings = await readTopicSettings(port, ofUsers.filter(({ name }) => !excluded.includes(name)))
+    .catch(or(new Map<string, Settings>()))
   const topics = ofUsers.filter(({ name }) => settings.has(name))
     .map(topic => ({ ...topic, settings: settings.get(topic.name)! }))
   const excludedTopics = ofUsers.filter(({ name }) => excluded.includes(name))
   const excludedNames = [...excludedTopics.map(({ name }) => name), ...hidden]
   // A transaction that ends after this listing may still commit offsets, so the groups are read later.
-  const transactions = await readTransactions(port, security.acls ?? [])
+  const transactions = await readTransactions(port, security.acls ?? []).catch(or(undefined))
   const groups = await readGroups(port, topics, {
-    assignments: isFinal && excludedNames.length > 0,
-    commits: isFinal &&
+    awaitsRebalances: run?.isFinal === true,
+    assignments: run !== undefined && excludedNames.length > 0,
+    commits: run !== undefined &&
       (transactions === undefined || (excludedNames.length > 0 && transactions.some(one => one.isOpen)))
-  })
+  }).catch(or([]))
   return {
     ...listed,
     ...security,
@@ -62,7 +73,7 @@ export async function readState (
     sizes,
     transactions,
     groups,
-    groupSettings: await readGroupSettings(port, groups),
+    groupSettings: await readGroupSettings(port, groups).catch(or(new Map())),
     brokerSettings: await readBrokerSettings(port),
     hasLoggedIn: port.cluster.username !== undefined
   }

@@ -84,25 +84,31 @@ export async function readTransactions (
   port: KafkaPort,
   acls: readonly Acl[]
 ): Promise<KafkaTransaction[] | undefined> {
-  const action = 'list the transactions'
-  const topic = '__transaction_state'
-  const describe = async (node: number | undefined, transactionalIds: string[]) =>
-    (await port.request(node, describeTransactions, { transactionalIds })).transactions
-      .map(({ transactionalId: id, errorCode }) => ({ id, errorCode }))
-  return await port.retrying(action, async () => {
+  const coordinators = transactionCoordinators(port)
+  const { topic, describe } = coordinators
+  return await port.retrying('list the transactions', async () => {
     if (await askIfServed(port, listTransactions, { statesFilter: ['Ongoing'], producerIdsFilter: [] }) === undefined) {
       return undefined
     }
     const probes = (await leadersOf(port, topic)).length > 0 ? probesFor(ResourceType.TransactionalId, acls) : []
     const probed = await inParts(probes, part => describe(undefined, part))
     const hidden = probed.filter(({ errorCode }) => isDenial(errorCode)).map(({ id }) => id)
-    if (hidden.length === 0) return await listFromAll(port, { topic, describe, list })
+    if (hidden.length === 0) return await listFromAll(port, coordinators)
     throw denial(`see the transactions with the id ${patternsOf(hidden)}`, 'Describe on every transactional id')
   })
+}
+
+export function transactionCoordinators (port: KafkaPort) {
+  return { topic: '__transaction_state', describe, list }
+
+  async function describe (node: number | undefined, transactionalIds: string[]) {
+    const { transactions } = await port.request(node, describeTransactions, { transactionalIds })
+    return transactions.map(one => ({ ...one, id: one.transactionalId }))
+  }
 
   async function list (node: number): Promise<KafkaTransaction[]> {
     const listed = await port.request(node, listTransactions, { statesFilter: [], producerIdsFilter: [] })
-    checkCode(listed.errorCode, action)
+    checkCode(listed.errorCode, 'list the transactions')
     return listed.transactions.map(one => ({ id: one.transactionalId, isOpen: /^(Ongoing|Prepare)/.test(one.state) }))
   }
 }

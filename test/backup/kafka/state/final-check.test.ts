@@ -1,7 +1,9 @@
 /** A final import names everything that shows Kafka to be in use. */
 import t from 'tap'
-import { checkFinal, type Survey } from '../../../../src/backup/kafka/state/final-check.ts'
+import { finalObstacles, remainingClients } from '../../../../src/backup/kafka/state/final-check.ts'
+import { refuseAll } from '../../../../src/backup/kafka/state/obstacles.ts'
 import type { KafkaState } from '../../../../src/backup/kafka/state/state.ts'
+import type { Survey } from '../../../../src/backup/kafka/state/survey.ts'
 import { allow, group, settings, stateWith, topic } from './kit.ts'
 
 const [billing, acls] = [group('billing', [3]), [allow('User:ann'), allow('User:bob')]]
@@ -9,6 +11,11 @@ const survey = (fields: Partial<KafkaState>, end = 5, highWatermark = end): Surv
   state: stateWith({ groups: [billing], acls, ...fields }),
   ends: [{ topic: 'orders', partition: 0, end, highWatermark, logEnd: highWatermark }]
 })
+
+function checkFinal (now: Survey, first?: Survey): string | undefined {
+  refuseAll('not ready', finalObstacles(now, first))
+  return remainingClients(now)
+}
 
 t.test('changes that lose nothing are accepted', async t => {
   const later = survey({
@@ -39,7 +46,7 @@ t.test('the clients of excluded topics may go on', async t => {
 t.test('each cause is named', async t => {
   const crowd = Array.from({ length: 1000 }, (_, index) => ({ ...group(`g${index}`, []), hasMembers: true }))
   const cases: Array<[Survey, RegExp]> = [
-    [survey({ groups: crowd }), /have members.*g9 and 990 more\); the committed offsets.*\(billing\)/],
+    [survey({ groups: crowd }), /have members.*g9 and 990 more\); stop .*\n +- the committed offsets.*\(billing\)/],
     [survey({ transactions: [{ id: 'pay', isOpen: true }] }), /transactions are open \(pay\)/],
     [survey({}, 4, 5), /being written to, or have open transactions \(orders-0\)/],
     [survey({}, 6), /written.*\(orders-0\)/],

@@ -77,7 +77,7 @@ t.test('topics keep their ids and replica counts, except that two become three',
   const moved = move({ topics: [orders], brokers: [{ nodeId: 0, rack: 'east' }] })
   const stored = metadataEntries(snapshotsOf(moved, 1).metadata.state).machine.state.topicByName('orders')!
   t.strictSame([stored.id, stored.partitions.map(({ replicas }) => replicas.length)], [orders.topicId, [1, 3, 3, 5]])
-  warns(t, moved, /two replicas get three.*: orders$/, /reassigning/, /ignores racks/)
+  warns(t, moved, /two replicas get three.*: orders$/, /reassigning/, /racks do not move/)
 })
 
 t.test('reserved names are refused unless excluded', async t => {
