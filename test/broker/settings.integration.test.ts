@@ -288,7 +288,7 @@ t.test("a setting that cannot change is refused with RingMQ's name for it", asyn
       ['background.threads', '1', /RingMQ has no such setting/],
       ['log.retention.hours', '', /log.retention_ms.*log.retention.ms needs no restart/],
       ['message.max.bytes', '1', /--entity-default.*message_max_bytes/],
-      ['retention.ms', '1', /its default is log.retention.ms/],
+      ['retention.ms', '1', /its default is named log.retention.ms/],
       ['ringmq.delay', '', /has no default/],
       ['log.segment.bytes', '', /is 5, allowed: whole numbers from 65536/]
     ] as const

@@ -332,6 +332,8 @@ t.test('the audit log names the operation of each change', async () => {
   await audited('Topic:altered', ...all.map(name => `delete ${name}`))
   await alter(0, ['leader.replication.throttled.rate'], '9000000', { resourceType: 4, resourceName: '' })
   await audited('set leader.replication.throttled.rate=9000000')
+  await alter(0, ['log.roll.jitter.ms'], '7', { resourceType: 4, resourceName: '' })
+  await audited('set log.roll.jitter.ms=7')
   await alter(0, ['root'], 'FATAL', { resourceType: 8, resourceName: '1' })
   await audited('set root=FATAL')
   for (const configs of [[{ name: 'retention.ms', value: '5000' }], []]) {

@@ -16,7 +16,7 @@ export function fixedProblem (name: string, broker: string, { options }: Request
   }
   const ofTopics = topicSetting(name)
   if (ofTopics !== undefined) {
-    const advice = ofTopics.brokerWide === undefined ? 'has no default' : `its default is ${ofTopics.brokerWide}`
+    const advice = ofTopics.brokerWide === undefined ? 'has no default' : `its default is named ${ofTopics.brokerWide}`
     return `${name} is a setting of topics, and ${advice}`
   }
   const ofRingmq = options.shownSettings?.get(name)
