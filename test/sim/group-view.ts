@@ -3,6 +3,7 @@
  * themselves.
  */
 import { metadataTopicId } from '../../src/actors/controller/options.ts'
+import type { Offset } from '../../src/base/ids.ts'
 import type { Marker } from '../../src/record/transaction-marker.ts'
 import type { Replica } from '../../src/replica/replica.ts'
 import type { Log } from '../../src/log/log.ts'
@@ -58,7 +59,7 @@ export class ReplicaView implements Moving {
   term = 0
   highWatermark = 0
   durableEnd = 0
-  /** Whether it leads several voters, and calls its end final although its term has no entry. */
+  /** Whether it leads several voters, and calls its end final although it has committed no entry. */
   hasInherited = false
   /** How often either of the two has fallen. */
   setbacks = 0
@@ -114,8 +115,8 @@ export class ReplicaView implements Moving {
   }
 
   take ({ role, term, highWatermark, log, established, configuration }: Replica): void {
-    this.hasInherited = role === 'leader' && established && log.logEndOffset > 0 && log.lastTerm < term &&
-      configuration.voters.length > 1
+    this.hasInherited = role === 'leader' && established && highWatermark > 0 &&
+      log.termAt(highWatermark - 1 as Offset)! < term && configuration.voters.length + configuration.outgoing.length > 1
     if (highWatermark < this.highWatermark || log.durableEndOffset < this.durableEnd) this.setbacks++
     this.role = role
     this.term = term

@@ -66,7 +66,16 @@ export async function playRound (t: Test, plan: Plan): Promise<Record<'transfers
     const partition = index % partitions.length
     const { leaderId, replicaNodes } = (await cluster.check([topic])).topics[0]!.partitions[partition]!
     const to = replicaNodes.findLast(id => id !== leaderId)
-    await ringmq('cluster', 'transfer-leader', topic, `${partition}`, '--to', `${to}`, '-b', cluster.addresses.join())
+    await ringmq(
+      'cluster',
+      'transfer-leader',
+      topic,
+      `${partition}`,
+      '--to',
+      `${to}`,
+      '--broker',
+      cluster.addresses.join()
+    )
   })
   const restarts = await underLoad(3 * plan.restarts, async step => {
     const { index, name, address } = cluster.nodes[step % 3]!

@@ -2,6 +2,7 @@
  * A sealed log is committed, and gets nothing more in its term. If a new leader reports its end without an entry of its
  * own, no replica has a longer log of an earlier term that could still be elected.
  */
+import type { Offset } from '../../../src/base/ids.ts'
 import type { Entry, GroupView, Moving, ReplicaView } from '../group-view.ts'
 import type { Invariant, Promises, Violate } from '../invariant.ts'
 
@@ -29,9 +30,9 @@ export class SealsHold implements Invariant {
     this.#add(group, { end, firstTerm: term, lastTerm: term })
   }
 
-  moved (group: GroupView, { role, term, hasInherited, log }: ReplicaView, before: Moving): void {
+  moved (group: GroupView, { role, term, hasInherited, highWatermark: end, log }: ReplicaView, before: Moving): void {
     if (role !== 'leader' || before.role === 'leader' || !hasInherited || !this.#promises.alwaysSynced) return
-    this.#add(group, { end: log.logEndOffset, firstTerm: log.lastTerm, lastTerm: term - 1 })
+    this.#add(group, { end, firstTerm: log.termAt(end - 1 as Offset)!, lastTerm: term - 1 })
   }
 
   appended (group: GroupView, replica: ReplicaView, entry: Entry): void {
