@@ -76,8 +76,8 @@ export class Importer {
   async refuses (cause: RegExp, flags: readonly string[], options?: ImportOptions): Promise<void> {
     const { code, output, id } = await this.run(flags, options)
     assert.ok(code !== null && code > 0 && id === undefined, `no refusal for ${cause}, but exit ${code}: ${output}`)
-    // The warnings before the last line name topics and groups too.
-    assert.match(output.trim().split('\n').at(-1)!, cause)
+    // The warnings before the refusal name topics and groups too. Its own further lines are indented.
+    assert.match(output.trim().split(/\n(?! )/).at(-1)!, cause)
   }
 
   #manifests (): Set<string> {
