@@ -4,7 +4,7 @@
  * and times are milliseconds since 1970.
  */
 import type { TopicId } from '../../../base/ids.ts'
-import type { RosterEntry } from './assigned/entries.ts'
+import type { ClassicProfile, RosterEntry } from './assigned/entries.ts'
 import type { SettingsChanged, ShareEntry } from './share/entries.ts'
 
 /**
@@ -26,15 +26,12 @@ export interface GroupChanged {
   readonly at: number
 }
 
-export interface SavedMember {
+export interface SavedMember extends ClassicProfile {
   readonly memberId: string
   readonly instanceId: string | null
   readonly clientId: string
   readonly clientHost: string
-  readonly sessionTimeoutMs: number
   readonly rebalanceTimeoutMs: number
-  /** The protocols, in the order of the member's preference. */
-  readonly protocols: ReadonlyArray<readonly [name: string, metadata: Uint8Array]>
   readonly assignment: Uint8Array
 }
 

@@ -1,7 +1,7 @@
 /**
- * The static members that were replaced while one of the two processes used the classic protocol. If such a member still
- * runs, it must get FENCED_INSTANCE_ID. After UNKNOWN_MEMBER_ID it would join again, and the two would replace each
- * other forever.
+ * The static members that were replaced while one of the two processes used the classic protocol. If such a member
+ * still runs, it must get FENCED_INSTANCE_ID. After UNKNOWN_MEMBER_ID it would join again, and the two would replace
+ * each other forever.
  */
 import { assert } from '../../../base/assert.ts'
 import { objectBytes, textBytes } from './member.ts'

@@ -1,7 +1,6 @@
 /** The log entries of groups whose partitions the coordinator assigns. Their format must stay compatible forever. */
 import type { TopicId } from '../../../../base/ids.ts'
 import type { AuditedClient } from '../../../../security/audit.ts'
-import type { SavedMember } from '../group-entry.ts'
 import type { NamedPartitions } from './partitions.ts'
 
 export type AssignedType = 'consumer' | 'share'
@@ -14,7 +13,11 @@ export interface Grant extends NamedPartitions {
   readonly since: number
 }
 
-export type ClassicProfile = Pick<SavedMember, 'sessionTimeoutMs' | 'protocols'>
+export interface ClassicProfile {
+  readonly sessionTimeoutMs: number
+  /** The protocols, in the order of the member's preference. */
+  readonly protocols: ReadonlyArray<readonly [name: string, metadata: Uint8Array]>
+}
 
 /** The properties of a member that its requests set. */
 export interface MemberProfile {

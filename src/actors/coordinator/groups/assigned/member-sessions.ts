@@ -5,7 +5,7 @@ import type { RosterMember } from './entries.ts'
 
 interface Session {
   readonly heartbeat: Deadline
-  /** Set while the member is revoking partitions, or a classic member has to join or sync. Heartbeats do not extend it. */
+  /** Set while the member is revoking, or a classic member has to join or sync. Heartbeats do not extend it. */
   readonly rebalance: Deadline
 }
 

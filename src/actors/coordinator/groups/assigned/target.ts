@@ -184,6 +184,8 @@ export class Target {
 
 /** Returns the assignor that most members ask for. */
 export function assignorOf (type: AssignedType, members: readonly RosterMember[]): AssignorName {
+  // Until the group is classic again, members that rely on ranges must keep getting them.
+  if (members.length > 0 && members.every(({ classic }) => classic?.protocols[0]![0] === 'range')) return 'range'
   const votes = (name: string): number => members.filter(({ assignor }) => assignor === name).length
   return type === 'share' ? 'simple' : consumerAssignors.reduce((best, name) => votes(name) > votes(best) ? name : best)
 }

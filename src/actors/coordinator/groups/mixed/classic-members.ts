@@ -1,4 +1,4 @@
-/** Serves JoinGroup, SyncGroup and Heartbeat in consumer groups. No member is the leader, and none waits for another. */
+/** Serves JoinGroup, SyncGroup and Heartbeat in consumer groups. No member leads, and none waits for another. */
 import type { RandomSource } from '../../../../base/prng.ts'
 import { mixedGroupsLevel } from '../../../../base/versions.ts'
 import { ErrorCode } from '../../../../domain/error-code.ts'

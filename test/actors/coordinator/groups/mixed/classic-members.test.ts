@@ -85,13 +85,14 @@ t.test('a commit from before a join is rejected, also in a transaction', async t
 
 t.test('a static member keeps its partitions across protocols, and each predecessor is fenced', async t => {
   const kit = new MixedKit()
-  const [first, other] = [kit.classic({ instanceId: 'i' }), kit.classic()]
+  const assignor = 'roundrobin'
+  const [first, other] = [kit.classic({ instanceId: 'i', assignor }), kit.classic({ assignor })]
   kit.shares(first, other)
   const [owned, generation] = [labels(first.owned), other.generation]
   const second = kit.join('second', { instanceId: 'i' })
   t.same([labels(second.owned), first.beat(), first.beat(), kit.commit(first)], [owned, fenced, fenced, fenced])
   t.same([kit.shares(second, other), other.generation], [[3, 3], generation])
-  const third = kit.classic({ instanceId: 'i' })
+  const third = kit.classic({ instanceId: 'i', assignor })
   t.same([third.beat(), third.beat(), labels(third.owned), second.peek().errorCode], [0, 0, owned, fenced])
   kit.takeOver()
   t.same([first.beat(), commitInTransaction(kit, first, 'i'), second.peek().errorCode], Array(3).fill(fenced))

@@ -90,6 +90,15 @@ for (const kept of [0, 1, undefined]) {
   })
 }
 
+t.test('members of the assignor range keep getting ranges until the downgrade', async t => {
+  const { kit, modern } = mixedPair()
+  const assignor = (): string =>
+    kit.ask('groups-described', { kind: 'describe-groups', groupIds: ['g'] }).groups[0]!.protocolName
+  t.equal(assignor(), 'uniform')
+  modern.beat({ epoch: -1 })
+  t.same([assignor(), kit.listed({ types: ['classic'] })], ['range', []])
+})
+
 t.test('the last member of the newer protocol expires', async t => {
   const { kit, old } = mixedPair()
   for (let round = 0; round < 7; round++) kit.shares(old)
