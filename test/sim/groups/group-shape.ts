@@ -45,8 +45,10 @@ export interface MembersShape {
   readonly assignor: 'uniform' | 'range'
   /** The mean time that a member needs to give up partitions. */
   readonly revokeMs: number
-  /** Whether the group changes to the classic protocol and back. */
+  /** Whether the group changes to a classic assignor that cannot mix, and back. */
   readonly changesProtocol: boolean
+  /** The share of the members that use the classic protocol beside the others. It excludes `changesProtocol`. */
+  readonly classicShare?: number
   /** Whether the settled group gets a new coordinator, whose metadata lacks the newest partition. */
   readonly changesCoordinator: boolean
 }
@@ -168,11 +170,13 @@ function drawShare (pick: Picker, losesWrites: boolean, hasBursts: boolean): Sha
 }
 
 function drawMembers (pick: Picker): MembersShape {
+  const classicShare = pick(0, 0, 0.5, 0.75)
   return {
+    classicShare,
     count: pick(2, 3, 4),
     assignor: pick('uniform', 'uniform', 'range'),
     revokeMs: pick(10, 300, 1000),
-    changesProtocol: pick(true, false, false, false),
+    changesProtocol: pick(classicShare === 0, false),
     changesCoordinator: pick(true, false, false)
   }
 }

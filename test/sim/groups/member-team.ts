@@ -1,28 +1,31 @@
 /**
- * The members of a KIP-848 consumer group, which come and go.
+ * The members of a consumer group, which come and go. In a mixed group, each newcomer draws its protocol.
  *
  * GroupSettles: after the faults, the members own all partitions in equal shares, and a new coordinator revokes none.
  * At no time is a member fenced that has met its deadlines.
  */
+import { assignmentBytes } from '../../../src/client/consumer/assignment.ts'
 import { MetadataCache } from '../../../src/net/gateway/metadata-cache.ts'
 import { heartbeat } from '../../../src/protocol/apis/heartbeat.ts'
 import { joinGroup } from '../../../src/protocol/apis/join-group.ts'
 import { leaveGroup } from '../../../src/protocol/apis/leave-group.ts'
 import { syncGroup } from '../../../src/protocol/apis/sync-group.ts'
+import { subscription, withUserData } from '../../actors/coordinator/groups/mixed/classic-bytes.ts'
 import { type Caller, outputTopic } from '../clients/caller.ts'
 import { override } from '../mutations/mutation.ts'
+import { ClassicMember } from './classic-member.ts'
 import { Member, offsetClientOf } from './member.ts'
 import { consumerGroup, Owners } from './owners.ts'
 import { heartbeatMs, progressMsMax, reliableShare, sessionMs, type Stage } from './stage.ts'
 
-/** A subscription of the classic protocol that names no topics. */
-const emptySubscription = new Uint8Array(10)
+type AnyMember = Member | ClassicMember
 
 export class MemberTeam {
   readonly #stage: Stage
   readonly #owners: Owners
   readonly #operator: Caller
-  #members: Member[] = []
+  readonly #classicPeers = new Map<string, ClassicMember>()
+  #members: AnyMember[] = []
 
   constructor (stage: Stage) {
     this.#stage = stage
@@ -51,7 +54,7 @@ export class MemberTeam {
       if (stage.mishap(0.3)) member.die()
       else await member.leave(member.instanceId !== null && client.pick(true, true, false))
       await this.#operator.pause(client.pick(0, 500))
-      this.#members[at] = new Member(stage, this.#owners, member.instanceId)
+      this.#members[at] = this.#start(member.instanceId)
     }
   }
 
@@ -68,8 +71,18 @@ export class MemberTeam {
   #fill (): void {
     this.#members = Array.from(
       { length: this.#stage.load.members!.count },
-      (_, at) => new Member(this.#stage, this.#owners, this.#operator.client.pick(null, null, `instance-${at}`))
+      (_, at) => this.#start(this.#operator.client.pick(null, null, `instance-${at}`))
     )
+  }
+
+  /** A mixed group has no static members, because a late join of a dead process would fence its successor. */
+  #start (instanceId: string | null): AnyMember {
+    const stage = this.#stage
+    const { classicShare = 0 } = stage.load.members!
+    if (classicShare === 0) return new Member(stage, this.#owners, instanceId)
+    return this.#operator.client.random.next() < classicShare
+      ? new ClassicMember(stage, this.#owners, this.#classicPeers)
+      : new Member(stage, this.#owners, null)
   }
 
   /** Runs until the group has been settled for `forMs`, or no longer `canSettle`. */
@@ -118,11 +131,11 @@ export class MemberTeam {
     }
   }
 
-  /** Two rolling deployments: a member of the classic protocol replaces all others, and they replace it again. */
+  /** Two rolling deployments: a classic member that cannot mix replaces all others, and they replace it again. */
   async #changeProtocol (): Promise<void> {
     const stage = this.#stage
     const caller = stage.connect('classic', consumerGroup)
-    const leaving = async (member: Member): Promise<void> => {
+    const leaving = async (member: AnyMember): Promise<void> => {
       await caller.pause(300)
       await member.leave(false)
     }
@@ -133,13 +146,14 @@ export class MemberTeam {
         sessionTimeoutMs: sessionMs,
         rebalanceTimeoutMs: 500,
         protocolType: 'consumer',
-        protocols: [{ name: 'range', metadata: emptySubscription }]
+        protocols: [{ name: 'stream', metadata: subscription([], [], 'tasks') }]
       }),
       ...this.#members.map(leaving)
     ])
     const ids = { groupId: consumerGroup, memberId, generationId }
     const owner = { name: caller.client.name, owned: new Map(stage.partitions.entries()), leaseEndMs: 0 }
-    await caller.attempt('group', syncGroup, 3, { ...ids, assignments: [{ memberId, assignment: emptySubscription }] })
+    const assignment = withUserData(assignmentBytes([]), 'tasks')
+    await caller.attempt('group', syncGroup, 3, { ...ids, assignments: [{ memberId, assignment }] })
     this.#fill()
     for (let beat = 0; beat < 4; beat++, await stage.sleep(200)) {
       const sentMs = caller.nowMs

@@ -6,7 +6,7 @@ export const consumerGroup = 'readers'
 export interface Owner {
   readonly name: string
   /** The partitions that it reads, including those that it is giving up. */
-  readonly owned: ReadonlyMap<number, unknown>
+  readonly owned: Pick<ReadonlySet<number>, 'has' | 'keys'>
   /** From this time on, the coordinator may have removed it. */
   readonly leaseEndMs: number
 }

@@ -1,7 +1,9 @@
 /** Planted bugs in KIP-848 groups and share groups. */
+import { AssignedGroup } from '../../../src/actors/coordinator/groups/assigned/assigned-group.ts'
 import { AssignedGroups } from '../../../src/actors/coordinator/groups/assigned/assigned-groups.ts'
 import { Reconciler } from '../../../src/actors/coordinator/groups/assigned/reconciler.ts'
 import { Target } from '../../../src/actors/coordinator/groups/assigned/target.ts'
+import { ClassicReconciler } from '../../../src/actors/coordinator/groups/mixed/classic-reconciler.ts'
 import { HeldReplies as HeldHeartbeats } from '../../../src/actors/coordinator/groups/replies.ts'
 import { ShareStates } from '../../../src/actors/coordinator/groups/share/share-states.ts'
 import { ChunkReader } from '../../../src/actors/partition/share/chunk-reader.ts'
@@ -11,6 +13,7 @@ import { HeldReplies } from '../../../src/actors/partition/share/replies.ts'
 import { Scan } from '../../../src/actors/partition/share/scan.ts'
 import { StateStore } from '../../../src/actors/partition/share/state-store.ts'
 import { Window } from '../../../src/actors/partition/share/window.ts'
+import { ErrorCode } from '../../../src/domain/error-code.ts'
 import { ReadIndexQueue } from '../../../src/replica/read-index-queue.ts'
 import { Reads } from '../../../src/actors/partition/reading/reads.ts'
 import { undoAll } from '../undo.ts'
@@ -80,6 +83,64 @@ const ofMembers: readonly Mutation[] = [
     inject: () => override(Target.prototype, 'resolve', () => known => known)
   }
 ]
+
+const ofMixedGroups: readonly Mutation[] = [
+  {
+    name: 'upgrade-without-assignments',
+    bug: 'an upgrade forgets the partitions that are assigned to the classic members',
+    scenario: 'mixed-members',
+    inject: () => forgetInUpgrade('assigned')
+  },
+  {
+    name: 'upgrade-without-claims',
+    bug: 'an upgrade forgets the partitions that cooperative members have yet to revoke',
+    scenario: 'mixed-members',
+    inject: () => forgetInUpgrade('revoking')
+  },
+  {
+    name: 'release-claimed-partitions',
+    bug: 'a sync releases the partitions that a cooperative member still reads',
+    scenario: 'mixed-members',
+    inject: () => override(ClassicReconciler.prototype, 'synced', () => member => ({ ...member, revoking: [] }))
+  },
+  {
+    name: 'never-ask-to-rejoin',
+    bug: 'a classic member is not told that its target has changed',
+    scenario: 'mixed-members',
+    inject: () => override(ClassicReconciler.prototype, 'mustRejoin', () => () => false)
+  },
+  {
+    name: 'downgrade-unequal-epochs',
+    bug: 'a group becomes classic before its members have one generation',
+    scenario: 'mixed-members',
+    inject: () => overrideGetter(AssignedGroup.prototype, 'canBecomeClassic', () =>
+      function (this: AssignedGroup) {
+        return this.roster.isAllClassic
+      })
+  },
+  {
+    name: 'commit-from-before-join',
+    bug: "a classic member's commit counts with an older generation",
+    scenario: 'mixed-members',
+    inject: () => override(Reconciler.prototype, 'checkCommit', checkCommit =>
+      function (this: Reconciler, ...all) {
+        const errorCode = checkCommit.apply(this, all)
+        return errorCode === ErrorCode.ILLEGAL_GENERATION ? ErrorCode.NONE : errorCode
+      })
+  }
+]
+
+/** Only an upgrade adds a member whose two epochs are equal. */
+function forgetInUpgrade (field: 'assigned' | 'revoking'): () => void {
+  return override(AssignedGroup.prototype, 'follow', follow =>
+    function (this: AssignedGroup, change, now) {
+      const { after } = change
+      if (after?.classic !== undefined && after.epoch === after.previousEpoch && this.roster.members.size === 0) {
+        Object.assign(after, { [field]: [] })
+      }
+      follow.call(this, change, now)
+    })
+}
 
 const ofShares: readonly Mutation[] = [
   {
@@ -212,4 +273,4 @@ function leaveSkipsUnsaved (): () => void {
   )
 }
 
-export const groups: readonly Mutation[] = [...ofMembers, ...ofShares]
+export const groups: readonly Mutation[] = [...ofMembers, ...ofMixedGroups, ...ofShares]

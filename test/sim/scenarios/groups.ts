@@ -71,6 +71,11 @@ export const groups = {
     ...members({ changesProtocol: true }, { lostShare: 0.15 }, alone),
     script: [{ waitMs: 25_000 }]
   },
+  'mixed-members': {
+    story: 'members of both protocols come and go and lose responses, so that their group changes its type often',
+    ...members({ classicShare: 0.75 }, { lostShare: 0.1, lifeMs: 4500 }, { ...alone, partitions: 6 }),
+    script: [{ waitMs: 40_000 }]
+  },
   'lost-assignments': {
     story: 'the members of a KIP-848 group lose half of their responses',
     ...members({ revokeMs: 10 }, { lostShare: 0.5, lifeMs: 20_000 }, alone),
