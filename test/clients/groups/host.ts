@@ -1,9 +1,10 @@
 /**
- * A process with consumers of one third-party client in one group. It takes the commands `open NAME MODE` and
+ * A process with consumers of one client in one group. It takes the commands `open NAME MODE KEY=VALUE…` and
  * `close NAME`, so a deployment does not cost the start of a JVM. An error that reaches the application ends it.
  */
 import assert from 'node:assert/strict'
 import { join } from 'node:path'
+import { projectRoot } from '../../../bench/harness.ts'
 import { startJava } from '../../ecosystem/java.ts'
 import { classpathOf } from '../../ecosystem/libraries.ts'
 import { Program } from '../../ecosystem/program.ts'
@@ -26,7 +27,7 @@ export type Protocol = 'classic' | 'consumer'
 export type ShareMode = 'implicit' | 'explicit' | 'confirming' | 'limited' | 'renewing'
 
 interface HostOptions {
-  readonly client: ClientName
+  readonly client: ClientName | 'sdk'
   /** The name of its log, and the prefix of its consumers' names. */
   readonly name: string
   /** The share consumers of Java and franz-go take several topics, separated by commas. */
@@ -34,6 +35,10 @@ interface HostOptions {
   readonly group: string
   readonly file: HistoryFile
   readonly login?: Login
+  /** By default, those of the rig. */
+  readonly brokers?: string
+  /** The checkout that has the SDK; by default, this one. */
+  readonly sdkRoot?: string
 }
 
 const sources = join(import.meta.dirname, '..')
@@ -63,11 +68,14 @@ export class Host {
     return new Host(rig, options, await startProgram(rig, options))
   }
 
-  /** Starts a consumer and returns its name. */
-  open (mode: Protocol | ShareMode): string {
+  /**
+   * Starts a consumer and returns its name.
+   * @param settings  for Java, confluent-kafka and the SDK; with `transactional.id`, it copies records to TOPIC-copies
+   */
+  open (mode: Protocol | ShareMode, settings: Readonly<Record<string, string>> = {}): string {
     const name = `${this.#options.name}.${++this.#opened}`
     this.consumers.push(name)
-    this.#program.tell(`open ${name} ${mode}`)
+    this.#program.tell(['open', name, mode, ...Object.entries(settings).map(pair => pair.join('='))].join(' '))
     return name
   }
 
@@ -88,8 +96,9 @@ export class Host {
   }
 }
 
-async function startProgram (rig: Rig, { client, name, topic, group, file, login }: HostOptions): Promise<Program> {
-  const common = { 'bootstrap.servers': rig.brokers, 'group.id': group }
+async function startProgram (rig: Rig, options: HostOptions): Promise<Program> {
+  const { client, name, topic, group, file, login, brokers = rig.brokers, sdkRoot = projectRoot } = options
+  const common = { 'bootstrap.servers': brokers, 'group.id': group }
   const start = (...command: string[]): Program =>
     new Program(rig, name, command, loginVariable(login), file.descriptor)
   switch (client) {
@@ -103,9 +112,11 @@ async function startProgram (rig: Rig, { client, name, topic, group, file, login
       return start(interpreter, join(sources, 'python', 'confluent_host.py'), JSON.stringify(settings), topic)
     }
     case 'franz-go':
-      return start(goProgram('franz'), 'host', rig.brokers, topic, group)
+      return start(goProgram('franz'), 'host', brokers, topic, group)
+    case 'sdk':
+      return start(process.execPath, join(sources, 'groups', 'sdk-host.ts'), sdkRoot, brokers, topic, group)
     case 'platformatic': {
-      const options = { bootstrapBrokers: rig.cluster.addresses, groupId: group, ...security(login) }
+      const options = { bootstrapBrokers: brokers.split(','), groupId: group, ...security(login) }
       return start(process.execPath, join(sources, 'groups', 'platformatic-host.mjs'), JSON.stringify(options), topic)
     }
   }

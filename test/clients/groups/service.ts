@@ -46,7 +46,7 @@ export class Service {
     }
   }
 
-  /** Replaces each consumer in turn with one of another protocol. The old ones must serve all partitions meanwhile. */
+  /** Replaces each consumer in turn with one of another protocol. The group must keep reading all partitions. */
   async migrate (protocol: Protocol): Promise<void> {
     for (let i = 0; i < instances; i++) {
       this.#host.open(protocol)

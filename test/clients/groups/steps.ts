@@ -1,11 +1,25 @@
 /** The steps that the trials of consumer groups and share groups have in common. */
 import assert from 'node:assert/strict'
+import type { RingMQ } from '../../../src/client/index.ts'
 import { groupsTopic } from '../../../src/domain/internal-topics.ts'
 import { groupPartition } from '../../../src/domain/group-partition.ts'
 import { type Rig, waitMsMax } from '../../ecosystem/rig.ts'
+import { feed } from '../../ecosystem/traffic.ts'
 import type { HistoryFile } from './history-file.ts'
 
 type Partition = readonly [topic: string, index: number]
+
+const batchRecords = 5
+
+/** Sends numbered records to the partitions in turn, and counts them in `sent`. Returns the function that stops it. */
+export function feedNumbers (rig: Rig, client: RingMQ, topic: string, sent: number[]): () => Promise<void> {
+  const producer = client.producer()
+  return feed(rig, async index => {
+    const partition = index % sent.length
+    const values = Array.from({ length: batchRecords }, () => String(sent[partition]!++))
+    await producer.sendBatch(values.map(value => ({ topic, partition, value })))
+  })
+}
 
 /** Returns the partition whose leader is the group's coordinator. */
 export const coordinatingPartition = (group: string): Partition => [

@@ -6,10 +6,9 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { hasNoLag } from '../../ecosystem/offsets.ts'
 import { Rig } from '../../ecosystem/rig.ts'
 import { allow } from '../../ecosystem/security.ts'
-import { feed } from '../../ecosystem/traffic.ts'
 import { type ClientName, Host } from './host.ts'
 import { partitions, Service, topic } from './service.ts'
-import { coordinatingPartition, killLeader, listCounts } from './steps.ts'
+import { coordinatingPartition, feedNumbers, killLeader, listCounts } from './steps.ts'
 
 export interface GroupsSize {
   readonly clients: readonly ClientName[]
@@ -21,14 +20,12 @@ export interface GroupsSize {
   readonly seed: number
 }
 
-const batchRecords = 5
-
 export async function runGroups (size: GroupsSize): Promise<void> {
   await Host.prepare(size.clients)
   await Rig.run({ ...size, workers: 0, isSecured: true }, async rig => {
     await rig.client.admin().createTopic({ name: topic, partitions })
     const sent = Array<number>(partitions).fill(0)
-    const stopFeed = feedNumbers(rig, sent)
+    const stopFeed = feedNumbers(rig, rig.client, topic, sent)
     const services = size.clients.map(client => new Service(rig, client, sent))
 
     await Promise.all(services.map(async service => await start(rig, service, size)))
@@ -49,15 +46,6 @@ export async function runGroups (size: GroupsSize): Promise<void> {
 
 /** With the classic protocol, @platformatic/kafka keeps its old assignment during a rebalance, so owners overlap. */
 const migrates = ({ group }: Service): boolean => group !== 'platformatic'
-
-function feedNumbers (rig: Rig, sent: number[]): () => Promise<void> {
-  const producer = rig.client.producer()
-  return feed(rig, async index => {
-    const partition = index % partitions
-    const values = Array.from({ length: batchRecords }, () => String(sent[partition]!++))
-    await producer.sendBatch(values.map(value => ({ topic, partition, value })))
-  })
-}
 
 async function start (rig: Rig, service: Service, { sessionMs }: GroupsSize): Promise<void> {
   const { group } = service

@@ -38,18 +38,25 @@ public class Host {
         common.put("value.deserializer", StringDeserializer.class);
         Map<String, Member> members = new HashMap<>();
         new BufferedReader(new InputStreamReader(System.in)).lines().map(line -> line.split(" ")).forEach(words -> {
-            if (words[0].equals("open")) members.put(words[1], open(words[1], words[2], common));
+            if (words[0].equals("open")) members.put(words[1], open(words[1], words[2], settings(common, words)));
             else members.remove(words[1]).isClosing = true;
         });
         System.exit(0);
     }
 
-    private static Member open(String name, String mode, Properties common) {
+    private static Properties settings(Properties common, String[] words) {
+        Properties all = (Properties) common.clone();
+        for (int i = 3; i < words.length; i++) all.put(words[i].split("=")[0], words[i].split("=")[1]);
+        return all;
+    }
+
+    private static Member open(String name, String mode, Properties settings) {
+        boolean copies = settings.containsKey("transactional.id");
         Member member = switch (mode) {
-            case "classic", "consumer" -> new GroupMember(mode);
+            case "classic", "consumer" -> copies ? new CopyingMember(mode) : new GroupMember(mode);
             default -> new ShareMember(mode);
         };
-        member.config.putAll(common);
+        member.config.putAll(settings);
         member.config.put("client.id", name);
         member.setName(name);
         member.start();

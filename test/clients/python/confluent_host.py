@@ -6,16 +6,17 @@ import threading
 import time
 import traceback
 
-from confluent_kafka import AcknowledgeType, Consumer, KafkaException, ShareConsumer
+from confluent_kafka import AcknowledgeType, Consumer, KafkaException, Producer, ShareConsumer, TopicPartition
 
 settings, topic = json.loads(sys.argv[1]), sys.argv[2]
 
 
 class Member(threading.Thread):
-    def __init__(self, name, mode):
+    def __init__(self, name, mode, *own):
         super().__init__(name=name, daemon=True)
         self.mode = mode
-        self.settings = {**settings, 'client.id': name}
+        self.settings = {**settings, 'client.id': name, **dict(pair.split('=') for pair in own)}
+        self.transactional_id = self.settings.pop('transactional.id', None)
         self.is_closing = False
 
     def run(self):
@@ -44,17 +45,42 @@ class Member(threading.Thread):
             **({'heartbeat.interval.ms': 500} if self.mode == 'classic' else {}),
             'group.protocol': self.mode,
             'auto.offset.reset': 'earliest',
+            'enable.auto.commit': self.transactional_id is None,
             'auto.commit.interval.ms': 1000,
             'reconnect.backoff.max.ms': 1000,
         })
         consumer.subscribe(
             [topic],
             on_assign=self.reporter('assigned'), on_revoke=self.reporter('revoked'), on_lost=self.reporter('lost'))
+        if self.transactional_id is not None:
+            self.copy(consumer)
         while not self.is_closing:
             message = consumer.poll(0.2)
             if message is not None:
                 self.report('read', message.partition(), value_of(message))
         consumer.close()
+
+    def copy(self, consumer):
+        producer = Producer({**self.settings, 'transactional.id': self.transactional_id})
+        producer.init_transactions()
+        while not self.is_closing:
+            messages = consumer.consume(500, 0.2)
+            if not messages:
+                continue
+            producer.begin_transaction()
+            try:
+                for message in messages:
+                    self.report('read', message.partition(), value_of(message))
+                    producer.produce(f'{topic}-copies', f'{message.partition()} {value_of(message)}')
+                ends = {each.partition(): each.offset() + 1 for each in messages}
+                positions = [TopicPartition(topic, *end) for end in ends.items()]
+                producer.send_offsets_to_transaction(positions, consumer.consumer_group_metadata())
+                producer.commit_transaction()
+            except KafkaException:
+                traceback.print_exc()
+                producer.abort_transaction()
+                for start in {each.partition(): each.offset() for each in reversed(messages)}.items():
+                    consumer.seek(TopicPartition(topic, *start))
 
     def share(self):
         with ShareConsumer({**self.settings, 'share.acknowledgement.mode': 'explicit'}) as consumer:
