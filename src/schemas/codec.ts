@@ -3,6 +3,7 @@
  * `protobufSchema(source)` in protobuf/protobuf-schema.ts returns a {@link ProtobufSchema}. Both interpret the schema,
  * and never turn it into code.
  */
+import type { Reading } from './values/decoded.ts'
 
 /** A schema, a message or a value is invalid or exceeds a bound. The text names the field, and is meant for users. */
 export class CodecError extends Error {
@@ -19,7 +20,7 @@ export interface SchemaSource {
   readonly references?: ReadonlyMap<string, string>
 }
 
-/** Converts the bytes that follow the prefix and the message indexes. Both methods throw only {@link CodecError}. */
+/** Converts the bytes that follow the prefix and the message indexes. Its methods throw only {@link CodecError}. */
 export interface Codec {
   /** The full name of the record or message, or the name of a type such as `string`. */
   readonly name: string
@@ -28,8 +29,22 @@ export interface Codec {
    * would round them. Protobuf's are strings. So are decimals, such as "20.50", which a search must compare as numbers.
    */
   decode(bytes: Uint8Array): string
+  /** Unlike `decode`, it accepts a message with unreadable parts, or with further bytes after its end. */
+  read(bytes: Uint8Array): Reading
   encode(json: string): Uint8Array
 }
+
+export const readers = (read: Codec['read']): Pick<Codec, 'read' | 'decode'> => ({
+  read,
+  decode (bytes) {
+    const { json, flaw, restBytes } = read(bytes)
+    if (flaw === undefined && restBytes === 0) return json
+    throw new CodecError(flaw ?? describesOnly(bytes.length, restBytes))
+  }
+})
+
+export const describesOnly = (bytes: number, restBytes: number): string =>
+  `the schema describes only ${bytes - restBytes} of ${bytes} bytes`
 
 export interface ProtobufCodec extends Codec {
   /** The position of the message in its file, followed by its position in each enclosing message. */

@@ -5,7 +5,7 @@ import { beforeDeadline } from '../client/deadlines.ts'
 import { RegistryError, tooSlow } from './registry-client.ts'
 import type { Registry, Wanted } from './registry.ts'
 import { decodeFrame, type Decoding, jsonSchema, type Schema } from './schema.ts'
-import { beginsAsJson, type Frame, type Part } from './wire.ts'
+import { beginsAsJson, type Frame, type Part, prefixBytes, usualIdMax } from './wire.ts'
 
 /** After this many doubtful ids have failed in a period, the bytes are evidently something else, such as numbers. */
 const falseIdsMax = 5
@@ -20,7 +20,8 @@ export class Decoder {
   readonly #waitMs: number
   #waitLeftMs = 0
   #periodEndMs = 0
-  #falseIds: Error[] = []
+  /** By subject, because plain numbers as values say nothing about the keys. */
+  readonly #falseIds = new Map<string, Error[]>()
 
   /** @param registry  the registry, or advice on how to name one */
   constructor (registry: Registry | string, topic: string, waitMs: number) {
@@ -35,18 +36,28 @@ export class Decoder {
       const reason = `the bytes seem to be in ${foreign}'s own format, which is not supported`
       return isDoubtful ? { doubt: reason } : { error: reason }
     }
-    const registry = this.#registry
     const wanted = { id, subject: `${this.#topic}-${part}`, isDoubtful }
-    const found = isError(registry) ? registry : registry.known(wanted) ?? await this.#lookUp(registry, wanted)
+    const found = await this.#find(wanted)
     if (!isError(found)) {
-      const decoding = decodeFrame(found, frame)
-      return isDoubtful && decoding.error !== undefined ? { doubt: decoding.error } : decoding
+      const decoding = decodeFrame(found, frame, part)
+      const { error, warning, reading } = decoding
+      if (isDoubtful) return (error ?? warning) === undefined ? decoding : { doubt: error ?? warning }
+      // Almost any bytes begin like some message. Plain numbers take a multiple of four bytes.
+      const mayBeChance = warning !== undefined && (reading!.loss !== undefined || reading!.restBytes > 0) &&
+        frame.payload === undefined && (prefixBytes + rest.length) % 4 === 0
+      if (!mayBeChance || !isError(await this.#find({ ...wanted, isDoubtful: true }))) return decoding
+      return { error: `the bytes do not fit schema ${id}: ${warning}`, schema: { id, format: found.format } }
     }
-    if (isDoubtful && isMiss(found)) return { doubt: found.message }
+    if (isDoubtful && isMiss(found)) return part === 'value' && Number(id) >= usualIdMax ? {} : { doubt: found.message }
     // A JSON object or array is recognized without its schema.
-    const plain = beginsAsJson(payload) ? decodeFrame(jsonSchema, frame) : undefined
+    const plain = beginsAsJson(payload) ? decodeFrame(jsonSchema, frame, part) : undefined
     const outage = found instanceof RegistryError && found.problem !== 'notFound' ? found.problem : undefined
     return plain?.json === undefined ? { error: found.message, outage, schema: { id } } : plain
+  }
+
+  #find (wanted: Wanted): Schema | Error | Promise<Schema | Error> {
+    const registry = this.#registry
+    return isError(registry) ? registry : registry.known(wanted) ?? this.#lookUp(registry, wanted)
   }
 
   async #lookUp (registry: Registry, wanted: Wanted): Promise<Schema | Error> {
@@ -54,9 +65,10 @@ export class Decoder {
     if (nowMs >= this.#periodEndMs) {
       this.#periodEndMs = nowMs + periodFactor * this.#waitMs
       this.#waitLeftMs = this.#waitMs
-      this.#falseIds = []
+      this.#falseIds.clear()
     }
-    if (wanted.isDoubtful && this.#falseIds.length >= falseIdsMax) return this.#falseIds.at(-1)!
+    const falseIds = this.#falseIds.get(wanted.subject) ?? []
+    if (wanted.isDoubtful && falseIds.length >= falseIdsMax) return falseIds.at(-1)!
     if (this.#waitLeftMs <= 0) return late
     const { startedMs, result } = registry.lookUp(wanted)
     const untilMs = Math.min(nowMs + this.#waitLeftMs, startedMs + this.#waitMs)
@@ -65,7 +77,7 @@ export class Decoder {
     // A schema that arrives promptly uses up no time, so that a topic may have any number of them.
     const freeMs = isError(found) ? 0 : this.#waitMs / 4
     this.#waitLeftMs -= Math.max(0, systemClock.monotonicMs() - nowMs - freeMs)
-    if (wanted.isDoubtful && isError(found)) this.#falseIds.push(found)
+    if (wanted.isDoubtful && isError(found)) this.#falseIds.set(wanted.subject, [...falseIds, found])
     return found
   }
 }

@@ -8,7 +8,7 @@ import type { RegistryAccess } from '../config/registry-settings.ts'
 import { checkSchemaLength, CodecError } from './codec.ts'
 import { isTransient, notConfluent, RegistryClient, RegistryError } from './registry-client.ts'
 import { asRegistered, compile, type Schema, writeIndexes } from './schema.ts'
-import { prefixOf, type Part, type SchemaId } from './wire.ts'
+import { type IdPlace, prefixOf, type Part, type SchemaId } from './wire.ts'
 
 export const registryLimits = {
   /** The time for a schema with all its references. */
@@ -35,7 +35,10 @@ const registered = v.object({
   schemaType: v.nullish(v.pipe(v.string(), v.toLowerCase(), v.picklist(['avro', 'protobuf', 'json'])), 'AVRO'),
   references: v.nullish(v.array(v.object({ name: v.string(), subject: v.string(), version: v.number() })), [])
 })
-const withId = v.object({ id: v.pipe(v.number(), v.minValue(0), v.maxValue(2 ** 31 - 1)) })
+const withId = v.object({
+  id: v.pipe(v.number(), v.minValue(0), v.maxValue(2 ** 31 - 1)),
+  guid: v.fallback(v.optional(v.pipe(v.string(), v.uuid())), undefined)
+})
 const owners = v.array(v.object({ subject: v.string() }))
 
 export interface Wanted {
@@ -62,6 +65,11 @@ export interface SubjectChoice {
 
 /** Turns JSON into the bytes of a key or value. @throws CodecError */
 export type Encode = (json: string) => Uint8Array
+
+export interface Encoder extends Encode, Pick<Schema, 'heapBytes'> {
+  /** The value of the header that names the schema, if the bytes do not. */
+  readonly header: Uint8Array | undefined
+}
 
 export class Registry {
   readonly #client: RegistryClient
@@ -106,15 +114,18 @@ export class Registry {
    * This bypasses the cache, so that nothing is written with a schema that the registry no longer has under its id.
    * @throws RegistryError or CodecError
    */
-  async encoder ({ subject, version, messageType }: SubjectChoice): Promise<Encode & Pick<Schema, 'heapBytes'>> {
+  async encoder ({ subject, version, messageType }: SubjectChoice, place: IdPlace = 'prefix'): Promise<Encoder> {
     const signal = this.#deadline()
     // Apicurio omits the format from a subject's version, so the schema is read by its id.
-    const { id } = parsed(withId, await this.#version(subject, version, signal))
+    const { id, guid } = parsed(withId, await this.#version(subject, version, signal))
     const schema = await this.#load({ id, subject }, signal)
     const codec = schema.message(messageType)
-    const prefix = [prefixOf(id), ...codec.indexes === undefined ? [] : [writeIndexes(codec.indexes)]]
+    const indexes = codec.indexes === undefined ? [] : [writeIndexes(codec.indexes)]
+    // Many registries have no GUIDs, and deserializers accept an id in the header too.
+    const header = place === 'header' ? Buffer.concat([prefixOf(guid ?? id), ...indexes]) : undefined
+    const prefix = header === undefined ? [prefixOf(id), ...indexes] : []
     const encode: Encode = json => Buffer.concat([...prefix, codec.encode(json)])
-    return Object.assign(encode, { heapBytes: schema.heapBytes })
+    return Object.assign(encode, { heapBytes: schema.heapBytes, header })
   }
 
   /** Returns `TOPIC-key` or `TOPIC-value` if the login can read such a subject. @throws RegistryError */
@@ -163,7 +174,7 @@ export class Registry {
 
   async #load (wanted: Wanted, signal: AbortSignal): Promise<Schema> {
     const root = parsed(registered, await this.#byId(wanted, signal))
-    if (wanted.isDoubtful && wanted.subject.endsWith('-key')) await this.#checkKey(wanted, signal)
+    if (wanted.isDoubtful) await this.#checkOwner(wanted, signal)
     const references = new Map<string, string>()
     const source = { text: root.schema, references }
     const { referencesMax } = this.#limits
@@ -197,15 +208,16 @@ export class Registry {
   }
 
   /**
-   * The 64-bit key 25,198,593 is also a valid Avro number with schema 1. It stays bytes if only other topics use that
-   * schema. Mirrors and dead-letter topics have the original's name within theirs.
+   * The 64-bit number 25,198,593 is also a valid Avro number with schema 1. It stays bytes if only other topics, or
+   * the message's other part, use that schema. Mirrors and dead-letter topics have the original's name within theirs.
    */
-  async #checkKey ({ id, subject: own }: Wanted, signal: AbortSignal): Promise<void> {
+  async #checkOwner ({ id, subject: own }: Wanted, signal: AbortSignal): Promise<void> {
     const response = await this.#client.get(`schemas/ids/${id}/versions?subject=${escaped(own)}`, 'versions', signal)
       .catch((error: unknown) => isTransient(error) ? Promise.reject(error) : [])
-    const isForeign = ({ subject }: { subject: string }): boolean =>
-      subject.endsWith('-value') ||
-      (subject.endsWith('-key') && !own.includes(subject.slice(contextOf(subject).length, -'-key'.length)))
+    const isForeign = ({ subject }: { subject: string }): boolean => {
+      const [, topic, part] = /^(.*)(-key|-value)$/s.exec(subject.slice(contextOf(subject).length)) ?? []
+      return part !== undefined && !(own.endsWith(part) && own.includes(topic!))
+    }
     if (v.is(owners, response) && response.length > 0 && response.every(isForeign)) {
       throw new RegistryError(`has no schema ${id} in subject ${own}`, 'notFound')
     }
@@ -235,14 +247,4 @@ function parsed<Output> (shape: v.GenericSchema<unknown, Output>, response: unkn
   const { success, output } = v.safeParse(shape, response, { abortEarly: true })
   if (!success) throw notConfluent()
   return output
-}
-
-/** Encodes a key as a user types it, which for a string may be without quotes. @throws CodecError */
-export function encodeKey (encode: Encode, text: string): Uint8Array {
-  try {
-    return encode(text)
-  } catch (error) {
-    if (/^\s*["[{]/.test(text)) throw error
-    return encode(JSON.stringify(text))
-  }
 }

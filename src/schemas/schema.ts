@@ -1,17 +1,20 @@
 /** A schema in any of the three formats. Each format's codec is loaded with the first schema that needs it. */
-import { isUtf8 } from 'node:buffer'
 import { bufferOf } from '../base/buffers.ts'
-import { JsonText } from '../base/text/json-text.ts'
 import {
   type Codec,
   CodecError,
   codecLimits,
+  describesOnly,
   FirstMessageError,
   type Ignored,
   type ProtobufSchema,
+  readers,
   type SchemaSource
 } from './codec.ts'
-import { afterVarint, type Frame, type SchemaId, varintAt } from './wire.ts'
+import { jsonCodec } from './json-schema.ts'
+import type { Reading } from './values/decoded.ts'
+import { isWindowAt, windowText } from './windows.ts'
+import { afterVarint, type Frame, type Part, type SchemaId, varintAt } from './wire.ts'
 
 export type Format = 'avro' | 'protobuf' | 'json'
 
@@ -33,8 +36,15 @@ interface MessageCodec extends Codec {
 /** A key or value as JSON, or the reason why it cannot be decoded. */
 export interface Decoding {
   readonly json?: string
+  /** These two come with `json`, for searches. */
+  readonly reading?: Reading
+  readonly codec?: Codec
+  /** What follows the message: a key's window, or the first other bytes in hexadecimal. */
+  readonly rest?: string | undefined
+  /** Says why `json` is not all that the bytes hold. */
+  readonly warning?: string | undefined
   readonly error?: string
-  /** Replaces `error` if the bytes may have no schema at all. Only a search for a key reports it. */
+  /** Replaces `error` if the bytes may have no schema at all. A search for a key or field reports it. */
   readonly doubt?: string
   /** Set with `error` if the registry could not be asked, so that a later attempt may succeed. */
   readonly outage?: 'denied' | 'unreachable' | undefined
@@ -78,26 +88,7 @@ function firstMessage (file: ProtobufSchema): Codec {
   return { ...codec, encode }
 }
 
-/** Messages of JSON Schema are plain JSON. They are not validated, because validators turn a schema into code. */
-export const jsonSchema: Schema = {
-  format: 'json',
-  heapBytes: 0,
-  message: () => ({
-    name: '',
-    decode: bytes => oneLine(isUtf8(bytes) ? bufferOf(bytes).toString() : ''),
-    encode: json => Buffer.from(oneLine(json))
-  })
-}
-
-function oneLine (json: string): string {
-  if (json.length > codecLimits.messageLengthMax) throw new CodecError('it is too long')
-  try {
-    JSON.parse(json)
-  } catch {
-    throw new CodecError('it is not JSON')
-  }
-  return new JsonText(json).text
-}
+export const jsonSchema: Schema = { format: 'json', heapBytes: 0, message: () => jsonCodec }
 
 /** Adapts a schema to messages with its id, which consumers read with the whole schema. */
 export function asRegistered (schema: Schema): Schema {
@@ -118,22 +109,42 @@ function bareBytes (codec: Codec): Codec {
   const withoutLength = (bytes: Uint8Array): Uint8Array => bytes.subarray(bytes.findIndex(byte => byte < 0x80) + 1)
   return {
     name: codec.name,
-    decode: bytes => codec.decode(Buffer.concat([Uint8Array.from(varint(2 * bytes.length)), bytes])),
+    ...readers(bytes => codec.read(Buffer.concat([Uint8Array.from(varint(2 * bytes.length)), bytes]))),
     encode: json => withoutLength(codec.encode(json))
   }
 }
 
-export function decodeFrame ({ format, message }: Schema, { id, rest, payload }: Frame): Decoding {
+export function decodeFrame (
+  { format, message }: Schema,
+  { id, rest, payload }: Frame,
+  part: Part = 'value'
+): Decoding {
   try {
     const { indexes, end } = format === 'protobuf' ? readIndexes(rest) : { end: 0 }
     const bytes = payload ?? rest.subarray(end)
     const codec = message(indexes, bytes)
-    const json = codec.decode(bytes)
-    return { json, schema: { id, format, name: codec.name || undefined } }
+    return decodeWith(codec, bytes, part, { id, format, name: codec.name || undefined })
   } catch (error) {
     if (!(error instanceof CodecError)) throw error
     return { error: `the bytes do not fit schema ${id}: ${error.message}`, schema: { id, format } }
   }
+}
+
+const restBytesShown = 32
+
+/** @throws CodecError */
+export function decodeWith (codec: Codec, bytes: Uint8Array, part: Part, schema: Decoding['schema']): Decoding {
+  const reading = codec.read(bytes)
+  const { json, flaw, restBytes } = reading
+  const end = bytes.length - restBytes
+  let [rest, warning]: Array<string | undefined> = [undefined, flaw]
+  if (part === 'key' && isWindowAt(bytes, end)) rest = windowText(bytes.subarray(end))
+  else if (restBytes > 0) {
+    warning ??= describesOnly(bytes.length, restBytes)
+    if (end === 0) throw new CodecError(warning)
+    rest = `0x${bufferOf(bytes).toString('hex', end, end + restBytesShown)}${restBytes > restBytesShown ? '…' : ''}`
+  }
+  return { json, reading, codec, rest, warning, schema }
 }
 
 /** Reads a count, and that many indexes. The count 0 is short for the file's first message. */

@@ -1,5 +1,5 @@
 /**
- * Finds the id of the schema in a message of Confluent's serializers. The console loads only this file of the folder
+ * Finds the id of the schema in a message of Confluent's serializers. The console loads no codec
  * until it meets such a message.
  *
  * ```
@@ -15,11 +15,14 @@
  * ```
  */
 import { bufferOf } from '../base/buffers.ts'
-import { JsonText } from '../base/text/json-text.ts'
 import type { ConsumedMessage } from '../client/consumer/consumed-message.ts'
 import type { RecordHeader } from '../record/records.ts'
+import { isWindowAt } from './windows.ts'
 
 export type Part = 'key' | 'value'
+
+/** Where a message names its schemas. */
+export type IdPlace = 'prefix' | 'header'
 
 export interface Content {
   readonly key: Uint8Array | null
@@ -52,12 +55,13 @@ export interface Frame {
   readonly foreign?: Serializer
 }
 
-const [prefixBytes, guidBytes, apicurioBytes, glueBytes] = [5, 17, 9, 18]
-const headerNames = { key: '__key_schema_id', value: '__value_schema_id' }
+export const prefixBytes = 5
+const [guidBytes, apicurioBytes, glueBytes] = [17, 9, 18]
+export const headerNames = { key: '__key_schema_id', value: '__value_schema_id' }
 const apicurioHeaders = { key: 'apicurio.key.', value: 'apicurio.value.' }
 const headerStarts = [headerNames, apicurioHeaders].flatMap(Object.values).map(name => Buffer.from(name))
 /** Registries count their ids from 1, or from 100,001. */
-const usualIdMax = 2 ** 24
+export const usualIdMax = 2 ** 24
 
 export function frameOf (content: Content, part: Part): Frame | undefined {
   const payload = content[part]
@@ -77,7 +81,7 @@ export function frameOf (content: Content, part: Part): Frame | undefined {
   if (serializer === 'Confluent') {
     const [id, rest] = [bufferOf(bytes).readInt32BE(1), bytes.subarray(prefixBytes)]
     if (header !== null) return { id, rest, payload }
-    const isDoubtful = id >= usualIdMax || (part === 'key' && bytes.length === 8)
+    const isDoubtful = id >= usualIdMax || mayBeNumber(bytes, part)
     if (!isDoubtful || !isApicurio) return { id, rest, isDoubtful }
   }
   if (isApicurio) return { id: 0, rest: payload, foreign: 'Apicurio' }
@@ -85,6 +89,10 @@ export function frameOf (content: Content, part: Part): Frame | undefined {
   const isDoubtful = part === 'key' && serializer === 'Apicurio'
   return serializer && { id: 0, rest: payload, foreign: serializer, isDoubtful }
 }
+
+/** Kafka Streams writes counts, sums and ids as plain numbers, and may append a window to a key. */
+const mayBeNumber = (bytes: Uint8Array, part: Part): boolean =>
+  bytes.length === 8 || (part === 'key' && (isWindowAt(bytes, 4) || isWindowAt(bytes, 8)))
 
 export const beginsAsJson = (bytes: Uint8Array): boolean => bytes[0] === 0x7b || bytes[0] === 0x5b
 
@@ -102,7 +110,8 @@ function serializerAt (bytes: Uint8Array, at: number, length: number): Serialize
 const int32At = (bytes: Uint8Array, at: number): number =>
   bytes[at]! << 24 | bytes[at + 1]! << 16 | bytes[at + 2]! << 8 | bytes[at + 3]!
 
-export function prefixOf (id: number): Buffer {
+export function prefixOf (id: SchemaId): Buffer {
+  if (typeof id === 'string') return Buffer.from(`01${id.replaceAll('-', '')}`, 'hex')
   const prefix = Buffer.alloc(prefixBytes)
   prefix.writeInt32BE(id, 1)
   return prefix
@@ -153,16 +162,4 @@ export function varintAt (bytes: Uint8Array, at: number): number {
 export function afterVarint (bytes: Uint8Array, at: number): number {
   while (bytes[at]! >= 0x80) at++
   return at + 1
-}
-
-/** Returns a test for the JSON of a decoded key. Users may type a string without its quotes, and JSON with spaces. */
-export function keyTest (typed: string): (json: string) => boolean {
-  let compact: string | undefined
-  try {
-    JSON.parse(typed)
-    compact = new JsonText(typed).text
-  } catch {
-    // It can only be a string.
-  }
-  return json => json === compact || (json.startsWith('"') && JSON.parse(json) === typed)
 }

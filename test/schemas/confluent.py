@@ -93,11 +93,11 @@ def read():
     ]:
         consumer.assign([TopicPartition(f'{topic}-back', 0, 0)])
         while (message := consumer.poll(60)).error() is None:
-            order = deserialize(message.value(), SerializationContext(topic, MessageField.VALUE))
+            order = deserialize(message.value(), SerializationContext(topic, MessageField.VALUE, message.headers()))
             if topic == 'protobuf':
                 order = {'id': order.id, 'price': protobuf_to_decimal(order.price), 'at': order.at.ToJsonString(),
                          'customer': {'name': order.customer.name}}
-            key = avro(message.key(), SerializationContext(topic, MessageField.KEY))
+            key = avro(message.key(), SerializationContext(topic, MessageField.KEY, message.headers()))
             at = datetime.fromisoformat(str(order['at']))
             print(topic, key, order['id'], order['price'], at, order['customer']['name'])
         assert message.error().code() == KafkaError._PARTITION_EOF, message.error()

@@ -1,8 +1,9 @@
 /** Exchanges messages with confluent-kafka's three serializers through Apicurio Registry, in Chromium and the CLI. */
 import { execFile } from 'node:child_process'
-import { join } from 'node:path'
+import { delimiter, join } from 'node:path'
 import { promisify } from 'node:util'
 import type { Test } from 'tap'
+import { lightJavaFlags } from '../../bench/peers/jvm.ts'
 import { openBroker } from '../broker/kit.ts'
 import { runHere } from '../cli/in-process.ts'
 import { connect } from '../client/consumer-kit.ts'
@@ -10,6 +11,7 @@ import type { OutageProxy } from '../support/outage-proxy.ts'
 import { pythonEnvironment } from '../clients/python/environments.ts'
 import { apiOf } from '../console/api/kit.ts'
 import { openBrowser, Tab } from '../console/browser/kit.ts'
+import { classpathOf, compileProgram } from '../ecosystem/libraries.ts'
 import { until } from '../until.ts'
 import { confluentPath } from './apicurio.ts'
 import { framed } from './registry-kit.ts'
@@ -17,6 +19,13 @@ import { framed } from './registry-kit.ts'
 const [id, price] = ['9223372036854775807', '12345678901234567890.10']
 const order = `{"id":${id},"price":"${price}","at":"2026-12-31T18:00:00.123456Z","customer":{"name":"Zoë"}}`
 const orders = Object.entries({ avro: order, json: order, protobuf: order.replace(id, `"${id}"`) })
+
+async function windowed (keys: readonly Buffer[]): Promise<Buffer[]> {
+  const classes = await compileProgram(join(import.meta.dirname, 'WindowKeys.java'), 'ecosystem')
+  const java = [...lightJavaFlags, '-cp', classes + delimiter + await classpathOf('ecosystem'), 'WindowKeys']
+  const { stdout } = await promisify(execFile)('java', [...java, ...keys.map(key => key.toString('hex'))])
+  return stdout.trim().split('\n').map(line => Buffer.from(line, 'hex'))
+}
 
 /** @param proxy  leads to Apicurio */
 export async function exchangeWithConfluent (t: Test, proxy: OutageProxy): Promise<void> {
@@ -61,6 +70,7 @@ export async function exchangeWithConfluent (t: Test, proxy: OutageProxy): Promi
     await tab.action.getByLabel('Format').selectOption('subject')
     await tab.fill({ Subject: `${topic}-value`, 'Subject of the key': `${topic}-key`, 'Protobuf message': 'Order' })
     await tab.fill({ Key: 'form', Value: json })
+    await tab.action.getByLabel('Place of the id').selectOption('header')
     await tab.submit('Produce')
     t.equal(await cells.nth(1).textContent(), json, 'the live tail shows it')
   }
@@ -75,6 +85,32 @@ export async function exchangeWithConfluent (t: Test, proxy: OutageProxy): Promi
   await tab.submit('Produce')
   t.equal((await cli('consume', 'protobuf-back', '--decode', '--with-keys', '--from', '3')).stdout, '"gone"\n')
 
+  // Each order now serves as a key, to which Kafka Streams adds its windows.
+  const stored = await Array.fromAsync(orders, async ([topic]) => {
+    const { json } = await apiOf(broker.address)(`GET /topics/${topic}/messages?as=base64`)
+    return Buffer.from(json.items[0].value.base64, 'base64')
+  })
+  await connect(t, broker).producer().sendBatch(
+    (await windowed(stored)).map(key => ({ topic: 'hourly', key, value: '1' }))
+  )
+  const typed = `{"customer": {"name": "Zoë"}, "at": "2026-12-31 19:00:00.123456+01", "price": "${price}", "id": ${id}}`
+  const windows = ['', '#7', '/2026-01-01T00:01:00.000Z'].map(more => `2026-01-01T00:00:00.000Z${more}`)
+  t.same(await cli('consume', 'hourly', '--with-keys', '--key', typed), {
+    code: 0,
+    stdout: orders.flatMap(([, json]) => windows.map(window => `${json}@${window}\t1\n`)).join(''),
+    stderr: ''
+  })
+  const query = `key=${encodeURIComponent(typed)}`
+  await until(async () => (await apiOf(broker.address)(`GET /topics/hourly/messages?${query}`)).json.items.length === 9)
+  await tab.visit(`/ui/topics/hourly?${query}`)
+  await page.getByText('9 messages found in all 9 offsets').waitFor()
+  await cells.last().click()
+  await page.getByText(`followed by ${windows[0]}`).waitFor()
+  await tab.control('Resend').click()
+  await tab.action.getByLabel('Send a tombstone').check()
+  await tab.submit('Send copy')
+  t.equal((await cli('consume', 'hourly', '--with-keys', '--from', '9')).stdout, `${order}@${windows[0]}\n`)
+
   await tab.visit('/ui/topics/json')
   await tab.control(/^Produce/).click()
   t.equal(await tab.action.getByLabel('Subject of the key').inputValue(), 'json-key')
@@ -87,5 +123,6 @@ export async function exchangeWithConfluent (t: Test, proxy: OutageProxy): Promi
   await page.getByText('The schema registry has not responded in time.').waitFor()
   t.match(await cells.allTextContents(), ['lamp', 'Bob', 'Bob', 'Zoë', order])
   await tab.visit('/ui/topics/avro?json=id=1')
-  await page.getByText('Some messages could not be decoded for the search').waitFor()
+  await page.getByText('1 message could not be searched').waitFor()
+  await page.getByText('0 messages found in 2 of 3 offsets').waitFor()
 }

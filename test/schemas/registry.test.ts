@@ -136,7 +136,9 @@ t.test('each failure has a reason', async t => {
     routes[`schemas/ids/${10 + index}`] = route
     t.match(await decode(framed(10 + index)), reason)
   }
-  for (const indexes of [[], [1], [2, 1], [0xfe, 0xff, 0x7f]]) t.match(await decode(framed(2, indexes)), 'indexes')
+  for (const indexes of [[], [1], [2, 1], [0xfe, 0xff, 0xff, 0x7f]]) {
+    t.match(await decode(framed(2, indexes)), 'indexes')
+  }
   close()
   t.match(await decode(lamps.avro.value), 'cannot be reached')
   t.same([await decode(lamps.protobuf.value), await decode(lamps.json.value)], [lamp, lamp], 'cached, and plain JSON')

@@ -12,7 +12,8 @@ import { contentOf } from '../../schemas/wire.ts'
 import type { ClientFlags, Session } from '../client-session.ts'
 import { countsAsText, letterAsJson, letterAsText, type LetterCount, lettersAsText } from './dlq-view.ts'
 import { CliError, exitCode } from '../failure.ts'
-import { keyFilter, openDecoder } from '../messages/decoding.ts'
+import { openDecoder } from '../messages/decoding.ts'
+import { KeySearch } from '../messages/key-search.ts'
 import type { MessageDecoder } from '../messages/message-decoder.ts'
 import type { SchemaFlags } from '../messages/schema-flags.ts'
 import { printJson, printLine, printNote } from '../terminal/output.ts'
@@ -59,7 +60,8 @@ async function listLetters (session: Session, names: RetryNames, flags: DlqFlags
   const [{ cluster, config }, { json, key, error }] = [session, flags]
   const decoder = await openDecoder(session, names.topic, flags)
   const count = config.count < 0 ? defaultCount : config.count
-  const isChosen = withKey(choiceOf({ error }), key, decoder)
+  const search = new KeySearch({ key }, decoder)
+  const isChosen = withKey(choiceOf({ error }), search)
   const letters: DeadLetter[] = []
   let isMore = false
   for await (const letter of new DeadLetterBox(clientOn(cluster), names).letters()) {
@@ -77,12 +79,11 @@ async function listLetters (session: Session, names: RetryNames, flags: DlqFlags
     )
   } else console.log(lettersAsText(await decoded(letters, decoder), systemClock.wallMs()))
   if (isMore) printNote('there are more; see them with --count N')
-  if (decoder?.failure !== undefined) throw decoder.failure
+  search.finish()
 }
 
-function withKey (passes: Choice, key: string | undefined, decoder: MessageDecoder | undefined): AsyncChoice {
-  const hasKey = keyFilter(key, decoder)
-  return async letter => passes(letter) && (key === undefined || await hasKey(contentOf(letter)))
+function withKey (passes: Choice, search: KeySearch): AsyncChoice {
+  return async letter => passes(letter) && await search.matches(contentOf(letter))
 }
 
 export async function showDeadLetters (session: Session, flags: DlqFlags, ids: readonly string[]): Promise<void> {
@@ -138,14 +139,15 @@ export async function settleDeadLetters (
   const names = await (settlement === 'drop' ? one : oneWithLetters)(session, flags, await find(session, flags))
   const decoder = await openDecoder(session, names.topic, flags)
   if (decoder !== undefined && key === undefined) printNote('note: without --key, no message needs to be decoded')
-  const isChosen = withKey(passes, key, decoder)
+  const search = new KeySearch({ key }, decoder)
+  const isChosen = withKey(passes, search)
   const count = await new DeadLetterBox(clientOn(session.cluster), names).settle(settlement, isChosen)
   if (flags.json === true) {
     printJson({ topic: names.topic, group: names.group, [settlement === 'redrive' ? 'redriven' : 'dropped']: count })
   } else if (settlement === 'drop') {
     printLine(`dropped ${plural(count, 'dead letter')} of ${names.topic} for group ${names.group}`)
   } else printLine(`group ${names.group} tries ${plural(count, 'dead letter')} of ${names.topic} again`)
-  if (decoder?.failure !== undefined) throw decoder.failure
+  search.finish()
 }
 
 async function find ({ cluster }: Session, { topic, group }: DlqFlags): Promise<RetryNames[]> {

@@ -55,7 +55,7 @@ export async function consume (session: Session, flags: ConsumeFlags): Promise<v
       }
       let nextOffset = 0
       for (const message of messagesIn(fetched, onDamage)) {
-        const wanted = isWanted(message)
+        const wanted = isWanted(message, fetched.partition)
         if (wanted === false || (wanted !== true && !await wanted)) continue
         const decoded = decoder && await (group ? decoder.decodeForGroup(message) : decoder.decode(message))
         if (decoder !== undefined && decoded === undefined) {
@@ -80,6 +80,7 @@ export async function consume (session: Session, flags: ConsumeFlags): Promise<v
   }
   logger?.info({ topic: name, messages: printer.count }, 'messages consumed')
   if (decoder?.failure !== undefined) throw decoder.failure
+  range.search.finish()
   if (heldCount > 0) {
     printNote(
       `note: an open transaction holds up further messages in ${plural(heldCount, 'partition')}; see ${

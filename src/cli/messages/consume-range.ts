@@ -8,7 +8,7 @@ import { isReached } from '../../client/reader/find-offsets.ts'
 import type { ReadPosition, ReceivedMessage } from '../../client/reader/topic-reader.ts'
 import { type ClientFlags, requireTopic, type Session } from '../client-session.ts'
 import { CliError, exitCode } from '../failure.ts'
-import { keyFilter } from './decoding.ts'
+import { KeySearch } from './key-search.ts'
 import type { MessageDecoder } from './message-decoder.ts'
 import type { SchemaFlags } from './schema-flags.ts'
 import { newestStarts } from './newest-messages.ts'
@@ -31,7 +31,8 @@ export interface ConsumeRange {
   readonly grows: boolean
   readonly isolation: Isolation
   /** It returns a promise only if it has to decode the key. */
-  readonly isWanted: (message: ReceivedMessage) => boolean | Promise<boolean>
+  readonly isWanted: (message: ReceivedMessage, partition: number) => boolean | Promise<boolean>
+  readonly search: KeySearch
 }
 
 /** @throws CliError  the flags are invalid or conflict */
@@ -54,7 +55,7 @@ export async function findRange (
   const place = from === undefined ? undefined : parsePlace('--from', from)
   const untilMs = until === undefined ? undefined : Math.max(0, parseMoment('--until', until))
   const key = flags.key === undefined ? undefined : Buffer.from(flags.key)
-  const isWanted = keyFilter(flags.key, decoder)
+  const search = new KeySearch(flags, decoder)
 
   // With --key, only the key's partition is read, unless the user chooses the partition. A decoded key does not tell
   // its partition, which depends on the id of its schema too.
@@ -80,7 +81,12 @@ export async function findRange (
   const starts = place?.kind === 'time'
     ? await offsetsFrom(cluster, name, ranges, place.ms)
     : place?.kind === 'newest'
-    ? await newestStarts(cluster, name, ranges, { count: place.count, isWanted, isolation, signal })
+    ? await newestStarts(cluster, name, ranges, {
+      count: place.count,
+      isWanted: one => search.matches(one),
+      isolation,
+      signal
+    })
     : new Map(
       await Array.fromAsync(
         found.offsets,
@@ -97,7 +103,9 @@ export async function findRange (
     })),
     grows: isEvery && config.partition < 0,
     isolation,
-    isWanted
+    search,
+    isWanted: (message, partition) =>
+      search.matches(message, place?.kind === 'newest' && message.offset < (ranges.get(partition)?.end ?? 0))
   }
 }
 

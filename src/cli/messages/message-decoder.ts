@@ -2,8 +2,8 @@
 import { JsonText } from '../../base/text/json-text.ts'
 import { CodecError } from '../../schemas/codec.ts'
 import { Decoder } from '../../schemas/decoder.ts'
-import { decodeFrame, type Decoding } from '../../schemas/schema.ts'
-import { type Content, type Frame, frameOf, keyTest, type Part } from '../../schemas/wire.ts'
+import { decodeFrame, decodeWith, type Decoding } from '../../schemas/schema.ts'
+import { type Content, type Frame, frameOf, type Part } from '../../schemas/wire.ts'
 import type { Session } from '../client-session.ts'
 import { CliError, exitCode } from '../failure.ts'
 import { printNote } from '../terminal/output.ts'
@@ -55,31 +55,25 @@ export class MessageDecoder {
   }
 
   #shown (content: Content, key: Decoding | undefined, value: Decoding | undefined): DecodedMessage {
-    for (const part of [key, value]) this.#note('some messages are left as bytes', part?.error)
+    for (const part of [key, value]) {
+      this.note('some messages are left as bytes', part?.error)
+      this.note('some messages are decoded only in part', part?.warning)
+    }
     const name = value?.schema?.name
     if (this.#file?.isChosen === true && name !== undefined && name !== this.#file.codec.name) {
-      this.#note('--message-type does not apply to some messages', `their prefix stands for ${name}`)
+      this.note('--message-type does not apply to some messages', `their prefix stands for ${name}`)
     }
     return {
-      key: key?.json === undefined ? content.key : Buffer.from(key.json),
+      key: key?.json === undefined
+        ? content.key
+        : Buffer.from(key.rest === undefined ? key.json : `${key.json}@${key.rest}`),
       value: value?.json === undefined ? content.value : Buffer.from(value.json),
       fields: { ...key && fieldsOf('key', key), ...value && fieldsOf('value', value) }
     }
   }
 
-  keyFilter (typed: string): (frame: Frame) => Promise<boolean> {
-    const isWanted = keyTest(typed)
-    return async frame => {
-      const { json, error, doubt, outage } = await this.#decoder.decode(frame, 'key')
-      this.#note('--key may miss messages', error ?? doubt)
-      if (error !== undefined) {
-        this.failure ??= new CliError(
-          'the search is incomplete: some keys were not decoded',
-          exitCode[outage ?? 'failed']
-        )
-      }
-      return json !== undefined && isWanted(json)
-    }
+  async decodeKey (frame: Frame): Promise<Decoding> {
+    return await this.#decoder.decode(frame, 'key')
   }
 
   async #part (content: Content, part: Part): Promise<Decoding | undefined> {
@@ -89,7 +83,7 @@ export class MessageDecoder {
       : frame && await this.#decoder.decode(frame, part)
   }
 
-  #note (effect: string, reason: string | undefined): void {
+  note (effect: string, reason: string | undefined): void {
     if (reason === undefined || this.#noted.size >= notesMax || this.#noted.has(effect + reason)) return
     this.#noted.add(effect + reason)
     printNote(`note: ${effect}, because ${reason}`)
@@ -98,29 +92,40 @@ export class MessageDecoder {
 
 /** The whole value is tried first, because plain Avro may begin with what looks like a prefix. */
 function decodeByFile (file: SchemaFile, content: Content): Decoding | undefined {
-  const { schema, codec } = file
   if (content.value === null) return undefined
   const frame = frameOf(content, 'value')
   if (frame?.payload !== undefined) return decodeFramed(file, frame)
-  const about = { format: schema.format, name: codec.name }
+  const whole = decodeWhole(file, content.value)
+  if (isExact(whole) || frame === undefined || frame.foreign !== undefined) return whole
+  return decodeFramed(file, frame)
+}
+
+function decodeWhole ({ schema: { format }, codec }: SchemaFile, value: Uint8Array): Decoding {
+  const schema = { format, name: codec.name }
   try {
-    return { json: codec.decode(content.value), schema: about }
+    return decodeWith(codec, value, 'value', schema)
   } catch (error) {
     if (!(error instanceof CodecError)) throw error
-    if (frame !== undefined && frame.foreign === undefined) return decodeFramed(file, frame)
-    return { error: `the bytes do not fit ${codec.name}: ${error.message}`, schema: about }
+    return { error: `the bytes do not fit ${codec.name}: ${error.message}`, schema }
   }
 }
+
+/** Whether the schema accounts for every byte. */
+const isExact = ({ reading }: Decoding): boolean => reading?.restBytes === 0 && reading.loss === undefined
 
 /** A Protobuf prefix names its message. Avro's id may stand for the chosen record, or for the file's whole union. */
 function decodeFramed ({ schema, codec, isChosen }: SchemaFile, frame: Frame): Decoding {
   if (!isChosen || schema.format !== 'avro') return decodeFrame(schema, frame)
   const chosen = decodeFrame({ ...schema, message: () => codec }, frame)
-  return chosen.error === undefined ? chosen : decodeFrame(schema, frame)
+  if (isExact(chosen)) return chosen
+  const ofUnion = decodeFrame(schema, frame)
+  return isExact(ofUnion) || chosen.json === undefined ? ofUnion : chosen
 }
 
-const fieldsOf = (part: Part, { json, error, schema }: Decoding): object => ({
+const fieldsOf = (part: Part, { json, error, schema, rest, warning }: Decoding): object => ({
   [`${part}Decoded`]: json && new JsonText(json),
+  [`${part}Rest`]: rest,
+  [`${part}DecodeWarning`]: warning,
   [`${part}Schema`]: schema,
   [`${part}DecodeError`]: error
 })

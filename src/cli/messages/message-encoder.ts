@@ -1,13 +1,16 @@
 /** Implements --subject, --key-subject and --schema for `produce`. */
 import { isUtf8 } from 'node:buffer'
 import { CodecError } from '../../schemas/codec.ts'
-import { type Encode, encodeKey, type SubjectChoice } from '../../schemas/registry.ts'
-import type { Part } from '../../schemas/wire.ts'
+import type { Encode, SubjectChoice } from '../../schemas/registry.ts'
+import { keyWarning } from '../../schemas/stored-keys.ts'
+import { encodeKey } from '../../schemas/typed-key.ts'
+import { headerNames, type IdPlace, type Part } from '../../schemas/wire.ts'
 import type { Session } from '../client-session.ts'
 import { CliError, exitCode } from '../failure.ts'
 import { printNote } from '../terminal/output.ts'
 import {
   continuesOnNextLine,
+  encoded,
   type Envelope,
   oneLineAdvice,
   type ParseLine,
@@ -30,11 +33,15 @@ export async function openEncoder (
   noteIdleFlags(flags)
   const { subject, subjectVersion, messageType } = flags
   const [registry, file] = [openRegistry(session, flags), await readSchemaFile(flags)]
-  const encoderOf = async (choice: SubjectChoice): Promise<Encode> => {
+  const headers = [...plain.headers]
+  const encoderOf = async (part: Part, choice: SubjectChoice): Promise<Encode> => {
     if (registry === undefined) throw new CliError(`a subject needs a registry; ${registryAdvice}`, exitCode.usage)
-    return await registry.encoder(choice).catch((error: unknown) => {
+    const encoder = await registry.encoder(choice, flags.schemaIdIn as IdPlace | undefined).catch((error: unknown) => {
       throw failureOf(error, `subject ${choice.subject} cannot be used`)
     })
+    const isSent = part === 'key' || flags.tombstone !== true
+    if (encoder.header !== undefined && isSent) headers.push({ key: headerNames[part], value: encoder.header })
+    return encoder
   }
   let { key } = plain
   let { keySubject } = flags
@@ -42,13 +49,13 @@ export async function openEncoder (
     if (subject !== undefined && flags.key !== undefined) {
       keySubject ??= await registry?.subjectOf(session.config.topic, 'key')
     }
-    if (keySubject) key = encodeKey(await encoderOf({ subject: keySubject }), flags.key!)
+    if (keySubject) key = encodeKey(await encoderOf('key', { subject: keySubject }), flags.key!)
   } catch (error) {
     throw failureOf(error, `--key does not fit ${keySubject}`)
   }
   const encode = subject === undefined
     ? file?.codec.encode.bind(file.codec)
-    : await encoderOf({ subject, version: Number(subjectVersion) || undefined, messageType })
+    : await encoderOf('value', { subject, version: Number(subjectVersion) || undefined, messageType })
   const parse: ParseLine | undefined = encode && ((line, at, envelope) => {
     try {
       if (!isUtf8(line)) throw new CodecError('it is not UTF-8')
@@ -60,7 +67,14 @@ export async function openEncoder (
       throw failureOf(error, `message ${at.message}${place} does not fit ${subject ?? file!.codec.name}`)
     }
   })
-  return [{ ...plain, key }, parse]
+  if (keySubject) {
+    const { topic, partition } = session.config
+    const value = flags.tombstone === true ? null : new Uint8Array()
+    const sending = { topic, partition: partition < 0 ? undefined : partition, key, value, headers }
+    const warning = await keyWarning(session.cluster, sending, '--schema-id-in')
+    if (warning !== undefined) printNote(`note: ${warning}`)
+  }
+  return [{ ...plain, key, ...encoded(headers) }, parse]
 }
 
 /** Warns of plain bytes for a topic that has a subject. Sending them needs no registry, so its failures are ignored. */
@@ -84,11 +98,14 @@ function noteIdleFlags ({ subject, subjectVersion, schema, messageType, tombston
 }
 
 function flagProblem (
-  { subject, subjectVersion, keySubject, schema, key, fromJson }: ProduceFlags
+  { subject, subjectVersion, keySubject, schema, key, fromJson, schemaIdIn }: ProduceFlags
 ): string | undefined {
   if ((subject ?? schema ?? keySubject) === undefined) return 'name the schema with --subject or --schema'
   if (subject !== undefined && schema !== undefined) return '--subject and --schema exclude each other'
   if (fromJson === true) return '--from-json sends bytes unchanged, so it excludes subjects and --schema'
+  if (schemaIdIn !== undefined && (!(subject ?? keySubject) || !/^(prefix|header)$/.test(schemaIdIn))) {
+    return '--schema-id-in needs a subject, and is either prefix or header'
+  }
   if (keySubject !== undefined && key === undefined) return '--key-subject needs --key'
   if (subjectVersion === undefined || (subject !== undefined && /^[1-9]\d{0,8}$/.test(subjectVersion))) return undefined
   return '--subject-version needs --subject, and a number from 1'

@@ -38,7 +38,7 @@ export type ParseLine = (line: Uint8Array, at: Position, flags: Envelope) => [Ui
 /** The fields that `consume --json` prints. The last three say where a message was read, and are ignored. */
 const jsonFields = ['key', 'keyBase64', 'value', 'valueBase64', 'headers', 'timestamp', 'topic', 'partition', 'offset']
 /** The fields that `--decode` adds. They are ignored too, so that a copy has the original bytes. */
-const decodedField = /^(key|value)(Decoded|Schema|DecodeError)$/
+const decodedField = /^(key|value)(Decoded|Rest|Schema|DecodeError|DecodeWarning)$/
 
 /** @throws CliError */
 export function envelopeOf (
@@ -130,7 +130,7 @@ function bytesIn (json: Record<string, unknown>, name: string): Buffer | null {
   return text === null ? null : Buffer.from(text)
 }
 
-function encoded (headers: readonly RecordHeader[]): Pick<Envelope, 'headers' | 'block'> {
+export function encoded (headers: readonly RecordHeader[]): Pick<Envelope, 'headers' | 'block'> {
   const block = new HeaderBlock()
   for (const { key, value } of headers) block.add(key, value)
   return { headers, block }

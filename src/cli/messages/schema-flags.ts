@@ -7,6 +7,7 @@ export interface SchemaFlags {
   readonly subject?: string
   readonly subjectVersion?: string
   readonly keySubject?: string
+  readonly schemaIdIn?: string
   readonly schema?: readonly string[]
   readonly messageType?: string
   readonly schemaRegistryUrl?: string
@@ -14,7 +15,7 @@ export interface SchemaFlags {
 
 export const usesSchemas = (flags: SchemaFlags): boolean =>
   (flags.decode ?? flags.subject ?? flags.subjectVersion ?? flags.keySubject ?? flags.schema ?? flags.messageType ??
-    flags.schemaRegistryUrl) !== undefined
+    flags.schemaIdIn ?? flags.schemaRegistryUrl) !== undefined
 
 export function addSchemaFlags (command: Command, use: 'decode' | 'encode' | 'keys'): Command {
   command.optionsGroup('Avro, Protobuf and JSON Schema:')
@@ -27,6 +28,7 @@ export function addSchemaFlags (command: Command, use: 'decode' | 'encode' | 'ke
         '--key-subject <name>',
         'encode --key with this subject, or "" for none (default with --subject: TOPIC-key, if it exists)'
       )
+      .option('--schema-id-in <place>', "where a subject's id goes: prefix or header (default: prefix)")
   }
   command.option(
     '--schema-registry-url <url>',

@@ -266,7 +266,7 @@ export class GroupAdmin {
   }
 }
 
-async function unreadableAmong (connection: Connection, names: readonly string[]): Promise<Set<string | null>> {
+export async function unreadableAmong (connection: Connection, names: readonly string[]): Promise<Set<string | null>> {
   const { topics } = await connection.request(metadata, 12, {
     topics: names.map(name => ({ name })),
     allowAutoTopicCreation: false,

@@ -92,10 +92,10 @@ export class Contents {
     if (this.#decodedBytes >= decodedBytesMax) {
       return { decodeError: 'the response is too large; ask for fewer messages' }
     }
-    const { json, error, schema } = await this.decode(content, part) ?? {}
+    const { json, error, schema, rest, warning } = await this.decode(content, part) ?? {}
     if (json === undefined) return { schema, decodeError: error }
     const decoded = showBytes(Buffer.from(json), { as: this.#showing.as === 'json' ? 'json' : 'text', truncate })
     this.#decodedBytes += Math.min(decoded.size, truncate)
-    return { schema, decoded }
+    return { schema, decoded, rest, decodeWarning: warning }
   }
 }

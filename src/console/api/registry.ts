@@ -3,8 +3,9 @@ import { writeJson } from '../../base/text/json-text.ts'
 import { CodecError, FirstMessageError } from '../../schemas/codec.ts'
 import { Decoder } from '../../schemas/decoder.ts'
 import { RegistryError } from '../../schemas/registry-client.ts'
-import { type Encode, encodeKey, Registry, registryLimits } from '../../schemas/registry.ts'
-import type { Part } from '../../schemas/wire.ts'
+import { type Encoder, Registry, registryLimits } from '../../schemas/registry.ts'
+import { encodeKey } from '../../schemas/typed-key.ts'
+import type { IdPlace, Part } from '../../schemas/wire.ts'
 import type { RouteContext } from '../route-context.ts'
 import { conflict, invalid, notFound, Refusal } from './problem.ts'
 import type { BySubject, Subjects } from './schemas/messages.ts'
@@ -33,14 +34,14 @@ export async function subjectsOf (context: RouteContext, topic: string): Promise
 export function openEncoder (context: RouteContext) {
   const registry = registryOf(context)
   if (registry === undefined) throw conflict('NO_SCHEMA_REGISTRY', `a subject needs a schema registry; ${advice}`)
-  const encoders = new Map<string, Encode>()
+  const encoders = new Map<string, Encoder>()
   let heapBytes = 0
   let encodedBytes = 0
-  return async (given: BySubject, part: Part, index: number): Promise<Uint8Array> => {
-    const name = JSON.stringify([given.subject, given.version, given.messageType])
+  return async (given: BySubject, part: Part, index: number, place?: IdPlace) => {
+    const name = JSON.stringify([given.subject, given.version, given.messageType, place])
     try {
       if (!encoders.has(name)) {
-        const encoder = await registry.encoder(given)
+        const encoder = await registry.encoder(given, place)
         heapBytes += encoder.heapBytes
         if (heapBytes > registryLimits.heapBytesMax) throw invalid('the schemas of this batch take too much memory')
         encoders.set(name, encoder)
@@ -49,7 +50,7 @@ export function openEncoder (context: RouteContext) {
       const [encode, json] = [encoders.get(name)!, 'text' in given ? given.text : writeJson(given.json)]
       const bytes = part === 'key' ? encodeKey(encode, json) : encode(json)
       encodedBytes += bytes.length
-      if (encodedBytes <= encodedBytesMax) return bytes
+      if (encodedBytes <= encodedBytesMax) return { bytes, header: encode.header }
       throw new Refusal(413, 'MESSAGE_TOO_LARGE', `the encoded messages exceed ${encodedBytesMax / 2 ** 20} MiB`)
     } catch (error) {
       if (error instanceof CodecError) {

@@ -6,6 +6,8 @@ export class Cursor {
   readonly #bytes: Buffer
   readonly #walk: Walk
   #position = 0
+  /** Set after damage, because nothing in Avro tells where the next value begins. */
+  isLost = false
 
   constructor (bytes: Uint8Array, walk: Walk) {
     this.#bytes = bufferOf(bytes)
@@ -35,9 +37,8 @@ export class Cursor {
     return this.#bytes.subarray(this.#position - length, this.#position)
   }
 
-  end (): void {
-    const { length } = this.#bytes
-    if (this.#position < length) this.#walk.fail(`the schema describes only ${this.#position} of ${length} bytes`)
+  get restBytes (): number {
+    return this.isLost ? 0 : this.#bytes.length - this.#position
   }
 }
 

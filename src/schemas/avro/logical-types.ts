@@ -1,4 +1,5 @@
 /** The logical types of Avro 1.12, and those that Kafka Connect and Debezium mark only with `connect.name`. */
+import { type Decoded, Incomplete, shownOf, Typed } from '../values/decoded.ts'
 import {
   decimalFrom,
   digitCount,
@@ -10,8 +11,18 @@ import {
   shownDecimal,
   twosComplement
 } from '../values/scalars.ts'
-import { momentText, parseTicks } from '../values/times.ts'
-import { type Decoded, isJsonObject, type JsonObject } from '../values/walk.ts'
+import { momentText } from '../values/times.ts'
+import {
+  isUuid,
+  naturalOrder,
+  secondNanos,
+  type TimeKind,
+  timeType,
+  uuidType,
+  type ValueType,
+  withDashes
+} from '../values/value-types.ts'
+import { isJsonObject, type JsonObject, type Walk } from '../values/walk.ts'
 import { Cursor, longBytes } from './binary.ts'
 import type { AvroType, LogicalType } from './types.ts'
 
@@ -26,7 +37,12 @@ const connectNames = new Map<unknown, string>([
   ['io.debezium.time.NanoTime', 'time-nanos'],
   ['io.debezium.time.Timestamp', 'local-timestamp-millis'],
   ['io.debezium.time.MicroTimestamp', 'local-timestamp-micros'],
-  ['io.debezium.time.NanoTimestamp', 'local-timestamp-nanos']
+  ['io.debezium.time.NanoTimestamp', 'local-timestamp-nanos'],
+  ['io.debezium.time.ZonedTimestamp', 'iso-timestamp'],
+  ['io.debezium.time.ZonedTime', 'iso-time'],
+  ['io.debezium.time.IsoTimestamp', 'iso-timestamp'],
+  ['io.debezium.time.IsoTime', 'iso-time'],
+  ['io.debezium.data.Uuid', 'uuid']
 ])
 
 /** An unknown or invalid logical type is ignored, as Avro's specification demands. */
@@ -64,9 +80,12 @@ const bigDecimal: LogicalType = {
   json: 'string',
   show (value, walk) {
     const cursor = new Cursor(bytesOf(value), walk)
-    const text = shownDecimal(cursor.bytes(), cursor.int(), walk)
-    cursor.end()
-    return text
+    try {
+      const decimal = shownDecimal(cursor.bytes(), cursor.int(), walk)
+      return cursor.restBytes === 0 ? decimal : walk.unreadable('other bytes follow the decimal')
+    } catch (error) {
+      return walk.recover(error, walk.path.length)
+    }
   },
   parse (typed, walk) {
     const { unscaled, scale } = decimalFrom(typed, walk)
@@ -79,7 +98,7 @@ const variableScaleDecimal: LogicalType = {
   json: 'string',
   show (record, walk) {
     const [scale, value] = (record as Map<string, Decoded>).values()
-    return shownDecimal(bytesOf(value), scale as number, walk)
+    return scale instanceof Incomplete ? scale : shownDecimal(bytesOf(shownOf(value)), scale as number, walk)
   },
   parse (typed, walk) {
     if (isJsonObject(typed)) return typed
@@ -88,14 +107,36 @@ const variableScaleDecimal: LogicalType = {
   }
 }
 
-const uuid: LogicalType = {
+const uuidFrom = (typed: unknown, walk: Walk): string =>
+  typeof typed === 'string' && isUuid(typed) ? typed : walk.expected('a UUID', typed)
+
+const fixedUuid: LogicalType = {
   json: 'string',
-  show: value => bytesOf(value).toString('hex').replace(/(.{8})(.{4})(.{4})(.{4})/, '$1-$2-$3-$4-'),
-  parse: (typed, walk) =>
-    typeof typed === 'string' && /^[\da-f]{8}(-?[\da-f]{4}){3}-?[\da-f]{12}$/i.test(typed)
-      ? shownBytes(Buffer.from(typed.replaceAll('-', ''), 'hex'))
-      : walk.expected('a UUID', typed)
+  show: value => new Typed(uuidType, withDashes(bytesOf(value).toString('hex'))),
+  parse: (typed, walk) => shownBytes(Buffer.from(uuidFrom(typed, walk).replaceAll('-', ''), 'hex'))
 }
+
+/** Java's reader needs the dashes. The case stays, so that a key that is sent again has the same bytes. */
+const textUuid: LogicalType = {
+  json: 'string',
+  show: value => new Typed(uuidType, value as string),
+  parse: (typed, walk) => withDashes(uuidFrom(typed, walk))
+}
+
+/** A time that Debezium stores as text. It is parsed only if a search compares it. */
+function isoTime ({ name, parse }: ValueType<bigint>): LogicalType {
+  const nanosOf = (time: string | bigint): bigint | number =>
+    typeof time === 'bigint' ? time : infinities.get(time) ?? parse(time) ?? NaN
+  const type: ValueType<string | bigint> = {
+    name,
+    parse: text => infinities.has(text) ? text : parse(text),
+    order: (a, b) => a === b ? 0 : naturalOrder(nanosOf(a), nanosOf(b))
+  }
+  return { json: 'string', show: value => new Typed(type, value as string), parse: typed => typed }
+}
+
+/** PostgreSQL's timestamps may be infinite. */
+const infinities = new Map([['infinity', Infinity], ['-infinity', -Infinity]])
 
 const durationUnits = ['months', 'days', 'milliseconds']
 const duration: LogicalType = {
@@ -114,38 +155,39 @@ const duration: LogicalType = {
 }
 
 /** A value that has no text, such as PostgreSQL's infinite timestamp, stays a number. Numbers are always accepted. */
-const temporal = (
-  textOf: (ticks: bigint) => string | undefined,
-  ticksOf: (text: string) => bigint | undefined
-): LogicalType => ({
-  json: 'string',
-  show: value => textOf(BigInt(value as number | bigint)) ?? value,
-  parse: (typed, walk) =>
-    typeof typed === 'string'
-      ? String(ticksOf(typed) ?? walk.expected(`a number or a text like "${textOf(0n)}"`, typed))
-      : typed
-})
+function temporal (kind: TimeKind, tickNanos: bigint, textOf: (ticks: bigint) => string | undefined): LogicalType {
+  const [type, textType] = [timeType(kind, tickNanos), timeType(kind)]
+  return {
+    json: 'string',
+    show (value) {
+      const ticks = BigInt(value as number | bigint)
+      return new Typed(type, ticks * tickNanos, textOf(ticks) ?? value)
+    },
+    parse (typed, walk) {
+      if (typeof typed !== 'string') return typed
+      const nanos = textType.parse(typed)
+      if (nanos !== undefined && nanos % tickNanos === 0n) return String(nanos / tickNanos)
+      return walk.expected(`a number or a text like "${textOf(0n)}"`, typed)
+    }
+  }
+}
 
 const daySeconds = 86_400n
-const hasOffset = (text: string): boolean => /[+-]/.test(text.trim().slice(10))
-
-const date = temporal(days => momentText(days * daySeconds, 0)?.slice(0, 10), text => {
-  const seconds = parseTicks(text, 0)
-  return seconds !== undefined && seconds % daySeconds === 0n ? seconds / daySeconds : undefined
-})
 
 const byNameAndType = new Map([
   ['big-decimal bytes', bigDecimal],
-  ['uuid fixed16', uuid],
+  ['uuid fixed16', fixedUuid],
+  ['uuid string', textUuid],
   ['duration fixed12', duration],
-  ['date int', date]
+  ['date int', temporal('date', daySeconds * secondNanos, days => momentText(days * daySeconds, 0)?.slice(0, 10))],
+  ['iso-timestamp string', isoTime(timeType('moment'))],
+  ['iso-time string', isoTime(timeType('zonedTimeOfDay'))]
 ])
 for (const [unit, digits] of Object.entries({ millis: 3, micros: 6, nanos: 9 })) {
+  const tickNanos = 10n ** BigInt(9 - digits)
   const textOf = (ticks: bigint): string | undefined => momentText(ticks, digits)
-  const localTicksOf = (text: string): bigint | undefined => hasOffset(text) ? undefined : parseTicks(text, digits)
-  const timestamp = temporal(ticks => textOf(ticks)?.concat('Z'), text => parseTicks(text, digits))
-  const time = temporal(ticks => textOf(ticks)?.split('1970-01-01T')[1], text => localTicksOf(`1970-01-01T${text}`))
-  byNameAndType.set(`timestamp-${unit} long`, timestamp)
-  byNameAndType.set(`local-timestamp-${unit} long`, temporal(textOf, localTicksOf))
+  const time = temporal('timeOfDay', tickNanos, ticks => textOf(ticks)?.split('1970-01-01T')[1])
+  byNameAndType.set(`timestamp-${unit} long`, temporal('moment', tickNanos, ticks => textOf(ticks)?.concat('Z')))
+  byNameAndType.set(`local-timestamp-${unit} long`, temporal('local', tickNanos, textOf))
   byNameAndType.set(`time-${unit} ${unit === 'millis' ? 'int' : 'long'}`, time)
 }

@@ -1,5 +1,6 @@
 /** A parsed Avro schema. Recursive types form cycles. */
-import { type Decoded, isJsonObject, type Walk } from '../values/walk.ts'
+import type { Decoded } from '../values/decoded.ts'
+import { isJsonObject, type Walk } from '../values/walk.ts'
 
 export type JsonKind = 'null' | 'boolean' | 'number' | 'string' | 'array' | 'object'
 

@@ -4,14 +4,23 @@
  */
 import { BinaryReader, WireType } from '@bufbuild/protobuf/wire'
 import { CodecError } from '../codec.ts'
-import { shownBytes } from '../values/scalars.ts'
-import { type Decoded, Misfit, type Walk } from '../values/walk.ts'
+import { type Decoded, Incomplete, shownOf } from '../values/decoded.ts'
+import { shownBytes, shownKey, withBadKey } from '../values/scalars.ts'
+import { described, Misfit, type Walk } from '../values/walk.ts'
+import { withValue } from './common-types.ts'
 import { type Field, MessageType, type MessageTypes, typeAt, unknownKey } from './message-types.ts'
 import { any } from './short-forms.ts'
 
 /** The occurrences of a field. Scalars are decoded, while messages are still bytes. */
 type Found = Array<Decoded | Uint8Array>
 type Fields = Map<string, Decoded>
+
+interface Scan {
+  readonly found: Map<Field, Found>
+  readonly unknown: Uint8Array[]
+  /** What has ended the scan early. */
+  readonly damage?: Incomplete
+}
 
 export class Reader {
   readonly #types: MessageTypes
@@ -24,20 +33,31 @@ export class Reader {
 
   /** A message has several parts if its field occurs more than once. They are merged. */
   message (type: MessageType, parts: readonly Uint8Array[]): Decoded {
-    const { found, unknown } = this.#scan(type, parts)
+    const walk = this.#walk
+    const depth = walk.path.length
+    const { found, unknown, damage } = this.#scan(type, parts)
     const fields: Fields = new Map()
-    for (const field of [...new Set([...type.alwaysShown, ...found.keys()])].sort((a, b) => a.number - b.number)) {
-      fields.set(
-        field.name,
-        this.#walk.at(field.name, () => this.#field(field, found.get(field) ?? []), found.has(field))
-      )
+    // After damage, an absent field need not be zero.
+    const shown = new Set([...damage ? [] : type.alwaysShown, ...found.keys()])
+    for (const field of [...shown].sort((a, b) => a.number - b.number)) {
+      try {
+        const value = walk.at(field.name, () => this.#field(field, found.get(field) ?? []), found.has(field))
+        fields.set(field.name, value)
+      } catch (error) {
+        fields.set(field.name, walk.recover(error, depth))
+      }
     }
+    if (damage !== undefined) return new Incomplete(damage.reason, [...fields, ...damage])
     if (unknown.length > 0) return fields.set(unknownKey, shownBytes(Buffer.concat(unknown)))
-    const short = type.shortForm === any ? this.#any(fields) : type.shortForm?.show([...fields.values()], this.#walk)
+    if (type.shortForm === undefined) return withValue(type.name, fields)
+    const values = [...fields.values()]
+    const short = values.find(value => value instanceof Incomplete) ??
+      (type.shortForm === any ? this.#any(fields) : type.shortForm.show(values, walk))
     return short === undefined ? fields : short
   }
 
-  #scan (type: MessageType, parts: readonly Uint8Array[]): { found: Map<Field, Found>, unknown: Uint8Array[] } {
+  #scan (type: MessageType, parts: readonly Uint8Array[]): Scan {
+    const depth = this.#walk.path.length
     const found = new Map<Field, Found>()
     const chosen = new Map<string, Field>()
     const unknown: Uint8Array[] = []
@@ -45,6 +65,11 @@ export class Reader {
       for (const part of parts) {
         for (const reader = new BinaryReader(part); reader.pos < reader.len;) {
           const start = reader.pos
+          // No field has the tag 0, but a window begins with it.
+          if (depth === 0 && part[start] === 0) {
+            this.#walk.restBytes = part.length - start
+            break
+          }
           const [number, wireType] = reader.tag()
           const field = type.byNumber.get(number)
           if (field === undefined) {
@@ -62,9 +87,13 @@ export class Reader {
         }
       }
     } catch (error) {
-      if (error instanceof Misfit || error instanceof CodecError) throw error
       const { name, message } = error as Error
-      this.#walk.fail(name === 'RangeError' ? 'the message ends too early' : `the message is damaged (${message})`)
+      const reason = name === 'RangeError' ? 'the message ends too early' : `the message is damaged (${message})`
+      const cause = error instanceof Misfit || error instanceof CodecError
+        ? error
+        : new Misfit(this.#walk.path, () => reason)
+      for (const [field, { length }] of found) if (length === 0) found.delete(field)
+      return { found, unknown, damage: this.#walk.recover(cause, depth) }
     }
     return { found, unknown }
   }
@@ -80,7 +109,11 @@ export class Reader {
       for (const items = new BinaryReader(reader.bytes()); items.pos < items.len; walk.count(1)) {
         found.push(type.read(items, walk))
       }
-    } else walk.fail(`the schema expects the wire type ${WireType[field.wireType]}, but found ${WireType[wireType]}`)
+    } else {
+      reader.skip(wireType, field.number)
+      const reason = `the schema expects the wire type ${WireType[field.wireType]}, but found ${WireType[wireType]}`
+      found.push(walk.unreadable(reason))
+    }
   }
 
   /** Returns a group's bytes without its end tag. They count as work, because each level of groups scans them again. */
@@ -94,19 +127,37 @@ export class Reader {
     const isList = rule === 'repeated' || rule === 'packed'
     if (rule === 'required' && found.length === 0) this.#walk.fail('the required field is missing')
     if (!(type instanceof MessageType)) return (isList ? found : found.length > 0 ? found.at(-1) : type.zero) as Decoded
+    const misfit = found.find(part => part instanceof Incomplete)
+    if (misfit !== undefined) return misfit
     const parts = found as Uint8Array[]
     if (!isList && rule !== 'map') return this.message(type, parts)
     const items = parts.map((part, index) => this.#walk.at(index, () => this.message(type, [part]), true))
-    return isList ? items : new Map((items as Fields[]).map(entry => [String(entry.get('key')), entry.get('value')!]))
+    return isList ? items : this.#map(items as Fields[])
   }
 
-  #any (fields: Fields): Decoded | undefined {
-    const [url, base64] = [...fields.values()] as [string, string]
+  #map (items: readonly Fields[]): Decoded {
+    const entries: Fields = new Map()
+    let [hasBadKey, isDamaged] = [false, false]
+    for (const item of items) {
+      const key = item.get('key')!
+      hasBadKey ||= key instanceof Incomplete
+      if (item instanceof Incomplete || (key instanceof Incomplete && !key.has('text'))) isDamaged = true
+      else entries.set(shownKey(key), item.get('value')!)
+    }
+    if (isDamaged) return this.#walk.unreadable('an entry is damaged', entries)
+    return hasBadKey ? withBadKey(entries, this.#walk) : entries
+  }
+
+  #any (fields: Fields): Decoded {
+    const [url, base64] = Array.from(fields.values(), shownOf) as [string, string]
     const type = typeAt(this.#types, url)
-    if (type === undefined) return url === '' && base64 === '' ? new Map() : undefined
+    if (url === '' && base64 === '') return new Map()
+    if (type === undefined) return new Incomplete(`the schema has no message ${described(url)}`, fields)
     // Each level of nesting copies the bytes.
     this.#walk.count(base64.length >> 7)
     const value = this.#walk.at('value', () => this.message(type, [Buffer.from(base64, 'base64')]))
-    return new Map([['@type', url], ...type.shortForm === undefined ? value as Fields : [['value', value] as const]])
+    if (type.shortForm !== undefined) return new Map([['@type', url], ['value', value]])
+    const entries = [['@type', url] as const, ...shownOf(value) as Fields]
+    return value instanceof Incomplete ? new Incomplete(value.reason, entries) : new Map(entries)
   }
 }

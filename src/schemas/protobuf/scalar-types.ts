@@ -1,19 +1,21 @@
 /** Protobuf's scalars and enums, between the wire and their standard JSON forms. */
 import { type DescEnum, ScalarType } from '@bufbuild/protobuf'
 import { type BinaryReader, type BinaryWriter, WireType } from '@bufbuild/protobuf/wire'
+import { type Decoded, Typed } from '../values/decoded.ts'
 import {
   booleanFrom,
   bytesFrom,
   floatFrom,
   integerFrom,
   ranges,
-  shownBytes,
   shownDouble,
   shownFloat,
   shownText,
-  textFrom
+  textFrom,
+  typedBytes
 } from '../values/scalars.ts'
-import type { Decoded, Walk } from '../values/walk.ts'
+import { naturalOrder, numberType, type ValueType } from '../values/value-types.ts'
+import type { Walk } from '../values/walk.ts'
 
 export interface Scalar<Value = unknown> {
   readonly wireType: WireType
@@ -38,15 +40,15 @@ const integer32 = (name: `${Integer}32`): Scalar<number> => ({
 
 const integer64 = (name: `${Integer}64`): Scalar<bigint> => ({
   wireType: name.includes('fixed') ? WireType.Bit64 : WireType.Varint,
-  zero: '0',
-  read: reader => String(reader[name]()),
+  zero: new Typed(numberType, '0'),
+  read: reader => new Typed(numberType, String(reader[name]())),
   parse: (typed, walk) => integerFrom(typed, isUnsigned(name) ? ranges.uint64 : ranges.int64, walk),
   write: (writer, value) => writer[name](value)
 })
 
 const floating = (name: 'float' | 'double'): Scalar<number> => ({
   wireType: name === 'float' ? WireType.Bit32 : WireType.Bit64,
-  zero: 0,
+  zero: name === 'float' ? shownFloat(0) : shownDouble(0),
   read: reader => name === 'float' ? shownFloat(reader.float()) : shownDouble(reader.double()),
   parse: (typed, walk) => floatFrom(typed, name, walk),
   write: (writer, value) => writer[name](value)
@@ -81,8 +83,8 @@ export const scalars: Readonly<Record<ScalarType, Scalar>> = {
   },
   [ScalarType.BYTES]: {
     wireType: WireType.LengthDelimited,
-    zero: '',
-    read: reader => shownBytes(reader.bytes()),
+    zero: typedBytes(new Uint8Array()),
+    read: reader => typedBytes(reader.bytes()),
     parse: (typed, walk) => bytesFrom(typed, walk).toString('latin1'),
     write: (writer, value: string) => writer.bytes(Buffer.from(value, 'latin1'))
   }
@@ -95,7 +97,13 @@ export function enumScalar ({ typeName, values }: DescEnum): Scalar<number> {
   // The first of several aliases is shown.
   const names = new Map(values.toReversed().map(({ name, number }) => [number, name]))
   const isNull = typeName === 'google.protobuf.NullValue'
-  const show = (number: number): Decoded => isNull && number === 0 ? null : names.get(number) ?? number
+  const type: ValueType<number> = {
+    name: typeName,
+    // Another version of the schema may have the name.
+    parse: text => numbers.get(text) ?? Number(numberType.parse(text)),
+    order: naturalOrder
+  }
+  const show = (number: number): Decoded => isNull && number === 0 ? null : new Typed(type, number, names.get(number))
   return {
     ...int32,
     zero: show(values[0]!.number),

@@ -5,18 +5,19 @@
 import { type DescMessage, ScalarType } from '@bufbuild/protobuf'
 import { protoCamelCase, protoSnakeCase } from '@bufbuild/protobuf/reflect'
 import { FeatureSet_FieldPresence as Presence, isWrapperDesc } from '@bufbuild/protobuf/wkt'
+import { type Decoded, shownOf, Typed } from '../values/decoded.ts'
 import {
   decimalFrom,
   decimalText,
   digitCount,
-  rescaled,
   shownBytes,
   shownDecimal,
   textFrom,
   twosComplement
 } from '../values/scalars.ts'
-import { momentText, parseTicks, splitTicks } from '../values/times.ts'
-import { type Decoded, isJsonObject, type JsonObject, type Walk } from '../values/walk.ts'
+import { momentText, splitTicks } from '../values/times.ts'
+import { parseNanos, secondNanos as second, timeType } from '../values/value-types.ts'
+import { isJsonObject, type JsonObject, type Walk } from '../values/walk.ts'
 
 export interface ShortForm {
   /** Takes the values of the fields in the order of their numbers. */
@@ -25,7 +26,7 @@ export interface ShortForm {
   parse(typed: unknown, walk: Walk): unknown
 }
 
-const second = 1_000_000_000n
+const [momentType, durationType] = [timeType('moment'), timeType('duration')]
 
 /** Also accepts the message with its fields. */
 const orFields = (parse: (typed: unknown, walk: Walk) => JsonObject): ShortForm['parse'] => (typed, walk) =>
@@ -36,12 +37,12 @@ const trimmed = (text: string): string => text.replace(/\.0{9}$|(000){1,2}$/, ''
 
 const timestamp: ShortForm = {
   show (values) {
-    const [seconds, nanos] = values.map(value => BigInt(value as string)) as [bigint, bigint]
+    const [seconds, nanos] = values.map(value => BigInt(shownOf(value) as string)) as [bigint, bigint]
     const text = nanos >= 0n && nanos < second ? momentText(seconds * second + nanos, 9) : undefined
-    return text && `${trimmed(text)}Z`
+    return text && new Typed(momentType, seconds * second + nanos, `${trimmed(text)}Z`)
   },
   parse: orFields((typed, walk) => {
-    const ticks = typeof typed === 'string' ? parseTicks(typed, 9) : undefined
+    const ticks = typeof typed === 'string' ? parseNanos(typed) : undefined
     const [seconds, nanos] = splitTicks(ticks ?? walk.expected('a time like "2026-12-31T18:00:00Z"', typed), 9)
     return { seconds: String(seconds), nanos: String(nanos) }
   })
@@ -49,15 +50,14 @@ const timestamp: ShortForm = {
 
 const duration: ShortForm = {
   show (values) {
-    const [seconds, nanos] = values.map(value => BigInt(value as string)) as [bigint, bigint]
+    const [seconds, nanos] = values.map(value => BigInt(shownOf(value) as string)) as [bigint, bigint]
     const unscaled = seconds * second + nanos
-    return unscaled % second === nanos ? `${trimmed(decimalText({ unscaled, scale: 9 }))}s` : undefined
+    if (unscaled % second !== nanos) return undefined
+    return new Typed(durationType, unscaled, `${trimmed(decimalText({ unscaled, scale: 9 }))}s`)
   },
   parse: orFields((typed, walk) => {
-    if (typeof typed !== 'string' || !/^-?\d{1,19}(\.\d{1,9})?s$/.test(typed)) {
-      return walk.expected('a duration in seconds, like "1.5s"', typed)
-    }
-    const ticks = rescaled(decimalFrom(typed.slice(0, -1), walk), 9)!
+    const ticks = typeof typed === 'string' ? durationType.parse(typed) : undefined
+    if (ticks === undefined) return walk.expected('a duration in seconds, like "1.5s"', typed)
     return { seconds: String(ticks / second), nanos: String(ticks % second) }
   })
 }
@@ -74,7 +74,8 @@ const fieldMask: ShortForm = {
 }
 
 const decimal: ShortForm = {
-  show: ([value, , scale], walk) => shownDecimal(Buffer.from(value as string, 'base64'), scale as number, walk),
+  show: ([value, , scale], walk) =>
+    shownDecimal(Buffer.from(shownOf(value) as string, 'base64'), scale as number, walk),
   parse: orFields((typed, walk) => {
     const { unscaled, scale } = decimalFrom(typed, walk)
     return { value: shownBytes(twosComplement(unscaled)), precision: digitCount(unscaled), scale }

@@ -1,5 +1,6 @@
 /** Encodes parsed JSON as Protobuf. Fields are in the order of their numbers, so equal keys give equal bytes. */
 import { BinaryWriter, WireType } from '@bufbuild/protobuf/wire'
+import { shownOf } from '../values/decoded.ts'
 import { bytesFrom, textFrom } from '../values/scalars.ts'
 import { isJsonObject, type JsonObject, type Walk } from '../values/walk.ts'
 import { type Field, MessageType, type MessageTypes, typeAt, unknownKey } from './message-types.ts'
@@ -82,7 +83,7 @@ export class Writer {
       return
     }
     const value = type.parse(typed, this.#walk)
-    if (rule === 'implicit' && Object.is(value, type.parse(type.zero, this.#walk))) return
+    if (rule === 'implicit' && Object.is(value, type.parse(shownOf(type.zero), this.#walk))) return
     if (rule !== 'packed') output.tag(number, wireType)
     type.write(output, value)
   }

@@ -2,6 +2,8 @@
 import { isUtf8 } from 'node:buffer'
 import { bufferOf } from '../../base/buffers.ts'
 import { digitsOf } from '../../base/text/exact-json.ts'
+import { type Decoded, Incomplete, shownOf, Typed } from './decoded.ts'
+import { bytesType, doubleType, floatType, numberType, parseBase64 } from './value-types.ts'
 import { checkMessageLength, type Walk } from './walk.ts'
 
 /** The number `unscaled` × 10 ^ -`scale`. */
@@ -48,12 +50,14 @@ export function decimalText ({ unscaled, scale }: Decimal): string {
 }
 
 /** Prints a decimal whose unscaled value is in big-endian two's complement. */
-export function shownDecimal (bytes: Buffer, scale: number, walk: Walk): string {
-  if (bytes.length > decimalBytesMax || !isScale(scale)) walk.fail(`the decimal has more than ${digitsMax} digits`)
+export function shownDecimal (bytes: Buffer, scale: number, walk: Walk): Decoded {
+  if (bytes.length > decimalBytesMax || !isScale(scale)) {
+    return walk.unreadable(`the decimal has more than ${digitsMax} digits`)
+  }
   const text = decimalText({ unscaled: BigInt.asIntN(8 * bytes.length, BigInt(`0x0${bytes.toString('hex')}`)), scale })
   // A large scale makes a long text from one byte.
   walk.count(text.length >> 6)
-  return text
+  return new Typed(numberType, text)
 }
 
 /** Returns big-endian two's complement in `sizeMin` bytes, or in more if the value needs them. */
@@ -84,15 +88,17 @@ export function floatFrom (value: unknown, type: 'float' | 'double', walk: Walk)
 }
 
 /** JSON has no numbers for NaN and the infinities. */
-export const shownDouble = (value: number): number | string => Number.isFinite(value) ? value : String(value)
+const inJson = (value: number): number | string => Number.isFinite(value) ? value : String(value)
 
-/** Returns a short number that gives the same 32 bits, such as 0.1 for 0.10000000149011612. */
-export function shownFloat (value: number): number | string {
+export const shownDouble = (value: number): Decoded => new Typed(doubleType, value, inJson(value))
+
+/** Shows a short number that gives the same 32 bits, such as 0.1 for 0.10000000149011612. */
+export function shownFloat (value: number): Decoded {
   for (let digits = 6; digits <= 9; digits++) {
     const short = Number(value.toPrecision(digits))
-    if (Object.is(Math.fround(short), value)) return shownDouble(short)
+    if (Object.is(Math.fround(short), value)) return new Typed(floatType, value, inJson(short))
   }
-  return shownDouble(value)
+  return new Typed(floatType, value, inJson(value))
 }
 
 export const booleanFrom = (value: unknown, walk: Walk): boolean =>
@@ -103,22 +109,28 @@ export function textFrom (value: unknown, walk: Walk): string {
   return value.isWellFormed() ? value : walk.fail('the string contains half of a surrogate pair')
 }
 
-export function shownText (bytes: Uint8Array, walk: Walk): string {
+export function shownText (bytes: Uint8Array, walk: Walk): string | Incomplete {
   checkMessageLength(bytes.length)
-  return isUtf8(bytes) ? bufferOf(bytes).toString() : walk.fail('the string is not valid UTF-8')
+  if (isUtf8(bytes)) return bufferOf(bytes).toString()
+  // It is shown twice, and its text takes two bytes for each character.
+  checkMessageLength(4 * bytes.length)
+  const known = Object.entries({ text: bufferOf(bytes).toString(), base64: shownBytes(bytes) })
+  return walk.unreadable('the string is not valid UTF-8', known, { isLoss: false })
 }
+
+/** A key that is not UTF-8 is followed by its bytes, which keep it apart from similar ones. */
+export const shownKey = (key: Decoded): string =>
+  key instanceof Incomplete ? `${key.get('text')} (${key.get('base64')})` : String(shownOf(key))
+
+export const withBadKey = (entries: Map<string, Decoded>, walk: Walk): Decoded =>
+  walk.unreadable('a key is not valid UTF-8', entries, { isLoss: false })
 
 export function shownBytes (bytes: Uint8Array): string {
   checkMessageLength(bytes.length)
   return bufferOf(bytes).toString('base64')
 }
 
-/** Accepts both alphabets of base64, with or without padding. `Buffer.from` alone would skip other characters. */
-export function bytesFrom (value: unknown, walk: Walk): Buffer {
-  if (typeof value === 'string') {
-    const bytes = Buffer.from(value, 'base64')
-    const plain = value.replace(/==?$/, '').replaceAll('+', '-').replaceAll('/', '_')
-    if (bytes.toString('base64url') === plain) return bytes
-  }
-  return walk.expected('bytes in base64', value)
-}
+export const typedBytes = (bytes: Uint8Array): Decoded => new Typed(bytesType, shownBytes(bytes))
+
+export const bytesFrom = (value: unknown, walk: Walk): Buffer =>
+  (typeof value === 'string' ? parseBase64(value) : undefined) ?? walk.expected('bytes in base64', value)

@@ -2,11 +2,14 @@
 import { digitsOf, parseExactly } from '../../base/text/exact-json.ts'
 import { suggestion } from '../../base/text/nearest.ts'
 import { CodecError, codecLimits } from '../codec.ts'
+import { type Decoded, Incomplete, type Reading, Typed } from './decoded.ts'
 
 const { depthMax, valuesMax, messageLengthMax } = codecLimits
+/** Each flaw takes time and memory. After this many, a reader gives up the message's current field as a whole. */
+const flawsMax = 1000
 
-/** Objects are maps, which keep the order of their keys and accept `__proto__`. Numbers are finite. */
-export type Decoded = null | boolean | number | bigint | string | Decoded[] | Map<string, Decoded>
+/** Under this key, JSON says why a value could not be read in full. */
+export const unreadableKey = '@unreadable'
 
 export type JsonObject = Readonly<Record<string, unknown>>
 
@@ -25,6 +28,10 @@ export class Misfit {
 
 export class Walk {
   readonly path: Step[] = []
+  flaw: Reading['flaw']
+  loss: Reading['loss']
+  restBytes = 0
+  #flaws = 0
   #valuesLeft: number
 
   constructor (values: number) {
@@ -58,6 +65,26 @@ export class Walk {
     return keys
   }
 
+  /** Marks the current value as unreadable, apart from what is `known` of it. */
+  unreadable (reason: string, known: Iterable<[string, Decoded]> = [], { isLoss = true } = {}): Incomplete {
+    if (++this.#flaws > flawsMax) throw new CodecError(`the message has more than ${flawsMax} unreadable parts`)
+    return this.#marked(explained(this.path, reason), known, isLoss)
+  }
+
+  /** Marks the value at `depth`, whose reading has thrown. Only the whole message recovers from exceeding a bound. */
+  recover (error: unknown, depth: number, known: Iterable<[string, Decoded]> = []): Incomplete {
+    const isMisfit = error instanceof Misfit
+    if (depth === 0 ? !isMisfit && !(error instanceof CodecError) : !isMisfit || ++this.#flaws > flawsMax) throw error
+    this.path.length = depth
+    return this.#marked(isMisfit ? explained(error.path, error.reason()) : (error as Error).message, known, true)
+  }
+
+  #marked (reason: string, known: Iterable<[string, Decoded]>, isLoss: boolean): Incomplete {
+    this.flaw ??= reason
+    if (isLoss) this.loss ??= reason
+    return new Incomplete(reason, known).set(unreadableKey, reason)
+  }
+
   fail (reason: string): never {
     throw new Misfit(this.path, () => reason)
   }
@@ -72,8 +99,17 @@ export class Walk {
   }
 }
 
-/** Returns what `read` decodes as JSON. @throws CodecError */
-export const decoding = (read: (walk: Walk) => Decoded): string => printed(walking(valuesMax, read))
+/** Returns what `read` decodes. @throws CodecError  if no part of the message is readable */
+export const decoding = (read: (walk: Walk) => Decoded): Reading =>
+  walking(valuesMax, walk => {
+    const value = read(walk)
+    const { flaw, loss, restBytes } = walk
+    if (loss !== undefined && isEmpty(value)) throw new CodecError(loss)
+    return { json: printed(value), value, flaw, loss, restBytes }
+  })
+
+const isEmpty = (value: Decoded): boolean =>
+  value instanceof Incomplete && value.entries().every(([name, inner]) => name === unreadableKey || isEmpty(inner))
 
 /** Parses JSON for `write`, which may do more work than a reader because it tries branches. @throws CodecError */
 export function encoding (json: string, write: (value: unknown, walk: Walk) => Uint8Array): Uint8Array {
@@ -114,10 +150,14 @@ function walking<Result> (values: number, visit: (walk: Walk) => Result): Result
     return visit(new Walk(values))
   } catch (error) {
     if (!(error instanceof Misfit)) throw error
-    const steps = error.path.map(step => /^[a-z_]\w{0,99}$/i.test(String(step)) ? `.${step}` : `[${described(step)}]`)
-    const place = shortened(steps.join('').replace(/^\./, ''), 300)
-    throw new CodecError(`${place}${place && ': '}${shortened(error.reason(), 600)}`)
+    throw new CodecError(explained(error.path, error.reason()))
   }
+}
+
+function explained (path: readonly Step[], reason: string): string {
+  const steps = path.map(step => /^[a-z_]\w{0,99}$/i.test(String(step)) ? `.${step}` : `[${described(step)}]`)
+  const place = shortened(steps.join('').replace(/^\./, ''), 300)
+  return `${place}${place && ': '}${shortened(reason, 600)}`
 }
 
 function printed (root: Decoded): string {
@@ -127,6 +167,7 @@ function printed (root: Decoded): string {
       checkMessageLength(json.length + value.length)
       json += JSON.stringify(value)
     } else if (value === null || typeof value !== 'object') json += Object.is(value, -0) ? '-0.0' : String(value)
+    else if (value instanceof Typed) print(value.shown)
     else {
       const isArray = Array.isArray(value)
       let separator = ''

@@ -49,6 +49,7 @@ interface ActionProps<Result, Preview> {
   readonly preview?: (values: Values) => Call<Preview>
   readonly showPreview?: (preview: Preview) => ComponentChildren
   readonly done: (result: Result, values: Values) => string
+  readonly warning?: (result: Result) => string | undefined
   /** Returns the URL of the page to open after the action has succeeded. */
   readonly next?: (values: Values, result: Result) => string
   readonly children?: ComponentChildren | ((values: Values) => ComponentChildren)
@@ -90,6 +91,7 @@ export function Action<Result, Preview> (props: ActionProps<Result, Preview>): V
       const result = await send(props.call(sent), undefined, text => {
         warning = text
       })
+      warning ??= props.warning?.(result)
       announce(props.done(result, sent))
       // The user may have closed this dialog and opened another while the request was in flight.
       if (form.current !== null) {

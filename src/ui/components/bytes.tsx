@@ -22,7 +22,13 @@ export const isWhole = ({ key, value, headers }: Message): boolean =>
 
 /** Shows the start of a key, value or job body on one line, for a table cell. */
 export function Excerpt ({ bytes }: { bytes: Payload | null }): VNode {
-  if (bytes?.decoded !== undefined) return <Excerpt bytes={bytes.decoded} />
+  if (bytes?.decoded !== undefined) {
+    return <>
+      {bytes.decodeWarning !== undefined && <Badge tone='warning'>in part</Badge>}
+      <Excerpt bytes={bytes.decoded} />
+      {bytes.rest !== undefined && <span class='muted'>@{bytes.rest}</span>}
+    </>
+  }
   if (bytes === null || bytes.size === 0) return <span class='muted'>{bytes === null ? 'null' : 'empty'}</span>
   return <>
     {bytes.decodeError === undefined
@@ -41,11 +47,11 @@ export function DecodeErrors ({ of }: { of: ReadonlyArray<Payload | null> }): VN
 
 const formatNames = { avro: 'Avro', protobuf: 'Protobuf', json: 'JSON' }
 
-function summaryOf ({ size: bytes, base64, schema }: Payload): string {
+function summaryOf ({ size: bytes, base64, schema, rest }: Payload): string {
   const facts = schema === undefined
     ? [base64 !== undefined && 'not UTF-8']
     : [schema.name, `${schema.format === undefined ? '' : `${formatNames[schema.format]} `}schema ${schema.id}`]
-  return [size(bytes), ...facts].filter(Boolean).join(', ')
+  return [size(bytes), ...facts, rest && `followed by ${rest}`].filter(Boolean).join(', ')
 }
 
 type View = 'json' | 'text' | 'hex'
@@ -87,6 +93,8 @@ export function BytesView (
       </div>
     </div>
     <DecodeErrors of={[bytes]} />
+    {bytes.decodeWarning !== undefined &&
+      <Notice tone='warning' title='Decoded in part.'>{bytes.decodeWarning}</Notice>}
     <Code label={label} text={view === 'hex' ? shown : text}>
       {view === 'json'
         ? tokens?.map(({ kind, text }, index) =>

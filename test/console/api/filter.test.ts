@@ -13,7 +13,9 @@ t.test('conditions compare decoded numbers and times exactly', async t => {
     ['"2026-12-31T18:00:00.120Z"', '>2026-12-31T18:00:00Z =2026-12-31T18:00:00.12Z >2026-12-31', '>20']
   ]
   for (const [json, holding, failing] of cases) {
-    const holds = (test: string): boolean => filtersOf({ json: [`a${test}`] })[0]!.decoded!.value!(`{"a":${json}}`)
+    const holds = (test: string): boolean =>
+      filtersOf({ json: [`a${test}`] })[0]!.decoded!.value!({ reading: { json: `{"a":${json}}`, restBytes: 0 } }) ===
+      true
     t.equal(`${holding} ${failing}`.split(' ').filter(holds).join(' '), holding, json)
   }
 })

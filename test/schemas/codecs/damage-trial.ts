@@ -67,16 +67,16 @@ export async function damageMessages (format: Format, count: number) {
     const value = Buffer.concat([prefixOf(1), damaged(bytes, chance)])
     const before = process.threadCpuUsage()
     const frame = frameOf({ key: null, value, headers: [] }, 'value')!
-    const { json, error, schema: { name } = {} } = decodeFrame(schema, frame)
+    const { json, warning, error = warning, schema: { name } = {} } = decodeFrame(schema, frame)
     const { user, system } = process.threadCpuUsage(before)
     report.totalMs += (user + system) / 1000
     report.slowestMs = Math.max(report.slowestMs, (user + system) / 1000)
-    report[json === undefined ? 'refused' : 'stillValid']++
-    if (json === undefined) assert.ok(error!.length < 1000)
+    report[error !== undefined ? 'refused' : 'stillValid']++
+    if (error !== undefined) assert.ok(error.length < 1000)
     else {
       const { decode, encode } = schema.message(name)
       try {
-        assert.deepEqual(JSON.parse(decode(encode(json))), JSON.parse(json))
+        assert.deepEqual(JSON.parse(decode(encode(json!))), JSON.parse(json!))
       } catch (error) {
         // A decimal beyond its precision is shown, but never written.
         if (!/digits before the point/.test(String(error))) throw new Error(`cannot send ${json}`, { cause: error })

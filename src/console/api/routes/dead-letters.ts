@@ -7,7 +7,8 @@ import { choiceOf } from '../../../client/retries/dead-letters.ts'
 import type { DeadLetter } from '../../../client/retries/failed-message.ts'
 import { findDeadLetters } from '../../../client/retries/find-dead-letters.ts'
 import { type RetryNames, retryNames, retryOf } from '../../../client/retries/retry-names.ts'
-import { contentOf, keyTest } from '../../../schemas/wire.ts'
+import { TypedKey } from '../../../schemas/typed-key.ts'
+import { contentOf } from '../../../schemas/wire.ts'
 import { messageMemory, settlementMemory, unpackedBytesMax } from '../../memory-pool.ts'
 import type { RouteContext } from '../../route-context.ts'
 import { pageBytesMax, sizeOf } from '../bytes.ts'
@@ -17,7 +18,7 @@ import { invalid, notFound, problemOf } from '../problem.ts'
 import { route } from '../route.ts'
 import type { Gap } from '../schemas/common.ts'
 import * as schemas from '../schemas/dead-letters.ts'
-import { undecodedGap } from '../search/matches.ts'
+import { misfitGaps, undecoded, Unjudged } from '../search/unjudged.ts'
 import { explainDenial } from '../survey/rights.ts'
 import { largest, Survey } from '../survey/survey.ts'
 
@@ -53,7 +54,7 @@ export const deadLetterRoutes = [
 
   route(schemas.listLetters, async (context, { params, query }) => {
     const contents = new Contents(context, params.topic, query)
-    const { isChosen, incomplete } = choice(query, contents)
+    const { isChosen, gaps } = choice(query, contents)
     const [after = ''] = query.cursor === undefined ? [] : keyIn(query.cursor)
     // Dead letters from different partitions arrive unsorted, so read them all to find the first ones after the cursor.
     const page: Array<{ key: string, bytes: number, letter: schemas.DeadLetter }> = []
@@ -78,23 +79,23 @@ export const deadLetterRoutes = [
       }
     }
     const cursor = beyond === 'z' ? null : cursorOf(page.at(-1)!.key)
-    return { items: page.map(({ letter }) => letter), cursor, incomplete }
+    return { items: page.map(({ letter }) => letter), cursor, incomplete: gaps() }
   }),
 
   route(schemas.settleLetters, async (context, { params, body: { all = false, dryRun, ...filter } }) => {
     if (all === Object.values(filter).some(value => value !== undefined)) {
       throw invalid('choose the letters with either {"all": true} or a filter: ids, key, error or pattern')
     }
-    const { isChosen, incomplete } = choice(filter, new Contents(context, params.topic, {}))
+    const { isChosen, gaps } = choice(filter, new Contents(context, params.topic, {}))
     const box = new DeadLetterBox(context.parts, await find(context, params))
     if (!dryRun) {
       await settlementMemory.reserve(context, unpackedBytesMax, { waitMs: settlementWaitMs })
-      return { executed: true, count: await box.settle(params.action, isChosen, context.signal), incomplete }
+      return { executed: true, count: await box.settle(params.action, isChosen, context.signal), incomplete: gaps() }
     }
     await messageMemory.reserve(context, unpackedBytesMax)
     let count = 0
     for await (const letter of box.letters(context.signal)) if (await isChosen(letter)) count++
-    return { executed: false, count, incomplete }
+    return { executed: false, count, incomplete: gaps() }
   })
 ]
 
@@ -116,21 +117,20 @@ const patternOf = (error: string | null): string =>
     .replace(/\b[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}\b|\b(?=[a-f]*\d)[0-9a-f]{8,}\b/gi, '#')
     .replace(/(?<!(?:HTTP|status|code):? \d*)\d+/gi, '#').toWellFormed()
 
-/** `incomplete` gets an entry once `isChosen` has met a key that it could not decode. */
+/** `gaps` counts the keys that `isChosen` could not judge. */
 function choice (
   { ids, key, error, pattern }: Parameters<typeof choiceOf>[0] & { key?: string, pattern?: string },
   contents: Contents
-): { isChosen: AsyncChoice, incomplete: Gap[] } {
-  const [passes, hasKey, isDecodedKey] = [choiceOf({ ids, error }), choiceOf({ key }), keyTest(key ?? '')]
-  const incomplete: Gap[] = []
+): { isChosen: AsyncChoice, gaps: () => Gap[] } {
+  const [passes, typed, unjudged] = [choiceOf({ ids, error }), new TypedKey(key ?? ''), new Unjudged()]
   const isChosen: AsyncChoice = async letter => {
     if (!passes(letter) || (pattern !== undefined && patternOf(letter.error) !== pattern)) return false
-    if (hasKey(letter)) return true
-    const { json, doubt, error: reason = doubt } = await contents.decode(contentOf(letter), 'key') ?? {}
-    if (reason !== undefined) incomplete[0] ??= undecodedGap(`the key of letter ${letter.id}`, reason)
-    return json !== undefined && isDecodedKey(json)
+    if (key === undefined || typed.hasBytes(letter.key)) return true
+    const verdict = typed.judge(await contents.decode(contentOf(letter), 'key') ?? {})
+    if (typeof verdict === 'string') unjudged.add(undecoded, `the key of letter ${letter.id}: ${verdict}`)
+    return verdict === true
   }
-  return { isChosen, incomplete }
+  return { isChosen, gaps: () => [...unjudged.gaps, ...misfitGaps(typed.misfit)] }
 }
 
 /** Counts a group's dead letters by kind of error. Returns an empty list if the caller may not read them. */

@@ -4,11 +4,12 @@ import type { Isolation } from '../../../client/cluster/isolation.ts'
 import { conditionNames, conditionsProblem, partitionChoosers } from '../../../client/delayed/delay-conditions.ts'
 import type { SentMessage } from '../../../client/producer/message-to-send.ts'
 import { systemClock } from '../../../base/clock.ts'
-import { messageMemory } from '../../memory-pool.ts'
+import { keyWarning, type NewKey, notCompared } from '../../../schemas/stored-keys.ts'
+import { messageMemory, unpackedBytesMax } from '../../memory-pool.ts'
 import type { RouteContext } from '../../route-context.ts'
 import { attachment, headersFrom } from '../bytes.ts'
 import { Contents } from '../contents.ts'
-import { payloadsFor } from '../payloads.ts'
+import { hasSubject, payloadsFor } from '../payloads.ts'
 import { invalid, notFound, ProblemError, problemOf, Refusal } from '../problem.ts'
 import { route } from '../route.ts'
 import * as schemas from '../schemas/messages.ts'
@@ -25,15 +26,30 @@ export const messageRoutes = [
   }),
 
   route(schemas.produceBatch, async (context, { params: { topic }, body }) => {
-    const bytesOf = payloadsFor(context, topic)
-    const sends = await Array.fromAsync(body.messages, async ({ key = null, value, headers, ...sending }, index) => {
-      const content = { key: await bytesOf(key, 'key', index), value: await bytesOf(value, 'value', index) }
-      return prepare(context, { topic, ...content, headers: headersFrom(headers) }, sending)
+    const encode = payloadsFor(context, topic)
+    let tombstone: NewKey | undefined
+    const sends = await Array.fromAsync(body.messages, async (message, index) => {
+      const { key: givenKey = null, value: givenValue, headers: givenHeaders, schemaIdIn, ...sending } = message
+      const key = await encode(givenKey, 'key', index, schemaIdIn)
+      const value = await encode(givenValue, 'value', index, schemaIdIn)
+      const headers = headersFrom(givenHeaders)
+      for (const id of [...key.headers, ...value.headers]) headers[id.key] = [id.value]
+      if (givenValue === null && hasSubject(givenKey)) {
+        tombstone ??= {
+          topic,
+          partition: sending.partition,
+          key: key.bytes as Uint8Array,
+          value: null,
+          headers: key.headers
+        }
+      }
+      return prepare(context, { topic, key: key.bytes, value: value.bytes, headers }, sending)
     })
+    const warning = tombstone && await warningFor(context, tombstone)
     const outcomes = await Promise.allSettled(sends.map(async send => await send()))
     const results = outcomes.map(outcome => outcome.status === 'fulfilled' ? outcome.value : problemOf(outcome.reason))
     const problems = results.filter(result => 'status' in result)
-    if (problems.length === 0) return { results: results as schemas.Sent[] }
+    if (problems.length === 0) return { results: results as schemas.Sent[], warning }
     const worst = problems.find(({ code }) => code === 'OUTCOME_UNKNOWN') ?? problems[0]!
     const detail = `${problems.length} of ${results.length} messages failed: ${worst.detail}`
     throw new ProblemError({ ...worst, detail, results })
@@ -70,7 +86,17 @@ export const messageRoutes = [
   })
 ]
 
-type Sending = Omit<schemas.NewMessage, 'key' | 'value' | 'headers'>
+async function warningFor (context: RouteContext, tombstone: NewKey): Promise<string | undefined> {
+  const warning = await messageMemory.reserve(context, unpackedBytesMax).then(
+    async () => await keyWarning(context.cluster, tombstone, 'the place of the id (schemaIdIn)'),
+    () => notCompared
+  )
+  messageMemory.keep(context, 0)
+  context.signal.throwIfAborted()
+  return warning
+}
+
+type Sending = Omit<schemas.NewMessage, 'key' | 'value' | 'headers' | 'schemaIdIn'>
 
 /** Validates a message and returns a function that sends it, so that a batch can be validated before any send. */
 function prepare ({ client }: RouteContext, content: RawMessage, sending: Sending): () => Promise<schemas.Sent> {

@@ -58,7 +58,7 @@ export const scheduleRoutes = [
 
   route(schemas.setTopicSchedule, async (context, { params: { topic, name }, body }) => {
     const { key: givenKey = null, value, headers, partition, ...timing } = body
-    const key = await payloadsFor(context, topic)(givenKey, 'key')
+    const { bytes: key } = await payloadsFor(context, topic)(givenKey, 'key')
     const message = { topic, partition, key, value: bytesFrom(value), headers: headersFrom(headers) }
     return show(await context.client.delayedProducer().setSchedule(name, message, timing))
   }),

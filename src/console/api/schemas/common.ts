@@ -121,6 +121,8 @@ export const payload = v.object({
     format: v.optional(v.picklist(['avro', 'protobuf', 'json'])),
     name: v.optional(doc(v.string(), 'The name of the record or message.'))
   })),
+  rest: v.optional(doc(v.string(), "What follows `decoded`: a key's window, or other bytes in hexadecimal.")),
+  decodeWarning: v.optional(doc(v.string(), 'Why `decoded` lacks a part.')),
   decodeError: v.optional(doc(v.string(), 'Why there is no `decoded`.'))
 })
 export type Payload = Shape<typeof payload>
@@ -137,7 +139,11 @@ export const showing = {
   truncate: v.optional(doc(whole(1), 'Includes at most this many bytes of each key, value and header.'))
 }
 
-export const gap = v.object({ code: v.string(), detail: v.string() })
+export const gap = v.object({
+  code: v.string(),
+  detail: v.string(),
+  messages: v.optional(doc(v.number(), 'How many messages a search has passed without judging them.'))
+})
 export type Gap = Shape<typeof gap>
 export const incomplete = doc(v.array(gap), 'What is missing from this response, and why. Empty if nothing is.')
 

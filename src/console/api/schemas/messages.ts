@@ -52,7 +52,7 @@ const sending = {
 const subject = {
   subject: doc(text(1), 'The subject of the schema registry with which the JSON is encoded.'),
   version: v.optional(doc(int32(1), "The subject's version; the latest by default.")),
-  messageType: v.optional(doc(text(1), "The name of a Protobuf message; the schema's first by default."))
+  messageType: v.optional(doc(text(1), 'A Protobuf message (by default the first), or a branch of an Avro union.'))
 }
 const bySubject = v.union([
   v.strictObject({ ...subject, json: v.unknown() }),
@@ -64,6 +64,7 @@ const payloadIn = v.union([bytesIn, bySubject], `${bytesIn.message}, or {"subjec
 export const newMessage = v.strictObject({
   value: v.nullable(payloadIn),
   key: v.optional(v.nullable(payloadIn)),
+  schemaIdIn: v.optional(doc(v.picklist(['prefix', 'header']), "Where a subject's id goes; `prefix` by default.")),
   headers: v.optional(
     v.union([
       v.array(v.strictObject({ name: text(), value: v.nullable(bytesIn) })),
@@ -103,11 +104,12 @@ export const produceBatch = endpoint({
   path: '/topics/:topic/messages/batch',
   summary: 'Send several messages',
   description: 'A batch is not atomic. If some messages fail, the problem has the outcome of each in `results`. ' +
-    'A key or value such as `{"subject": "orders-value", "json": …}` is encoded with that schema of the registry.',
+    'A key or value such as `{"subject": "orders-value", "json": …}` is encoded with that schema of the registry. ' +
+    'If the first tombstone with such a key differs from the stored keys, `warning` says how.',
   right: 'Write on the topic',
   params: ofTopic,
   body: v.strictObject({ messages: v.pipe(v.array(newMessage), v.minLength(1), v.maxLength(10_000)) }),
-  response: v.object({ results: v.array(sent) })
+  response: v.object({ results: v.array(sent), warning: v.optional(v.string()) })
 })
 
 const subjects = v.object({ key: v.nullable(v.string()), value: v.nullable(v.string()) })
@@ -157,7 +159,7 @@ export const ranging = {
 export const searchResult = v.object({
   items: v.array(message),
   cursor: doc(v.string(), 'Continues after this page. With `order=oldest` it later finds new messages too.'),
-  done: doc(v.boolean(), 'Whether nothing is left to search.'),
+  done: doc(v.boolean(), 'Whether nothing is left to search. See `incomplete` for what was passed over.'),
   stoppedBy: v.picklist(['end', 'limit', 'time', 'bytes']),
   covered: doc(
     v.array(v.object({ partition: v.number(), start: v.number(), end: v.number() })),
@@ -174,7 +176,8 @@ export const searchMessages = endpoint({
   path: '/topics/:topic/messages',
   summary: 'Read or search messages',
   description: 'A message must pass all filters. A search stops after 5 s or 256 MiB; repeat it with the `cursor` ' +
-    'until it is `done`. With `wait`, a request that finds nothing waits for new messages.',
+    'until it is `done`. It is complete only if no page has an entry in `incomplete`, where `messages` counts those ' +
+    'that it could not judge. With `wait`, a request that finds nothing waits for new messages.',
   right: 'Read on the topic',
   params: ofTopic,
   query: { ...ranging, ...paging(100), wait: v.optional(duration('60s'), 0) },
@@ -204,7 +207,7 @@ export const exportMessages = endpoint({
   description: 'A CSV cell that a spreadsheet would take for a formula gets an apostrophe in front. A download that ' +
     'cannot be completed is cut off, so that it never looks complete. With `undecoded=skip`, the header ' +
     '`RingMQ-Incomplete` is `UNDECODED_MESSAGE` if messages are left out, or `UNKNOWN` if the download begins before ' +
-    'the search has ended.',
+    'the search has ended. `RingMQ-Skipped` has their number, with a `+` if more may follow.',
   right: 'Read on the topic',
   params: ofTopic,
   query: {
@@ -214,7 +217,7 @@ export const exportMessages = endpoint({
     undecoded: v.optional(
       doc(
         v.picklist(['fail', 'skip']),
-        'What to do if a filter cannot decode a message. The default is `fail` with a schema registry, else `skip`.'
+        'What to do if a filter cannot judge a message. The default is `fail` with a schema registry, else `skip`.'
       )
     )
   },

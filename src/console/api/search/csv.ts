@@ -20,7 +20,7 @@ export function addCsvLine (output: Output, message: Message, withDecoded: boole
   output.add(',"').addJson(headers, doubleQuotes).add('"')
   if (withDecoded) {
     for (const part of [key, value]) addBytes(part?.decoded)
-    addCell(output, value?.decodeError ?? key?.decodeError ?? '')
+    addCell(output, value?.decodeError ?? key?.decodeError ?? value?.decodeWarning ?? key?.decodeWarning ?? '')
   }
   output.add('\r\n')
 }

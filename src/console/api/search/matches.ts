@@ -9,13 +9,14 @@ import {
 } from '../../../client/reader/fetched-messages.ts'
 import { batchBytesOf, maxTimestampOf, nextOffsetOf } from '../../../record/record-batch.ts'
 import type { Decoding } from '../../../schemas/schema.ts'
+import type { Verdict } from '../../../schemas/typed-key.ts'
 import { frameOf, mayHaveFrames, type Part } from '../../../schemas/wire.ts'
 import { unpackedBytesMax } from '../../memory-pool.ts'
 import { shortBytesMax } from '../bytes.ts'
 import type { Contents } from '../contents.ts'
-import type { Gap } from '../schemas/common.ts'
 import type { Message } from '../schemas/messages.ts'
-import type { Filter } from './filter.ts'
+import { type Filter, tooLarge } from './filter.ts'
+import { undecoded, type Unjudged } from './unjudged.ts'
 
 limitReading({ unpackedBytesMax, headersMax: 20_000 })
 
@@ -35,16 +36,9 @@ export interface SearchedBatch {
 export interface Matching {
   readonly filters: readonly Filter[]
   readonly contents: Contents
-  /** Reports offsets that may have matched, but could not be read. */
-  onSkip(skipped: Gap & { readonly offsets: number }): void
+  /** Reports messages that may have matched, in their order among the matches. */
+  readonly onSkip: Unjudged['add']
 }
-
-export const undecoded = 'UNDECODED_MESSAGE'
-
-export const undecodedGap = (example: string, reason: string): Gap => ({
-  code: undecoded,
-  detail: `some messages could not be decoded for the search, such as ${example}: ${reason}`
-})
 
 /** Whether the result of a search can depend on decoded keys or values. */
 export const decodesFor = (filters: readonly Filter[], contents: Contents): boolean =>
@@ -74,50 +68,56 @@ async function* matchesIn (
 ): AsyncGenerator<ReceivedMessage> {
   const { filters, contents, onSkip } = matching
   let decodes = decodesFor(filters, contents)
+  let nextOffset = batch.offset
   const messages = messagesIn(batch, ({ first, last, reason }) => {
-    const detail = `offsets ${first} to ${last} of partition ${batch.partition} cannot be decoded: ${reason}`
-    onSkip({ code: 'CORRUPT_MESSAGE', detail, offsets: last - first + 1 })
+    const example = `offsets ${first} to ${last} of partition ${batch.partition}, which cannot be decoded: ${reason}`
+    const count = Math.min(last + 1, batch.end) - Math.max(first, nextOffset)
+    if (count > 0) onSkip('CORRUPT_MESSAGE', example, count)
   }, records => {
     onSize(records.length)
     decodes &&= mayHaveFrames(records)
     return filters.every(filter => (decodes && filter.decoded !== undefined) || filter.mayMatch(bufferOf(records)))
   })
   for (const message of messages) {
-    const isMatch = decodes && (frameOf(message, 'value') ?? frameOf(message, 'key')) !== undefined
-      ? await matchesDecoded(message, batch.partition, matching)
-      : filters.every(filter => filter.matches(message))
-    if (isMatch) yield message
-    else if (
-      filters.some(one => one.isTooLarge?.(message)) &&
-      filters.every(one => one.isTooLarge?.(message) || one.matches(message))
-    ) {
-      const detail = `offset ${message.offset} of partition ${batch.partition} is too large to search as JSON`
-      onSkip({ code: 'MESSAGE_TOO_LARGE', detail, offsets: 1 })
+    nextOffset = message.offset + 1
+    const verdict = decodes && (frameOf(message, 'value') ?? frameOf(message, 'key')) !== undefined
+      ? await judgeDecoded(message, matching)
+      : judge(message, filters)
+    if (verdict === true) yield message
+    else if (verdict !== false) {
+      const code = verdict === tooLarge ? 'MESSAGE_TOO_LARGE' : undecoded
+      onSkip(code, `offset ${message.offset} of partition ${batch.partition}: ${verdict}`)
     }
   }
 }
 
-/** Decodes only the parts that the result depends on, and reports a failure only if the message might have matched. */
-async function matchesDecoded (message: ReceivedMessage, partition: number, matching: Matching): Promise<boolean> {
-  const decodings: Partial<Record<Part, Decoding | undefined>> = {}
-  let reason: string | undefined
-  for (const filter of matching.filters) {
-    let isMatch = filter.matches(message)
-    let failure: string | undefined
-    for (const part of ['value', 'key'] as const) {
-      const matches = filter.decoded?.[part]
-      if (isMatch || matches === undefined) continue
-      const { json, error, doubt } = (decodings[part] ??= await matching.contents.decode(message, part)) ?? {}
-      isMatch = json !== undefined && matches(json)
-      failure ??= error ?? (filter.decoded?.value === undefined ? doubt : undefined)
-    }
-    if (isMatch) continue
-    if (failure === undefined) return false
-    reason = failure
+/** One filter that fails decides, even if another cannot judge the message. */
+function judge (message: ReceivedMessage, filters: readonly Filter[]): Verdict {
+  let all: Verdict = true
+  for (const filter of filters) {
+    const verdict = filter.matches(message)
+    if (verdict === false) return false
+    if (verdict !== true) all = verdict
   }
-  if (reason === undefined) return true
-  matching.onSkip({ ...undecodedGap(`offset ${message.offset} of partition ${partition}`, reason), offsets: 1 })
-  return false
+  return all
+}
+
+/** Like {@link judge}. It decodes only the parts that the result depends on. */
+async function judgeDecoded (message: ReceivedMessage, { filters, contents }: Matching): Promise<Verdict> {
+  const decodings: Partial<Record<Part, Decoding | undefined>> = {}
+  let all: Verdict = true
+  for (const filter of filters) {
+    let verdict = filter.matches(message)
+    for (const part of ['value', 'key'] as const) {
+      const judgePart = filter.decoded?.[part]
+      if (verdict === true || judgePart === undefined) continue
+      const decoding = decodings[part] ??= await contents.decode(message, part)
+      verdict = (decoding && judgePart(decoding)) || verdict
+    }
+    if (verdict === false) return false
+    if (verdict !== true) all = verdict
+  }
+  return all
 }
 
 /** Copies a message, so that its batch can be freed. A part that makes up most of a large batch stays in it. */

@@ -2,14 +2,22 @@
 import type { FetchedBatches } from '../../../client/reader/fetched-messages.ts'
 import { sizeOf } from '../bytes.ts'
 import { type Found, kept, type Matching, searchBatches } from './matches.ts'
+import { Unjudged } from './unjudged.ts'
 
 /** The state that is shared by the scans of all partitions in one search. */
-export interface ScanContext extends Matching {
+export interface ScanContext extends Omit<Matching, 'onSkip'> {
+  /** Has only the messages that the scans' positions have passed, so that no other page counts them again. */
+  readonly unjudged: Unjudged
   readonly isBackwards: boolean
   /** Returns batches from `offset` on, or undefined if the partition cannot be read. */
   fetch(partition: number, offset: number, maxBytes: number): Promise<Uint8Array | undefined>
   /** Counts the decompressed bytes that were searched. */
   bytes: number
+}
+
+interface Match extends Found {
+  /** What the position passes when this match is taken. */
+  skipped?: Unjudged | undefined
 }
 
 const [fetchBytesMin, fetchBytesMax] = [16 * 1024, 2 ** 20]
@@ -20,7 +28,7 @@ const growth = 4
 export class PartitionScan {
   readonly partition: number
   /** The matches that `take` has not returned yet, in reverse order so that it can pop the next one. */
-  #matches: Found[] = []
+  #matches: Match[] = []
   /** The offsets that have not been searched; the end is exclusive. */
   #start: number
   #end: number
@@ -66,7 +74,9 @@ export class PartitionScan {
   }
 
   take (): Found {
-    return this.#matches.pop()!
+    const match = this.#matches.pop()!
+    this.#context.unjudged.addAll(match.skipped)
+    return match
   }
 
   /** Drops the matches that `take` has not returned. The next step finds them again. */
@@ -83,9 +93,13 @@ export class PartitionScan {
   }
 
   async #stepOn (limit: number): Promise<void> {
-    const matches: Found[] = []
+    const matches: Match[] = []
+    const onSkip: Matching['onSkip'] = (...skip) => {
+      const unjudged = matches.length === 0 ? this.#context.unjudged : matches.at(-1)!.skipped ??= new Unjudged()
+      unjudged.add(...skip)
+    }
     let [heldBytes, searchedBytes] = [0, 0]
-    for await (const batch of this.#batches(this.#start, this.#end)) {
+    for await (const batch of this.#batches(this.#start, this.#end, onSkip)) {
       let next = batch.nextOffset
       for await (const message of batch.matches) {
         if (matches.length === limit || heldBytes > stepBytes) {
@@ -107,13 +121,16 @@ export class PartitionScan {
   /** Searches backwards. Logs can only be read forwards, so each step reads the range just before the previous one. */
   async #stepBack (limit: number): Promise<void> {
     const from = Math.max(this.#start, this.#end - this.#span)
-    const matches: Found[] = []
+    const matches: Match[] = []
+    let skipped: Unjudged | undefined
+    const onSkip: Matching['onSkip'] = (...skip) => (skipped ??= new Unjudged()).add(...skip)
     let [offset, first, heldBytes, searchedBytes] = [from, 0, 0, 0]
     let timestamp: number | undefined
     while (offset < this.#end) {
-      for await (const batch of this.#batches(offset, this.#end)) {
+      for await (const batch of this.#batches(offset, this.#end, onSkip)) {
         for await (const message of batch.matches) {
-          matches.push({ ...message, partition: this.partition })
+          matches.push({ ...message, partition: this.partition, skipped })
+          skipped = undefined
           heldBytes += sizeOf(message)
           while (matches.length - first > limit || (heldBytes > stepBytes && matches.length - first > 1)) {
             heldBytes -= sizeOf(matches[first]!)
@@ -133,20 +150,23 @@ export class PartitionScan {
       if (this.hasFailed) return
       this.#fetchBytes = Math.min(fetchBytesMax, this.#fetchBytes * 2)
     }
-    this.#matches = matches.slice(first).map(match => kept(this.partition, match))
+    this.#context.unjudged.addAll(skipped)
+    // The next step searches again what precedes the oldest match that is kept.
+    if (first > 0) matches[first]!.skipped = undefined
+    this.#matches = matches.slice(first).map(match => ({ ...kept(this.partition, match), skipped: match.skipped }))
     if (first === 0 && searchedBytes < stepBytes / 2) this.#span *= searchedBytes < stepBytes / 8 ? growth : 2
     this.#end = first > 0 ? this.#matches[0]!.offset : from
     this.#timestamp = first > 0 ? this.#matches[0]!.timestamp : timestamp
   }
 
   /** Yields the batches of one fetch, at least one unless the scan has failed. */
-  async *#batches (offset: number, end: number): ReturnType<typeof searchBatches> {
+  async *#batches (offset: number, end: number, onSkip: Matching['onSkip']): ReturnType<typeof searchBatches> {
     const { partition } = this
     const bytes = await this.#context.fetch(partition, offset, this.#fetchBytes)
     if (bytes === undefined) this.hasFailed = true
     else {
       const fetched: FetchedBatches = { partition, offset, end, bytes }
-      yield* searchBatches(fetched, this.#context)
+      yield* searchBatches(fetched, { ...this.#context, onSkip })
     }
   }
 }

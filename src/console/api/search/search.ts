@@ -12,7 +12,6 @@ import { messageMemory, unpackedBytesMax } from '../../memory-pool.ts'
 import { pageBytesMax, type Showing, sizeOf } from '../bytes.ts'
 import { Contents } from '../contents.ts'
 import { invalid } from '../problem.ts'
-import type { Gap } from '../schemas/common.ts'
 import type { SearchResult } from '../schemas/messages.ts'
 import { logEnd, logStart, offsetsAt } from '../survey/partitions.ts'
 import { explainDenial } from '../survey/rights.ts'
@@ -20,9 +19,10 @@ import { requirePartitions, Survey, topicOf } from '../survey/survey.ts'
 import { arrivals } from './arrivals.ts'
 import { formatCursor, parseCursor, type Positions } from './cursor.ts'
 import { type FilterQuery, filtersOf } from './filter.ts'
-import { type Found, showMessage, undecoded } from './matches.ts'
+import { type Found, showMessage } from './matches.ts'
 import { pace } from './pace.ts'
 import { PartitionScan, type ScanContext } from './partition-scan.ts'
+import { misfitGaps, Unjudged } from './unjudged.ts'
 
 export interface SearchQuery extends FilterQuery, Partial<Showing> {
   readonly decode?: boolean
@@ -56,7 +56,8 @@ export class Search {
     context: RouteContext,
     name: string,
     query: SearchQuery,
-    contents = new Contents(context, name, query)
+    contents = new Contents(context, name, query),
+    unjudged = new Unjudged()
   ): Promise<Search> {
     const topic = await topicOf(context, name).catch((error: unknown) => {
       throw lookupFailure(error, name, 'Read', undefined)
@@ -64,23 +65,25 @@ export class Search {
     if (topic.internal) throw invalid(`topic ${name} is internal, and has no messages that clients can read`)
     // Check the Read permission explicitly, because for an empty topic there is no fetch that the broker could deny.
     await explainDenial(context, 'Read', 'topic', name)
-    const search = new Search(new Survey(context), topic, query, contents)
+    const search = new Search(new Survey(context), topic, query, { contents, unjudged })
     await search.#findRanges(query)
     return search
   }
 
-  private constructor (survey: Survey, topic: TopicInfo, query: SearchQuery, contents: Contents) {
+  private constructor (
+    survey: Survey,
+    topic: TopicInfo,
+    query: SearchQuery,
+    shared: Pick<ScanContext, 'contents' | 'unjudged'>
+  ) {
     this.topic = topic
     this.#survey = survey
     this.#isolation = query.isolation
     this.#context = {
       filters: filtersOf(query),
-      contents,
+      ...shared,
       isBackwards: query.order === 'newest',
       fetch: async (partition, offset, maxBytes) => await this.#fetch(partition, offset, maxBytes),
-      onSkip: ({ code, detail }) => {
-        if (code !== undecoded || !survey.gaps.some(gap => gap.code === code)) survey.note(code, detail)
-      },
       bytes: 0
     }
   }
@@ -186,7 +189,11 @@ export class Search {
         ms: Math.round(systemClock.monotonicMs() - startedMs)
       },
       remaining,
-      incomplete: this.#survey.gaps
+      incomplete: [
+        ...this.#survey.gaps,
+        ...this.#context.unjudged.gaps,
+        ...this.#context.filters.flatMap(({ key }) => misfitGaps(key?.misfit))
+      ]
     }
   }
 
@@ -237,13 +244,12 @@ export async function searchOrWait (
   const waiting = AbortSignal.any([context.signal, timeoutSignal(waitMs)])
   const canWait = waitMs > 0 && query.order !== 'newest' && query.until === undefined
   const contents = new Contents(context, name, query)
-  /** The first gap of each kind among the messages that were passed during the wait. */
-  const passed = new Map<string, Gap>()
+  const unjudged = new Unjudged()
   for (let { cursor } = query;;) {
-    const search = await Search.open(context, name, { ...query, cursor }, contents)
+    const search = await Search.open(context, name, { ...query, cursor }, contents, unjudged)
     const found = await search.page(limit)
     const items = await Array.fromAsync(found.items, one => showMessage(one, contents))
-    const page = { ...found, items, incomplete: [...passed.values(), ...found.incomplete] }
+    const page = { ...found, items }
     const { positions } = search
     if (!canWait || items.length > 0 || !page.done || waiting.aborted) return { page, positions }
     messageMemory.keep(context, 0)
@@ -251,7 +257,6 @@ export async function searchOrWait (
     const { done } = await batches.next()
     await batches.return(undefined)
     if (done === true) return { page, positions }
-    for (const gap of found.incomplete) if (!passed.has(gap.code)) passed.set(gap.code, gap)
     cursor = positions
   }
 }

@@ -15,9 +15,10 @@ import { arrivals } from './arrivals.ts'
 import { addCsvLine, csvHead } from './csv.ts'
 import { formatCursor } from './cursor.ts'
 import { filtersOf } from './filter.ts'
-import { decodesFor, type Found, type Matching, searchBatches, showMessage, undecoded } from './matches.ts'
+import { decodesFor, type Found, searchBatches, showMessage } from './matches.ts'
 import { pace } from './pace.ts'
 import { Search, type SearchQuery } from './search.ts'
+import { misfitGaps, misfitKey, undecoded, Unjudged } from './unjudged.ts'
 
 /** How often an idle stream sends a keep-alive. Proxies close a response that is silent for about a minute. */
 const heartbeatMs = 15_000
@@ -83,19 +84,19 @@ async function* tailEvents (
   const positions = new Map(first)
   const id = (): string => `id: ${formatCursor(topic, positions)}\n`
   const options = { isolation, growthMs: query.partition === undefined ? growthMs : undefined }
-  let [secondEndMs, count] = [0, 0]
+  let [secondEndMs, count, hasWarned] = [0, 0, false]
 
   /** Writes the events for fetched batches from the partition's position on, up to the size of a page. */
   async function read (fetched: FetchedBatches, output: Output): Promise<'end' | 'full' | 'rate'> {
     const { partition } = fetched
-    const skipped = new Map<string, Parameters<Matching['onSkip']>[0]>()
-    const onSkip: Matching['onSkip'] = more =>
-      skipped.set(more.code, { ...more, offsets: more.offsets + (skipped.get(more.code)?.offsets ?? 0) })
+    const unjudged = new Unjudged()
+    const onSkip = unjudged.add.bind(unjudged)
     const rest = { ...fetched, offset: positions.get(partition)! }
     try {
       for await (const { matches, nextOffset } of searchBatches(rest, { filters, contents, onSkip })) {
         if (systemClock.monotonicMs() >= secondEndMs) [secondEndMs, count] = [systemClock.monotonicMs() + 1000, 0]
         for await (const message of matches) {
+          positions.set(partition, message.offset)
           if (output.bytes >= pageBytesMax) return 'full'
           if (++count > rate) return 'rate'
           addEvent(output, 'message', await showMessage({ ...message, partition }, contents))
@@ -107,7 +108,11 @@ async function* tailEvents (
       }
       return 'end'
     } finally {
-      for (const gap of skipped.values()) addEvent(output, 'skipped', gap)
+      const misfits = hasWarned ? [] : filters.flatMap(({ key }) => misfitGaps(key?.misfit))
+      hasWarned ||= misfits.length > 0
+      for (const gap of [...unjudged.gaps, ...misfits]) {
+        addEvent(output, 'skipped', { ...gap, offsets: gap.messages ?? 0 })
+      }
     }
   }
 
@@ -171,7 +176,7 @@ export async function download (context: RouteContext, topic: string, query: Exp
     }
     const { items: { length }, done, incomplete } = await search.page(Math.min(left, 1000), write, waitMs)
     messageMemory.keep(context, output.bytes + search.heldBytes)
-    const gap = incomplete.find(({ code }) => code !== undecoded || !skips)
+    const gap = incomplete.find(({ code }) => code !== misfitKey && (code !== undecoded || !skips))
     if (gap === undefined) return { output, left: done ? 0 : left - length, incomplete }
     const advice = gap.code === undecoded ? '; undecoded=skip leaves them out' : ''
     throw new Refusal(503, gap.code, `the export would be incomplete: ${gap.detail}${advice}`)
@@ -187,8 +192,11 @@ export async function download (context: RouteContext, topic: string, query: Exp
   }
   const type = format === 'csv' ? 'text/csv; charset=utf-8' : 'application/x-ndjson'
   const response = attachment(streamOf(chunks()), type, `${topic}.${format}`)
-  const maySkipLater = skips && firstPage.left > 0 && decodesFor(filtersOf(query), contents)
+  const maySkipLater = skips && firstPage.left > 0 &&
+    (decodesFor(filtersOf(query), contents) || Boolean(query.json?.length))
   const gap = firstPage.incomplete[0]?.code ?? (maySkipLater ? 'UNKNOWN' : undefined)
   if (gap !== undefined) response.headers.set('ringmq-incomplete', gap)
+  const skipped = firstPage.incomplete[0]?.messages
+  if (skipped !== undefined) response.headers.set('ringmq-skipped', `${skipped}${maySkipLater ? '+' : ''}`)
   return response
 }

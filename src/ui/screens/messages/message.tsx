@@ -73,7 +73,7 @@ export function Export (
           options={{ 1000: 'First 1,000', 100000: 'First 100,000', all: 'All' }} />
       </div>
       {decodes && <div class='actions'>
-        <span>If the search cannot decode a message:</span>
+        <span>If the search cannot judge a message:</span>
         <Segments
           label='Undecoded messages'
           value={undecoded}

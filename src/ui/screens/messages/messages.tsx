@@ -17,6 +17,7 @@ import { actionsDone, isSelecting } from '../../state/polling.ts'
 import { useStore } from '../../state/store.ts'
 import { type Call, urlOf } from '../../text/command.ts'
 import { bytes, count, dateTime, plural } from '../../text/format.ts'
+import { unjudgedIn } from './gaps.ts'
 import { Export, MessageDrawer } from './message.tsx'
 import { messagesMax, pageMessages, useSearch } from './search.ts'
 import { tailMessagesMax, useTail } from './tail.ts'
@@ -115,6 +116,7 @@ function Found ({ topic: { name, messages: stored }, submits }: { topic: TopicDe
   })
   const [progress, search] = useSearch(call, `${submits} ${useStore(actionsDone)} ${stored === 0}`)
   const { messages, scanned, remaining, isRunning, isDone, problem } = progress
+  const unjudged = unjudgedIn(progress.gaps)
   useViewCall(call)
   const empty = stored === 0
     ? <Empty
@@ -123,7 +125,7 @@ function Found ({ topic: { name, messages: stored }, submits }: { topic: TopicDe
       action={<Command call={api('POST /topics/:topic/messages', { topic: name, body: 'hello' })} />}>
       Produce one with the button above, with any Kafka client, or with curl.
     </Empty>
-    : <Empty icon='search' title='No message matches'>
+    : <Empty icon='search' title={unjudged === 0 ? 'No message matches' : 'No match was found'}>
       {progress.gaps.length === 0 && 'The whole range was searched. '}Text must match in upper and lower case.
     </Empty>
   return <>
@@ -134,8 +136,9 @@ function Found ({ topic: { name, messages: stored }, submits }: { topic: TopicDe
     <footer aria-busy={isRunning}>
       <span role='status'>
         {isRunning ? 'Searching… ' : ''}
-        {plural(messages.length, 'message')} found in{' '}
-        {isDone ? `all ${count(scanned)}` : `${count(scanned)} of ${count(scanned + remaining)}`} offsets.
+        {plural(messages.length, 'message')} found in {isDone && unjudged === 0
+          ? `all ${count(scanned)}`
+          : `${count(scanned - unjudged)} of ${count(scanned + remaining)}`} offsets.
         {messages.length >= messagesMax && ' Narrow the search, or export, to see more.'}
       </span>
       {isRunning && <Button onClick={() => search.stop()}>Stop</Button>}

@@ -19,12 +19,13 @@ export function Produce ({ topic }: { topic: string }): VNode {
     title={`Produce a message to ${topic}`}
     submit='Produce'
     needs={right}
-    call={({ headers, partition, delay, messageGroup, ownId, hold, priority, ...content }) =>
+    call={({ headers, partition, delay, messageGroup, ownId, hold, priority, idIn, ...content }) =>
       api('POST /topics/:topic/messages/batch', {
         topic,
         body: {
           messages: [{
             ...contentIn(content),
+            schemaIdIn: idIn === 'header' ? idIn : undefined,
             headers: headersIn({ headers }),
             partition: numberOf(partition),
             delay,
@@ -35,6 +36,7 @@ export function Produce ({ topic }: { topic: string }): VNode {
           }]
         }
       })}
+    warning={({ warning }) => warning}
     done={outcome}>
     {({ form }) =>
       <>
@@ -66,6 +68,8 @@ export function Produce ({ topic }: { topic: string }): VNode {
             hint='Its latest version is used.' />
           <Input name='messageType' label='Protobuf message' placeholder='The first' />
         </Row>}
+        {(subjects?.key || form === 'subject' || form === 'null') &&
+          <Select name='idIn' label='Place of the id' options={[['', 'Prefix'], ['header', 'Header']]} />}
         {form !== 'null' && <TextArea name='value' label='Value' />}
         <HeadersField />
         <Row>
@@ -113,13 +117,13 @@ export function Resend ({ topic, message }: { topic: string, message: Message })
   return <Action
     title='Resend the message'
     submit='Send copy'
-    call={({ target, headers, delay }) =>
+    call={({ target, headers, delay, tombstone }) =>
       api('POST /topics/:topic/messages/batch', {
         topic: target!,
         body: {
           messages: [{
             key: same(message.key),
-            value: same(message.value),
+            value: tombstone === undefined ? same(message.value) : null,
             headers: headers === undefined
               ? []
               : message.headers.map(({ name, value }) => ({ name, value: same(value) })),
@@ -137,6 +141,7 @@ export function Resend ({ topic, message }: { topic: string, message: Message })
       <Input name='delay' label='Delay' placeholder='Such as 30s or 2h' />
     </Row>
     <Checkbox name='headers' label='Copy the headers' initial />
+    {message.key !== null && <Checkbox name='tombstone' label='Send a tombstone for this key instead of the value' />}
   </Action>
 }
 

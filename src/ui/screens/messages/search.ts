@@ -5,6 +5,7 @@ import type { Message, SearchResult } from '../../../console/api/schemas/message
 import { Problem, send } from '../../state/request.ts'
 import { Store, useStore } from '../../state/store.ts'
 import type { Call } from '../../text/command.ts'
+import { addGaps } from './gaps.ts'
 
 export interface Progress {
   readonly messages: readonly Message[]
@@ -32,8 +33,6 @@ export class Search {
     gaps: []
   })
   readonly #call: Call<SearchResult>
-  /** The first gap of each kind that a later page cannot close, because the search has passed those messages. */
-  readonly #skipped = new Map<string, Gap>()
   #cursor: string | undefined
   #controller = new AbortController()
 
@@ -44,7 +43,7 @@ export class Search {
   /** Searches until another page of messages is found, or nothing is left. */
   async continue (): Promise<void> {
     const { signal } = this.#controller = new AbortController()
-    this.#update({ isRunning: true, problem: undefined, gaps: [...this.#skipped.values()] })
+    this.#update({ isRunning: true, problem: undefined, gaps: addGaps(this.progress.value.gaps, []) })
     try {
       for (let wanted = pageMessages, requests = 0; wanted > 0 && requests < requestsMax; requests++) {
         const page = await send(
@@ -52,18 +51,15 @@ export class Search {
           signal
         )
         if (signal.aborted) return
-        const { messages, scanned } = this.progress.value
+        const { messages, scanned, gaps } = this.progress.value
         this.#cursor = page.cursor
-        for (const gap of page.incomplete) {
-          if (gap.code.endsWith('_MESSAGE') && !this.#skipped.has(gap.code)) this.#skipped.set(gap.code, gap)
-        }
         wanted -= page.items.length
         this.#update({
           messages: [...messages, ...page.items],
           scanned: scanned + page.scanned.offsets,
           remaining: page.remaining,
           isDone: page.done,
-          gaps: [...this.#skipped.values(), ...page.incomplete]
+          gaps: addGaps(gaps, page.incomplete)
         })
         if (page.done || (page.incomplete.length > 0 && page.scanned.offsets === 0)) break
       }

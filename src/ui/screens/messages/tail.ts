@@ -5,13 +5,14 @@ import type { Message } from '../../../console/api/schemas/messages.ts'
 import { api } from '../../state/api.ts'
 import { Problem, send } from '../../state/request.ts'
 import { type Call, urlOf } from '../../text/command.ts'
+import { addGaps } from './gaps.ts'
 
 export interface Tail {
   /** The newest message comes first. */
   readonly messages: readonly Message[]
   /** The number of offsets that the broker skipped, because messages arrive faster than the page shows them. */
   readonly skipped: number
-  /** The latest reason why messages could not be read. */
+  /** The messages that could not be judged. */
   readonly gaps?: readonly Gap[]
   readonly isConnected: boolean
   readonly problem?: Problem | undefined
@@ -59,7 +60,8 @@ export function useTail (topic: string, call: Call, isHeld: () => boolean): Tail
       on<Message>('message', message => ({ messages: [message, ...tail.messages.slice(0, tailMessagesMax - 1)] }))
       on<Gap | { offsets: number }>(
         'skipped',
-        event => 'code' in event ? { gaps: [event] } : { skipped: tail.skipped + event.offsets }
+        event =>
+          'code' in event ? { gaps: addGaps(tail.gaps ?? [], [event]) } : { skipped: tail.skipped + event.offsets }
       )
       on<{ status: number, detail: string }>('problem', ({ status, detail }) => ({
         problem: new Problem(status, detail)
