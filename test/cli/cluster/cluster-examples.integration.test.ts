@@ -46,7 +46,7 @@ t.test('the cluster commands', async t => {
   await until(async () => (await status()).brokers.length === 4, 'the fourth is there')
 
   // A broker that is drained takes no partitions, so this order is not that of the help.
-  const order = ['status', 'upgrade', 'add', 'rebalance', 'move', 'transfer-leader', 'drain', 'remove', 'admit']
+  const order = 'status defaults upgrade add rebalance move transfer-leader drain remove admit'.split(' ')
     .flatMap(name => all.filter(line => line.split(' ')[1] === name))
   t.same([...order].sort(), [...all].sort())
   for (const line of order) {

@@ -173,7 +173,7 @@ export const setting = v.object({
   value: v.nullable(v.string()),
   source: doc(
     v.string(),
-    'Where the value comes from: `topic`, `group`, `broker`, `default`, or a flag, variable or file.'
+    'Where the value comes from: `topic`, `group`, `cluster`, `broker`, `default`, or a flag, variable or file.'
   ),
   default: v.nullable(v.string()),
   description: v.string()
