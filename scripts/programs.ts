@@ -46,6 +46,10 @@ const trial: Choices = {
     about: "redeploys four clients' consumers with the protocol of KIP-848 while brokers are killed",
     command: 'test/clients/groups/run.ts'
   },
+  'mixed-groups': {
+    about: 'moves six members of a group to KIP-848 one at a time and back, while the coordinator is killed',
+    command: 'test/clients/groups/run-mixed.ts'
+  },
   crowd: {
     about: 'starts 100 consumers of librdkafka at once, and measures when all have work',
     command: 'test/clients/groups/run-crowd.ts'

@@ -36,7 +36,7 @@ export interface GroupOptions<Key = Buffer, Value = Buffer> extends Deserializer
   readonly topics: ReadonlyArray<string | RegExp>
   /**
    * How the group rebalances. With `consumer` (KIP-848), only the partitions that move are paused. With `classic`, the
-   * default, the whole group waits for its slowest handler. A group uses one protocol at a time.
+   * default, the whole group waits for its slowest handler. A group may have members of both.
    */
   readonly groupProtocol?: 'classic' | 'consumer' | undefined
   /**

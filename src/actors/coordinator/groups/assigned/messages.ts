@@ -5,10 +5,10 @@ import type { NamedPartitions, Partitions } from './partitions.ts'
 
 export type AssignedState = 'Empty' | 'Assigning' | 'Reconciling' | 'Stable'
 
+type HeartbeatProfile = Omit<MemberProfile, 'rebalanceTimeoutMs' | 'topics' | 'pattern' | 'classic'>
+
 /** Joins a group, stays in it or leaves it. Apart from `caller`, a null field is unchanged since the last heartbeat. */
-export interface MemberHeartbeat
-  extends Request, Omit<MemberProfile, 'rebalanceTimeoutMs' | 'topics' | 'pattern' | 'classic'>
-{
+export interface MemberHeartbeat extends Request, HeartbeatProfile {
   readonly kind: 'member-heartbeat'
   readonly type: AssignedType
   readonly groupId: string
