@@ -236,5 +236,34 @@ export const transactionProbes: readonly Probe[] = [
     'a commit': facts => marker(facts, { committed: true }),
     'an unknown partition': facts => marker(facts, { index: 9 }),
     'an unknown topic': facts => marker(facts, { name: nowhere })
+  }),
+  ...of('initProducerId', {
+    'before an abort': [facts => ({ transactionalId: id(facts), transactionTimeoutMs: 60_000 }), {
+      versions: [3, 3],
+      keep
+    }]
+  }),
+  ...of('addPartitionsToTxn', {
+    'before an abort': [add(({ topic }) => [{ name: topic, partitions: [1] }]), { versions: [3, 3] }]
+  }),
+  ...of('produce', {
+    'before an abort': [facts => produced(facts, 1, `${facts.topic}-tx-3`), {
+      versions: [11, 11],
+      keep: ({ topics }, { kept }) => kept.set('aborted offset', topics[0]!.partitions[0]!.baseOffset)
+    }]
+  }),
+  ...of('endTxn', { 'an abort': [facts => ({ ...own(facts), committed: false }), { versions: [3, 3] }] }),
+  ...of('fetch', {
+    // It waits for the marker.
+    'an aborted transaction': ({ topic, topicId, kept }) => ({
+      maxWaitMs: 5000,
+      minBytes: 1,
+      isolationLevel: 1,
+      topics: [{
+        name: topic,
+        topicId,
+        partitions: [{ index: 1, fetchOffset: kept.get('aborted offset') ?? 0, partitionMaxBytes: 1 << 20 }]
+      }]
+    })
   })
 ]
