@@ -50,7 +50,8 @@ export class FaultyFile {
   get unsyncedFrom (): number {
     return this.#changes.reduce((from, change) => {
       if ('size' in change) return from < change.size ? from : Infinity
-      return change.isDurable === true ? from : Math.min(from, change.position)
+      // A full disk or a kill can cut a write to nothing, which leaves nothing to sync.
+      return change.isDurable === true || change.bytes.length === 0 ? from : Math.min(from, change.position)
     }, Infinity)
   }
 
