@@ -10,6 +10,7 @@
  */
 import type { MemberId } from '../base/ids.ts'
 import { noMember } from '../raft/configuration.ts'
+import type { Leader } from '../raft/leader.ts'
 import type { Raft } from '../raft/raft.ts'
 
 /**
@@ -44,12 +45,15 @@ export class UnreadableData {
     this.#failures.set(name, { term, reads, isConfirmed: wasConfirmed || reads > 1 })
     if (reads === 1) return false
     if (!wasConfirmed || (leading === undefined && reads >= settledReads)) this.#offers.clear()
-    const mayTry = reads % readsBetweenTries === 2 || !this.#offers.values().some(offered => offered === term)
-    if (mayTry && leading?.transferee === noMember) {
-      // This replica still leads, so any leadership transfer that it began in this term failed and may be retried.
-      for (const [member, offered] of this.#offers) if (offered === term) this.#offers.delete(member)
-      if (leading.transferToAny(member => !this.#offers.has(member))) this.#offers.set(leading.transferee, term)
-    }
+    if (leading?.transferee === noMember) this.#offer(leading, term, reads)
     return !wasConfirmed
+  }
+
+  #offer (leading: Leader, term: number, reads: number): void {
+    // A sealed transfer ends its term even if it fails. If this replica leads the very next term, no other one has led.
+    const failed = [...this.#offers].filter(([, offered]) => offered >= term - 1)
+    if (failed.length > 0 && reads % readsBetweenTries !== 0) return
+    for (const [member] of failed) this.#offers.delete(member)
+    if (leading.transferToAny(member => !this.#offers.has(member))) this.#offers.set(leading.transferee, term)
   }
 }
