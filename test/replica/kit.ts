@@ -65,6 +65,8 @@ export interface ClusterOptions {
   readonly throttle?: number
   readonly quotaOf?: QuotaOf
   readonly isInternal?: boolean
+  /** Whether transfers are sealed. Otherwise each leaves a hidden batch, as a failover does. */
+  readonly seals?: boolean
   readonly links?: ThreadLinks
   /** Whether leaders may hold batches back. That needs `links`. */
   readonly gathers?: boolean
@@ -269,6 +271,7 @@ export class Node<State extends DerivedState = DerivedState> {
         self: this.member,
         votes: votesId,
         peers: peersId,
+        maySeal: () => options.seals === true,
         random: seededRandom(this.cluster.seed * 1000 + this.member * 10 + this.starts),
         timing: {
           tickMs: 50,

@@ -49,7 +49,7 @@ class Kit extends CompactedCluster {
 
 /** Returns a group with messages at 0 to 2, and leader changes at 3 and 4. */
 async function setUp (options: PartitionClusterOptions = {}): Promise<Kit> {
-  const cluster = new Kit({ settings: {}, ...options })
+  const cluster = new Kit({ settings: {}, seals: false, ...options })
   await cluster.fill(3)
   for (const node of cluster.followers) await cluster.lead(node)
   await cluster.even()

@@ -406,7 +406,7 @@ t.test('a topic that is only compacted allows no deletion, and a follower refuse
 })
 
 t.test('a new leader makes clients retry an offset that may be committed', async t => {
-  const { cluster, leader, one } = await setUp()
+  const { cluster, leader, one } = await setUp({ seals: false })
   cluster.links.lose = message => message.kind === 'append-entries' && message.from === one.member
   leader.tell({ kind: 'transfer-leader', to: one.member })
   await cluster.until(() => one.replica.role === 'leader', 'it leads')

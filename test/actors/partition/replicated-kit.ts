@@ -17,7 +17,7 @@ import { TurnShare } from '../../../src/actors/partition/pending/turn-share.ts'
 import { singleBrokerClock } from '../../clock/kit.ts'
 import { TimingWheelActor } from '../../../src/actors/timing-wheel/timing-wheel.ts'
 import { brokerConfig } from '../../../src/config/config.ts'
-import { featureRange, visibleOffsetsLevel } from '../../../src/base/versions.ts'
+import { featureRange, sealedTransfersLevel, visibleOffsetsLevel } from '../../../src/base/versions.ts'
 import { compactionConfig, partitionConfig } from '../../../src/broker/partitions/partition-config.ts'
 import type { RoundOutcome } from '../../../src/log/compaction/round.ts'
 import { SegmentReader } from '../../../src/log/reading/segment-reader.ts'
@@ -136,133 +136,136 @@ export class PartitionCluster extends Cluster<PartitionState> {
 
   constructor (options: PartitionClusterOptions = {}) {
     const { featureLevel = featureRange.max } = options
-    super({
-      state: () => {
-        const state = new PartitionState(options.dedup)
-        if (featureLevel < visibleOffsetsLevel) state.starts.agreement = undefined
-        return state
-      },
-      actor: ({ replica, state, node, config, handover }) => {
-        const settings = (more: Readonly<Record<string, string>>): PartitionConfig => ({
-          ...config,
-          batchBytesMax: 1 << 20,
-          minInsyncReplicas: Number(more['min.insync.replicas'] ?? options.minInsyncReplicas ?? 1),
-          timestampAfterMaxMs: Infinity,
-          timestampBeforeMaxMs: Infinity,
-          checkRecords: true,
-          compaction: compactionConfig(brokerConfig(), more),
-          halfTimeoutMs: 1000,
-          halfCheckMs: 1000,
-          halfChecksMax: 2,
-          transactionTimeoutMsMax: 900_000,
-          delaysByHeaders: options.delays === true,
-          dedup: options.dedup,
-          waitingCodec: partitionConfig(brokerConfig(), more).waitingCodec,
-          delayMsMax: Infinity,
-          pendingRowsMax: Number(more['ringmq.pending.max'] ?? 100_000),
-          retentionBytes: Number(more['retention.bytes'] ?? config.retentionBytes),
-          ...options.topic
-        })
-        const wallMs = (): number => this.scheduler.clock.wallMs() + this.aheadMs
-        const { clock, tick } = singleBrokerClock({ wallMs, monotonicMs: () => this.scheduler.clock.monotonicMs() })
-        const guarded = <T>(read: () => T, unguarded: () => T) =>
-          options.doubtsJumps !== true ? unguarded : (): T => {
-            tick()
-            return read()
-          }
-        const makeWheel = async (): Promise<TimingWheelActor> => {
-          const wheel = new TimingWheelActor(
-            guarded(clock.dueMs, () => Math.floor(wallMs())),
-            this.scheduler.clock.monotonicMs()
-          )
-          this.wheels.set(node.member, wheel)
-          return wheel
-        }
-        if (node.system.stateOf(wheelId) === ActorState.free) {
-          node.system.start(wheelId, makeWheel).catch(error => {
-            node.crashes.push(error)
+    super(
+      {
+        state: () => {
+          const state = new PartitionState(options.dedup)
+          if (featureLevel < visibleOffsetsLevel) state.starts.agreement = undefined
+          return state
+        },
+        actor: ({ replica, state, node, config, handover }) => {
+          const settings = (more: Readonly<Record<string, string>>): PartitionConfig => ({
+            ...config,
+            batchBytesMax: 1 << 20,
+            minInsyncReplicas: Number(more['min.insync.replicas'] ?? options.minInsyncReplicas ?? 1),
+            timestampAfterMaxMs: Infinity,
+            timestampBeforeMaxMs: Infinity,
+            checkRecords: true,
+            compaction: compactionConfig(brokerConfig(), more),
+            halfTimeoutMs: 1000,
+            halfCheckMs: 1000,
+            halfChecksMax: 2,
+            transactionTimeoutMsMax: 900_000,
+            delaysByHeaders: options.delays === true,
+            dedup: options.dedup,
+            waitingCodec: partitionConfig(brokerConfig(), more).waitingCodec,
+            delayMsMax: Infinity,
+            pendingRowsMax: Number(more['ringmq.pending.max'] ?? 100_000),
+            retentionBytes: Number(more['retention.bytes'] ?? config.retentionBytes),
+            ...options.topic
           })
-        }
-        const partition = new StoringPartition(this.#violations, {
-          topicId: '000102030405060708090a0b0c0d0e0f' as TopicId,
-          partition: 0 as PartitionIndex,
-          replica,
-          state,
-          config: settings(options.settings ?? {}),
-          awaitsSettings: options.awaitsSettings === true,
-          featureLevel: () => featureLevel,
-          configOf: settings,
-          handover: handover as PartitionOptions['handover'],
-          loadShareGroups: async () => undefined,
-          controller: controllerId,
-          metrics: {
-            appended: (...totals) => {
-              this.appended.push(totals)
-            },
-            replicated: () => {},
-            leading: leads => {
-              if (leads) this.leads.add(node.member)
-              else this.leads.delete(node.member)
-            },
-            duplicate: () => {},
-            repeated: count => {
-              this.repeated += count
-            },
-            delivered: lateMs => this.lateness.push(lateMs),
-            compacted: outcome => {
-              this.rounds.push({ member: node.member, outcome })
-            },
-            cancelled: () => {},
-            undelivered: () => {},
-            signalled: (_action, hasTarget) => this.signalTargets.push(hasTarget),
-            abortedLost: producerId => {
-              this.lost.push(producerId)
-            },
-            rejectingTransactions: () => {
-              this.rejections++
-            },
-            rejecting: reason => {
-              this.logStates.push(reason)
-            },
-            accepting: () => {
-              this.logStates.push('accepting')
+          const wallMs = (): number => this.scheduler.clock.wallMs() + this.aheadMs
+          const { clock, tick } = singleBrokerClock({ wallMs, monotonicMs: () => this.scheduler.clock.monotonicMs() })
+          const guarded = <T>(read: () => T, unguarded: () => T) =>
+            options.doubtsJumps !== true ? unguarded : (): T => {
+              tick()
+              return read()
             }
-          },
-          pendingBytesMax: 64 << 20,
-          Jobs: options.holdsJobs === true ? PendingJobs : undefined,
-          ...options.jobs,
-          traffic: { count: () => this.wantsMove ? 1 : undefined, countReplicated: () => {} } as unknown as Traffic,
-          move: () => {
-            this.moves++
-            return { run: () => {} }
-          },
-          wheel: wheelId,
-          clockJump: guarded(clock.unconfirmedJump, () => undefined),
-          expiryMs: guarded(clock.expiryMs, wallMs),
-          schedules: {
-            loaded: () => this.loadsNeeded > 0 ? undefined : Schedules,
-            load: async () => {
-              this.loadsNeeded--
-            },
+          const makeWheel = async (): Promise<TimingWheelActor> => {
+            const wheel = new TimingWheelActor(
+              guarded(clock.dueMs, () => Math.floor(wallMs())),
+              this.scheduler.clock.monotonicMs()
+            )
+            this.wheels.set(node.member, wheel)
+            return wheel
+          }
+          if (node.system.stateOf(wheelId) === ActorState.free) {
+            node.system.start(wheelId, makeWheel).catch(error => {
+              node.crashes.push(error)
+            })
+          }
+          const partition = new StoringPartition(this.#violations, {
+            topicId: '000102030405060708090a0b0c0d0e0f' as TopicId,
+            partition: 0 as PartitionIndex,
+            replica,
+            state,
+            config: settings(options.settings ?? {}),
+            awaitsSettings: options.awaitsSettings === true,
             featureLevel: () => featureLevel,
-            ownerRights: options.ownerRights,
-            events: {
-              ticked: (runs, dropped) => this.ticks.push([runs, dropped]),
-              missed: () => {},
-              warn: (_, problem) => this.scheduleWarnings.push(problem)
-            }
-          },
-          reads: readsOf(new SegmentReader({ disk: node.disk, clock: this.scheduler.clock }), directory),
-          share: new TurnShare(() => node.system.turn),
-          leaders: controllerId,
-          joinCapacity: this.joinCapacity,
-          wallMs,
-          ...options.partition
-        })
-        this.partitions.set(node.member, partition)
-        return partition
-      }
-    }, options)
+            configOf: settings,
+            handover: handover as PartitionOptions['handover'],
+            loadShareGroups: async () => undefined,
+            controller: controllerId,
+            metrics: {
+              appended: (...totals) => {
+                this.appended.push(totals)
+              },
+              replicated: () => {},
+              leading: leads => {
+                if (leads) this.leads.add(node.member)
+                else this.leads.delete(node.member)
+              },
+              duplicate: () => {},
+              repeated: count => {
+                this.repeated += count
+              },
+              delivered: lateMs => this.lateness.push(lateMs),
+              compacted: outcome => {
+                this.rounds.push({ member: node.member, outcome })
+              },
+              cancelled: () => {},
+              undelivered: () => {},
+              signalled: (_action, hasTarget) => this.signalTargets.push(hasTarget),
+              abortedLost: producerId => {
+                this.lost.push(producerId)
+              },
+              rejectingTransactions: () => {
+                this.rejections++
+              },
+              rejecting: reason => {
+                this.logStates.push(reason)
+              },
+              accepting: () => {
+                this.logStates.push('accepting')
+              }
+            },
+            pendingBytesMax: 64 << 20,
+            Jobs: options.holdsJobs === true ? PendingJobs : undefined,
+            ...options.jobs,
+            traffic: { count: () => this.wantsMove ? 1 : undefined, countReplicated: () => {} } as unknown as Traffic,
+            move: () => {
+              this.moves++
+              return { run: () => {} }
+            },
+            wheel: wheelId,
+            clockJump: guarded(clock.unconfirmedJump, () => undefined),
+            expiryMs: guarded(clock.expiryMs, wallMs),
+            schedules: {
+              loaded: () => this.loadsNeeded > 0 ? undefined : Schedules,
+              load: async () => {
+                this.loadsNeeded--
+              },
+              featureLevel: () => featureLevel,
+              ownerRights: options.ownerRights,
+              events: {
+                ticked: (runs, dropped) => this.ticks.push([runs, dropped]),
+                missed: () => {},
+                warn: (_, problem) => this.scheduleWarnings.push(problem)
+              }
+            },
+            reads: readsOf(new SegmentReader({ disk: node.disk, clock: this.scheduler.clock }), directory),
+            share: new TurnShare(() => node.system.turn),
+            leaders: controllerId,
+            joinCapacity: this.joinCapacity,
+            wallMs,
+            ...options.partition
+          })
+          this.partitions.set(node.member, partition)
+          return partition
+        }
+      },
+      { seals: featureLevel >= sealedTransfersLevel && options.holdsJobs !== true, ...options }
+    )
   }
 
   /** @throws if a partition has broken an invariant */
