@@ -1,6 +1,7 @@
 /**
- * Changes leaders and restarts an application while nothing is produced. A new leader writes an entry of its own, so
- * the log then ends with a batch that clients must not notice. Constant traffic would conceal any fault in that.
+ * Changes leaders and restarts an application while nothing is produced. After a kill, the log ends with an entry of
+ * the new leader. After a stop, the new term has no entry at all. Clients must notice neither, and constant traffic
+ * would conceal any fault in that.
  */
 import assert from 'node:assert/strict'
 import { endOffsets } from './offsets.ts'
@@ -18,7 +19,7 @@ export interface Application {
 const changesPerRestart = 5
 
 /**
- * Stops and kills the leader in turn. The application restarts after every fifth change and after the last, and keeps
+ * Kills and stops the leader in turn. The application restarts after every fifth change and after the last, and keeps
  * running through the others.
  * @returns what happened, for the trial's report
  */
@@ -27,7 +28,7 @@ export async function changeIdleLeaders (rig: Rig, { topic, work, restart }: App
   await work()
   for (let change = 1; change <= leaderChanges; change++) {
     const ends = await endOffsets(rig, [topic])
-    await restartLeader(rig, topic, change % 2 === 1 ? 'stop' : 'kill')
+    await restartLeader(rig, topic, change % 2 === 1 ? 'kill' : 'stop')
     if (change % changesPerRestart === 0 || change === leaderChanges) await restart()
     assert.deepEqual(await endOffsets(rig, [topic]), ends)
     await work()

@@ -85,6 +85,14 @@ export class Topic {
     }, 'the transaction has its marker')
   }
 
+  /** Deletes all but the last message of each partition, which appends a hidden batch. */
+  async trim (): Promise<void> {
+    for (const [index, end] of this.ends.entries()) {
+      const topics = [{ name: this.name, partitions: [{ index, offset: end - 1 }] }]
+      await this.#stage.raw.ask(apis.deleteRecords, 2, { topics, timeoutMs: 5000 }, firstPartition)
+    }
+  }
+
   /** Turns retention on until the leaders have removed every message. Followers remove theirs in their own time. */
   async expire (): Promise<void> {
     const admin = this.#stage.sdk.admin()

@@ -184,7 +184,8 @@ export async function upgradeTrial (t: Test, { release, clients, round, isShort 
   await write(written.always, written.afterRoll)
   await resume()
 
-  // From now on, retention must leave the stopped groups in range.
+  // From now on, retention must leave the stopped groups in range, even if a log ends with a hidden batch.
+  await expiring.trim()
   await rotate(1)
   await expiring.expire()
   await checkEnds('after retention')
