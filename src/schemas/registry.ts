@@ -66,7 +66,7 @@ export interface SubjectChoice {
 /** Turns JSON into the bytes of a key or value. @throws CodecError */
 export type Encode = (json: string) => Uint8Array
 
-export interface Encoder extends Encode, Pick<Schema, 'heapBytes'> {
+export interface Encoder extends Encode, Pick<Schema, 'format' | 'heapBytes'> {
   /** The value of the header that names the schema, if the bytes do not. */
   readonly header: Uint8Array | undefined
 }
@@ -125,7 +125,7 @@ export class Registry {
     const header = place === 'header' ? Buffer.concat([prefixOf(guid ?? id), ...indexes]) : undefined
     const prefix = header === undefined ? [prefixOf(id), ...indexes] : []
     const encode: Encode = json => Buffer.concat([...prefix, codec.encode(json)])
-    return Object.assign(encode, { heapBytes: schema.heapBytes, header })
+    return Object.assign(encode, { format: schema.format, heapBytes: schema.heapBytes, header })
   }
 
   /** Returns `TOPIC-key` or `TOPIC-value` if the login can read such a subject. @throws RegistryError */

@@ -92,10 +92,9 @@ export const jsonSchema: Schema = { format: 'json', heapBytes: 0, message: () =>
 
 /** Adapts a schema to messages with its id, which consumers read with the whole schema. */
 export function asRegistered (schema: Schema): Schema {
-  if (schema.format === 'protobuf') return schema
+  if (schema.format !== 'avro') return schema
   const whole = schema.message().name === 'bytes' ? bareBytes(schema.message()) : schema.message()
   const chosen = (typed: string): Codec => {
-    if (schema.format === 'json') throw new CodecError('a JSON Schema has no message types to choose from')
     const { name, branch, encode } = schema.message(typed)
     if (name === whole.name) return whole
     if (branch === undefined) throw new CodecError(`${name} is only a part of its messages`)

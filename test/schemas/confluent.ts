@@ -47,7 +47,8 @@ export async function exchangeWithConfluent (t: Test, proxy: OutageProxy): Promi
     const found = await cli('consume', topic, '--decode', '--with-keys', '--key', 'Zoë')
     t.same(found, { code: 0, stdout: `"Zoë"\t${json}\n`, stderr: '' })
     const subjects = ['--subject', `${topic}-value`, '--key-subject', `${topic}-key`, '--message-type', 'Order']
-    t.has(await cli('produce', `${topic}-back`, json, '--key', 'cli', ...subjects), { code: 0, stderr: '' })
+    const stderr = topic === 'json' ? '--message-type is ignored' : /^$/
+    t.match(await cli('produce', `${topic}-back`, json, '--key', 'cli', ...subjects), { code: 0, stderr })
 
     // On a busy machine, the first response may come before the schema.
     await until(async () =>

@@ -70,7 +70,7 @@ await t.test("with a subject, the chosen record is written as the subject's cons
     t.match((await last(...files('all.avsc'), ...asOrder)).stdout, seven)
   }
   t.match(await cli('produce', 'all', seven, ...subject('cart'), ...asOrder), { code: 2, stderr: 'only a part' })
-  t.match(await cli('produce', 'all', seven, ...subject('json'), ...asOrder), { code: 2, stderr: 'no message types' })
+  t.match(await cli('produce', 'all', seven, ...subject('json'), ...asOrder), { code: 0, stderr: 'no message types' })
 })
 
 await t.test('a file or flag without an effect gets a note', async t => {

@@ -39,6 +39,9 @@ export async function openEncoder (
     const encoder = await registry.encoder(choice, flags.schemaIdIn as IdPlace | undefined).catch((error: unknown) => {
       throw failureOf(error, `subject ${choice.subject} cannot be used`)
     })
+    if (encoder.format === 'json' && choice.messageType !== undefined) {
+      printNote('note: --message-type is ignored, because a JSON Schema has no message types')
+    }
     const isSent = part === 'key' || flags.tombstone !== true
     if (encoder.header !== undefined && isSent) headers.push({ key: headerNames[part], value: encoder.header })
     return encoder
