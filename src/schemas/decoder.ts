@@ -37,7 +37,8 @@ export class Decoder {
       return isDoubtful ? { doubt: reason } : { error: reason }
     }
     const wanted = { id, subject: `${this.#topic}-${part}`, isDoubtful }
-    const found = await this.#find(wanted)
+    const known = this.#find(wanted)
+    const found = 'then' in known ? await known : known
     if (!isError(found)) {
       const decoding = decodeFrame(found, frame, part)
       const { error, warning, reading } = decoding

@@ -31,7 +31,7 @@ function oneLine (json: string): string | undefined {
   } catch {
     return undefined
   }
-  return new JsonText(json).text
+  return /\s/.test(json) ? new JsonText(json).text : json
 }
 
 function notJson (): never {

@@ -110,23 +110,25 @@ function testOf (given: unknown, isJson: boolean): Test {
 }
 
 function containerTest (wanted: object, isJson: boolean): Test {
-  const tests = Array.from(entriesOf(wanted), ([name, value]) => [name, testOf(value, isJson)] as const)
+  const entries = isMap(wanted) ? [...wanted as Map<string, unknown>] : Object.entries(wanted)
+  const tests = entries.map(([name, value]) => [name, testOf(value, isJson)] as const)
   return found => {
     if (typeof found !== 'object' || found === null) return false
-    const entries = entriesOf(found)
+    const map = isMap(found) ? found : undefined
+    const size = map?.size ?? Object.keys(found).length
     const unknown = found instanceof Incomplete && found.reason
-    let verdict = unknown || (entries.size === tests.length && Array.isArray(found) === Array.isArray(wanted))
+    let verdict = unknown || (size === tests.length && Array.isArray(found) === Array.isArray(wanted))
     for (const [name, test] of tests) {
       if (verdict === false) break
-      const own = entries.has(name) ? test(entries.get(name)) : unknown
+      const value = map === undefined
+        ? Object.hasOwn(found, name) ? Reflect.get(found, name) : undefined
+        : map.get(name)
+      const own = value === undefined ? unknown : test(value)
       if (own !== true) verdict = own
     }
     return verdict
   }
 }
-
-const entriesOf = (value: object): Map<string, unknown> =>
-  isMap(value) ? value as Map<string, unknown> : new Map(Object.entries(value))
 
 /** An int equals a long, but records of different types stay different. */
 const withoutBranch = (value: unknown): unknown => value instanceof Branch && !isMap(value.value) ? value.value : value

@@ -70,13 +70,14 @@ export async function exchangeWithConfluent (t: Test, proxy: OutageProxy): Promi
     await tab.control(/^Produce/).click()
     await tab.action.getByLabel('Format').selectOption('subject')
     await tab.fill({ Subject: `${topic}-value`, 'Subject of the key': `${topic}-key`, 'Protobuf message': 'Order' })
-    await tab.fill({ Key: 'form', Value: json })
+    // Python's deserializer demands six bytes, even if the id is in a header.
+    await tab.fill({ Key: 'console', Value: json })
     await tab.action.getByLabel('Place of the id').selectOption('header')
     await tab.submit('Produce')
     t.equal(await cells.nth(1).textContent(), json, 'the live tail shows it')
   }
   const lines = orders.flatMap(([topic]) =>
-    ['cli', 'Zoë', 'form'].map(key => `${topic} ${key} ${id} ${price} 2026-12-31 18:00:00.123456+00:00 Zoë\n`)
+    ['cli', 'Zoë', 'console'].map(key => `${topic} ${key} ${id} ${price} 2026-12-31 18:00:00.123456+00:00 Zoë\n`)
   )
   t.equal(await confluent('read'), lines.join(''))
 

@@ -25,6 +25,12 @@ export class Cursor {
   }
 
   int (): number {
+    // Most lengths and indexes take one byte, which needs no bigint.
+    const byte = this.#bytes[this.#position]!
+    if (byte < 0x80) {
+      this.#position++
+      return (byte >> 1) ^ -(byte & 1)
+    }
     const value = Number(this.long())
     return (value | 0) === value ? value : this.#walk.fail('the number has more than 32 bits')
   }
