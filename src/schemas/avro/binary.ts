@@ -14,7 +14,22 @@ export class Cursor {
     this.#walk = walk
   }
 
+  /** Reads a number of up to seven bytes, which needs no arithmetic with bigints. */
+  #short (): number | undefined {
+    const end = Math.min(this.#position + 7, this.#bytes.length)
+    for (let at = this.#position, zigzag = 0, factor = 1; at < end; factor *= 0x80) {
+      const byte = this.#bytes[at++]!
+      zigzag += (byte & 0x7f) * factor
+      if (byte >= 0x80) continue
+      this.#position = at
+      return zigzag & 1 ? -(zigzag + 1) / 2 : zigzag / 2
+    }
+    return undefined
+  }
+
   long (): bigint {
+    const short = this.#short()
+    if (short !== undefined) return BigInt(short)
     let zigzag = 0n
     for (let shift = 0n;; shift += 7n) {
       const byte = this.#bytes[this.#position++] ?? this.#walk.fail('the message ends too early')
@@ -25,13 +40,7 @@ export class Cursor {
   }
 
   int (): number {
-    // Most lengths and indexes take one byte, which needs no bigint.
-    const byte = this.#bytes[this.#position]!
-    if (byte < 0x80) {
-      this.#position++
-      return (byte >> 1) ^ -(byte & 1)
-    }
-    const value = Number(this.long())
+    const value = this.#short() ?? Number(this.long())
     return (value | 0) === value ? value : this.#walk.fail('the number has more than 32 bits')
   }
 
