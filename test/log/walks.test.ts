@@ -12,3 +12,7 @@ for (const [name, walk, count] of walks) {
     for (const seed of testSeeds(count)) t.equal(await walk(seed), undefined, `WALK=${name} SEED=${seed}`)
   })
 }
+
+t.test('the sync of a truncation fails, the thread dies at once, and the power fails after the reopening', async t => {
+  t.equal(await runJournalModel(300185), undefined)
+})

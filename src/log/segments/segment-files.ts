@@ -53,6 +53,8 @@ export async function syncSegments (
     if (segment.base < (durable?.segmentBase ?? 0)) continue
     const file = segment.file ?? await disk.open(segmentPath(directory, segment.base, 'log'), 'write')
     try {
+      // If the sync of the cut failed just before the process ended, another sync alone may not store the new size.
+      if (wasCutting && segment === segments.at(-1)) await file.truncate(segment.size)
       await writeAgain(file, segment.base === durable?.segmentBase ? durable.segmentSize : 0, segment.size)
       await syncFile(file)
     } finally {
