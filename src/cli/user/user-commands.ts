@@ -18,6 +18,10 @@ interface UserFlags extends ClientFlags, PasswordFlags {
   readonly ifNotExists?: boolean
 }
 
+/** The ACLs are needed only for advice, so errors are ignored: a Kafka cluster may have ACLs turned off. */
+const aclsOf = async (admin: SecurityAdmin, name: string): Promise<unknown[]> =>
+  await admin.listAcls({ principal: principalOf(name) }).catch(() => [])
+
 export async function addUser (session: Session, flags: UserFlags, words: readonly string[]): Promise<void> {
   const { cluster, config } = session
   const name = words[0]!
@@ -32,6 +36,8 @@ export async function addUser (session: Session, flags: UserFlags, words: readon
     throw new CliError(`user ${name} exists already; change its password with: ${command}`, exitCode.rejected)
   }
   await admin.setUser(name, { password: await newPassword(name, flags), iterations })
+  const acls = await aclsOf(admin, name)
+  if (acls.length > 0) return printResult(flags, `added user ${name}, which already has ${plural(acls.length, 'ACL')}`)
   const grant = commandLine(`acl grant --user ${shellWord(name)} --role producer --topic NAME`, config)
   printResult(flags, `added user ${name}; give it rights with, for example: ${grant}`)
 }
@@ -61,8 +67,7 @@ export async function deleteUser (session: Session, flags: ClientFlags, words: r
   const name = words[0]!
   const admin = new SecurityAdmin(session.cluster)
   await findUser(admin, session, name)
-  // The ACLs are needed only for the note below, so errors are ignored: a Kafka cluster may have ACLs turned off.
-  const acls = await admin.listAcls({ principal: principalOf(name) }).catch(() => [])
+  const acls = await aclsOf(admin, name)
   await admin.deleteUser(name)
   printResult(flags, `deleted user ${name}`)
   await noteSchedules(session, name)

@@ -71,6 +71,15 @@ t.test('a failure says what is missing', async t => {
   t.match(await run(`acl list --profile= --broker ${open.address}`), { code: 7, stderr: /SECURITY_DISABLED/ })
 })
 
+t.test('adding a user reports the rights that its name already has, as after an import', async t => {
+  t.match(await succeed('user add moved --password-env HOME'), /give it rights/)
+  await succeed('acl grant --user moved --role monitor')
+  await succeed('user delete moved')
+  t.match(await succeed('user add moved --password-env HOME'), /already has 7 ACLs/)
+  await succeed('acl revoke --user moved --all')
+  await succeed('user delete moved')
+})
+
 t.test('a user is added once, changes its password and is deleted', async t => {
   await addUser('temp')
   t.match(await run('user add temp --password-env HOME'), { code: 7, stderr: /exists already/ })
