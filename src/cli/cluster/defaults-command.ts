@@ -1,16 +1,22 @@
 /** Implements `cluster defaults`, which shows and changes the cluster-wide defaults of topics. */
 import { alterTopicDefaults, topicDefaults } from '../../client/admin/topic-defaults.ts'
 import type { ClientFlags, Session } from '../client-session.ts'
+import { CliError, exitCode } from '../failure.ts'
 import { changesAsText, changesOf } from '../setting-flags.ts'
-import { printJson, printNote, printResult } from '../terminal/output.ts'
+import { printJson, printResult } from '../terminal/output.ts'
 import { Table } from '../terminal/table.ts'
 
 export async function defaults ({ cluster }: Session, flags: ClientFlags): Promise<void> {
   if (flags.set !== undefined) {
+    const bare = flags.set.find(word => !word.includes('='))
+    if (bare !== undefined) {
+      throw new CliError(`--set ${bare} has no value; write NAME=VALUE, or NAME= to remove a default`, exitCode.usage)
+    }
     // The units are converted later, when a broker's name for a setting has been resolved.
     const changes = changesOf(flags, (_, value) => value)
-    await alterTopicDefaults(cluster, changes, warning => printNote(`ringmq: ${warning}`))
-    return printResult(flags, `changed the defaults of topics: ${changesAsText(changes)}`, { changes })
+    await alterTopicDefaults(cluster, changes)
+    const text = `changed the defaults of topics: ${changesAsText(changes)}; a topic with its own value keeps it`
+    return printResult(flags, text, { changes })
   }
   const all = await topicDefaults(cluster)
   if (flags.json === true) return printJson(all)

@@ -232,7 +232,7 @@ export class Admin {
       value: value === null ? null : String(value)
     }))
     await this.#run(async ({ router }) =>
-      await (await import('./topic-defaults.ts')).alterTopicDefaults(router.cluster, changes, warnOnce)
+      await (await import('./topic-defaults.ts')).alterTopicDefaults(router.cluster, changes)
     )
   }
 

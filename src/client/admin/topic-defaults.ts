@@ -10,6 +10,7 @@ import { incrementalAlterConfigs } from '../../protocol/apis/incremental-alter-c
 import type { Cluster } from '../cluster/cluster.ts'
 import { retrying } from '../deadlines.ts'
 import { BrokerError, check } from '../errors/broker-error.ts'
+import { RingMQError } from '../errors/error.ts'
 
 /** The value of a setting in the topics that have none of their own. */
 export interface TopicDefault {
@@ -58,13 +59,12 @@ export function unlistedDefault (name: string): string | undefined {
  */
 export async function alterTopicDefaults (
   cluster: Cluster,
-  changes: ReadonlyArray<{ readonly name: string, readonly value: string | null }>,
-  warn: (warning: string) => void
+  changes: ReadonlyArray<{ readonly name: string, readonly value: string | null }>
 ): Promise<void> {
   const configs = changes.map(({ name: given, value }) => {
     const name = topicSetting(given)?.brokerWide ?? given
     const setting = settingsByDefault.get(name)
-    if (value !== null) return { name, configOperation: set, value: withoutUnit(setting?.name ?? name, value, warn) }
+    if (value !== null) return { name, configOperation: set, value: withoutUnit(setting?.name ?? name, value, refuse) }
     // The broker explains a wrong name only if it is set, and would report this removal as done.
     if (setting === undefined) {
       throw new BrokerError(ErrorCode.INVALID_CONFIG, `there is no default ${name}${similar(name)}`)
@@ -77,6 +77,11 @@ export async function alterTopicDefaults (
     const { errorCode, errorMessage } = response.resources[0]!
     check(errorCode, errorMessage && explained(errorMessage), { cluster: 'AlterConfigs', user: cluster.username })
   }, error => error instanceof BrokerError && error.code === 'NOT_CONTROLLER')
+}
+
+/** A mere warning about a doubtful duration would come too late, because a default can empty every topic at once. */
+function refuse (doubt: string): never {
+  throw new RingMQError('INVALID_ARGUMENT', `no default was changed, because a duration needs a clear unit: ${doubt}`)
 }
 
 const similar = (name: string): string => suggestion(name, Array.from(settingsByDefault.values(), one => one.name))

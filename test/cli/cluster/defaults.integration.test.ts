@@ -31,6 +31,25 @@ t.test('defaults are set by either name and with units, listed with their source
   t.equal((await run('topic alter prices --set cleanup.policy=')).stderr, '')
 })
 
+t.test('a slip that could empty every topic changes no default', async t => {
+  const { address } = await openBroker(t)
+  const run = async (flags: string) =>
+    await runHere(t, ['cluster', 'defaults', ...flags.split(' '), '--broker', address])
+  await run('--set retention.ms=90d')
+  const before = await run('--json')
+  const slips = {
+    'retention.ms=30': /write 30d/,
+    'log.retention.ms=168': /168 means milliseconds/,
+    'retention.ms=6M': /minutes, not months/,
+    'retention.ms': /has no value/
+  }
+  for (const [slip, stderr] of Object.entries(slips)) {
+    t.match(await run(`--set segment.ms=1d --set ${slip}`), { code: 2, stderr }, slip)
+  }
+  t.same(await run('--json'), before)
+  for (const value of ['30ms', '6m', '86400000', '-1']) t.equal((await run(`--set retention.ms=${value}`)).code, 0)
+})
+
 t.test('beside a broker of 2ec2ec71, every broker refuses a default until that one is upgraded', async t => {
   const released: typeof sdk = await import(join(checkOut('2ec2ec71'), 'src/index.ts'))
   const brokers = await Brokers.stopped(t, { runsHere: true })

@@ -557,7 +557,9 @@ t.test('a cluster-wide default shows in the list of defaults, in topics and in b
   t.match(await settingAt('/topics/inherits', 'retention.ms'), inherited)
   t.match(await settingAt('/topics/inherits', 'segment.ms'), { source: 'topic', default: '604800000' })
   t.match(await settingAt('/brokers/1', 'log.retention_ms'), inherited)
-  t.equal((await api('PATCH /cluster/defaults', { 'retention.ms': 'long' })).status, 400)
+  for (const value of ['long', '30']) {
+    t.equal((await api('PATCH /cluster/defaults', { 'retention.ms': value })).status, 400)
+  }
   await ok('PATCH /cluster/defaults', { 'retention.ms': null })
 })
 
