@@ -65,12 +65,13 @@ export class ClassicMembers {
     const protocolName = commonProtocol(joining, others)
     const profile = protocolName === undefined ? undefined : classicProfile(joining, protocolName, caller)
     if (profile === undefined) return refuse(ErrorCode.INCONSISTENT_GROUP_PROTOCOL)
-    if (request.memberId === '' && instanceId === null && request.memberIdRequired) {
+    // Ids that were handed out are not remembered, and an expired member that still reads must learn of its loss. Older
+    // franz-go then starts again with the same claims, so it must not get an id that would be rejected in turn.
+    const mayBringId = instanceId === null && claimsOf(joining).every(({ partitions }) => partitions.length === 0)
+    if (request.memberId === '' && mayBringId && request.memberIdRequired) {
       return rejectJoin(request, memberId, ErrorCode.MEMBER_ID_REQUIRED, out)
     }
-    // Ids that were handed out are not remembered. But an expired member that still reads must learn of its loss.
-    const isNew = request.memberId === '' || (present === undefined && instanceId === null &&
-      claimsOf(joining).every(({ partitions }) => partitions.length === 0))
+    const isNew = request.memberId === '' || (present === undefined && mayBringId)
     const rejection = isNew ? ErrorCode.NONE : this.#checkIdentity(group, request)
     if (rejection !== ErrorCode.NONE) return refuse(rejection)
     const updated: RosterMember = {

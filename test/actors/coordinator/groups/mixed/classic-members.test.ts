@@ -76,6 +76,20 @@ t.test('a cooperative member outlasts its own session timeout, and joins with it
   t.same([kit.commit(old), old.beat(), kit.shares(old, modern)], [unknown, unknown, [3, 3]])
 })
 
+t.test('an expired member starts again without its id, but keeps claiming its old partitions', async t => {
+  const { kit, old, modern } = mixedPair({ isCooperative: true })
+  const { owned } = old
+  for (let round = 0; round < 10; round++) kit.shares(modern)
+  old.next = 'join'
+  t.equal(old.beat(), ErrorCode.UNKNOWN_MEMBER_ID)
+  for (let attempt = 0; attempt < 10 && old.errorCode !== ErrorCode.NONE; attempt++) {
+    old.owned = owned
+    old.beat({ memberIdRequired: true })
+  }
+  t.equal(old.errorCode, ErrorCode.NONE)
+  t.same(kit.shares(old, modern), [3, 3])
+})
+
 t.test('a commit from before a join is rejected, also in a transaction', async t => {
   const { kit, old, modern } = mixedPair()
   const before = { memberId: old.memberId, generation: old.generation }
