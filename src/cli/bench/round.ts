@@ -131,6 +131,8 @@ function settingsFor (
 ): Array<{ name: string, value: string }> {
   const batchBytes = batch * (valueBytes + recordOverheadMax)
   return [
+    // The cluster's default may be compact, which rejects messages without keys.
+    { name: 'cleanup.policy', value: 'delete' },
     ...work === 'consume'
       ? []
       : [

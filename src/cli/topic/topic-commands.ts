@@ -2,12 +2,13 @@
 import { CliError, exitCode } from '../failure.ts'
 import { RingMQError } from '../../client/errors/error.ts'
 import { leadingBroker } from '../../domain/thread-node.ts'
-import { hasCleanupPolicy, topicSettings } from '../../config/topic-config.ts'
+import { topicSettings } from '../../config/topic-config.ts'
 import { BrokerError, ignoreDenial } from '../../client/errors/broker-error.ts'
 import { type ClientFlags, requireTopic, type Session } from '../client-session.ts'
 import { printJson, printLine, printNote, printResult } from '../terminal/output.ts'
 import { plural, Table } from '../terminal/table.ts'
 import { commandLine } from '../command-line.ts'
+import { warnOfExposedKeys } from './exposed-keys.ts'
 import type { TopicFlags } from './topic-changes.ts'
 import { byDefault, planTopic } from './topic-plan.ts'
 import { changesAsText, changesOf, type Setting, settingsOf, suggesting } from '../setting-flags.ts'
@@ -94,18 +95,7 @@ export async function alterTopic ({ config, cluster }: Session, flags: ClientFla
   const before = policy && await policyOf(cluster, topic)
   await suggesting(changes, settingNames, () => cluster.alterTopicSettings(topic, changes))
   printResult(flags, `changed topic ${topic}: ${changesAsText(changes)}`, { topic, changes })
-  if (before !== undefined && exposesKeys(before, policy?.value ?? await policyOf(cluster, topic) ?? before)) {
-    printNote(
-      `note: retention now deletes old keys of ${topic}, even their newest values, by retention.ms and ` +
-        'retention.bytes; to keep them, set cleanup.policy=compact at once'
-    )
-  }
-}
-
-/** Whether a cleanup.policy change lets retention delete keys: it adds `delete`, or leaves only `delete`. */
-function exposesKeys (before: string, after: string): boolean {
-  if (!hasPolicy(after, 'delete')) return false
-  return !hasPolicy(before, 'delete') || (hasPolicy(before, 'compact') && !hasPolicy(after, 'compact'))
+  if (before !== undefined) warnOfExposedKeys(topic, before, policy?.value ?? await policyOf(cluster, topic))
 }
 
 /** Returns a topic's own or inherited cleanup.policy, if the client may read it. */
@@ -113,9 +103,6 @@ async function policyOf (cluster: Session['cluster'], topic: string): Promise<st
   const settings = await cluster.effectiveSettings(topic, ['cleanup.policy']).catch(ignoreDenial)
   return settings?.get('cleanup.policy') ?? undefined
 }
-
-const hasPolicy = (value: string, policy: 'compact' | 'delete'): boolean =>
-  hasCleanupPolicy({ 'cleanup.policy': value }, policy)
 
 export async function listTopics ({ config, cluster }: Session, { json, internal }: ClientFlags): Promise<void> {
   const all = (await cluster.topics(null)).sort((a, b) => a.name < b.name ? -1 : 1)

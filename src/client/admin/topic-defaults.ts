@@ -4,13 +4,18 @@ import { topicDefaultsLevel } from '../../base/versions.ts'
 import { settingsByDefault } from '../../config/cluster-defaults.ts'
 import { allBrokers } from '../../config/replication-rates.ts'
 import { topicSetting, withoutUnit } from '../../config/topic-config.ts'
+import { claimSetting } from '../../domain/dead-letters.ts'
 import { ErrorCode } from '../../domain/error-code.ts'
 import { describeConfigs } from '../../protocol/apis/describe-configs.ts'
 import { incrementalAlterConfigs } from '../../protocol/apis/incremental-alter-configs.ts'
+import { Admission } from '../admission.ts'
 import type { Cluster } from '../cluster/cluster.ts'
+import { askEach, topicsAtOnce } from '../cluster/shared-lookups.ts'
+import { TopicRouter } from '../cluster/topic-router.ts'
 import { retrying } from '../deadlines.ts'
-import { BrokerError, check } from '../errors/broker-error.ts'
+import { BrokerError, check, ignoreDenial } from '../errors/broker-error.ts'
 import { RingMQError } from '../errors/error.ts'
+import { MessageSchedules } from '../schedules/message-schedules.ts'
 
 /** The value of a setting in the topics that have none of their own. */
 export interface TopicDefault {
@@ -71,12 +76,38 @@ export async function alterTopicDefaults (
     }
     return { name, configOperation: remove, value }
   })
+  const policy = configs.findLast(({ name }) => name === 'log.cleanup.policy')?.value
+  if (policy?.includes('compact') === true) await checkSchedules(cluster)
   const resources = [{ resourceType: brokerResource, resourceName: allBrokers, configs }]
   await retrying(cluster.timeoutMs, async () => {
     const response = await (await cluster.any()).request(incrementalAlterConfigs, 1, { resources, validateOnly: false })
     const { errorCode, errorMessage } = response.resources[0]!
     check(errorCode, errorMessage && explained(errorMessage), { cluster: 'AlterConfigs', user: cluster.username })
   }, error => error instanceof BrokerError && error.code === 'NOT_CONTROLLER')
+}
+
+/**
+ * Refuses a default of `compact` that would stop schedules, as far as this client may see them. The controller cannot
+ * do so, because only the partitions know their schedules.
+ */
+async function checkSchedules (cluster: Cluster): Promise<void> {
+  const schedules = await new MessageSchedules(new TopicRouter(cluster), new Admission()).list(undefined)
+    .catch((error: RingMQError) => {
+      if (error.code === 'UNSUPPORTED_VERSION') return []
+      throw error
+    })
+  const topics = [...new Set(schedules.map(({ topic }) => topic))]
+  const stopped = await askEach(topics, topicsAtOnce, async topic => {
+    const own = await cluster.topicSettings(topic).catch(ignoreDenial)
+    return own?.some(({ name }) => name === 'cleanup.policy' || name === claimSetting) === false ? [topic] : []
+  })
+  if (stopped.length === 0) return
+  const more = stopped.length === 1 ? '' : ` and ${stopped.length - 1} more`
+  throw new BrokerError(
+    ErrorCode.INVALID_CONFIG,
+    `a default of cleanup.policy=compact would stop the schedules of topic ${stopped[0]}${more}; ` +
+      'first give such topics their own cleanup.policy=delete'
+  )
 }
 
 /** A mere warning about a doubtful duration would come too late, because a default can empty every topic at once. */

@@ -70,3 +70,17 @@ t.test('beside a broker of 2ec2ec71, every broker refuses a default until that o
   await brokers.start(0)
   await until(async () => (await setAt(brokers.running.get(1)!)).code === 0)
 })
+
+t.test('a default of compact stops neither schedules nor benchmarks, and its removal is explained', async t => {
+  const { address } = await openBroker(t)
+  const run = async (line: string) => await runHere(t, [...line.split(' '), '--broker', address])
+  await run('topic create reports')
+  t.has(await run('schedule set daily --topic reports --every 1d --message go'), { code: 0 })
+  const compact = 'cluster defaults --set cleanup.policy=compact'
+  t.match(await run(compact), { stderr: /would stop the schedules of topic reports/ })
+  t.has(await run('schedule trigger daily --topic reports'), { code: 0 })
+  await run('topic alter reports --set cleanup.policy=delete')
+  t.has(await run(compact), { code: 0, stderr: '' })
+  t.has(await run('bench latency --rate 1 --partitions 1 --duration 1s'), { code: 0 })
+  t.match(await run('cluster defaults --set log.cleanup.policy='), { stderr: /retention now deletes old keys/ })
+})
