@@ -58,7 +58,7 @@ t.test('a client that names a new topic sees it at once, and so does the SDK', a
 t.test('a topic that gets no leader is listed in the end', async t => {
   const { kit, leaders } = await open(t)
   t.equal(await leaders([electing]), undefined)
-  newPartitionLimits.hiddenMs = 0
+  override(t, newPartitionLimits, { hiddenMs: 0 })
   kit.system.tell(networkId, { kind: 'sweep' })
   t.strictSame(await leaders([electing]), [-1])
 })
