@@ -17,5 +17,5 @@ function exposesKeys (before: string, after: string): boolean {
   return !hasPolicy(before, 'delete') || (hasPolicy(before, 'compact') && !hasPolicy(after, 'compact'))
 }
 
-const hasPolicy = (value: string, policy: 'compact' | 'delete'): boolean =>
+export const hasPolicy = (value: string, policy: 'compact' | 'delete'): boolean =>
   hasCleanupPolicy({ 'cleanup.policy': value }, policy)

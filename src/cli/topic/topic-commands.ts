@@ -8,7 +8,7 @@ import { type ClientFlags, requireTopic, type Session } from '../client-session.
 import { printJson, printLine, printNote, printResult } from '../terminal/output.ts'
 import { plural, Table } from '../terminal/table.ts'
 import { commandLine } from '../command-line.ts'
-import { warnOfExposedKeys } from './exposed-keys.ts'
+import { hasPolicy, warnOfExposedKeys } from './exposed-keys.ts'
 import type { TopicFlags } from './topic-changes.ts'
 import { byDefault, planTopic } from './topic-plan.ts'
 import { changesAsText, changesOf, type Setting, settingsOf, suggesting } from '../setting-flags.ts'
