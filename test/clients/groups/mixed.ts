@@ -88,7 +88,8 @@ class Migration {
   async #prepare (): Promise<void> {
     const [name, admin] = [this.#variant, this.#client.admin()]
     await admin.createTopic({ name, partitions: this.#sent.length })
-    await admin.alterGroup(name, { 'consumer.heartbeat.interval.ms': '1000' })
+    // librdkafka uses the interval as its timeout, so with a shorter one it loses its session on a busy machine.
+    await admin.alterGroup(name, { 'consumer.heartbeat.interval.ms': '3000', 'consumer.session.timeout.ms': '60000' })
     if (name === 'transactions') await this.#followCopies(`${name}-copies`)
     const common = { topic: name, group: name, file: this.#file, brokers: this.#brokers.addresses.join() }
     const sdk = name === 'released-sdk' && { sdkRoot: checkOut(release) }

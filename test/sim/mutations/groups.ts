@@ -44,6 +44,7 @@ const ofMembers: readonly Mutation[] = [
   {
     name: 'take-null-as-empty',
     bug: 'a heartbeat without a list of partitions completes a revocation',
+    seed: 13,
     scenario: 'restless-members',
     inject: () =>
       override(Reconciler.prototype, 'hasRevoked', hasRevoked =>
