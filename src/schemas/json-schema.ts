@@ -3,6 +3,7 @@ import { isUtf8 } from 'node:buffer'
 import { bufferOf } from '../base/buffers.ts'
 import { JsonText } from '../base/text/json-text.ts'
 import { type Codec, CodecError, codecLimits, readers } from './codec.ts'
+import { repaired } from './repaired-json.ts'
 
 export const jsonCodec: Codec = {
   name: '',
@@ -19,10 +20,6 @@ export const jsonCodec: Codec = {
   }),
   encode: json => Buffer.from(oneLine(json) ?? notJson())
 }
-
-/** Drops a byte order mark, and quotes the numbers that Python writes although JSON lacks them. */
-const repaired = (text: string): string =>
-  text.replace(/^\uFEFF/, '').replace(/(?<=[:,[] ?)(NaN|-?Infinity)(?=[,\]}])/g, '"$1"')
 
 function oneLine (json: string): string | undefined {
   if (json.length > codecLimits.messageLengthMax) throw new CodecError('it is too long')

@@ -6,6 +6,7 @@ import type { Codec } from './codec.ts'
 import type { Decoding } from './schema.ts'
 import { Branch, Incomplete, Typed } from './values/decoded.ts'
 import { numberType, parseNanos, textOrderOf } from './values/value-types.ts'
+import { isWindowAt, windowText } from './windows.ts'
 
 /** Whether a message matches, or else the reason why that cannot be told. */
 export type Verdict = boolean | string
@@ -25,6 +26,8 @@ type Test = (found: unknown) => Verdict
 export class TypedKey {
   readonly #text: string
   readonly #bytes: Buffer
+  /** The key as Kafka's serializers of strings, longs and integers write it. */
+  readonly #plainForms: readonly Buffer[]
   readonly #compact: string | undefined
   /** Set if the text ends with a window, as `consume` prints it. Without one, it matches every window. */
   readonly #windowed: { readonly key: TypedKey, readonly isWindow: (rest: string) => boolean } | undefined
@@ -35,6 +38,7 @@ export class TypedKey {
   constructor (text: string, mayHaveWindow = true) {
     this.#text = text
     this.#bytes = Buffer.from(text)
+    this.#plainForms = [this.#bytes, ...binaryNumbers(text)]
     this.#compact = parsed(text) === undefined ? undefined : new JsonText(text).text
     const at = mayHaveWindow ? text.lastIndexOf('@') : -1
     const parts = text.slice(at + 1).split(/[/#]/)
@@ -53,6 +57,25 @@ export class TypedKey {
     const isSame = key !== null && this.#bytes.equals(key)
     this.#hasFitted ||= isSame
     return isSame
+  }
+
+  /** Returns false if no key in a batch can match without a schema. */
+  mayBeIn (records: Buffer): boolean {
+    return this.#windowed?.key.mayBeIn(records) ?? this.#plainForms.some(form => records.includes(form))
+  }
+
+  /** Whether a key without a schema is this text or number, with or without a window. */
+  hasPlainForm (key: Uint8Array | null, isWindow?: (rest: string) => boolean): boolean {
+    if (key === null) return false
+    for (const form of this.#plainForms) {
+      const end = form.length
+      if (key.length !== end && !hasPlainWindow(key, end)) continue
+      if (form.compare(key, 0, end) !== 0) continue
+      if (isWindow !== undefined && (key.length === end || !isWindow(windowText(key.subarray(end))))) continue
+      this.#hasFitted = true
+      return true
+    }
+    return this.#windowed?.key.hasPlainForm(key, this.#windowed.isWindow) ?? false
   }
 
   judge (decoding: Decoding): Verdict {
@@ -82,6 +105,22 @@ export class TypedKey {
     }
   }
 }
+
+/** Omits bytes that could be another key's text, as those of 825373492 are "1234". */
+function binaryNumbers (text: string): Buffer[] {
+  if (!/^(0|-?[1-9]\d{0,18})$/.test(text)) return []
+  const number = BigInt(text)
+  return [64, 32].filter(bits => BigInt.asIntN(bits, number) === number)
+    .map(bits => Buffer.from(BigInt.asUintN(bits, number).toString(16).padStart(bits / 4, '0'), 'hex'))
+    .filter(bytes => /[\p{Cc}\uFFFD]/u.test(bytes.toString()))
+}
+
+/**
+ * No schema says where such a key ends, so only a time after 2004 counts as a window. Four bytes are half of a long if
+ * a window follows that too.
+ */
+const hasPlainWindow = (key: Uint8Array, at: number): boolean =>
+  at > 0 && isWindowAt(key, at) && key[at + 2]! > 0 && !(at === 4 && key[0] === 0 && hasPlainWindow(key, 8))
 
 function parsed (json: string): unknown {
   try {

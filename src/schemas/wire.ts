@@ -87,6 +87,7 @@ export function frameOf (content: Content, part: Part): Frame | undefined {
   if (isApicurio) return { id: 0, rest: payload, foreign: 'Apicurio' }
   // A key that begins with a small 64-bit number looks like Apicurio's.
   const isDoubtful = part === 'key' && serializer === 'Apicurio'
+  if (isDoubtful && isWindowAt(bytes, 8)) return undefined
   return serializer && { id: 0, rest: payload, foreign: serializer, isDoubtful }
 }
 

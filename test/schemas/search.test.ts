@@ -1,11 +1,12 @@
 /** How the filters of a search judge decoded keys and values. */
 import t from 'tap'
-import { filtersOf } from '../../src/console/api/search/filter.ts'
+import { type FilterQuery, filtersOf } from '../../src/console/api/search/filter.ts'
 import type { Codec } from '../../src/schemas/codec.ts'
 import { jsonCodec } from '../../src/schemas/json-schema.ts'
 import { protobufSchema } from '../../src/schemas/protobuf/protobuf-schema.ts'
 import { decodeWith } from '../../src/schemas/schema.ts'
 import { TypedKey, type Verdict } from '../../src/schemas/typed-key.ts'
+import { frameOf } from '../../src/schemas/wire.ts'
 import { avro, hex, proto3, record, refusal, sentAndShown } from './codecs/kit.ts'
 
 const logical = (type: string, logicalType: string, more = {}) => ({ type, logicalType, ...more })
@@ -63,6 +64,7 @@ t.test('conditions compare by value, or say that they cannot', async t => {
     [inAvro(debezium('long', 'time.NanoTime')), '"18:00"', '=18:00|>9:30|=64800000000000', '>18:00', '>6pm'],
     [inAvro(logical('bytes', 'decimal', { scale: -3 })), '1000', '=1000|="1000.0"|=+1e3|>.5', '!=1000', '=1,000|>a'],
     [inAvro('long'), '9007199254740993', '="9007199254740993"|!=a', '=9007199254740992', '>2026-06-01'],
+    [inAvro('boolean'), 'true', '=True|!=FALSE', '!=TRUE|=null', '=1|!=yes'],
     [inAvro('float'), '0.1', '=0.1|=0.10000000149011612', '>0.1'],
     [inAvro('double'), '"Infinity"', '>1e300|=Infinity', '=NaN'],
     [inAvro('bytes'), '"/w=="', '=_w', '=AA=='],
@@ -115,6 +117,47 @@ t.test('a key is found in every spelling, with or without a window', async t => 
         : [`${expected[0]}|${json}@${stored.rest}|${json}@2026-01-01 01:00+01`, `${json}@2026-01-02`]
       t.same([stored.warning, sorted(all, text => new TypedKey(text).judge(stored))], [undefined, all], json!)
     }
+  }
+})
+
+function judgePlain (query: FilterQuery, bytes: Uint8Array): Verdict {
+  const filter = filtersOf(query)[0]!
+  return filter.mayMatch(Buffer.from(bytes)) &&
+    filter.matches({ offset: 0, timestamp: 0, key: bytes, value: bytes, headers: [] })
+}
+
+t.test('a key without a schema is found as a number, and before a window', async t => {
+  const cases: Array<[string, ...Expected]> = [
+    ['0000000000000011', '17', '0|017|17@2026-01-01'],
+    ['ffffffef', '-17', '4294967279'],
+    ['31323334', '1234', '825373492'],
+    ['0000000000000100 0000019b76daa800', '256|256@2026-01-01', '0|256@2026-01-02'],
+    ['6162 0000019b76daa801 0000019b76daa800', 'ab|ab@2026-01-01 01:00+01', 'a|ab@2026-01-02'],
+    ['6162 0000000000000011', '', 'ab|17']
+  ]
+  for (const [bytes, ...expected] of cases) {
+    t.same(sorted(expected, key => judgePlain({ key }, hex(bytes))), expected, bytes)
+  }
+  t.equal(judgePlain({ key: '17', decode: false }, hex('00000011')), false)
+  t.equal(frameOf({ key: hex('0000000000000011 0000019b76daa800'), value: null, headers: [] }, 'key'), undefined)
+})
+
+t.test('plain JSON is searched as Connect and Python write it', async t => {
+  const decimal = { name: 'org.apache.kafka.connect.data.Decimal', parameters: { scale: '2' } }
+  const envelope = (type: object, a: unknown): string =>
+    JSON.stringify({ schema: { fields: [{ field: 'a', ...type }] }, payload: { a } })
+  const cases: Array<[string, ...Expected]> = [
+    [envelope(decimal, 'B9A='), '=20|>19.99|=B9A=', '!=20.00|>20'],
+    [envelope(decimal, 20.5), '=20.50', '>21'],
+    [envelope({ items: decimal }, [null, '/w==']), '[*]=-0.01', '[*]>0'],
+    [envelope({ name: 'io.debezium.time.Date' }, 20605), '=2026-06-01|=20605|>2026-05', '>20605', '=2026-02-30'],
+    ['{"payload": {"a": true, "b": NaN}}', '=true|=True', '!=True'],
+    ['{"payload": {"a": "\\"[NaN]", "b": -Infinity\n}}', '~[NaN]', '=1'],
+    ['{"payload": {"a": 1, "b": "cut', '', '', '=1|>0'],
+    ['[INFO] 1', '', '=1']
+  ]
+  for (const [json, ...expected] of cases) {
+    t.same(sorted(expected, test => judgePlain({ json: [`payload.a${test}`] }, Buffer.from(json))), expected, json)
   }
 })
 

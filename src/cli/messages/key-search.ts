@@ -8,6 +8,7 @@ import { plural } from '../terminal/table.ts'
 import type { MessageDecoder } from './message-decoder.ts'
 
 const needsDecode = 'some keys seem to have a schema; add --decode'
+const plainNeedsDecode = 'the key is stored as a binary number or with a window; add --decode'
 
 export class KeySearch {
   readonly #key: TypedKey | undefined
@@ -15,6 +16,7 @@ export class KeySearch {
   /** A search without an end says at once what any other says at its end. */
   #warnsEarly: boolean
   #unjudged = 0
+  #advice = needsDecode
   /** Stays unset for keys that may have no schema at all. */
   #failure: Decoding['outage'] | 'failed'
 
@@ -35,12 +37,15 @@ export class KeySearch {
     const [key, decoder] = [this.#key, this.#decoder]
     if (key === undefined || key.hasBytes(content.key)) return true
     const frame = frameOf(content, 'key')
-    if (frame === undefined) return false
+    const isPlain = key.hasPlainForm(content.key)
     if (decoder === undefined) {
+      if (isPlain) this.#advice = plainNeedsDecode
+      else if (frame === undefined) return false
       if (!isRepeated) this.#unjudged++
-      this.#warnEarly(needsDecode)
+      this.#warnEarly(this.#advice)
       return false
     }
+    if (isPlain || frame === undefined) return isPlain
     return decoder.decodeKey(frame).then(decoding => {
       const verdict = key.judge(decoding)
       this.#warnEarly(key.misfit)
@@ -58,7 +63,7 @@ export class KeySearch {
     if (this.#unjudged === 0) return
     const text = `the search is incomplete: ${plural(this.#unjudged, 'message')} could not be searched`
     if (this.#failure !== undefined) throw new CliError(text, exitCode[this.#failure])
-    printNote(`note: ${text}${this.#decoder === undefined ? `, because ${needsDecode}` : ''}`)
+    printNote(`note: ${text}${this.#decoder === undefined ? `, because ${this.#advice}` : ''}`)
   }
 
   #warnEarly (reason: string | undefined): void {

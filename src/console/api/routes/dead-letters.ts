@@ -126,6 +126,7 @@ function choice (
   const isChosen: AsyncChoice = async letter => {
     if (!passes(letter) || (pattern !== undefined && patternOf(letter.error) !== pattern)) return false
     if (key === undefined || typed.hasBytes(letter.key)) return true
+    if (contents.decodes && typed.hasPlainForm(letter.key)) return true
     const verdict = typed.judge(await contents.decode(contentOf(letter), 'key') ?? {})
     if (typeof verdict === 'string') unjudged.add(undecoded, `the key of letter ${letter.id}: ${verdict}`)
     return verdict === true

@@ -14,6 +14,7 @@ import {
 } from '../../../schemas/values/value-types.ts'
 import { jsonIn, jsonLimits } from '../bytes.ts'
 import { invalid } from '../problem.ts'
+import { envelopeTrace, withConnectTypes } from './connect-envelope.ts'
 
 /** Matches one step of a JSON path: `.name`, `[0]`, `[*]` or `["any name"]`. */
 const step = /\.?([^.[\]=!<>~\s]+)|\[(\d+|\*)\]|\["([^"]*)"\]/gy
@@ -24,6 +25,8 @@ type Step = string | typeof anyElement
 const jsonNumber = /^-?(0|[1-9]\d*)(\.\d+)?(e[+-]?\d+)?$/i
 /** Matches a decimal in a string. Java writes a sign in each exponent, which hexadecimal ids such as 1e3 lack. */
 const decimal = /^-?(0|[1-9]\d*)(\.\d+)?(e[+-]\d+)?$/i
+/** Matches the booleans of other languages. */
+const otherBoolean = /^([01tfyn]|yes|no)$/i
 const dayMs = 86_400_000
 
 const operators: Readonly<Record<string, (order: number) => boolean>> = {
@@ -45,6 +48,8 @@ export class Condition {
   /** An unquoted number, spelled like the numbers of parsed messages, so that 20.0 equals 20. */
   readonly #number: string | undefined
   readonly #isNumeric: boolean
+  /** Whether the operand may stand for a decimal or time in an envelope of Connect. */
+  readonly #needsTypes: boolean
   readonly #textOrder: TextOrder | undefined
   /** The operand as a value of each type that the field has had. */
   readonly #values = new WeakMap<ValueType, unknown>()
@@ -69,6 +74,7 @@ export class Condition {
     this.#number = jsonNumber.test(operand) && operator !== '~' ? numberIn(jsonIn(operand)?.json) : undefined
     this.#isNumeric = numberType.parse(this.#text) !== undefined
     this.#textOrder = (hasSchema || this.#isOrdering ? textOrderOf : momentOrderOf)(this.#completed())
+    this.#needsTypes = operator !== '~' && (this.#isNumeric || /^\d+[-:]\d/.test(this.#text))
   }
 
   /** As a bound, a month or an hour stands for its start. */
@@ -85,6 +91,8 @@ export class Condition {
     const texts = this.#operator === '=' && this.#textOrder !== undefined
       ? tracesOf(this.#text)
       : [number ?? this.#text]
+    if (this.#needsTypes) texts.push(envelopeTrace)
+    if (/^(true|false)$/i.test(this.#text)) texts.push(this.#text.toLowerCase())
     const needles = [...texts, '\\'].map(text => Buffer.from(text))
     return bytes => needles.some(needle => bytes.includes(needle)) || (number !== undefined && mayHaveExponent(bytes))
   }
@@ -95,7 +103,7 @@ export class Condition {
    */
   judge (root: unknown, flaw?: string): Verdict {
     const values: unknown[] = []
-    this.#collect(root, 0, values, undefined)
+    this.#collect(this.#needsTypes ? withConnectTypes(root) : root, 0, values, undefined)
     let unknown: Verdict = false
     // `[*]` may lead to fields of many types, and it is enough that the operand suits one of them.
     let misfit: Verdict | undefined
@@ -145,11 +153,11 @@ export class Condition {
       const value = shownOf(found)
       return value !== undefined && !isContainer(value) && (numberIn(value) ?? String(value)).includes(this.#text)
     }
-    if (!this.#hasSchema && isContainer(found)) return false
+    if (!this.#hasSchema && isContainer(shownOf(found))) return false
     const order = this.#order(found)
     if (typeof order === 'number') return operators[this.#operator]!(order)
     // A word differs from every number, but 20,50 is a number that was mistyped.
-    const differs = !this.#hasSchema || this.#text === 'null' ||
+    const differs = !(this.#hasSchema || found instanceof Typed) || this.#text === 'null' ||
       (order === numberType.name && !/^\W?\d/.test(this.#text))
     if (differs && !this.#isOrdering) return this.#operator === '!='
     return `the field is ${order}, and cannot be compared with ${shown(this.#text)}`
@@ -158,6 +166,10 @@ export class Condition {
   /** Orders a value against the operand. If that is impossible, it returns the name of the value's type. */
   #order (found: unknown): number | string {
     if (typeof found === 'string') return this.#orderOfString(found)
+    if (typeof found === 'boolean') {
+      if (!this.#isOrdering && otherBoolean.test(this.#text)) return 'true or false'
+      return String(found) === this.#text.toLowerCase() ? 0 : NaN
+    }
     if (found instanceof Typed) {
       const { type, value } = found
       if (!this.#values.has(type)) this.#values.set(type, type.parse(this.#completed()))

@@ -1,6 +1,7 @@
 /** The filters of a search. They are data, never code or regular expressions, so their cost is linear. */
 import { bufferOf } from '../../../base/buffers.ts'
 import type { ReceivedMessage } from '../../../client/reader/fetched-messages.ts'
+import { repaired } from '../../../schemas/repaired-json.ts'
 import type { Decoding } from '../../../schemas/schema.ts'
 import { TypedKey, type Verdict } from '../../../schemas/typed-key.ts'
 import type { Part } from '../../../schemas/wire.ts'
@@ -10,6 +11,7 @@ import { Condition } from './condition.ts'
 export interface FilterQuery {
   readonly contains?: string | undefined
   readonly key?: string | undefined
+  readonly decode?: boolean | undefined
   readonly keyBase64?: string | undefined
   readonly header?: readonly string[]
   readonly json?: readonly string[]
@@ -27,10 +29,12 @@ export interface Filter {
 export const tooLarge = 'it is too large to search as JSON'
 
 /** Returns the filters that a message must all pass, the cheapest first. @throws Refusal */
-export const filtersOf = ({ contains, key, keyBase64, header = [], json = [] }: FilterQuery): Filter[] => [
+export const filtersOf = (
+  { contains, key, keyBase64, header = [], json = [], decode = true }: FilterQuery
+): Filter[] => [
   ...keyBase64 === undefined ? [] : [withKey(Buffer.from(keyBase64, 'base64'))],
   ...header.map(withHeader),
-  ...key === undefined ? [] : [withTypedKey(key)],
+  ...key === undefined ? [] : [decode ? withTypedKey(key) : withKey(Buffer.from(key))],
   ...contains === undefined ? [] : [containing(contains)],
   ...json.map(withJson)
 ]
@@ -60,9 +64,9 @@ const withKey = (wanted: Buffer): Filter => ({
 function withTypedKey (text: string): Filter {
   const key = new TypedKey(text)
   return {
-    ...withKey(Buffer.from(text)),
     key,
-    matches: message => key.hasBytes(message.key),
+    mayMatch: records => key.mayBeIn(records),
+    matches: message => key.hasBytes(message.key) || key.hasPlainForm(message.key),
     decoded: { key: decoding => key.judge(decoding) }
   }
 }
@@ -94,8 +98,10 @@ function withJson (text: string): Filter {
       // A schema's prefix begins with a byte that JSON cannot have, and a failed parse is slow.
       if (value === null || !(value[0]! >= 0x09) || !mayMatch(bufferOf(value))) return false
       if (!canParse(value)) return tooLarge
-      const parsed = jsonIn(bufferOf(value).toString(), { mayBeDeep: true })
-      return parsed !== undefined && plain.judge(parsed.json)
+      const json = bufferOf(value).toString()
+      const parsed = jsonIn(json, { mayBeDeep: true }) ??
+        (/NaN|Infinity/.test(json) ? jsonIn(repaired(json), { mayBeDeep: true }) : undefined)
+      return parsed === undefined ? /^[\s[]*{\s*"/.test(json) && 'it is not valid JSON' : plain.judge(parsed.json)
     },
     decoded: {
       value ({ reading, error, doubt }) {
