@@ -154,6 +154,7 @@ t.test('plain JSON is searched as Connect and Python write it', async t => {
     ['{"payload": {"a": true, "b": NaN}}', '=true|=True', '!=True'],
     ['{"payload": {"a": "\\"[NaN]", "b": -Infinity\n}}', '~[NaN]', '=1'],
     ['{"payload": {"a": 1, "b": "cut', '', '', '=1|>0'],
+    ['{"payload": {"a": 1780336800000}}', '=1780336800000', '=open', '=2026-06-01T18:00:00Z|!=2026-06-01'],
     ['[INFO] 1', '', '=1']
   ]
   for (const [json, ...expected] of cases) {

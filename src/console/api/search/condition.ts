@@ -1,5 +1,4 @@
 /** A condition on a field, such as `items[*].price>20`, for plain JSON and for decoded messages. */
-import { parseIsoMoment } from '../../../base/text/moment.ts'
 import { shown } from '../../../client/errors/error.ts'
 import { numberIn, type Verdict } from '../../../schemas/typed-key.ts'
 import { Branch, Incomplete, shownOf, Typed } from '../../../schemas/values/decoded.ts'
@@ -27,7 +26,6 @@ const jsonNumber = /^-?(0|[1-9]\d*)(\.\d+)?(e[+-]?\d+)?$/i
 const decimal = /^-?(0|[1-9]\d*)(\.\d+)?(e[+-]\d+)?$/i
 /** Matches the booleans of other languages. */
 const otherBoolean = /^([01tfyn]|yes|no)$/i
-const dayMs = 86_400_000
 
 const operators: Readonly<Record<string, (order: number) => boolean>> = {
   '=': order => order === 0,
@@ -88,9 +86,8 @@ export class Condition {
   prefilter (): (bytes: Buffer) => boolean {
     const number = this.#number
     if (this.#isOrdering || this.#operator === '!=' || !/^-?\d+$/.test(number ?? '0')) return () => true
-    const texts = this.#operator === '=' && this.#textOrder !== undefined
-      ? tracesOf(this.#text)
-      : [number ?? this.#text]
+    if (this.#operator === '=' && this.#textOrder !== undefined) return () => true
+    const texts = [number ?? this.#text]
     if (this.#needsTypes) texts.push(envelopeTrace)
     if (/^(true|false)$/i.test(this.#text)) texts.push(this.#text.toLowerCase())
     const needles = [...texts, '\\'].map(text => Buffer.from(text))
@@ -156,8 +153,9 @@ export class Condition {
     if (!this.#hasSchema && isContainer(shownOf(found))) return false
     const order = this.#order(found)
     if (typeof order === 'number') return operators[this.#operator]!(order)
-    // A word differs from every number, but 20,50 is a number that was mistyped.
-    const differs = !(this.#hasSchema || found instanceof Typed) || this.#text === 'null' ||
+    // A number may be a time in any unit. A word differs from every number, but 20,50 is a number that was mistyped.
+    const differs = !(this.#hasSchema || found instanceof Typed || this.#textOrder !== undefined) ||
+      this.#text === 'null' ||
       (order === numberType.name && !/^\W?\d/.test(this.#text))
     if (differs && !this.#isOrdering) return this.#operator === '!='
     return `the field is ${order}, and cannot be compared with ${shown(this.#text)}`
@@ -202,13 +200,6 @@ const isContainer = (value: unknown): value is object =>
 /** `[*]` stands for any branch, as it does in the printed JSON, unless it asks for the items of a list. */
 const namesBranch = (step: Step | undefined, branch: Branch): boolean =>
   step === anyElement ? !Array.isArray(branch.value) : step !== undefined && branch.has(step)
-
-/** In every zone and precision, a time is written with one of these texts. */
-function tracesOf (time: string): string[] {
-  const ms = parseIsoMoment(time)!
-  if (ms % 60_000 !== 0) return [new Date(ms).toISOString().slice(-8, -1).replace(/\.000$|0+$/, '')]
-  return [-dayMs, 0, dayMs].map(shift => new Date(ms + shift).toISOString().slice(0, 10))
-}
 
 /** Long bytes are not examined, because that would copy them into the heap. */
 const mayHaveExponent = (bytes: Buffer): boolean =>

@@ -80,6 +80,8 @@ export function Export (
           onChange={setUndecoded}
           options={{ fail: 'Fail the download', skip: 'Leave it out' }} />
       </div>}
+      {decodes && undecoded === 'skip' &&
+        <p class='muted'>The file may be incomplete. The search on this page counts the messages that it lacks.</p>}
       <Command call={call} />
     </div>
     <footer>
