@@ -95,6 +95,7 @@ const ofMixedGroups: readonly Mutation[] = [
   {
     name: 'upgrade-without-claims',
     bug: 'an upgrade forgets the partitions that cooperative members have yet to revoke',
+    seed: 7,
     scenario: 'mixed-members',
     inject: () => forgetInUpgrade('revoking')
   },
