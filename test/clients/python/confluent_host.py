@@ -6,7 +6,7 @@ import threading
 import time
 import traceback
 
-from confluent_kafka import AcknowledgeType, Consumer, KafkaException, Producer, ShareConsumer, TopicPartition
+from confluent_kafka import AcknowledgeType, Consumer, KafkaError, KafkaException, Producer, ShareConsumer, TopicPartition
 
 settings, topic = json.loads(sys.argv[1]), sys.argv[2]
 
@@ -56,7 +56,7 @@ class Member(threading.Thread):
             self.copy(consumer)
         while not self.is_closing:
             message = consumer.poll(0.2)
-            if message is not None:
+            if message is not None and not is_interrupted_join(message):
                 self.report('read', message.partition(), value_of(message))
         consumer.close()
 
@@ -64,7 +64,7 @@ class Member(threading.Thread):
         producer = Producer({**self.settings, 'transactional.id': self.transactional_id})
         producer.init_transactions()
         while not self.is_closing:
-            messages = consumer.consume(500, 0.2)
+            messages = [each for each in consumer.consume(500, 0.2) if not is_interrupted_join(each)]
             if not messages:
                 continue
             producer.begin_transaction()
@@ -95,6 +95,11 @@ class Member(threading.Thread):
                         outcome = 'release'
                     self.report(outcome, message.key().decode(), sequence)
                     consumer.acknowledge(message, AcknowledgeType[outcome.upper()])
+
+
+def is_interrupted_join(message):
+    """Apache Kafka fails the waiting joins when it upgrades a group. librdkafka reports that, and joins again."""
+    return message.error() is not None and message.error().code() == KafkaError.REBALANCE_IN_PROGRESS
 
 
 def value_of(message):
