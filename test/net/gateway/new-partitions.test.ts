@@ -2,6 +2,7 @@
 import t, { type Test } from 'tap'
 import type { ClusterImage } from '../../../src/actors/controller/messages.ts'
 import type { Message } from '../../../src/base/effect.ts'
+import { ErrorCode } from '../../../src/domain/error-code.ts'
 import { newPartitionLimits } from '../../../src/net/gateway/new-partitions.ts'
 import { describeTopicPartitions } from '../../../src/protocol/apis/describe-topic-partitions.ts'
 import { metadata } from '../../../src/protocol/apis/metadata.ts'
@@ -49,9 +50,12 @@ t.test('added partitions appear together, also if the topic grows again meanwhil
   t.strictSame(await leaders([led, led, led, led]), [1, 1, 1, 1])
 })
 
-t.test('a client that names a new topic sees it at once, and so does the SDK', async t => {
-  const { leaders } = await open(t)
-  t.strictSame(await leaders([electing], named), [-1])
+t.test('a client that names a new topic is told to retry, but tools and the SDK see it at once', async t => {
+  const { client, leaders } = await open(t)
+  t.strictSame(await leaders([electing], named), [])
+  t.match((await client.call(metadata, 12, named)).topics, [{ errorCode: ErrorCode.LEADER_NOT_AVAILABLE }])
+  const { topics } = await client.call(describeTopicPartitions, 0, { ...named, cursor: null })
+  t.match(topics, [{ errorCode: ErrorCode.NONE, partitions: [{ leaderId: -1 }] }])
   t.strictSame(await leaders([electing], { comparesBrokers: true }), [-1])
 })
 

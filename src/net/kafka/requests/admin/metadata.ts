@@ -119,6 +119,10 @@ function describe (exchange: Exchange, request: MetadataRequest, context: Reques
     : distinctBy(topics, topic => isById(topic) ? `id ${topic.topicId}` : `name ${topic.name}`).map(topic => {
       const { name, topicId } = topic
       const image = isById(topic) ? context.metadata.byId(topicId) : context.metadata.byName(name!)
+      if (image !== undefined && shownCount(exchange, image, context) === 0) {
+        // librdkafka retries this error of a topic, whereas it caches a partition without a leader, and fails on it.
+        return { errorCode: ErrorCode.LEADER_NOT_AVAILABLE, name: image.name, topicId: image.id, partitions: [] }
+      }
       if (image !== undefined) return { ...describeTopic(exchange, image, context, threads), topicAuthorizedOperations }
       const errorCode = isById(topic)
         ? ErrorCode.UNKNOWN_TOPIC_ID
@@ -158,7 +162,7 @@ function describeTopic (
 ): MetadataTopic {
   const { name, id } = topic
   const internal = isInternal(topic)
-  // A client that names a new topic gets its partitions without leaders, and retries.
+  // DescribeTopicPartitions shows a new topic that it is asked for by name, because tools do not retry it.
   const count = shownCount(exchange, topic, context) || topic.partitions.length
   const partitions = topic.partitions.slice(0, count).map((partition, index) =>
     describePartition(exchange, partition, index, context, internal ? undefined : threads)
