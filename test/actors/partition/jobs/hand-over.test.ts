@@ -1,6 +1,8 @@
 /** A put or a kick cannot be repeated, so a leader finishes them before it hands over. */
 import t from 'tap'
+import { putBytesMax } from '../../../../src/actors/partition/jobs/queue/job-entries.ts'
 import { ErrorCode } from '../../../../src/domain/error-code.ts'
+import type { Outbox } from '../../../../src/runtime/actor.ts'
 import { type Jobs, setUp } from './kit.ts'
 
 /** The leader's disk completes nothing until the returned function is called. */
@@ -70,5 +72,23 @@ t.test('a leader whose disk hangs hands over all the same', async t => {
   release()
   await jobs.cluster.until(() => put() !== undefined, 'a response')
   t.match(put(), { errorCode: ErrorCode.REQUEST_TIMED_OUT })
+  await jobs.done()
+})
+
+t.test('a large put of a known job appends nothing to a log that was sealed in its turn', async t => {
+  const jobs = await setUp({ seals: true })
+  const { cluster, leader: { replica, log } } = jobs
+  const id = await jobs.put('first', { ownId: 'known' })
+  await cluster.even()
+  const end = log.logEndOffset
+  jobs.send(jobs.putRequest('waits for the end of the turn'))
+  // A leader that finds damage in its log begins a transfer like this, without finishing or holding requests.
+  const out = { tell () {}, timer () {}, turnEnd () {} } as unknown as Outbox
+  t.ok(replica.transfer(cluster.followers[0]!.member, out))
+  const repeated = jobs.send(jobs.putRequest('', { ownId: 'known', body: Buffer.alloc(putBytesMax) }))
+  await cluster.run(50)
+  t.same(cluster.crashes, [])
+  t.equal(log.logEndOffset, end)
+  t.match(repeated(), { errorCode: ErrorCode.NONE, ids: [id] })
   await jobs.done()
 })

@@ -128,7 +128,8 @@ export class NewJobs {
         this.put(request, hasSpace, dateMs, out, own)
       })
     }
-    if (entries.isFull(allBytes)) this.flush(dateMs, out)
+    // A put of duplicates gets here even if the log accepts no appends. It then adds nothing to the batch.
+    if (entries.isFull(allBytes) && replica.canAppend) this.flush(dateMs, out)
     const numbers = numberJobs(jobs, rows, state.highestJob)
     const { ids, known, keys } = numbers
     const newJobs = this.#write(jobs, numbers, request.retry, dateMs)
