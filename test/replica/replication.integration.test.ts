@@ -190,6 +190,35 @@ for (const inBatch of [false, true]) {
   })
 }
 
+t.test('a former leader is reset to an offset below the end of its uncommitted entries', async t => {
+  const cluster = new ValuesCluster(small)
+  await cluster.append(3)
+  const former = cluster.leader!
+  cluster.links.apart.add(former.member)
+  cluster.propose(100)
+  await cluster.run(100)
+  former.crash(false)
+  cluster.tellPeers(former.member, false)
+  for (let i = 0; i < 4; i++) await cluster.append(10, 300)
+  const leader = cluster.leader!
+  const start = leader.log.segments[1]!.base
+  await giveUp(cluster, leader, start)
+  t.ok(start < former.log.durableEndOffset)
+  cluster.links.apart.clear()
+  former.start()
+  cluster.tellPeers(former.member, true)
+  // The invariants are checked after each message, so send one at every step of the reset.
+  former.disk.fault = () => {
+    cluster.scheduler.later(0, () => cluster.act(former, () => {}))
+    return undefined
+  }
+  await cluster.until(() => cluster.live.length === 3 && cluster.isEven, 'it has caught up')
+  t.equal(former.log.firstOffset, start)
+  t.same(cluster.texts(former), cluster.texts(leader))
+  t.same(cluster.crashes, [])
+  await cluster.close()
+})
+
 t.test('who begins anew is told of nothing that is not committed', async t => {
   const cluster = new ValuesCluster(small)
   await cluster.append(3)
