@@ -28,7 +28,7 @@ import { SimClient } from './clients/sim-client.ts'
 import { SlotClient } from './clients/slot-client.ts'
 import { Sparse } from './clients/sparse.ts'
 import { Transactions } from './clients/transactions.ts'
-import { conditionsTopic, Workflows } from './clients/workflows.ts'
+import { conditionsTopic, deletionWaitMs, Workflows } from './clients/workflows.ts'
 import { ClientNetwork } from './client-network.ts'
 import { copyMessageBytes } from './compaction-pace.ts'
 import { awaitRest } from './compaction-rest.ts'
@@ -149,7 +149,7 @@ export class Simulation {
       clients,
       peers,
       founders,
-      config: shape.config,
+      config: { ...shape.workflows && { logClockJumpWaitMs: deletionWaitMs }, ...shape.config },
       lowered: shape.compaction === undefined && shape.backups?.pipelines.includes('reminders') !== true
         ? {}
         : { performanceMaxBatchBytes: copyMessageBytes },

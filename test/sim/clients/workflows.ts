@@ -32,6 +32,8 @@ const drainMs = 20_000
 const lookMs = 50
 /** A broker doubts a jump of its clock for a minute, and then looks for schedules that are ahead once a minute. */
 const doubtMs = 125_000
+/** After the minute of doubt, results expire this much later. The default of half an hour would outlast the run. */
+export const deletionWaitMs = 60_000
 
 export class Workflows {
   readonly #options: WorkflowsOptions
