@@ -13,15 +13,17 @@ import { choices, wholeNumber } from './steps.ts'
 
 const { values: { variant, kafka, seed } } = parseArgs({
   options: {
-    variant: { type: 'string', default: variants.join() },
+    variant: { type: 'string' },
     kafka: { type: 'boolean', default: false },
     seed: { type: 'string', default: String(randomInt(1_000_000)) }
   }
 })
 
+// Kafka refuses to upgrade a group whose assignments have user data, as those of librdkafka's cooperative assignor do.
+const usual = variants.filter(name => !kafka || name !== 'cooperative').join()
 const results = new Results()
 await results.run(
   `mixed groups, seed ${seed}`,
-  async () => await runMixed(choices(variant, variants), wholeNumber(seed), kafka)
+  async () => await runMixed(choices(variant ?? usual, variants), wholeNumber(seed), kafka)
 )
 results.finish()

@@ -28,7 +28,7 @@ async function counted (get: () => Promise<any>): Promise<unknown> {
   return found
 }
 
-t.test('markers, aborted and delayed messages and elections are not counted', async t => {
+t.test('markers, aborted and delayed messages are not counted, also by a new leader', async t => {
   const topic = 'orders'
   await admin.createTopic({ name: topic, partitions: 1, replicas: 3 })
   const message = { topic, value: 'v' }
@@ -47,7 +47,8 @@ t.test('markers, aborted and delayed messages and elections are not counted', as
 
   t.same(await counted(async () => (await topicOf(topic)).stored), exactly(100))
   const plain = await ok(`GET /topics/${topic}`)
-  t.ok(plain.offsets > 120 && plain.messages === plain.offsets, 'the released fields count offsets')
+  // Each round has taken four more offsets: two markers, an aborted message and a delayed one.
+  t.ok(plain.offsets >= 120 && plain.messages === plain.offsets, 'the released fields count offsets')
   t.equal(plain.stored, undefined, 'nothing is read without the option')
   t.same(await counted(async () => (await ok('GET /topics?count=true')).items[0].stored), exactly(100))
 

@@ -181,8 +181,8 @@ export class Reads {
   #diverging ({ offset, lastFetchedEpoch = -1 }: Fetch): { readonly epoch: number, readonly endOffset: number } | null {
     if (lastFetchedEpoch < 0) return null
     const { log, readable, term } = this.#replica
-    // A replica can become leader without writing anything in its new term. A client that names this
-    // term has not diverged, although the check below would say so.
+    // A replica can become leader without writing anything in its new term. A client that names this term has not
+    // diverged, although the check below would say so.
     if (readable && lastFetchedEpoch === term && log.lastTerm < term) return null
     // A follower that lacks the client's records may simply be lagging. The records are known to be lost only once the
     // follower's log has reached a later term than the one that the client last read.
