@@ -20,7 +20,11 @@ t.test('a login that the protocol ignores is reported, and not awaited', async t
   const { kafka, url, refuses } = await openSite(t)
   kafka.intercept = api => api === 'apiVersions' ? undefined : 'end'
   writeFileSync(`${url}.config`, 'security.protocol=PLAINTEXT\nsasl.username=shop')
-  await refuses(/set security.protocol=SASL_PLAINTEXT\n.*cannot reach 127/, '--profile', `${url}.config`)
+  await refuses(
+    /set security.protocol=SASL_PLAINTEXT\n.*ignored: sasl.username\n.*cannot reach 127/,
+    '--profile',
+    `${url}.config`
+  )
 })
 
 t.test("a missing truststore is named by Kafka's key", async t => {
