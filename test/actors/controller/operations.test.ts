@@ -479,6 +479,20 @@ t.test('elections that are asked for', async t => {
   t.match(cluster.node(3).respond(late), { results: [{ errorCode: ErrorCode.REQUEST_TIMED_OUT }] })
 })
 
+t.test('a transfer that the leader has dropped is ordered again while its request waits', async t => {
+  const cluster = Cluster.ready()
+  const id = create(cluster, 'orders', 3)
+  const partitions = [{ topic: 'orders', partition: 0, to: imageOf(cluster, 1, id)[0]![1][1]! }]
+  cluster.groups.at(id, 0).frozen = true
+  const correlation = cluster.node(3).ask({ kind: 'transfer-leaders', partitions, timeoutMs: 10_000 })
+  cluster.advance(100)
+  Object.assign(cluster.groups.at(id, 0), { frozen: false, transferTo: 0 })
+  cluster.advance(1000)
+  t.equal(cluster.node(3).respond(correlation), undefined)
+  cluster.advance(2000)
+  t.match(cluster.node(3).respond(correlation), { results: [{ errorCode: 0 }] })
+})
+
 t.test('a leader whose preferred replica is not in sync keeps leading', async t => {
   const cluster = Cluster.ready()
   const id = create(cluster, 'orders', 3)

@@ -480,12 +480,10 @@ export class Active {
     out: Outbox
   ): void {
     const { results, moves } = planHandOver(request, this.#leaderContext)
-    this.#tellHandOvers(
-      moves.map(({ topic, partition, from, to }) => ({ topicId: topic.id, partition, from, to })),
-      out
-    )
-    const awaited = moves.map(({ index, topic, partition, to }) => ({ topicId: topic.id, partition, to, index }))
-    this.#elections.add({ respond, results, awaited, deadline: this.#now + Math.max(0, request.timeoutMs) }, out)
+    const awaited = moves.map(({ topic, ...move }) => ({ ...move, topicId: topic.id }))
+    this.#tellHandOvers(awaited, out)
+    const deadline = this.#now + Math.max(0, request.timeoutMs)
+    this.#elections.add({ respond, results, awaited, deadline }, this.#now, out)
   }
 
   #tellHandOvers (
@@ -534,6 +532,8 @@ export class Active {
     this.#now = now
     this.#waitingMoves = undefined
     this.#elections.expire(now, out)
+    // A replica that no longer leads ignores the order.
+    this.#tellHandOvers(this.#elections.takeRepeats(now).filter(({ to }) => this.#mayLead(to)), out)
     if (!this.#canDecide) return
     this.#fence(out)
     this.#finalize(out)

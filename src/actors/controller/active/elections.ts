@@ -1,6 +1,7 @@
 /**
  * Tracks the requests that wait for leadership transfers to complete. A transfer can fail silently (the leader has
- * died, or its successor fell behind), so every wait has a deadline.
+ * died, or its successor fell behind), so every wait has a deadline. A leader also refuses a transfer until the
+ * successor has responded to it once, so the order is repeated.
  */
 import { ErrorCode } from '../../../domain/error-code.ts'
 import type { MemberId, PartitionIndex, TopicId } from '../../../base/ids.ts'
@@ -10,10 +11,13 @@ import type { PartitionResult } from '../messages.ts'
 
 /** The maximum number of waiting requests. */
 const openMax = 1000
+/** Orders are repeated rarely and only a few times, because a leader accepts no writes during a transfer. */
+const [repeatMs, repeatsMax] = [1500, 3]
 
 export interface Awaited {
   readonly topicId: TopicId
   readonly partition: PartitionIndex
+  readonly from: MemberId
   readonly to: MemberId
   /** The partition's index in the results of the request. */
   readonly index: number
@@ -27,11 +31,21 @@ interface Election {
 }
 
 export class Elections {
-  #open: Election[] = []
+  #open: Array<Election & { orderedAt: number, repeats: number }> = []
 
-  add (election: Election, out: Outbox): void {
-    if (election.awaited.length > 0 && this.#open.length < openMax) this.#open.push(election)
-    else finish(election, out)
+  add (election: Election, now: number, out: Outbox): void {
+    if (election.awaited.length === 0 || this.#open.length >= openMax) return finish(election, out)
+    this.#open.push({ ...election, orderedAt: now, repeats: 0 })
+  }
+
+  /** Returns the incomplete transfers that are due to be ordered again. */
+  takeRepeats (now: number): Awaited[] {
+    return this.#open.flatMap(election => {
+      if (election.repeats === repeatsMax || now - election.orderedAt < repeatMs) return []
+      election.repeats++
+      election.orderedAt = now
+      return election.awaited
+    })
   }
 
   /** Records that `leader` now leads the partition. */
