@@ -120,9 +120,11 @@ export class MemberTeam {
       if (!isInformed()) return
       const [before, fenced] = [counts.get('revocations'), counts.get('fenced-members')]
       world.complete('the coordinator restarts', progressMsMax, async () => stage.strike('stop', informed)())
-      this.#settle(sessionMs)
-      // A member that needs longer than its session to find the new coordinator causes a proper rebalance.
-      if (counts.get('revocations') !== before && counts.get('fenced-members') === fenced) {
+      // A member that needs longer than its session to find the new coordinator causes a proper rebalance, in which that
+      // coordinator cannot hand out the partition that is kept from it.
+      const isCalm = (): boolean => counts.get('fenced-members') === fenced
+      this.#settle(sessionMs, isCalm)
+      if (counts.get('revocations') !== before && isCalm()) {
         world.violate('GroupSettles', 'a new coordinator has revoked partitions')
       }
       stage.count('calm-coordinator-changes')

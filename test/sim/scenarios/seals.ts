@@ -14,7 +14,8 @@ export const seals = {
   },
   'busy-transfers': {
     story: 'five replicas pass the leadership around while batches are in flight',
-    shape: { brokers: 5, replicas: 5, diskMs: 5, producers: producers(3, 10) },
+    // With the usual tiny segments, these disks would be too busy for a late follower to catch up.
+    shape: { brokers: 5, replicas: 5, diskMs: 5, producers: producers(3, 10), config: { logSegmentBytes: 1 << 20 } },
     script: times(2, { handTo: 'second' }, { handTo: 'third' }, { handTo: 'first' })
   },
   'isolated-successor': {
