@@ -53,6 +53,8 @@ t.test('partitions of a cluster', needs('jq'), async t => {
         ${startCluster}
         $ ringmq topic create orders --replicas 3 && ringmq produce orders unlucky
         …
+        $ for n in 1 2 3; do until grep -rqs unlucky data-$n/topics; do sleep 0.1; done; done
+        $ until ringmq cluster status | grep ' 0 under-replicated' > /dev/null; do sleep 0.1; done
         $ until damage unlucky data-3/topics; do sleep 0.1; done`,
       'Rebuild a topic': `
         $ ringmq topic create clicks --partitions 3 --replicas 1
