@@ -41,10 +41,11 @@ const mayImport: Readonly<Record<string, readonly string[]>> = {
   client: ['base', 'domain', 'config', 'record', 'protocol', 'sasl'],
   jobs: ['base', 'domain', 'config', 'client'],
   backup: ['base', 'domain', 'config', 'record', 'protocol', 'disk', 'client', 'security'],
+  archive: ['base', 'domain', 'record', 'disk', 'log', 'backup'],
   // It works on the files of stopped brokers, so it knows the formats of everything that they store.
   recovery: [
     ...['base', 'domain', 'config', 'record', 'protocol', 'disk', 'log', 'raft', 'replica', 'pending', 'security'],
-    ...['actors', 'backup', 'discovery']
+    ...['actors', 'backup', 'archive', 'discovery']
   ],
   schemas: ['base', 'config', 'record', 'client'],
   // The page runs in a browser. Of the rest it knows only `pageMayImport`.
@@ -72,6 +73,7 @@ const clientJobs = { path: 'src/client/ringmq.ts', imports: ['src/jobs/client-qu
 const mayAlsoImport: Readonly<Record<string, readonly string[]>> = {
   // Recovery opens logs and state machines with the same settings as a running broker.
   recovery: ['src/broker/partitions/coordinator-shards.ts', 'src/broker/partitions/partition-config.ts'],
+  actors: ['src/archive/requests.ts'],
   clock: ['src/actors/controller/fitness/clock-exchange.ts'],
   health: [
     'src/actors/controller/fitness/messages.ts',

@@ -190,6 +190,9 @@ export const topicDefaultsLevel = 16
 /** From this level on, every broker enforces quotas while security is off, so they can be set then too. */
 export const anonymousQuotasLevel = 16
 
+/** From this level on, topics can be tiered: their logs and snapshots list the segments that are in the archive. */
+export const tieredLevel = 16
+
 /** The feature level of a cluster whose metadata log records none. */
 export const firstFeatureLevel = 1
 

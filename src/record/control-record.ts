@@ -9,6 +9,7 @@
  * | 101 | MessagePack {offset, run?}: the records below this offset are deleted, and the run is hidden |
  * | 102 | MessagePack {cleanTo, purgeTo}: how far the replicas compact the log |
  * | 103 | MessagePack {generation}: batches that were routed by an earlier slot table are rejected from here on |
+ * | 104 | MessagePack {generation, row, offset}: the row is in the archive, and the records below `offset` are deleted |
  */
 import { decode, encode } from '../base/encoding/msgpack.ts'
 import { ControlType } from './control-types.ts'
@@ -44,10 +45,18 @@ interface LogStartEntry {
   readonly run?: HiddenRun
 }
 
+interface ArchivedEntry {
+  readonly generation: number
+  /** An `ArchiveRow`. */
+  readonly row: object
+  readonly offset: number
+}
+
 export type ControlRecord =
   { readonly type: typeof ControlType.leaderChange } |
   GroupConfiguration & { readonly type: typeof ControlType.configuration } |
   LogStartEntry & { readonly type: typeof ControlType.logStart } |
+  ArchivedEntry & { readonly type: typeof ControlType.archived } |
   CompactionEntry & { readonly type: typeof ControlType.compaction } |
   { readonly type: typeof ControlType.slotFence, readonly generation: number }
 
@@ -92,6 +101,10 @@ export function compactionBatch ({ cleanTo, purgeTo }: CompactionEntry): Uint8Ar
   return controlBatch(ControlType.compaction, encode({ cleanTo, purgeTo }))
 }
 
+export function archivedBatch ({ generation, row, offset }: ArchivedEntry): Uint8Array {
+  return controlBatch(ControlType.archived, encode({ generation, row, offset }))
+}
+
 export function slotFenceBatch (generation: number): Uint8Array {
   return controlBatch(ControlType.slotFence, encode({ generation }))
 }
@@ -115,6 +128,8 @@ export function controlRecordOf (batch: Uint8Array): ControlRecord | undefined {
       return { type, ...decode<LogStartEntry>(record!.value!) }
     case ControlType.compaction:
       return { type, ...decode<CompactionEntry>(record!.value!) }
+    case ControlType.archived:
+      return { type, ...decode<ArchivedEntry>(record!.value!) }
     case ControlType.slotFence:
       return { type, ...decode<{ generation: number }>(record!.value!) }
     default:

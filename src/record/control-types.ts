@@ -13,6 +13,8 @@ export const ControlType = {
   compaction: 102,
   /** Makes the partition reject batches routed by an outdated mapping of message groups to partitions. */
   slotFence: 103,
+  /** Records that a range of offsets is in the archive. */
+  archived: 104,
   /** The types from `put` to `relocated` record changes to a partition's pending messages. */
   put: 1000,
   deliver: 1001,

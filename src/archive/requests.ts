@@ -1,0 +1,68 @@
+/** What partitions and the controller ask of the helper that uses the archive's store. All of it is plain data. */
+import type { Offset } from '../base/ids.ts'
+import type { ArchiveChunk, ArchiveRow } from '../domain/archive.ts'
+import type { AbortedRange } from '../log/aborted-range.ts'
+import type { ScannedIndex } from '../log/recovery/scan.ts'
+
+export interface UploadedSegment {
+  readonly base: Offset
+  readonly end: Offset
+  readonly size: number
+  /** Null if the ranges are in the segment's `.aborted` file. */
+  readonly aborted: readonly AbortedRange[] | null
+}
+
+/** Each `folder` lies below the cluster's, and ends with a slash. */
+export interface ArchiveRequests {
+  readonly upload: {
+    readonly folder: string
+    /** The folder of the log. */
+    readonly directory: string
+    /** Consecutive closed segments. Any offsets between `start` and the first one hold only hidden batches. */
+    readonly segments: readonly UploadedSegment[]
+    readonly start: Offset
+    /** The row that ends at `start`, if the new row is to replace it. */
+    readonly extended: ArchiveRow | undefined
+    readonly wallMs: number
+  }
+  readonly index: { readonly folder: string, readonly row: ArchiveRow }
+  /** Checks a chunk, and writes it to `directory` as a segment file. */
+  readonly thaw: { readonly folder: string, readonly chunk: ArchiveChunk, readonly directory: string }
+  /** Removes a partition's objects that end at or below `end`. Without `end`, it removes all below the folder. */
+  readonly remove: { readonly folder: string, readonly end?: number }
+}
+
+export interface ArchiveResults {
+  /** The row may end early. It is undefined if the segments hold only hidden batches from the start on. */
+  readonly upload: { readonly row: ArchiveRow | undefined, readonly bytes: number }
+  readonly index: readonly ArchiveChunk[]
+  readonly thaw: { readonly scan: ScannedIndex, readonly fileId: number, readonly visibleFrom: number }
+  /** One request removes a limited number of objects. */
+  readonly remove: { readonly isComplete: boolean }
+}
+
+export type ArchiveJob = keyof ArchiveRequests
+
+/**
+ * - `unavailable`: the store is down, slow, full or not configured, or it denies the request.
+ * - `unverified`: the store has accepted an object, and then returned nothing or other bytes.
+ * - `unshared`: the other brokers use another store.
+ * - `missing`: an object that a row names is missing or damaged.
+ * - `local`: the broker's own files cannot be read or written.
+ */
+export type ArchiveProblem = 'unavailable' | 'unverified' | 'unshared' | 'missing' | 'local'
+
+export interface ArchiveFailure {
+  readonly problem: ArchiveProblem
+  readonly message: string
+}
+
+export type ArchiveOutcome<Job extends ArchiveJob> =
+  { readonly result: ArchiveResults[Job], readonly failure?: undefined } |
+  { readonly result?: undefined, readonly failure: ArchiveFailure }
+
+/** Runs a request, and logs its failure. It never rejects, and it ends even if the store hangs. */
+export type RunArchiveJob = <Job extends ArchiveJob>(
+  job: Job,
+  request: ArchiveRequests[Job]
+) => Promise<ArchiveOutcome<Job>>

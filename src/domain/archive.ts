@@ -1,0 +1,60 @@
+/**
+ * The format of the archive, which is the store that holds the history of tiered topics.
+ *
+ * ```
+ *  CLUSTER/TOPIC_ID-GENERATION/PARTITION/START-END-RANDOM.log     a chunk of batches
+ *                                        START-END-RANDOM.json    an index, which lists the chunks of one row
+ * ```
+ * Rows and indexes name objects without their folder, so a restore can copy them to another cluster's folder unchanged.
+ */
+import type { Offset } from '../base/ids.ts'
+
+/** What a partition's log records about a range of archived offsets. */
+export interface ArchiveRow {
+  readonly start: Offset
+  /** The end of the last batch, which is one that clients can see. */
+  readonly end: Offset
+  readonly bytes: number
+  /** The largest timestamp of a message, or -1. */
+  readonly maxTimestamp: number
+  /** The date from which retention counts. A file's time replaces timestamps that are missing or in the future. */
+  readonly newestMs: number
+  /** The value of `newestMs` before later uploads extended the row. */
+  readonly begunMs: number
+  /** The name of the {@link ArchiveIndex}. */
+  readonly index: string
+}
+
+/** Batches that cover exactly the offsets `[start, end)`. Gap batches stand for those that only brokers read. */
+export interface ArchiveChunk {
+  readonly name: string
+  readonly bytes: number
+  readonly sha256: string
+  readonly start: Offset
+  readonly end: Offset
+  readonly maxTimestamp: number
+  /**
+   * The producers whose transactions are open at the chunk's end, and were aborted later. The chunk's own markers tell
+   * how the others ended, so an index does not grow with the number of transactions.
+   */
+  readonly aborting: readonly number[]
+}
+
+export interface ArchiveIndex {
+  /** A salvage takes the row from here if no log has it any more. */
+  readonly row: ArchiveRow
+  /** Contiguous and in order. The first may begin below the row's start, if that lies inside a batch. */
+  readonly chunks: readonly ArchiveChunk[]
+}
+
+/** The folders below that of the cluster. A topic gets a new generation whenever tiering is enabled or disabled. */
+export const generationFolder = (topicId: string, generation: number): string => `${topicId}-${generation}/`
+export const partitionFolder = (topicId: string, generation: number, partition: number): string =>
+  `${generationFolder(topicId, generation)}${partition}/`
+
+/** @param random  makes the name differ from that of any other attempt to upload these offsets */
+export const objectName = (start: number, end: number, random: string, ending: 'log' | 'json'): string =>
+  `${String(start).padStart(20, '0')}-${end}-${random}.${ending}`
+
+/** Returns the end offset in the name of an object or of its temporary file, or Infinity for any other name. */
+export const endInName = (name: string): number => Number(/^\d{20}-(\d+)-/.exec(name)?.[1] ?? Infinity)
