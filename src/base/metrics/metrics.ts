@@ -92,6 +92,10 @@ export const quotaNames = [
   'ringmq.connections'
 ] as const
 
+/** Why a partition cannot use the archive; archive/requests.ts explains each. */
+export const archiveProblems = ['unavailable', 'unverified', 'unshared', 'missing', 'local'] as const
+export const storeOperations = ['put', 'get', 'list', 'remove'] as const
+
 /** Broad categories for counting the errors in responses. Errors are grouped by who has to act on them. */
 const errorClasses = ['retriable', 'client', 'corrupt', 'too-large', 'unsupported', 'storage', 'defect'] as const
 export type ErrorClass = (typeof errorClasses)[number]
@@ -227,6 +231,36 @@ export const metrics = {
   ),
   compactionSeconds: counter('compaction_seconds_total', 'Duration of the completed compaction rounds'),
   compactionRemovedBytes: counter('compaction_removed_bytes_total', 'Bytes of log removed by compaction'),
+  archiveBytes: gauge('archive_bytes', 'Size of the archived history of the partitions that this broker leads'),
+  archiveBacklogBytes: gauge('archive_backlog_bytes', 'Size of the closed segments that wait for their upload'),
+  archiveBacklogSeconds: gauge('archive_backlog_seconds', 'Longest time that a partition has waited for an upload', {
+    isMax: true
+  }),
+  archiveProblems: declare(
+    'gauge',
+    'archive_problems',
+    'Partitions whose use of the archive fails, by problem',
+    archiveProblems.length,
+    { label: { name: 'problem', values: archiveProblems } }
+  ),
+  archiveFailures: counters(
+    'archive_failures_total',
+    'Failed uploads, downloads and removals, by problem',
+    'problem',
+    archiveProblems
+  ),
+  archiveRequests: counters(
+    'archive_requests_total',
+    "Requests to the archive's store, by operation",
+    'operation',
+    storeOperations
+  ),
+  archiveSentBytes: counter('archive_sent_bytes_total', "Bytes written to the archive's store"),
+  archiveReceivedBytes: counter(
+    'archive_received_bytes_total',
+    "Bytes read from the archive's store, including those that verify uploads"
+  ),
+  archiveCacheBytes: gauge('archive_cache_bytes', 'Size of the local copies of archived chunks'),
   refusingPartitions: gauge(
     'refusing_partitions',
     'Partitions that reject writes because their disk is full or failing'
@@ -476,8 +510,8 @@ export class MetricRow {
     this.#words[metric.slot + index]! += count
   }
 
-  set (metric: Metric, value: number): void {
-    this.#words[metric.slot] = value
+  set (metric: Metric, value: number, index = 0): void {
+    this.#words[metric.slot + index] = value
   }
 
   /** Records `value` in a histogram, in the unit that the metric's name gives. */

@@ -45,6 +45,16 @@ export const topicMetrics = {
     'gauge',
     'topic_pending_messages',
     'Delayed and half messages waiting in partitions that this broker leads, by topic'
+  ),
+  archiveBytes: declare(
+    'gauge',
+    'topic_archive_bytes',
+    'Size of the archived history of the partitions that this broker leads, by topic'
+  ),
+  archiveBacklogBytes: declare(
+    'gauge',
+    'topic_archive_backlog_bytes',
+    'Size of the closed segments that wait for their upload, by topic'
   )
 }
 export const topicMetricList: readonly TopicMetric[] = declared
