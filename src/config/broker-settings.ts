@@ -3,6 +3,7 @@
  * description. config.ts reads and checks their values.
  */
 import { privateInterfaceNames } from '../base/private-interfaces.ts'
+import { archiveSettings } from './archive-settings.ts'
 import { clockSettings } from './clock-settings.ts'
 import { coordinatorSettings } from './coordinator-settings.ts'
 import { monitorSettings } from './monitor-settings.ts'
@@ -439,6 +440,7 @@ export const settings = {
     duration(1),
     'Timeout of requests to etcd, and to other brokers while joining a cluster'
   ),
+  ...archiveSettings,
   ...restoreSettings,
   ...registrySettings,
   ...securitySettings,

@@ -6,7 +6,7 @@ const patterns = Object.entries({
   Basics: /^(node_id|data_dir|threads|bind_|jobs_port)/,
   Clients: /^(advertised_(addr|port)|listeners|max_|message_|jobs_|transaction\.|group\.|offsets\.)|idle_timeout/,
   'Defaults for topics': /^(auto_create_|num_partitions|default_|compression_|deduplication_)/,
-  Storage: /^log\./,
+  Storage: /^(log|archive)\./,
   Cluster: /^(advertised_)?raft_addr|^(discovery\.|rack|cluster_|controller_|broker_|enable_follower_)/,
   Replication: /^(raft\.|replica|performance\.max_batch)/,
   Restore: /^restore\./,

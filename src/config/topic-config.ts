@@ -37,7 +37,6 @@ export const dedupMessagesMax = 500_000
 /** The largest int64, which means "never" in Kafka's settings. */
 const never = String(2n ** 63n - 1n)
 const replicas = { shape: /^(\*|\d+:\d+)$/, words: '* or a list of PARTITION:BROKER' }
-const tiered = 'Applies to tiered storage, which RingMQ does not support yet.'
 
 export const topicSettings: readonly TopicSetting[] = [
   {
@@ -278,14 +277,6 @@ export const topicSettings: readonly TopicSetting[] = [
     reason: 'segment files grow as they are written'
   },
   {
-    name: 'remote.storage.enable',
-    type: 'boolean',
-    values: ['false'],
-    fallback: 'false',
-    doc: 'Segments stay on the disks of the brokers.',
-    reason: 'there is no tiered storage yet'
-  },
-  {
     name: 'message.downconversion.enable',
     type: 'boolean',
     values: ['false'],
@@ -385,13 +376,20 @@ export const topicSettings: readonly TopicSetting[] = [
     doc: 'Share of the closed segments, by size, that must be uncompacted before compaction starts.'
   },
   {
+    name: 'remote.storage.enable',
+    type: 'boolean',
+    fallback: 'false',
+    doc: 'Whether closed segments are copied to `archive.store`, so that brokers need to keep only the newest. ' +
+      'Such a topic cannot be compacted.'
+  },
+  {
     name: 'local.retention.ms',
     type: 'long',
     min: -2,
     fallback: '-2',
     brokerWide: 'log.local.retention.ms',
-    idle: true,
-    doc: tiered
+    doc: "Age in milliseconds above which an archived segment leaves the brokers' disks. " +
+      'It cannot exceed `retention.ms`; -2 means the same value, and -1 no limit.'
   },
   {
     name: 'local.retention.bytes',
@@ -399,11 +397,21 @@ export const topicSettings: readonly TopicSetting[] = [
     min: -2,
     fallback: '-2',
     brokerWide: 'log.local.retention.bytes',
-    idle: true,
-    doc: tiered
+    doc: "Local bytes of a partition above which its oldest archived segments leave the brokers' disks. " +
+      'It cannot exceed `retention.bytes`; -2 means the same value, and -1 no limit.'
   },
-  { name: 'remote.log.copy.disable', type: 'boolean', fallback: 'false', idle: true, doc: tiered },
-  { name: 'remote.log.delete.on.disable', type: 'boolean', fallback: 'false', idle: true, doc: tiered },
+  {
+    name: 'remote.log.copy.disable',
+    type: 'boolean',
+    fallback: 'false',
+    doc: 'Pauses uploads, while the archive stays readable. Each `local.retention.*` must be -2 or equal `retention.*`.'
+  },
+  {
+    name: 'remote.log.delete.on.disable',
+    type: 'boolean',
+    fallback: 'false',
+    doc: 'Allows turning `remote.storage.enable` off, which deletes the archived messages of the topic.'
+  },
   {
     name: 'leader.replication.throttled.replicas',
     type: 'list',

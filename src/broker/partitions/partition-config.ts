@@ -5,8 +5,9 @@ import { holdsDeadLetters } from '../../domain/dead-letters.ts'
 import { heldBy, isInternal, jobsTopic } from '../../domain/internal-topics.ts'
 import { dedupMessagesMax, hasCleanupPolicy, topicSetting } from '../../config/topic-config.ts'
 import { suspendsExpiry } from '../../config/suspended-expiry.ts'
+import { generationOf, isTiered } from '../../config/tiering.ts'
 import type { GroupConfig } from '../../actors/coordinator/groups/group-config.ts'
-import type { CompactionConfig, PartitionConfig } from '../../actors/partition/messages.ts'
+import type { ArchiveConfig, CompactionConfig, PartitionConfig } from '../../actors/partition/messages.ts'
 import type { LogConfig } from '../../log/log.ts'
 import { Codec } from '../../record/compression.ts'
 
@@ -93,13 +94,34 @@ export function compactionConfig (config: BrokerConfig, topic: TopicConfig): Com
   }
 }
 
+function archiveConfig (config: BrokerConfig, topic: TopicConfig, log: LogConfig): ArchiveConfig | undefined {
+  const generation = generationOf(topic)
+  if (generation === 0) return undefined
+  // Local limits delete no message, so they also apply while expiry is suspended or `cleanup.policy` is empty.
+  const local = (name: string, total: number): number => {
+    const limit = number(config, topic, name)
+    return Math.max(-1, limit === -2 ? total : limit)
+  }
+  return {
+    generation,
+    isEnabled: isTiered(topic),
+    isPaused: topic['remote.log.copy.disable'] === 'true',
+    local: {
+      retentionMs: local('local.retention.ms', log.retentionMs),
+      retentionBytes: local('local.retention.bytes', log.retentionBytes)
+    }
+  }
+}
+
 export function partitionConfig (config: BrokerConfig, topic: TopicConfig, featureLevel = 0): PartitionConfig {
   const usesAppendTime = topic['message.timestamp.type'] === 'LogAppendTime'
   // With LogAppendTime the leader overwrites the producer's timestamps, so their limits do not apply.
   const timestampLimit = (name: string): number =>
     usesAppendTime ? Number.MAX_SAFE_INTEGER : number(config, topic, name)
+  const log = logConfig(config, topic)
   return {
-    ...logConfig(config, topic),
+    ...log,
+    archive: archiveConfig(config, topic, log),
     compaction: compactionConfig(config, topic),
     batchBytesMax: number(config, topic, 'max.message.bytes'),
     minInsyncReplicas: number(config, topic, 'min.insync.replicas'),

@@ -3,6 +3,7 @@ import { keyPartitionsSetting } from '../../../domain/key-partitions.ts'
 import { pendingProblem } from '../../../domain/pending-level.ts'
 import { listElements, type ReadValue } from '../../../config/setting-value.ts'
 import { hasCleanupPolicy, readTopicSetting, topicSetting } from '../../../config/topic-config.ts'
+import { generationKey, generationOf, isTiered } from '../../../config/tiering.ts'
 import { compactionLevel, dedupLevel, keyPartitionsLevel } from '../../../base/versions.ts'
 import type { ConfigChange, ConfigRequest } from '../messages.ts'
 import { type WithDefaults, withInherited } from '../../../config/cluster-defaults.ts'
@@ -34,8 +35,12 @@ export function alteredConfig (
   context: ConfigContext
 ): DecidedConfig {
   const decided = changedConfig(before, request)
-  const problem = decided.problem ?? configProblem(decided.config, context)
-  return problem === undefined ? decided : { problem }
+  if (decided.problem !== undefined) return decided
+  const { config } = decided
+  const problem = configProblem(config, context)
+  if (problem !== undefined) return { problem }
+  if (isTiered(config) === isTiered(before)) return decided
+  return { changed: true, config: { ...config, [generationKey]: String(generationOf(before) + 1) } }
 }
 
 /** Returns why this topic cannot have these settings together with those that it inherits, or undefined if it can. */
@@ -108,13 +113,16 @@ function changedConfig (
   before: Config,
   { replace, changes }: Pick<ConfigRequest, 'replace' | 'changes'>
 ): DecidedConfig {
-  // A tool that replaces all settings does not know of the one that the cluster has set by itself.
-  const config = new Map(Object.entries(before).filter(([name]) => !replace || name === keyPartitionsSetting))
+  // A tool that replaces all settings does not know of those that the cluster has set by itself.
+  const config = new Map(
+    Object.entries(before).filter(([name]) => !replace || name === keyPartitionsSetting || name === generationKey)
+  )
   const names = new Set<string>()
   for (const change of changes) {
     const { name, operation } = change
     if (names.has(name)) return { problem: `${name} is named twice` }
     names.add(name)
+    if (name === generationKey) return { problem: `only the cluster can change ${name}` }
     if (operation === 'delete') {
       config.delete(name)
       continue

@@ -1,0 +1,18 @@
+/** The broker's settings for tiered storage. */
+import { pathOrUrl, setting, size } from './setting.ts'
+
+export const archiveSettings = {
+  archiveStore: setting(
+    'archive.store',
+    '',
+    pathOrUrl('a folder, s3://BUCKET/PREFIX, or empty'),
+    'Folder or `s3://BUCKET/PREFIX` for the history of topics with `remote.storage.enable`, which all brokers must ' +
+      'share; empty: `archive` in `data_dir`, or none if `raft_addr` is set'
+  ),
+  archiveCacheBytes: setting(
+    'archive.cache_size',
+    '512MB',
+    size(1 << 20, 2 ** 50),
+    'Disk space in `data_dir` for archived messages that consumers are reading'
+  )
+} as const
