@@ -23,6 +23,8 @@ export interface ArchiveRequests {
     readonly start: Offset
     /** The row that ends at `start`, if the new row is to replace it. */
     readonly extended: ArchiveRow | undefined
+    /** The row ends when its batches span more time than this, because they can only expire together. */
+    readonly spanMs: number
     readonly wallMs: number
   }
   readonly index: { readonly folder: string, readonly row: ArchiveRow }

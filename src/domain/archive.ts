@@ -17,7 +17,7 @@ export interface ArchiveRow {
   readonly bytes: number
   /** The largest timestamp of a message, or -1. */
   readonly maxTimestamp: number
-  /** The date from which retention counts. A file's time replaces timestamps that are missing or in the future. */
+  /** The date from which retention counts. The upload's time replaces missing and future timestamps. */
   readonly newestMs: number
   /** The value of `newestMs` before later uploads extended the row. */
   readonly begunMs: number

@@ -30,3 +30,10 @@ export const ControlType = {
   /** Combines changes to pending messages of several types (`put` to `relocated`), which take effect atomically. */
   step: 1008
 } as const
+
+/**
+ * Whether the commit of such an entry lets replicas remove tombstones, local files or archived objects. It must then
+ * survive a power failure, so replicas sync it in every flush mode.
+ */
+export const allowsRemoval = (type: number | undefined): boolean =>
+  type === ControlType.compaction || type === ControlType.archived || type === ControlType.logStart

@@ -18,6 +18,7 @@ import type { Replica } from '../../replica/replica.ts'
 import type { Outbox } from '../../runtime/actor.ts'
 import type { Pending } from './pending/pending.ts'
 import { fileAborted } from './transactions/aborted-filing.ts'
+import type { Tiering } from './archive/tiering.ts'
 import type { BatchCheck } from './writing/batch-check.ts'
 import type { Compaction } from './cleanup/compaction.ts'
 import type { Deletions } from './cleanup/deletions.ts'
@@ -67,6 +68,7 @@ export interface MaintenanceOptions extends Dates {
   readonly deletions: Deletions
   readonly pending: Pending
   readonly compaction: Compaction
+  readonly tiering: Tiering
   readonly check: BatchCheck
   readonly checkpoints: CheckpointPace | undefined
   readonly limits: () => PartitionConfig
@@ -136,6 +138,7 @@ export class Maintenance {
     this.#recent = moved?.recent ?? this.#recent
     this.#bytesSinceSnapshot = moved?.bytesSinceSnapshot ?? this.#bytesSinceSnapshot
     this.#checkAfter(moved === undefined ? this.#checkMs() : Math.max(0, moved.checkAt - now), out, now)
+    this.#options.tiering.step(out, now)
   }
 
   handOver (): MovedMaintenance {
@@ -164,9 +167,7 @@ export class Maintenance {
       this.#awaitsCheckpoint = false
       this.#checkpoint(out)
     } else if (message.kind === 'metadata-read') {
-      if (this.#options.guard?.confirms(message, now) !== true) return
-      this.#removeFiles(out, now, true)
-      this.watchLog(out, now)
+      if (this.#options.guard?.confirms(message, now) === true) this.removeFiles(out, now, true)
     } else this.#checkAfter(this.#applyRetention(out, now) ? this.#checkMs() : 2 * maintenanceMs, out, now)
   }
 
@@ -181,13 +182,15 @@ export class Maintenance {
     const isCovered = this.#applyRetention(out, now, Infinity)
     if (this.#compaction.needsSnapshot && this.#snapshot === undefined) this.#takeSnapshot()
     if (this.#canSaveSnapshot()) this.#checkpoint(out)
-    return log.isWorking || !isCovered || this.#pending.isDelivering || this.#compaction.isWorking
+    return log.isWorking || !isCovered || this.#pending.isDelivering || this.#compaction.isWorking ||
+      this.#options.tiering.archiver?.isWorking === true
   }
 
   /** Counts appended bytes towards the next checkpoint and snapshot. */
   took (bytes: number): void {
     this.#bytesSinceCheckpoint += bytes
     this.#bytesSinceSnapshot += bytes
+    this.#options.tiering.archiver?.space.took(bytes)
     // Do not replace a snapshot that still waits for its commit, or under constant load none might ever be saved.
     if (this.#bytesSinceSnapshot >= snapshotBytes && this.#snapshot === undefined) this.#takeSnapshot()
   }
@@ -242,6 +245,7 @@ export class Maintenance {
     if (due) {
       this.#checkpointedAt = now
       this.#compaction.step(out, now)
+      this.#options.tiering.step(out, now)
       const needsSnapshot = this.#isDeletedUnsaved() || this.#compaction.needsSnapshot
       if (needsSnapshot && this.#snapshot === undefined) this.#takeSnapshot()
       if (this.#isDeletedUnsaved() && !this.#written && !this.#canSaveSnapshot()) this.#takeCommittedSnapshot()
@@ -354,6 +358,7 @@ export class Maintenance {
     this.#fileAborted(out)
     this.#pending.checkSpace(out, now)
     this.#pending.shrink(out)
+    this.#options.tiering.step(out, now)
     const isCovered = this.#removeFiles(out, now)
     this.#compaction.check(out, now)
     this.watchLog(out, now)
@@ -362,10 +367,11 @@ export class Maintenance {
 
   /** Whether retention may delete records at once. Otherwise it does so when the settings have been confirmed. */
   mayExpire (out: Outbox, now: number): boolean {
-    const { guard, wallMs } = this.#options
+    const { guard, tiering, wallMs } = this.#options
     if (guard === undefined) return true
     const { log } = this.#replica
-    const isDue = log.mayHaveExpired({
+    const isDue = tiering.archiver?.hasExpiredRows(now) === true || log.mayHaveExpired({
+      local: tiering.localRetention(now),
       wallMs: wallMs(now),
       expiryMs: expiryMsOf(this.#options, now),
       limit: Math.min(this.#deletableEnd(), log.highWatermark) as Offset,
@@ -374,15 +380,24 @@ export class Maintenance {
     return guard.request(isDue, log.rejection === 'full' || this.#pending.needsPromptRetention, out, now)
   }
 
+  /** Applies retention between its periodic checks. */
+  removeFiles (out: Outbox, now: number, isConfirmed = false): void {
+    this.#removeFiles(out, now, isConfirmed)
+    this.watchLog(out, now)
+  }
+
   /** Deletes the segments that are no longer needed. Returns false if one must first be covered by a snapshot. */
   #removeFiles (out: Outbox, now: number, isConfirmed = false): boolean {
     const { log } = this.#replica
     this.#pending.releaseFiles(out, this.#compaction.isActive)
     const neededFrom = this.#replica.state.neededFrom(log.snapshotOffset)
     this.#noteSaved()
-    const limit = isConfirmed || this.mayExpire(out, now) ? this.#deletableEnd() : 0
+    const { tiering, wallMs } = this.#options
+    const mayExpire = isConfirmed || this.mayExpire(out, now)
+    if (mayExpire) tiering.archiver?.expire(out, now)
+    const limit = mayExpire ? this.#deletableEnd() : 0
     const expiryMs = expiryMsOf(this.#options, now)
-    log.applyRetention(this.#options.wallMs(now), out, limit, this.#pending.hiddenBytes, expiryMs)
+    log.applyRetention(wallMs(now), out, limit, this.#pending.hiddenBytes, expiryMs, tiering.localRetention(now))
     const [first, second = first] = log.readableSegments
     const isCovered = neededFrom === Infinity && second!.base <= log.snapshotOffset
     if (!isCovered && this.#snapshot === undefined) this.#takeSnapshot()

@@ -177,7 +177,7 @@ function timestampOf (bytes: Uint8Array, at: number, untimedMs: number | undefin
     : maxRecordTimestamp(bytes.subarray(at, at + batchBytesOf(bytes, at)), untimedMs)
 }
 
-function maxRecordTimestamp (batch: Uint8Array, untimedMs: number): number {
+export function maxRecordTimestamp (batch: Uint8Array, untimedMs: number): number {
   if (isLogAppendTime(batch, 0)) return maxTimestampOf(batch, 0)
   const records = new RecordScan()
   try {

@@ -110,13 +110,24 @@ export function isDue (
   return active.firstMs < wallMs - segmentMs || (retentionMs >= 0 && newestMs < wallMs - retentionMs)
 }
 
+/** The limits for the segments below `end`, whose messages are in the archive too. */
+export interface LocalRetention extends Pick<LogConfig, 'retentionMs' | 'retentionBytes'> {
+  readonly end: number
+}
+
 export interface RetentionMoment {
+  /** Replaces the log's own limits. It stays with the check, which may end after the archive has changed. */
+  readonly local?: LocalRetention | undefined
   readonly wallMs: number
   /** The date from which the time limit counts back. */
   readonly expiryMs: number
   /** The number of bytes in the segments that clients cannot read. They do not count towards `retentionBytes`. */
   readonly hiddenBytes: number
   readonly limit: Offset
+}
+
+function limitsAt (config: LogConfig, { local, limit, hiddenBytes }: RetentionMoment): RetentionLimits {
+  return { ...local ?? config, limit: Math.min(limit, local?.end ?? limit) as Offset, hiddenBytes }
 }
 
 /** Applies retention to one log. It reads the timestamps of each closed segment from its files only once. */
@@ -149,7 +160,7 @@ export class Retention {
     this.#moment = moment
     const closed = this.#closed
     if (closed.length === 0 || this.#jobs.has('retention')) return undefined
-    const { retentionMs } = config
+    const { retentionMs } = moment.local ?? config
     const oldestMs = moment.expiryMs - retentionMs
     if (retentionMs < 0 || isTooOld(closed[0]!, oldestMs, moment.wallMs) !== undefined) {
       return this.expired(config, moment)
@@ -164,11 +175,13 @@ export class Retention {
     return undefined
   }
 
-  mayHaveExpired (config: LogConfig, { wallMs, expiryMs, limit, hiddenBytes }: RetentionMoment): boolean {
+  mayHaveExpired (config: LogConfig, moment: RetentionMoment): boolean {
     const [oldest] = this.#closed
     if (oldest === undefined) return false
-    if (config.retentionMs >= 0 && isTooOld(oldest, expiryMs - config.retentionMs, wallMs) === undefined) return true
-    return expiredSegments(this.#files.readableSegments, { ...config, limit, hiddenBytes }, wallMs, expiryMs).count > 0
+    const { wallMs, expiryMs } = moment
+    const limits = limitsAt(config, moment)
+    if (limits.retentionMs >= 0 && isTooOld(oldest, expiryMs - limits.retentionMs, wallMs) === undefined) return true
+    return expiredSegments(this.#files.readableSegments, limits, wallMs, expiryMs).count > 0
   }
 
   /** The closed segments that are not below the log start. Empty if all written data lies below the start. */
@@ -199,15 +212,15 @@ export class Retention {
     segment.timesRead = true
   }
 
-  expired (config: LogConfig, { wallMs, expiryMs, limit, hiddenBytes }: RetentionMoment): Offset | undefined {
+  expired (config: LogConfig, moment: RetentionMoment): Offset | undefined {
     const { readableSegments: segments, startOffset } = this.#files
-    const expired = expiredSegments(segments, { ...config, limit, hiddenBytes }, wallMs, expiryMs)
+    const expired = expiredSegments(segments, limitsAt(config, moment), moment.wallMs, moment.expiryMs)
     const count = Math.min(expired.count, this.#closed.length)
     if (count === 0) return undefined
     const { base } = segments[count]!
     // Do not report the same segments twice. An earlier check may have expired them, and they stay in the log until the
-    // new log start is durable.
-    if (base > startOffset) {
+    // new log start is durable. Archived segments are not reported, because their messages remain.
+    if (base > startOffset && moment.local === undefined) {
       const bytes = segments.slice(0, count).reduce((sum, { size }) => sum + size, 0)
       this.#onExpired(
         { segments: count, bytes, records: base - startOffset, tooOld: Math.min(expired.tooOld, count) },

@@ -14,6 +14,7 @@ import { logStartBatch } from '../../../record/control-record.ts'
 import type { Outbox } from '../../../runtime/actor.ts'
 import type { Replica } from '../../../replica/replica.ts'
 import type { ClientOffsets } from '../reading/client-offsets.ts'
+import type { PartitionState } from '../partition-state.ts'
 import type { LogStarts } from './log-starts.ts'
 import type { CompactionConfig, DeleteRecords, RecordsDeleted } from '../messages.ts'
 
@@ -37,6 +38,7 @@ export interface TargetFound extends Message {
 
 export class Deletions {
   readonly #replica: Replica
+  readonly #state: PartitionState
   readonly #starts: LogStarts
   readonly #offsets: ClientOffsets
   #waiting: Deletion[] = []
@@ -45,14 +47,29 @@ export class Deletions {
   /** How far a full disk may delete whole segments, without the control batch that it cannot store. */
   #freedEnd = 0
 
-  constructor (replica: Replica, starts: LogStarts, offsets: ClientOffsets) {
+  constructor (replica: Replica, state: PartitionState, offsets: ClientOffsets) {
     this.#replica = replica
-    this.#starts = starts
+    this.#state = state
+    this.#starts = state.starts
     this.#offsets = offsets
   }
 
   get isWaiting (): boolean {
     return this.#waiting.length > 0
+  }
+
+  get freedEnd (): number {
+    return this.#freedEnd
+  }
+
+  get #isArchived (): boolean {
+    return this.#state.archive?.hasRows === true
+  }
+
+  /** The start that would hold after a restart. */
+  get #durableStart (): number {
+    const archiveStart = this.#state.archive?.known.rows[0]?.start ?? Infinity
+    return Math.min(this.#replica.log.logStartOffset, Math.max(archiveStart, this.#starts.committed))
   }
 
   /** Handles a request at the leader. A non-zero `errorCode` rejects it. */
@@ -72,12 +89,14 @@ export class Deletions {
     if (problem !== ErrorCode.NONE) return this.#respond(request, problem, out)
     const deletion = { request, target: Infinity }
     this.#waiting.push(deletion)
+    // For an archived offset the log returns its own start, which would delete too much.
+    const lowered = (end: Offset): Offset => Math.min(end, target) as Offset
     const known = this.#offsets.excludesHidden ? log.knownVisibleEnd(target) : target
-    if (known !== undefined) return this.#begin(deletion, known, out)
+    if (known !== undefined) return this.#begin(deletion, lowered(known), out)
     out.effect({
       run: post => {
         const found = (target?: Offset): void => post<TargetFound>({ kind: 'deletion-target-found', deletion, target })
-        log.findVisibleEnd(target).then(found, () => found())
+        log.findVisibleEnd(target).then(end => found(lowered(end)), () => found())
       }
     })
   }
@@ -115,10 +134,12 @@ export class Deletions {
 
   #begin (deletion: Deletion, target: Offset, out: Outbox): void {
     deletion.target = target
-    // With no other replicas to inform, the new start offset need not be written to the log as a control batch.
-    if (this.#replica.isAlone) this.#localStart = Math.max(this.#localStart, target) as Offset
-    else if (target > Math.max(this.#replica.log.logStartOffset, this.#localStart, this.#starts.last)) {
-      this.#append(target, out)
+    // With no other replicas and no archive, the new start offset need not be written to the log as a control batch.
+    if (this.#replica.isAlone && !this.#isArchived) this.#localStart = Math.max(this.#localStart, target) as Offset
+    else if (target > Math.max(this.#durableStart, this.#localStart, this.#starts.last)) {
+      // On a full disk, the archiver appends the entry once the deletion has made room for it.
+      if (this.#replica.log.rejection === 'full') this.freeSpace(target, out)
+      else this.append(target, out)
     }
     this.move(out)
   }
@@ -154,7 +175,7 @@ export class Deletions {
     const replica = this.#replica
     const { visibleStart } = this.#offsets
     const isShared = visibleStart <= Math.max(replica.log.firstOffset, this.#starts.last)
-    if (!isShared && replica.canAppend && !replica.isAlone) this.#append(visibleStart, out)
+    if (!isShared && replica.canAppend && !replica.isAlone && !this.#isArchived) this.append(visibleStart, out)
   }
 
   /** Fails the waiting requests when this replica stops leading. Their outcome is unknown. */
@@ -162,12 +183,13 @@ export class Deletions {
     for (const { request } of this.#waiting.splice(0)) this.#respond(request, ErrorCode.NOT_LEADER_OR_FOLLOWER, out)
   }
 
-  #append (start: Offset, out: Outbox): void {
+  append (start: number, out: Outbox): void {
     this.#starts.add(this.#replica.append(logStartBatch(start), out) - 1, start)
+    this.#replica.log.syncAppended()
   }
 
   #respondDone (out: Outbox): void {
-    const { logStartOffset } = this.#replica.log
+    const logStartOffset = this.#durableStart
     const done = this.#waiting.filter(({ target }) => target <= logStartOffset)
     if (done.length === 0) return
     this.#waiting = this.#waiting.filter(({ target }) => target > logStartOffset)

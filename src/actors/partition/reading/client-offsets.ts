@@ -38,12 +38,12 @@ export class ClientOffsets {
    * offset, which moves once it is durable.
    */
   get logStart (): Offset {
-    return Math.max(this.#replica.log.logStartOffset, this.#deletedEnd()) as Offset
+    return Math.max(this.#withArchive(this.#replica.log.logStartOffset), this.#deletedEnd()) as Offset
   }
 
   /** The lowest offset that a client may fetch. It can lie below {@link logStart} if no message was in between. */
   get visibleStart (): Offset {
-    return Math.max(this.#agreed(this.#replica.log.visibleStart), this.#deletedEnd()) as Offset
+    return Math.max(this.#withArchive(this.#agreed(this.#replica.log.visibleStart)), this.#deletedEnd()) as Offset
   }
 
   get reportedStart (): Offset {
@@ -104,6 +104,11 @@ export class ClientOffsets {
   #deletedEnd (): number {
     const { starts } = this.#state
     return this.#replica.established ? starts.committed : starts.last
+  }
+
+  #withArchive (start: number): number {
+    const { archive } = this.#state
+    return archive === undefined ? start : Math.min(start, archive.startBefore(this.#replica.log.visibleStart))
   }
 
   #agreed (offset: Offset): number {

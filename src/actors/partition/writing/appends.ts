@@ -41,6 +41,7 @@ import type { TransactionMetrics } from '../transactions/markers.ts'
 import type { Append, Appended, PartitionConfig } from '../messages.ts'
 import type { PartitionState } from '../partition-state.ts'
 import { ReturningProducers } from './returning-producers.ts'
+import type { Tiering } from '../archive/tiering.ts'
 import type { Maintenance } from '../maintenance.ts'
 import { UnpackQueue } from './unpack-queue.ts'
 import { WaitingAppends } from './waiting-appends.ts'
@@ -50,6 +51,7 @@ export interface AppendsOptions extends Omit<JoinsOptions, 'append' | 'reject'>,
   readonly offsets: ClientOffsets
   readonly pending: Pending
   readonly maintenance: Maintenance
+  readonly tiering: Tiering
   readonly rejections: ConfirmedRejections
   readonly check: BatchCheck
   readonly metrics: AppendMetrics & TransactionMetrics
@@ -310,11 +312,11 @@ export class Appends {
 
   /** Returns the error code that explains why the log cannot accept this batch now, or 0 if it can. */
   #logProblem (records: Uint8Array, acks: number, limits: PartitionConfig): number {
-    const { placed, pending, pendingBytesMax } = this.#options
+    const { placed, pending, pendingBytesMax, tiering } = this.#options
     const log = this.#replica.log
     const problem = this.writeProblem()
     if (problem !== ErrorCode.NONE) return problem
-    if (pending.isShortOfSpace) return ErrorCode.KAFKA_STORAGE_ERROR
+    if (pending.isShortOfSpace || (tiering.archiver?.neededBytes ?? 0) > 0) return ErrorCode.KAFKA_STORAGE_ERROR
     if (acks === -1 && (placed.isStuck || this.#lacksReplicas(limits))) {
       return ErrorCode.NOT_ENOUGH_REPLICAS
     }

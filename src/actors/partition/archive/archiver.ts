@@ -1,0 +1,247 @@
+/**
+ * Moves a partition's history to the archive, and removes it from there. See docs/internals/archive.md.
+ *
+ * ```
+ *  leader        upload -> entry with the row -> commit           expiry -> entry with the start -> commit -> removal
+ *  each replica                                  commit -> read the row's index -> local retention up to its end
+ * ```
+ */
+import type { ArchiveFailure, ArchiveRequests, RunArchiveJob } from '../../../archive/requests.ts'
+import type { Offset } from '../../../base/ids.ts'
+import { type ArchiveRow, partitionFolder } from '../../../domain/archive.ts'
+import { isDue, type LocalRetention } from '../../../log/segments/retention.ts'
+import { archivedBatch } from '../../../record/control-record.ts'
+import type { Outbox } from '../../../runtime/actor.ts'
+import type { ArchiveConfig } from '../messages.ts'
+import { backlogOf, bytesOf, expiredEnd, nextStart, planUpload } from './backlog.ts'
+import { archiveSpaceLimits, FreeSpace } from './free-space.ts'
+import { type ArchiveDone, JobSlot } from './job-slot.ts'
+import type { ArchiveParts } from './tiering.ts'
+
+export type ArchiverMessage = ArchiveDone
+
+export interface ArchiveStatus {
+  /** Followers report sizes too, so a sum over the cluster must count only the leaders. */
+  readonly leads: boolean
+  readonly archivedBytes: number
+  /** The size of the closed segments that wait for their upload, and how long the oldest has waited. */
+  readonly backlogBytes: number
+  readonly backlogMs: number
+  /** Why uploads, the deletion of local files, or the removal of expired objects make no progress. */
+  readonly failure: ArchiveFailure | undefined
+}
+
+export class Archiver {
+  readonly space: FreeSpace
+  readonly #parts: ArchiveParts
+  readonly #uploads: JobSlot<'upload'>
+  readonly #checks: JobSlot<'index'>
+  readonly #removals: JobSlot<'remove'>
+  /**
+   * How far this replica has read the indexes itself, and how far it has removed objects. Each generation gets a new
+   * object, so that a job of the previous one changes nothing.
+   */
+  #progress = { generation: 0, checkedEnd: 0, removedEnd: 0 }
+  /** How far the rows had expired when the settings were last confirmed. */
+  #expiredEnd = 0
+  #ledTerm = 0
+  #backlog = { bytes: 0, ms: 0, since: Infinity }
+
+  constructor (parts: ArchiveParts, run: RunArchiveJob) {
+    this.#parts = parts
+    this.#uploads = new JobSlot('upload', run)
+    this.#checks = new JobSlot('index', run)
+    this.#removals = new JobSlot('remove', run)
+    this.space = new FreeSpace(parts.replica.log, parts.removeFiles)
+  }
+
+  /** Undefined if tiering is off. */
+  get status (): ArchiveStatus | undefined {
+    const { replica, state } = this.#parts
+    return this.#config && {
+      leads: replica.readable,
+      archivedBytes: bytesOf(state.archive?.committed.rows ?? []),
+      backlogBytes: this.#backlog.bytes,
+      backlogMs: this.#backlog.ms,
+      failure: this.#hole ?? this.#uploads.failure ?? this.#checks.failure ?? this.#removals.failure
+    }
+  }
+
+  /** The free space below which producers are rejected, if the disk has less; otherwise 0. */
+  get neededBytes (): number {
+    return this.space.isShort && this.#backlog.bytes > 0 ? archiveSpaceLimits.floorBytes : 0
+  }
+
+  /** Whether a job is in flight that is likely to succeed. */
+  get isWorking (): boolean {
+    return [this.#uploads, this.#checks, this.#removals].some(slot => slot.state === 'running' && !slot.failure)
+  }
+
+  /** Whether the next {@link step} must not wait for the maintenance, because of a burst of writes or a new term. */
+  get isOutdated (): boolean {
+    return this.#config !== undefined &&
+      (this.space.isOutdated || (this.#mayAppend && this.#ledTerm !== this.#parts.replica.term))
+  }
+
+  /** The settings, unless tiering is off or the rows are of a later generation. */
+  get #config (): ArchiveConfig | undefined {
+    const { limits, state } = this.#parts
+    const { archive } = limits()
+    return archive?.isEnabled && archive.generation >= (state.archive?.known.generation ?? 0) ? archive : undefined
+  }
+
+  get #folder (): string {
+    return partitionFolder(this.#parts.topicId, this.#progress.generation, this.#parts.partition)
+  }
+
+  get #mayAppend (): boolean {
+    return this.#parts.replica.canAppend && this.#parts.replica.established
+  }
+
+  /** Describes the offsets between the rows and the log that neither has, if there are any. */
+  get #hole (): ArchiveFailure | undefined {
+    const { replica: { log }, state: { archive, starts } } = this.#parts
+    if (archive?.hasRows !== true || log.visibleStart <= Math.max(archive.known.end, starts.last)) return undefined
+    const message = `offsets ${archive.known.end} to ${log.visibleStart - 1} are neither archived nor on this replica`
+    return { problem: 'local', message }
+  }
+
+  /** Returns undefined if the topic's own retention applies. Call it only while there are rows. */
+  localRetention (now: number): LocalRetention | undefined {
+    const { replica: { log }, state } = this.#parts
+    const config = this.#config
+    if (config?.generation !== this.#progress.generation) return { retentionMs: -1, retentionBytes: -1, end: 0 }
+    // A full disk cannot store the entry that expires the rows, and must still delete what has expired after them.
+    if (log.rejection === 'full' && expiredEnd(this.#parts, now) === state.archive!.known.end) return undefined
+    const end = log.skipHidden(Math.min(this.#progress.checkedEnd, state.archive!.committed.end))
+    return { ...config.local, ...this.space.isShort && !config.isPaused && { retentionBytes: 0 }, end }
+  }
+
+  hasExpiredRows (now: number): boolean {
+    const { replica, state } = this.#parts
+    return replica.readable && this.#config !== undefined && expiredEnd(this.#parts, now) > state.starts.last
+  }
+
+  /** Expires rows. Call it only when the settings are known to be current. */
+  expire (out: Outbox, now: number): void {
+    if (!this.hasExpiredRows(now)) return
+    const { replica, state, deletions } = this.#parts
+    const hasWaited = this.#expiredEnd > state.starts.last
+    this.#expiredEnd = expiredEnd(this.#parts, now)
+    // Each entry takes an offset, so an expiry waits once for the entry of the upload in flight.
+    if (this.#mayAppend && (hasWaited || this.#uploads.state !== 'running')) deletions.append(this.#expiredEnd, out)
+    else if (replica.isAlone && replica.log.rejection === 'full') deletions.freeSpace(this.#expiredEnd, out)
+  }
+
+  receive ({ resume }: ArchiverMessage, out: Outbox, now: number): void {
+    resume(out, now)
+    this.step(out, now)
+  }
+
+  step (out: Outbox, now: number): void {
+    const config = this.#config
+    this.#measureBacklog(config, now)
+    if (config === undefined) return
+    const { generation } = config
+    if (generation !== this.#progress.generation) this.#progress = { generation, checkedEnd: 0, removedEnd: 0 }
+    this.space.check(out, now)
+    this.#endSegment(config, out, now)
+    if (this.#mayAppend) {
+      this.#ledTerm = this.#parts.replica.term
+      this.#closeHole(out)
+    }
+    if (this.#uploads.state === 'free') this.#upload(config, out, now)
+    if (this.#checks.state === 'free') this.#check(out)
+    if (this.#removals.state === 'free') this.#remove(out)
+  }
+
+  #measureBacklog (config: ArchiveConfig | undefined, now: number): void {
+    const { bytes = 0, closedMs = Infinity } = config?.isPaused === false ? backlogOf(this.#parts) : {}
+    // Segments that were closed before tiering was enabled have waited only since then.
+    const since = bytes === 0 ? Infinity : Math.min(now, this.#backlog.since)
+    this.#backlog = { bytes, since, ms: Math.max(0, Math.min(now - since, this.#parts.wallMs(now) - closedMs)) }
+  }
+
+  /** Closes the active segment if its messages should leave the disk, because only closed ones are uploaded. */
+  #endSegment ({ local, isPaused }: ArchiveConfig, out: Outbox, now: number): void {
+    const { log } = this.#parts.replica
+    const active = log.segments.at(-1)!
+    if (isPaused || active.base > log.closedEnd || log.skipHidden(active.base) === log.logEndOffset) return
+    const isInTheWay = this.space.isShort && active.size > archiveSpaceLimits.floorBytes / 32
+    // Messages with old timestamps must not end a segment every second.
+    const wallMs = this.#parts.wallMs(now)
+    const isOld = active.firstMs < wallMs - local.retentionMs && isDue(active, { ...log.config, ...local }, wallMs)
+    if (isInTheWay || isOld) log.endSegment(out)
+  }
+
+  /**
+   * Before the first row, each replica applies retention by itself. This one may thus have expired more than the
+   * previous leader, and then the rows have expired too. Any other hole is a loss, which another replica may not have.
+   */
+  #closeHole (out: Outbox): void {
+    const { replica, state, deletions } = this.#parts
+    const { visibleStart } = replica.log
+    const freedEnd = Math.min(deletions.freedEnd, replica.highWatermark)
+    if (freedEnd > state.starts.last) deletions.append(freedEnd, out)
+    if (this.#hole === undefined) return
+    if (visibleStart <= state.archive!.known.begunAt) deletions.append(visibleStart, out)
+    else replica.cannotRead(state.archive!.known.end as Offset, out, `archive ${visibleStart}`)
+  }
+
+  #upload ({ generation, isPaused }: ArchiveConfig, out: Outbox, now: number): void {
+    const { replica, state } = this.#parts
+    const isReady = !isPaused && this.#mayAppend && state.archive?.isSettled !== false && this.#hole === undefined &&
+      !replica.log.compaction.isRunning
+    const request = isReady ? planUpload(this.#parts, this.#folder, now) : undefined
+    if (request === undefined) return this.#uploads.rest()
+    const { term } = replica
+    // Only this replica writes entries in its term, so the archive's end is unchanged if the term is.
+    this.#uploads.start(request, out, ({ row }, out, now) => {
+      if (replica.term === term && this.#mayAppend && this.#config?.generation === generation) {
+        this.#uploaded(request, generation, row, out, now)
+      }
+    })
+    // Another replica may have an intact copy of a damaged segment.
+    if (this.#uploads.failure?.problem === 'local') replica.cannotRead(request.start, out, `upload ${request.start}`)
+  }
+
+  #uploaded (
+    { start, segments }: ArchiveRequests['upload'],
+    generation: number,
+    row: ArchiveRow | undefined,
+    out: Outbox,
+    now: number
+  ): void {
+    const { replica, state } = this.#parts
+    if (row === undefined) return replica.log.noteHidden(start, segments.at(-1)!.end)
+    // The start may have passed some or all of the row meanwhile, after the last removal.
+    if (start < this.#progress.removedEnd) this.#progress.removedEnd = 0
+    const offset = Math.max(nextStart(this.#parts), Math.min(this.#expiredEnd, expiredEnd(this.#parts, now)))
+    state.archived(replica.append(archivedBatch({ generation, row, offset }), out) - 1, generation, row, offset)
+    replica.log.syncAppended()
+  }
+
+  /** Reads the index of each row whose files are still here. That fails if this broker has another store. */
+  #check (out: Outbox): void {
+    const { replica, state, removeFiles } = this.#parts
+    const progress = this.#progress
+    const rows = state.archive?.committed.rows ?? []
+    const row = rows.find(({ end }) => end > progress.checkedEnd && end > replica.log.visibleStart) ?? rows.at(-1)
+    if (row === undefined || row.end <= progress.checkedEnd) return this.#checks.rest()
+    this.#checks.start({ folder: this.#folder, row }, out, (_, out, now) => {
+      progress.checkedEnd = row.end
+      removeFiles(out, now)
+    })
+  }
+
+  #remove (out: Outbox): void {
+    const { replica, state, deletions } = this.#parts
+    const progress = this.#progress
+    // A single broker's archive may be what fills its disk, so it removes the objects before it can store the entry.
+    const end = Math.max(state.starts.committed, replica.isAlone ? deletions.freedEnd : 0)
+    if (!replica.readable || end <= progress.removedEnd) return this.#removals.rest()
+    this.#removals.start({ folder: this.#folder, end }, out, ({ isComplete }) => {
+      if (isComplete) progress.removedEnd = end
+    })
+  }
+}

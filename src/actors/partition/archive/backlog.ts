@@ -1,0 +1,93 @@
+/** Works out from a replica's log and rows what waits for an upload, and what has expired. */
+import type { ArchiveRequests, UploadedSegment } from '../../../archive/requests.ts'
+import type { Offset } from '../../../base/ids.ts'
+import { expiryMsOf } from '../../../base/timing/dates.ts'
+import type { ArchiveRow } from '../../../domain/archive.ts'
+import { noneAborted } from '../../../log/aborted-range.ts'
+import type { ArchiveParts } from './tiering.ts'
+
+/**
+ * An upload extends the last row while that holds less than `1 / rows` of the archive, so the list grows only with the
+ * logarithm of the size. A row expires as a whole, so it spans about `1 / spans` of `retention.ms` at most.
+ */
+export const rowLimits = { rows: 1000, spans: 100, uploadedSegments: 256 } // lower in simulations
+
+export const bytesOf = (rows: readonly ArchiveRow[]): number => rows.reduce((sum, { bytes }) => sum + bytes, 0)
+
+/** Returns the partition's start as it will be when the deletions in progress have ended. */
+export function nextStart ({ replica: { log }, state: { archive, starts } }: ArchiveParts): number {
+  if (archive?.hasRows === true) return starts.last
+  return Math.max(starts.last, log.wantedStartOffset > log.logStartOffset ? log.wantedStartOffset : log.visibleStart)
+}
+
+const uploadStart = (parts: ArchiveParts): Offset =>
+  Math.max(nextStart(parts), parts.state.archive?.known.end ?? 0) as Offset
+
+/** Yields the closed segments that may hold messages which are not archived. */
+function* waitingSegments (parts: ArchiveParts) {
+  const { log } = parts.replica
+  const { segments, closedEnd } = log
+  const first = log.skipHidden(uploadStart(parts))
+  for (let i = Math.max(0, segments.findLastIndex(({ base }) => base <= first)); segments[i]!.base < closedEnd; i++) {
+    const [{ base, size }, { base: end, firstMs: closedMs }] = [segments[i]!, segments[i + 1]!]
+    yield { base, end, size, closedMs, bytes: Math.ceil(size * (end - Math.max(base, first)) / (end - base)) }
+  }
+}
+
+/** Returns their size, which is an estimate if a part of the oldest is archived, and the date when that was closed. */
+export function backlogOf (parts: ArchiveParts): { readonly bytes: number, readonly closedMs: number } {
+  const waiting = [...waitingSegments(parts)]
+  return { bytes: waiting.reduce((sum, { bytes }) => sum + bytes, 0), closedMs: waiting[0]?.closedMs ?? Infinity }
+}
+
+/** Only segments below the last stable offset are uploaded, because an index must know how transactions ended. */
+export function planUpload (parts: ArchiveParts, folder: string, now: number): ArchiveRequests['upload'] | undefined {
+  const { replica, offsets, state: { archive, transactions } } = parts
+  const stableEnd = transactions?.lastStableOffset(offsets.readableEnd) ?? offsets.readableEnd
+  const start = uploadStart(parts)
+  const segments: UploadedSegment[] = []
+  for (const { base, end, size } of waitingSegments(parts).take(rowLimits.uploadedSegments)) {
+    if (end > stableEnd) break
+    const first = Math.max(base, start, replica.log.logStartOffset)
+    segments.push({
+      base,
+      end,
+      size,
+      aborted: transactions ? transactions.abortedIn(first, end, Infinity).ranges : noneAborted
+    })
+  }
+  if (segments.length === 0) return undefined
+  const rows = archive?.committed.rows ?? []
+  const last = rows.at(-1)
+  const { retentionMs } = parts.limits()
+  return {
+    folder,
+    directory: replica.log.directory,
+    segments,
+    start,
+    extended: last?.end === start && last.bytes * rowLimits.rows < bytesOf(rows) ? last : undefined,
+    spanMs: retentionMs < 0 ? Infinity : retentionMs / rowLimits.spans,
+    wallMs: parts.wallMs(now)
+  }
+}
+
+/** Returns the end of the rows that exceed the topic's retention, or 0. */
+export function expiredEnd (parts: ArchiveParts, now: number): number {
+  const { replica, state, pending } = parts
+  if (state.archive === undefined) return 0
+  const { rows, end } = state.archive.known
+  const { retentionMs, retentionBytes } = parts.limits()
+  const [wallMs, oldestMs] = [parts.wallMs(now), expiryMsOf(parts, now) - retentionMs]
+  // A segment that is partly archived is left out, so that no byte counts twice.
+  const localBytes = replica.log.segments.reduce((sum, { base, size }) => base >= end ? sum + size : sum, 0)
+  let remaining = bytesOf(rows) + Math.max(0, localBytes - pending.hiddenBytes)
+  let expired = 0
+  for (const row of rows) {
+    remaining -= row.bytes
+    // A timestamp seems to lie in the future if the uploader's clock was behind, so it counts once it is in the past.
+    const newestMs = row.maxTimestamp <= wallMs ? Math.max(row.maxTimestamp, row.newestMs) : row.newestMs
+    if (!(retentionMs >= 0 && newestMs < oldestMs) && !(retentionBytes >= 0 && remaining >= retentionBytes)) break
+    expired = row.end
+  }
+  return expired
+}

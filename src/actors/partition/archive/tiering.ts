@@ -1,0 +1,92 @@
+/** Connects a partition to the code of tiered storage, which is loaded only when its topic needs it. */
+import type { Message } from '../../../base/effect.ts'
+import type { PartitionIndex, TopicId } from '../../../base/ids.ts'
+import type { Dates } from '../../../base/timing/dates.ts'
+import type { LocalRetention } from '../../../log/segments/retention.ts'
+import type { Replica } from '../../../replica/replica.ts'
+import type { Outbox } from '../../../runtime/actor.ts'
+import type { Deletions } from '../cleanup/deletions.ts'
+import type { PartitionConfig } from '../messages.ts'
+import type { PartitionState } from '../partition-state.ts'
+import type { Pending } from '../pending/pending.ts'
+import type { ClientOffsets } from '../reading/client-offsets.ts'
+import type { Archiver, ArchiverMessage } from './archiver.ts'
+
+export interface ArchiveParts extends Dates {
+  readonly topicId: TopicId
+  readonly partition: PartitionIndex
+  readonly replica: Replica
+  readonly state: PartitionState
+  readonly offsets: ClientOffsets
+  readonly deletions: Deletions
+  readonly pending: Pending
+  readonly limits: () => PartitionConfig
+  /** Applies retention now, and not at its next periodic check. */
+  readonly removeFiles: (out: Outbox, now: number) => void
+}
+
+export interface LoadedArchive {
+  readonly archiver: Archiver
+}
+
+/** Returns undefined if the code cannot be loaded now. */
+export type LoadArchive = (parts: ArchiveParts) => Promise<LoadedArchive | undefined>
+
+interface ArchiveLoaded extends Message {
+  readonly kind: 'archive-loaded'
+  readonly loaded: LoadedArchive | undefined
+}
+export type TieringMessage = ArchiveLoaded | ArchiverMessage
+
+const keepAll: LocalRetention = { retentionMs: -1, retentionBytes: -1, end: 0 }
+
+export class Tiering {
+  archiver: Archiver | undefined
+  readonly #parts: ArchiveParts
+  readonly #load: LoadArchive | undefined
+  #isLoading = false
+
+  constructor (parts: ArchiveParts, load: LoadArchive | undefined) {
+    this.#parts = parts
+    this.#load = load
+  }
+
+  /** Returns what takes the place of the topic's retention for the local files, while the archive has rows. */
+  localRetention (now: number): LocalRetention | undefined {
+    if (this.#parts.state.archive?.hasRows !== true) return undefined
+    return this.archiver === undefined ? keepAll : this.archiver.localRetention(now)
+  }
+
+  /** Starts the work that is due. Call it at the start, after a change of settings, and with each maintenance. */
+  step (out: Outbox, now: number): void {
+    this.#commit()
+    if (this.archiver !== undefined) return this.archiver.step(out, now)
+    const { limits, state } = this.#parts
+    const load = this.#load
+    if (this.#isLoading || load === undefined || !(limits().archive?.isEnabled || state.archive?.hasRows)) return
+    this.#isLoading = true
+    out.effect({
+      run: post => void load(this.#parts).then(loaded => post<ArchiveLoaded>({ kind: 'archive-loaded', loaded }))
+    })
+  }
+
+  /** Call it after the committed start has been updated. */
+  advanced (out: Outbox, now: number): void {
+    if (this.#commit() || this.archiver?.isOutdated === true) this.step(out, now)
+  }
+
+  /** Returns whether the committed rows have changed. An entry counts only once this replica has synced it too. */
+  #commit (): boolean {
+    const { state: { archive, starts }, offsets, limits } = this.#parts
+    const before = archive?.committed
+    archive?.commit(offsets.readableEnd, starts.committed, limits().archive?.generation ?? 0)
+    return archive?.committed !== before
+  }
+
+  receive (message: TieringMessage, out: Outbox, now: number): void {
+    if (message.kind !== 'archive-loaded') return this.archiver?.receive(message, out, now)
+    this.#isLoading = false
+    this.archiver = message.loaded?.archiver
+    this.archiver?.step(out, now)
+  }
+}

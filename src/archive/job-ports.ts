@@ -1,0 +1,35 @@
+/** What all jobs on the archive have in common: their ports, their limits and their failures. */
+import { BackupError } from '../backup/backup-error.ts'
+import type { Store } from '../backup/stores/store.ts'
+import type { Clock } from '../base/clock.ts'
+import type { RandomSource } from '../base/prng.ts'
+import type { Disk } from '../disk/disk.ts'
+import type { ArchiveFailure, ArchiveProblem } from './requests.ts'
+
+export interface JobPorts {
+  /** Its names are relative to the cluster's folder. */
+  readonly store: Store
+  readonly disk: Disk
+  readonly random: RandomSource
+  readonly clock: Clock
+}
+
+/** Tests lower these. A job that reaches a limit reports its progress, so that other partitions get their turn. */
+export const archiveLimits = { chunkBytes: 8 << 20, uploadBytes: 256 << 20, jobMs: 60_000, removedObjects: 10_000 }
+
+export class ArchiveError extends Error {
+  override name = 'ArchiveError'
+  readonly problem: ArchiveProblem
+
+  constructor (problem: ArchiveProblem, message: string) {
+    super(message)
+    this.problem = problem
+  }
+}
+
+/** Stores throw only `BackupError`, so any other error comes from the broker's own disk. */
+export function failureOf (error: unknown): ArchiveFailure {
+  const message = error instanceof Error ? error.message : String(error)
+  if (error instanceof BackupError) return { problem: error.problem === 'damaged' ? 'missing' : 'unavailable', message }
+  return { problem: error instanceof ArchiveError ? error.problem : 'local', message }
+}

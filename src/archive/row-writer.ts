@@ -1,0 +1,153 @@
+/** Turns stored batches into the chunks and the index of one row, and reads each object back. */
+import { ifDamaged } from '../backup/backup-error.ts'
+import { putDocument, putObject, sizeOf } from '../backup/objects.ts'
+import type { Offset } from '../base/ids.ts'
+import { type ArchiveChunk, type ArchiveIndex, type ArchiveRow, objectName } from '../domain/archive.ts'
+import type { AbortedRange } from '../log/aborted-range.ts'
+import { maxRecordTimestamp } from '../log/recovery/scan.ts'
+import { gapBatch } from '../record/gap-batch.ts'
+import {
+  baseOffsetOf,
+  batchBytesOf,
+  isControl,
+  isHidden,
+  leaderEpochOf,
+  maxTimestampOf,
+  nextOffsetOf
+} from '../record/record-batch.ts'
+import { readIndex } from './indexes.ts'
+import { ArchiveError, type JobPorts } from './job-ports.ts'
+
+/** The most offsets that one gap batch can span. */
+const gapOffsetsMax = 2 ** 31 - 1
+
+type Ports = Pick<JobPorts, 'store' | 'random'>
+
+export class RowWriter {
+  readonly chunks: ArchiveChunk[] = []
+  /** The size of the batches that the next {@link putChunk} stores. */
+  waitingBytes = 0
+  /** See {@link ArchiveRow.newestMs}. It is -1 before the first batch. */
+  newestMs = -1
+  readonly #ports: Ports
+  readonly #folder: string
+  readonly #start: Offset
+  readonly #wallMs: number
+  readonly #random: string
+  #parts: Uint8Array[] = []
+  #end: number
+  #maxTimestamp = -1
+
+  constructor (ports: Ports, folder: string, start: Offset, wallMs: number) {
+    this.#ports = ports
+    this.#folder = folder
+    this.#end = this.#start = start
+    this.#wallMs = wallMs
+    this.#random = [0, 1].map(() => ports.random.uint32().toString(16).padStart(8, '0')).join('')
+  }
+
+  /**
+   * Takes the visible ones of these checked batches, which must stay unchanged until the next {@link putChunk} ends.
+   * @param doubtedMs  a batch with an older timestamp is dated by its records, because version 0.1.0 stored headers
+   *   that understate it
+   */
+  add (batches: Uint8Array, doubtedMs = 0): void {
+    const taken: Uint8Array[] = []
+    let runAt = 0
+    for (let at = 0; at < batches.length; at += batchBytesOf(batches, at)) {
+      if (isHidden(batches, at) || nextOffsetOf(batches, at) <= this.#start) {
+        if (at > runAt) taken.push(batches.subarray(runAt, at))
+        runAt = at + batchBytesOf(batches, at)
+        continue
+      }
+      for (let offset = this.#end, end = baseOffsetOf(batches, at); offset < end; offset += gapOffsetsMax) {
+        const endOffset = Math.min(end, offset + gapOffsetsMax)
+        taken.push(gapBatch({ offset, endOffset, term: leaderEpochOf(batches, at), forgottenMax: -1 }))
+      }
+      this.#end = nextOffsetOf(batches, at)
+      this.#date(batches, at, doubtedMs)
+    }
+    if (runAt < batches.length) taken.push(batches.subarray(runAt))
+    const bytes = taken.reduce((sum, part) => sum + part.length, 0)
+    this.waitingBytes += bytes
+    // A few messages among many hidden batches are copied, or a chunk would keep all those batches in memory.
+    if (bytes > 0) this.#parts = this.#parts.concat(bytes < batches.length / 2 ? [Buffer.concat(taken)] : taken)
+  }
+
+  #date (batches: Uint8Array, at: number, doubtedMs: number): void {
+    let timestamp = maxTimestampOf(batches, at)
+    if (!isControl(batches, at)) {
+      this.#maxTimestamp = Math.max(this.#maxTimestamp, timestamp)
+      if (timestamp < doubtedMs) {
+        timestamp = maxRecordTimestamp(batches.subarray(at, at + batchBytesOf(batches, at)), -1)
+      }
+    }
+    this.newestMs = Math.max(this.newestMs, timestamp < 0 ? this.#wallMs : Math.min(timestamp, this.#wallMs))
+  }
+
+  /**
+   * Stores the waiting batches, if there are any. After a failure, only {@link finish} may be called.
+   * @param aborted  includes the aborted transactions that have a batch among them
+   */
+  async putChunk (aborted: readonly AbortedRange[]): Promise<void> {
+    const [parts, end, maxTimestamp] = [this.#parts, this.#end as Offset, this.#maxTimestamp]
+    if (parts.length === 0) return
+    const { store } = this.#ports
+    const start = baseOffsetOf(parts[0]!, 0) as Offset
+    const name = objectName(start, end, this.#random, 'log')
+    const { bytes, sha256 } = await putObject(store, this.#folder + name, parts)
+    await this.#verify(name, [name], async () => isSame(await store.get(this.#folder + name), parts))
+    const aborting = aborted.filter(({ first, marker }) => first < end && marker >= end).map(range => range.producerId)
+    this.chunks.push({ name, bytes, sha256, start, end, maxTimestamp, aborting: [...new Set(aborting)] })
+    this.#parts = []
+    this.waitingBytes = 0
+    this.#maxTimestamp = -1
+  }
+
+  /**
+   * Stores the index, and returns the row. There must be a chunk.
+   * @param earlier  the index of the row that the new one extends
+   */
+  async finish (earlier?: ArchiveIndex): Promise<ArchiveRow> {
+    const chunks = [...earlier?.chunks ?? [], ...this.chunks]
+    const { start = this.#start, begunMs = this.newestMs, newestMs = -1 } = earlier?.row ?? {}
+    const { end } = chunks.at(-1)!
+    const row: ArchiveRow = {
+      start,
+      end,
+      bytes: sizeOf(chunks),
+      maxTimestamp: chunks.reduce((max, { maxTimestamp }) => Math.max(max, maxTimestamp), -1),
+      newestMs: Math.max(newestMs, this.newestMs),
+      begunMs,
+      index: objectName(start, end, this.#random, 'json')
+    }
+    await this.#verify(row.index, [row.index, ...this.chunks.map(({ name }) => name)], async () => {
+      await putDocument(this.#ports.store, this.#folder + row.index, { row, chunks } satisfies ArchiveIndex)
+      return (await readIndex(this.#ports, { folder: this.#folder, row })).length === chunks.length
+    })
+    return row
+  }
+
+  /**
+   * @param useless  the objects to remove after a failure, or else retries would fill the store. No row names them,
+   *   because they have not been reported.
+   */
+  async #verify (name: string, useless: readonly string[], isIntact: () => Promise<boolean>): Promise<void> {
+    const { store } = this.#ports
+    try {
+      if (await isIntact().catch(ifDamaged(() => false))) return
+      const message = `the store accepted ${store.url}/${this.#folder}${name}, but does not return the same bytes`
+      throw new ArchiveError('unverified', message)
+    } catch (error) {
+      for (const other of useless) if (!await store.remove(this.#folder + other).then(() => true, () => false)) break
+      throw error
+    }
+  }
+}
+
+function isSame (bytes: Uint8Array | undefined, parts: readonly Uint8Array[]): boolean {
+  let at = 0
+  return bytes !== undefined &&
+    parts.every(part => Buffer.compare(part, bytes.subarray(at, at += part.length)) === 0) &&
+    at === bytes.length
+}

@@ -1,0 +1,98 @@
+/** Copies closed segments of a log to the archive, as one row. It checks each batch, so that no damage is archived. */
+import { ifDamaged } from '../backup/backup-error.ts'
+import { intactStart } from '../backup/batches.ts'
+import { sizeOf } from '../backup/objects.ts'
+import type { Offset } from '../base/ids.ts'
+import { readAt } from '../disk/checked-file.ts'
+import type { DiskFile } from '../disk/disk.ts'
+import type { ArchiveIndex } from '../domain/archive.ts'
+import { type AbortedRange, noneAborted } from '../log/aborted-range.ts'
+import { readAborted } from '../log/segments/aborted-files.ts'
+import { findBatch } from '../log/segments/segment-files.ts'
+import { Segment, segmentPath } from '../log/segments/segment.ts'
+import { batchBytesOf, batchHeaderBytes } from '../record/record-batch.ts'
+import { readIndex } from './indexes.ts'
+import { ArchiveError, archiveLimits, type JobPorts } from './job-ports.ts'
+import type { ArchiveRequests, ArchiveResults, UploadedSegment } from './requests.ts'
+import { RowWriter } from './row-writer.ts'
+
+type Request = ArchiveRequests['upload']
+
+/** A batch's header is doubted if its timestamp is this much older than its file. */
+const doubtedAgeMs = 24 * 3_600_000
+
+export async function upload (ports: JobPorts, request: Request): Promise<ArchiveResults['upload']> {
+  const writer = new RowWriter(ports, request.folder, request.start, request.wallMs)
+  // The chunks before a failure still count, or a store that fails now and then would never complete a large upload.
+  await putChunks(ports, request, writer).catch((error: unknown) => {
+    if (writer.chunks.length === 0) throw error
+  })
+  if (writer.chunks.length === 0) return { row: undefined, bytes: 0 }
+  return { row: await writer.finish(await extendedIndex(ports, request, writer)), bytes: sizeOf(writer.chunks) }
+}
+
+async function putChunks (ports: JobPorts, request: Request, writer: RowWriter): Promise<void> {
+  const { disk, clock } = ports
+  const { directory, start, spanMs } = request
+  const endMs = clock.monotonicMs() + archiveLimits.jobMs
+  let aborted: readonly AbortedRange[] = []
+  let begunMs = -1
+  for (const segment of request.segments) {
+    const { base, end, size } = segment
+    const own = segment.aborted ?? (await readAborted(disk, directory, base)).touching(base, end, Infinity).ranges
+    aborted = (writer.waitingBytes > 0 ? aborted : noneAborted).concat(own)
+    let { position, base: offset } = await findStart(ports, directory, segment, start)
+    const file = await disk.open(segmentPath(directory, base, 'log'), 'read')
+    try {
+      const { modifiedMs } = await file.stat()
+      while (offset !== end) {
+        const wanted = Math.max(archiveLimits.chunkBytes - writer.waitingBytes, archiveLimits.chunkBytes >> 3)
+        const read = await readBatches(file, position, wanted, size - position)
+        if (read?.start !== offset) throw new ArchiveError('local', `${file.path} is damaged at offset ${offset}`)
+        writer.add(read.batches, modifiedMs - doubtedAgeMs)
+        position += read.batches.length
+        offset = read.end
+        if (writer.waitingBytes < archiveLimits.chunkBytes * 7 / 8) continue
+        await writer.putChunk(aborted)
+        if (sizeOf(writer.chunks) >= archiveLimits.uploadBytes || clock.monotonicMs() > endMs) return
+        aborted = own
+      }
+    } finally {
+      await file.close()
+    }
+    if (begunMs < 0) begunMs = writer.newestMs
+    if (writer.newestMs - begunMs > spanMs) break
+  }
+  await writer.putChunk(aborted)
+}
+
+/** An upload begins inside a segment if the last one ended early, or was made by a replica with other segments. */
+async function findStart ({ disk }: JobPorts, directory: string, { base, size }: UploadedSegment, start: Offset) {
+  if (start <= base) return { position: 0, base: base as number }
+  const segment = new Segment(base, 0)
+  segment.close(size)
+  const found = await findBatch(disk, directory, segment, start)
+  // A damaged index must not make the upload skip batches.
+  return found.base <= start ? found : { position: 0, base }
+}
+
+/** Reads the intact batches that fit into `wanted` bytes, or a single larger one. Returns undefined if it is damaged. */
+async function readBatches (file: DiskFile, position: number, wanted: number, remaining: number) {
+  const read = async (count: number): Promise<Uint8Array> => {
+    const bytes = Buffer.allocUnsafeSlow(Math.min(count, remaining))
+    return bytes.subarray(0, await readAt(file, bytes, position))
+  }
+  let bytes = await read(Math.max(wanted, batchHeaderBytes))
+  if (bytes.length < batchHeaderBytes) return undefined
+  const firstBytes = batchBytesOf(bytes, 0)
+  if (firstBytes > bytes.length && firstBytes <= remaining) bytes = await read(firstBytes)
+  const intact = intactStart(bytes)
+  return intact.bytes === 0 ? undefined : { ...intact, batches: bytes.subarray(0, intact.bytes) }
+}
+
+/** A row whose index is lost is not extended, so that it does not stop the uploads. */
+async function extendedIndex (ports: JobPorts, request: Request, writer: RowWriter): Promise<ArchiveIndex | undefined> {
+  const { folder, extended: row, spanMs } = request
+  if (row === undefined || writer.newestMs - row.begunMs > spanMs) return undefined
+  return await readIndex(ports, { folder, row }).then(chunks => ({ row, chunks }), ifDamaged(() => undefined))
+}
