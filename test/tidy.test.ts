@@ -277,6 +277,7 @@ const entries = [
   'src/console/main.ts',
   'src/ui/main.tsx',
   'src/broker/reactor-thread.ts',
+  'src/broker/archive/archive-job.ts',
   'src/maintenance/scan-job.ts',
   'src/maintenance/cleaner-job.ts',
   'src/runtime/threads/offload-entry.ts',

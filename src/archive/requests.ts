@@ -32,6 +32,8 @@ export interface ArchiveRequests {
   readonly thaw: { readonly folder: string, readonly chunk: ArchiveChunk, readonly directory: string }
   /** Removes a partition's objects that end at or below `end`. Without `end`, it removes all below the folder. */
   readonly remove: { readonly folder: string, readonly end?: number }
+  /** Writes this broker's marker, and checks that the other brokers share the store. */
+  readonly announce: null
 }
 
 export interface ArchiveResults {
@@ -41,6 +43,7 @@ export interface ArchiveResults {
   readonly thaw: { readonly scan: ScannedIndex, readonly fileId: number, readonly visibleFrom: number }
   /** One request removes a limited number of objects. */
   readonly remove: { readonly isComplete: boolean }
+  readonly announce: null
 }
 
 export type ArchiveJob = keyof ArchiveRequests

@@ -5,6 +5,7 @@
 
 /** The modules that another thread or process loads. The build lists them in tsconfig.build.json or as bundles. */
 type Entry =
+  'broker/archive/archive-job' |
   'broker/reactor-thread' |
   'cli/bench/load-thread' |
   'cli/bench/scaling/keeper' |

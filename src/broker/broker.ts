@@ -58,6 +58,7 @@ import {
 import type { LocalRuntime } from '../runtime/local-runtime.ts'
 import { exposureWarning } from './log-lines/exposure.ts'
 import { logRuntimeEvents } from '../health/runtime-events.ts'
+import type { ArchiveThread } from './archive/archive-thread.ts'
 import type { MainRequest } from './main-request.ts'
 import type { SharedScans } from '../maintenance/shared-scans.ts'
 import type { OnRuntimeEvent } from '../runtime/runtime-event.ts'
@@ -244,11 +245,17 @@ export async function startBroker (options: BrokerOptions = {}, hooks: BrokerHoo
   }))
   const removal = Promise.withResolvers<string>()
   let scans: SharedScans | undefined
+  let archive: ArchiveThread | undefined
   const onRequest = async (request: MainRequest, flags: NodeFlags): Promise<unknown> => {
     if (request.kind === 'mark-journal-use') return await (await place).directory!.markJournalUse()
     if (request.kind === 'borrow-space') return await (await place).directory!.reserve.lend(request.loan)
     if (request.kind === 'report-removal') {
       return request.isServing ? removal.resolve(request.reason) : hooks.onStartNews?.(request.reason)
+    }
+    if (request.kind === 'call-archive') {
+      const [{ ArchiveThread }, known] = await Promise.all([import('./archive/archive-thread.ts'), init])
+      if (archive === undefined) stopped.signal.throwIfAborted()
+      return await (archive ??= new ArchiveThread(known, flags)).run(request.call)
     }
     const { SharedScans } = await import('../maintenance/shared-scans.ts')
     return await (scans ??= new SharedScans(config.dataDir, threads, flags)).run(request)
@@ -322,6 +329,7 @@ export async function startBroker (options: BrokerOptions = {}, hooks: BrokerHoo
             ? await runtime.close()
             : await closeRuntime(runtime, metricRows(words), hooks.onStopProgress)
           await scans?.close()
+          await archive?.close()
           await consoleProcess?.close()
           await directory?.close(clean)
           const tookMs = Math.round(systemClock.monotonicMs() - stopMs)
@@ -360,6 +368,7 @@ export async function startBroker (options: BrokerOptions = {}, hooks: BrokerHoo
   } catch (error) {
     stopped.abort(error)
     await scans?.close()
+    await archive?.close()
     await consoleListens
     await consoleProcess?.close()
     // Without a log file, the caller prints the error on the same terminal, so it is not logged twice.

@@ -4,15 +4,20 @@
  */
 import { installedVersion, version } from '../base/package-version.ts'
 
+/** @throws if the installed files are not of the version that is running */
+export function checkVersion (running: string): void {
+  const installed = installedVersion()
+  if (installed !== running) {
+    throw new Error(`RingMQ ${installed} was installed over this running broker of version ${running}; restart it`)
+  }
+}
+
 /** Returns a function that loads the code once. It rejects while the files are missing or of another version. */
 export function loadLate<Code> (load: () => Promise<Code>): () => Promise<Code> {
   let code: Code | undefined
   return async () => {
     if (code !== undefined) return code
-    const installed = installedVersion()
-    if (installed !== version) {
-      throw new Error(`RingMQ ${installed} was installed over this running broker of version ${version}; restart it`)
-    }
+    checkVersion(version)
     code = await load().catch((cause: NodeJS.ErrnoException) => {
       if (cause.code !== 'ERR_MODULE_NOT_FOUND') throw cause
       throw new Error(`another build was installed over this running broker; restart it: ${cause.message}`, { cause })

@@ -1,9 +1,12 @@
 /** What a reactor can ask of the main thread, which holds the data folder and starts and stops the broker. */
+import type { ArchiveCall } from '../archive/archive-service.ts'
 import type { Loan } from '../disk/reserve.ts'
 import type { SharedScan } from '../maintenance/shared-scans.ts'
 
 export type MainRequest =
   SharedScan |
+  /** Passes a request to the archive's helper thread. */
+  { readonly kind: 'call-archive', readonly call: ArchiveCall } |
   /** Records in the data folder's identity file that journals are in use. Only the main thread writes that file. */
   { readonly kind: 'mark-journal-use' } |
   /** Frees some of the disk's reserve. Only the main thread changes that file. */

@@ -30,6 +30,7 @@ import { readBurstMs, ReadThrottle } from '../log/reading/read-throttle.ts'
 import { TimingWheelActor } from '../actors/timing-wheel/timing-wheel.ts'
 import { SegmentReader } from '../log/reading/segment-reader.ts'
 import { findTimestamp } from '../log/reading/timestamp-search.ts'
+import { ArchiveLoader } from './archive/archive-loader.ts'
 import { topicCatalog } from './partitions/topic-catalog.ts'
 import { brokerSecurity, ownerRights, tubeRights } from './security/broker-security.ts'
 import { watchLoop } from '../health/loop-watch.ts'
@@ -153,6 +154,7 @@ class Reactor {
   readonly #diskWatch: DiskWatch
   readonly #stalledReads = new StalledReads()
   readonly #openings = new Openings()
+  readonly #archive: ArchiveLoader
   readonly #partitions: PartitionFactory
   /** Returns the sum of a metric over all threads. */
   readonly #total: (metric: Metric, index?: number) => number
@@ -279,7 +281,12 @@ class Reactor {
     this.#load = new ThreadLoad(ports.idleCores, ports.starvedShare)
     this.#balancer = openBalancer(context, clock, this.#logger)
     this.#bulk = new BulkWatch(ports.openBatchPolicy)
+    this.#archive = new ArchiveLoader(
+      { init, clock, disk, metrics: this.#metrics, logger: this.#logger, metadata: () => this.#gateway?.metadata },
+      ports.openArchive
+    )
     this.#partitions = new PartitionFactory({
+      archive: this.#archive,
       balancer: this.#balancer,
       bulk: this.#bulk,
       context,
@@ -334,6 +341,7 @@ class Reactor {
       this.#metrics.set(metrics.crashingActors, crashes.check())
       this.#keeping?.tick(this.#featureLevel())
       this.#partitions.measure()
+      if (this.#context.thread === 0) this.#archive.announce()
       this.#metrics.set(metrics.wheelEntries, this.#wheel?.entries ?? 0)
       this.#metrics.set(metrics.groupMembers, (this.#groups?.memberCount ?? 0) + this.#partitions.groupMembers)
       this.#leaders.writeLost()
@@ -392,6 +400,7 @@ class Reactor {
         this.#ports.sockets.batch?.close()
         await this.#journals?.close()
         await this.#scans.close()
+        await this.#archive.close()
         await this.#cleaners.close()
         this.#throttle?.close()
         await this.#reader.close()
@@ -638,7 +647,7 @@ class Reactor {
     const usedBytes = (): number => this.#total(metrics.logBytes)
     try {
       const parts = { ...this.#parts, logs: this.#logs, replicas: this.#replicas, clock: this.#keeping!.keeper }
-      return await openController({ ...parts, disk, usedBytes })
+      return await openController({ ...parts, disk, usedBytes, runArchiveJob: this.#archive.run })
     } catch (error) {
       if (error instanceof Unstartable) this.#unfit = error
       throw error

@@ -2,7 +2,6 @@
  * The functions that runtime/threads/offload.ts calls to run a compaction round on another thread. That thread runs one
  * round at a time, and holds its key map between the steps.
  */
-import { getPriority, setPriority } from 'node:os'
 import { assert } from '../base/assert.ts'
 import { systemClock } from '../base/clock.ts'
 import type { Logger } from '../base/logging/logger.ts'
@@ -11,18 +10,9 @@ import { RealDisk } from '../disk/real-disk.ts'
 import { reportingDisk } from '../disk/reporting-disk.ts'
 import { Cleaning, type CleaningLimits } from '../log/compaction/cleaning.ts'
 import type { Copied, Input, Interrupted, Mapped, MapRequest } from '../log/compaction/round.ts'
+import { lowerThreadPriority } from '../runtime/threads/low-priority.ts'
 
-/** The compaction thread's Unix nice value. It favors request threads, but does not starve compaction under load. */
-const niceness = 10
-
-// Only on Linux does the priority belong to the calling thread rather than to the whole process.
-if (process.platform === 'linux') {
-  try {
-    setPriority(Math.max(getPriority(), niceness))
-  } catch {
-    // A sandbox may forbid the call, and compaction works without it.
-  }
-}
+lowerThreadPriority()
 
 export type ErrorLine = Parameters<Logger['error']>
 

@@ -15,6 +15,8 @@ export interface StoreOptions {
   /** Holds the `AWS_*` variables; by default the process's environment. */
   readonly env?: Environment
   readonly retries?: S3Retries
+  /** Aborts the opening of a bucket. */
+  readonly signal?: AbortSignal
 }
 
 /** Any scheme before a slash, a known one without it, or a login. A single letter is a drive of Windows. */
@@ -25,11 +27,13 @@ const s3Options = ['credentials=auto', 'addressing=virtual', 'addressing=path']
 /** No error repeats the URL, because a user may have put a secret into it. */
 const invalid = (message: string): BackupError => new BackupError('usage', message)
 
+export const isBucketUrl = (url: string): boolean => /^s3:\/\//i.test(url.trim())
+
 /** @throws BackupError  if the URL is invalid, or the store cannot be used */
 export async function openStore (url: string, options: StoreOptions = {}): Promise<Store> {
-  const { create = false, env = process.env, retries } = options
+  const { create = false, env = process.env, retries, signal } = options
   const text = url.trim()
-  if (/^s3:\/\//i.test(text)) return await S3Store.open(placeOf(text.slice('s3://'.length), env), retries)
+  if (isBucketUrl(text)) return await S3Store.open(placeOf(text.slice('s3://'.length), env), retries, signal)
   return await FolderStore.open(resolve(pathOf(text)), create)
 }
 

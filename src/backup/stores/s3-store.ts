@@ -87,13 +87,14 @@ export class S3Store implements Store {
   }
 
   /** Makes one request, so that a wrong bucket or key is reported before any work begins. */
-  static async open (place: S3Place, retries = usualRetries): Promise<S3Store> {
+  static async open (place: S3Place, retries = usualRetries, signal?: AbortSignal): Promise<S3Store> {
     const store = new S3Store(place, retries)
     const query = { Bucket: place.bucket, Prefix: place.prefix, MaxKeys: 1 }
     try {
       await store.#request(
         `open ${store.url}`,
         options => store.#client.listObjectsV2(query, options),
+        signal,
         firstAttemptsMax
       )
       return store
@@ -103,21 +104,22 @@ export class S3Store implements Store {
     }
   }
 
-  async put (name: string, parts: readonly Uint8Array[]): Promise<void> {
+  async put (name: string, parts: readonly Uint8Array[], signal?: AbortSignal): Promise<void> {
     checkName(this, name)
-    await this.#write(name, parts, this.#takesConditions).catch(async (error: BackupError) => {
+    await this.#write(name, parts, this.#takesConditions, signal).catch(async (error: BackupError) => {
       // An attempt whose response was lost may have stored the object, so that the server has refused the next one.
-      const stored = await this.#read(name, error.problem === 'unreachable' ? 1 : undefined).catch(() => undefined)
+      const stored = await this.#read(name, signal, error.problem === 'unreachable' ? 1 : undefined)
+        .catch(() => undefined)
       if (stored === undefined || digestOf('sha256', [stored]) !== digestOf('sha256', parts)) throw error
     })
   }
 
-  async get (name: string): Promise<Uint8Array | undefined> {
+  async get (name: string, signal?: AbortSignal): Promise<Uint8Array | undefined> {
     checkName(this, name)
-    return await this.#read(name)
+    return await this.#read(name, signal)
   }
 
-  async *list (folder: string): AsyncIterable<ListedObject> {
+  async *list (folder: string, signal?: AbortSignal): AsyncIterable<ListedObject> {
     checkName(this, folder)
     const { bucket, prefix } = this.#place
     let token: string | undefined
@@ -129,7 +131,7 @@ export class S3Store implements Store {
         const advances = Boolean(page.NextContinuationToken) && page.NextContinuationToken !== token
         if (page.IsTruncated !== false && !advances) throw new Error('the listing is incomplete')
         return page
-      })
+      }, signal)
       for (const { Key, Size, LastModified, StorageClass } of page.Contents ?? []) {
         const name = Key!.slice(prefix.length)
         if (isForeign(name)) continue
@@ -139,11 +141,12 @@ export class S3Store implements Store {
     } while (token !== undefined)
   }
 
-  async remove (name: string): Promise<void> {
+  async remove (name: string, signal?: AbortSignal): Promise<void> {
     checkName(this, name)
     await this.#request(
       `remove ${this.url}/${name}`,
-      options => orAbsent(this.#client.deleteObject(this.#keyOf(name), options))
+      options => orAbsent(this.#client.deleteObject(this.#keyOf(name), options)),
+      signal
     )
   }
 
@@ -156,7 +159,12 @@ export class S3Store implements Store {
     return { Bucket: this.#place.bucket, Key: this.#place.prefix + name }
   }
 
-  async #write (name: string, parts: readonly Uint8Array[], isConditional: boolean): Promise<void> {
+  async #write (
+    name: string,
+    parts: readonly Uint8Array[],
+    isConditional: boolean,
+    signal?: AbortSignal
+  ): Promise<void> {
     const headers = {
       ...this.#keyOf(name),
       ...isConditional ? { IfNoneMatch: '*' } : {},
@@ -168,30 +176,37 @@ export class S3Store implements Store {
     }
     await this.#request(
       `write ${this.url}/${name}`,
-      options => this.#client.putObject({ ...headers, Body: Readable.from(parts) }, options)
+      options => this.#client.putObject({ ...headers, Body: Readable.from(parts) }, options),
+      signal
     ).catch(async (error: BackupError) => {
       // Servers that lack conditional writes say so with various codes.
       if (!isConditional || error.problem !== 'failed' || ![400, 501].includes(statusOf(error.cause as S3Error))) {
         throw error
       }
-      await this.#write(name, parts, false)
+      await this.#write(name, parts, false, signal)
       this.#takesConditions = false
     })
   }
 
-  async #read (name: string, attemptsMax?: number): Promise<Uint8Array | undefined> {
-    return await this.#request(`read ${this.url}/${name}`, async options => {
-      const response = await orAbsent(this.#client.getObject(this.#keyOf(name), options))
-      return await response?.Body!.transformToByteArray()
-    }, attemptsMax)
+  async #read (name: string, signal?: AbortSignal, attemptsMax?: number): Promise<Uint8Array | undefined> {
+    return await this.#request(
+      `read ${this.url}/${name}`,
+      async options => {
+        const response = await orAbsent(this.#client.getObject(this.#keyOf(name), options))
+        return await response?.Body!.transformToByteArray()
+      },
+      signal,
+      attemptsMax
+    )
   }
 
   async #request<Result> (
     action: string,
     send: (options: { abortSignal: AbortSignal }) => Promise<Result>,
+    given: AbortSignal | undefined,
     attemptsMax = this.#retries.attemptsMax
   ): Promise<Result> {
-    const { signal } = this.#closed
+    const signal = AbortSignal.any([this.#closed.signal, ...given === undefined ? [] : [given]])
     for (let attempt = 1;; attempt++) {
       const deadline = new AbortController()
       const timer = realTimers.setTimeout(() => deadline.abort(), attemptMsMax)
@@ -211,7 +226,7 @@ export class S3Store implements Store {
         realTimers.clearTimeout(timer)
       }
       const pauseMs = backOffMs(this.#retries.backOff, attempt, cryptoRandom)
-      await realDelay(pauseMs, { signal: AbortSignal.any([signal]) }).catch(() => {})
+      await realDelay(pauseMs, { signal }).catch(() => {})
     }
   }
 }

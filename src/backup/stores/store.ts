@@ -1,4 +1,4 @@
-/** The place where backups are kept: a folder or an S3 bucket. Names of objects are relative paths with slashes. */
+/** The place of backups or of the archive: a folder or an S3 bucket. Objects are named by relative paths with slashes. */
 import { staysInside } from '../../base/plain-name.ts'
 import { BackupError } from '../backup-error.ts'
 
@@ -26,7 +26,8 @@ export function checkName ({ url }: Store, name: string): void {
 
 /**
  * A store retries failures that may pass, within bounds, and then throws a `BackupError`. A write or removal that has
- * failed or was retried may still take effect later, even after newer requests.
+ * failed or was retried may still take effect later, even after newer requests. A `signal` ends a request to a bucket,
+ * while operations on files cannot be aborted.
  */
 export interface Store {
   /** The store's path or URL, for messages. */
@@ -36,17 +37,17 @@ export interface Store {
    * the call has ended.
    * @param name  must be new, or belong to an object with the same content, because a store may refuse to replace one
    */
-  put(name: string, parts: readonly Uint8Array[]): Promise<void>
+  put(name: string, parts: readonly Uint8Array[], signal?: AbortSignal): Promise<void>
   /** Returns undefined if there is no such object. */
-  get(name: string): Promise<Uint8Array | undefined>
+  get(name: string, signal?: AbortSignal): Promise<Uint8Array | undefined>
   /**
    * Lists all objects below a folder, at any depth and in no particular order. Foreign ones are left out. If an object
    * is written meanwhile, and one that sorts before it in its folder is then removed, one of the two is listed.
    * @param folder  ends with a slash
    */
-  list(folder: string): AsyncIterable<ListedObject>
+  list(folder: string, signal?: AbortSignal): AsyncIterable<ListedObject>
   /** Durably removes an object. A missing object is not an error. */
-  remove(name: string): Promise<void>
+  remove(name: string, signal?: AbortSignal): Promise<void>
   /** Ends the store's connections. Requests in flight fail. */
   close(): void
 }

@@ -14,6 +14,7 @@ import type { TurnShare } from '../../actors/partition/pending/turn-share.ts'
 import { SignalAction } from '../../domain/conditions.ts'
 import { debouncedKickText } from '../../domain/debounced-kicks.ts'
 import { PendingStatus } from '../../domain/pending-status.ts'
+import type { ArchiveLoader } from '../archive/archive-loader.ts'
 import { deliveryShare } from '../reactor/delivery-share.ts'
 import { JoinCapacity } from '../../actors/partition/transactions/join-capacity.ts'
 import { Partition, type PartitionHandover, type PartitionMetrics } from '../../actors/partition/partition.ts'
@@ -83,6 +84,7 @@ export interface PartitionFactoryOptions extends RetentionReportOptions, ShareSu
   readonly replicas: ReplicaFactory
   readonly reader: SegmentReader
   readonly scans: Scans
+  readonly archive: ArchiveLoader
   readonly bulk: BulkWatch
   readonly balancer: Balancer
   readonly topics: TopicMetrics
@@ -212,6 +214,7 @@ export class PartitionFactory {
     this.#measureSchedules(dateMs)
     this.#measureTransactions()
     this.#shareGroups.measure(this.#open.values().map(({ actor }) => actor))
+    this.#options.archive.support?.gauges.measure(this.#open)
     measureCompaction(row, this.#open.values().map(({ actor }) => actor))
   }
 
@@ -408,6 +411,7 @@ export class PartitionFactory {
         share: this.#share,
         leaders: networkId(context.thread),
         loadShareGroups: this.#shareGroups.loaderOf(topic, logs.directory(topicId, partition)),
+        loadArchive: async parts => (await this.#options.archive.load())?.open(topic, parts),
         joinCapacity: this.#joinCapacity
       })
     if (actor instanceof CoordinatorShard) this.#shards.add(actor)

@@ -13,6 +13,7 @@ import { TooOld } from '../../actors/controller/registration.ts'
 import type { JoinAttempted } from '../../actors/controller/rejoin.ts'
 import { groupConfigDefaults } from '../../actors/coordinator/groups/group-config.ts'
 import { GroupsInMemory } from '../../actors/coordinator/groups/groups-in-memory.ts'
+import type { RunArchiveJob } from '../../archive/requests.ts'
 import type { ActorId } from '../../base/ids.ts'
 import { featureRange } from '../../base/versions.ts'
 import { type CameBack, comeBack } from '../../discovery/rejoin.ts'
@@ -39,6 +40,7 @@ export interface ControllerParts extends ReactorParts {
   readonly clock: ComparedClock
   /** Returns the size of all logs of the broker. */
   readonly usedBytes: () => number
+  readonly runArchiveJob: RunArchiveJob
 }
 
 /** @param disk  may use the reserve, because a partition must be able to elect a leader, if only to serve reads */

@@ -37,6 +37,7 @@ import { SocketTransport } from '../../net/peers/socket-transport.ts'
 import type { Transport } from '../../net/peers/transport.ts'
 import { PeerCalls } from '../../net/peers/peer-calls.ts'
 import type { ReactorInit } from '../actor-specs.ts'
+import type { OpenArchive } from '../archive/open-archive.ts'
 import { openWriteBatch } from './batched-sends.ts'
 import type * as ControlActors from './control-actors.ts'
 import type * as Coordinators from '../partitions/coordinator-shards.ts'
@@ -91,6 +92,7 @@ export interface ReactorPorts {
   readonly pendingJobs: () => Promise<typeof PendingJobs>
   readonly shareGroups: () => Promise<typeof ShareGroups>
   readonly schedules: () => Promise<typeof Schedules>
+  readonly openArchive: () => Promise<OpenArchive>
   /** Calls back every `periodMs`, until the returned function is called. The timer does not keep the process alive. */
   every(periodMs: number, callback: () => void): () => void
   sleep(delayMs: number): Promise<void>
@@ -111,10 +113,8 @@ export interface ReactorPorts {
 /** The ports as the parts of a reactor get them: with the guarded clock in place of the machine's. */
 export type GuardedPorts = ReactorPorts & { readonly clock: GuardedClock }
 
-export function nodePorts (
-  { init, thread, threads }: ThreadContext<ReactorInit>,
-  clock: Clock = systemClock
-): ReactorPorts {
+export function nodePorts (context: ThreadContext<ReactorInit>, clock: Clock = systemClock): ReactorPorts {
+  const { init, thread, threads } = context
   const { config } = init
   for (const [name, reason] of init.avoidedInterfaces ?? []) avoidedInterfaces.set(name, reason)
   // While the first threads have all partitions, they also need the slots of the others.
@@ -180,6 +180,7 @@ export function nodePorts (
     pendingJobs: loadLate(async () => (await import('../../actors/partition/jobs/pending-jobs.ts')).PendingJobs),
     shareGroups: loadLate(async () => (await import('../../actors/partition/share/share-groups.ts')).ShareGroups),
     schedules: loadLate(async () => (await import('../../actors/partition/pending/schedules/schedules.ts')).Schedules),
+    openArchive: loadLate(async () => await (await import('../archive/open-archive.ts')).openArchive(context)),
     every: (periodMs, callback) => {
       const timer = realTimers.setInterval(callback, periodMs).unref()
       return () => realTimers.clearInterval(timer)

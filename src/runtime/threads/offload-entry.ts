@@ -1,4 +1,4 @@
-/** The entry point of a thread in the offload pool, which runs one job at a time. */
+/** The entry point of a thread in the offload pool. */
 import type { OffloadJob } from './offload.ts'
 
 export default async function run ({ moduleUrl, exportName, data }: OffloadJob): Promise<unknown> {

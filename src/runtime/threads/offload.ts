@@ -10,6 +10,8 @@ export interface OffloadOptions {
   readonly threadsMax: number
   /** The maximum number of waiting jobs. Further jobs are rejected. */
   readonly queueMax: number
+  /** How many jobs a thread runs at a time, which suits those that wait for I/O; 1 by default. */
+  readonly jobsPerThread?: number
   /** How long an idle thread is kept. */
   readonly idleMs?: number
   /** By default, the pool inherits the flags of the calling thread. */
@@ -26,13 +28,16 @@ export interface OffloadJob {
 export class Offload {
   readonly #pool: Piscina<OffloadJob, unknown>
 
-  constructor ({ threadsMax, queueMax, idleMs = 10_000, flags }: OffloadOptions) {
+  constructor ({ threadsMax, queueMax, jobsPerThread = 1, idleMs = 10_000, flags }: OffloadOptions) {
     this.#pool = new Piscina({
       ...flags,
       filename: entryUrl('runtime/threads/offload-entry').href,
       minThreads: 0,
       maxThreads: threadsMax,
       maxQueue: queueMax,
+      concurrentTasksPerWorker: jobsPerThread,
+      // A thread that blocks between its jobs would not serve its sockets and timers.
+      atomics: jobsPerThread > 1 ? 'disabled' : 'sync',
       idleTimeout: idleMs,
       // The jobs make only short-lived garbage, for which V8 would otherwise grow the heap by about 100 MiB.
       resourceLimits: { maxYoungGenerationSizeMb: 6 }

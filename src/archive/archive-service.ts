@@ -1,0 +1,85 @@
+/** Runs all requests of one broker to the archive. It uses only its ports, so the simulator runs it too. */
+import { GuardedStore, type GuardedStoreOptions } from './guarded-store.ts'
+import { readIndex } from './indexes.ts'
+import { ArchiveError, failureOf, type JobPorts } from './job-ports.ts'
+import { Markers, type Sharers } from './markers.ts'
+import { remove } from './removal.ts'
+import type { ArchiveJob, ArchiveOutcome, ArchiveRequests, ArchiveResults } from './requests.ts'
+import { Slots } from './slots.ts'
+import { upload } from './upload.ts'
+
+/** Tests lower these. */
+export const serviceLimits = {
+  /** Each kind of job has its own slots. They bound the memory too, since a job works on one chunk at a time. */
+  slots: { upload: 3, thaw: 4, index: 4, remove: 2, announce: 1 } satisfies Record<ArchiveJob, number>,
+  /** The longest wait for a slot. Each partition has only a few jobs at a time, which bounds the queues. */
+  waitMs: 300_000
+}
+
+export interface ArchiveCall<Job extends ArchiveJob = ArchiveJob> {
+  readonly job: Job
+  readonly request: ArchiveRequests[Job]
+  /** Undefined for the default store of a single broker, which needs no markers. */
+  readonly sharers: Sharers | undefined
+}
+
+/** The service, or the way to the thread on which it runs. */
+export interface ArchiveHelper {
+  /** Rejects only if that thread fails. */
+  run<Job extends ArchiveJob>(call: ArchiveCall<Job>): Promise<ArchiveOutcome<Job>>
+  close(): Promise<void>
+}
+
+export type ArchiveServiceOptions = GuardedStoreOptions & Omit<JobPorts, 'store'>
+
+type Jobs = { [Job in ArchiveJob]: (ports: JobPorts, request: ArchiveRequests[Job]) => Promise<ArchiveResults[Job]> }
+const jobs = { upload, index: readIndex, remove, announce: async () => null } as unknown as Jobs
+
+export class ArchiveService implements ArchiveHelper {
+  readonly #ports: ArchiveServiceOptions & { readonly store: GuardedStore }
+  readonly #markers: Markers
+  readonly #slots = new Map(Object.entries(serviceLimits.slots).map(([job, count]) => [job, new Slots(count)]))
+
+  constructor (options: ArchiveServiceOptions) {
+    const store = new GuardedStore(options)
+    this.#ports = { ...options, store }
+    this.#markers = new Markers(store, delayMs => new Promise(resolve => options.later(delayMs, resolve)))
+  }
+
+  async run<Job extends ArchiveJob> ({ job, request, sharers }: ArchiveCall<Job>): Promise<ArchiveOutcome<Job>> {
+    try {
+      if (sharers !== undefined && (job === 'upload' || job === 'announce')) await this.#markers.check(sharers)
+      const result = await this.#inSlot(job, () => jobs[job](this.#ports, request))
+      const isFolder = this.#ports.folderRequestsMax !== undefined
+      if (sharers !== undefined && job === 'upload' && isFolder) await this.#markers.checkAgain(sharers)
+      return { result }
+    } catch (error) {
+      const failure = failureOf(error)
+      if (failure.problem !== 'missing' || sharers === undefined) return { failure }
+      // The object is not lost if this broker looks for it in the wrong store.
+      const cause = await this.#markers.check(sharers).then(() => undefined, failureOf)
+      return { failure: cause?.problem === 'unshared' ? cause : failure }
+    }
+  }
+
+  async close (): Promise<void> {
+    this.#ports.store.close()
+  }
+
+  checkInvariants (): void {
+    this.#ports.store.checkInvariants()
+    for (const slots of this.#slots.values()) slots.checkInvariants()
+  }
+
+  async #inSlot<Result> (job: ArchiveJob, work: () => Promise<Result>): Promise<Result> {
+    const { store, later } = this.#ports
+    const { waitMs } = serviceLimits
+    const slots = this.#slots.get(job)!
+    const wait = new AbortController()
+    const cancel = later(waitMs, () => {
+      wait.abort(new ArchiveError('unavailable', `${store.url} has been busy with earlier requests for ${waitMs} ms`))
+    })
+    await slots.acquire(wait.signal).finally(cancel)
+    return await work().finally(() => slots.release())
+  }
+}

@@ -1,0 +1,98 @@
+/** The gauges of a thread's tiered partitions. */
+import type { ArchiveParts } from '../../actors/partition/archive/tiering.ts'
+import { Partition } from '../../actors/partition/partition.ts'
+import type {
+  ArchiveFailure,
+  ArchiveJob,
+  ArchiveProblem,
+  ArchiveRequests,
+  RunArchiveJob
+} from '../../archive/requests.ts'
+import type { Clock } from '../../base/clock.ts'
+import { archiveProblems, type MetricRow, metrics } from '../../base/metrics/metrics.ts'
+import { type TopicCounts, topicMetrics } from '../../base/metrics/topic-metrics.ts'
+import type { Replica } from '../../replica/replica.ts'
+import type { Actor } from '../../runtime/actor.ts'
+
+/** How long a failure counts if its job is not repeated, as when the consumer has given up. */
+const shownMs = 5 * 60_000
+
+interface Failed {
+  readonly problem: ArchiveProblem
+  readonly at: number
+}
+
+interface FailedRead extends Failed {
+  readonly name: string
+  /** An object that retention has removed under its reader is not missing. */
+  readonly isNeeded: () => boolean
+}
+
+export class ArchiveGauges {
+  readonly #row: MetricRow
+  readonly #clock: Clock
+  readonly #reads = new WeakMap<Replica, FailedRead>()
+  readonly #ownJobs = new Map<ArchiveJob, Failed | undefined>()
+  #topics = new Map<TopicCounts, { archived: number, backlog: number }>()
+
+  constructor (row: MetricRow, clock: Clock) {
+    this.#row = row
+    this.#clock = clock
+  }
+
+  /** A failing job of the broker itself counts like a failing partition. */
+  noteOwnJob (job: ArchiveJob, failure: ArchiveFailure | undefined): void {
+    this.#ownJobs.set(job, failure && { problem: failure.problem, at: this.#clock.monotonicMs() })
+  }
+
+  /** Wraps the downloads of a partition's cold reads, so that their failures count. */
+  watchReads ({ replica, state }: ArchiveParts, run: RunArchiveJob): RunArchiveJob {
+    return async (job, request) => {
+      const read = request as ArchiveRequests['index' | 'thaw']
+      const { name, end } = 'chunk' in read ? read.chunk : { name: read.row.index, end: read.row.end }
+      const outcome = await run(job, request)
+      const last = this.#reads.get(replica)
+      if (outcome.failure !== undefined) {
+        const isNeeded = (): boolean => end > state.starts.last
+        this.#reads.set(replica, { problem: outcome.failure.problem, at: this.#clock.monotonicMs(), name, isNeeded })
+      } else if (last?.problem !== 'missing' || last.name === name) this.#reads.delete(replica)
+      return outcome
+    }
+  }
+
+  /** @param open  all partitions of the thread */
+  measure (open: ReadonlyMap<Replica, { readonly counts: TopicCounts, readonly actor: Actor }>): void {
+    const since = this.#clock.monotonicMs() - shownMs
+    const recent = (failed: Failed | undefined) =>
+      failed !== undefined && failed.at > since ? failed.problem : undefined
+    const problems = Array.from(this.#ownJobs.values(), recent)
+    const topics = this.#topics
+    const sum = { archived: 0, backlog: 0, backlogMs: 0 }
+    for (const [replica, { counts, actor }] of open) {
+      const status = actor instanceof Partition ? actor.archiveStatus : undefined
+      if (status === undefined) continue
+      const read = this.#reads.get(replica)
+      problems.push(status.failure?.problem)
+      if (read?.isNeeded() === true && read.problem !== status.failure?.problem) problems.push(recent(read))
+      if (!status.leads) continue
+      const { archived = 0, backlog = 0 } = topics.get(counts) ?? {}
+      topics.set(counts, { archived: archived + status.archivedBytes, backlog: backlog + status.backlogBytes })
+      sum.backlogMs = Math.max(sum.backlogMs, status.backlogMs)
+    }
+    this.#topics = new Map()
+    for (const [counts, { archived, backlog }] of topics) {
+      counts.set(topicMetrics.archiveBytes, archived)
+      counts.set(topicMetrics.archiveBacklogBytes, backlog)
+      sum.archived += archived
+      sum.backlog += backlog
+      // The next measurement must reset these gauges if the thread then leads no partition of the topic.
+      if (archived + backlog > 0) this.#topics.set(counts, { archived: 0, backlog: 0 })
+    }
+    this.#row.set(metrics.archiveBytes, sum.archived)
+    this.#row.set(metrics.archiveBacklogBytes, sum.backlog)
+    this.#row.set(metrics.archiveBacklogSeconds, sum.backlogMs / 1000)
+    for (const [index, name] of archiveProblems.entries()) {
+      this.#row.set(metrics.archiveProblems, problems.filter(problem => problem === name).length, index)
+    }
+  }
+}

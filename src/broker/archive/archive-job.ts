@@ -1,0 +1,49 @@
+/** The function that runtime/threads/offload.ts calls on the archive's helper thread, for many requests at a time. */
+import { type ArchiveCall, ArchiveService } from '../../archive/archive-service.ts'
+import type { ArchiveJob, ArchiveOutcome } from '../../archive/requests.ts'
+import { isBucketUrl, openStore } from '../../backup/stores/open-store.ts'
+import type { S3Retries } from '../../backup/stores/s3-store.ts'
+import { systemClock } from '../../base/clock.ts'
+import { MetricRow } from '../../base/metrics/metrics.ts'
+import { checkVersion } from '../load-late.ts'
+import { cryptoRandom } from '../../base/prng.ts'
+import { RealDisk } from '../../disk/real-disk.ts'
+import { nodeScheduler } from '../../runtime/actors/scheduler.ts'
+import { lowerThreadPriority } from '../../runtime/threads/low-priority.ts'
+
+/** Every call carries this, because it may be the first one of a thread that replaces a dead one. */
+export interface HelperSetup {
+  readonly version: string
+  readonly url: string
+  readonly clusterId: string
+  readonly poolSize: number
+  readonly isPrivate: boolean
+  readonly metrics: SharedArrayBuffer
+}
+
+/** Partitions repeat what has failed, so the store gives up soon and lets them report the cause. */
+const retries: S3Retries = { attemptsMax: 3, backOff: { firstMs: 100, msMax: 1000 }, idleMs: 10_000 }
+
+let service: ArchiveService | undefined
+
+export async function run (
+  { setup, call }: { readonly setup: HelperSetup, readonly call: ArchiveCall }
+): Promise<ArchiveOutcome<ArchiveJob>> {
+  return await (service ??= openService(setup)).run(call)
+}
+
+function openService ({ version, url, clusterId, poolSize, isPrivate, metrics }: HelperSetup): ArchiveService {
+  checkVersion(version)
+  lowerThreadPriority()
+  return new ArchiveService({
+    openStore: signal => openStore(url, { create: true, retries, signal }),
+    clusterId,
+    folderRequestsMax: isBucketUrl(url) ? undefined : Math.max(1, Math.floor(poolSize / 4)),
+    later: nodeScheduler.later,
+    // The main thread never writes the store's counters, so each word of its row still has one writer.
+    metrics: new MetricRow(metrics, 0),
+    disk: new RealDisk({ syncsMax: 1, readsMax: 1, restMax: 1 }, undefined, { isPrivate }),
+    random: cryptoRandom,
+    clock: systemClock
+  })
+}

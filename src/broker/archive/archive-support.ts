@@ -1,0 +1,103 @@
+/** Gives the tiered partitions of a thread their code, the helper, their metrics and their log lines. */
+import { Archiver } from '../../actors/partition/archive/archiver.ts'
+import type { ArchiveParts, LoadedArchive } from '../../actors/partition/archive/tiering.ts'
+import type { ArchiveHelper } from '../../archive/archive-service.ts'
+import type { ArchiveJob, ArchiveOutcome, ArchiveRequests, RunArchiveJob } from '../../archive/requests.ts'
+import { backOffMs } from '../../base/back-off.ts'
+import type { Clock } from '../../base/clock.ts'
+import type { Logger } from '../../base/logging/logger.ts'
+import { archiveProblems, type MetricRow, metrics } from '../../base/metrics/metrics.ts'
+import { archiveUrlOf } from '../../config/tiering.ts'
+import type { Disk } from '../../disk/disk.ts'
+import type { MetadataCache } from '../../net/gateway/metadata-cache.ts'
+import { RateLimitedLogger } from '../../net/rate-limited-logger.ts'
+import type { ReactorInit } from '../actor-specs.ts'
+import { ArchiveGauges } from './archive-gauges.ts'
+
+export interface ArchiveSupportOptions {
+  readonly init: ReactorInit
+  readonly clock: Clock
+  readonly disk: Disk
+  readonly logger: Logger
+  readonly metrics: MetricRow
+  readonly metadata: () => MetadataCache | undefined
+}
+
+const failureTexts: Record<ArchiveJob, string> = {
+  upload: 'cannot upload to the archive; the local files stay',
+  index: 'cannot read an index in the archive',
+  thaw: 'cannot download archived messages',
+  remove: 'cannot remove objects from the archive',
+  announce: "cannot confirm that this broker uses the cluster's archive"
+}
+const announceBackOff = { firstMs: 1000, msMax: 30_000 }
+
+export class ArchiveSupport {
+  readonly gauges: ArchiveGauges
+  readonly #options: ArchiveSupportOptions
+  readonly #helper: ArchiveHelper
+  readonly #warnings: RateLimitedLogger
+  #announceAt = -Infinity
+  #announcements = 0
+  #isClosed = false
+
+  constructor (options: ArchiveSupportOptions, helper: ArchiveHelper) {
+    this.#options = options
+    this.#helper = helper
+    this.#warnings = new RateLimitedLogger(options.logger)
+    this.gauges = new ArchiveGauges(options.metrics, options.clock)
+  }
+
+  open (topic: string, parts: ArchiveParts): LoadedArchive {
+    const run: RunArchiveJob = (job, request) => this.#run(job, request, { topic, partition: parts.partition })
+    return { archiver: new Archiver(parts, run) }
+  }
+
+  /** Runs a job that belongs to no partition. */
+  readonly run: RunArchiveJob = async (job, request) => {
+    const outcome = await this.#run(job, request, {})
+    this.gauges.noteOwnJob(job, outcome.failure)
+    return outcome
+  }
+
+  /** Writes this broker's marker and looks for the others', unless that has succeeded or a retry is not due. */
+  async announce (): Promise<void> {
+    const { clock } = this.#options
+    if (clock.monotonicMs() < this.#announceAt) return
+    this.#announceAt = Infinity
+    const { failure } = await this.run('announce', null)
+    if (failure !== undefined) {
+      this.#announceAt = clock.monotonicMs() + backOffMs(announceBackOff, ++this.#announcements)
+    }
+  }
+
+  async close (): Promise<void> {
+    this.#isClosed = true
+    await this.#helper.close()
+  }
+
+  async #run<Job extends ArchiveJob> (job: Job, request: ArchiveRequests[Job], fields: object) {
+    const { clock, metrics: row } = this.#options
+    const outcome = await this.#call(job, request)
+    if (outcome.failure !== undefined && !this.#isClosed) {
+      const { problem, message: reason } = outcome.failure
+      row.add(metrics.archiveFailures, 1, archiveProblems.indexOf(problem))
+      this.#warnings.warn(`${job} ${problem}`, clock.monotonicMs(), { ...fields, problem, reason }, failureTexts[job])
+    }
+    return outcome
+  }
+
+  async #call<Job extends ArchiveJob> (job: Job, request: ArchiveRequests[Job]): Promise<ArchiveOutcome<Job>> {
+    const { init: { config, membership }, metadata } = this.#options
+    const unavailable = (message: string): ArchiveOutcome<Job> => ({ failure: { problem: 'unavailable', message } })
+    if (this.#isClosed) return unavailable('the broker is stopping')
+    if (archiveUrlOf(config) === undefined) return unavailable('this broker lacks the setting archive.store')
+    const brokers = metadata()?.cluster.brokers.map(({ member, name }) => ({ member, name })) ?? []
+    if (brokers.length === 0 && job === 'upload') return unavailable("the cluster's brokers are not known yet")
+    const sharers = config.archiveStore === '' || brokers.length === 0
+      ? undefined
+      : { self: membership.member, brokers }
+    return await this.#helper.run({ job, request, sharers })
+      .catch((error: Error) => unavailable(`the archive's thread has failed: ${error.message}`))
+  }
+}

@@ -1,0 +1,37 @@
+/** The broker's only thread that touches the archive's store. A request starts it, and also replaces a dead one. */
+import type { ArchiveCall, ArchiveHelper } from '../../archive/archive-service.ts'
+import type { ArchiveJob, ArchiveOutcome } from '../../archive/requests.ts'
+import { realTimers } from '../../base/host/real-timers.ts'
+import { type NodeFlags, threadFlags } from '../../base/node-flags.ts'
+import { entryUrl } from '../../base/package-files.ts'
+import { version } from '../../base/package-version.ts'
+import { archiveUrlOf } from '../../config/tiering.ts'
+import { Offload } from '../../runtime/threads/offload.ts'
+import type { ReactorInit } from '../actor-specs.ts'
+import type { HelperSetup } from './archive-job.ts'
+
+const callsMax = 100_000
+/** A thread cannot end while one of its file operations hangs, so a stop waits only this long for it. */
+const closeMsMax = 500
+
+export class ArchiveThread implements ArchiveHelper {
+  readonly #setup: HelperSetup
+  readonly #pool: Offload
+
+  /** The broker must have a store. */
+  constructor ({ config, broker: { clusterId }, poolSize, metrics }: ReactorInit, flags: NodeFlags = threadFlags()) {
+    const isPrivate = config.securityMode !== 'off'
+    this.#setup = { version, url: archiveUrlOf(config)!, clusterId, poolSize, isPrivate, metrics }
+    // An idle thread stays, because a successor would not know of the operations that still hang.
+    this.#pool = new Offload({ threadsMax: 1, jobsPerThread: callsMax, queueMax: callsMax, idleMs: Infinity, flags })
+  }
+
+  async run<Job extends ArchiveJob> (call: ArchiveCall<Job>): Promise<ArchiveOutcome<Job>> {
+    return await this.#pool.run(entryUrl('broker/archive/archive-job'), 'run', { setup: this.#setup, call })
+  }
+
+  async close (): Promise<void> {
+    const late = new Promise(resolve => realTimers.setTimeout(resolve, closeMsMax).unref())
+    await Promise.race([this.#pool.close(), late])
+  }
+}
