@@ -21,6 +21,8 @@ export interface LogConfig {
   readonly retentionBytes: number
   /** Whether the topic is compacted. During an upgrade, this affects the end offset that clients are told. */
   readonly isCompacted: boolean
+  /** Says whether the topic is tiered. Its history then depends on entries of the log. */
+  readonly archive?: { readonly isEnabled: boolean } | undefined
 }
 
 export const defaultLogConfig: LogConfig = {

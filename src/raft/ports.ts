@@ -22,6 +22,8 @@ export interface RaftLog {
   readonly writable: boolean
   /** Whether a full disk prevents appends. The log is intact, so the member can still read it and be the leader. */
   readonly full: boolean
+  /** Whether a log that is not writable still accepts a reset to a snapshot of this size. */
+  canReset?(snapshotBytes: number): boolean
   /** Returns the term at `offset`. Also works for `startOffset - 1`; other offsets outside the log give undefined. */
   termAt(offset: Offset): Term | undefined
   /**

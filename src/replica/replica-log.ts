@@ -32,6 +32,10 @@ export class ReplicaLog implements RaftLog {
     return this.#log.rejection === 'full'
   }
 
+  canReset (snapshotBytes: number): boolean {
+    return this.#log.canRestart(snapshotBytes)
+  }
+
   termAt (offset: Offset): Term | undefined {
     return this.#log.termAt(offset)
   }

@@ -133,7 +133,13 @@ async function recoverFiles (options: LogOptions, syncs: SegmentSyncs, replay?: 
   const rows = await StateSnapshots.open(disk, directory, logEndOffset, 'rows', names)
   const first = isNew ? replay?.first?.() : undefined
   if (first !== undefined) replay!.snapshot(first, logEndOffset)
-  else if (replay !== undefined) await replayLog(disk, directory, recovered, snapshots, replay)
+  else if (replay !== undefined) {
+    const offset = await replayLog(disk, directory, recovered, snapshots, replay)
+    if (offset !== undefined && config.archive?.isEnabled === true) {
+      const reason = 'the snapshot that lists the archived segments is missing or damaged'
+      return { damage: { segmentBase: segments[0]!.base, position: 0, offset, reason } }
+    }
+  }
   const visibility = new Visibility(disk, directory, segments, replay?.openTransactions)
   await visibility.load(recovered)
   const checkpoints = new Checkpointer(disk, directory, boot, checkpoint?.sequence ?? 0, options.spares, borrowingDisk)

@@ -36,21 +36,25 @@ export interface LogReplay {
   batch(bytes: Uint8Array, position: number): void
 }
 
+/** @returns the offset from which deleted batches could not be replayed, if there are any */
 export async function replayLog (
   disk: Disk,
   directory: string,
   { segments, logEndOffset }: { readonly segments: readonly Segment[], readonly logEndOffset: Offset },
   snapshots: StateSnapshots,
   replay: LogReplay
-): Promise<void> {
+): Promise<Offset | undefined> {
   const snapshot = replay.handedOver?.offset === logEndOffset ? replay.handedOver : await snapshots.newest()
   if (snapshot !== undefined) replay.snapshot(snapshot.bytes, snapshot.offset)
-  if (segments[0]!.base > (snapshot?.offset ?? 0)) replay.gap?.()
+  const coveredEnd = snapshot?.offset ?? 0 as Offset
+  if (segments[0]!.base > coveredEnd) replay.gap?.()
   // Replay even the batches below the log start. Clients no longer read them, but they may hold the Raft group's
   // configuration.
-  const from = Math.max(snapshot?.offset ?? 0, segments[0]!.base) as Offset
-  if (from === logEndOffset) return
-  await walkLog(disk, directory, segments, from, (bytes, position) => replay.batch(bytes, position))
+  const from = Math.max(coveredEnd, segments[0]!.base) as Offset
+  if (from < logEndOffset) {
+    await walkLog(disk, directory, segments, from, (bytes, position) => replay.batch(bytes, position))
+  }
+  return from > coveredEnd ? coveredEnd : undefined
 }
 
 /** Calls `visit` for each batch that overlaps `[from, to)`. The bytes are valid only during the call. */

@@ -16,7 +16,7 @@
 import { assert } from '../../base/assert.ts'
 import type { Effect, EffectSink, Post } from '../../base/effect.ts'
 import type { Offset, Term } from '../../base/ids.ts'
-import { isDiskFull } from '../../disk/disk.ts'
+import { type Disk, isDiskFull } from '../../disk/disk.ts'
 import { isControl, isHidden } from '../../record/record-batch.ts'
 import type { Journal } from '../journal/journal.ts'
 import type { LogConfig } from '../log-config.ts'
@@ -65,7 +65,7 @@ export class LogWriter implements Effect {
   /** Set if a sync failed while the file was busy. The log discards its unsynced data once the file is free. */
   #cutWanted: LogRejection | undefined
   #truncateWanted: Offset | undefined
-  #restartWanted: LogRestart | undefined
+  #restartWanted: (() => Promise<boolean>) | undefined
   onAppend: OnAppend | undefined
   /**
    * A write that begins below this offset counts as durable only after a sync, in any flush mode; see
@@ -294,7 +294,7 @@ export class LogWriter implements Effect {
       this.#appender.clear()
       this.#startJob('restart', out, async () => {
         await this.#jobs.settled('others')
-        return await this.#files.restart(restart)
+        return await restart()
       })
     } else if (this.#files.isSuspect) {
       // A background sync has failed. Start another sync, which is bound to fail too and so triggers the repair.
@@ -374,10 +374,10 @@ export class LogWriter implements Effect {
     if (this.#busy === 'no') this.#next(out)
   }
 
-  restart (restart: LogRestart, out: EffectSink): void {
-    assert(this.#rejection === undefined, 'the log is writable')
+  /** @param borrowing  on a full disk, the disk that may use the reserve */
+  restart (restart: LogRestart, out: EffectSink, borrowing?: Disk): void {
     this.#rejection = 'truncating'
-    this.#restartWanted = restart
+    this.#restartWanted = () => this.#files.restart(restart, borrowing)
     if (this.#busy === 'no') this.#next(out)
   }
 

@@ -13,7 +13,7 @@ import { isDue, type LocalRetention } from '../../../log/segments/retention.ts'
 import { archivedBatch } from '../../../record/control-record.ts'
 import type { Outbox } from '../../../runtime/actor.ts'
 import type { ArchiveConfig } from '../messages.ts'
-import { backlogOf, bytesOf, expiredEnd, nextStart, planUpload } from './backlog.ts'
+import { backlogOf, bytesOf, expiredRows, nextStart, planUpload, unarchivedBytes } from './backlog.ts'
 import { archiveSpaceLimits, FreeSpace } from './free-space.ts'
 import { type ArchiveDone, JobSlot } from './job-slot.ts'
 import type { ArchiveParts } from './tiering.ts'
@@ -24,6 +24,8 @@ export interface ArchiveStatus {
   /** Followers report sizes too, so a sum over the cluster must count only the leaders. */
   readonly leads: boolean
   readonly archivedBytes: number
+  /** The size of the local segments that begin after the archive's end. */
+  readonly unarchivedBytes: number
   /** The size of the closed segments that wait for their upload, and how long the oldest has waited. */
   readonly backlogBytes: number
   readonly backlogMs: number
@@ -61,6 +63,7 @@ export class Archiver {
     return this.#config && {
       leads: replica.readable,
       archivedBytes: bytesOf(state.archive?.committed.rows ?? []),
+      unarchivedBytes: unarchivedBytes(this.#parts),
       backlogBytes: this.#backlog.bytes,
       backlogMs: this.#backlog.ms,
       failure: this.#hole ?? this.#uploads.failure ?? this.#checks.failure ?? this.#removals.failure
@@ -112,14 +115,13 @@ export class Archiver {
     const config = this.#config
     if (config?.generation !== this.#progress.generation) return { retentionMs: -1, retentionBytes: -1, end: 0 }
     // A full disk cannot store the entry that expires the rows, and must still delete what has expired after them.
-    if (log.rejection === 'full' && expiredEnd(this.#parts, now) === state.archive!.known.end) return undefined
+    if (log.rejection === 'full' && expiredRows(this.#parts, now).end >= state.archive!.known.end) return undefined
     const end = log.skipHidden(Math.min(this.#progress.checkedEnd, state.archive!.committed.end))
     return { ...config.local, ...this.space.isShort && !config.isPaused && { retentionBytes: 0 }, end }
   }
 
   hasExpiredRows (now: number): boolean {
-    const { replica, state } = this.#parts
-    return replica.readable && this.#config !== undefined && expiredEnd(this.#parts, now) > state.starts.last
+    return this.#parts.replica.readable && this.#config !== undefined && expiredRows(this.#parts, now).segments > 0
   }
 
   /** Expires rows. Call it only when the settings are known to be current. */
@@ -127,10 +129,19 @@ export class Archiver {
     if (!this.hasExpiredRows(now)) return
     const { replica, state, deletions } = this.#parts
     const hasWaited = this.#expiredEnd > state.starts.last
-    this.#expiredEnd = expiredEnd(this.#parts, now)
+    this.#expiredEnd = expiredRows(this.#parts, now).end
     // Each entry takes an offset, so an expiry waits once for the entry of the upload in flight.
-    if (this.#mayAppend && (hasWaited || this.#uploads.state !== 'running')) deletions.append(this.#expiredEnd, out)
-    else if (replica.isAlone && replica.log.rejection === 'full') deletions.freeSpace(this.#expiredEnd, out)
+    if (this.#mayAppend && (hasWaited || this.#uploads.state !== 'running')) {
+      deletions.append(this.#takeExpired(now), out)
+    } else if (replica.isAlone && replica.log.rejection === 'full') deletions.freeSpace(this.#expiredEnd, out)
+  }
+
+  /** Reports the confirmed expiry, and returns the start for its entry. The retention may have been raised since. */
+  #takeExpired (now: number): number {
+    const expired = expiredRows(this.#parts, now, this.#expiredEnd)
+    if (expired.segments > 0) this.#parts.replica.log.reportExpired(expired)
+    this.#expiredEnd = 0
+    return expired.end
   }
 
   receive ({ resume }: ArchiverMessage, out: Outbox, now: number): void {
@@ -216,7 +227,7 @@ export class Archiver {
     if (row === undefined) return replica.log.noteHidden(start, segments.at(-1)!.end)
     // The start may have passed some or all of the row meanwhile, after the last removal.
     if (start < this.#progress.removedEnd) this.#progress.removedEnd = 0
-    const offset = Math.max(nextStart(this.#parts), Math.min(this.#expiredEnd, expiredEnd(this.#parts, now)))
+    const offset = Math.max(nextStart(this.#parts), this.#takeExpired(now))
     state.archived(replica.append(archivedBatch({ generation, row, offset }), out) - 1, generation, row, offset)
     replica.log.syncAppended()
   }

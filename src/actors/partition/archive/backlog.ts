@@ -4,6 +4,7 @@ import type { Offset } from '../../../base/ids.ts'
 import { expiryMsOf } from '../../../base/timing/dates.ts'
 import type { ArchiveRow } from '../../../domain/archive.ts'
 import { noneAborted } from '../../../log/aborted-range.ts'
+import type { Expired } from '../../../log/segments/retention.ts'
 import type { ArchiveParts } from './tiering.ts'
 
 /**
@@ -71,23 +72,30 @@ export function planUpload (parts: ArchiveParts, folder: string, now: number): A
   }
 }
 
-/** Returns the end of the rows that exceed the topic's retention, or 0. */
-export function expiredEnd (parts: ArchiveParts, now: number): number {
-  const { replica, state, pending } = parts
-  if (state.archive === undefined) return 0
-  const { rows, end } = state.archive.known
+/** Returns the local bytes that `retention.bytes` counts. It omits a partly archived segment, so none counts twice. */
+export function unarchivedBytes ({ replica, state, pending }: ArchiveParts): number {
+  const end = state.archive?.known.end ?? 0
+  const bytes = replica.log.readableSegments.reduce((sum, { base, size }) => base >= end ? sum + size : sum, 0)
+  return Math.max(0, bytes - pending.hiddenBytes)
+}
+
+/** Returns the rows that exceed the topic's retention, as far as they end at or below `endMax`. */
+export function expiredRows (parts: ArchiveParts, now: number, endMax = Infinity): Expired & { readonly end: number } {
+  const { archive, starts } = parts.state
+  const rows = archive?.known.rows.filter(({ end }) => end > starts.last) ?? []
   const { retentionMs, retentionBytes } = parts.limits()
   const [wallMs, oldestMs] = [parts.wallMs(now), expiryMsOf(parts, now) - retentionMs]
-  // A segment that is partly archived is left out, so that no byte counts twice.
-  const localBytes = replica.log.segments.reduce((sum, { base, size }) => base >= end ? sum + size : sum, 0)
-  let remaining = bytesOf(rows) + Math.max(0, localBytes - pending.hiddenBytes)
-  let expired = 0
-  for (const row of rows) {
-    remaining -= row.bytes
-    // A timestamp seems to lie in the future if the uploader's clock was behind, so it counts once it is in the past.
-    const newestMs = row.maxTimestamp <= wallMs ? Math.max(row.maxTimestamp, row.newestMs) : row.newestMs
-    if (!(retentionMs >= 0 && newestMs < oldestMs) && !(retentionBytes >= 0 && remaining >= retentionBytes)) break
-    expired = row.end
+  const totalBytes = bytesOf(rows) + unarchivedBytes(parts)
+  const expired = { end: starts.last, segments: 0, bytes: 0, tooOld: 0 }
+  for (const { end, bytes, maxTimestamp, newestMs } of rows) {
+    // A timestamp seemed to lie in the future if the uploader's clock was behind, so it counts once it is in the past.
+    const isOld = retentionMs >= 0 && Math.max(newestMs, maxTimestamp <= wallMs ? maxTimestamp : -1) < oldestMs
+    const isTooMuch = retentionBytes >= 0 && totalBytes - expired.bytes - bytes >= retentionBytes
+    if (end > endMax || (!isOld && !isTooMuch)) break
+    expired.end = end
+    expired.segments++
+    expired.bytes += bytes
+    if (isOld) expired.tooOld++
   }
-  return expired
+  return { ...expired, records: expired.end - starts.last }
 }

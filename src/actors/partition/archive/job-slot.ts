@@ -15,8 +15,7 @@ export interface ArchiveDone extends Message {
   readonly resume: (out: Outbox, now: number) => void
 }
 
-const pauseMsMin = 1000
-const pauseMsMax = 30_000
+export const retryPace = { pauseMsMin: 1000, pauseMsMax: 30_000 } // shorter in simulations
 
 export class JobSlot<Job extends ArchiveJob> {
   state: 'free' | 'running' | 'pausing' = 'free'
@@ -56,6 +55,7 @@ export class JobSlot<Job extends ArchiveJob> {
   }
 
   #ended (failure: ArchiveFailure | undefined, out: Outbox): void {
+    const { pauseMsMin, pauseMsMax } = retryPace
     this.#pauseMs = this.failure === undefined ? pauseMsMin : Math.min(2 * this.#pauseMs, pauseMsMax)
     this.failure = failure
     this.state = failure === undefined ? 'free' : 'pausing'
