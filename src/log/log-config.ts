@@ -21,8 +21,18 @@ export interface LogConfig {
   readonly retentionBytes: number
   /** Whether the topic is compacted. During an upgrade, this affects the end offset that clients are told. */
   readonly isCompacted: boolean
-  /** Says whether the topic is tiered. Its history then depends on entries of the log. */
-  readonly archive?: { readonly isEnabled: boolean } | undefined
+  /** Undefined if the topic has never been tiered. */
+  readonly archive?: ArchiveConfig | undefined
+}
+
+export interface ArchiveConfig {
+  /** It is 1 at first, and the controller raises it whenever `remote.storage.enable` changes. */
+  readonly generation: number
+  readonly isEnabled: boolean
+  /** Whether uploads are paused, `remote.log.copy.disable`. */
+  readonly isPaused: boolean
+  /** The limits for files that are in the archive too, `local.retention.*`. -1 means no limit. */
+  readonly local: Pick<LogConfig, 'retentionMs' | 'retentionBytes'>
 }
 
 export const defaultLogConfig: LogConfig = {
