@@ -221,7 +221,7 @@ export const featureLevels: Readonly<Record<number, string>> = {
     'schedules whose runs wait; pinned partitions for the keys of delayed messages; ' +
     'parked keys and skips in share groups; a note of the last backup in each store; ' +
     'the longest `offsets.retention_minutes` of any broker applies',
-  16: 'brokers compare their clocks; ' +
+  16: 'tiered storage; brokers compare their clocks; ' +
     'reassignments that wait for a place, reasons for waiting moves, and a throttle for drains; ' +
     'deletions that reach a broker whose logs are full; ' +
     'consumer groups that remember that they have begun; ' +

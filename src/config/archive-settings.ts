@@ -11,7 +11,7 @@ export const archiveSettings = {
   ),
   archiveCacheBytes: setting(
     'archive.cache_size',
-    '512MB',
+    '512MiB',
     size(1 << 20, 2 ** 50),
     'Disk space in `data_dir` for archived messages that consumers are reading'
   )

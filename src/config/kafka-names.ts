@@ -55,7 +55,7 @@ const listed: readonly KafkaName[] = [
   ['transaction.max.timeout.ms', 'transaction.max_timeout_ms'],
   ['offsets.topic.*', null, internalTopics],
   ['transaction.state.log.*', null, internalTopics],
-  ['remote.log.*', null, 'there is no tiered storage'],
+  ['remote.log.*', 'archive.store', 'it names a folder or bucket, and needs no plugin'],
   ['authorizer.class.name', 'security.mode', '`on` enforces ACLs'],
   ['allow.everyone.if.no.acl.found', null, 'what no ACL allows is denied'],
   ['super.users', 'security.super_users'],

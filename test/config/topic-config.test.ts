@@ -128,7 +128,6 @@ t.test('values are read as Kafka reads them', t => {
     ['min.cleanable.dirty.ratio', '1.5', '', '-1', 'x'],
     ['leader.replication.throttled.replicas', 'x', '0:1,'],
     ['unclean.leader.election.enable', 'true'],
-    ['remote.storage.enable', 'true'],
     ['ringmq.delay', '1'],
     ['ringmq.delay.max', '0', '315360000001'],
     ['ringmq.pending.max', '0', '10000001'],
@@ -146,7 +145,7 @@ t.test('values are read as Kafka reads them', t => {
       t.ok(problem!.length < 400, 'a message of a length that can be sent')
     }
   }
-  t.match(readTopicSetting('remote.storage.enable', 'true').problem, /no tiered storage/, 'the reason is told')
+  t.match(readTopicSetting('preallocate', 'true').problem, /grow as they are written/, 'the reason is told')
   t.match(readTopicSetting('message.format.version', '3.0').problem, /removed in Kafka 4/)
   t.end()
 })

@@ -292,6 +292,9 @@ export class Controller implements Actor<ControllerMessage> {
       case 'shutdown-handover-step':
         this.#shutdownHandover.step(out, now)
         break
+      case 'clearing-step':
+        this.#active?.clearing.receive(message, out)
+        break
       case 'controller-tick':
         this.#tick()
         break
@@ -362,6 +365,7 @@ export class Controller implements Actor<ControllerMessage> {
       tell: (to, message) => to === options.member ? this.#onPeerMessage(to, message) : this.#send(to, message)
     }, this.#now)
     if (!this.#isClustered) this.#active.finalizeAlone(out)
+    this.#active.clearing.check(out)
   }
 
   /** Stops being the active controller. Requests that were waiting for a commit have been notified by now. */

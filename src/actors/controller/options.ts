@@ -2,6 +2,7 @@
 import type { Capacities } from './capacities.ts'
 import type { ComparedClock } from './fitness/clock-exchange.ts'
 import type { DiskHealth } from './fitness/messages.ts'
+import type { RunArchiveJob } from '../../archive/requests.ts'
 import type { Founder } from '../../base/address.ts'
 import type { Effect } from '../../base/effect.ts'
 import type { ActorId, RaftGroupKey, MemberId, NodeId, PartitionIndex, TopicId } from '../../base/ids.ts'
@@ -57,6 +58,14 @@ export function timingFor (sessionMs: number): ControllerTiming {
   return { ...controllerTiming, sessionMs, beatMs: Math.min(controllerTiming.beatMs, Math.floor(sessionMs / 3)) }
 }
 
+export interface ControllerArchive {
+  /** What the broker would need for tiered topics, in words for an error message. Undefined if it has a store. */
+  readonly lacks: string | undefined
+  /** The broker's limits for topics that have none of their own. */
+  readonly defaults: Readonly<Record<'retention.ms' | 'retention.bytes', number>>
+  readonly run: RunArchiveJob
+}
+
 export interface ControllerOptions {
   readonly replica: Replica
   /** The records of the metadata log, which must already be open. */
@@ -100,6 +109,7 @@ export interface ControllerOptions {
   readonly shortageFor?: (partitions: number) => string | undefined
   /** Undefined if the limits of the process are unknown, as in a simulation. */
   readonly capacities?: Capacities | undefined
+  readonly archive?: ControllerArchive | undefined
   readonly timing: ControllerTiming
   /** Returns the size of all partitions on this broker, which the active controller uses to place new ones. */
   readonly usedBytes: () => number

@@ -37,6 +37,17 @@ export async function openStore (url: string, options: StoreOptions = {}): Promi
   return await FolderStore.open(resolve(pathOf(text)), create)
 }
 
+/**
+ * Returns the absolute path of a folder store, or undefined for a bucket, without touching either.
+ * @throws BackupError  if the URL is invalid, or the environment lacks the credentials
+ */
+export function folderOfStore (url: string): string | undefined {
+  const text = url.trim()
+  if (!/^s3:\/\//i.test(text)) return resolve(pathOf(text))
+  placeOf(text.slice('s3://'.length), process.env)
+  return undefined
+}
+
 function pathOf (text: string): string {
   if (/^file:\//i.test(text)) {
     try {

@@ -5,6 +5,7 @@
  */
 import { join } from 'node:path'
 import type { BrokerConfig } from '../../config/config.ts'
+import { defaultArchiveFolder } from '../../config/tiering.ts'
 import type { Logger } from '../../base/logging/logger.ts'
 import { cryptoRandom } from '../../base/prng.ts'
 import { replaceWhole } from '../../disk/checked-file.ts'
@@ -15,7 +16,9 @@ import { makePrivate } from '../../disk/private-folder.ts'
 import { reportingDisk } from '../../disk/reporting-disk.ts'
 
 export interface OpenDirectoryOptions {
-  readonly config: Pick<BrokerConfig, 'dataDir' | 'securityMode'> & Partial<Pick<BrokerConfig, 'restoreFrom'>>
+  readonly config:
+    Pick<BrokerConfig, 'dataDir' | 'securityMode'> &
+    Partial<Pick<BrokerConfig, 'restoreFrom' | 'archiveStore' | 'raftAddr'>>
   /** Whether the operator has confirmed a lower security mode than that of the last run. */
   readonly lowerSecurity: boolean
   /** The size of libuv's thread pool. */
@@ -28,13 +31,16 @@ const recordText = 'This broker has run with security.mode on. A start with a lo
 
 /** @throws Error  as {@link DataDirectory.open}, or if `security.mode` was lowered without confirmation */
 export async function openDirectory (options: OpenDirectoryOptions): Promise<DataDirectory> {
-  const { config: { dataDir, securityMode }, poolSize, threads, logger } = options
+  const { config: { dataDir, securityMode, archiveStore = '', raftAddr = '' }, poolSize, threads, logger } = options
   const isPrivate = securityMode !== 'off'
   // Disk errors are logged only once the folder is open. An earlier one aborts the start, which reports it anyway.
   let isOpen = false
   const disk = reportingDisk(new RealDisk(diskQuotas(poolSize, threads), undefined, { isPrivate }), {
     error: (...line) => isOpen && logger.error(...line)
   })
+  if (archiveStore !== '' || (raftAddr !== '' && await disk.stat(defaultArchiveFolder(dataDir)).catch(() => {}))) {
+    await (await import('./archive-check.ts')).checkArchive({ archiveStore, dataDir }, disk, logger)
+  }
   const directory = await DataDirectory.open({ path: dataDir, disk, random: cryptoRandom, lock: true })
   try {
     await recordMode(disk, directory, options)

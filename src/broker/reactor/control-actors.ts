@@ -16,6 +16,7 @@ import { GroupsInMemory } from '../../actors/coordinator/groups/groups-in-memory
 import type { RunArchiveJob } from '../../archive/requests.ts'
 import type { ActorId } from '../../base/ids.ts'
 import { featureRange } from '../../base/versions.ts'
+import { archiveUrlOf } from '../../config/tiering.ts'
 import { type CameBack, comeBack } from '../../discovery/rejoin.ts'
 import type { Disk } from '../../disk/disk.ts'
 import { HardStateStore } from '../../disk/hard-state-store.ts'
@@ -68,9 +69,14 @@ export function openGroups ({ context, ports, logger }: ReactorParts): GroupsInM
   })
 }
 
+const lackedStore = ({ dataDir, nodeId }: Readonly<Record<'dataDir' | 'nodeId', string>>): string =>
+  dataDir === 'memory'
+    ? 'a data_dir on disk, but this broker keeps its data in memory'
+    : `a bucket or folder that all brokers share, but broker ${nodeId} has none; set archive.store on every broker`
+
 /** @throws Unstartable  this version of the broker is too old for its cluster */
 export async function openController (
-  { context, ports, logger, logs, replicas, disk, clock, usedBytes }: ControllerParts
+  { context, ports, logger, logs, replicas, disk, clock, usedBytes, runArchiveJob }: ControllerParts
 ): Promise<Actor> {
   const { init, thread, threads } = context
   const { config, membership, broker, raftAddress, directoryId } = init
@@ -166,6 +172,11 @@ export async function openController (
       const connections = rows.reduce((sum, row) => sum + row.at(metrics.connections), 0)
       return capacityOf({ ...init, descriptors, connections, heapBytes: heapBytesMax() })
     }),
+    archive: {
+      lacks: archiveUrlOf(config) === undefined ? lackedStore(config) : undefined,
+      defaults: { 'retention.ms': config.logRetentionMs, 'retention.bytes': config.logRetentionBytes },
+      run: runArchiveJob
+    },
     timing: timingFor(config.brokerSessionMs),
     usedBytes,
     disk,

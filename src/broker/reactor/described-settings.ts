@@ -7,6 +7,7 @@ import type { BrokerConfig } from '../../config/config.ts'
 import { defaultListenerName } from '../../config/listener-names.ts'
 import type { ListenerConfig } from '../../config/listeners.ts'
 import type { DescribedSetting, ValueType } from '../../config/setting-value.ts'
+import { archiveUrlOf } from '../../config/tiering.ts'
 import { topicSettings } from '../../config/topic-config.ts'
 import type { ReactorInit } from '../actor-specs.ts'
 
@@ -101,6 +102,13 @@ export function describedSettings (init: ReactorInit): ReadonlyMap<string, Descr
         'Empty if the broker has no ACLs, because security is off.'
       ),
       fallback: ''
+    },
+    {
+      name: 'remote.log.storage.system.enable',
+      type: 'boolean',
+      value: String(archiveUrlOf(config) !== undefined),
+      fallback: String(archiveUrlOf({ ...config, archiveStore: '' }) !== undefined),
+      doc: 'Whether the broker has a store for tiered topics.'
     },
     {
       name: 'offsets.retention.minutes',

@@ -22,9 +22,15 @@ const bytesMax = 2 ** 31 - 1
 const ofSetting = 'ringmq.retry.of'
 /** The settings that identify a topic's purpose. Operators may change all others. */
 const identifyingSettings = [ofSetting, 'ringmq.delay']
-/** The settings copied from the original topic, so that a failed message keeps its durability and retention. */
+/**
+ * The settings copied from the original topic, so that a failed message keeps its durability and retention. Tiering is
+ * among them, because the retention of a tiered topic may be more than the brokers' disks can hold.
+ */
 const inherited: ReadonlySet<string> = new Set([
+  'local.retention.bytes',
+  'local.retention.ms',
   'min.insync.replicas',
+  'remote.storage.enable',
   'retention.bytes',
   'retention.ms',
   'ringmq.flush'

@@ -59,6 +59,8 @@ export class BrokerNode {
   readonly topics = new Map<TopicId, TopicImage>()
   image: ClusterImage | undefined
   notes: string[] = []
+  /** The removals from the archive that the controller waits for. */
+  readonly removals: Array<{ readonly folder: string, readonly end: (outcome: object) => void }> = []
   readonly disk = {
     isFull: false,
     slowestMs: 0,
@@ -148,6 +150,12 @@ export class BrokerNode {
       controllerVoters: 3,
       partitionsMax: 1000,
       timing,
+      archive: {
+        lacks: undefined,
+        defaults: { 'retention.ms': -1, 'retention.bytes': -1 },
+        run: async (_job, { folder }) =>
+          await new Promise(resolve => this.removals.push({ folder, end: resolve as never }))
+      },
       disk: this.disk,
       clock: singleBrokerClock({ wallMs: () => cluster.now, monotonicMs: () => cluster.now }).keeper,
       warn: () => {},

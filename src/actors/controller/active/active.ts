@@ -12,6 +12,7 @@ import type { MemberId, NodeId, PartitionIndex, TopicId } from '../../../base/id
 import type { Decided, StateMachineHost } from '../../../replica/state-machine.ts'
 import type { Outbox } from '../../../runtime/actor.ts'
 import { notKnown, rejection, type ActiveRequest, type Respond, type PlainReply } from '../replies.ts'
+import { ArchiveClearing } from './archive-clearing.ts'
 import type { Candidate } from './candidates.ts'
 import { decideBrokerConfigs } from './broker-config-decisions.ts'
 import type { BrokerBeat, HandOver, TakeOverRequest } from '../peer-messages.ts'
@@ -87,6 +88,7 @@ export interface ActiveParts {
 export class Active {
   readonly term: number
   readonly sessions: Sessions
+  readonly clearing: ArchiveClearing
   /** The metadata with all decisions applied, including uncommitted ones. */
   readonly state: MetadataState
   readonly #committed: MetadataState
@@ -125,6 +127,13 @@ export class Active {
       if (this.#canDecide) this.#commit([{ kind: 'producer-ids-reserved', end }], done, out)
       else done(false, out)
     })
+    this.clearing = new ArchiveClearing({
+      archive: options.archive,
+      clock: options.clock,
+      term: this.term,
+      committed,
+      commit: (record, done, out) => this.#canDecide ? this.#commit([record], done, out) : done(false, out)
+    })
     this.#topicContext = {
       state: this.state,
       live: () => this.#candidates(true),
@@ -134,6 +143,7 @@ export class Active {
       defaultReplicas: options.defaultReplicas,
       partitionsMax: options.partitionsMax,
       capacities: options.capacities,
+      archive: options.archive,
       shortageFor: options.shortageFor
     }
     // A newly elected controller does not know which brokers are alive, so each gets a full timeout to report in.
@@ -238,8 +248,9 @@ export class Active {
         return [records, { kind: 'topics-deleted', results }]
       }
       case 'alter-configs': {
-        const ofTopics = decideAlterConfigs(request.topics, state)
-        const decisions = [ofTopics, decideBrokerConfigs(request.brokers ?? [], state, ofTopics.records)]
+        const { archive } = this.#options
+        const ofTopics = decideAlterConfigs(request.topics, state, archive)
+        const decisions = [ofTopics, decideBrokerConfigs(request.brokers ?? [], state, ofTopics.records, archive)]
         const results = decisions.flatMap(({ results }) => results)
         return [decisions.flatMap(({ records }) => records), { kind: 'configs-altered', results }]
       }
@@ -375,6 +386,7 @@ export class Active {
       }
       this.#parts.publish()
       for (const { fields, text } of notes) this.#options.note(fields, text)
+      if (request.kind === 'delete-topics' || request.kind === 'alter-configs') this.clearing.check(out)
       // An outdated reply about replica moves or a broker's removal could get a broker shut down by mistake. A commit
       // proves that this controller is still the active one. With nothing to commit, ask a majority to confirm it.
       const isProgress = ['list-reassignments', 'drain-broker', 'rebalance'].includes(request.kind)

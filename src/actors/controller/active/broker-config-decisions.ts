@@ -11,6 +11,7 @@ import type { MetadataRecord } from '../metadata/record.ts'
 import type { MetadataState } from '../metadata/state.ts'
 import { problem, type Problem } from './draft.ts'
 import { configProblem, levelProblem, wantedValue } from './config-decisions.ts'
+import { localRetentionProblem, type TieringContext } from './tiering-decisions.ts'
 
 type Config = Readonly<Record<string, string>>
 
@@ -18,7 +19,8 @@ type Config = Readonly<Record<string, string>>
 export function decideBrokerConfigs (
   requests: readonly BrokerConfigRequest[],
   state: MetadataState,
-  earlier: readonly MetadataRecord[] = []
+  earlier: readonly MetadataRecord[] = [],
+  archive?: TieringContext['archive']
 ): { readonly records: readonly MetadataRecord[], readonly results: readonly NamedResult[] } {
   const changed = new Map<string, Config>()
   const results = requests.map((request): NamedResult => {
@@ -26,7 +28,7 @@ export function decideBrokerConfigs (
     const before = changed.get(broker) ?? state.brokerConfigs[broker] ?? {}
     const altered = brokerProblem(broker, state) ?? alter(before, request, state.featureLevel)
     if ('errorCode' in altered) return { name: broker, ...altered }
-    const conflict = broker === allBrokers ? inheritanceProblem(altered.config, state, earlier) : undefined
+    const conflict = broker === allBrokers ? inheritanceProblem(altered.config, state, earlier, archive) : undefined
     if (conflict !== undefined) return { name: broker, ...conflict }
     if (JSON.stringify(altered.config) !== JSON.stringify(before)) changed.set(broker, altered.config)
     return { name: broker, errorCode: ErrorCode.NONE, errorMessage: null }
@@ -95,13 +97,17 @@ function readDefault (
 function inheritanceProblem (
   defaults: Config,
   { topics, featureLevel, brokerConfigs }: MetadataState,
-  earlier: readonly MetadataRecord[]
+  earlier: readonly MetadataRecord[],
+  archive: TieringContext['archive']
 ): Problem | undefined {
   // At a level that has defaults, no setting depends on the number of replicas.
-  const before = { replicas: Infinity, featureLevel, brokerConfigs }
+  const before = { replicas: Infinity, featureLevel, brokerConfigs, archive }
   const after = { ...before, brokerConfigs: { [allBrokers]: defaults } }
   const contradiction = configProblem(withInherited({}, after), after)
   if (contradiction !== undefined) return problem(ErrorCode.INVALID_CONFIG, `the default of ${contradiction}`)
+  // The broker's file may have lowered the retention since the last change, which must not block a throttle.
+  const [old, excess] = [before, after].map(context => localRetentionProblem(withInherited({}, context), context))
+  if (excess !== undefined && excess !== old) return problem(ErrorCode.INVALID_REQUEST, `the default of ${excess}`)
   const altered = new Map(earlier.flatMap(one => one.kind === 'topic-config-changed' ? [[one.id, one.config]] : []))
   const [first, ...others] = topics.values().flatMap(({ id, name, config }) => {
     const own = altered.get(id) ?? config

@@ -3,10 +3,11 @@ import { keyPartitionsSetting } from '../../../domain/key-partitions.ts'
 import { pendingProblem } from '../../../domain/pending-level.ts'
 import { listElements, type ReadValue } from '../../../config/setting-value.ts'
 import { hasCleanupPolicy, readTopicSetting, topicSetting } from '../../../config/topic-config.ts'
-import { generationKey, generationOf, isTiered } from '../../../config/tiering.ts'
-import { compactionLevel, dedupLevel, keyPartitionsLevel } from '../../../base/versions.ts'
+import { generationKey, generationOf, isTiered, tieringSetting } from '../../../config/tiering.ts'
+import { compactionLevel, dedupLevel, keyPartitionsLevel, tieredLevel } from '../../../base/versions.ts'
 import type { ConfigChange, ConfigRequest } from '../messages.ts'
 import { type WithDefaults, withInherited } from '../../../config/cluster-defaults.ts'
+import { localRetentionProblem, switchProblem, type TieringContext } from './tiering-decisions.ts'
 
 type Config = Readonly<Record<string, string>>
 
@@ -15,7 +16,7 @@ export type DecidedConfig =
   { readonly problem?: undefined, readonly config: Config, readonly changed: boolean }
 
 /** The facts that a topic's settings are validated against. */
-export interface ConfigContext extends WithDefaults {
+export interface ConfigContext extends WithDefaults, TieringContext {
   readonly replicas: number
   readonly featureLevel: number
 }
@@ -37,7 +38,7 @@ export function alteredConfig (
   const decided = changedConfig(before, request)
   if (decided.problem !== undefined) return decided
   const { config } = decided
-  const problem = configProblem(config, context)
+  const problem = configProblem(config, context) ?? switchProblem(before, config, context)
   if (problem !== undefined) return { problem }
   if (isTiered(config) === isTiered(before)) return decided
   return { changed: true, config: { ...config, [generationKey]: String(generationOf(before) + 1) } }
@@ -51,8 +52,10 @@ export function configProblem (own: Config, context: ConfigContext): string | un
     : `${problem}; the topic inherits one of these from the cluster's defaults, so give it a value of its own`
 }
 
-function effectiveProblem (config: Config, { replicas, featureLevel }: ConfigContext): string | undefined {
-  return insyncProblem(config, { replicas, featureLevel }) ??
+function effectiveProblem (config: Config, context: ConfigContext): string | undefined {
+  const { featureLevel } = context
+  return insyncProblem(config, context) ??
+    (isTiered(config) ? tieringProblem(config, context) : undefined) ??
     lagProblem(config) ??
     newValueProblem(config, featureLevel) ??
     (hasCleanupPolicy(config, 'compact') ? compactionProblem(config, featureLevel) : undefined) ??
@@ -89,6 +92,13 @@ function compactionProblem (config: Config, featureLevel: number): string | unde
       'deduplication would drop a write that returns a key to an earlier value; set ringmq.dedup=off'
   }
   return levelProblem('cleanup.policy=compact', compactionLevel, featureLevel)
+}
+
+function tieringProblem (config: Config, context: ConfigContext): string | undefined {
+  if (hasCleanupPolicy(config, 'compact')) {
+    return `${tieringSetting} and cleanup.policy=compact exclude each other: archived segments cannot be compacted`
+  }
+  return levelProblem(tieringSetting, tieredLevel, context.featureLevel) ?? localRetentionProblem(config, context)
 }
 
 function lagProblem ({ 'min.compaction.lag.ms': min, 'max.compaction.lag.ms': max }: Config): string | undefined {

@@ -13,8 +13,9 @@ import { placeMissing } from '../../../domain/placement/planner.ts'
 import { type Candidate, currentFolders, planBrokers } from './candidates.ts'
 import type { Members } from '../metadata/record.ts'
 import type { MetadataState } from '../metadata/state.ts'
+import type { TieringContext } from './tiering-decisions.ts'
 
-export interface TopicContext {
+export interface TopicContext extends Pick<TieringContext, 'archive'> {
   readonly state: MetadataState
   /** Returns the live brokers that may be assigned partitions. */
   readonly live: () => Candidate[]

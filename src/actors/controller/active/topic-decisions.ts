@@ -26,6 +26,7 @@ import type {
 import type { Members, MetadataRecord, TopicCreated } from '../metadata/record.ts'
 import { targetOf, type MetadataState } from '../metadata/state.ts'
 import { withInherited } from '../../../config/cluster-defaults.ts'
+import { switchProblem } from './tiering-decisions.ts'
 
 export interface Decision<Result> {
   readonly records: readonly MetadataRecord[]
@@ -85,11 +86,9 @@ function createTopic (topic: TopicRequest, context: TopicContext, draft: Draft):
   if ('errorCode' in assignments) return assignments
   const replicas = assignments[0]!.length
   const { config } = decided
-  const wrong = configProblem(config, {
-    replicas,
-    featureLevel: state.featureLevel,
-    brokerConfigs: state.brokerConfigs
-  })
+  const { featureLevel, brokerConfigs, endedArchives } = state
+  const facts = { replicas, featureLevel, brokerConfigs, endedArchives, archive: context.archive }
+  const wrong = configProblem(config, facts) ?? switchProblem({}, config, facts)
   if (wrong !== undefined) return problem(ErrorCode.INVALID_CONFIG, wrong)
   const shortage = draft.reserve(assignments)
   if (shortage !== undefined) return shortage
@@ -201,7 +200,11 @@ export function decideDeleteTopics (
   return { records, results }
 }
 
-export function decideAlterConfigs (topics: readonly ConfigRequest[], state: MetadataState): Decision<NamedResult> {
+export function decideAlterConfigs (
+  topics: readonly ConfigRequest[],
+  state: MetadataState,
+  archive?: TopicContext['archive']
+): Decision<NamedResult> {
   const records: MetadataRecord[] = []
   const names = new Set<string>()
   const results = topics.map(request => {
@@ -225,8 +228,9 @@ export function decideAlterConfigs (topics: readonly ConfigRequest[], state: Met
       request.changes.every(({ name }) => isThrottledReplicas(name))
     if (isInternal(topic) && !onlyThrottles) return { name: request.topic, ...internalProblem(topic.name) }
     const replicas = Math.min(...topic.partitions.map(partition => targetOf(partition).length))
-    const { featureLevel, brokerConfigs } = state
-    const altered = alteredConfig(topic.config, request, { replicas, featureLevel, brokerConfigs })
+    const { featureLevel, brokerConfigs, endedArchives } = state
+    const facts = { replicas, featureLevel, brokerConfigs, endedArchives, archive }
+    const altered = alteredConfig(topic.config, request, facts)
     if (altered.problem !== undefined) return rejection(ErrorCode.INVALID_CONFIG, altered.problem)
     if (altered.changed) records.push({ kind: 'topic-config-changed', id: topic.id, config: altered.config })
     return { name: request.topic, errorCode: ErrorCode.NONE, errorMessage: null }

@@ -176,6 +176,14 @@ export interface BackupNoted {
   readonly storeNotes?: readonly StoreNote[]
 }
 
+/** The archive's folder of a deleted topic or an ended generation has been cleared. Since feature level 16. */
+export interface ArchiveCleared {
+  readonly kind: 'archive-cleared'
+  readonly folder: string
+  /** The date of the first clearing. The second omits it, which takes the folder off the list. */
+  readonly firstMs?: number
+}
+
 /** Raises the cluster to a feature level that all brokers support. */
 export interface FeatureFinalized {
   readonly kind: 'feature-finalized'
@@ -209,6 +217,7 @@ export type MetadataRecord =
   SlotReleaseChanged |
   SilencesChanged |
   BackupNoted |
+  ArchiveCleared |
   FeatureFinalized |
   ProducerIdsReserved |
   SecurityRecord

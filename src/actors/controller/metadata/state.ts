@@ -8,6 +8,8 @@ import { Loads } from '../../../domain/placement/loads.ts'
 import { assert } from '../../../base/assert.ts'
 import type { Founder } from '../../../base/address.ts'
 import type { BrokerConfigs } from '../../../config/replication-rates.ts'
+import { generationOf, isTiered } from '../../../config/tiering.ts'
+import { generationFolder } from '../../../domain/archive.ts'
 import type { Silence } from '../../../domain/alert.ts'
 import type { BackupNote, StoreNote } from '../../../domain/backup-note.ts'
 import type { MemberId, NodeId, PartitionIndex, TopicId } from '../../../base/ids.ts'
@@ -100,6 +102,8 @@ export interface MetadataTables {
   readonly storeNotes?: readonly StoreNote[] | undefined
   /** Omitted unless moves are planned or throttled. */
   readonly movePlan?: PackedMovePlan | undefined
+  /** Omitted if there are none. */
+  readonly endedArchives?: ReadonlyArray<readonly [folder: string, firstMs: number | null]>
   /** These three are omitted if false, as in the snapshots of earlier versions. */
   readonly replicatesByDefault?: true
   readonly avoidsTwoReplicas?: true
@@ -147,6 +151,8 @@ export class MetadataState {
   silences: readonly Silence[] = []
   lastBackup: BackupNote | undefined
   storeNotes: readonly StoreNote[] | undefined
+  /** The folders of deleted topics and ended generations, with the date of their first clearing once it is done. */
+  endedArchives = new Map<string, number | null>()
   security = new SecurityTables()
   movePlan = new MovePlan()
   /** What each member will hold once all reassignments are complete. */
@@ -186,6 +192,7 @@ export class MetadataState {
       ...this.lastBackup && { lastBackup: this.lastBackup },
       ...this.storeNotes && { storeNotes: this.storeNotes },
       ...(this.movePlan.hasMoves || this.movePlan.bytesPerSecond > 0) && { movePlan: this.movePlan.pack() },
+      ...this.endedArchives.size > 0 && { endedArchives: [...this.endedArchives] },
       ...this.replicatesByDefault && { replicatesByDefault: true },
       ...this.avoidsTwoReplicas && { avoidsTwoReplicas: true },
       ...this.#wereVotersLimited && { wereVotersLimited: true },
@@ -224,6 +231,7 @@ export class MetadataState {
     this.silences = tables.silences ?? []
     this.lastBackup = tables.lastBackup
     this.storeNotes = tables.storeNotes
+    this.endedArchives = new Map(tables.endedArchives)
     this.movePlan = new MovePlan(tables.movePlan)
     this.replicatesByDefault = tables.replicatesByDefault ?? false
     this.avoidsTwoReplicas = tables.avoidsTwoReplicas ?? false
@@ -238,6 +246,7 @@ export class MetadataState {
     copyInto(copy.members, this.members)
     copyInto(copy.#idByName, this.#idByName)
     copyInto(copy.#nodeByName, this.#nodeByName)
+    copyInto(copy.endedArchives, this.endedArchives)
     copy.loads = this.loads.clone()
     copy.movePlan = new MovePlan(this.movePlan.pack())
     copy.replicatesByDefault = this.replicatesByDefault
@@ -399,6 +408,10 @@ export class MetadataState {
         this.lastBackup = record.backup
         this.storeNotes = record.storeNotes ?? this.storeNotes
         return { brokers: true }
+      case 'archive-cleared':
+        if (record.firstMs === undefined) this.endedArchives.delete(record.folder)
+        else this.endedArchives.set(record.folder, record.firstMs)
+        return {}
       case 'feature-finalized':
         return this.#raiseLevel(record.level)
       case 'producer-ids-reserved':
@@ -432,6 +445,7 @@ export class MetadataState {
     const topic = this.topics.get(id)
     if (topic === undefined) return {}
     this.topics.delete(id)
+    this.#endArchive(topic)
     this.producerIdEndAtDeletion = this.producerIdEnd
     this.#idByName.delete(topic.name)
     this.#moving.delete(id)
@@ -478,9 +492,14 @@ export class MetadataState {
   #configure (id: TopicId, config: Readonly<Record<string, string>>): Change {
     const topic = this.topics.get(id)
     if (topic === undefined) return {}
+    if (!isTiered(config)) this.#endArchive(topic)
     topic.config = config
     topic.configured = true
     return { topic, config: true }
+  }
+
+  #endArchive (topic: TopicState): void {
+    if (isTiered(topic.config)) this.endedArchives.set(archiveFolderOf(topic), null)
   }
 
   #takeSlots ({ id, slots, partitions }: SlotsTaken): Change {
@@ -612,6 +631,7 @@ export class MetadataState {
     let movingCount = 0
     for (const [id, topic] of this.topics) {
       assert(topic.id === id && this.#idByName.get(topic.name) === id, 'a topic is found by its id and by its name')
+      assert(!this.endedArchives.has(archiveFolderOf(topic)), 'no archive is cleared while a topic uses it')
       for (const [partition, assignment] of topic.partitions.entries()) {
         checkAssignment(assignment)
         loads.count(targetOf(assignment), 1)
@@ -640,6 +660,8 @@ export class MetadataState {
 export function targetOf ({ replicas, removing }: Assignment): Members {
   return removing.length === 0 ? replicas : replicas.filter(member => !removing.includes(member))
 }
+
+const archiveFolderOf = ({ id, config }: TopicState): string => generationFolder(id, generationOf(config))
 
 function checkAssignment ({ initial, departed, replicas, adding, removing, origin }: Assignment): void {
   assert(new Set(replicas).size === replicas.length, 'a member holds at most one replica of a partition')
