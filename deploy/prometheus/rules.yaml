@@ -106,6 +106,54 @@ groups:
         annotations:
           summary: The disk of the data folder is more than 90 % full
           description: Enlarge the disk, or lower the retention of the largest topics.
+      - alert: RingMQArchiveBacklog
+        expr: ringmq_archive_backlog_seconds > 900
+        labels:
+          severity: warning
+        annotations:
+          summary: A closed segment of a tiered topic has waited more than 15 min for its upload
+          description: '"ringmq topic describe" shows the backlog and any error. Without an error, check the bandwidth to the
+            store. The disks grow until the uploads catch up.'
+      - alert: RingMQArchiveUnavailable
+        expr: ringmq_archive_problems{problem="unavailable"} > 0
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: The archive's store is down, too slow or full, or denies a broker's requests
+          description: The broker's log has the error. Check the store, archive.store and the credentials. Uploads and reads
+            resume by themselves.
+      - alert: RingMQArchiveUnverified
+        expr: ringmq_archive_problems{problem="unverified"} > 0
+        labels:
+          severity: critical
+        annotations:
+          summary: The archive's store has accepted an object, and then returned nothing or other bytes
+          description: Repair the store, or a proxy or cache in front of it. The brokers keep these messages on disk, and upload
+            them again.
+      - alert: RingMQArchiveNotShared
+        expr: ringmq_archive_problems{problem="unshared"} > 0
+        labels:
+          severity: critical
+        annotations:
+          summary: A broker does not share the archive's store with the others
+          description: Give all brokers an archive.store that names the same bucket or network folder, and check its mount.
+      - alert: RingMQArchiveObjectMissing
+        expr: ringmq_archive_problems{problem="missing"} > 0
+        labels:
+          severity: critical
+        annotations:
+          summary: An object of the archive is missing or damaged, so consumers cannot read past it
+          description: The broker's log names the object. Stop any lifecycle rule of the bucket, and follow
+            docs/operations/tiered-storage.md.
+      - alert: RingMQArchiveDiskError
+        expr: ringmq_archive_problems{problem="local"} > 0
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: A broker cannot read a segment for its upload, or cannot save a download from the archive
+          description: The broker's log names the file. Check the disk of the data folder, and its free space.
       - alert: RingMQBackupOld
         expr: time() - max by (job) (ringmq_last_backup_timestamp_seconds > 0) > 172800
         for: 1m

@@ -40,6 +40,17 @@ const rows: Readonly<Record<string, readonly Plot[]>> = {
     ['Bytes out by topic', 'Bps', topTen('sum', 'topic', rate('topic_fetched_bytes_total'))],
     ['Size of all replicas', 'bytes', topTen('sum', 'topic', of('topic_log_bytes'))]
   ],
+  'Tiered storage': [
+    ['Archived', 'bytes', topTen('sum', 'topic', of('topic_archive_bytes'))],
+    ['Backlog', 'bytes', byBroker(of('archive_backlog_bytes'))],
+    ['Longest wait for an upload', 's', byBroker(of('archive_backlog_seconds'))],
+    ['Partitions whose archive fails', 'short', topTen('sum', 'problem', of('archive_problems'))],
+    ['Requests to the store', 'reqps', topTen('sum', 'operation', rate('archive_requests_total'))],
+    ['Traffic of the store', 'Bps', {
+      written: `sum(${rate('archive_sent_bytes_total')})`,
+      read: `sum(${rate('archive_received_bytes_total')})`
+    }]
+  ],
   'Consumer groups': [
     ['Lag in offsets', 'short', topTen('max', 'consumergroup', of('consumergroup_lag_sum'))],
     ['Lag in time', 's', topTen('max', 'consumergroup', of('consumergroup_lag_seconds'))],

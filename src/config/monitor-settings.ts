@@ -72,6 +72,12 @@ export const monitorSettings = {
     'How long a broker may be down or out of sync; keep it above the time of a restart'
   ),
   alertsDiskPercent: setting('alerts.disk_percent', 90, integer(1, 100), 'Used share at which a disk counts as full'),
+  alertsArchiveBacklogMs: setting(
+    'alerts.archive_backlog',
+    '15m',
+    duration(1),
+    'How long a closed segment may wait for its upload'
+  ),
   alertsBackupAgeMs: setting('alerts.backup_age', '2d', duration(1), 'How old the newest backup may be'),
   alertsBackupRequired: setting(
     'alerts.backup_required',

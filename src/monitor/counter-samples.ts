@@ -1,6 +1,13 @@
 /** Turns two readings of the threads' shared counters into rates, percentiles and sizes. */
 import type { TopicId } from '../base/ids.ts'
-import { loginOutcomes, type Metric, metricList, type MetricRow, metrics } from '../base/metrics/metrics.ts'
+import {
+  archiveProblems,
+  loginOutcomes,
+  type Metric,
+  metricList,
+  type MetricRow,
+  metrics
+} from '../base/metrics/metrics.ts'
 import { topicMetricList, topicMetrics } from '../base/metrics/topic-metrics.ts'
 import type { Sample } from './sample.ts'
 
@@ -64,6 +71,10 @@ export function sampleBroker (sample: Sample, before: Counters, after: Counters,
   sample.set('clockDifference', gauge(metrics.clockDifferenceSeconds))
   sample.set('crashingActors', gauge(metrics.crashingActors))
   sample.set('quarantined', gauge(metrics.quarantinedPartitions))
+  sample.set('archiveBacklog', gauge(metrics.archiveBacklogSeconds))
+  for (const [index, problem] of archiveProblems.entries()) {
+    sample.set(`archiveProblem-${problem}`, after.totals[metrics.archiveProblems.slot + index]!)
+  }
   sample.set('routingFailures', rate(metrics.orderedRoutingFailures))
   sample.set('scheduleOverdue', gauge(metrics.scheduleOverdueSeconds))
   sample.set('suspendedSchedules', gauge(metrics.schedulesSuspended))

@@ -2,6 +2,7 @@
  * The alert rules. Each states its condition twice, side by side: as a check of a sample for the built-in evaluator,
  * and as PromQL over /metrics for the Prometheus rules file. Both take their thresholds from the same settings.
  */
+import type { archiveProblems } from '../base/metrics/metrics.ts'
 import { clockToleranceMs } from '../base/timing/dates.ts'
 import { diskStalledSeconds, unfitCauses, unfitReasons } from '../domain/unfitness.ts'
 import type { MonitorConfig } from '../config/monitor-settings.ts'
@@ -49,12 +50,19 @@ export function alertRules (config: MonitorConfig): Readonly<Record<RuleName, Ru
     config.alertsCertificateMs / 1000
   ]
   const backupAge = config.alertsBackupAgeMs / 1000
+  const backlog = config.alertsArchiveBacklogMs / 1000
   const needsBackup = config.alertsBackupRequired
   const skew = config.alertsSkewPercent / 100
   const lagStep = exactDuration(lagStepMs(config))
   const routingWindowMs = Math.ceil(forMs / 2) || 1
   const own = { resource: 'broker', reporter: 'each', forMs } as const
   const ofGroup = (metric: string): string => `max by (job, consumergroup) (ringmq_consumergroup_${metric})`
+  const ofArchive = (problem: (typeof archiveProblems)[number]) => ({
+    ...own,
+    severity: 'critical' as const,
+    promql: `ringmq_archive_problems{problem="${problem}"} > 0`,
+    check: above(`archiveProblem-${problem}`, 0)
+  })
   return {
     BrokerDown: {
       severity: 'critical',
@@ -181,6 +189,55 @@ export function alertRules (config: MonitorConfig): Readonly<Record<RuleName, Ru
       promql: `ringmq_disk_used_ratio > ${alertsDiskPercent / 100}`,
       check: above('broker.diskUsed', alertsDiskPercent / 100),
       summary: (broker, share) => `The disk of broker ${broker} is ${Math.round(100 * share)} % full`
+    },
+    ArchiveBacklog: {
+      ...own,
+      severity: 'warning',
+      condition: `A closed segment of a tiered topic has waited more than ${span(backlog)} for its upload`,
+      remedy: '"ringmq topic describe" shows the backlog and any error. Without an error, check the bandwidth to ' +
+        'the store. The disks grow until the uploads catch up.',
+      forMs: 0,
+      promql: `ringmq_archive_backlog_seconds > ${backlog}`,
+      check: above('archiveBacklog', backlog),
+      summary: (broker, seconds) => `The uploads of broker ${broker} to the archive are ${span(seconds)} behind`
+    },
+    ArchiveUnavailable: {
+      ...ofArchive('unavailable'),
+      condition: "The archive's store is down, too slow or full, or denies a broker's requests",
+      remedy: "The broker's log has the error. Check the store, archive.store and the credentials. Uploads and " +
+        'reads resume by themselves.',
+      summary: (broker, count) => `The archive is unavailable to broker ${broker} for ${counted(count, 'partition')}`
+    },
+    ArchiveUnverified: {
+      ...ofArchive('unverified'),
+      condition: "The archive's store has accepted an object, and then returned nothing or other bytes",
+      remedy: 'Repair the store, or a proxy or cache in front of it. The brokers keep these messages on disk, and ' +
+        'upload them again.',
+      forMs: 0,
+      summary: broker => `The archive's store loses or changes what broker ${broker} uploads`
+    },
+    ArchiveNotShared: {
+      ...ofArchive('unshared'),
+      condition: "A broker does not share the archive's store with the others",
+      remedy: 'Give all brokers an archive.store that names the same bucket or network folder, and check its mount.',
+      forMs: 0,
+      summary: broker => `Broker ${broker} does not share the archive's store with the other brokers`
+    },
+    ArchiveObjectMissing: {
+      ...ofArchive('missing'),
+      condition: 'An object of the archive is missing or damaged, so consumers cannot read past it',
+      remedy: "The broker's log names the object. Stop any lifecycle rule of the bucket, and follow " +
+        'docs/operations/tiered-storage.md.',
+      forMs: 0,
+      summary: (broker, count) =>
+        `Broker ${broker} finds archived objects of ${counted(count, 'partition')} missing or damaged`
+    },
+    ArchiveDiskError: {
+      ...ofArchive('local'),
+      condition: 'A broker cannot read a segment for its upload, or cannot save a download from the archive',
+      remedy: "The broker's log names the file. Check the disk of the data folder, and its free space.",
+      summary: (broker, count) =>
+        `A disk error on broker ${broker} keeps ${counted(count, 'partition')} from using the archive`
     },
     // Before the first backup, the sampled age is infinite and the exported timestamp is 0.
     BackupOld: {

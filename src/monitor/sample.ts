@@ -1,4 +1,5 @@
 /** One sample of a broker: the values that its history stores and its alert rules check. */
+import type { archiveProblems } from '../base/metrics/metrics.ts'
 import type { SeriesName } from '../base/metrics/series.ts'
 import type { Blockage } from './blocked-keys.ts'
 
@@ -22,6 +23,8 @@ type RuleInput =
   'hasNoController' |
   'offline' |
   'quarantined' |
+  'archiveBacklog' |
+  `archiveProblem-${(typeof archiveProblems)[number]}` |
   'backupAge' |
   'isExpirySuspended' |
   'routingFailures' |
