@@ -24,6 +24,8 @@ x-settings: &settings
   RINGMQ_RAFT_ADDR: 0.0.0.0:7001
   RINGMQ_DISCOVERY_ENDPOINTS: broker-1:7001,broker-2:7001,broker-3:7001
   RINGMQ_DEFAULT_REPLICATION_FACTOR: 3
+  # Tiered topics keep their history in a volume that all brokers mount.
+  RINGMQ_ARCHIVE_STORE: /archive
   # The console needs no login here, so the ports are published only on the loopback address.
   RINGMQ_HTTP_CONSOLE: "on"
 
@@ -32,7 +34,7 @@ services:
     <<: *broker
     build: ../..
     ports: ["127.0.0.1:9092:19092", "127.0.0.1:11300:11300"]
-    volumes: ["broker-1:/data"]
+    volumes: ["broker-1:/data", "archive:/archive"]
     environment:
       <<: *settings
       RINGMQ_NODE_ID: broker-1
@@ -42,7 +44,7 @@ services:
   broker-2:
     <<: *broker
     ports: ["127.0.0.1:9093:19092"]
-    volumes: ["broker-2:/data"]
+    volumes: ["broker-2:/data", "archive:/archive"]
     environment:
       <<: *settings
       RINGMQ_NODE_ID: broker-2
@@ -52,7 +54,7 @@ services:
   broker-3:
     <<: *broker
     ports: ["127.0.0.1:9094:19092"]
-    volumes: ["broker-3:/data"]
+    volumes: ["broker-3:/data", "archive:/archive"]
     environment:
       <<: *settings
       RINGMQ_NODE_ID: broker-3
@@ -61,6 +63,7 @@ services:
       RINGMQ_LISTENERS: '[{ name: outside, bind: "0.0.0.0:19092", advertised: "localhost:9094" }]'
 
 volumes:
+  archive:
   broker-1:
   broker-2:
   broker-3:

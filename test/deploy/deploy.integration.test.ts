@@ -41,7 +41,7 @@ t.test('the chart', needs('helm'), async t => {
   t.notSame(await podOf('rack.names={a,b,c}'), pod, 'and so do racks')
   t.strictSame(await podOf('backup.schedule=@daily,backup.claim=b'), pod, 'a schedule of backups does not')
   await t.resolves(
-    render('backup=null,restore=null,rack=null,jobs=null,userId=null'),
+    render('archive=null,backup=null,restore=null,rack=null,jobs=null,userId=null'),
     'reused values may lack sections'
   )
   t.strictSame(await podOf('volumeName=null'), pod, 'and then keep their volumes')
@@ -49,6 +49,23 @@ t.test('the chart', needs('helm'), async t => {
   t.equal(volumeClaimTemplates[0].metadata.name, 'restored')
   t.equal(template.spec.containers[0].volumeMounts.find(({ name }: any) => name === 'restored').mountPath, '/data')
   t.notOk('runAsUser' in (await podOf('userId=auto')).spec.securityContext)
+
+  const tiered = async (values: string) => {
+    const objects = await render(`backup.schedule=@daily,backup.claim=b,${values}`)
+    const [brokers, job] = [find(objects, 'StatefulSet'), find(objects, 'CronJob').spec.jobTemplate]
+      .map(({ spec }) => spec.template.spec.containers[0])
+    const environment = Object.fromEntries(brokers.env.map(({ name, value }: any) => [name, value]))
+    return { store: loadConfig({ environment }).config.archiveStore, brokers, job }
+  }
+  const keyed = { envFrom: [{ secretRef: { name: 'keys' } }] }
+  t.match(await tiered('archive.store=s3://a/b,archive.storeSecret=keys'), {
+    store: 's3://a/b',
+    brokers: keyed,
+    job: keyed
+  })
+  const { store, brokers, job } = await tiered('archive.claim=history')
+  t.equal(store, '/archive/ringmq')
+  for (const { volumeMounts } of [brokers, job]) t.match(volumeMounts.at(-1), { mountPath: '/archive' })
 
   const objects = await render('config.bind_addr=::,jobs.enabled=true,rack.names={a,b,c},security.mode=migrate')
   const { env } = find(objects, 'StatefulSet').spec.template.spec.containers[0]

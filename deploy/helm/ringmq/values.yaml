@@ -40,6 +40,17 @@ rack:
   # A change of the first restarts all brokers. After changing only another one, delete its pod.
   names: []
 
+# Tiered storage, for topics with remote.storage.enable. Set `store` or `claim`, even for a single broker.
+archive:
+  # s3://BUCKET/PREFIX. Empty: the folder `ringmq` in the claim below.
+  store: ""
+  # A Secret with the bucket's variables: AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY, AWS_REGION and AWS_ENDPOINT_URL.
+  # Brokers read it when they start. A pod has one set of these variables, so with backup.storeSecret too, that key
+  # must also read the archive, and this one must also read the backups for a restore.
+  storeSecret: ""
+  # An existing ReadWriteMany PersistentVolumeClaim, which all brokers and the backup job mount at /archive.
+  claim: ""
+
 backup:
   # When a CronJob makes a backup, such as "0 * * * *". Empty: never.
   schedule: ""

@@ -1,6 +1,7 @@
 {{- if (.Values.backup).schedule }}
 {{- $name := include "ringmq.name" . }}
 {{- $backup := .Values.backup }}
+{{- $archive := .Values.archive | default dict }}
 {{- $isSecured := ne (include "ringmq.securityMode" .) "off" }}
 apiVersion: v1
 kind: ConfigMap
@@ -55,7 +56,7 @@ spec:
                 {{- range $backup.extraArgs }}
                 - {{ quote . }}
                 {{- end }}
-              {{- with $backup.storeSecret }}
+              {{- with or $backup.storeSecret $archive.storeSecret }}
               envFrom: [{ secretRef: { name: {{ quote . }} } }]
               {{- end }}
               resources: {{ toJson $backup.resources }}
@@ -67,7 +68,13 @@ spec:
                 {{- if $backup.claim }}
                 - { name: backups, mountPath: /backups }
                 {{- end }}
+                {{- if $archive.claim }}
+                - { name: archive, mountPath: /archive, readOnly: true }
+                {{- end }}
           volumes:
+            {{- with $archive.claim }}
+            - { name: archive, persistentVolumeClaim: { claimName: {{ quote . }}, readOnly: true } }
+            {{- end }}
             - { name: config, configMap: { name: {{ $name }}-backup } }
             {{- if $isSecured }}
             - { name: login, secret: { secretName: {{ include "ringmq.loginSecret" . | quote }}, defaultMode: 288 } }

@@ -3,6 +3,7 @@
 {{- $volume := .Values.volumeName | default "data" | quote }}
 {{- $restored := (.Values.restore).backup }}
 {{- $backupClaim := and $restored (.Values.backup).claim }}
+{{- $archive := .Values.archive | default dict }}
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
@@ -61,7 +62,7 @@ spec:
             {{- range .Values.extraArgs }}
             - {{ quote . }}
             {{- end }}
-          {{- with and $restored (.Values.backup).storeSecret }}
+          {{- with or $archive.storeSecret (and $restored (.Values.backup).storeSecret) }}
           envFrom: [{ secretRef: { name: {{ quote . }} } }]
           {{- end }}
           env:
@@ -72,6 +73,9 @@ spec:
             {{- with .Values.config.bind_addr }}
             # The image sets this variable, which overrides the configuration file.
             - { name: RINGMQ_BIND_ADDR, value: {{ quote . }} }
+            {{- end }}
+            {{- with or $archive.store (and $archive.claim "/archive/ringmq") }}
+            - { name: RINGMQ_ARCHIVE_STORE, value: {{ quote . }} }
             {{- end }}
             {{- with (.Values.rack).label }}
             - name: RINGMQ_RACK
@@ -133,7 +137,13 @@ spec:
             {{- if $backupClaim }}
             - { name: backups, mountPath: /backups, readOnly: true }
             {{- end }}
+            {{- if $archive.claim }}
+            - { name: archive, mountPath: /archive }
+            {{- end }}
       volumes:
+        {{- with $archive.claim }}
+        - { name: archive, persistentVolumeClaim: { claimName: {{ quote . }} } }
+        {{- end }}
         {{- with $backupClaim }}
         - { name: backups, persistentVolumeClaim: { claimName: {{ quote . }}, readOnly: true } }
         {{- end }}
