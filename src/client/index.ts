@@ -22,6 +22,7 @@ export type {
 } from './security/security-options.ts'
 export type { Admin, GroupDetails, NewTopic, PartitionDetails, TopicDetails, TopicSummary } from './admin/admin.ts'
 export type { TopicDefault } from './admin/topic-defaults.ts'
+export type { PartitionArchive, PartitionStorage } from './admin/topic-storage.ts'
 export type { OffsetChange, ResetOffsetsOptions } from './admin/group-reset.ts'
 export type { ReleasedSlots, ReleaseSlotsOptions } from './ordered/slot-release.ts'
 export type { Acl, AclFilter, AclOperation } from './admin/acls.ts'

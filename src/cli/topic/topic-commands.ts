@@ -2,6 +2,7 @@
 import { CliError, exitCode } from '../failure.ts'
 import { RingMQError } from '../../client/errors/error.ts'
 import { leadingBroker } from '../../domain/thread-node.ts'
+import { tieringSetting } from '../../config/tiering.ts'
 import { topicSettings } from '../../config/topic-config.ts'
 import { BrokerError, ignoreDenial } from '../../client/errors/broker-error.ts'
 import { type ClientFlags, requireTopic, type Session } from '../client-session.ts'
@@ -9,6 +10,8 @@ import { printJson, printLine, printNote, printResult } from '../terminal/output
 import { plural, Table } from '../terminal/table.ts'
 import { commandLine } from '../command-line.ts'
 import { hasPolicy, warnOfExposedKeys } from './exposed-keys.ts'
+import { storageOf } from '../../client/admin/topic-storage.ts'
+import { noteTiering, printStorage, tieringOf } from './tiering.ts'
 import type { TopicFlags } from './topic-changes.ts'
 import { byDefault, planTopic } from './topic-plan.ts'
 import { changesAsText, changesOf, type Setting, settingsOf, suggesting } from '../setting-flags.ts'
@@ -74,6 +77,7 @@ async function create ({ config, given, cluster }: Session, flags: TopicFlags, s
   const copies = replicas === byDefault ? 'the default number of replicas' : plural(replicas, 'replica')
   const shape = `${plural(config.partitions, 'partition')}, ${copies}`
   printResult(flags, `created topic ${topic}: ${shape}`, { topic, created: true })
+  if (settings.some(({ name }) => name === tieringSetting)) await noteTiering(cluster, topic, false)
   if (partitions > config.partitions) {
     printNote(`note: the broker's default is ${partitions} partitions, but without --partitions this command creates 1`)
   }
@@ -93,8 +97,10 @@ export async function alterTopic ({ config, cluster }: Session, flags: ClientFla
   const changes = changesOf(flags)
   const policy = changes.findLast(({ name }) => name === 'cleanup.policy')
   const before = policy && await policyOf(cluster, topic)
+  const tiering = changes.some(({ name }) => name === tieringSetting) ? await tieringOf(cluster, topic) : undefined
   await suggesting(changes, settingNames, () => cluster.alterTopicSettings(topic, changes))
   printResult(flags, `changed topic ${topic}: ${changesAsText(changes)}`, { topic, changes })
+  if (tiering !== undefined) await noteTiering(cluster, topic, tiering.isEnabled)
   if (before !== undefined) warnOfExposedKeys(topic, before, policy?.value ?? await policyOf(cluster, topic))
 }
 
@@ -140,7 +146,14 @@ export async function describeTopic ({ config, cluster }: Session, { json }: Cli
   )
   const settings = await cluster.topicSettings(topic.name).catch(ignoreDenial)
   if (settings === undefined) printNote('note: the settings are left out, because they need DescribeConfigs')
+  const isTiered = settings?.some(({ name, value }) => name === tieringSetting && value === 'true') === true
+  const storage = !isTiered ? [] : await storageOf(cluster, topic).catch((error: unknown) => {
+    if (!(error instanceof RingMQError)) throw error
+    printNote(`note: the archive is left out: ${error.message}`)
+    return []
+  })
   if (json === true) {
+    const sizes = new Map(storage.map(one => [one.partition, one]))
     return printJson({
       name: topic.name,
       id: topic.id,
@@ -151,7 +164,8 @@ export async function describeTopic ({ config, cluster }: Session, { json }: Cli
         leader: leader < 0 ? null : leadingBroker({ leader, ...rest }),
         ...rest,
         firstOffset: offsets.get(index)?.start ?? null,
-        endOffset: offsets.get(index)?.end ?? null
+        endOffset: offsets.get(index)?.end ?? null,
+        ...sizes.get(index)
       }))
     })
   }
@@ -186,6 +200,7 @@ export async function describeTopic ({ config, cluster }: Session, { json }: Cli
     ])
   }
   console.log(table.toString())
+  if (storage.length > 0) printStorage(storage)
   if (offsets.size > 0 && settings !== undefined && hasPolicy(await policyOf(cluster, topic.name) ?? '', 'compact')) {
     printNote('note: the offsets include those of messages that compaction has removed')
   }

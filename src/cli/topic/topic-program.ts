@@ -54,7 +54,12 @@ export function addTopicCommands (program: Command): void {
     'listTopics',
     command => command.option('--internal', 'also list internal topics')
   )
-  add('describe [topic]', 'show partitions, leaders and offsets of a topic', ['describe demo'], 'describeTopic')
+  add(
+    'describe [topic]',
+    'show partitions, leaders, offsets and the archive of a topic',
+    ['describe demo'],
+    'describeTopic'
+  )
   add('delete [topic]', 'delete a topic and everything in it', ['delete demo'], 'deleteTopic')
   add(
     'alter [topic]',

@@ -24,6 +24,7 @@ import type { SecurityAdmin, UserOptions, UserSummary } from './security-admin.t
 import type { MessagePosition, SkipMessageOptions, SkippedMessage } from './skip-message.ts'
 import { warnOnce } from '../warnings.ts'
 import type { TopicDefault } from './topic-defaults.ts'
+import type { PartitionStorage } from './topic-storage.ts'
 
 /** A topic to create with `admin.createTopic` or `admin.ensureTopic`. */
 export interface NewTopic {
@@ -168,6 +169,20 @@ export class Admin {
         })),
         config: Object.fromEntries(settings.map(({ name, value }) => [name, value]))
       }
+    })
+  }
+
+  /**
+   * Returns the size of each partition that has a leader. For a tiered topic, it also says how much is archived, how
+   * much waits for its upload, and why uploads fail. It needs Describe on the topic and on the cluster.
+   *
+   * @example const partitions = await admin.getTopicStorage('orders')
+   */
+  async getTopicStorage (name: string): Promise<PartitionStorage[]> {
+    requireTopic(name)
+    return await this.#read(async ({ router: { cluster } }) => {
+      const { storageOf } = await import('./topic-storage.ts')
+      return await storageOf(cluster, (await cluster.topics([name]))[0]!)
     })
   }
 

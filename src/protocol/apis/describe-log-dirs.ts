@@ -1,9 +1,9 @@
 /**
  * Returns the folders and sizes of a broker's replicas. A null `topics` requests all of them. Version 4 adds the size
- * of the disk.
+ * of the disk. `withArchive` is RingMQ's own, and asks for the `archive` of each tiered partition.
  */
 import { defineApi } from '../api.ts'
-import { array, bool, int16, int32, int64, string } from '../schema.ts'
+import { array, bool, int16, int32, int64, string, struct } from '../schema.ts'
 
 export const describeLogDirs = defineApi({
   key: 35,
@@ -14,7 +14,8 @@ export const describeLogDirs = defineApi({
     topics: array({
       name: string(),
       partitions: array(int32())
-    }).nullable()
+    }).nullable(),
+    withArchive: bool().since(2).or(false).tagged(10000)
   },
   response: {
     throttleTimeMs: int32().or(0),
@@ -28,7 +29,14 @@ export const describeLogDirs = defineApi({
           index: int32(),
           partitionSize: int64(),
           offsetLag: int64(),
-          isFutureKey: bool().or(false)
+          isFutureKey: bool().or(false),
+          archive: struct({
+            archivedBytes: int64(),
+            unarchivedBytes: int64(),
+            backlogBytes: int64(),
+            backlogMs: int64(),
+            failure: struct({ problem: string(), message: string() }).nullable()
+          }).nullable().since(2).tagged(10000)
         })
       }),
       totalBytes: int64().since(4).or(-1),

@@ -56,7 +56,7 @@ export function SettingField ({ setting }: { setting: Setting }): VNode {
   </>
 }
 
-function readable ({ name, value }: Setting): string {
+export function readable ({ name, value }: Setting): string {
   if (value === null || !/^[1-9]\d{3,14}$/.test(value)) return value ?? unknown
   return name.endsWith('.ms') ? duration(Number(value)) : name.endsWith('.bytes') ? bytes(Number(value)) : value
 }

@@ -62,7 +62,7 @@ export function Overview (): VNode {
         tone={cluster && cluster.brokersUp < cluster.brokers && 'bad'}>
         {count(cluster?.brokersUp)} of {count(cluster?.brokers)}
       </Stat>
-      <Stat label='Topics' gaps={topicGaps} note={items && `${bytes(sum(items, topic => topic.bytes))} stored`}>
+      <Stat label='Topics' gaps={topicGaps} note={items && `${bytes(sum(items, topic => topic.totalBytes))} stored`}>
         {count(topics.data?.total)}
       </Stat>
       <Stat
@@ -122,7 +122,7 @@ export function Overview (): VNode {
           {({ items }) =>
             <Table<TopicSummary>
               label='Busiest topics'
-              rows={largest(largest(items, topic => topic.bytes, Infinity), topic => topic.inRate)}
+              rows={largest(largest(items, topic => topic.totalBytes, Infinity), topic => topic.inRate)}
               keyOf={topic => topic.name}
               empty={
                 <Empty icon='topics' title='No topics yet'>The topics with the most traffic will be listed here.</Empty>
@@ -134,7 +134,7 @@ export function Overview (): VNode {
                   cell: ({ name }) => <a href={link('topics', name)}>{name}</a>
                 },
                 numberColumn('In', topic => topic.inRate, { width: 100, format: rate }),
-                numberColumn('Size', topic => topic.bytes, { format: bytes })
+                numberColumn('Size', topic => topic.totalBytes, { format: bytes })
               ]} />}
         </Loaded>
       </Card>

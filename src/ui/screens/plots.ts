@@ -27,7 +27,7 @@ export const topicPlots: readonly PlotSpec[] = [
     lines: { 'topic.messagesIn': 'In', 'topic.messagesOut': 'Offsets read by groups' }
   },
   { title: 'Throughput', format: byteRate, lines: { 'topic.bytesIn': 'In', 'topic.bytesOut': 'Out' } },
-  { title: 'Size', format: bytes, lines: { 'topic.logBytes': 'All replicas' } },
+  { title: 'Size on disk', format: bytes, lines: { 'topic.logBytes': 'All replicas' } },
   { title: 'Delayed and half messages', format: compact, lines: { 'topic.pending': 'Waiting' } }
 ]
 

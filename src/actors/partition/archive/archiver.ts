@@ -12,26 +12,13 @@ import { type ArchiveRow, partitionFolder } from '../../../domain/archive.ts'
 import { isDue, type LocalRetention } from '../../../log/segments/retention.ts'
 import { archivedBatch } from '../../../record/control-record.ts'
 import type { Outbox } from '../../../runtime/actor.ts'
-import type { ArchiveConfig } from '../messages.ts'
+import type { ArchiveConfig, ArchiveStatus } from '../messages.ts'
 import { backlogOf, bytesOf, expiredRows, nextStart, planUpload, unarchivedBytes } from './backlog.ts'
 import { archiveSpaceLimits, FreeSpace } from './free-space.ts'
 import { type ArchiveDone, JobSlot } from './job-slot.ts'
 import type { ArchiveParts } from './tiering.ts'
 
 export type ArchiverMessage = ArchiveDone
-
-export interface ArchiveStatus {
-  /** Followers report sizes too, so a sum over the cluster must count only the leaders. */
-  readonly leads: boolean
-  readonly archivedBytes: number
-  /** The size of the local segments that begin after the archive's end. */
-  readonly unarchivedBytes: number
-  /** The size of the closed segments that wait for their upload, and how long the oldest has waited. */
-  readonly backlogBytes: number
-  readonly backlogMs: number
-  /** Why uploads, the deletion of local files, or the removal of expired objects make no progress. */
-  readonly failure: ArchiveFailure | undefined
-}
 
 export class Archiver {
   readonly space: FreeSpace

@@ -128,9 +128,12 @@ export const groupRoutes = [
     if (topics.length === 0) throw notFound(`group ${shown(group)} has no committed offsets; name a topic`)
     const target = targetOf(body.to)
     const partitions = await Promise.all(
-      topics.map(async topic =>
-        await resetPartitionsOf(cluster, topic, requirePartitions(topic, body.partitions), committed, target)
-      )
+      topics.map(async topic => {
+        const plan = async (info: TopicInfo) =>
+          await resetPartitionsOf(cluster, info, requirePartitions(info, body.partitions), committed, target)
+        // A broker asks for a retry while it downloads the archived messages of that time.
+        return await (target.kind === 'time' ? cluster.askLeaders(topic.name, plan) : plan(topic))
+      })
     )
     const plans = partitions.flat().map(one => ({ change: planReset(target, one), range: one.range }))
     const counts = body.count ? await countResets(new Survey(context), topics, plans) : []

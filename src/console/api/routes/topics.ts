@@ -1,6 +1,7 @@
 /** The routes for topics and their settings. */
 import { creationOf, untilLed } from '../../../client/admin/admin.ts'
 import { addPartitions, deleteBelow, previewDeletion } from '../../../client/admin/topic-admin.ts'
+import type { PartitionStorage } from '../../../client/admin/topic-storage.ts'
 import type { TopicInfo } from '../../../client/cluster/cluster.ts'
 import { orderedTopic, placedGroups } from '../../../client/ordered/slot-list.ts'
 import { pageOf } from '../paging.ts'
@@ -50,7 +51,7 @@ export const topicRoutes = [
       end: logs.ends.get(topic.name, index),
       stableEnd: stableEnds.get(topic.name, index),
       stored: stored?.(topic.name, index),
-      bytes: sizes.get(topic.name, index),
+      ...sumOfSizes([sizes.get(topic.name, index)]),
       slots: ordered?.slots[index] ?? null
     }))
     const skew = skewOf(
@@ -154,7 +155,7 @@ async function describe (
         stored: sumOfCounts(partitions.map(({ index }) => stored(name, index))),
         unread: groups.flatMap(({ unread }) => unread ?? []).sort((a, b) => b.count - a.count)[0] ?? null
       },
-      bytes: total(partitions.map(({ index }) => sizes.get(name, index))),
+      ...sumOfSizes(partitions.map(({ index }) => sizes.get(name, index))),
       inRate: sample('topic.messagesIn', name),
       outRate: sample('topic.messagesOut', name),
       groups,
@@ -164,6 +165,21 @@ async function describe (
     }
   })
   return { summaries, logs, sizes, stored }
+}
+
+/** Adds up the known sizes. The first failure of an archive stands for all. */
+function sumOfSizes (parts: ReadonlyArray<PartitionStorage | null>) {
+  const archives = parts.flatMap(part => part?.archive ?? [])
+  return {
+    bytes: total(parts.map(part => part?.localBytes)),
+    totalBytes: total(parts.map(part => part?.totalBytes)),
+    archive: archives.length === 0 ? null : archives.reduce((sum, one) => ({
+      archivedBytes: sum.archivedBytes + one.archivedBytes,
+      backlogBytes: sum.backlogBytes + one.backlogBytes,
+      backlogMs: Math.max(sum.backlogMs, one.backlogMs),
+      failure: sum.failure ?? one.failure
+    }))
+  }
 }
 
 /** Returns a function that gives a partition's count of messages, or null if its offsets are unknown. */

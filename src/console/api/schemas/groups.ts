@@ -89,6 +89,9 @@ export const groupDetails = v.object({
     stableEnd: doc(known, 'Where read-committed consumers stop. An open transaction keeps it below `end`.'),
     ...lagFields,
     delayedRetries: doc(known, 'The messages that wait here for their next attempt; null except in a retry topic.'),
+    isArchived: v.optional(
+      doc(v.boolean(), 'Whether the next message is only in the archive; its age is then unknown.')
+    ),
     isStuck: doc(v.boolean(), 'Whether its member gets nowhere here, although the group reads other partitions.')
   })),
   blockedKeys: doc(v.array(blockedKey), 'Up to 20 keys that hold up messages in a share group, failing ones first.'),

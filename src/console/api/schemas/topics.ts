@@ -32,6 +32,19 @@ export const lagFields = {
 const isLagPartial = doc(v.boolean(), 'Whether `lag` omits partitions, as they have no committed offset or no leader.')
 export const lagTotals = { ...lagFields, isLagPartial }
 
+const archive = doc(
+  v.nullable(v.object({
+    archivedBytes: v.number(),
+    backlogBytes: doc(v.number(), 'The size of the closed segments that wait for their upload.'),
+    backlogMs: doc(v.number(), 'How long the backlog has waited.'),
+    failure: v.nullable(v.object({
+      problem: doc(v.string(), '`unavailable`, `unverified`, `unshared`, `missing` or `local`.'),
+      message: v.string()
+    }))
+  })),
+  'Null unless the topic is tiered. It needs Describe on the cluster.'
+)
+
 const topic = {
   name: v.string(),
   id: v.string(),
@@ -46,7 +59,9 @@ const topic = {
       'fewer messages may be readable.'
   ),
   stored: messageCount('The messages that a reader of committed messages gets.'),
-  bytes: doc(known, 'The size of one replica. It needs Describe on the cluster.'),
+  bytes: doc(known, 'The size of one replica on disk. It needs Describe on the cluster.'),
+  totalBytes: doc(known, 'The size with the archive. A message that is in both places counts once.'),
+  archive,
   inRate: rate,
   outRate: rate,
   groups: v.array(v.object({ group: v.string(), ...lagTotals })),
@@ -72,6 +87,8 @@ export const topicDetails = v.object({
     stableEnd: doc(known, 'Where read-committed consumers stop. An open transaction keeps it below `end`.'),
     stored: topic.stored,
     bytes: known,
+    totalBytes: known,
+    archive,
     slots: doc(known, 'The number of ordering slots that lead to this partition.')
   })),
   skew: doc(

@@ -13,7 +13,7 @@ import { pageBytesMax, type Showing, sizeOf } from '../bytes.ts'
 import { Contents } from '../contents.ts'
 import { invalid } from '../problem.ts'
 import type { SearchResult } from '../schemas/messages.ts'
-import { logEnd, logStart, offsetsAt } from '../survey/partitions.ts'
+import { localStart, logEnd, logStart, offsetsAt } from '../survey/partitions.ts'
 import { explainDenial } from '../survey/rights.ts'
 import { requirePartitions, Survey, topicOf } from '../survey/survey.ts'
 import { arrivals } from './arrivals.ts'
@@ -40,6 +40,8 @@ export type Page = Omit<SearchResult, 'items'> & { readonly items: readonly Foun
 
 /** `contendedMs` applies while other requests wait for the memory that a search holds. */
 const budget = { ms: 5000, contendedMs: 1000, bytes: 256 * 2 ** 20, heldBytes: 16 * 2 ** 20 }
+/** A broker that still downloads from the archive after 5 s responds with nothing, and is then asked again. */
+const archiveReads = { fetches: 4, waitMs: 25_000 }
 
 export class Search {
   readonly topic: TopicInfo
@@ -49,6 +51,7 @@ export class Search {
   readonly #scans: PartitionScan[] = []
   /** The search offsets of partitions that are unreachable now. They are copied into the next page's cursor. */
   readonly #unread = new Map<number, number>()
+  #hasArchive = false
   #hasUnread = false
 
   /** Starts a search and fixes the offset range of each partition. Messages that arrive later are not searched. */
@@ -99,7 +102,12 @@ export class Search {
     // Read the end offsets first. If no message is as new as `since`, the search starts at the end offset, and an end
     // that was read later would skip the messages that arrived in between.
     const ends = await at(logEnd)
-    const [starts, sinces, untils] = await Promise.all([at(logStart), at(since), at(until)])
+    const [starts, localStarts] = await Promise.all([at(logStart), at(localStart)])
+    this.#hasArchive = indexes.some(index =>
+      (starts!.get(topic.name, index) ?? Infinity) < (localStarts!.get(topic.name, index) ?? 0)
+    )
+    if (this.#hasArchive) this.#survey.waitMs = archiveReads.waitMs
+    const [sinces, untils] = await Promise.all([at(since), at(until)])
     for (const index of indexes) {
       const found = [starts, ends, sinces, untils].map(offsets => offsets?.get(topic.name, index))
       const position = positions?.get(index)
@@ -214,14 +222,16 @@ export class Search {
     let denial: unknown
     const bytes = await this.#survey.attempt(`the messages in partition ${partition}`, async () => {
       try {
-        const { errorCode, records } = await fetchPartition(
-          await cluster.to(leader),
-          name,
-          { partition, offset },
-          limits
-        )
-        checkTopic(name, errorCode, null, 'Read')
-        if (endOf(records, offset) > offset) return records
+        for (let left = this.#hasArchive ? archiveReads.fetches : 1; left > 0; left--) {
+          const { errorCode, records } = await fetchPartition(
+            await cluster.to(leader),
+            name,
+            { partition, offset },
+            limits
+          )
+          checkTopic(name, errorCode, null, 'Read')
+          if (endOf(records, offset) > offset) return records
+        }
         throw new BrokerError(ErrorCode.OFFSET_NOT_AVAILABLE, `the leader returned nothing from offset ${offset} on`)
       } catch (error) {
         if (isDenial(error)) denial = error

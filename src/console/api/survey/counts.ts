@@ -1,7 +1,8 @@
 /**
  * Counts the messages in ranges of offsets. Transaction markers, aborted and compacted messages and the broker's own
  * entries take offsets too, and no broker keeps a count. So this reads batches with the caller's rights, and adds up
- * the counts in their headers. Of a large range it reads only samples.
+ * the counts in their headers. Of a large range it reads only samples. It never reads the archive, because an open page
+ * would then download it again and again.
  */
 import { systemClock } from '../../../base/clock.ts'
 import { BoundedMap } from '../../../base/collections/bounded.ts'
@@ -13,6 +14,7 @@ import { batchesIn, endOf, messagesIn } from '../../../client/reader/fetched-mes
 import { baseOffsetOf, batchBytesOf, isControl, nextOffsetOf, recordCountOf } from '../../../record/record-batch.ts'
 import { chunksOf } from '../paging.ts'
 import type { MessageCount } from '../schemas/common.ts'
+import { localStart, offsetsAt } from './partitions.ts'
 import { mayRead } from './rights.ts'
 import type { Survey } from './survey.ts'
 
@@ -65,6 +67,7 @@ export async function countMessages (survey: Survey, ranges: readonly Range[]): 
   const startedMs = systemClock.monotonicMs()
   const due = ranges.map(range => ({ range, dueMs: known.get(keyOf(range))?.keptUntilMs ?? 0 }))
     .filter(({ range, dueMs }) => range.start < range.end && dueMs <= startedMs).sort((a, b) => a.dueMs - b.dueMs)
+  const localStarts = await offsetsAt(survey, [...new Set(due.map(({ range }) => range.topic))], localStart)
   const rights = new Map<TopicInfo, Promise<boolean>>()
   let bytes = 0
   for (const chunk of chunksOf(due, rangesAtOnce)) {
@@ -72,6 +75,7 @@ export async function countMessages (survey: Survey, ranges: readonly Range[]): 
       const { topic, partition, start, end } = range
       const counter = new Counter(cluster, range)
       const result = await survey.attempt('the counts of messages', async () => {
+        if (start < (localStarts.get(topic.name, partition) ?? 0)) return atMost(range)
         // Asking first keeps a denied fetch for every refresh out of the audit log.
         if (!rights.has(topic)) rights.set(topic, mayRead(survey.context, topic.name))
         return await rights.get(topic) ? await counter.count() : atMost(range)

@@ -13,7 +13,8 @@ type Partition = Group['partitions'][number]
 /** How much lag makes a partition count as behind. Less is normal, because consumers commit every 5 s by default. */
 const behindSeconds = 15
 
-export const isBehind = ({ lagSeconds }: Pick<Partition, 'lagSeconds'>): boolean => (lagSeconds ?? 0) >= behindSeconds
+export const isBehind = ({ lagSeconds, isArchived = false }: Pick<Partition, 'lagSeconds' | 'isArchived'>): boolean =>
+  isArchived || (lagSeconds ?? 0) >= behindSeconds
 
 /** Whether the group has reached the last stable offset, and an open transaction keeps it from reading further. */
 export const isHeld = ({ committed, start, stableEnd, end }: Omit<Partition, 'isStuck' | 'delayedRetries'>): boolean =>
@@ -59,6 +60,11 @@ export function lagFindings (group: Group, open: readonly TransactionInfo[], now
       `consumers in ${named(some, ({ stableEnd }) => ` at offset ${stableEnd}`)}. They go on when it ends; abort it ` +
       'if its producer is gone.'
   })
+  about(
+    'archived',
+    ({ isArchived }) => isArchived === true,
+    some => `The next messages of ${named(some)} are in the archive. If they do not arrive, check the alerts.`
+  )
   const failing = group.blockedKeys.filter(({ failingMs }) => failingMs !== null)
   if (failing.length > 0) add('key-failing', failingFinding(failing[0]!))
   const { retries } = group.failures

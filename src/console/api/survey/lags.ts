@@ -6,7 +6,7 @@ import { derivedName, retrySuffix } from '../../../domain/dead-letters.ts'
 import { chunksOf } from '../paging.ts'
 import type { MessageCount } from '../schemas/common.ts'
 import { countMessages, sumOfCounts } from './counts.ts'
-import { logEnd, logStart, offsetsAt, type PartitionValues } from './partitions.ts'
+import { localStart, logEnd, logStart, offsetsAt, type PartitionValues } from './partitions.ts'
 import { largest, type Survey, total } from './survey.ts'
 
 export interface Logs {
@@ -24,6 +24,8 @@ export async function logsOf (survey: Survey, topics: readonly TopicInfo[]): Pro
 export type Lag = { -readonly [Name in keyof PartitionLag]: PartitionLag[Name] } & {
   readonly group: string
   unread?: MessageCount | null
+  /** Whether the next message is only in the archive. */
+  isArchived?: boolean
 }
 
 /** Finding the age of an unread message fetches a whole batch, so the number and time of such reads are limited. */
@@ -47,8 +49,14 @@ export async function lagsOf (
       const lag = isKnown ? unfinishedOf({ unfinished }, Math.max(0, end - Math.max(committed ?? 0, start))) : null
       return { group, topic, partition, committed, start, end, lag, lagSeconds: lag === 0 ? 0 : null }
     })
+  // An archived message is not worth a download at each refresh. The brokers' estimate stands in for its age.
+  const behind = worstFirst(lags)
+  const localStarts = await offsetsAt(survey, [...new Set(behind.map(({ topic }) => topics.get(topic)!))], localStart)
+  for (const lag of behind) {
+    if (Math.max(lag.committed!, lag.start!) < (localStarts.get(lag.topic, lag.partition) ?? 0)) lag.isArchived = true
+  }
   const deadlineMs = systemClock.monotonicMs() + limits.ms
-  for (const chunk of chunksOf(worstFirst(lags).slice(0, limits.reads), readsAtOnce)) {
+  for (const chunk of chunksOf(behind.filter(({ isArchived }) => !isArchived).slice(0, limits.reads), readsAtOnce)) {
     await Promise.all(chunk.map(async lag => await measureAge(survey, topics.get(lag.topic)!, lag)))
     if (systemClock.monotonicMs() > deadlineMs) break
   }
@@ -99,10 +107,12 @@ interface LagTotals extends Pick<Lag, 'lag' | 'unread' | 'lagSeconds'> {
 /** Adds up the lags of one group. */
 export function lagTotals (lags: readonly Lag[], logs: Logs): LagTotals {
   const lag = total(lags.map(({ lag }) => lag))
+  // The ages in other partitions would understate the lag of a group that reads the archive.
+  const aged = lags.some(({ isArchived }) => isArchived) ? [] : lags
   return {
     lag,
     ...lags[0]?.unread !== undefined && { unread: sumOfCounts(lags.map(({ unread }) => unread)) },
-    lagSeconds: lag === 0 ? 0 : largest(lags.map(({ lag, lagSeconds }) => lag === 0 ? null : lagSeconds)),
+    lagSeconds: lag === 0 ? 0 : largest(aged.map(({ lag, lagSeconds }) => lag === 0 ? null : lagSeconds)),
     isLagPartial: Map.groupBy(lags, ({ topic }) => topic).entries().some(([topic, own]) => isPartial(topic, own, logs))
   }
 }

@@ -3,28 +3,27 @@ import { errorName } from '../../../domain/error-code.ts'
 import { byTopic } from '../../../client/cluster/by-topic.ts'
 import type { TopicInfo } from '../../../client/cluster/cluster.ts'
 import { type Isolation, isolationLevels } from '../../../client/cluster/isolation.ts'
-import { check } from '../../../client/errors/broker-error.ts'
-import { describeLogDirs } from '../../../protocol/apis/describe-log-dirs.ts'
+import { type PartitionStorage, storageOn } from '../../../client/admin/topic-storage.ts'
 import { listOffsets } from '../../../protocol/apis/list-offsets.ts'
 import { chunksOf } from '../paging.ts'
 import type { Survey } from './survey.ts'
 
-/** Holds one number, such as an offset or a size, for each partition. `get` returns null if it is unknown. */
-export class PartitionValues {
-  readonly #topics = new Map<string, number[]>()
+/** Holds one value, such as an offset or a size, for each partition. `get` returns null if it is unknown. */
+export class PartitionValues<Value = number> {
+  readonly #topics = new Map<string, Value[]>()
 
-  get (topic: string, partition: number): number | null {
+  get (topic: string, partition: number): Value | null {
     return this.#topics.get(topic)?.[partition] ?? null
   }
 
-  set (topic: string, partition: number, value: number): void {
+  set (topic: string, partition: number, value: Value): void {
     if (!this.#topics.has(topic)) this.#topics.set(topic, [])
     this.#topics.get(topic)![partition] = value
   }
 }
 
-/** The special timestamps of ListOffsets. */
-export const [logStart, logEnd] = [-2, -1]
+/** The special timestamps of ListOffsets. Messages below `localStart` are only in the archive. */
+export const [logStart, logEnd, localStart] = [-2, -1, -4]
 
 /** The maximum number of partitions per request, so that a broker can serve other clients between the requests. */
 const partitionsAtOnce = 1000
@@ -63,7 +62,7 @@ export async function offsetsAt (
   const offsets = new PartitionValues()
   // Brokers withhold the offsets of internal topics.
   await askLeaders(survey, 'the offsets', topics.filter(({ internal }) => !internal), async (led, leader) => {
-    const response = await survey.context.request(listOffsets, 6, {
+    const response = await survey.context.request(listOffsets, 8, {
       isolationLevel: isolationLevels[isolation],
       acceptsStale: true,
       topics: led.map(({ name, partitions }) => ({ name, partitions: partitions.map(index => ({ index, timestamp })) }))
@@ -78,14 +77,15 @@ export async function offsetsAt (
   return offsets
 }
 
-/** Returns the size of each partition on its leader. */
-export async function sizesOf (survey: Survey, topics: readonly TopicInfo[]): Promise<PartitionValues> {
-  const sizes = new PartitionValues()
+/** Returns the sizes of each partition, as its leader knows them. */
+export async function sizesOf (
+  survey: Survey,
+  topics: readonly TopicInfo[]
+): Promise<PartitionValues<PartitionStorage>> {
+  const sizes = new PartitionValues<PartitionStorage>()
   await askLeaders(survey, 'the sizes', topics, async (led, leader) => {
-    const { errorCode, results } = await survey.context.request(describeLogDirs, 4, { topics: led }, leader)
-    check(errorCode)
-    for (const { name, partitions } of results.flatMap(({ topics }) => topics)) {
-      for (const { index, partitionSize } of partitions) sizes.set(name, index, partitionSize)
+    for (const [name, storage] of await storageOn(survey.context.cluster, leader, led)) {
+      sizes.set(name, storage.partition, storage)
     }
   })
   return sizes

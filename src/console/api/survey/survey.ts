@@ -13,12 +13,13 @@ import type { RouteContext } from '../../route-context.ts'
 import { notFound } from '../problem.ts'
 import type { Gap } from '../schemas/common.ts'
 
-const waitMs = 2000
 const gapsMax = 20
 
 export class Survey {
   readonly context: RouteContext
   readonly gaps: Gap[] = []
+  /** How long each attempt may take. */
+  waitMs = 2000
   /** The brokers that did not respond. They are not asked again, so that their timeouts do not add up. */
   readonly #silent = new Set<number>()
 
@@ -37,9 +38,9 @@ export class Survey {
   async attempt<T> (what: string, work: () => Promise<T>, broker?: number): Promise<T | undefined> {
     this.context.signal.throwIfAborted()
     if (broker !== undefined && this.#silent.has(broker)) return undefined
-    const timeout = new RingMQError('TIMEOUT', `no response within ${waitMs / 1000} s`)
+    const timeout = new RingMQError('TIMEOUT', `no response within ${this.waitMs / 1000} s`)
     try {
-      return await beforeDeadline(work(), systemClock.monotonicMs() + waitMs, timeout)
+      return await beforeDeadline(work(), systemClock.monotonicMs() + this.waitMs, timeout)
     } catch (error) {
       if (!(error instanceof RingMQError)) throw error
       if (broker !== undefined && (error === timeout || error instanceof ConnectionError)) this.#silent.add(broker)

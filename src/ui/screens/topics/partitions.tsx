@@ -11,6 +11,7 @@ import { useAddress } from '../../state/address.ts'
 import { api, link } from '../../state/api.ts'
 import { usePolled } from '../../state/polling.ts'
 import { bytes, compact, count } from '../../text/format.ts'
+import { Archive } from './tiering.tsx'
 import { AddPartitions, ChangeLeader, MovePartition, ReleaseSlots } from './topic-actions.tsx'
 
 type Partition = TopicDetails['partitions'][number]
@@ -58,7 +59,7 @@ export function Partitions ({ topic }: { topic: TopicDetails }): VNode {
           },
           numberColumn('Start', row => row.start, { width: 96, isMinor: true }),
           numberColumn('End', row => row.end, { width: 104, isMinor: true }),
-          numberColumn('Size', row => row.bytes, { width: 92, format: bytes, isMinor: true }),
+          numberColumn('Size', row => row.totalBytes, { width: 92, format: bytes, isMinor: true }),
           hasSlots && numberColumn('Slots', row => row.slots, { width: 70, isMinor: true }),
           actionsColumn(topic.replicas > 1 ? 156 : 88, row =>
             <>
@@ -74,6 +75,7 @@ export function Partitions ({ topic }: { topic: TopicDetails }): VNode {
             </>)
         ]} />
     </Card>
+    {topic.archive && <Archive topic={topic} />}
     {hasSlots && <SlotFinder topic={name} />}
   </>
 }

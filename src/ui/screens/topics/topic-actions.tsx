@@ -84,12 +84,12 @@ export function DeleteTopic ({ topic }: { topic: TopicDetails }): VNode {
     done={() => `Deleted ${name}.`}
     next={() => link('topics')}>
     <Notice tone='warning'>
-      This deletes the topic with all its messages, including delayed ones. It cannot be undone.
+      This deletes the topic with all its messages, including delayed and archived ones. It cannot be undone.
     </Notice>
     <Facts
       facts={{
         Messages: <Count of={topic.stored} />,
-        Size: bytes(topic.bytes),
+        Size: bytes(topic.totalBytes),
         'Read by': topic.groups.map(({ group }) => group).join(', ') || 'No group'
       }} />
   </Action>

@@ -32,7 +32,7 @@ export function TopicList (): VNode {
     <Stats>
       <Stat label='Topics'>{count(topics.data?.total)}</Stat>
       <Stat label='Partitions'>{count(items && sum(items, topic => topic.partitions))}</Stat>
-      <Stat label='Size'>{bytes(items && sum(items, topic => topic.bytes))}</Stat>
+      <Stat label='Size'>{bytes(items && sum(items, topic => topic.totalBytes))}</Stat>
       <Stat label='Messages in'>{rate(items && sum(items, topic => topic.inRate))}</Stat>
     </Stats>
     <Card>
@@ -73,7 +73,7 @@ export function TopicList (): VNode {
               numberColumn('Partitions', topic => topic.partitions, { width: 92, isMinor: true }),
               numberColumn('Replicas', topic => topic.replicas, { width: 84, isMinor: true }),
               { ...countColumn<TopicSummary>('Messages', topic => topic.stored), isMinor: true },
-              numberColumn('Size', topic => topic.bytes, { width: 92, format: bytes, isMinor: true }),
+              numberColumn('Size', topic => topic.totalBytes, { width: 92, format: bytes, isMinor: true }),
               numberColumn('In', topic => topic.inRate, { width: 84, format: rate, isMinor: true }),
               numberColumn('Groups', topic => topic.groups.length, { width: 78, isMinor: true }),
               ...lagColumns<TopicSummary>()
@@ -84,11 +84,12 @@ export function TopicList (): VNode {
 }
 
 export function TopicBadges (
-  { topic }: { topic: Pick<TopicSummary, 'kind' | 'leaderless' | 'underReplicated'> }
+  { topic }: { topic: Pick<TopicSummary, 'kind' | 'leaderless' | 'underReplicated' | 'archive'> }
 ): VNode {
   return <>
     {topic.leaderless > 0 && <Badge tone='bad'>{topic.leaderless} leaderless</Badge>}
     {topic.underReplicated > 0 && <Badge tone='warning'>{topic.underReplicated} under-replicated</Badge>}
+    {topic.archive && (topic.archive.failure ? <Badge tone='bad'>archive fails</Badge> : <Badge>tiered</Badge>)}
     {topic.kind !== 'plain' && <Badge>{topic.kind.replace('-', ' ')}</Badge>}
   </>
 }

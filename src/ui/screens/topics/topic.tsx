@@ -2,7 +2,7 @@
 import type { VNode } from 'preact'
 import type { TopicDetails } from '../../../console/api/schemas/topics.ts'
 import { Opener } from '../../components/action.tsx'
-import { Card, Empty, Stat, Stats } from '../../components/basics.tsx'
+import { Card, Empty, Notice, Stat, Stats } from '../../components/basics.tsx'
 import { History } from '../../components/history.tsx'
 import { Lag, lagColumns, lagTone } from '../../components/lag.tsx'
 import { accuracyNote, Count } from '../../components/message-count.tsx'
@@ -19,6 +19,7 @@ import { Produce } from '../messages/produce.tsx'
 import { topicPlots } from '../plots.ts'
 import { Schedules } from '../schedules/schedule-list.tsx'
 import { Partitions } from './partitions.tsx'
+import { SwitchTiering, Tiering, tieringSetting } from './tiering.tsx'
 import { DeleteTopic, EditSetting, Truncate } from './topic-actions.tsx'
 import { TopicBadges } from './topic-list.tsx'
 
@@ -44,11 +45,13 @@ export function Topic ({ name, tab = 'messages' }: { name: string, tab: string |
     <Loaded from={details}>
       {topic =>
         <>
+          {topic.archive?.failure &&
+            <Notice tone='bad' title='The archive fails:'>{topic.archive.failure.message}</Notice>}
           <Stats>
             <Stat label='Messages' note={accuracyNote(topic.stored)}>
               <Count of={topic.stored} />
             </Stat>
-            <Stat label='Size'>{bytes(topic.bytes)}</Stat>
+            <Stat label='Size' note={topic.archive && `${bytes(topic.bytes)} on disk`}>{bytes(topic.totalBytes)}</Stat>
             <Stat label='Messages in'>{rate(topic.inRate)}</Stat>
             <Stat label='Partitions × replicas'>{count(topic.partitions.length)} × {topic.replicas}</Stat>
             <Stat label='Largest lag' note={accuracyNote(topic.unread)} tone={lagTone(topic)}>
@@ -94,9 +97,14 @@ function TopicSettings ({ topic }: { topic: TopicDetails }): VNode {
     <Settings
       settings={topic.settings}
       action={setting =>
-        <Opener label={`Edit ${setting.name}`} dialog={<EditSetting topic={topic.name} setting={setting} />}>
+        <Opener
+          label={`Edit ${setting.name}`}
+          dialog={setting.name === tieringSetting
+            ? <SwitchTiering topic={topic} />
+            : <EditSetting topic={topic.name} setting={setting} />}>
           Edit
         </Opener>} />
+    {topic.settings.length > 0 && !['compacted', 'internal'].includes(topic.kind) && <Tiering topic={topic} />}
     <Card
       title='Delete'
       hint='Deleted messages cannot be restored.'

@@ -40,8 +40,12 @@ export function handleDescribeLogDirs (
     request: () => ({ kind: 'describe-log' }),
     emptyResult: ({ index }) => ({ index, errorCode: ErrorCode.NONE as number, partitionSize: 0, offsetLag: 0 }),
     onReply: (reply, result, done) => {
-      const { errorCode, bytes, lag } = reply as LogDescribed
+      const { errorCode, bytes, lag, archive } = reply as LogDescribed
       Object.assign(result, { errorCode, partitionSize: bytes, offsetLag: lag })
+      if (request.withArchive && archive) {
+        const { backlogMs, failure = null } = archive
+        Object.assign(result, { archive: { ...archive, backlogMs: Math.round(backlogMs), failure } })
+      }
       done()
     },
     // A replica that fails is omitted, because the response has no per-partition error field.
