@@ -6,6 +6,7 @@ import { Markers, type Sharers } from './markers.ts'
 import { remove } from './removal.ts'
 import type { ArchiveJob, ArchiveOutcome, ArchiveRequests, ArchiveResults } from './requests.ts'
 import { Slots } from './slots.ts'
+import { thaw } from './thaw.ts'
 import { upload } from './upload.ts'
 
 /** Tests lower these. */
@@ -33,7 +34,7 @@ export interface ArchiveHelper {
 export type ArchiveServiceOptions = GuardedStoreOptions & Omit<JobPorts, 'store'>
 
 type Jobs = { [Job in ArchiveJob]: (ports: JobPorts, request: ArchiveRequests[Job]) => Promise<ArchiveResults[Job]> }
-const jobs = { upload, index: readIndex, remove, announce: async () => null } as unknown as Jobs
+const jobs: Jobs = { upload, thaw, index: readIndex, remove, announce: async () => null }
 
 export class ArchiveService implements ArchiveHelper {
   readonly #ports: ArchiveServiceOptions & { readonly store: GuardedStore }

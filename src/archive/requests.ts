@@ -28,8 +28,8 @@ export interface ArchiveRequests {
     readonly wallMs: number
   }
   readonly index: { readonly folder: string, readonly row: ArchiveRow }
-  /** Checks a chunk, and writes it to `directory` as a segment file. */
-  readonly thaw: { readonly folder: string, readonly chunk: ArchiveChunk, readonly directory: string }
+  /** Checks a chunk, and writes it to the new file `path`. */
+  readonly thaw: { readonly folder: string, readonly chunk: ArchiveChunk, readonly path: string }
   /** Removes a partition's objects that end at or below `end`. Without `end`, it removes all below the folder. */
   readonly remove: { readonly folder: string, readonly end?: number }
   /** Writes this broker's marker, and checks that the other brokers share the store. */
@@ -40,7 +40,16 @@ export interface ArchiveResults {
   /** The row may end early. It is undefined if the segments hold only hidden batches from the start on. */
   readonly upload: { readonly row: ArchiveRow | undefined, readonly bytes: number }
   readonly index: readonly ArchiveChunk[]
-  readonly thaw: { readonly scan: ScannedIndex, readonly fileId: number, readonly visibleFrom: number }
+  readonly thaw: {
+    readonly scan: ScannedIndex
+    readonly fileId: number
+    /** The position after the last gap. */
+    readonly visibleFrom: number
+    /** The aborted transactions, for `AbortedRanges.from`. */
+    readonly aborted: readonly number[]
+    /** The space that is left on the disk. */
+    readonly freeBytes: number
+  }
   /** One request removes a limited number of objects. */
   readonly remove: { readonly isComplete: boolean }
   readonly announce: null

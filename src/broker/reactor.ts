@@ -29,7 +29,8 @@ import { ThreadJournals } from '../log/journal/thread-journals.ts'
 import { readBurstMs, ReadThrottle } from '../log/reading/read-throttle.ts'
 import { TimingWheelActor } from '../actors/timing-wheel/timing-wheel.ts'
 import { SegmentReader } from '../log/reading/segment-reader.ts'
-import { findTimestamp } from '../log/reading/timestamp-search.ts'
+import { coldFolderOf } from '../disk/data-directory.ts'
+import { type Decompress, findTimestamp } from '../log/reading/timestamp-search.ts'
 import { ArchiveLoader } from './archive/archive-loader.ts'
 import { topicCatalog } from './partitions/topic-catalog.ts'
 import { brokerSecurity, ownerRights, tubeRights } from './security/broker-security.ts'
@@ -201,6 +202,7 @@ class Reactor {
     this.#reader = new SegmentReader({
       disk,
       clock,
+      coldDirectory: coldFolderOf(config.dataDir),
       pageCache: ports.pageCache,
       filesMax: this.#keptOpenMax,
       bufferBytesMax: Math.floor(config.performanceReadCacheBytes / threads)
@@ -281,10 +283,18 @@ class Reactor {
     this.#load = new ThreadLoad(ports.idleCores, ports.starvedShare)
     this.#balancer = openBalancer(context, clock, this.#logger)
     this.#bulk = new BulkWatch(ports.openBatchPolicy)
-    this.#archive = new ArchiveLoader(
-      { init, clock, disk, metrics: this.#metrics, logger: this.#logger, metadata: () => this.#gateway?.metadata },
-      ports.openArchive
-    )
+    this.#archive = new ArchiveLoader({
+      init,
+      clock,
+      disk,
+      threads,
+      thread: context.thread,
+      metrics: this.#metrics,
+      logger: this.#logger,
+      every: ports.every,
+      metadata: () => this.#gateway?.metadata,
+      decompress: () => this.#loadDecompress()
+    }, ports.openArchive)
     this.#partitions = new PartitionFactory({
       archive: this.#archive,
       balancer: this.#balancer,
@@ -324,6 +334,8 @@ class Reactor {
     let seconds = 0
     const endWatch = watchLoop(this.#ports, this.#context.system, this.#metrics, load => {
       this.#balance(load)
+      // Thawed files are removed soon, and keep their space while they are open.
+      this.#reader.cold?.closeUnused()
       if (seconds % closeUnusedEveryS === 0) {
         this.#reader.closeUnused()
         this.#ports.descriptors?.spares.closeUnused()
@@ -525,6 +537,11 @@ class Reactor {
     }))
   }
 
+  async #loadDecompress (): Promise<Decompress> {
+    const decompress = await this.#ports.decompress()
+    return (codec, payload) => decompress(codec, payload, decompressedBytesMax)
+  }
+
   #fetchReader (): FetchReader {
     const reader = this.#reader
     return {
@@ -534,14 +551,8 @@ class Reactor {
       copy: bytes => reader.copy(bytes),
       forget: directory => reader.forget(directory),
       findTimestamp: (plan, done) => {
-        this.#ports.decompress()
-          .then(async decompress =>
-            await findTimestamp(
-              this.#ports.disk,
-              plan,
-              (codec, payload) => decompress(codec, payload, decompressedBytesMax)
-            )
-          )
+        this.#loadDecompress()
+          .then(decompress => findTimestamp(this.#ports.disk, plan, decompress))
           .then(found => done(undefined, found), error => done(error, undefined))
       }
     }

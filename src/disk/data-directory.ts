@@ -7,6 +7,7 @@
  * data_dir/meta/identity     cluster id, directory UUID, node, member, founders: a checked file of MessagePack
  * data_dir/meta/running      boot id of the present run; removed by a clean stop
  * data_dir/meta/clock        the date, and the jumps that deletions wait for
+ * data_dir/meta/cold/        chunks that were downloaded from the archive; removed at each start
  * data_dir/meta/disk-probe   one byte, rewritten to test the disk
  * data_dir/meta/hard-state   Raft terms and votes
  * data_dir/meta/journal-*    the journals of the threads; removed by a clean stop
@@ -42,6 +43,8 @@ const clusterFormatVersion = 2
  * journals would lose acknowledged records, so it must be unable to read the file.
  */
 const journalFormatVersion = 3
+
+export const coldFolderOf = (dataDir: string): string => join(dataDir, 'meta', 'cold')
 
 export interface DirectoryIdentity {
   /** The folder's id: 32 hex digits, generated at its creation. A Raft voter is identified by node and folder. */
@@ -123,6 +126,7 @@ export class DataDirectory {
     const locked = await makeAndLock(options)
     try {
       await endRemovals(disk, join(path, 'topics'))
+      if (options.lock) await disk.removeFolder(coldFolderOf(path))
       const identityPath = join(meta, 'identity')
       const content = await readChecked(disk, identityPath, journalFormatVersion)
       let identity: DirectoryIdentity

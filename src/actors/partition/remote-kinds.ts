@@ -27,7 +27,7 @@ export const remotePartitionKinds: RemoteKinds = new Map([
   ],
   [
     'listed-offset',
-    remoteKind<ListedOffset>({
+    remoteKind<Omit<ListedOffset, 'timestamp'>>({
       errorCode: isErrorCode,
       offset: integerOf(-1),
       leaderEpoch: integerOf(-1),

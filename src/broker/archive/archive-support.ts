@@ -1,5 +1,7 @@
 /** Gives the tiered partitions of a thread their code, the helper, their metrics and their log lines. */
 import { Archiver } from '../../actors/partition/archive/archiver.ts'
+import { ColdFiles, type ColdFilesOptions } from '../../actors/partition/archive/cold-files.ts'
+import { ColdReads } from '../../actors/partition/archive/cold-reads.ts'
 import type { ArchiveParts, LoadedArchive } from '../../actors/partition/archive/tiering.ts'
 import type { ArchiveHelper } from '../../archive/archive-service.ts'
 import type { ArchiveJob, ArchiveOutcome, ArchiveRequests, RunArchiveJob } from '../../archive/requests.ts'
@@ -8,13 +10,14 @@ import type { Clock } from '../../base/clock.ts'
 import type { Logger } from '../../base/logging/logger.ts'
 import { archiveProblems, type MetricRow, metrics } from '../../base/metrics/metrics.ts'
 import { archiveUrlOf } from '../../config/tiering.ts'
+import { coldFolderOf } from '../../disk/data-directory.ts'
 import type { Disk } from '../../disk/disk.ts'
 import type { MetadataCache } from '../../net/gateway/metadata-cache.ts'
 import { RateLimitedLogger } from '../../net/rate-limited-logger.ts'
 import type { ReactorInit } from '../actor-specs.ts'
 import { ArchiveGauges } from './archive-gauges.ts'
 
-export interface ArchiveSupportOptions {
+export interface ArchiveSupportOptions extends Pick<ColdFilesOptions, 'thread' | 'threads' | 'every' | 'decompress'> {
   readonly init: ReactorInit
   readonly clock: Clock
   readonly disk: Disk
@@ -36,6 +39,7 @@ export class ArchiveSupport {
   readonly gauges: ArchiveGauges
   readonly #options: ArchiveSupportOptions
   readonly #helper: ArchiveHelper
+  readonly #coldFiles: ColdFiles
   readonly #warnings: RateLimitedLogger
   #announceAt = -Infinity
   #announcements = 0
@@ -46,11 +50,19 @@ export class ArchiveSupport {
     this.#helper = helper
     this.#warnings = new RateLimitedLogger(options.logger)
     this.gauges = new ArchiveGauges(options.metrics, options.clock)
+    const { dataDir, archiveCacheBytes } = options.init.config
+    this.#coldFiles = new ColdFiles({
+      ...options,
+      directory: coldFolderOf(dataDir),
+      bytesMax: archiveCacheBytes,
+      onSize: bytes => options.metrics.set(metrics.archiveCacheBytes, bytes)
+    })
   }
 
   open (topic: string, parts: ArchiveParts): LoadedArchive {
     const run: RunArchiveJob = (job, request) => this.#run(job, request, { topic, partition: parts.partition })
-    return { archiver: new Archiver(parts, run) }
+    const cold = new ColdReads(parts, this.gauges.watchReads(parts, run), this.#coldFiles)
+    return { archiver: new Archiver(parts, run), cold }
   }
 
   /** Runs a job that belongs to no partition. */
@@ -74,6 +86,7 @@ export class ArchiveSupport {
   async close (): Promise<void> {
     this.#isClosed = true
     await this.#helper.close()
+    await this.#coldFiles.removals
   }
 
   async #run<Job extends ArchiveJob> (job: Job, request: ArchiveRequests[Job], fields: object) {

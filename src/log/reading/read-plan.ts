@@ -47,6 +47,8 @@ export interface ReadPlan {
   readonly fillerTerm: Term | undefined
   /** The requested batches, if the log has them in memory. Valid only while the actor handles the current message. */
   readonly memory: Uint8Array | undefined
+  /** Whether the file is a thawed chunk of the archive. `segmentBase` is then its number in the folder of those. */
+  readonly isCold?: boolean
   /**
    * Set in a read for a follower. It completes the batch in which the size limit falls, so that no byte is read twice.
    * If `endOffset` lies in this segment, `endPosition` is to it what `position` is to `offset`.

@@ -31,6 +31,7 @@ import { segmentPath } from '../segments/segment.ts'
 import { replacedError, StalePlans, stalePosition } from './stale-plans.ts'
 
 const hintsPerFile = 8
+const coldFilesMax = 8
 /** The limit on concurrent reads in libuv's pool for one call of {@link SegmentReader.readPieces}. */
 const piecesInFlight = 4
 /**
@@ -65,12 +66,17 @@ export interface SegmentReaderOptions {
   readonly clock?: Clock
   /** Enables zero-copy sends: {@link SegmentReader.readOrLend} may then return file ranges for `sendfile`. */
   readonly pageCache?: CachedFiles | undefined
+  /** The folder of the files that cold plans name. */
+  readonly coldDirectory?: string | undefined
 }
 
 /** The callback of a read that returns a file range for `sendfile` instead of a buffer. */
 type RangeDone = (error: undefined, range: SegmentRange) => void
 
 export class SegmentReader {
+  /** Cold plans have their own files and pace, so that they evict no hot file and slow down no other read. */
+  cold: SegmentReader | undefined
+  readonly #options: SegmentReaderOptions
   readonly #disk: Disk
   readonly #filesMax: number
   readonly #buffers: ReadBuffers
@@ -82,10 +88,11 @@ export class SegmentReader {
   #uses = 0
   #usesAtSweep = 0
 
-  constructor (options: SegmentReaderOptions) {
+  constructor (options: SegmentReaderOptions, buffers = new ReadBuffers(options.bufferBytesMax ?? 32 << 20)) {
+    this.#options = options
     this.#disk = options.disk
     this.#filesMax = options.filesMax ?? 128
-    this.#buffers = new ReadBuffers(options.bufferBytesMax ?? 32 << 20)
+    this.#buffers = buffers
     this.#pace = new ReadPace(options.clock ?? systemClock)
     this.#stale = new StalePlans(options.clock ?? systemClock)
     this.#ranges = options.pageCache && new SegmentRanges({
@@ -137,6 +144,14 @@ export class SegmentReader {
     lend: RangeDone | undefined
   ): void {
     assert(plan.memory === undefined, 'bytes in memory need no reading')
+    const { coldDirectory } = this.#options
+    if (plan.isCold === true && coldDirectory !== undefined) {
+      this.cold ??= new SegmentReader(
+        { ...this.#options, coldDirectory: undefined, filesMax: coldFilesMax },
+        this.#buffers
+      )
+      return this.cold.#read(coldDirectory, plan, maxBytes, minOneBatch, done, lend)
+    }
     if (plan.fillerTerm !== undefined) {
       return done(undefined, unpooledLease(fillerBatch(plan.offset, plan.endOffset, plan.fillerTerm)), 0)
     }
@@ -245,6 +260,7 @@ export class SegmentReader {
 
   /** Closes all files. Start no more reads after calling this. A file that is being read closes when the read ends. */
   async close (): Promise<void> {
+    if (this.cold !== undefined) await this.cold.close()
     while (this.#opening.size > 0) await Promise.allSettled(this.#opening.values())
     await Promise.all([...this.#files.values()].map(open => this.#evict(open)))
   }

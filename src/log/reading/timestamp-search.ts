@@ -100,8 +100,7 @@ export async function findTimestamp (
   decompress?: Decompress
 ): Promise<TimestampFound | undefined> {
   for (let attempt = 1, { segments } = plan; attempt <= attemptsMax; attempt++) {
-    const search = plan.timestamp === Infinity ? findMaxTimestamp : findFirst
-    const searching = search(disk, { ...plan, segments }, decompress)
+    const searching = findAsPlanned(disk, { ...plan, segments }, decompress)
     const found = await searching.catch((error: unknown) => {
       if (!isMissing(error)) throw error
       return undefined
@@ -117,6 +116,15 @@ export async function findTimestamp (
     segments = await currentViews(disk, plan.directory, segments)
   }
   throw new Error(`the segments in ${plan.directory} keep changing`)
+}
+
+/** Like {@link findTimestamp}, but for files that are never replaced. @throws if a file that it needs is gone */
+export function findAsPlanned (
+  disk: Disk,
+  plan: TimestampPlan,
+  decompress?: Decompress
+): Promise<TimestampFound | undefined> {
+  return (plan.timestamp === Infinity ? findMaxTimestamp : findFirst)(disk, plan, decompress)
 }
 
 async function areCurrent (disk: Disk, directory: string, views: readonly SegmentView[]): Promise<boolean> {

@@ -123,5 +123,5 @@ function areEqual (a: RequestBody<Fetch>, b: RequestBody<Fetch>): boolean {
   return a.offset === b.offset && a.beyond === b.beyond && a.bytesMax === b.bytesMax &&
     a.leaderEpoch === b.leaderEpoch && a.lastFetchedEpoch === b.lastFetchedEpoch &&
     a.committedOnly === b.committedOnly && a.replicaOk === b.replicaOk &&
-    a.knownStart === b.knownStart && a.knownEnd === b.knownEnd
+    a.knownStart === b.knownStart && a.knownEnd === b.knownEnd && a.passed === b.passed
 }

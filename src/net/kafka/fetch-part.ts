@@ -63,6 +63,7 @@ export class FetchPart implements Watcher {
 
   errorCode: number = ErrorCode.NONE
   plan: Fetched['plan'] = null
+  isThawing = false
   diverging: NonNullable<Fetched['diverging']> | null = null
   /** The replica that the client should read from instead, or {@link noNode} to stay here. */
   readReplica: NodeId = noNode
@@ -98,6 +99,7 @@ export class FetchPart implements Watcher {
     this.mustAsk ||= this.isUrgent
     this.errorCode = ErrorCode.NONE
     this.plan = this.diverging = null
+    this.isThawing = false
     this.readReplica = noNode
     this.plannedBytes = 0
     this.lease = this.passed = this.marker = undefined

@@ -10,7 +10,10 @@ import type { PartitionConfig } from '../messages.ts'
 import type { PartitionState } from '../partition-state.ts'
 import type { Pending } from '../pending/pending.ts'
 import type { ClientOffsets } from '../reading/client-offsets.ts'
+import type { ArchiveThawed } from '../reading/fetches.ts'
+import type { ArchiveSearched } from '../reading/reads.ts'
 import type { Archiver, ArchiverMessage } from './archiver.ts'
+import type { ColdReads } from './cold-reads.ts'
 
 export interface ArchiveParts extends Dates {
   readonly topicId: TopicId
@@ -27,6 +30,7 @@ export interface ArchiveParts extends Dates {
 
 export interface LoadedArchive {
   readonly archiver: Archiver
+  readonly cold: ColdReads
 }
 
 /** Returns undefined if the code cannot be loaded now. */
@@ -36,7 +40,7 @@ interface ArchiveLoaded extends Message {
   readonly kind: 'archive-loaded'
   readonly loaded: LoadedArchive | undefined
 }
-export type TieringMessage = ArchiveLoaded | ArchiverMessage
+export type TieringMessage = ArchiveLoaded | ArchiverMessage | ArchiveThawed | ArchiveSearched
 
 const keepAll: LocalRetention = { retentionMs: -1, retentionBytes: -1, end: 0 }
 
@@ -83,7 +87,7 @@ export class Tiering {
     return archive?.committed !== before
   }
 
-  receive (message: TieringMessage, out: Outbox, now: number): void {
+  receive (message: ArchiveLoaded | ArchiverMessage, out: Outbox, now: number): void {
     if (message.kind !== 'archive-loaded') return this.archiver?.receive(message, out, now)
     this.#isLoading = false
     this.archiver = message.loaded?.archiver

@@ -30,11 +30,11 @@ export class FetchWaiters {
   }
 
   /** Replies to the fetches for which there is news. Few wait here, because each thread sends equal ones once. */
-  wake (out: Outbox): void {
+  wake (out: Outbox, isDue?: (fetch: Fetch) => boolean): void {
     const waiters = this.#waiters
     let kept = 0
     for (const fetch of waiters) {
-      if (this.#reads.hasNews(fetch)) this.#reads.respondToFetch(fetch, out)
+      if (this.#reads.hasNews(fetch) || isDue?.(fetch) === true) this.#reads.respondToFetch(fetch, out)
       else waiters[kept++] = fetch
     }
     while (waiters.length > kept) waiters.pop()

@@ -3,8 +3,9 @@
  * replica has confirmed that it still leads.
  */
 import { assert } from '../../../base/assert.ts'
-import type { Outbox } from '../../../runtime/actor.ts'
+import type { Message, Outbox } from '../../../runtime/actor.ts'
 import type { ConfirmedRejections } from '../writing/confirmed-rejections.ts'
+import type { ColdReads } from '../archive/cold-reads.ts'
 import { FetchWaiters } from './fetch-waiters.ts'
 import type { EpochEnd, Fetch, ListOffset, Unwatch } from '../messages.ts'
 import type { Reads } from './reads.ts'
@@ -13,6 +14,10 @@ import type { Reads } from './reads.ts'
 const fetchWaitersMax = 20_000
 /** The maximum number of searches by time that wait at one partition. Further ones are told to retry. */
 const searchesMax = 1000
+
+export interface ArchiveThawed extends Message {
+  readonly kind: 'archive-thawed'
+}
 
 export class Fetches {
   readonly #reads: Reads
@@ -28,7 +33,8 @@ export class Fetches {
   }
 
   receive (fetch: Fetch, out: Outbox): void {
-    if (fetch.beyond >= 0 && this.#watching.add(fetch)) return
+    this.#reads.reached(fetch.passed?.end ?? fetch.offset)
+    if (fetch.beyond >= 0 && !this.#reads.hasThawed(fetch) && this.#watching.add(fetch)) return
     if (this.#reads.isBeyond(fetch)) this.#rejections.reject(fetch, out)
     else this.#reads.respondToFetch(fetch, out)
   }
@@ -61,6 +67,21 @@ export class Fetches {
       this.#reads.listOffset(this.#searches.shift()!.request, out)
     }
     this.#watching.wake(out)
+  }
+
+  useArchive (cold: ColdReads, out: Outbox): void {
+    this.#reads.cold = cold
+    out.effect({
+      run: post => {
+        cold.onProgress = () => post<ArchiveThawed>({ kind: 'archive-thawed' })
+      }
+    })
+    this.thawed(out)
+  }
+
+  /** Wakes the fetches whose downloads have ended, and keeps those of the others going. */
+  thawed (out: Outbox): void {
+    this.#watching.wake(out, fetch => this.#reads.hasThawed(fetch))
   }
 
   deposed (out: Outbox): void {

@@ -3,8 +3,10 @@ import { ErrorCode } from '../../../domain/error-code.ts'
 import type { Offset, Term } from '../../../base/ids.ts'
 import { planFiller, type ReadPlan } from '../../../log/reading/read-plan.ts'
 import type { TimestampPlan } from '../../../log/reading/timestamp-search.ts'
-import type { Outbox } from '../../../runtime/actor.ts'
+import type { Message, Outbox } from '../../../runtime/actor.ts'
 import type { Replica } from '../../../replica/replica.ts'
+import type { ColdReads } from '../archive/cold-reads.ts'
+import type { SearchResult } from '../archive/cold-searches.ts'
 import type { ClientOffsets } from './client-offsets.ts'
 import {
   offsetQuery,
@@ -18,9 +20,17 @@ import {
 import type { PartitionState } from '../partition-state.ts'
 
 /** The most aborted transactions that one read may span. If there are more, the read ends before the next one. */
-const abortedRangesMax = 1000
+export const abortedRangesMax = 1000
+
+/** The result of a tiered partition's search by time. */
+export interface ArchiveSearched extends Message, SearchResult {
+  readonly kind: 'archive-searched'
+  readonly request: ListOffset
+}
 
 export class Reads {
+  /** Set once a tiered partition has loaded its code. Reads of archived offsets wait until then. */
+  cold: ColdReads | undefined
   readonly #replica: Replica
   readonly #state: PartitionState
   readonly #offsets: ClientOffsets
@@ -103,6 +113,18 @@ export class Reads {
       this.#diverging(fetch) !== null
   }
 
+  /** Whether a fetch of archived records need not wait any longer. Otherwise this renews the wish for its download. */
+  hasThawed (fetch: Fetch): boolean {
+    if (this.cold === undefined || this.fetchProblem(fetch) !== ErrorCode.NONE) return false
+    if (fetch.offset < this.visibleStart) return true
+    const offset = this.#firstOf(fetch)
+    return offset < Math.min(fetch.beyond, this.#replica.log.visibleStart) && this.cold.hasResult(offset)
+  }
+
+  reached (position: number): void {
+    this.cold?.reached(position)
+  }
+
   /** Whether this replica leads, and the client has an offset or a Raft term that this log has not reached. */
   isBeyond (fetch: Fetch): boolean {
     const { readable, log, term } = this.#replica
@@ -134,10 +156,11 @@ export class Reads {
     }
     // Serve only records that are known to be committed, even if a new leader has yet to learn of later commits.
     const end = fetch.committedOnly === true ? lastStableOffset : highWatermark
-    const plan = errorCode === ErrorCode.NONE && diverging === null && offset < end
-      ? this.plan(fetch, end) ?? null
-      : null
-    out.tell<Fetched>(replyTo, {
+    const hasRecords = errorCode === ErrorCode.NONE && diverging === null && offset < end
+    const plan = hasRecords ? this.plan(fetch, end) ?? null : null
+    const isThawing = hasRecords && plan === null && this.#firstOf(fetch) < Math.min(end, log.visibleStart)
+    if (isThawing && this.cold?.takeFailure(this.#firstOf(fetch)) === true) errorCode = ErrorCode.KAFKA_STORAGE_ERROR
+    const reply: Fetched = {
       kind: 'fetched',
       correlation,
       errorCode,
@@ -146,7 +169,8 @@ export class Reads {
       logStartOffset: reportedStart,
       plan,
       diverging
-    })
+    }
+    out.tell<Fetched>(replyTo, isThawing ? { ...reply, isThawing } : reply)
   }
 
   /**
@@ -158,16 +182,24 @@ export class Reads {
     return position > reported && position <= end ? position as Offset : reported
   }
 
-  /** Plans a client's read of the records below `end`. */
-  plan (read: Pick<Fetch, 'offset' | 'bytesMax' | 'committedOnly' | 'passed'>, end: Offset): ReadPlan | undefined {
-    const { offset: position, bytesMax, committedOnly, passed } = read
+  /** Returns the offset at which a read begins, after any batches that are known to hold nothing for its client. */
+  #firstOf ({ offset, passed }: Pick<Fetch, 'offset' | 'passed'>): Offset {
     const { log } = this.#replica
     // An earlier read found nothing for this client up to `passed.end`, so resume there. Check the term first, because
-    // the log may have been reopened since and lost that range.
-    const hasPassed = passed !== undefined && log.termAt(passed.end - 1 as Offset) === passed.term
+    // the log may have been reopened since and lost that range. Archived batches are never lost.
+    const hasPassed = passed !== undefined &&
+      (passed.end <= (this.#state.archive?.known.end ?? 0) || log.termAt(passed.end - 1 as Offset) === passed.term)
     if (hasPassed) log.noteHidden(passed.hiddenFrom, passed.end)
-    const offset = log.skipHidden(Math.max(hasPassed ? passed.end : position, this.#offsets.logStart))
+    return log.skipHidden(Math.max(hasPassed ? passed.end : offset, this.#offsets.logStart))
+  }
+
+  /** Plans a client's read of the records below `end`. There is no plan yet if they must first be downloaded. */
+  plan (read: Pick<Fetch, 'offset' | 'bytesMax' | 'committedOnly' | 'passed'>, end: Offset): ReadPlan | undefined {
+    const { offset: position, bytesMax, committedOnly } = read
+    const { log } = this.#replica
+    const offset = this.#firstOf(read)
     if (offset >= end) return this.#offsets.excludesHidden ? undefined : planFiller(position as Offset, end, log)
+    if (offset < log.visibleStart) return this.cold?.plan(offset, bytesMax, end, committedOnly === true)
     const { transactions } = this.#state
     if (committedOnly !== true || transactions === undefined) return log.read(offset, bytesMax, end)
     const aborted = transactions.abortedIn(offset, end, abortedRangesMax)
@@ -224,12 +256,18 @@ export class Reads {
     }
     const errorCode = this.leaderProblem(leaderEpoch)
     if (errorCode !== ErrorCode.NONE) return respond(errorCode, -1)
+    const isTiered = log.config.archive?.isEnabled === true
+    const archivedEnd = isTiered ? this.#state.archive?.known.end ?? 0 : 0
+    const hasCold = offsets.logStart < log.visibleStart
     switch (timestamp) {
       case offsetQuery.earliest:
-      case offsetQuery.earliestLocal:
         return respond(ErrorCode.NONE, offsets.reportedStart)
+      case offsetQuery.earliestLocal:
+        return respond(ErrorCode.NONE, hasCold ? log.visibleStart : offsets.reportedStart)
       case offsetQuery.latestTiered:
-        return respond(ErrorCode.NONE, -1)
+        return respond(ErrorCode.NONE, archivedEnd - 1)
+      case offsetQuery.earliestPendingUpload:
+        return respond(ErrorCode.NONE, isTiered ? Math.max(archivedEnd, offsets.reportedStart) : -1)
       default:
     }
     // A new leader may not know yet how much of its log is committed. Make the client retry, rather than report a lower
@@ -239,7 +277,23 @@ export class Reads {
     const logEnd = committedOnly === true ? offsets.stableEnd(highWatermark) : highWatermark
     const end = visibleOnly === true ? offsets.visibleEnd(logEnd) : offsets.reportedEnd(logEnd)
     if (timestamp === offsetQuery.latest) return respond(ErrorCode.NONE, end)
-    respond(ErrorCode.NONE, -1, log.timestampPlan(timestamp === offsetQuery.maxTimestamp ? Infinity : timestamp, end))
+    const wanted = timestamp === offsetQuery.maxTimestamp ? Infinity : timestamp
+    const searches = isTiered || hasCold ? this.cold?.searches : undefined
+    if (searches !== undefined) {
+      out.effect({
+        run: post => {
+          searches.find(wanted, end).then(result =>
+            post<ArchiveSearched>({ kind: 'archive-searched', request, ...result })
+          )
+        }
+      })
+    } else if (hasCold) respond(ErrorCode.OFFSET_NOT_AVAILABLE, -1)
+    else respond(ErrorCode.NONE, -1, log.timestampPlan(wanted, end))
+  }
+
+  searched ({ request: { replyTo, correlation }, errorCode, found }: ArchiveSearched, out: Outbox): void {
+    const result = found ?? { offset: -1, leaderEpoch: -1 }
+    out.tell<ListedOffset>(replyTo, { kind: 'listed-offset', correlation, errorCode, ...result, plan: null })
   }
 
   /** Whether this replica is the leader, but the client asks about a later leader epoch (Raft term) than it knows. */
@@ -263,10 +317,11 @@ export class Reads {
     let end = { term: -1, endOffset: -1 }
     if (errorCode === ErrorCode.NONE && leaderEpoch >= 0 && leaderEpoch <= term) {
       // If the log no longer has anything from the requested leader epoch or an older one, report the log start offset
-      // as its end. A client that has read that far can then continue.
+      // as its end. A client that has read that far can then continue, as can one that is still in the archive.
+      const localStart = Math.max(this.#offsets.logStart, log.logStartOffset)
       end = leaderEpoch === term
         ? { term, endOffset: log.logEndOffset }
-        : log.epochEndOffset(leaderEpoch as Term) ?? { term: leaderEpoch, endOffset: this.#offsets.logStart }
+        : log.epochEndOffset(leaderEpoch as Term) ?? { term: leaderEpoch, endOffset: localStart }
     }
     out.tell<EpochEnded>(replyTo, {
       kind: 'epoch-ended',

@@ -17,7 +17,7 @@ interface Found {
   readonly batches: Uint8Array | undefined
   readonly offset: number
   readonly end: number
-  /** Whether the log has changed under the read, so that a failure is no sign of damage. */
+  /** Whether the log has changed under the read or has no part in it, so that a failure is no sign of damage. */
   readonly isStale: boolean
 }
 
@@ -88,7 +88,8 @@ export class ChunkReader {
         const batches = lease && (lease.passed === undefined ? buffers.copy(lease.bytes) : new Uint8Array(0))
         const found = { offset, end: Math.min(end, lease?.passed?.end ?? end), batches }
         lease?.release()
-        post<ChunkRead>({ kind: 'share-read', reader: this, ...found, isStale: position === stalePosition })
+        const isStale = position === stalePosition || plan.isCold === true
+        post<ChunkRead>({ kind: 'share-read', reader: this, ...found, isStale })
       })
     })
     return undefined
@@ -106,6 +107,7 @@ export class ChunkReader {
       return undefined
     }
     this.#failures = 0
+    this.#ports.visible.reached?.(chunk.end)
     this.#chunks.splice(this.#indexFrom(offset), 0, chunk)
     this.#ports.memory.use(chunk, this)
     return chunk

@@ -21,6 +21,8 @@ export interface VisibleLog {
   readonly visibleEnd: number
   readonly visibleLastStableOffset: number
   plan(read: { offset: number, bytesMax: number, committedOnly: boolean }, end: number): ReadPlan | undefined
+  /** Tells the cache of archived records that a read has ended at `position`. */
+  reached?(position: number): void
 }
 
 export interface ShareEvents {

@@ -132,12 +132,12 @@ export class ShareState {
     consider(dispatcher?.reader.resumeAt)
     consider(dispatcher?.scan.dueAt(now))
     consider(this.#skipping[0]?.deadline)
+    if (watchers.count + this.#skipping.length > 0) consider(dispatcher?.reader.retryAt)
     if (watchers.count === 0) return dueAt
     consider(store.checkAt)
     consider(watchers.dueAt)
     consider(watchers.wokenUntil)
     consider(dispatcher?.reservedUntil)
-    consider(dispatcher?.reader.retryAt)
     return dueAt
   }
 

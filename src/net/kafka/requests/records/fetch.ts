@@ -11,6 +11,7 @@
  * ```
  * A read may find only batches that the client must not see, such as aborted ones. The fetch then reads on from there,
  * even after its wait is over, because a client advances its offset only by the batches that it receives.
+ * It also watches again rather than respond with nothing while records are downloaded from the archive.
  */
 import { noActor, noNode } from '../../../../actors/controller/messages.ts'
 import type { Fetch, Fetched } from '../../../../actors/partition/messages.ts'
@@ -50,12 +51,17 @@ const planDeadlineMs = 30_000
 const skipMsMax = 5000
 /** A shorter `skipMsMax` for a fetch that already has records from another partition, so as not to delay them. */
 const skipBesideRecordsMsMax = 50
+/** How long a fetch that has nothing else waits for the archive. Some clients take an empty response for the end. */
+const thawWaitMsMax = 5000
 
 /** With this replica id, tools such as kafka-replica-verification read from a follower as a consumer would. */
 const debuggingReplicaId = -2
 
 const noBytes = new Uint8Array(0)
 const none: readonly never[] = []
+
+const isThawing = (part: FetchPart): boolean => part.isThawing
+const hasResult = (part: FetchPart): boolean => part.plan !== null || part.isUrgent
 
 export function handleFetch (exchange: Exchange, request: Request, context: RequestContext): boolean {
   const { session } = exchange
@@ -101,7 +107,7 @@ class FetchRequest implements Requester, SessionFetch, TimeWaiter, Work {
   readonly #session: FetchSession
   readonly #incremental: boolean
   readonly #mode: FetchMode
-  readonly #bytesMin: number
+  #bytesMin: number
   readonly #bytesMax: number
   #waitMs: number
   /** The session's due partitions. Until the read begins, the session adds those whose watches end. */
@@ -114,6 +120,7 @@ class FetchRequest implements Requester, SessionFetch, TimeWaiter, Work {
   #phase: 'plan' | 'watch' | 'gather' | 'read' = 'plan'
   #timer: TimerId | undefined
   #willWatchAgain = false
+  #isInterrupted = false
   /** Whether a partition has a result that must be reported at once. */
   #isUrgent = false
   /** The bytes that are available in all partitions. It is a running total, so that each reply is cheap. */
@@ -250,12 +257,14 @@ class FetchRequest implements Requester, SessionFetch, TimeWaiter, Work {
   #take (part: FetchPart, reply: Reply): void {
     this.#dropCopy(part)
     if (reply.kind === 'fetched') {
-      const { errorCode, highWatermark, lastStableOffset, logStartOffset, diverging, plan } = reply as Fetched
+      const { errorCode, highWatermark, lastStableOffset, logStartOffset, diverging, plan, isThawing } =
+        reply as Fetched
       part.errorCode = errorCode
       part.highWatermark = highWatermark
       part.lastStableOffset = lastStableOffset
       part.logStartOffset = logStartOffset
       part.mustAsk = false
+      part.isThawing = isThawing === true
       part.diverging = diverging ?? null
       part.readReplica = errorCode === ErrorCode.NONE && this.#mode.rack !== '' ? this.#readReplica(part) : noNode
       part.plan = part.isUrgent ? null : plan
@@ -316,8 +325,12 @@ class FetchRequest implements Requester, SessionFetch, TimeWaiter, Work {
     if (--this.#open > 0) return
     if (this.#exchange.session.connection.closed || (this.#enough() && !this.#incremental)) return this.#read()
     if (this.#enough() || this.#waitMs === 0 || this.#session.size === 0) return this.#gather()
+    this.#watchFor(this.#waitMs)
+  }
+
+  #watchFor (ms: number): void {
     this.#phase = 'watch'
-    this.#timer = this.#context.gateway.onTimer(this.#waitMs, this)
+    this.#timer = this.#context.gateway.onTimer(ms, this)
     this.#watchAll()
   }
 
@@ -358,6 +371,7 @@ class FetchRequest implements Requester, SessionFetch, TimeWaiter, Work {
   }
 
   abandoned (): void {
+    this.#isInterrupted = true
     this.timeUp()
   }
 
@@ -366,6 +380,7 @@ class FetchRequest implements Requester, SessionFetch, TimeWaiter, Work {
   }
 
   interrupt (): void {
+    this.#isInterrupted = true
     this.#waitMs = 0
     this.timeUp()
   }
@@ -462,8 +477,24 @@ class FetchRequest implements Requester, SessionFetch, TimeWaiter, Work {
     this.#settle()
   }
 
+  /** Goes back to watching if the response would be empty only because of a download. Any record ends that wait. */
+  #waitForThaw (): boolean {
+    const { session, startedAt } = this.#exchange
+    // Java's consumer needs no such help. Its fetches omit partitions with unprocessed records, which would wait too.
+    if (this.#hasRecords || this.#isInterrupted || session.isJava || !this.#parts.some(isThawing)) return false
+    const leftMs = Math.floor(startedAt + thawWaitMsMax - this.#context.gateway.now)
+    if (leftMs <= 0 || this.#parts.some(hasResult)) return false
+    for (const part of this.#parts) this.#session.markDue(part)
+    this.#parts = this.#session.due
+    this.#first = undefined
+    this.#bytesMin = 1
+    this.#waitMs = thawWaitMsMax
+    this.#watchFor(leftMs)
+    return true
+  }
+
   #settle (): void {
-    if (--this.#open > 0) return
+    if (--this.#open > 0 || this.#waitForThaw()) return
     const topics: Array<{ name: string, topicId: string, partitions: PartitionResponse[] }> = []
     let hints: LeaderHints | undefined
     for (const part of this.#parts) {

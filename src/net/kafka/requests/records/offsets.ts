@@ -16,17 +16,14 @@ import type { Exchange } from '../../session.ts'
 import type { RequestContext } from '../../request-context.ts'
 import { askPartitions } from '../ask-partitions.ts'
 
-/**
- * The first ListOffsets version that supports each special timestamp. -6 asks for the first record that awaits upload
- * to tiered storage; RingMQ never has such a record.
- */
+/** The first ListOffsets version that supports each special timestamp. */
 const firstVersion: Readonly<Record<number, number>> = {
   [offsetQuery.latest]: 0,
   [offsetQuery.earliest]: 0,
   [offsetQuery.maxTimestamp]: 7,
   [offsetQuery.earliestLocal]: 8,
   [offsetQuery.latestTiered]: 9,
-  [-6]: 11
+  [offsetQuery.earliestPendingUpload]: 11
 }
 
 /** The timestamp codes that ask for a partition's start or end. They yield 0 if it never had records. */
@@ -46,7 +43,7 @@ export function handleListOffsets (
         : ErrorCode.UNSUPPORTED_VERSION,
     request: ({ timestamp, currentLeaderEpoch }) => ({
       kind: 'list-offset',
-      timestamp: timestamp === -6 ? offsetQuery.latestTiered : timestamp,
+      timestamp,
       leaderEpoch: currentLeaderEpoch,
       committedOnly: isolationLevel === 1,
       confirmsLeader,
@@ -63,13 +60,14 @@ export function handleListOffsets (
       if (boundaries.includes(timestamp)) result.offset = 0
     },
     onReply: (reply, result, done) => {
-      const { errorCode, offset, leaderEpoch, plan } = reply as ListedOffset
+      const { errorCode, offset, leaderEpoch, plan, timestamp = -1 } = reply as ListedOffset
       // Before version 5, clients give up on OFFSET_NOT_AVAILABLE, so they get another error on which they retry.
       result.errorCode = errorCode === ErrorCode.OFFSET_NOT_AVAILABLE && exchange.version < 5
         ? ErrorCode.LEADER_NOT_AVAILABLE
         : errorCode
       result.leaderEpoch = leaderEpoch
       result.offset = offset
+      result.timestamp = timestamp
       if (plan === null) return done()
       context.reader.findTimestamp(plan, (error, found) => {
         if (error !== undefined) result.errorCode = ErrorCode.KAFKA_STORAGE_ERROR

@@ -1,0 +1,85 @@
+/**
+ * The thawed chunks and the indexes that the partitions of one thread share. The files of all threads lie in one folder.
+ * Their numbers never repeat, so a read of an evicted file finds none, and a late download disturbs no partition.
+ */
+import type { RunArchiveJob } from '../../../archive/requests.ts'
+import type { Offset } from '../../../base/ids.ts'
+import type { Disk } from '../../../disk/disk.ts'
+import type { ArchiveChunk } from '../../../domain/archive.ts'
+import { AbortedRanges } from '../../../log/aborted-ranges.ts'
+import type { Decompress } from '../../../log/reading/timestamp-search.ts'
+import { Segment, segmentPath } from '../../../log/segments/segment.ts'
+import { type CachePorts, ColdCache, coldLimits } from './cold-cache.ts'
+
+export interface ColdFilesOptions extends CachePorts {
+  readonly disk: Disk
+  readonly directory: string
+  /** The limit for the files of all threads. */
+  readonly bytesMax: number
+  readonly thread: number
+  readonly threads: number
+  decompress(): Promise<Decompress>
+  /** Reports the size of this thread's files. */
+  onSize(bytes: number): void
+}
+
+export interface ThawedChunk {
+  /** The file is named like a segment with this base. */
+  readonly number: Offset
+  readonly segment: Segment
+  readonly aborted: AbortedRanges
+}
+
+export class ColdFiles {
+  readonly options: ColdFilesOptions
+  readonly chunks: ColdCache<ThawedChunk>
+  readonly indexes: ColdCache<readonly ArchiveChunk[]>
+  /** Resolves when all evicted files are gone. */
+  removals = Promise.resolve()
+  readonly #bytesMax: number
+  #count = 0
+  #bytes = 0
+
+  constructor (options: ColdFilesOptions) {
+    this.options = options
+    this.#bytesMax = Math.floor(options.bytesMax / options.threads)
+    this.chunks = new ColdCache(options, this.#bytesMax)
+    this.indexes = new ColdCache(options, coldLimits.indexBytesMax)
+  }
+
+  async thaw (run: RunArchiveJob, folder: string, chunk: ArchiveChunk): Promise<ThawedChunk | undefined> {
+    const { directory, thread, threads } = this.options
+    const number = this.#count++ * threads + thread as Offset
+    // The new file takes the space of the evicted ones.
+    await this.removals
+    const { result, failure } = await run('thaw', { folder, chunk, path: segmentPath(directory, number, 'log') })
+    if (result === undefined) {
+      if (failure.problem === 'local') this.chunks.bytesMax = 0
+      this.#remove(number)
+      return undefined
+    }
+    const segment = new Segment(chunk.start, 0)
+    segment.addScanned(result.scan)
+    segment.fileId = result.fileId
+    segment.visibleFrom = result.visibleFrom
+    this.#bytes += segment.size
+    this.options.onSize(this.#bytes)
+    this.chunks.bytesMax = Math.min(
+      this.#bytesMax,
+      this.#bytes + (result.freeBytes - coldLimits.freeBytesMin) / threads
+    )
+    return { number, segment, aborted: AbortedRanges.from(result.aborted) }
+  }
+
+  discard ({ number, segment }: ThawedChunk): void {
+    this.#bytes -= segment.size
+    this.options.onSize(this.#bytes)
+    this.#remove(number)
+  }
+
+  #remove (number: Offset): void {
+    const { disk, directory } = this.options
+    // A file that cannot be removed stays until the broker's next start.
+    this.removals = this.removals.then(() => disk.remove(segmentPath(directory, number, 'log'))).catch(() => {})
+  }
+}

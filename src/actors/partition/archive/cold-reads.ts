@@ -1,0 +1,157 @@
+/** Plans a partition's reads of the offsets that only the archive has. See docs/internals/archive.md. */
+import type { RunArchiveJob } from '../../../archive/requests.ts'
+import { partitionPoint } from '../../../base/collections/partition-point.ts'
+import type { Offset } from '../../../base/ids.ts'
+import { type ArchiveChunk, type ArchiveRow, partitionFolder } from '../../../domain/archive.ts'
+import { noneAborted } from '../../../log/aborted-range.ts'
+import { planRead, type ReadPlan } from '../../../log/reading/read-plan.ts'
+import { abortedRangesMax } from '../reading/reads.ts'
+import { type CacheEntry, type CacheOwner, coldLimits, type Download } from './cold-cache.ts'
+import type { ColdFiles, ThawedChunk } from './cold-files.ts'
+import { ColdSearches } from './cold-searches.ts'
+import type { ArchiveParts } from './tiering.ts'
+
+/** The memory for one chunk of an index. */
+const listedChunkBytes = 300
+
+export class ColdReads implements CacheOwner {
+  readonly searches: ColdSearches
+  /** Tells the partition to look at its waiting fetches. */
+  onProgress = (): void => {}
+  readonly #parts: ArchiveParts
+  readonly #run: RunArchiveJob
+  readonly #files: ColdFiles
+  /** The chunks whose latest plan may reach their end, with the offsets at which the reader then continues. */
+  readonly #ending = new Map<CacheEntry<ThawedChunk>, { readonly from: number, readonly to: number }>()
+
+  constructor (parts: ArchiveParts, run: RunArchiveJob, files: ColdFiles) {
+    this.#parts = parts
+    this.#run = run
+    this.#files = files
+    this.searches = new ColdSearches(parts, files, {
+      index: row => this.#wantIndex(row),
+      chunk: chunk => files.chunks.want(this.#downloadOf(chunk, 'searches'))
+    })
+  }
+
+  /** Whether a fetch would get a plan or an error now. If not, the download that it needs is under way afterwards. */
+  hasResult (offset: number): boolean {
+    const entry = this.#want(offset)
+    return entry !== undefined && (entry.status === 'ready' || entry.hasNewFailure)
+  }
+
+  /** Returns true once for each failed download. Clients retry at once, so more errors would be a busy loop. */
+  takeFailure (offset: number): boolean {
+    const entry = this.#want(offset)
+    if (entry?.hasNewFailure !== true) return false
+    entry.hasNewFailure = false
+    return true
+  }
+
+  /** Returns undefined until the chunk is thawed. */
+  plan (offset: Offset, bytesMax: number, readableEnd: Offset, committedOnly: boolean): ReadPlan | undefined {
+    const chunk = this.#chunkAt(offset)
+    if (chunk === undefined) return undefined
+    const entry = this.#files.chunks.want(this.#downloadOf(chunk))
+    if (entry.value === undefined) return undefined
+    const { number, segment, aborted } = entry.value
+    const coldEnd = Math.min(chunk.end, readableEnd, this.#parts.replica.log.visibleStart) as Offset
+    const { ranges, end } = committedOnly
+      ? aborted.touching(offset, coldEnd, abortedRangesMax)
+      : { ranges: noneAborted, end: coldEnd }
+    const plan = planRead([segment], offset, bytesMax, end as Offset, chunk.end, true, ranges, undefined, 0)
+    // The read begins before the index's next entry. It may pass any amount of aborted batches.
+    const index = segment.index!
+    const [next, last] = [index.floor(offset) + 1, index.floor(coldEnd - 1 as Offset)]
+    const mayEnd = next > last || index.positionAt(next) + bytesMax >= index.positionAt(last) || ranges.length > 0
+    if (mayEnd) this.#ending.set(entry, { from: coldEnd, to: chunk.end })
+    else this.#ending.delete(entry)
+    this.#readAhead(chunk)
+    return { ...plan, segmentBase: number, isCold: true, continues: true }
+  }
+
+  /** Frees the chunk that a reader has left, if that reader is the last to have used it. */
+  reached (position: number): void {
+    for (const [entry, { from, to }] of this.#ending) {
+      if (entry.status === 'ready' && (position > to || this.#parts.replica.log.skipHidden(position) < from)) continue
+      this.#ending.delete(entry)
+      this.#files.chunks.finish(entry)
+    }
+  }
+
+  wake (): void {
+    this.searches.wake()
+    this.onProgress()
+  }
+
+  close (): void {
+    this.searches.close()
+    this.#files.chunks.forget(this)
+    this.#files.indexes.forget(this)
+  }
+
+  checkInvariants (): void {
+    this.#files.chunks.checkInvariants()
+    this.#files.indexes.checkInvariants()
+  }
+
+  get #folder (): string {
+    const { topicId, state, partition } = this.#parts
+    return partitionFolder(topicId, state.archive!.known.generation, partition)
+  }
+
+  /** Returns the entry of the offset's chunk, or that of its index while that is not ready. */
+  #want (offset: number): CacheEntry<unknown> | undefined {
+    const chunk = this.#chunkAt(offset)
+    return chunk === undefined ? this.#indexAt(offset) : this.#files.chunks.want(this.#downloadOf(chunk))
+  }
+
+  #indexAt (offset: number): CacheEntry<readonly ArchiveChunk[]> | undefined {
+    const row = holding(this.#parts.state.archive?.known.rows ?? [], offset)
+    return row && this.#wantIndex(row)
+  }
+
+  #chunkAt (offset: number): ArchiveChunk | undefined {
+    return holding(this.#indexAt(offset)?.value ?? [], offset)
+  }
+
+  #readAhead ({ end }: ArchiveChunk): void {
+    for (let count = 0; count < coldLimits.aheadChunks && end < this.#parts.replica.log.visibleStart; count++) {
+      const next = this.#chunkAt(end)
+      if (next === undefined) return
+      this.#files.chunks.wantAhead(this.#downloadOf(next))
+      end = next.end
+    }
+  }
+
+  #wantIndex (row: ArchiveRow): CacheEntry<readonly ArchiveChunk[]> {
+    const folder = this.#folder
+    return this.#files.indexes.want({
+      key: folder + row.index,
+      owner: this,
+      lane: this.#parts.topicId,
+      bytes: 0,
+      load: () => this.#run('index', { folder, row }).then(({ result }) => result),
+      measure: chunks => chunks.reduce((sum, { aborting }) => sum + listedChunkBytes + 8 * aborting.length, 0)
+    })
+  }
+
+  #downloadOf (chunk: ArchiveChunk, lane: string = this.#parts.topicId): Download<ThawedChunk> {
+    const folder = this.#folder
+    return {
+      key: folder + chunk.name,
+      owner: this,
+      lane,
+      bytes: chunk.bytes,
+      load: () => this.#files.thaw(this.#run, folder, chunk),
+      discard: thawed => this.#files.discard(thawed)
+    }
+  }
+}
+
+function holding<Range extends ArchiveRow | ArchiveChunk> (
+  ranges: readonly Range[],
+  offset: number
+): Range | undefined {
+  return ranges[partitionPoint(ranges.length, index => ranges[index]!.end <= offset)]
+}

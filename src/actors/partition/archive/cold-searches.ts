@@ -1,0 +1,151 @@
+/**
+ * Searches a tiered partition by time, first in the archive and then in the log. The partition runs the whole search as
+ * an effect, because only it can tell that local files have gone meanwhile, whose messages must still be found.
+ */
+import { BoundedMap } from '../../../base/collections/bounded.ts'
+import type { Offset } from '../../../base/ids.ts'
+import type { ArchiveChunk, ArchiveRow } from '../../../domain/archive.ts'
+import { ErrorCode } from '../../../domain/error-code.ts'
+import {
+  findAsPlanned,
+  planTimestampSearch,
+  type TimestampFound,
+  type TimestampPlan
+} from '../../../log/reading/timestamp-search.ts'
+import { type CacheEntry, coldLimits } from './cold-cache.ts'
+import type { ColdFiles, ThawedChunk } from './cold-files.ts'
+import type { ArchiveParts } from './tiering.ts'
+
+const runningMax = 1000
+const rememberedMax = 8
+
+type Found = TimestampFound | undefined
+
+export interface SearchResult {
+  readonly errorCode: number
+  readonly found?: Found
+}
+
+interface Downloads {
+  index(row: ArchiveRow): CacheEntry<readonly ArchiveChunk[]>
+  chunk(chunk: ArchiveChunk): CacheEntry<ThawedChunk>
+}
+
+/** A search of the offsets that only the archive has. */
+interface Search {
+  readonly timestamp: number
+  readonly start: Offset
+  readonly end: Offset
+  readonly deadline: number
+}
+
+/** Ends a search that the client should repeat. */
+class NotYet extends Error {}
+
+export class ColdSearches {
+  readonly #parts: ArchiveParts
+  readonly #files: ColdFiles
+  readonly #downloads: Downloads
+  /** Some clients repeat a request for all partitions if one was late. Their chunks may not fit into the cache. */
+  readonly #remembered = new BoundedMap<string, Found>(rememberedMax)
+  readonly #waiting: Array<() => void> = []
+  #runningCount = 0
+  #isClosed = false
+
+  constructor (parts: ArchiveParts, files: ColdFiles, downloads: Downloads) {
+    this.#parts = parts
+    this.#files = files
+    this.#downloads = downloads
+  }
+
+  /** @param timestamp  Infinity finds the message with the largest timestamp */
+  async find (timestamp: number, end: Offset): Promise<SearchResult> {
+    const { replica: { log }, offsets } = this.#parts
+    const deadline = this.#now + coldLimits.searchMs
+    while (this.#runningCount < runningMax && this.#now < deadline && !this.#isClosed) {
+      const [start, localStart] = [offsets.logStart, log.logStartOffset]
+      const search = { timestamp, start, end: Math.min(end, log.visibleStart) as Offset, deadline }
+      const local = { ...log.timestampPlan(timestamp, end), startOffset: Math.max(start, localStart) as Offset }
+      this.#runningCount++
+      const result = await this.#search(search, local).then(
+        found => ({ errorCode: ErrorCode.NONE, found }),
+        error => ({
+          errorCode: error instanceof NotYet ? ErrorCode.OFFSET_NOT_AVAILABLE : ErrorCode.KAFKA_STORAGE_ERROR
+        })
+      )
+      this.#runningCount--
+      // Deletions may have removed the result, or the files and objects that the search needed.
+      if (start === offsets.logStart && localStart === log.logStartOffset) return result
+    }
+    return { errorCode: ErrorCode.OFFSET_NOT_AVAILABLE }
+  }
+
+  wake (): void {
+    for (const resume of this.#waiting.splice(0)) resume()
+  }
+
+  close (): void {
+    this.#isClosed = true
+    this.wake()
+  }
+
+  get #now (): number {
+    return this.#files.options.clock.monotonicMs()
+  }
+
+  async #search (search: Search, local: TimestampPlan): Promise<Found> {
+    const isMax = search.timestamp === Infinity
+    const rows = this.#parts.state.archive?.known.rows ?? []
+    let best = isMax ? await this.#findIn(local) : undefined
+    const beats = (timestamp: number, offset: number): boolean => {
+      if (best === undefined) return timestamp >= (isMax ? 0 : search.timestamp)
+      return isMax && (timestamp > best.timestamp || (timestamp === best.timestamp && offset < best.offset))
+    }
+    /** Yields each range that may improve the result. Its largest timestamp may be that of a deleted message. */
+    function* candidates<Range extends ArchiveRow | ArchiveChunk> (ranges: readonly Range[]): Iterable<Range> {
+      const within = ranges.filter(({ start, end }) => Math.max(start, search.start) < Math.min(end, search.end))
+      if (isMax) within.sort((a, b) => b.maxTimestamp - a.maxTimestamp)
+      for (const range of within) if (beats(range.maxTimestamp, range.start)) yield range
+    }
+    for (const row of candidates(rows)) {
+      const [chunks] = await this.#load(() => this.#downloads.index(row), search)
+      for (const chunk of candidates(chunks)) {
+        const found = await this.#findInChunk(chunk, search)
+        if (found !== undefined && beats(found.timestamp, found.offset)) best = found
+      }
+    }
+    return isMax ? best : best ?? await this.#findIn(local)
+  }
+
+  async #findInChunk (chunk: ArchiveChunk, search: Search): Promise<Found> {
+    const { timestamp, start, end } = search
+    const key = `${chunk.name} ${timestamp} ${Math.max(start, chunk.start)} ${Math.min(end, chunk.end)}`
+    while (!this.#remembered.has(key)) {
+      const [{ segment, number }, entry] = await this.#load(() => this.#downloads.chunk(chunk), search)
+      const plan = planTimestampSearch(this.#files.options.directory, [segment], timestamp, start, end)
+      try {
+        this.#remembered.set(key, await this.#findIn({ ...plan, segments: [{ ...plan.segments[0]!, base: number }] }))
+        this.#files.chunks.finish(entry)
+      } catch (error) {
+        if (entry.status !== 'gone') throw error
+      }
+    }
+    return this.#remembered.get(key)
+  }
+
+  async #findIn (plan: TimestampPlan): Promise<Found> {
+    const { options } = this.#files
+    return await findAsPlanned(options.disk, plan, await options.decompress())
+  }
+
+  async #load<Value> (want: () => CacheEntry<Value>, { deadline }: Search): Promise<[Value, CacheEntry<Value>]> {
+    while (this.#now < deadline && !this.#isClosed) {
+      const entry = want()
+      const { value, failures } = entry
+      if (value !== undefined) return [value, entry]
+      await new Promise<void>(resolve => this.#waiting.push(resolve))
+      if (entry.failures > failures) throw new Error('a download has failed')
+    }
+    throw new NotYet()
+  }
+}

@@ -1,0 +1,82 @@
+/** Downloads a chunk, checks it, and writes it to a file that readers can use like a segment. */
+import { dirname } from 'node:path'
+import { getObject } from '../backup/objects.ts'
+import type { Offset } from '../base/ids.ts'
+import type { Disk } from '../disk/disk.ts'
+import type { ArchiveChunk } from '../domain/archive.ts'
+import { AbortedRanges } from '../log/aborted-ranges.ts'
+import { segmentSpanMax } from '../log/segments/offset-index.ts'
+import {
+  baseOffsetOf,
+  batchBytesOf,
+  isControl,
+  isHidden,
+  isTransactional,
+  maxTimestampOf,
+  producerIdOf
+} from '../record/record-batch.ts'
+import { isMarker, markerOf } from '../record/transaction-marker.ts'
+import type { JobPorts } from './job-ports.ts'
+import type { ArchiveRequests, ArchiveResults } from './requests.ts'
+
+type Thawed = ArchiveResults['thaw']
+
+const indexIntervalBytes = 16384
+
+export async function thaw (
+  { store, disk }: JobPorts,
+  { folder, chunk, path }: ArchiveRequests['thaw']
+): Promise<Thawed> {
+  const bytes = await getObject(store, { ...chunk, name: folder + chunk.name })
+  return { ...await write(disk, path, bytes), ...indexOf(bytes, chunk), aborted: abortedIn(bytes, chunk) }
+}
+
+async function write (disk: Disk, path: string, bytes: Uint8Array): Promise<Pick<Thawed, 'fileId' | 'freeBytes'>> {
+  await disk.makeFolder(dirname(path))
+  const file = await disk.open(path, 'write')
+  try {
+    // The threads of libuv's pool have a normal priority, and live partitions need them.
+    file.writeNow([bytes], 0)
+    return { fileId: (await file.stat()).id, freeBytes: await disk.freeBytes(dirname(path)) }
+  } finally {
+    await file.close()
+  }
+}
+
+/** Reads only the headers. The upload has checked each batch, and the hash shows that none has changed. */
+function indexOf (bytes: Uint8Array, { start }: ArchiveChunk): Pick<Thawed, 'scan' | 'visibleFrom'> {
+  const index: number[] = []
+  let [maxTimestamp, maxTimestampOffset, visibleFrom] = [-1, start, 0]
+  for (let at = 0, indexedAt = 0; at < bytes.length; at += batchBytesOf(bytes, at)) {
+    const offset = baseOffsetOf(bytes, at) as Offset
+    if (at - indexedAt >= indexIntervalBytes && offset - start <= segmentSpanMax) {
+      index.push(offset, at, maxTimestamp, maxTimestampOffset)
+      indexedAt = at
+    }
+    if (isHidden(bytes, at)) visibleFrom = at + batchBytesOf(bytes, at)
+    if (isControl(bytes, at) || maxTimestampOf(bytes, at) <= maxTimestamp) continue
+    maxTimestamp = maxTimestampOf(bytes, at)
+    maxTimestampOffset = offset
+  }
+  return { scan: { index, maxTimestamp, maxTimestampOffset, endPosition: bytes.length }, visibleFrom }
+}
+
+function abortedIn (bytes: Uint8Array, { end, aborting }: ArchiveChunk): number[] {
+  const ranges = new AbortedRanges()
+  /** The first offset in this chunk of each producer's open transaction. */
+  const open = new Map<number, number>()
+  for (let at = 0; at < bytes.length; at += batchBytesOf(bytes, at)) {
+    if (!isTransactional(bytes, at)) continue
+    const producerId = producerIdOf(bytes, at)
+    const first = open.get(producerId) ?? baseOffsetOf(bytes, at)
+    if (isMarker(bytes, at)) {
+      const { isCommit } = markerOf(bytes.subarray(at, at + batchBytesOf(bytes, at)))
+      if (!isCommit) ranges.add({ producerId, first, marker: baseOffsetOf(bytes, at) })
+      open.delete(producerId)
+    } else open.set(producerId, first)
+  }
+  for (const producerId of aborting) {
+    if (open.has(producerId)) ranges.add({ producerId, first: open.get(producerId)!, marker: end })
+  }
+  return ranges.toNumbers()
+}
