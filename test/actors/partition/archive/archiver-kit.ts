@@ -1,0 +1,102 @@
+/** Tiered partitions in virtual time, whose jobs run on a store in memory. */
+import assert from 'node:assert/strict'
+import { setImmediate } from 'node:timers/promises'
+import type { Test } from 'tap'
+import { Archiver } from '../../../../src/actors/partition/archive/archiver.ts'
+import { archiveSpaceLimits } from '../../../../src/actors/partition/archive/free-space.ts'
+import { retentionPace } from '../../../../src/actors/partition/maintenance.ts'
+import { offsetQuery, type PartitionConfig } from '../../../../src/actors/partition/messages.ts'
+import { readIndex } from '../../../../src/archive/indexes.ts'
+import { archiveLimits, failureOf } from '../../../../src/archive/job-ports.ts'
+import { remove } from '../../../../src/archive/removal.ts'
+import { upload } from '../../../../src/archive/upload.ts'
+import { batchesOf, checkChunk } from '../../../../src/backup/batches.ts'
+import { getObject } from '../../../../src/backup/objects.ts'
+import { seededRandom } from '../../../../src/base/prng.ts'
+import { partitionFolder } from '../../../../src/domain/archive.ts'
+import { baseOffsetOf, isHidden } from '../../../../src/record/record-batch.ts'
+import { MemoryStore } from '../../../backup/memory-store.ts'
+import { override } from '../../../support/override.ts'
+import { PartitionCluster, type PartitionClusterOptions, type Replying } from '../replicated-kit.ts'
+
+export const tiered = { generation: 1, isEnabled: true, isPaused: false, local: { retentionMs: -1, retentionBytes: 0 } }
+export const folder = partitionFolder('000102030405060708090a0b0c0d0e0f', 1, 0)
+const jobs: Record<string, Function> = { upload, index: readIndex, remove }
+
+export async function openSite (t: Test, options: PartitionClusterOptions = {}) {
+  override(t, archiveLimits, { chunkBytes: 1000 })
+  override(t, archiveSpaceLimits, { floorBytes: 1 << 20 })
+  override(t, retentionPace, { checkMs: 2000 })
+  const store = new MemoryStore()
+  const random = seededRandom(1)
+  const topic: Partial<PartitionConfig> = {}
+  /** `ended` may delay the result of a job. */
+  const hooks = { isDown: false, storeOf: (_member: number) => store, ended: async (_job: string) => {} }
+  const cluster: PartitionCluster = new PartitionCluster({
+    ...options,
+    config: { segmentBytesMax: 2000, retentionMs: -1, archive: tiered, ...options.config },
+    topic,
+    partition: {
+      loadArchive: async parts => {
+        const { disk, member } = cluster.at(parts.replica.self)
+        const { clock } = cluster.scheduler
+        const run = async (job: string, request: object): Promise<any> => {
+          if (hooks.isDown) return { failure: { problem: 'unavailable', message: 'down' } }
+          try {
+            const result = await jobs[job]!({ store: hooks.storeOf(member), disk, random, clock }, request)
+            await hooks.ended(job)
+            return { result }
+          } catch (error) {
+            return { failure: failureOf(error) }
+          }
+        }
+        return { archiver: new Archiver(parts, run) }
+      }
+    }
+  })
+  // A job is a longer chain of promises than the scheduler waits for.
+  const settle = cluster.scheduler.settle.bind(cluster.scheduler)
+  cluster.scheduler.settle = async () => {
+    await settle()
+    await setImmediate()
+    await settle()
+  }
+  await cluster.elected()
+  t.teardown(async () => {
+    assert.deepEqual(cluster.crashes, [])
+    await cluster.close()
+  })
+  const rowsOf = (node: Replying) => node.state.archive?.committed.rows ?? []
+  return {
+    cluster,
+    store,
+    hooks,
+    rowsOf,
+    statusOf: (node: Replying) => cluster.partitions.get(node.member)!.archiveStatus!,
+    configure: (settings: Partial<PartitionConfig>, nodes = cluster.live) => {
+      Object.assign(topic, settings)
+      for (const node of nodes) node.tell({ kind: 'partition-configured', config: {} })
+    },
+    /** Writes batches of 400 bytes, of which five fill a segment, and waits for all that follows. */
+    write: async (count: number) => {
+      await cluster.fill(count, 1, 330)
+      await cluster.run(8000)
+    },
+    start: async (): Promise<number> => {
+      const request = { kind: 'list-offset', timestamp: offsetQuery.earliest, leaderEpoch: -1 }
+      return (await cluster.call(await cluster.elected(), request)).offset
+    },
+    /** Returns the offsets of the messages in a replica's rows, and checks each chunk. */
+    archived: async (node: Replying): Promise<number[]> => {
+      const offsets = []
+      for (const row of rowsOf(node)) {
+        for (const chunk of await readIndex({ store }, { folder, row })) {
+          const bytes = await getObject(store, { ...chunk, name: folder + chunk.name })
+          checkChunk(bytes, chunk)
+          for (const batch of batchesOf(bytes)) if (!isHidden(batch, 0)) offsets.push(baseOffsetOf(batch, 0))
+        }
+      }
+      return offsets
+    }
+  }
+}
