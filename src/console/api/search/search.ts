@@ -40,8 +40,7 @@ export type Page = Omit<SearchResult, 'items'> & { readonly items: readonly Foun
 
 /** `contendedMs` applies while other requests wait for the memory that a search holds. */
 const budget = { ms: 5000, contendedMs: 1000, bytes: 256 * 2 ** 20, heldBytes: 16 * 2 ** 20 }
-/** A broker that still downloads from the archive after 5 s responds with nothing, and is then asked again. */
-const archiveReads = { fetches: 4, waitMs: 25_000 }
+const unreadable = 'the leader cannot read the archive or its disk; its alerts and its log name the cause'
 
 export class Search {
   readonly topic: TopicInfo
@@ -51,7 +50,6 @@ export class Search {
   readonly #scans: PartitionScan[] = []
   /** The search offsets of partitions that are unreachable now. They are copied into the next page's cursor. */
   readonly #unread = new Map<number, number>()
-  #hasArchive = false
   #hasUnread = false
 
   /** Starts a search and fixes the offset range of each partition. Messages that arrive later are not searched. */
@@ -103,10 +101,9 @@ export class Search {
     // that was read later would skip the messages that arrived in between.
     const ends = await at(logEnd)
     const [starts, localStarts] = await Promise.all([at(logStart), at(localStart)])
-    this.#hasArchive = indexes.some(index =>
+    this.#survey.readsArchive = indexes.some(index =>
       (starts!.get(topic.name, index) ?? Infinity) < (localStarts!.get(topic.name, index) ?? 0)
     )
-    if (this.#hasArchive) this.#survey.waitMs = archiveReads.waitMs
     const [sinces, untils] = await Promise.all([at(since), at(until)])
     for (const index of indexes) {
       const found = [starts, ends, sinces, untils].map(offsets => offsets?.get(topic.name, index))
@@ -222,14 +219,15 @@ export class Search {
     let denial: unknown
     const bytes = await this.#survey.attempt(`the messages in partition ${partition}`, async () => {
       try {
-        for (let left = this.#hasArchive ? archiveReads.fetches : 1; left > 0; left--) {
+        for (let left = this.#survey.limits.requests; left > 0; left--) {
           const { errorCode, records } = await fetchPartition(
             await cluster.to(leader),
             name,
             { partition, offset },
             limits
           )
-          checkTopic(name, errorCode, null, 'Read')
+          const isUnreadable = this.#survey.readsArchive && errorCode === ErrorCode.KAFKA_STORAGE_ERROR
+          checkTopic(name, errorCode, isUnreadable ? unreadable : null, 'Read')
           if (endOf(records, offset) > offset) return records
         }
         throw new BrokerError(ErrorCode.OFFSET_NOT_AVAILABLE, `the leader returned nothing from offset ${offset} on`)

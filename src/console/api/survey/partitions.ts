@@ -1,5 +1,5 @@
 /** Reads the offsets and sizes of many partitions with few requests. */
-import { errorName } from '../../../domain/error-code.ts'
+import { ErrorCode, errorName } from '../../../domain/error-code.ts'
 import { byTopic } from '../../../client/cluster/by-topic.ts'
 import type { TopicInfo } from '../../../client/cluster/cluster.ts'
 import { type Isolation, isolationLevels } from '../../../client/cluster/isolation.ts'
@@ -62,11 +62,21 @@ export async function offsetsAt (
   const offsets = new PartitionValues()
   // Brokers withhold the offsets of internal topics.
   await askLeaders(survey, 'the offsets', topics.filter(({ internal }) => !internal), async (led, leader) => {
-    const response = await survey.context.request(listOffsets, 8, {
-      isolationLevel: isolationLevels[isolation],
-      acceptsStale: true,
-      topics: led.map(({ name, partitions }) => ({ name, partitions: partitions.map(index => ({ index, timestamp })) }))
-    }, leader)
+    const ask = async () =>
+      await survey.context.request(listOffsets, 8, {
+        isolationLevel: isolationLevels[isolation],
+        acceptsStale: true,
+        topics: led.map(({ name, partitions }) => ({
+          name,
+          partitions: partitions.map(index => ({ index, timestamp }))
+        }))
+      }, leader)
+    let response = await ask()
+    const isDownloading = (): boolean =>
+      response.topics.flatMap(({ partitions }) => partitions).some(({ errorCode }) =>
+        errorCode === ErrorCode.OFFSET_NOT_AVAILABLE
+      )
+    for (let sent = 1; sent < survey.limits.requests && isDownloading(); sent++) response = await ask()
     for (const { name, partitions } of response.topics) {
       for (const { index, errorCode, offset } of partitions) {
         if (errorCode === 0) offsets.set(name, index, offset)

@@ -13,18 +13,26 @@ import type { RouteContext } from '../../route-context.ts'
 import { notFound } from '../problem.ts'
 import type { Gap } from '../schemas/common.ts'
 
+const localReads = { waitMs: 2000, requests: 1 }
+/** A broker that still downloads from the archive after 5 s responds without a result, and is then asked again. */
+const archiveReads = { waitMs: 25_000, requests: 4 }
 const gapsMax = 20
 
 export class Survey {
   readonly context: RouteContext
   readonly gaps: Gap[] = []
-  /** How long each attempt may take. */
-  waitMs = 2000
+  /** Whether the requests may need downloads from the archive. */
+  readsArchive = false
   /** The brokers that did not respond. They are not asked again, so that their timeouts do not add up. */
   readonly #silent = new Set<number>()
 
   constructor (context: RouteContext) {
     this.context = context
+  }
+
+  /** How long an attempt may take, and how often it may send its request. */
+  get limits (): typeof localReads {
+    return this.readsArchive ? archiveReads : localReads
   }
 
   note (code: string, detail: string): void {
@@ -38,9 +46,10 @@ export class Survey {
   async attempt<T> (what: string, work: () => Promise<T>, broker?: number): Promise<T | undefined> {
     this.context.signal.throwIfAborted()
     if (broker !== undefined && this.#silent.has(broker)) return undefined
-    const timeout = new RingMQError('TIMEOUT', `no response within ${this.waitMs / 1000} s`)
+    const { waitMs } = this.limits
+    const timeout = new RingMQError('TIMEOUT', `no response within ${waitMs / 1000} s`)
     try {
-      return await beforeDeadline(work(), systemClock.monotonicMs() + this.waitMs, timeout)
+      return await beforeDeadline(work(), systemClock.monotonicMs() + waitMs, timeout)
     } catch (error) {
       if (!(error instanceof RingMQError)) throw error
       if (broker !== undefined && (error === timeout || error instanceof ConnectionError)) this.#silent.add(broker)
