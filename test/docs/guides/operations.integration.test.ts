@@ -38,6 +38,20 @@ t.test('one broker', needs('openssl', 'jq'), async t => {
   await followGuide(t, 'docs/operations/thread-addresses.md', ownBrokers)
 })
 
+t.test('tiered storage', async t => {
+  const isReadable = '$ ringmq consume orders\nlamp'
+  await followGuide(t, 'docs/operations/tiered-storage.md', {
+    ...ownBrokers,
+    repeat: /topic describe|^find /,
+    given: { 'An object is missing': '$ rm history/*/*/0/*.log' },
+    outcomes: {
+      'An object is missing': isReadable,
+      'Pause the uploads': isReadable,
+      'Turn it off': "$ find history -name '*.log' | wc -l\n0"
+    }
+  })
+})
+
 t.test('a restore', needs('jq'), async t => {
   await followGuide(t, 'docs/operations/restore.md', { ...ownBrokers, before: noJobsPort })
 })
