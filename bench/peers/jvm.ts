@@ -49,8 +49,9 @@ export async function compileJava (name: string, sources: readonly string[], cla
 }
 
 function pomOf (artifacts: readonly string[]): string {
-  const dependencies = artifacts.map(artifact => artifact.split(':')).map(([group, name, version]) =>
-    `<dependency><groupId>${group}</groupId><artifactId>${name}</artifactId><version>${version}</version></dependency>`
+  const dependencies = artifacts.map(artifact => artifact.split(':')).map(([group, name, version, classifier]) =>
+    `<dependency><groupId>${group}</groupId><artifactId>${name}</artifactId><version>${version}</version>` +
+    `${classifier === undefined ? '' : `<classifier>${classifier}</classifier>`}</dependency>`
   )
   return `<project xmlns="http://maven.apache.org/POM/4.0.0">
   <modelVersion>4.0.0</modelVersion>

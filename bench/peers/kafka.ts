@@ -112,6 +112,8 @@ export interface KafkaOptions {
   readonly javaFlags?: readonly string[]
   /** Its place in a cluster, whose only controller is node 1. By default it is node 1, on free ports. */
   readonly member?: { readonly id: number, readonly port: number, readonly controllerPort: number }
+  /** The class path of plugins. */
+  readonly plugins?: readonly string[]
   /** Whether it runs {@link olderKafkaVersion}. */
   readonly isOlder?: boolean
   /** The port of a ZooKeeper, which an older node then uses instead of KRaft. */
@@ -141,11 +143,12 @@ export async function startKafka (
     listeners = [],
     javaFlags = startScriptFlags,
     member,
+    plugins = [],
     isOlder = false,
     zooKeeperPort
   }: KafkaOptions = {}
 ): Promise<KafkaNode> {
-  const classpath = isOlder ? await olderKafkaClasspath() : await kafkaClasspath()
+  const classpath = [isOlder ? await olderKafkaClasspath() : await kafkaClasspath(), ...plugins].join(':')
   const { id, port, controllerPort } = member ?? { id: 1, port: await freePort(), controllerPort: await freePort() }
   const isKraft = zooKeeperPort === undefined
   const isController = isKraft && id === 1

@@ -20,18 +20,19 @@ t.test('MirrorMaker copies each setting that has an effect in both systems, unle
     'message.format.version',
     'message.timestamp.difference.max.ms',
     'message.downconversion.enable',
-    'remote.storage.enable',
     'confluent.placement.constraints',
     'ringmq.flush'
   ]
   const shared = topicSettings.filter(({ name, idle, reason }) => !idle && !reason && !/^ringmq|throttled/.test(name))
     .map(({ name }) => name)
+  // A target without a store would reject a tiered topic.
+  const tiering = shared.filter(name => /^(remote|local)\./.test(name))
   for (const file of ['from-kafka', 'to-kafka']) {
     const text = readFileSync(join(root, `examples/kafka/${file}.properties`), 'utf8').replaceAll(/\\\n */g, '')
     const excluded = new RegExp(`^${/^config.properties.exclude=(.*)/m.exec(text)![1]}$`)
     t.same(
       [...shared, ...foreign].filter(name => excluded.test(name)),
-      ['message.timestamp.type', 'message.timestamp.before.max.ms', ...foreign]
+      ['message.timestamp.type', 'message.timestamp.before.max.ms', ...tiering, ...foreign]
     )
   }
 })
