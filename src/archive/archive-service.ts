@@ -20,7 +20,7 @@ export const serviceLimits = {
 export interface ArchiveCall<Job extends ArchiveJob = ArchiveJob> {
   readonly job: Job
   readonly request: ArchiveRequests[Job]
-  /** Undefined for the default store of a single broker, which needs no markers. */
+  /** Undefined if the store need not have markers, as the default folder of a single broker. */
   readonly sharers: Sharers | undefined
 }
 
@@ -38,21 +38,32 @@ const jobs: Jobs = { upload, thaw, index: readIndex, remove, announce: async () 
 
 export class ArchiveService implements ArchiveHelper {
   readonly #ports: ArchiveServiceOptions & { readonly store: GuardedStore }
+  readonly #isFolder: boolean
   readonly #markers: Markers
   readonly #slots = new Map(Object.entries(serviceLimits.slots).map(([job, count]) => [job, new Slots(count)]))
 
   constructor (options: ArchiveServiceOptions) {
     const store = new GuardedStore(options)
     this.#ports = { ...options, store }
-    this.#markers = new Markers(store, delayMs => new Promise(resolve => options.later(delayMs, resolve)))
+    this.#isFolder = options.folderRequestsMax !== undefined
+    this.#markers = new Markers(
+      store,
+      this.#isFolder,
+      delayMs => new Promise(resolve => options.later(delayMs, resolve))
+    )
   }
 
   async run<Job extends ArchiveJob> ({ job, request, sharers }: ArchiveCall<Job>): Promise<ArchiveOutcome<Job>> {
     try {
-      if (sharers !== undefined && (job === 'upload' || job === 'announce')) await this.#markers.check(sharers)
+      if (sharers !== undefined && job === 'upload') await this.#markers.check(sharers)
       const result = await this.#inSlot(job, () => jobs[job](this.#ports, request))
-      const isFolder = this.#ports.folderRequestsMax !== undefined
-      if (sharers !== undefined && job === 'upload' && isFolder) await this.#markers.checkAgain(sharers)
+      if (job === 'index') {
+        const { folder, row } = request as ArchiveRequests['index']
+        this.#markers.witness = folder + row.index
+      } else if (sharers !== undefined && job !== 'thaw') {
+        // Uploads and removals succeed in a wrong store too, and a folder may have been unmounted meanwhile.
+        await (this.#isFolder || job === 'announce' ? this.#markers.checkAgain(sharers) : this.#markers.check(sharers))
+      }
       return { result }
     } catch (error) {
       const failure = failureOf(error)

@@ -19,14 +19,18 @@ const folder = 'brokers/'
 const content = Buffer.from('RingMQ checks with these files that its brokers share this store. Do not remove them.\n')
 
 export class Markers {
+  /** The last index that a committed row named and the store had. It identifies the store if the markers are gone. */
+  witness: string | undefined
+  readonly #isFolder: boolean
   readonly #store: Store
   readonly #sleep: (delayMs: number) => Promise<void>
   #pausesLeft = markerLimits.pauses
   #hasPassed = false
   #passing: Promise<void> | undefined
 
-  constructor (store: Store, sleep: (delayMs: number) => Promise<void>) {
+  constructor (store: Store, isFolder: boolean, sleep: (delayMs: number) => Promise<void>) {
     this.#store = store
+    this.#isFolder = isFolder
     this.#sleep = sleep
   }
 
@@ -38,7 +42,7 @@ export class Markers {
     }))
   }
 
-  /** An unmounted network folder leaves a local one in its place, which accepts uploads too. @throws ArchiveError */
+  /** Also writes this broker's marker again if a lifecycle rule, for example, has removed it. @throws ArchiveError */
   async checkAgain (sharers: Sharers): Promise<void> {
     this.#passing = undefined
     await this.check(sharers)
@@ -49,7 +53,7 @@ export class Markers {
     while (!this.#hasPassed) {
       const names = new Set(await Array.fromAsync(this.#store.list(folder), ({ name }) => name))
       const absent = brokers.filter(({ member }) => member !== self && !names.has(folder + member))
-      if (2 * absent.length < brokers.length) this.#hasPassed = true
+      if (2 * absent.length < brokers.length || await this.#hasWitness()) this.#hasPassed = true
       else if (this.#pausesLeft-- > 0) await this.#sleep(markerLimits.pauseMs)
       else {
         throw new ArchiveError(
@@ -61,11 +65,16 @@ export class Markers {
     }
   }
 
+  async #hasWitness (): Promise<boolean> {
+    return this.witness !== undefined && await this.#store.get(this.witness) !== undefined
+  }
+
   async #checkOwn (name: string): Promise<void> {
     const store = this.#store
     if (await store.get(name) !== undefined) return
-    if (this.#hasPassed) {
-      const remedy = 'mount the folder again, or restart the brokers if it was emptied on purpose'
+    // An unmounted network folder leaves a local one in its place, which would accept uploads too.
+    if (this.#isFolder && this.#hasPassed && !await this.#hasWitness()) {
+      const remedy = 'mount the folder again, or create this file if the folder was emptied on purpose'
       throw new ArchiveError('unavailable', `the marker ${store.url}/${name} has vanished; ${remedy}`)
     }
     await store.put(name, [content])

@@ -19,6 +19,7 @@ import { type Clock, systemClock } from '../base/clock.ts'
 import { loggerOptions, openLog, type Logger, type LoggerOptions } from '../base/logging/logger.ts'
 import { createSharedLevel } from '../base/logging/shared-level.ts'
 import { createMetrics, MetricRow, metricRows, metrics } from '../base/metrics/metrics.ts'
+import { realTimers } from '../base/host/real-timers.ts'
 import { cryptoRandom } from '../base/prng.ts'
 import { createTopicMetrics } from '../base/metrics/topic-metrics.ts'
 import { featureRange } from '../base/versions.ts'
@@ -106,6 +107,8 @@ export interface BrokerHooks {
 }
 
 const gateway: ReactorSpec = { type: 'network' }
+/** How long the archive's thread may outlast a stop. */
+const stuckMs = 4000
 
 /** A listener of a running broker. */
 export interface BoundListener {
@@ -330,6 +333,7 @@ export async function startBroker (options: BrokerOptions = {}, hooks: BrokerHoo
             : await closeRuntime(runtime, metricRows(words), hooks.onStopProgress)
           await scans?.close()
           await archive?.close()
+          if (archive?.isEnding) log.logger.warn({}, "the archive's store does not respond; stopping without it")
           await consoleProcess?.close()
           await directory?.close(clean)
           const tookMs = Math.round(systemClock.monotonicMs() - stopMs)
@@ -342,6 +346,8 @@ export async function startBroker (options: BrokerOptions = {}, hooks: BrokerHoo
             )
           }
           await log.close()
+          // Node.js cannot exit while a file operation hangs.
+          if (archive?.isEnding) realTimers.setTimeout(() => archive?.isEnding && hooks.onStuck?.(), stuckMs).unref()
         })()
         return closing
       },

@@ -20,6 +20,7 @@ interface Target {
   readonly endpoint: string | undefined
   /** Whether the environment names a proxy that Node.js does not use. */
   readonly hasUnusedProxy: boolean
+  readonly credentials?: Readonly<Record<string, string>> | undefined
 }
 
 /** Errors with a status from 400 to 499 that a retry can overcome. The client corrects its clock after the last one. */
@@ -46,6 +47,10 @@ const lockPhrases = /object lock|WORM protected|retention (policy|period)|under 
 
 export const statusOf = (error: S3Error): number => error.$metadata?.httpStatusCode ?? error.statusCode ?? 0
 
+/** A server may quote the request's key or token. A very short value would also match parts of ordinary words. */
+const withoutCredentials = (text: string, { credentials = {} }: Target): string =>
+  Object.values(credentials).reduce((text, value) => value.length < 8 ? text : text.replaceAll(value, '***'), text)
+
 /**
  * Only a result with the problem `unreachable` is worth a retry.
  * @param action  completes "cannot …"
@@ -54,7 +59,7 @@ export function explainS3Error (cause: S3Error, action: string, target: Target):
   const { name, message, code = '', $metadata, $response } = cause
   const { bucket, region } = target
   const endpoint = valueWithoutSecrets(target.endpoint ?? `Amazon S3 in ${region}`)
-  const [status, detail] = [statusOf(cause), message.split('\n')[0] || code]
+  const [status, detail] = [statusOf(cause), withoutCredentials(message.split('\n')[0]!, target) || code]
   const because = (reason: string) => [`cannot ${action}: ${reason}`, { cause }] as const
   const failure = (problem: BackupProblem, reason: string) => new BackupError(problem, ...because(reason))
 

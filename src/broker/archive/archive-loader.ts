@@ -1,6 +1,5 @@
 /** Loads a thread's support for tiered topics when a partition, the controller or the broker's marker first needs it. */
 import type { RunArchiveJob } from '../../archive/requests.ts'
-import { isTiered } from '../../config/tiering.ts'
 import { RateLimitedLogger } from '../../net/rate-limited-logger.ts'
 import type { ArchiveSupport, ArchiveSupportOptions } from './archive-support.ts'
 import type { OpenArchive } from './open-archive.ts'
@@ -12,8 +11,6 @@ export class ArchiveLoader {
   readonly #open: () => Promise<OpenArchive>
   readonly #warnings: RateLimitedLogger
   #loading: Promise<ArchiveSupport | undefined> | undefined
-  #revision: object | undefined
-  #hasTieredTopic = false
   support: ArchiveSupport | undefined
 
   constructor (options: ArchiveSupportOptions, open: () => Promise<OpenArchive>) {
@@ -37,13 +34,8 @@ export class ArchiveLoader {
 
   /** Call it once a second on one thread. The other brokers need this one's marker even if it has no tiered replica. */
   announce (): void {
-    const metadata = this.#options.metadata()
-    if (this.#options.init.config.archiveStore === '' || metadata === undefined) return
-    if (metadata.revision !== this.#revision) {
-      this.#revision = metadata.revision
-      this.#hasTieredTopic = Iterator.from(metadata.topics()).some(({ config }) => isTiered(config))
-    }
-    if (this.#hasTieredTopic) this.load().then(support => support?.announce())
+    const { init: { config }, metadata } = this.#options
+    if (config.archiveStore !== '' && metadata()?.hasSeenTiering) this.load().then(support => support?.announce())
   }
 
   async close (): Promise<void> {

@@ -42,7 +42,9 @@ export class ArchiveSupport {
   readonly #coldFiles: ColdFiles
   readonly #warnings: RateLimitedLogger
   #announceAt = -Infinity
-  #announcements = 0
+  #failedAnnouncements = 0
+  /** The live brokers at the last successful announcement. */
+  #announcedTo: string | undefined
   #isClosed = false
 
   constructor (options: ArchiveSupportOptions, helper: ArchiveHelper) {
@@ -72,15 +74,16 @@ export class ArchiveSupport {
     return outcome
   }
 
-  /** Writes this broker's marker and looks for the others', unless that has succeeded or a retry is not due. */
+  /** Writes this broker's marker and looks for the others'. It does so again for each broker that joins or returns. */
   async announce (): Promise<void> {
-    const { clock } = this.#options
-    if (clock.monotonicMs() < this.#announceAt) return
+    const { clock, metadata } = this.#options
+    const live = metadata()?.live.map(({ member }) => member).join()
+    if (live === this.#announcedTo || clock.monotonicMs() < this.#announceAt) return
     this.#announceAt = Infinity
     const { failure } = await this.run('announce', null)
-    if (failure !== undefined) {
-      this.#announceAt = clock.monotonicMs() + backOffMs(announceBackOff, ++this.#announcements)
-    }
+    this.#announcedTo = failure === undefined ? live : undefined
+    this.#failedAnnouncements = failure === undefined ? 0 : this.#failedAnnouncements + 1
+    this.#announceAt = clock.monotonicMs() + backOffMs(announceBackOff, this.#failedAnnouncements)
   }
 
   async close (): Promise<void> {
@@ -105,11 +108,11 @@ export class ArchiveSupport {
     const unavailable = (message: string): ArchiveOutcome<Job> => ({ failure: { problem: 'unavailable', message } })
     if (this.#isClosed) return unavailable('the broker is stopping')
     if (archiveUrlOf(config) === undefined) return unavailable('this broker lacks the setting archive.store')
+    // Brokers write their markers only once they have seen a tiered topic.
+    const needsMarkers = config.archiveStore !== '' && (job === 'upload' || metadata()?.hasSeenTiering)
     const brokers = metadata()?.cluster.brokers.map(({ member, name }) => ({ member, name })) ?? []
-    if (brokers.length === 0 && job === 'upload') return unavailable("the cluster's brokers are not known yet")
-    const sharers = config.archiveStore === '' || brokers.length === 0
-      ? undefined
-      : { self: membership.member, brokers }
+    if (needsMarkers && brokers.length === 0) return unavailable("the cluster's brokers are not known yet")
+    const sharers = needsMarkers ? { self: membership.member, brokers } : undefined
     return await this.#helper.run({ job, request, sharers })
       .catch((error: Error) => unavailable(`the archive's thread has failed: ${error.message}`))
   }

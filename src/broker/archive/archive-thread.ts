@@ -12,9 +12,11 @@ import type { HelperSetup } from './archive-job.ts'
 
 const callsMax = 100_000
 /** A thread cannot end while one of its file operations hangs, so a stop waits only this long for it. */
-const closeMsMax = 500
+const closeMsMax = 1000
 
 export class ArchiveThread implements ArchiveHelper {
+  /** Whether the thread has been told to end, and has not yet. */
+  isEnding = false
   readonly #setup: HelperSetup
   readonly #pool: Offload
 
@@ -32,6 +34,7 @@ export class ArchiveThread implements ArchiveHelper {
 
   async close (): Promise<void> {
     const late = new Promise(resolve => realTimers.setTimeout(resolve, closeMsMax).unref())
-    await Promise.race([this.#pool.close(), late])
+    this.isEnding = true
+    await Promise.race([this.#pool.close().then(() => (this.isEnding = false)), late])
   }
 }

@@ -13,6 +13,7 @@ import {
   type PartitionImage,
   type TopicImage
 } from '../../actors/controller/messages.ts'
+import { isTiered } from '../../config/tiering.ts'
 import { ErrorCode } from '../../domain/error-code.ts'
 import type { MemberId, NodeId, TopicId } from '../../base/ids.ts'
 import { isInternal } from '../../domain/internal-topics.ts'
@@ -37,6 +38,8 @@ export class MetadataCache {
   ready = false
   /** Whether this broker has learned of an active controller since its start. Until then, the metadata may be old. */
   hasSeenController = false
+  /** Whether any topic has been tiered since the start, however briefly. */
+  hasSeenTiering = false
   /** A marker object that is replaced whenever the metadata changes, so that derived caches can tell they are stale. */
   revision: object = {}
 
@@ -122,6 +125,7 @@ export class MetadataCache {
     }
     this.#byName.set(topic.name, topic)
     this.#byId.set(topic.id, topic)
+    this.hasSeenTiering ||= isTiered(topic.config)
   }
 
   #setCluster (cluster: ClusterImage): void {

@@ -1,0 +1,183 @@
+/** The slots, deadlines and markers of the archive's service, in virtual time. */
+import { setImmediate as nextTurn } from 'node:timers/promises'
+import t from 'tap'
+import {
+  type ArchiveCall,
+  ArchiveService,
+  type ArchiveServiceOptions,
+  serviceLimits
+} from '../../src/archive/archive-service.ts'
+import { storeLimits } from '../../src/archive/guarded-store.ts'
+import { putDocument } from '../../src/backup/objects.ts'
+import type { Store } from '../../src/backup/stores/store.ts'
+import { systemClock } from '../../src/base/clock.ts'
+import { createMetrics, MetricRow, metrics } from '../../src/base/metrics/metrics.ts'
+import { seededRandom } from '../../src/base/prng.ts'
+import { MemoryDisk } from '../../src/disk/memory-disk.ts'
+import { MemoryStore } from '../backup/memory-store.ts'
+
+const requests = {
+  announce: null,
+  upload: { folder: 't/0/', segments: [], start: 0 },
+  index: { folder: 't/0/', row: { index: 'absent.json' } },
+  remove: { folder: 't/' }
+}
+
+function open (
+  store: Store,
+  { self = 1, members = [1], ...options }: Partial<ArchiveServiceOptions> & { self?: number, members?: number[] } = {}
+) {
+  const timers = new Set<{ at: number, callback: () => void }>()
+  const row = new MetricRow(createMetrics(1), 0)
+  let now = 0
+  const service = new ArchiveService({
+    openStore: async () => store,
+    clusterId: 'c',
+    later: (delayMs, callback) => {
+      const timer = { at: now + delayMs, callback }
+      timers.add(timer)
+      return () => timers.delete(timer)
+    },
+    metrics: row,
+    disk: new MemoryDisk(systemClock),
+    random: seededRandom(1),
+    clock: systemClock,
+    ...options
+  })
+  const sharers = { self, brokers: members.map(member => ({ member, name: `b${member}` })) }
+  /** Returns `ok` or the failure, without letting time pass. */
+  const start = async (job: keyof typeof requests, request: unknown = requests[job]): Promise<string> => {
+    const { failure } = await service.run({ job, request, sharers } as ArchiveCall)
+    return failure === undefined ? 'ok' : `${failure.problem}: ${failure.message}`
+  }
+  const settle = async (): Promise<void> => {
+    for (await nextTurn(); timers.size > 0; await nextTurn()) {
+      const timer = [...timers].reduce((first, other) => other.at < first.at ? other : first)
+      timers.delete(timer)
+      now = timer.at
+      timer.callback()
+      service.checkInvariants()
+    }
+  }
+  const run = async (job: keyof typeof requests): Promise<string> => (await Promise.all([start(job), settle()]))[0]
+  return { service, start, settle, run, now: () => now, requestCount: () => row.sum(metrics.archiveRequests) }
+}
+
+/** Returns a store in which one operation hangs until the test ends each call. */
+function hanging (operation: 'get' | 'remove') {
+  const store: Store = new MemoryStore()
+  const calls: Array<{ name: string, signal: AbortSignal | undefined, end: () => void }> = []
+  store[operation] = (name, signal) =>
+    new Promise<undefined>(resolve => calls.push({ name, signal, end: () => resolve(undefined) }))
+  return { store, calls }
+}
+
+const members = [1, 2, 3]
+
+t.test('a broker uploads only to a store that has the markers of a majority', async t => {
+  const shared = new MemoryStore()
+  const [first, second] = [open(shared, { members }), open(shared, { members, self: 2 })]
+  const stray = open(new MemoryStore(), { members, self: 3 })
+  t.match(await first.run('upload'), /^unshared: .*no marker of b2, b3;/)
+  t.equal(await second.run('announce'), 'ok')
+  t.equal(await first.run('upload'), 'ok')
+  t.match(await stray.run('upload'), /^unshared: .*no marker of b1, b2;/)
+  t.match(await stray.run('remove'), /^unshared/, 'a removal from another store does not count')
+  t.match(await stray.run('index'), /^unshared/, 'an object in another store is not called missing')
+  t.match(await first.run('index'), /^missing/)
+  const count = first.requestCount()
+  await first.run('upload')
+  t.equal(first.requestCount(), count, 'success is remembered')
+  t.match(await open(shared, { members: [1, 4, 5] }).run('upload'), /^unshared/, 'removed brokers do not count')
+  t.match(await open(shared, { members: [1, 2, 4, 5] }).run('upload'), /^unshared/, 'half is not enough')
+})
+
+t.test('the first broker waits for the markers of the others', async t => {
+  const store = new MemoryStore()
+  const first = open(store, { members })
+  const upload = first.start('upload')
+  await nextTurn()
+  await open(store, { members, self: 2 }).run('announce')
+  await first.settle()
+  t.equal(await upload, 'ok')
+})
+
+t.test('no upload counts while a folder is unmounted', async t => {
+  const store = new MemoryStore()
+  const { run } = open(store, { folderRequestsMax: 4 })
+  t.equal(await run('upload'), 'ok')
+  const mounted = [...store.objects]
+  store.objects.clear()
+  for (const attempt of ['first', 'next']) t.match(await run('upload'), /^unavailable: .*mount the folder/, attempt)
+  t.match(await run('remove'), /^unavailable/)
+  for (const entry of mounted) store.objects.set(...entry)
+  t.equal(await run('upload'), 'ok')
+})
+
+t.test('uploads go on after a tidy-up has removed the markers', async t => {
+  const store = new MemoryStore()
+  const row = { index: 'row.json' }
+  await putDocument(store, 'c/row.json', { row, chunks: [] })
+  const restarted = open(store, { members, folderRequestsMax: 4 })
+  await restarted.start('index', { folder: '', row })
+  t.equal(await restarted.run('upload'), 'ok', 'the index of a row identifies the store')
+  store.objects.delete('c/brokers/1')
+  t.equal(await restarted.run('announce'), 'ok')
+  t.equal(await open(store, { members, self: 2 }).run('upload'), 'ok', 'a broker without rows finds the new marker')
+})
+
+t.test('a marker that the store has dropped is written again', async t => {
+  const store = Object.assign(new MemoryStore(), { put: async () => {} }) as Store
+  const { run } = open(store)
+  t.match(await run('announce'), /^unverified/)
+  store.put = MemoryStore.prototype.put
+  t.equal(await run('announce'), 'ok')
+})
+
+t.test('a store that cannot be opened is tried again', async t => {
+  const store = new MemoryStore()
+  const attempts = [() => Promise.reject(new Error('no bucket')), () => new Promise<Store>(() => {}), async () => store]
+  const { run } = open(store, { openStore: () => attempts.shift()!() })
+  t.equal(await run('remove'), 'unavailable: no bucket')
+  t.match(await run('remove'), /^unavailable: .*did not end/)
+  t.same([await run('remove'), await run('remove')], ['ok', 'ok'])
+})
+
+t.test('jobs on a hung store begin in order, end in bounded time, and hold up no other kind', async t => {
+  const { store, calls } = hanging('get')
+  const { service, start, settle, now } = open(store)
+  const jobs = Array.from({ length: 50 }, (_, index) => start('index', { folder: '', row: { index } }))
+  t.same(await service.run({ job: 'remove', request: requests.remove, sharers: undefined }), {
+    result: { isComplete: true }
+  })
+  t.equal(calls.length, serviceLimits.slots.index)
+  await settle()
+  t.same(calls.map(({ name }) => name), calls.map((_, index) => `c/${index}`))
+  t.ok(calls.every(({ signal }) => signal!.aborted))
+  t.match(await jobs[0], /^unavailable: a request to memory\/c did not end/)
+  t.match(await jobs[49], /^unavailable: .*busy/)
+  t.ok(now() <= serviceLimits.waitMs + storeLimits.requestMs)
+})
+
+t.test('retries do not pile up on a hung folder, and its writes leave room for reads', async t => {
+  const { store, calls } = hanging('remove')
+  await store.put('c/t/object', [])
+  const { run, start } = open(store, { folderRequestsMax: 4 })
+  await run('announce')
+  for (let retry = 0; retry < 10; retry++) await run('remove')
+  t.equal(calls.length, 2)
+  t.match(await start('index'), /^missing/)
+  for (const { end } of calls) end()
+  await nextTurn()
+  t.equal(calls.length, 2, 'requests that were given up are never sent')
+  store.remove = MemoryStore.prototype.remove
+  t.equal(await run('remove'), 'ok')
+})
+
+t.test('closing ends running and waiting jobs at once', async t => {
+  const { service, start } = open(hanging('get').store)
+  const jobs = Array.from({ length: 10 }, () => start('index'))
+  await nextTurn()
+  await service.close()
+  t.same([...new Set(await Promise.all(jobs))], ['unavailable: the broker is stopping'])
+})
