@@ -64,10 +64,10 @@ export const segmentsIn = (dataDir: string, topicId: string, partition = 0): Arr
     bytes: statSync(join(dataDir, path), { throwIfNoEntry: false })?.size ?? 0
   }))
 
-/** Creates a topic with one partition, and returns its id. */
+/** Creates a topic with one partition, and returns its id as the names of folders have it. */
 export async function createTiered (client: RingMQ, name: string, replicas = 1, config = {}): Promise<string> {
   await client.admin().createTopic({ name, partitions: 1, replicas, config: { ...tiered, ...config } })
-  return (await client.admin().getTopicInfo(name)).id
+  return (await client.admin().getTopicInfo(name)).id.replaceAll('-', '')
 }
 
 /** Waits until these brokers hold no file of partition 0 with the offset. */
