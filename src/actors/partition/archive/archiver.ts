@@ -164,6 +164,8 @@ export class Archiver {
   #endSegment ({ local, isPaused }: ArchiveConfig, out: Outbox, now: number): void {
     const { log } = this.#parts.replica
     const active = log.segments.at(-1)!
+    // A log that was busy when its segment ended would close it only with the next write.
+    if (active.base > log.closedEnd && active.size === 0) return log.endSegment(out)
     if (isPaused || active.base > log.closedEnd || log.skipHidden(active.base) === log.logEndOffset) return
     const isInTheWay = this.space.isShort && active.size > archiveSpaceLimits.floorBytes / 32
     // Messages with old timestamps must not end a segment every second.
