@@ -148,6 +148,8 @@ export class GroupView {
   start = 0
   /** The highest log start that any replica has begun to save, or any entry has set. */
   removedEnd = 0
+  /** Whether it may have an archive. The archive's judge then decides which starts of logs count for `removedEnd`. */
+  isTiered = false
   /** In a restored cluster, the end of the batches that came from the backup. */
   restoredEnd = 0
 

@@ -16,7 +16,15 @@ import type {
 import type { JobDeleted, JobHeld, JobsEnded, JobsStored, OwnJobStored, TubePaused } from './job-observations.ts'
 import type { Entry, GroupView, Moving, ReplicaView } from './group-view.ts'
 import type { Assigned, Commit, FetchedOffset, Joined } from './group-observations.ts'
-import type { Asked, EndTold, EpochEndTold, FetchSeen, SessionSeen, StartTold } from './offset-observations.ts'
+import type {
+  Asked,
+  EndTold,
+  EpochEndTold,
+  FetchSeen,
+  SessionSeen,
+  StartTold,
+  TimeFound
+} from './offset-observations.ts'
 import type { IdentityGiven, ProducerStopped, LastStableOffsetSeen, Transaction } from './transaction-observations.ts'
 import type {
   AttemptEnded,
@@ -130,6 +138,7 @@ export interface Invariant {
   startTold?(group: GroupView, told: StartTold): void
   endTold?(group: GroupView, told: EndTold): void
   epochEndTold?(group: GroupView, told: EpochEndTold): void
+  timeFound?(group: GroupView, found: TimeFound): void
   fetchSeen?(group: GroupView, seen: FetchSeen): void
   sessionSeen?(group: GroupView, seen: SessionSeen): void
   outOfRange?(group: GroupView, asked: Asked, position: number): void

@@ -7,6 +7,7 @@ import { BatchesWereWritten } from './invariants/batches-were-written.ts'
 import { BodyThere } from './invariants/body-there.ts'
 import { CancelledAtOnce } from './invariants/cancelled-at-once.ts'
 import { ChildrenFirst } from './invariants/children-first.ts'
+import { ColdEqualsLocal } from './invariants/cold-equals-local.ts'
 import { RelocationEnds } from './invariants/relocation-ends.ts'
 import { CommittedIsDurable } from './invariants/committed-is-durable.ts'
 import { CommittedNeverLost } from './invariants/committed-never-lost.ts'
@@ -139,6 +140,7 @@ export function invariants (violate: Violate, promises: Promises): readonly Inva
     new PositionsStayInRange(violate),
     new EndsAreVisible(violate),
     new FetchesSkipNothing(violate),
+    new ColdEqualsLocal(violate),
     new NoFalseDivergence(violate),
     new ReadersComeToRest(violate),
     new WatchesMissNothing(violate),

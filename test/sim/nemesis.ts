@@ -7,6 +7,7 @@ import { dateFaults } from './faults/date-faults.ts'
 import { groupFaults } from './faults/group-faults.ts'
 import { machineFaults } from './faults/machine-faults.ts'
 import { networkFaults } from './faults/network-faults.ts'
+import { storeFaults } from './faults/store-faults.ts'
 import { threadFaults } from './faults/thread-faults.ts'
 
 export type { FaultKind } from './faults/fault-kind.ts'
@@ -15,7 +16,7 @@ export const faultKinds: readonly FaultKind[] = [...machineFaults, ...networkFau
 
 /** @throws Error  there is no fault of that name */
 export function faultKindOf (name: string): FaultKind {
-  const kinds = [...faultKinds, ...compactionFaults, ...dateFaults, ...groupFaults, ...threadFaults]
+  const kinds = [...faultKinds, ...compactionFaults, ...dateFaults, ...groupFaults, ...storeFaults, ...threadFaults]
   const kind = kinds.find(kind => kind.name === name)
   if (kind === undefined) throw new Error(`there is no fault ${name}`)
   return kind

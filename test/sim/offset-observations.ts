@@ -27,6 +27,14 @@ export interface StartTold extends Asked {
   readonly offset: number
 }
 
+/** The response to a search by time. */
+export interface TimeFound extends Asked {
+  readonly timestamp: number
+  readonly committedOnly: boolean
+  /** -1 if no message is that new. */
+  readonly offset: number
+}
+
 export interface FetchSeen extends Asked {
   readonly position: number
   readonly committedOnly: boolean

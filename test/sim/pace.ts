@@ -7,6 +7,7 @@ import { paddingPace } from '../../src/log/writing/padding.ts'
 import { livenessPace } from '../../src/net/peers/liveness.ts'
 import { gatheringPace } from '../../src/replica/pacing/broker-speed.ts'
 import { trimmingLimits } from '../../src/replica/log-trimming.ts'
+import { paceArchive } from './archive/archive-pace.ts'
 import { paceBackups } from './backups/backup-pace.ts'
 import { paceCompaction } from './compaction-pace.ts'
 import { paceGroups } from './groups/group-pace.ts'
@@ -35,6 +36,7 @@ export function pace (world: World, brokers: readonly SimBroker[], shape: Shape)
     adjust(keptRuns, { newest: runs, longest: runs }),
     adjust(gatheringPace, world.random('gathering-pace').next() < 0.5 ? { bytesMax: 1024, lateMs: 2, barMs: 500 } : {}),
     adjust(paddingPace, world.random('padding').next() < 0.5 ? { unitBytes: 512, unitMsMax: 5000 } : {}),
+    paceArchive(shape.archive),
     paceBackups(shape.backups),
     paceGroups(world, brokers, shape.groupProtocols),
     pacePending(world, shape),

@@ -74,6 +74,8 @@ export function shapeLine (shape: Shape): string {
       shape.groupProtocols === undefined ? '' : `${JSON.stringify(shape.groupProtocols)}, `
     }${shape.endless === undefined ? '' : `endless ${JSON.stringify(shape.endless)}, `}${
       shape.threads === undefined ? '' : `threads ${JSON.stringify(shape.threads)}, `
+    }${
+      shape.archive === undefined ? '' : `archive ${JSON.stringify(shape.archive)}, `
     }client ${clientLatencyMs} ms, disk ${diskMs} ms, links ${weather.latencyMs} ms`
 }
 
@@ -135,6 +137,7 @@ export function problemOf ({ seed, shape, outcome, error, tookMs }: SeedResult):
  */
 const replicatedCode = [
   'actors',
+  'archive',
   'backup',
   'disk',
   'log',

@@ -3,7 +3,7 @@
  *
  * `npm run sim -- [--seed N] [--count N] [--trace [--from SECONDS]] [--mutation NAME] [--scenario NAME]
  * [--compaction | --journal | --workflows | --offsets | --backups | --groups | --endless | --clocks | --moves |
- * --threads]`
+ * --threads | --archive]`
  */
 import { parseArgs } from 'node:util'
 import { mutationOf } from './mutations/all.ts'
@@ -20,6 +20,7 @@ const { values } = parseArgs({
     from: { type: 'string', default: '0' },
     mutation: { type: 'string' },
     scenario: { type: 'string' },
+    archive: { type: 'boolean', default: false },
     backups: { type: 'boolean', default: false },
     clocks: { type: 'boolean', default: false },
     compaction: { type: 'boolean', default: false },

@@ -1,4 +1,5 @@
 /** The shapes that an option selects in place of the general one. */
+import { archiveShapeOf } from './archive/archive-shape.ts'
 import { backupShapeOf } from './backups/backup-shape.ts'
 import { compactedShapeOf } from './compaction-shape.ts'
 import { denseShapeOf } from './dense-shape.ts'
@@ -29,6 +30,8 @@ export interface ShapeOptions {
   readonly moves?: boolean | undefined
   /** Whether the seed is a short one in which partitions move between the threads of their brokers. */
   readonly threads?: boolean | undefined
+  /** Whether the seed is a short one with a tiered topic. */
+  readonly archive?: boolean | undefined
 }
 
 export const shapes = {
@@ -41,7 +44,8 @@ export const shapes = {
   endless: endlessShapeOf,
   clocks: clocksShapeOf,
   moves: movesShapeOf,
-  threads: threadsShapeOf
+  threads: threadsShapeOf,
+  archive: archiveShapeOf
 }
 type ShapeName = keyof typeof shapes
 export const shapeNameOf = (options: ShapeOptions): ShapeName | undefined =>

@@ -3,10 +3,12 @@
  * daemon's own program (src/broker/reactor.ts) with this world's ports in place of the system's.
  */
 import { createLinkWindows } from '../../src/replica/catch-up/link-window.ts'
+import { ArchiveService } from '../../src/archive/archive-service.ts'
+import { ArchiveSupport } from '../../src/broker/archive/archive-support.ts'
 import { formatAddress } from '../../src/base/address.ts'
 import { brokerConfig, type BrokerConfig } from '../../src/config/config.ts'
 import { listenersOf } from '../../src/config/listeners.ts'
-import { createMetrics } from '../../src/base/metrics/metrics.ts'
+import { createMetrics, type Metric, MetricRow, metricRows } from '../../src/base/metrics/metrics.ts'
 import { createShares } from '../../src/base/fair-share.ts'
 import { createLoadBoard } from '../../src/runtime/threads/load-board.ts'
 import { createConnectionCounts } from '../../src/runtime/threads/connection-counts.ts'
@@ -52,9 +54,11 @@ import type { ActorSpec, Placer } from '../../src/runtime/program.ts'
 import type { Scheduler } from '../../src/runtime/actors/scheduler.ts'
 import { SecurityFiles } from '../../src/security/security-files.ts'
 import { FaultyDisk } from '../disk/faulty-disk.ts'
+import type { Bucket } from './archive/bucket.ts'
 import { BrokerClock } from './broker-clock.ts'
 import type { Accept, ClientNetwork, ServerSocket } from './client-network.ts'
 import { DiskFaults } from './disk-faults.ts'
+import type { StoreFault } from './faults/store-faults.ts'
 import { Incarnation } from './incarnation.ts'
 import type { PeerNetwork } from './peer-network.ts'
 import { simLogger } from './sim-logger.ts'
@@ -98,6 +102,8 @@ export interface SimBrokerOptions {
   readonly threads?: ThreadsShape | undefined
   /** Opens the store for one run of a broker that restores a backup. */
   readonly openStore?: (incarnation: Incarnation) => Store
+  /** The archive's store, in a run with tiered topics. */
+  readonly bucket?: Bucket | undefined
 }
 
 export function raftAddress (broker: number): string {
@@ -112,6 +118,7 @@ export class SimBroker {
   readonly compactionFaults = { lateCleaners: 0, copyShareMax: Infinity }
   /** The number of faults that lose all Raft messages from and to it. */
   raftCuts = 0
+  readonly storeFaults: StoreFault[] = []
   disk: FaultyDisk
   incarnation: Incarnation | undefined
   runtime: Placer & { close(): Promise<boolean> } | undefined
@@ -125,7 +132,9 @@ export class SimBroker {
   readonly #random: RandomSource
   readonly #zones: ZoneTable | undefined
   readonly #openStore: SimBrokerOptions['openStore']
+  readonly #bucket: Bucket | undefined
   #config: BrokerConfig
+  #init: ReactorInit | undefined
   #directory: DataDirectory | undefined
   /** The run that was told to stop. Its start fails if it has not finished, which is no reason to start again. */
   #stopping: Incarnation | undefined
@@ -138,6 +147,7 @@ export class SimBroker {
     this.#threads = options.threads
     this.#threadRandom = world.random(`threads-${number}`)
     this.#openStore = options.openStore
+    this.#bucket = options.bucket
     this.number = number
     this.#world = world
     this.#clients = clients
@@ -173,6 +183,11 @@ export class SimBroker {
     const accepts = this.#accepts
     if (accepts.length < 2) return accepts[0]
     return (handle, remote) => accepts[this.#below(accepts.length)]!(handle, remote)
+  }
+
+  /** Returns the sum of a metric over the threads of its last run. */
+  metric (metric: Metric): number {
+    return metricRows(this.#init!.metrics).reduce((sum, row) => sum + row.sum(metric), 0)
   }
 
   // ---- what happens to it
@@ -374,7 +389,9 @@ export class SimBroker {
   }
 
   async #startRuntime (incarnation: Incarnation, init: ReactorInit): Promise<NonNullable<SimBroker['runtime']>> {
-    const program = reactorProgram(() => this.#ports(incarnation), async () => simSecurity)
+    this.#init = init
+    const archive = this.#archiveService(incarnation, init)
+    const program = reactorProgram(() => this.#ports(incarnation, archive), async () => simSecurity)
     const common = { program, init, scheduler: this.#scheduler(incarnation), actorsMax, limits: { asksMax } }
     if (this.#threads === undefined) {
       const runtime = await LocalRuntime.start({ ...common, gateway: { type: 'network' } })
@@ -392,6 +409,19 @@ export class SimBroker {
     return await startThreads({ ...common, world, incarnation, shape, random, onRequest })
   }
 
+  /** All threads share it, like the helper thread that it stands for. */
+  #archiveService (incarnation: Incarnation, init: ReactorInit): ArchiveService {
+    return new ArchiveService({
+      openStore: async () => this.#bucket!.open(incarnation, this.storeFaults),
+      clusterId: init.broker.clusterId,
+      later: (delayMs, callback) => this.#later(incarnation, delayMs, callback),
+      metrics: new MetricRow(init.metrics, 0),
+      disk: this.disk,
+      random: this.#random,
+      clock: this.clock
+    })
+  }
+
   #below (end: number): number {
     return Math.floor(this.#threadRandom.next() * end)
   }
@@ -404,7 +434,7 @@ export class SimBroker {
     }
   }
 
-  #ports (incarnation: Incarnation): ReactorPorts {
+  #ports (incarnation: Incarnation, archive: ArchiveService): ReactorPorts {
     const later = (delayMs: number, callback: () => void): () => void => this.#later(incarnation, delayMs, callback)
     return {
       clock: this.clock,
@@ -446,6 +476,10 @@ export class SimBroker {
       pendingJobs: async () => PendingJobs,
       shareGroups: async () => ShareGroups,
       schedules: async () => Schedules,
+      openArchive: async () => ({
+        Support: ArchiveSupport,
+        helper: { run: call => archive.run(call).finally(() => archive.checkInvariants()), close: async () => {} }
+      }),
       every: (periodMs, callback) => {
         let cancel = (): void => {}
         const again = (): void => {

@@ -9,6 +9,9 @@ import { metadataTopicId } from '../../src/actors/controller/options.ts'
 import { groupsTopic, internalReplicas, jobsTopic, transactionsTopic } from '../../src/domain/internal-topics.ts'
 import { firstFeatureLevel } from '../../src/base/versions.ts'
 import { check } from '../cluster/checker.ts'
+import { ArchiveJudge } from './archive/archive-judge.ts'
+import { cacheSlots } from './archive/archive-pace.ts'
+import { runArchive } from './archive/archive-run.ts'
 import { Backups } from './backups/backups.ts'
 import { outputTopic } from './clients/caller.ts'
 import { skewMsOf } from './broker-clock.ts'
@@ -123,6 +126,7 @@ export class Simulation {
   readonly #journalCounts: JournalCounts = [0, 0, 0, 0, 0]
   readonly #endless: Endless | undefined
   readonly #moves: ThreadMoves | undefined
+  readonly #archive: ArchiveJudge | undefined
   #backups: Backups | undefined
   #direct: ((client: SimClient) => void) | undefined
   #offsets = 0
@@ -143,6 +147,7 @@ export class Simulation {
     const hasDate = scenario !== undefined || shape.ages || shape.threads?.isCalm === true ||
       (shape.sparse ?? shape.backups ?? shape.groupProtocols ?? shape.endless) !== undefined ||
       (shape.delays ?? shape.jobs ?? shape.transactions ?? shape.compaction ?? shape.workflows) !== undefined
+    const archive = this.#archive = shape.archive && new ArchiveJudge(world, shape)
     this.brokers = numbers.map(number => new SimBroker({
       number,
       world,
@@ -151,14 +156,15 @@ export class Simulation {
       founders,
       config: { ...shape.workflows && { logClockJumpWaitMs: deletionWaitMs }, ...shape.config },
       lowered: shape.compaction === undefined && shape.backups?.pipelines.includes('reminders') !== true
-        ? {}
+        ? { ...shape.archive && { archiveCacheBytes: cacheSlots * shape.archive.chunkBytes } }
         : { performanceMaxBatchBytes: copyMessageBytes },
       diskMs: shape.diskMs,
       hasDate,
+      bucket: archive?.bucket,
       threads: shape.threads,
       zones: zoneTableOf(shape.workflows?.zoneHours[number - 1])
     }))
-    this.#watch = new Watch(world, this.brokers, shape, this.#nemesis)
+    this.#watch = new Watch(world, this.brokers, shape, this.#nemesis, archive && [archive])
     clients.watch = this.#watch.responses
     this.#ledgerOptions = {
       // The leader's own word counts where there is nobody else, and never will be.
@@ -278,7 +284,9 @@ export class Simulation {
 
   #runGroups (): Outcome {
     const stage = new Stage(this.#field('stage'), this.shape, this.#watch, this.#nemesis)
-    runGroups(stage, this.#ledger, target => this.#haveFaults(undefined, target))
+    const haveFaults = this.#haveFaults.bind(this, undefined)
+    if (this.#archive === undefined) runGroups(stage, this.#ledger, haveFaults)
+    else runArchive(stage, this.#archive, this.#ledger, haveFaults)
     this.#endless?.finish()
     return { ...this.#outcome([], 0), counts: stage.counts }
   }

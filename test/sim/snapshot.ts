@@ -21,8 +21,9 @@ export function configurationsIn (snapshot: Uint8Array): readonly ConfigurationE
 /** What the owner of the replica has kept, its form first; none: it has none. */
 export function ownerIn (snapshot: Uint8Array): readonly unknown[] {
   const owner = decode<GroupSnapshot>(snapshot)[2]
-  const fields = owner.length === 0 ? [] : decode<readonly unknown[]>(owner)
-  return fields[0] === 'partition-4' ? decode(fields.at(-1) as Uint8Array) : fields
+  let fields = owner.length === 0 ? [] : decode<readonly unknown[]>(owner)
+  while (fields[0] === 'partition-4' || fields[0] === 'partition-6') fields = decode(fields.at(-1) as Uint8Array)
+  return fields
 }
 
 /** Returns the state that a partition would restore. */

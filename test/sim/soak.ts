@@ -4,7 +4,7 @@
  *
  * `npm run trial soak -- [--minutes M] [--seeds N] [--workers N] [--out FOLDER] [--first SEED]
  * [--compaction | --journal | --workflows | --offsets | --backups | --groups | --endless | --clocks | --moves |
- * --threads]`
+ * --threads | --archive]`
  *
  * It ends after M minutes or N new seeds, whichever comes first; without either, after ten minutes. The last options
  * select the shapes that docs/internals/testing.md describes. Each has its own file, such as `<state>-journal.txt`.
@@ -31,6 +31,7 @@ const { values } = parseArgs({
     workers: { type: 'string', default: '1' },
     out: { type: 'string', default: join(import.meta.dirname, 'results') },
     first: { type: 'string', default: '1' },
+    archive: { type: 'boolean', default: false },
     backups: { type: 'boolean', default: false },
     clocks: { type: 'boolean', default: false },
     compaction: { type: 'boolean', default: false },
@@ -64,7 +65,7 @@ async function work (from: number, step: number): Promise<void> {
     const what = error === undefined ? 'ok' : error instanceof Violation ? error.invariant : 'NoUncaughtError'
     const { ok = 0, failed = 0, unknown = 0 } = outcome?.operations ?? {}
     const counts = [ok + failed + unknown, outcome?.events ?? 0, Math.round(tookMs), ...outcome?.compaction ?? []]
-    const countsFaults = values.workflows || values.backups || values.groups || values.threads ||
+    const countsFaults = values.workflows || values.backups || values.groups || values.threads || values.archive ||
       shape.endless !== undefined
     const faults = countsFaults ? outcome?.faults : undefined
     const named = [...outcome?.counts ?? [], ...faults ?? []].map(pair => pair.join('='))

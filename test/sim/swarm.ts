@@ -4,6 +4,7 @@ import { internalTopicsLevel, jobsTopic, transactionsTopic } from '../../src/dom
 import { pendingLevel } from '../../src/domain/pending-level.ts'
 import type { RandomSource } from '../../src/base/prng.ts'
 import { dedupLevel, featureRange, firstFeatureLevel } from '../../src/base/versions.ts'
+import type { ArchiveShape } from './archive/archive-shape.ts'
 import type { BackupsShape } from './backups/backup-shape.ts'
 import type { CompactionShape } from './compaction-shape.ts'
 import { dateFaults } from './faults/date-faults.ts'
@@ -169,6 +170,8 @@ export interface Shape extends Schedule {
   readonly backups?: BackupsShape
   /** KIP-848 groups and share groups. Their clients replace all others. */
   readonly groupProtocols?: GroupProtocolsShape
+  /** Left out if no topic is tiered. It needs `groupProtocols`, some of whose clients it uses. */
+  readonly archive?: ArchiveShape
   /** Left out if all faults end. */
   readonly endless?: EndlessShape
   /** Left out if messages cost no time. Its client replaces all others. */

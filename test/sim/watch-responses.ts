@@ -142,6 +142,10 @@ export class ResponseWatch {
   #listed ({ group, asked, request, sent, reply: { errorCode, offset } }: Exchange<typeof listOffsets>): void {
     if (errorCode !== ErrorCode.NONE) return
     if (sent.timestamp === offsetQuery.earliest) this.#startTold(group, asked, offset)
+    if (sent.timestamp >= 0) {
+      const found = { ...asked, offset, timestamp: sent.timestamp, committedOnly: request.isolationLevel === 1 }
+      for (const invariant of this.#observed.timeFound) invariant.timeFound(group, found)
+    }
     if (sent.timestamp !== offsetQuery.latest) return
     const told = { ...asked, offset, isStable: request.isolationLevel === 1 }
     for (const invariant of this.#observed.endTold) invariant.endTold(group, told)

@@ -224,7 +224,7 @@ export class Watch {
     Log.prototype.applyRetention = function (...parameters) {
       applyRetention.apply(this, parameters)
       const group = watch.#byLog.get(this)?.group
-      if (group !== undefined) group.removedEnd = Math.max(group.removedEnd, this.wantedStartOffset)
+      if (group?.isTiered === false) group.removedEnd = Math.max(group.removedEnd, this.wantedStartOffset)
     }
     Log.prototype.truncate = function (offset, out) {
       watch.#cuts(this, offset)
@@ -580,7 +580,7 @@ export class Watch {
     if (view === undefined) return
     this.#replicas.set(view, replica)
     view.group.start = Math.max(view.group.start, replica.log.logStartOffset)
-    view.group.removedEnd = Math.max(view.group.removedEnd, replica.log.wantedStartOffset)
+    if (!view.group.isTiered) view.group.removedEnd = Math.max(view.group.removedEnd, replica.log.wantedStartOffset)
     const { configurations } = replica.state
     const before = view.configurations
     if (view.version !== configurations.version) {

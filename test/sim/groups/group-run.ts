@@ -11,7 +11,7 @@ import { ShareTeam } from './share-team.ts'
 import { progressMsMax, type Stage } from './stage.ts'
 import { runWriters } from './writers.ts'
 
-type HaveFaults = (target: { drawLeader(): SimBroker | undefined }) => void
+export type HaveFaults = (target: { drawLeader(): SimBroker | undefined }) => void
 
 /** @throws Violation */
 export function runGroups (stage: Stage, ledger: Ledger, haveFaults: HaveFaults): void {

@@ -76,6 +76,38 @@ export interface GroupProtocolsShape {
 
 export const groupConfig = { raftHeartbeatRtt: 4, groupSessionMsMin: sessionMs }
 
+/** The load without any clients, and the share group without any mishaps, from which others are derived. */
+export const plainLoad: GroupProtocolsShape = {
+  keys: 3,
+  burstShare: 0,
+  retentionMs: -1,
+  isCompacted: false,
+  writePauseMs: Infinity,
+  transactionPauseMs: Infinity,
+  deletePauseMs: Infinity,
+  delayedShare: 0,
+  addsPartition: false,
+  lifeMs: 3000,
+  lostShare: 0
+}
+export const plainShare: ShareShape = {
+  consumers: 2,
+  isOrdered: true,
+  inheritsLocks: false,
+  start: 'earliest',
+  isolation: 'read_committed',
+  lockMs: 3000,
+  locksMax: 2000,
+  deliveriesMax: 0,
+  limits: {},
+  readMs: 0,
+  repeatedShare: 0,
+  failingShare: 0,
+  slowShare: 0,
+  brokenKeys: 0,
+  brokenMs: 10
+}
+
 type Picker = <const T>(...items: readonly T[]) => T
 
 export function groupShapeOf (world: World, mayBeAlone = true): Shape {

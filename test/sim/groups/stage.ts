@@ -113,12 +113,12 @@ export class Stage {
 
   /** The leader of the first partition's newest term. */
   get leader (): SimBroker {
-    return this.#leaderOf(this.logOf(0))
+    return this.leaderOf(this.logOf(0))
   }
 
   /** The newest coordinator of all groups. */
   get coordinator (): SimBroker {
-    return this.#leaderOf(this.coordinatorLog)
+    return this.leaderOf(this.coordinatorLog)
   }
 
   get coordinatorLog (): GroupView | undefined {
@@ -130,9 +130,9 @@ export class Stage {
     return this.nemesis.strike({ ...this.#field, peer: peer?.number }, faultKindOf(fault), broker, 1)
   }
 
-  /** Makes a broker the leader of the first partition, which must have a replica on every broker. */
-  async handOver (broker: SimBroker): Promise<void> {
-    const replicas = [...new Set([broker, ...this.brokers])].map(({ number }) => number)
+  /** Makes a broker the leader of the first partition, which must have a replica on every founder. */
+  async handOver (broker: SimBroker, nodeId = broker.number): Promise<void> {
+    const replicas = [...new Set([nodeId, ...this.brokers.slice(0, this.shape.founders).map(({ number }) => number)])]
     const move = { timeoutMs: 1000, topics: [{ name: outputTopic, partitions: [{ index: 0, replicas }] }] }
     const election = { timeoutMs: 1000, electionType: 0, topics: [{ name: outputTopic, partitions: [0] }] }
     await this.admin.insist('any', alterPartitionReassignments, 1, move)
@@ -154,7 +154,7 @@ export class Stage {
     this.count('added-partitions')
   }
 
-  #leaderOf (log: GroupView | undefined): SimBroker {
+  leaderOf (log: GroupView | undefined): SimBroker {
     return this.brokers[(log?.leaders.get(Math.max(...log.leaders.keys())) ?? 1) - 1]!
   }
 }

@@ -1,6 +1,7 @@
 /** All planted bugs. */
 import { acknowledgeBeforeSync } from './acknowledge-before-sync.ts'
 import { acknowledgeDuplicateEarly } from './acknowledge-duplicate-early.ts'
+import { archive } from './archive.ts'
 import { backups } from './backups.ts'
 import { beginBeforeMarkers } from './begin-before-markers.ts'
 import { promoteWithAmnesia, readUnconfirmed, resetWithUncommitted } from './believe-members.ts'
@@ -120,7 +121,8 @@ export const mutations: readonly Mutation[] = [
   ...groups,
   ...keyOrder,
   ...health,
-  ...threads
+  ...threads,
+  ...archive
 ]
 
 /** @throws Error  there is none of that name */

@@ -1,4 +1,5 @@
 /** All scenarios, by name. */
+import { archive } from './archive.ts'
 import { backups } from './backups.ts'
 import { compaction } from './compaction.ts'
 import { diskFailures } from './disk-failures.ts'
@@ -16,6 +17,7 @@ import { threads } from './threads.ts'
 import { workflows } from './workflows.ts'
 
 export type ScenarioName =
+  keyof typeof archive |
   keyof typeof backups |
   keyof typeof compaction |
   keyof typeof diskFailures |
@@ -45,7 +47,8 @@ export const scenarios: Readonly<Record<ScenarioName, Scenario>> = {
   ...backups,
   ...groups,
   ...health,
-  ...threads
+  ...threads,
+  ...archive
 }
 
 /** @throws Error  there is none of that name */

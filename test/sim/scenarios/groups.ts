@@ -1,6 +1,13 @@
 /** KIP-848 groups and share groups. */
 import * as drills from '../groups/drills.ts'
-import { groupConfig, type GroupProtocolsShape, type MembersShape, type ShareShape } from '../groups/group-shape.ts'
+import {
+  groupConfig,
+  type GroupProtocolsShape,
+  type MembersShape,
+  plainLoad,
+  plainShare,
+  type ShareShape
+} from '../groups/group-shape.ts'
 import type { Shape } from '../swarm.ts'
 import { alone } from './clients.ts'
 import { type Scenario, times } from './scenario.ts'
@@ -9,20 +16,7 @@ type Setting = Omit<Scenario, 'story'>
 type Load = Partial<GroupProtocolsShape>
 
 function setting (load: Load, more: Partial<Shape>): Setting {
-  const groupProtocols: GroupProtocolsShape = {
-    keys: 3,
-    burstShare: 0,
-    retentionMs: -1,
-    isCompacted: false,
-    writePauseMs: Infinity,
-    transactionPauseMs: Infinity,
-    deletePauseMs: Infinity,
-    delayedShare: 0,
-    addsPartition: false,
-    lifeMs: 3000,
-    lostShare: 0,
-    ...load
-  }
+  const groupProtocols: GroupProtocolsShape = { ...plainLoad, ...load }
   const config = { ...groupConfig, logSegmentBytes: 1 << 20, raftCheckQuorum: false }
   return { subject: 'groups', script: [], shape: { isBrief: true, config, ...more, groupProtocols } }
 }
@@ -39,24 +33,7 @@ function members (changes: Partial<MembersShape>, load: Load, more: Partial<Shap
 }
 
 function shared (changes: Partial<ShareShape>, load: Load = {}, more: Partial<Shape> = {}): Setting {
-  const share: ShareShape = {
-    consumers: 2,
-    isOrdered: true,
-    inheritsLocks: false,
-    start: 'earliest',
-    isolation: 'read_committed',
-    lockMs: 3000,
-    locksMax: 2000,
-    deliveriesMax: 0,
-    limits: {},
-    readMs: 0,
-    repeatedShare: 0,
-    failingShare: 0,
-    slowShare: 0,
-    brokenKeys: 0,
-    brokenMs: 10,
-    ...changes
-  }
+  const share: ShareShape = { ...plainShare, ...changes }
   return setting({ ...load, share }, more)
 }
 

@@ -1,0 +1,32 @@
+/** Lowers the sizes and waits of tiered storage, so that a few seconds hold many uploads, retries and evictions. */
+import { clearingLimits } from '../../../src/actors/controller/active/archive-clearing.ts'
+import { rowLimits } from '../../../src/actors/partition/archive/backlog.ts'
+import { coldLimits } from '../../../src/actors/partition/archive/cold-cache.ts'
+import { archiveSpaceLimits } from '../../../src/actors/partition/archive/free-space.ts'
+import { retryPace } from '../../../src/actors/partition/archive/job-slot.ts'
+import { storeLimits } from '../../../src/archive/guarded-store.ts'
+import { archiveLimits } from '../../../src/archive/job-ports.ts'
+import { markerLimits } from '../../../src/archive/markers.ts'
+import { adjust, undoAll } from '../undo.ts'
+import type { ArchiveShape } from './archive-shape.ts'
+
+export const secondClearingMs = 4000
+/** The number of chunks that fit into a broker's cache. */
+export const cacheSlots = 2
+
+/** @returns a function that restores the product's values */
+export function paceArchive (shape: ArchiveShape | undefined): () => void {
+  if (shape === undefined) return () => {}
+  const { chunkBytes, uploadBytes, extendsRows, requestMs } = shape
+  return undoAll(
+    adjust(archiveLimits, { chunkBytes, uploadBytes, jobMs: 1000, removedObjects: 5 }),
+    adjust(rowLimits, extendsRows ? { rows: 2, spans: 2, uploadedSegments: 3 } : {}),
+    adjust(archiveSpaceLimits, { floorBytes: 4096 }),
+    adjust(retryPace, { pauseMsMin: 200, pauseMsMax: 1000 }),
+    adjust(storeLimits, { requestMs }),
+    adjust(markerLimits, { pauseMs: 100 }),
+    adjust(clearingLimits, { secondAfterMs: secondClearingMs, retryMs: 1000 }),
+    adjust(coldLimits, { stayMs: 400, turnMs: 1000, idleMs: 2000, tickMs: 100, freeBytesMin: 5000, searchMs: 800 }),
+    adjust(coldLimits.retry, { firstMs: 100, msMax: 300 })
+  )
+}

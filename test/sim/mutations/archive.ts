@@ -1,0 +1,219 @@
+/** Bugs in tiered storage, in the order of the invariants that find them. */
+import { ArchiveList } from '../../../src/actors/partition/archive/archive-list.ts'
+import { Archiver } from '../../../src/actors/partition/archive/archiver.ts'
+import { ColdReads } from '../../../src/actors/partition/archive/cold-reads.ts'
+import { Tiering } from '../../../src/actors/partition/archive/tiering.ts'
+import { Deletions } from '../../../src/actors/partition/cleanup/deletions.ts'
+import { Transactions } from '../../../src/actors/partition/transactions/transactions.ts'
+import { ArchiveService } from '../../../src/archive/archive-service.ts'
+import { GuardedStore, storeLimits } from '../../../src/archive/guarded-store.ts'
+import { RowWriter } from '../../../src/archive/row-writer.ts'
+import { decode, encode } from '../../../src/base/encoding/msgpack.ts'
+import type { Offset } from '../../../src/base/ids.ts'
+import { Log } from '../../../src/log/log.ts'
+import { isHidden } from '../../../src/record/record-batch.ts'
+import { buildBatch } from '../../../src/record/records.ts'
+import { Replica } from '../../../src/replica/replica.ts'
+import { splitBatches } from '../../log/kit.ts'
+import { undoAll } from '../undo.ts'
+import { type Mutation, override, overrideGetter, overrideWithin } from './mutation.ts'
+
+const baseOffsetBytes = 8
+
+export const archive: readonly Mutation[] = [
+  {
+    name: 'delete-before-row-commits',
+    bug: 'local files go as soon as the entry of their upload is appended',
+    scenario: 'uncommitted-upload',
+    inject: () =>
+      override(ArchiveList.prototype, 'commit', commit =>
+        function (this: ArchiveList, _end, ...rest) {
+          commit.call(this, Infinity, ...rest)
+        })
+  },
+  {
+    name: 'trust-uploads',
+    bug: 'the uploader does not read its objects back from the store',
+    scenario: 'lying-store',
+    inject: () => {
+      const written = new Map<string, Uint8Array>()
+      return undoAll(
+        override(GuardedStore.prototype, 'put', put =>
+          function (this: GuardedStore, name, parts) {
+            written.set(name, Buffer.concat(parts))
+            return put.call(this, name, parts)
+          }),
+        override(GuardedStore.prototype, 'get', get =>
+          async function (this: GuardedStore, name, ...rest) {
+            const bytes = written.get(name)
+            return written.delete(name) ? bytes : await get.call(this, name, ...rest)
+          })
+      )
+    }
+  },
+  {
+    name: 'local-limits-without-rows',
+    bug: 'the local retention applies before anything is archived',
+    scenario: 'paused-uploads',
+    inject: () =>
+      override(Tiering.prototype, 'localRetention', localRetention =>
+        function (this: Tiering, now) {
+          return localRetention.call(this, now) ?? { retentionMs: 300, retentionBytes: -1, end: Infinity }
+        })
+  },
+  {
+    name: 'reset-without-rows',
+    bug: "the snapshot with which a leader resets a follower's log has no rows",
+    scenario: 'abort-across-tiers',
+    inject: () =>
+      override(Replica.prototype, 'receive', receive =>
+        function (this: Replica, event, out) {
+          if (event.kind !== 'raft-in' || event.message.kind !== 'reset-log') return receive.call(this, event, out)
+          const snapshot = decode<Uint8Array[]>(event.message.state)
+          const [form, , rest] = decode<[string, unknown, Uint8Array]>(snapshot[2]!)
+          const state = form === 'partition-6' ? encode(snapshot.with(2, rest)) : event.message.state
+          return receive.call(this, { ...event, message: { ...event.message, state } }, out)
+        })
+  },
+  {
+    name: 'leave-row-unsynced',
+    bug: "an upload's entry is synced only as the flush mode demands",
+    scenario: 'power-cuts-around-uploads',
+    inject: () =>
+      overrideWithin(Archiver.prototype, 'receive', () => override(Log.prototype, 'syncAppended', () => () => {}))
+  },
+  {
+    name: 'upload-open-transactions',
+    bug: 'an upload goes beyond the last stable offset',
+    scenario: 'abort-across-tiers',
+    inject: () =>
+      overrideWithin(
+        Archiver.prototype,
+        'step',
+        () => override(Transactions.prototype, 'lastStableOffset', () => end => end)
+      )
+  },
+  {
+    name: 'archive-without-aborted',
+    bug: "an index does not list the aborted transactions that cross a chunk's end",
+    scenario: 'abort-across-tiers',
+    inject: () =>
+      override(RowWriter.prototype, 'putChunk', putChunk =>
+        function (this: RowWriter) {
+          return putChunk.call(this, [])
+        })
+  },
+  {
+    name: 'skip-failed-chunk',
+    bug: 'a fetch goes on to later offsets if its chunk cannot be downloaded',
+    scenario: 'lying-store',
+    inject: () => {
+      const failed = new Set<number>()
+      return override(ColdReads.prototype, 'plan', plan =>
+        function (this: ColdReads, offset, ...rest) {
+          if (this.takeFailure(offset)) failed.add(offset)
+          return plan.call(this, (failed.has(offset) ? offset + 6 : offset) as Offset, ...rest)
+        })
+    }
+  },
+  {
+    name: 'count-archived-twice',
+    bug: 'retention.bytes counts a segment both in the log and in the archive',
+    scenario: 'ten-leaders-near-limit',
+    inject: () => {
+      const seemUnarchived = () =>
+        overrideGetter(Log.prototype, 'readableSegments', segments =>
+          function (this: Log) {
+            return segments.call(this).map(segment => Object.create(segment, { base: { value: Infinity } }))
+          })
+      return undoAll(
+        overrideWithin(Archiver.prototype, 'hasExpiredRows', seemUnarchived),
+        overrideWithin(Archiver.prototype, 'expire', seemUnarchived)
+      )
+    }
+  },
+  {
+    name: 'delete-up-to-local-start',
+    bug: 'DeleteRecords for an archived offset deletes all that is not local',
+    scenario: 'search-before-start',
+    inject: () => {
+      let localStart = 0
+      return undoAll(
+        override(ArchiveList.prototype, 'startBefore', startBefore =>
+          function (this: ArchiveList, visibleStart) {
+            return startBefore.call(this, localStart = visibleStart)
+          }),
+        override(Deletions.prototype, 'request', request =>
+          function (this: Deletions, message, ...rest) {
+            request.call(this, { ...message, offset: Math.max(message.offset, localStart) as Offset }, ...rest)
+          })
+      )
+    }
+  },
+  {
+    name: 'remove-after-lost-lead',
+    bug: 'a deposed leader removes the index of its last upload as a leftover',
+    scenario: 'upload-committed-by-successor',
+    inject: () => {
+      let removeLast = (): void => {}
+      return undoAll(
+        override(GuardedStore.prototype, 'put', put =>
+          function (this: GuardedStore, name, parts) {
+            if (name.endsWith('.json')) removeLast = () => void this.remove(name)
+            return put.call(this, name, parts)
+          }),
+        override(Deletions.prototype, 'fail', fail =>
+          function (this: Deletions, out) {
+            removeLast()
+            fail.call(this, out)
+          })
+      )
+    }
+  },
+  {
+    name: 'name-without-generation',
+    bug: 'all generations of a topic share one folder',
+    scenario: 'generations-beside-restored-cluster',
+    inject: () =>
+      override(ArchiveService.prototype, 'run', run =>
+        function (this: ArchiveService, call) {
+          const request = call.request && { ...call.request, folder: call.request.folder.replace(/-\d+\//, '-1/') }
+          return run.call(this, { ...call, request })
+        } as typeof run)
+  },
+  {
+    name: 'upload-hidden-batches',
+    bug: "hidden batches count as messages, so each upload's entry causes another upload",
+    scenario: 'paused-uploads',
+    inject: () =>
+      undoAll(
+        overrideWithin(
+          Archiver.prototype,
+          'step',
+          () => override(Log.prototype, 'skipHidden', () => at => at as Offset)
+        ),
+        override(RowWriter.prototype, 'add', add =>
+          function (this: RowWriter, batches, ...rest) {
+            const shown = splitBatches(batches).flatMap(({ bytes }) =>
+              isHidden(bytes, 0)
+                ? [
+                  bytes.subarray(0, baseOffsetBytes),
+                  buildBatch({ records: [{ value: '' }] }).subarray(baseOffsetBytes)
+                ]
+                : [bytes]
+            )
+            add.call(this, Buffer.concat(shown), ...rest)
+          })
+      )
+  },
+  {
+    name: 'upload-without-deadline',
+    bug: 'a request to the store may take for ever',
+    scenario: 'hung-upload',
+    inject: () => {
+      const truth = Object.getOwnPropertyDescriptor(storeLimits, 'requestMs')!
+      Object.defineProperty(storeLimits, 'requestMs', { get: () => 1e9, set: () => {} })
+      return () => void Object.defineProperty(storeLimits, 'requestMs', truth)
+    }
+  }
+]
