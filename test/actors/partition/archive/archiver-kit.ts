@@ -3,6 +3,8 @@ import assert from 'node:assert/strict'
 import { setImmediate } from 'node:timers/promises'
 import type { Test } from 'tap'
 import { Archiver } from '../../../../src/actors/partition/archive/archiver.ts'
+import { ColdFiles } from '../../../../src/actors/partition/archive/cold-files.ts'
+import { ColdReads } from '../../../../src/actors/partition/archive/cold-reads.ts'
 import { archiveSpaceLimits } from '../../../../src/actors/partition/archive/free-space.ts'
 import { retentionPace } from '../../../../src/actors/partition/maintenance.ts'
 import { offsetQuery, type PartitionConfig } from '../../../../src/actors/partition/messages.ts'
@@ -30,8 +32,13 @@ export async function openSite (t: Test, options: PartitionClusterOptions = {}) 
   const store = new MemoryStore()
   const random = seededRandom(1)
   const topic: Partial<PartitionConfig> = {}
-  /** `ended` may delay the result of a job. */
-  const hooks = { isDown: false, storeOf: (_member: number) => store, ended: async (_job: string) => {} }
+  /** `queued` may delay the start of a job, and `ended` its result. */
+  const hooks = {
+    isDown: false,
+    storeOf: (_member: number) => store,
+    queued: async (_job: string) => {},
+    ended: async (_job: string) => {}
+  }
   const cluster: PartitionCluster = new PartitionCluster({
     ...options,
     config: { segmentBytesMax: 2000, retentionMs: -1, archive: tiered, ...options.config },
@@ -43,6 +50,7 @@ export async function openSite (t: Test, options: PartitionClusterOptions = {}) 
         const run = async (job: string, request: object): Promise<any> => {
           if (hooks.isDown) return { failure: { problem: 'unavailable', message: 'down' } }
           try {
+            await hooks.queued(job)
             const result = await jobs[job]!({ store: hooks.storeOf(member), disk, random, clock }, request)
             await hooks.ended(job)
             return { result }
@@ -50,7 +58,18 @@ export async function openSite (t: Test, options: PartitionClusterOptions = {}) 
             return { failure: failureOf(error) }
           }
         }
-        return { archiver: new Archiver(parts, run) }
+        const files = new ColdFiles({
+          clock,
+          disk,
+          directory: '/cold',
+          bytesMax: 1 << 20,
+          thread: 0,
+          threads: 1,
+          every: () => assert.fail('these tests read the store directly'),
+          decompress: () => assert.fail('these tests do not search'),
+          onSize: () => {}
+        })
+        return { archiver: new Archiver(parts, run), cold: new ColdReads(parts, run, files) }
       }
     }
   })
