@@ -119,6 +119,8 @@ export class Maintenance {
   #recent: RecentBatches
   /** The time of the next retention check. */
   #checkAt = 0
+  /** The offset of the saved snapshot when retention was last applied. */
+  #retainedWith = 0
 
   constructor (options: MaintenanceOptions) {
     this.#options = options
@@ -214,7 +216,7 @@ export class Maintenance {
     }
     if (this.#isScheduled) return
     const isWaiting = log.needsMaintenance || this.#deletions.isWaiting || this.#canSaveSnapshot() ||
-      this.#isDeletedUnsaved()
+      this.#isDeletedUnsaved() || this.#mayFreeArchived()
     if (this.#written || isWaiting || this.#pending.needsMaintenance || this.#compaction.isPreparing) {
       this.#schedule(out, now)
     }
@@ -246,6 +248,7 @@ export class Maintenance {
       this.#checkpointedAt = now
       this.#compaction.step(out, now)
       this.#options.tiering.step(out, now)
+      if (this.#mayFreeArchived()) this.#removeFiles(out, now)
       const needsSnapshot = this.#isDeletedUnsaved() || this.#compaction.needsSnapshot
       if (needsSnapshot && this.#snapshot === undefined) this.#takeSnapshot()
       if (this.#isDeletedUnsaved() && !this.#written && !this.#canSaveSnapshot()) this.#takeCommittedSnapshot()
@@ -292,6 +295,11 @@ export class Maintenance {
   #deletableEnd (): number {
     const { log } = this.#replica
     return log.rejection === 'full' || log.lacksSnapshotSpace ? Infinity : log.snapshotOffset
+  }
+
+  /** Archived files go as soon as a snapshot covers them, because a small disk could fill before the next check. */
+  #mayFreeArchived (): boolean {
+    return this.#options.state.archive?.hasRows === true && this.#replica.log.snapshotOffset > this.#retainedWith
   }
 
   /** Allows the log to remove the files that the saved snapshot covers. */
@@ -392,6 +400,7 @@ export class Maintenance {
     this.#pending.releaseFiles(out, this.#compaction.isActive)
     const neededFrom = this.#replica.state.neededFrom(log.snapshotOffset)
     this.#noteSaved()
+    this.#retainedWith = log.snapshotOffset
     const { tiering, wallMs } = this.#options
     const mayExpire = isConfirmed || this.mayExpire(out, now)
     if (mayExpire) tiering.archiver?.expire(out, now)
