@@ -152,6 +152,10 @@ const trial: Choices = {
     command: 'test/backup/trial/run.ts',
     release: ['', '--backups 10 --s3']
   },
+  archive: {
+    about: 'tiers a topic to S3 through a replaced broker, 200 kills, and a store that is down or lies',
+    command: 'test/archive/trial/run.ts'
+  },
   'import-speed': {
     about: 'measures an import from Apache Kafka and its restore, beside a backup of the restored broker',
     command: 'test/backup/import/speed.ts',

@@ -1,12 +1,15 @@
-/** An HTTP proxy in front of an S3 server, which lets requests fail, hang or repeat, or locks the bucket. */
+/** An HTTP proxy in front of an S3 server, which lets requests fail, hang, lie or repeat, or locks the bucket. */
 import { once } from 'node:events'
 import { createServer, type IncomingMessage, request, type ServerResponse } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { buffer } from 'node:stream/consumers'
+import { setTimeout as sleep } from 'node:timers/promises'
 
 export const quickFaults = ['busy', 'gateway', 'reset', 'repeated', 'response lost', 'response cut', 'changed'] as const
 export const hangs = ['silence', 'response stalls'] as const
-export type Fault = (typeof quickFaults | typeof hangs)[number] | 'web page'
+/** These look like successes. */
+type Lie = 'dropped' | 'response changed'
+export type Fault = (typeof quickFaults | typeof hangs)[number] | Lie | 'web page' | 'slow' | 'denied'
 
 export class S3Proxy {
   /** Chooses the fault of each request. */
@@ -49,6 +52,12 @@ export class S3Proxy {
     if (fault === 'reset') return incoming.socket.resetAndDestroy()
     if (fault === 'silence') return
     const body = await buffer(incoming)
+    if (fault === 'slow') await sleep(300)
+    if (fault === 'dropped') return response.writeHead(200, { etag: '"0"' }).end()
+    if (fault === 'denied') {
+      const message = `Unknown key ${/Credential=([^/]*)/.exec(incoming.headers.authorization!)![1]}`
+      return response.writeHead(403).end(`<Error><Code>InvalidAccessKeyId</Code><Message>${message}</Message></Error>`)
+    }
     const path = incoming.url!.split('?')[0]!
     if (this.isLocked && incoming.method !== 'GET' && this.#written.has(path)) {
       if (incoming.method === 'PUT') this.overwrites.push(path)
@@ -59,6 +68,7 @@ export class S3Proxy {
     const upstream = await this.#forward(incoming, body)
     const content = await buffer(upstream)
     if (incoming.method === 'PUT' && upstream.statusCode === 200) this.#written.add(path)
+    if (fault === 'response changed' && content.length > 0) content[content.length >> 1]! ^= 1
     if (fault === 'response lost') return response.destroy()
     response.writeHead(upstream.statusCode!, upstream.headers)
     if (fault !== 'response cut' && fault !== 'response stalls') return response.end(content)
