@@ -15,7 +15,14 @@ export interface JobPorts {
 }
 
 /** Tests lower these. A job that reaches a limit reports its progress, so that other partitions get their turn. */
-export const archiveLimits = { chunkBytes: 8 << 20, uploadBytes: 256 << 20, jobMs: 60_000, removedObjects: 10_000 }
+export const archiveLimits = {
+  chunkBytes: 8 << 20,
+  uploadBytes: 256 << 20,
+  jobMs: 60_000,
+  removedObjects: 10_000,
+  /** A row with this many chunks is not extended, because each extension stores its whole index once more. */
+  extendedChunks: 256
+}
 
 export class ArchiveError extends Error {
   override name = 'ArchiveError'

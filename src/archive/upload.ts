@@ -1,5 +1,4 @@
 /** Copies closed segments of a log to the archive, as one row. It checks each batch, so that no damage is archived. */
-import { ifDamaged } from '../backup/backup-error.ts'
 import { intactStart } from '../backup/batches.ts'
 import { sizeOf } from '../backup/objects.ts'
 import type { Offset } from '../base/ids.ts'
@@ -90,9 +89,10 @@ async function readBatches (file: DiskFile, position: number, wanted: number, re
   return intact.bytes === 0 ? undefined : { ...intact, batches: bytes.subarray(0, intact.bytes) }
 }
 
-/** A row whose index is lost is not extended, so that it does not stop the uploads. */
+/** A row whose index cannot be read is not extended, so that it does not stop the uploads. */
 async function extendedIndex (ports: JobPorts, request: Request, writer: RowWriter): Promise<ArchiveIndex | undefined> {
   const { folder, extended: row, spanMs } = request
   if (row === undefined || writer.newestMs - row.begunMs > spanMs) return undefined
-  return await readIndex(ports, { folder, row }).then(chunks => ({ row, chunks }), ifDamaged(() => undefined))
+  const chunks = await readIndex(ports, { folder, row }).catch(() => undefined)
+  return chunks !== undefined && chunks.length < archiveLimits.extendedChunks ? { row, chunks } : undefined
 }

@@ -34,6 +34,8 @@ export class Archiver {
   /** How far the rows had expired when the settings were last confirmed. */
   #expiredEnd = 0
   #ledTerm = 0
+  /** The base of the first segment of the latest upload. */
+  #uploadedBase = 0
   #backlog = { bytes: 0, ms: 0, since: Infinity }
 
   constructor (parts: ArchiveParts, run: RunArchiveJob) {
@@ -133,6 +135,9 @@ export class Archiver {
 
   receive ({ resume }: ArchiverMessage, out: Outbox, now: number): void {
     resume(out, now)
+    // Retention and deletions do not wait for an upload, so its files may be gone although the disk is healthy.
+    const isOvertaken = this.#uploadedBase < this.#parts.replica.log.firstOffset
+    if (isOvertaken && this.#uploads.failure?.problem === 'local') this.#uploads.rest()
     this.step(out, now)
   }
 
@@ -195,6 +200,7 @@ export class Archiver {
     const request = isReady ? planUpload(this.#parts, this.#folder, now) : undefined
     if (request === undefined) return this.#uploads.rest()
     const { term } = replica
+    this.#uploadedBase = request.segments[0]!.base
     // Only this replica writes entries in its term, so the archive's end is unchanged if the term is.
     this.#uploads.start(request, out, ({ row }, out, now) => {
       if (replica.term === term && this.#mayAppend && this.#config?.generation === generation) {

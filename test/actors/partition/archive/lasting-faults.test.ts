@@ -1,0 +1,74 @@
+/** Conditions that last, under which an archive must neither grow without a bound nor blame a healthy disk. */
+import t from 'tap'
+import { rowLimits } from '../../../../src/actors/partition/archive/backlog.ts'
+import { archiveLimits } from '../../../../src/archive/job-ports.ts'
+import { BackupError } from '../../../../src/backup/backup-error.ts'
+import { MemoryStore } from '../../../backup/memory-store.ts'
+import { override } from '../../../support/override.ts'
+import { folder, openSite, tiered } from './archiver-kit.ts'
+
+const alone = { initial: [1] }
+
+t.test('an old index that the store refuses to return does not stop the uploads', async t => {
+  const { cluster, write, store, rowsOf, statusOf } = await openSite(t, alone)
+  override(t, rowLimits, { rows: 0 })
+  await write(6)
+  const refused = folder + rowsOf(cluster.leader!)[0]!.index
+  store.get = async name => {
+    if (name === refused) throw new BackupError('denied', 'its key is disabled')
+    return await MemoryStore.prototype.get.call(store, name)
+  }
+  await write(6)
+  const count = store.objects.size
+  await cluster.run(60_000)
+  t.same([statusOf(cluster.leader!).backlogBytes, store.objects.size], [0, count])
+})
+
+t.test('a trickle after a large history does not store ever longer indexes', async t => {
+  const { write, store } = await openSite(t, alone)
+  override(t, rowLimits, { rows: 0 })
+  override(t, archiveLimits, { extendedChunks: 6 })
+  const [put, sizes] = [store.put.bind(store), [] as number[]]
+  store.put = (name, parts) => {
+    if (name.endsWith('.json')) sizes.push(Buffer.concat(parts).length)
+    return put(name, parts)
+  }
+  for (let i = 0; i < 16; i++) await write(5)
+  t.ok(Math.max(...sizes) < 1.5 * Math.max(...sizes.slice(0, 4)))
+})
+
+t.test('a deletion of files that wait for their upload is no disk error', async t => {
+  const { cluster, write, hooks, statusOf, archived } = await openSite(t)
+  const leader = cluster.leader!
+  let gate = Promise.withResolvers<void>()
+  hooks.queued = async job => job === 'upload' ? await gate.promise : undefined
+  for (let i = 0; i < 3; i++) {
+    await write(20)
+    await cluster.call(leader, { kind: 'delete-records', offset: 20 * i + 10 })
+    await cluster.run(8000)
+    gate.resolve()
+    gate = Promise.withResolvers()
+    await cluster.run(8000)
+    t.same([statusOf(leader).failure, cluster.leader?.member], [undefined, leader.member])
+  }
+  gate.resolve()
+  await cluster.run(8000)
+  t.equal((await archived(leader))[0], 50)
+})
+
+t.test('an index that is lost for good keeps the local files, until its messages are deleted', async t => {
+  const archive = { ...tiered, local: { retentionMs: -1, retentionBytes: -1 } }
+  const { cluster, write, configure, store, statusOf } = await openSite(t, { ...alone, config: { archive } })
+  const node = cluster.leader!
+  await write(12)
+  await node.stop()
+  store.objects.clear()
+  node.start()
+  await cluster.elected()
+  configure({ archive: tiered })
+  await write(12)
+  t.same([node.log.firstOffset, statusOf(node).failure?.problem], [0, 'missing'])
+  await cluster.call(node, { kind: 'delete-records', offset: 10 })
+  await cluster.run(31_000)
+  t.same([node.log.segmentCount, statusOf(node).failure], [1, undefined])
+})
