@@ -16,6 +16,9 @@ export const coldLimits = {
   /** While others wait, an entry stays this long after its last use, but at most `turnMs` after its download. */
   stayMs: 10_000,
   turnMs: 30_000,
+  /** A search, or a read of at most these bytes, is a glance. Its client returns soon or never, so the stay is short. */
+  glanceBytes: 16 * 1024,
+  glanceMs: 250,
   /** If none waits, an unfinished entry stays this long after its last use. */
   idleMs: 60_000,
   /** No entry gets older, so a file that was damaged or removed is replaced. */
@@ -48,6 +51,7 @@ export interface Download<Value> {
   /** Lanes take turns, so that a reader of many partitions does not hold up those of other topics. */
   readonly lane: string
   readonly bytes: number
+  readonly isGlance?: boolean
   /** Resolves to undefined if it fails. */
   load(): Promise<Value | undefined>
   /** Returns the size, if it is known only after the download. */
@@ -57,9 +61,9 @@ export interface Download<Value> {
 
 export class CacheEntry<Value> {
   readonly download: Download<Value>
-  status: 'queued' | 'loading' | 'ready' | 'failed' | 'gone' = 'queued'
-  /** The order of eviction is `finished`, `ahead`, and then `needed` once its time is over. */
-  use: 'needed' | 'ahead' | 'finished' = 'needed'
+  status: 'queued' | 'loading' | 'ready' | 'failed' | 'gone' = 'gone'
+  /** An entry that is finished, or whose stay is over, is evicted before one that was read ahead. */
+  use: 'needed' | 'glance' | 'ahead' | 'finished' = 'ahead'
   value: Value | undefined
   /** What the entry counts against the cache's size. */
   bytes = 0
@@ -95,13 +99,14 @@ export class ColdCache<Value> {
 
   /** Returns the entry that a reader needs now, and queues its download if necessary. */
   want (download: Download<Value>): CacheEntry<Value> {
-    const entry = this.#entries.get(download.key)
-    if (entry === undefined) return this.#queue(new CacheEntry(download))
-    entry.use = 'needed'
-    entry.usedAt = this.#now
-    const isDue = entry.status === 'failed' &&
-      entry.usedAt >= entry.loadedAt + backOffMs(coldLimits.retry, entry.failures)
-    return isDue ? this.#queue(entry) : entry
+    const entry = this.#entries.get(download.key) ?? new CacheEntry(download)
+    const { status, loadedAt, failures } = entry
+    const now = this.#now
+    entry.use = download.isGlance === true && (entry.use !== 'needed' || isSpare(entry, now)) ? 'glance' : 'needed'
+    entry.usedAt = now
+    const isRetryDue = status === 'failed' && now >= loadedAt + backOffMs(coldLimits.retry, failures)
+    if (status === 'gone' || isRetryDue) this.#queue(entry)
+    return entry
   }
 
   /** Starts a download that a reader will need soon, unless others wait or half of the cache is in use. */
@@ -110,7 +115,7 @@ export class ColdCache<Value> {
     let usedBytes = this.bytes + download.bytes
     const now = this.#now
     for (const entry of this.#ready) if (isSpare(entry, now)) usedBytes -= entry.bytes
-    if (usedBytes <= this.bytesMax / 2) this.#queue(new CacheEntry(download)).use = 'ahead'
+    if (usedBytes <= this.bytesMax / 2) this.#queue(new CacheEntry(download))
   }
 
   /** Lets others have the entry's space, unless a reader asks for it again first. */
@@ -140,7 +145,7 @@ export class ColdCache<Value> {
     return this.#ports.clock.monotonicMs()
   }
 
-  #queue (entry: CacheEntry<Value>): CacheEntry<Value> {
+  #queue (entry: CacheEntry<Value>): void {
     const { key, lane } = entry.download
     entry.status = 'queued'
     entry.usedAt = this.#now
@@ -148,7 +153,6 @@ export class ColdCache<Value> {
     this.#lanes.set(lane, (this.#lanes.get(lane) ?? new Set()).add(entry))
     this.#stopTicks ??= this.#ports.every(coldLimits.tickMs, () => this.#tick())
     this.#startDownloads()
-    return entry
   }
 
   #startDownloads (): void {
@@ -243,7 +247,7 @@ export class ColdCache<Value> {
 }
 
 const isSpare = ({ use, usedAt }: CacheEntry<unknown>, now: number): boolean =>
-  use === 'finished' || now - usedAt >= coldLimits.stayMs
+  use === 'finished' || now - usedAt >= (use === 'glance' ? coldLimits.glanceMs : coldLimits.stayMs)
 
 const mustYield = ({ use, loadedAt }: CacheEntry<unknown>, now: number): boolean =>
   use === 'ahead' || now - loadedAt >= coldLimits.turnMs

@@ -30,19 +30,19 @@ export class ColdReads implements CacheOwner {
     this.#files = files
     this.searches = new ColdSearches(parts, files, {
       index: row => this.#wantIndex(row),
-      chunk: chunk => files.chunks.want(this.#downloadOf(chunk, 'searches'))
+      chunk: chunk => files.chunks.want(this.#downloadOf(chunk, 0))
     })
   }
 
   /** Whether a fetch would get a plan or an error now. If not, the download that it needs is under way afterwards. */
-  hasResult (offset: number): boolean {
-    const entry = this.#want(offset)
+  hasResult (offset: number, bytesMax: number): boolean {
+    const entry = this.#want(offset, bytesMax)
     return entry !== undefined && (entry.status === 'ready' || entry.hasNewFailure)
   }
 
   /** Returns true once for each failed download. Clients retry at once, so more errors would be a busy loop. */
-  takeFailure (offset: number): boolean {
-    const entry = this.#want(offset)
+  takeFailure (offset: number, bytesMax: number): boolean {
+    const entry = this.#want(offset, bytesMax)
     if (entry?.hasNewFailure !== true) return false
     entry.hasNewFailure = false
     return true
@@ -52,7 +52,7 @@ export class ColdReads implements CacheOwner {
   plan (offset: Offset, bytesMax: number, readableEnd: Offset, committedOnly: boolean): ReadPlan | undefined {
     const chunk = this.#chunkAt(offset)
     if (chunk === undefined) return undefined
-    const entry = this.#files.chunks.want(this.#downloadOf(chunk))
+    const entry = this.#files.chunks.want(this.#downloadOf(chunk, bytesMax))
     if (entry.value === undefined) return undefined
     const { number, segment, aborted } = entry.value
     const coldEnd = Math.min(chunk.end, readableEnd, this.#parts.replica.log.visibleStart) as Offset
@@ -66,7 +66,7 @@ export class ColdReads implements CacheOwner {
     const mayEnd = next > last || index.positionAt(next) + bytesMax >= index.positionAt(last) || ranges.length > 0
     if (mayEnd) this.#ending.set(entry, { from: coldEnd, to: chunk.end })
     else this.#ending.delete(entry)
-    this.#readAhead(chunk)
+    if (bytesMax > coldLimits.glanceBytes) this.#readAhead(chunk)
     return { ...plan, segmentBase: number, isCold: true, continues: true }
   }
 
@@ -101,9 +101,9 @@ export class ColdReads implements CacheOwner {
   }
 
   /** Returns the entry of the offset's chunk, or that of its index while that is not ready. */
-  #want (offset: number): CacheEntry<unknown> | undefined {
+  #want (offset: number, bytesMax: number): CacheEntry<unknown> | undefined {
     const chunk = this.#chunkAt(offset)
-    return chunk === undefined ? this.#indexAt(offset) : this.#files.chunks.want(this.#downloadOf(chunk))
+    return chunk === undefined ? this.#indexAt(offset) : this.#files.chunks.want(this.#downloadOf(chunk, bytesMax))
   }
 
   #indexAt (offset: number): CacheEntry<readonly ArchiveChunk[]> | undefined {
@@ -119,7 +119,7 @@ export class ColdReads implements CacheOwner {
     for (let count = 0; count < coldLimits.aheadChunks && end < this.#parts.replica.log.visibleStart; count++) {
       const next = this.#chunkAt(end)
       if (next === undefined) return
-      this.#files.chunks.wantAhead(this.#downloadOf(next))
+      this.#files.chunks.wantAhead(this.#downloadOf(next, Infinity))
       end = next.end
     }
   }
@@ -136,12 +136,14 @@ export class ColdReads implements CacheOwner {
     })
   }
 
-  #downloadOf (chunk: ArchiveChunk, lane: string = this.#parts.topicId): Download<ThawedChunk> {
+  #downloadOf (chunk: ArchiveChunk, bytesMax: number): Download<ThawedChunk> {
+    const isGlance = bytesMax <= coldLimits.glanceBytes
     const folder = this.#folder
     return {
       key: folder + chunk.name,
       owner: this,
-      lane,
+      lane: isGlance ? 'glances' : this.#parts.topicId,
+      isGlance,
       bytes: chunk.bytes,
       load: () => this.#files.thaw(this.#run, folder, chunk),
       discard: thawed => this.#files.discard(thawed)

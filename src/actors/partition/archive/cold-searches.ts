@@ -125,7 +125,7 @@ export class ColdSearches {
       const plan = planTimestampSearch(this.#files.options.directory, [segment], timestamp, start, end)
       try {
         this.#remembered.set(key, await this.#findIn({ ...plan, segments: [{ ...plan.segments[0]!, base: number }] }))
-        this.#files.chunks.finish(entry)
+        if (entry.use === 'glance') this.#files.chunks.finish(entry)
       } catch (error) {
         if (entry.status !== 'gone') throw error
       }

@@ -118,7 +118,8 @@ export class Reads {
     if (this.cold === undefined || this.fetchProblem(fetch) !== ErrorCode.NONE) return false
     if (fetch.offset < this.visibleStart) return true
     const offset = this.#firstOf(fetch)
-    return offset < Math.min(fetch.beyond, this.#replica.log.visibleStart) && this.cold.hasResult(offset)
+    return offset < Math.min(fetch.beyond, this.#replica.log.visibleStart) &&
+      this.cold.hasResult(offset, fetch.bytesMax)
   }
 
   reached (position: number): void {
@@ -159,7 +160,9 @@ export class Reads {
     const hasRecords = errorCode === ErrorCode.NONE && diverging === null && offset < end
     const plan = hasRecords ? this.plan(fetch, end) ?? null : null
     const isThawing = hasRecords && plan === null && this.#firstOf(fetch) < Math.min(end, log.visibleStart)
-    if (isThawing && this.cold?.takeFailure(this.#firstOf(fetch)) === true) errorCode = ErrorCode.KAFKA_STORAGE_ERROR
+    if (isThawing && this.cold?.takeFailure(this.#firstOf(fetch), fetch.bytesMax) === true) {
+      errorCode = ErrorCode.KAFKA_STORAGE_ERROR
+    }
     const reply: Fetched = {
       kind: 'fetched',
       correlation,

@@ -480,8 +480,9 @@ class FetchRequest implements Requester, SessionFetch, TimeWaiter, Work {
   /** Goes back to watching if the response would be empty only because of a download. Any record ends that wait. */
   #waitForThaw (): boolean {
     const { session, startedAt } = this.#exchange
-    // Java's consumer needs no such help. Its fetches omit partitions with unprocessed records, which would wait too.
-    if (this.#hasRecords || this.#isInterrupted || session.isJava || !this.#parts.some(isThawing)) return false
+    // Clients with sessions expect empty responses. They omit partitions for a moment, which would then wait too.
+    if (this.#incremental || session.isJava) return false
+    if (this.#hasRecords || this.#isInterrupted || !this.#parts.some(isThawing)) return false
     const leftMs = Math.floor(startedAt + thawWaitMsMax - this.#context.gateway.now)
     if (leftMs <= 0 || this.#parts.some(hasResult)) return false
     for (const part of this.#parts) this.#session.markDue(part)
