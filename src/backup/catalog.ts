@@ -9,7 +9,7 @@ import { featureRange } from '../base/versions.ts'
 import { BackupError, ifDamaged, ifDenied, ObjectArchived } from './backup-error.ts'
 import type { Manifest } from './manifest.ts'
 import { manifestName, manifestsFolder, newBackupId, spareOf, sparesFolder, timeInId } from './names.ts'
-import { getDocument, putDocument } from './objects.ts'
+import { formatFor, getDocument, putDocument } from './objects.ts'
 import type { Store } from './stores/store.ts'
 
 /** How many ids an error suggests. */
@@ -74,10 +74,11 @@ export function repairedId (original: string, all: readonly ListedBackup[], rand
 /** The spare comes first, so that no interruption leaves a backup without one. A key may predate its folder. */
 export async function writeManifest (store: Store, manifest: Manifest, warn?: OnSpare): Promise<void> {
   const name = manifestName(manifest.clusterId, manifest.id)
-  await putDocument(store, spareOf(name), manifest).catch(
+  const format = formatFor(manifest.partitions)
+  await putDocument(store, spareOf(name), manifest, format).catch(
     ifDenied(({ message }) => warn?.(`the manifest gets no spare copy: ${message}`))
   )
-  await putDocument(store, name, manifest)
+  await putDocument(store, name, manifest, format)
 }
 
 /** Reads a manifest, or its spare if it is damaged or archived. Returns undefined if the manifest is missing. */

@@ -8,9 +8,17 @@ import { BackupError } from './backup-error.ts'
 import { listBackups, type ListedBackup, nextBackupId, writeManifest } from './catalog.ts'
 import { Copier, type CopierOptions } from './copy/copier.ts'
 import { Draft } from './copy/draft.ts'
-import type { Manifest } from './manifest.ts'
+import { type ArchiveOf, HistoryCopier, noArchive } from './copy/history-copier.ts'
+import { archivedChunks, type Manifest, type PartitionCopy } from './manifest.ts'
 import { bytesOf, checkPresent, sha256Of, sizeOf } from './objects.ts'
-import { type ClusterSource, type Cut, type DescribedCluster, type SourcePartition, unlessDeleted } from './source.ts'
+import {
+  type ClusterSource,
+  type Cut,
+  type CutPartition,
+  type DescribedCluster,
+  type SourcePartition,
+  unlessDeleted
+} from './source.ts'
 import type { Store } from './stores/store.ts'
 
 /** A pass over the logs that takes this long is repeated before the cut, because much may have arrived meanwhile. */
@@ -26,6 +34,9 @@ export interface BackupOptions extends CopierOptions {
   readonly excluded?: readonly string[]
   /** Shares nothing with earlier backups. */
   readonly full?: boolean | undefined
+  readonly archiveOf?: ArchiveOf
+  /** Copies no further history of tiered topics. A restore then needs their archive. */
+  readonly withoutArchive?: boolean | undefined
   /** Receives an estimate of the bytes that the run has to copy. */
   readonly onEstimate?: ((bytes: number) => void) | undefined
   readonly onWarning?: (text: string) => void
@@ -41,13 +52,14 @@ export interface CreatedBackup extends Pick<Cut, 'pauseMs'> {
 
 /** A run that fails or is aborted leaves a draft, from which the next one resumes. */
 export async function createBackup (options: BackupOptions): Promise<CreatedBackup> {
-  const { source, store, port, full, excluded = [] } = options
+  const { source, store, port, full, excluded = [], archiveOf = noArchive } = options
   const isFinal = source.kafka?.isFinal === true
   const cluster = await source.describe()
   const { clusterId, partitions, notes, incarnation } = cluster
   for await (const text of warningsAbout(cluster, options)) options.onWarning?.(text)
   const draft = await Draft.open({ store, clusterId, port, full, notes, incarnation })
   const copier = new Copier(draft, { ...options, isFinal }, incarnation)
+  const histories = new HistoryCopier(draft, copier, options.withoutArchive === true ? undefined : archiveOf)
   let backup: CreatedBackup
   try {
     await copyUpToNow(partitions.filter(({ topic }) => !excluded.includes(topic)))
@@ -67,19 +79,36 @@ export async function createBackup (options: BackupOptions): Promise<CreatedBack
   await draft.remove()
   return backup
 
+  async function estimate (partition: SourcePartition): Promise<{ readonly bytes: number }> {
+    const { bytes, firstOffset } = await partition.log.status()
+    const history = options.withoutArchive === true ? undefined : await partition.log.history?.()
+    const copy = draft.get(partition)
+    const copied = [
+      ...copy.chunks.filter(({ end }) => end > firstOffset),
+      ...archivedChunks(copy).filter(({ end }) => end > (history?.start ?? Infinity))
+    ]
+    return { bytes: Math.max(0, bytes + sizeOf(history?.rows ?? []) - sizeOf(copied)) }
+  }
+
+  async function advance (partition: SourcePartition): Promise<void> {
+    await copier.advance(partition)
+    await histories.copy(partition, await partition.log.history?.())
+  }
+
+  async function finish (partition: CutPartition): Promise<PartitionCopy> {
+    const copy = await copier.finish(partition)
+    return { ...copy, history: await histories.copy(partition, await partition.log.history?.()) }
+  }
+
   async function copyUpToNow (included: readonly SourcePartition[]): Promise<void> {
-    options.onEstimate?.(sizeOf(
-      await copier.map(included, async partition => {
-        const status = await unlessDeleted(partition.log.status())
-        const copied = draft.get(partition).chunks.filter(({ end }) => end > (status?.firstOffset ?? 0))
-        return { bytes: Math.max(0, (status?.bytes ?? 0) - sizeOf(copied)) }
-      })
-    ))
+    options.onEstimate?.(
+      sizeOf(await copier.map(included, async one => await unlessDeleted(estimate(one)) ?? { bytes: 0 }))
+    )
     // Kafka is idle during a final import, so the pass during the cut is enough.
     if (isFinal) return
     for (let pass = 0, previousMs = Infinity; pass < passesMax; pass++) {
       const startMs = port.clock.monotonicMs()
-      await copier.map(included, async partition => await unlessDeleted(copier.advance(partition)))
+      await copier.map(included, async partition => await unlessDeleted(advance(partition)))
       const tookMs = port.clock.monotonicMs() - startMs
       if (tookMs < longPassMs) return
       // Another pass would only leave even more to be copied during the cut.
@@ -95,7 +124,7 @@ export async function createBackup (options: BackupOptions): Promise<CreatedBack
       throw new BackupError('rejected', `cluster ${clusterId} was replaced by ${cut.clusterId} during the backup`)
     }
     const { createdMs, featureLevel, securityMode, pauseMs, excludedIds, metadata: { state, end, lastTerm } } = cut
-    const copies = await copier.map(cut.partitions, async partition => await unlessDeleted(copier.finish(partition)))
+    const copies = await copier.map(cut.partitions, async partition => await unlessDeleted(finish(partition)))
     const deleted = new Map(cut.partitions.filter((_, index) => !copies[index]).map(one => [one.topicId, one.topic]))
     for (const topic of deleted.values()) {
       if (isFinal) {

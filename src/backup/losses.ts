@@ -10,8 +10,18 @@ export interface Loss {
    * - `parts`: committed transactions may have had messages at the partition's lost offsets.
    * - `pending`: delayed messages, half messages or jobs are back that may have ended in lost offsets.
    * - `settings`: groups have lost settings with their coordinator's partition.
+   * - `history`: the backup lacks the archived messages at `offsets`.
    */
-  readonly kind: 'offsets' | 'partition' | 'newest' | 'state' | 'transaction' | 'parts' | 'pending' | 'settings'
+  readonly kind:
+    'offsets' |
+    'partition' |
+    'newest' |
+    'state' |
+    'transaction' |
+    'parts' |
+    'pending' |
+    'settings' |
+    'history'
   /** The topic's name, or that of {@link metadataLog} or {@link allLogs}. */
   readonly topic: string
   readonly partition: number

@@ -1,6 +1,7 @@
 /** A manifest describes one backup: which objects of the store belong to it, and how they form the cluster's logs. */
 import type { Offset, Term, TopicId } from '../base/ids.ts'
 import type { SecurityMode } from '../config/listeners.ts'
+import type { ArchiveChunk, ArchiveIndex } from '../domain/archive.ts'
 import type { Marker } from '../record/transaction-marker.ts'
 import type { Loss } from './losses.ts'
 
@@ -59,12 +60,27 @@ export interface Pass {
   readonly leaderId?: number | undefined
 }
 
+/** The messages of a tiered partition from `start` up to its log's `visibleStart`, which only the archive had. */
+export interface ArchivedHistory {
+  readonly generation: number
+  /** The archive's path or URL, if it is known. */
+  readonly store?: string | undefined
+  readonly start: number
+  /** Each row with those of its chunks that the backup holds, under their names in the backup. */
+  readonly rows: readonly ArchiveIndex[]
+}
+
+export const archivedChunks = ({ history }: Pick<PartitionCopy, 'history'>): ArchiveChunk[] =>
+  history?.rows.flatMap(({ chunks }) => chunks) ?? []
+
 /** One partition. A coordinator's partition is only a snapshot: it has no chunks, and `firstOffset` equals `end`. */
 export interface PartitionCopy extends PartitionName, LogBounds {
   /** The snapshot with which a replica starts its log at `firstOffset`, in the form that `reset-log` carries. */
   readonly state: StoredObject
   /** Contiguous and in order. The first may begin below `firstOffset`, and the last ends at `end`. */
   readonly chunks: readonly Chunk[]
+  /** A restore takes the rows from here, and ignores those in the snapshot and the log. */
+  readonly history?: ArchivedHistory | undefined
   /** The lowest offset up to which a replica had compacted its log when any of the chunks was read from it. */
   readonly cleanEnd: number
   /** The highest offset below which one of those replicas may have removed tombstones. */

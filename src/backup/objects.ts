@@ -3,13 +3,17 @@ import { constants } from 'node:buffer'
 import { createHash } from 'node:crypto'
 import { gunzipSync, gzipSync } from 'node:zlib'
 import { BackupError } from './backup-error.ts'
-import type { Manifest, StoredObject } from './manifest.ts'
+import { archivedChunks, type Manifest, type PartitionCopy, type StoredObject } from './manifest.ts'
 import { dataFolder } from './names.ts'
 import type { Store } from './stores/store.ts'
 import { unsafeNameIn } from './unsafe-names.ts'
 
-/** The version of the store's layout and of its JSON documents. */
-const format = 1
+/** The newest version of the store's layout and of its JSON documents. */
+const formatMax = 2
+
+/** Only documents with archived history have format 2. It stops older versions, whose pruning would remove that. */
+export const formatFor = (copies: ReadonlyArray<Pick<PartitionCopy, 'history'>>): number =>
+  copies.some(({ history }) => history !== undefined) ? 2 : 1
 
 export function sha256Of (parts: ReadonlyArray<Uint8Array | string>): string {
   const hash = createHash('sha256')
@@ -42,7 +46,7 @@ export async function getObject (store: Store, { name, sha256 }: StoredObject): 
 }
 
 export function objectsOf ({ metadata, partitions }: Manifest): StoredObject[] {
-  return [metadata, ...partitions.flatMap(({ state, chunks }) => [state, ...chunks])]
+  return [metadata, ...partitions.flatMap(copy => [copy.state, ...copy.chunks, ...archivedChunks(copy)])]
 }
 
 export const sizeOf = (objects: ReadonlyArray<{ readonly bytes: number }>): number =>
@@ -75,7 +79,7 @@ export async function checkPresent (store: Store, manifest: Manifest, objects = 
  * Stores a value as JSON with its own checksum, for objects such as manifests whose hash no other object records.
  * It is compressed if the name ends with `.gz`.
  */
-export async function putDocument (store: Store, name: string, content: object): Promise<void> {
+export async function putDocument (store: Store, name: string, content: object, format = 1): Promise<void> {
   const text = JSON.stringify(content)
   const bytes = Buffer.from(`{"format":${format},"sha256":"${sha256Of([text])}","content":${text}}\n`)
   await store.put(name, [name.endsWith('.gz') ? gzipSync(bytes) : bytes])
@@ -96,11 +100,11 @@ export async function getDocument<Content> (store: Store, name: string): Promise
   } catch {
     throw damaged(store, name, 'it is not valid JSON')
   }
-  if ((document.format ?? 0) > format) {
+  if ((document.format ?? 0) > formatMax) {
     throw new BackupError(
       'rejected',
       `${store.url}/${name} was written by a newer version of RingMQ, in backup format ${document.format}; ` +
-        `this version reads format ${format}, so upgrade it`
+        `this version reads format ${formatMax}, so upgrade it`
     )
   }
   if (sha256Of([JSON.stringify(document.content ?? null)]) !== document.sha256) throw damaged(store, name)

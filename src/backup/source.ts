@@ -2,6 +2,7 @@
 import type { Offset, Term, TopicId } from '../base/ids.ts'
 import type { RandomSource } from '../base/prng.ts'
 import type { StoreNote } from '../domain/backup-note.ts'
+import type { ListedHistory } from '../domain/cut-steps.ts'
 import type { AnyApi, RequestToWrite, ResponseToRead } from '../protocol/api.ts'
 import type { LogBounds, LogEnd, Manifest, PartitionName, Pass } from './manifest.ts'
 
@@ -44,6 +45,18 @@ export interface LogSource {
   read(offset: Offset, end: Offset, bytesMax: number): Promise<LogRead>
   /** Reports that a read was damaged. Returns whether it is worth repeating, because another replica may serve it. */
   suspect?(): boolean
+  /** Returns undefined if the log had all of the partition's messages at its last status. */
+  history?(): Promise<HistorySource | undefined>
+}
+
+export interface HistorySource extends ListedHistory {
+  /** The archive's path or URL. */
+  readonly store?: string | undefined
+  /**
+   * Returns how far this history has expired by now. A salvage cannot ask, and copies whatever it finds.
+   * @param expected  the end of an object that is missing
+   */
+  readonly currentStart?: (expected: number) => Promise<number>
 }
 
 /** Thrown by a log whose topic has been deleted. The backup leaves that topic out. */

@@ -10,8 +10,9 @@ const isNumber = (value: unknown): boolean => typeof value === 'number' || value
 /** The fields of manifests, drafts and inventories after which folders, segments and objects are named. */
 const checks = new Map<string, (value: unknown) => boolean>([
   ['name', staysInside],
+  ['index', staysInside],
   ...['id', 'clusterId', 'directoryId', 'topicId'].map(field => [field, isPlainId] as const),
-  ...['partition', 'firstOffset', 'logStart', 'start', 'end'].map(field => [field, isNumber] as const)
+  ...['partition', 'generation', 'firstOffset', 'logStart', 'start', 'end'].map(field => [field, isNumber] as const)
 ])
 
 /** Describes the first such value at any depth, or returns undefined if there is none. */

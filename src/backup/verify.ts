@@ -4,7 +4,7 @@ import { ObjectArchived } from './backup-error.ts'
 import { manifestProblem, readManifest } from './catalog.ts'
 import { forEach } from './copy/concurrency.ts'
 import { copyTuning } from './copy/tuning.ts'
-import type { Chunk, Manifest, PartitionCopy, StoredObject } from './manifest.ts'
+import { archivedChunks, type Chunk, type Manifest, type PartitionCopy, type StoredObject } from './manifest.ts'
 import { archiveSuffix, damageSuffix, dataFolder } from './names.ts'
 import { objectsOf } from './objects.ts'
 import type { Store } from './stores/store.ts'
@@ -31,7 +31,7 @@ export async function verifyBackup (
   for (const copy of manifest.partitions) {
     const owner = `partition ${copy.partition} of ${copy.topic}`
     if (!isCovered(copy)) problems.push(`${owner}: its chunks do not cover offsets ${copy.firstOffset} to ${copy.end}`)
-    for (const object of [copy.state, ...copy.chunks]) parts.push([owner, object])
+    for (const object of [copy.state, ...copy.chunks, ...archivedChunks(copy)]) parts.push([owner, object])
   }
   const marks = new Set<string>()
   for await (const { name, isArchived } of store.list(dataFolder(manifest.clusterId))) {

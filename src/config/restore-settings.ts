@@ -14,6 +14,13 @@ export const restoreSettings = {
     '',
     text('the id of a backup, or empty'),
     'Id of the backup to restore, as `ringmq backup list` shows it'
+  ),
+  restoreArchive: setting(
+    'restore.archive',
+    '',
+    pathOrUrl('a folder, s3://BUCKET/PREFIX, or empty'),
+    "The original cluster's archive, for history that is in neither the backup nor `archive.store`; " +
+      'empty: the one that the backup names'
   )
 } as const
 

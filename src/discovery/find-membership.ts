@@ -26,6 +26,7 @@ import {
   aloneIn,
   clusterRecordOf,
   DiscoveryError,
+  clusterIdOf,
   clusterMismatch,
   discoveredOf,
   founderOf,
@@ -111,7 +112,9 @@ export async function findMembership (options: FindOptions): Promise<Membership>
     if (!isAlone) {
       throw new DiscoveryError('raft_addr is needed in a cluster: the address at which other brokers reach this one')
     }
-    const membership = aloneIn(uuidHex(random), config.nodeId, directoryId, true)
+    // A restore that begins again keeps its id, and with it what it has already copied to the archive.
+    const id = restore === undefined ? uuidHex(random) : clusterIdOf([directoryId], restore)
+    const membership = aloneIn(id, config.nodeId, directoryId, true)
     const { clusterId, nodeId, member } = membership
     await restore?.fill(membership)
     await directory.identify(clusterId, nodeId, { member, founders: [], peers: [], ...originOf(restore) })

@@ -150,6 +150,12 @@ export interface FoundingBroker extends Pick<Founder, 'nodeName' | 'directoryId'
   readonly endpoint: string
 }
 
+export function clusterIdOf (directoryIds: readonly string[], { backupId = '' }: Origin): string {
+  // Load node:crypto only here, because the worker threads import this file too and do not need that module.
+  const { createHash } = process.getBuiltinModule('node:crypto')
+  return createHash('sha256').update(directoryIds.toSorted().join(' ')).update(backupId).digest('hex').slice(0, 32)
+}
+
 /**
  * Computes the id and members of the cluster that these brokers create together. The result depends only on their
  * addresses, names, racks, data folders and backup, so every computation gives the same cluster with the same members.
@@ -159,12 +165,9 @@ export function foundedBy (
   origin: Origin = {}
 ): Pick<Joined, 'clusterId' | 'founders' | 'backupId'> {
   const inOrder = brokers.toSorted((a, b) => a.endpoint < b.endpoint ? -1 : 1)
-  // Load node:crypto only here, because the worker threads import this file too and do not need that module.
-  const { createHash } = process.getBuiltinModule('node:crypto')
-  const hash = createHash('sha256').update(inOrder.map(({ directoryId }) => directoryId).sort().join(' '))
   return {
     ...originOf(origin),
-    clusterId: hash.update(origin.backupId ?? '').digest('hex').slice(0, 32),
+    clusterId: clusterIdOf(inOrder.map(({ directoryId }) => directoryId), origin),
     founders: inOrder.map(({ endpoint, nodeName, directoryId, rack, topicDefaults }, index) => ({
       member: index + 1 as MemberId,
       nodeId: index + 1 as NodeId,

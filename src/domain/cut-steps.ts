@@ -1,4 +1,5 @@
 /** The steps that a replica performs for a backup's cut. See docs/internals/backup.md. */
+import type { ArchiveRow } from './archive.ts'
 export const cutSteps = ['hold', 'mark', 'resume', 'confirm', 'renew', 'release'] as const
 export type CutStep = typeof cutSteps[number]
 
@@ -6,7 +7,17 @@ export type CutStep = typeof cutSteps[number]
 export const noCut = 0
 
 /** The limits on what a backup may cost a broker. Simulations lower them. */
+/** The offsets `[start, end)` that a replica serves from the archive, and the rows that hold them. */
+export interface ListedHistory {
+  readonly generation: number
+  readonly start: number
+  readonly end: number
+  readonly rows: readonly ArchiveRow[]
+}
+
 export const cutLimits = {
+  /** How many rows of the archive one read returns. */
+  rowsMax: 500,
   /** A hold ends if it is not renewed for this long. */
   holdMs: 60_000,
   /** A replica keeps this many holds, and snapshots of this total size. Only its newest hold may exceed the size. */

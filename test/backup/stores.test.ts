@@ -83,7 +83,7 @@ t.test('a document may be reformatted, but not changed', async t => {
   for (const edited of [text.replace('"end":7', '"end":8'), text.slice(0, -9), '', 'null', '{}']) {
     await t.rejects(read(edited), { problem: 'damaged', message: /a\.json is damaged/ })
   }
-  await t.rejects(read(text.replace('"format":1', '"format":2')), { problem: 'rejected', message: /newer version/ })
+  await t.rejects(read(text.replace('"format":1', '"format":3')), { problem: 'rejected', message: /newer version/ })
 })
 
 t.test('the catalog finds backups, and names what is wrong with one', async t => {

@@ -6,6 +6,7 @@ import { forEach } from '../copy/concurrency.ts'
 import { copyTuning } from '../copy/tuning.ts'
 import { type Loss, metadataLog } from '../losses.ts'
 import type { LogEnd, Manifest, PartitionName } from '../manifest.ts'
+import type { Store } from '../stores/store.ts'
 import type { CheckedReader } from './checked-reader.ts'
 import { heldByBackup, type Holdings, keyOf, without } from './holdings.ts'
 import { LogAssembly } from './log-assembly.ts'
@@ -20,6 +21,8 @@ export interface Sources {
   readonly backups: readonly ListedBackup[]
   /** The backup that is being repaired. Only its snapshots may be replaced, and only by older ones. */
   readonly repaired?: Manifest
+  /** The archive of tiered topics, if a salvage was given one. */
+  readonly archive?: { readonly store: Store, readonly url: string } | undefined
   readonly warn: (text: string) => void
 }
 
@@ -176,7 +179,7 @@ async function fill (sources: Sources, logs: readonly LogAssembly[]): Promise<vo
   for (const [{ isWhole }, error] of failures) if (!isWhole) throw error
 }
 
-async function holdingsOf (sources: Sources, backup: ListedBackup): Promise<Holdings> {
+export async function holdingsOf (sources: Sources, backup: ListedBackup): Promise<Holdings> {
   const manifest = await intactManifest(sources, backup).catch(
     ifArchived(({ message }) =>
       warnOnce(sources, `backup ${backup.id} may have what is listed as lost, but is not used: ${message}`)

@@ -101,7 +101,7 @@ export class LogAssembly {
       ...[...this.holes, ...outside].map(hole =>
         lostOffsets(hole, this.#refusals.find(one => overlap(one, hole))?.reason)
       ),
-      ...losses.filter(({ kind }) => kind === 'newest' || kind === 'state' || kind === 'partition')
+      ...losses.filter(({ kind }) => ['newest', 'state', 'partition', 'history'].includes(kind))
     ]
   }
 
@@ -199,11 +199,8 @@ export class LogAssembly {
     return isSafe ? [piece] : without(piece, thinned).slice(-partsMax)
   }
 
-  /**
-   * Returns the log with gaps in its holes. Whole chunks are shared with their sources.
-   * @param put  stores a new chunk
-   */
-  async build (put: (range: Range, bytes: Uint8Array) => Promise<Chunk>): Promise<PartitionCopy> {
+  /** Returns the log with gaps in its holes. Whole chunks are shared with their sources. */
+  async build (put: PutChunk): Promise<PartitionCopy> {
     let { copy } = this.chosen
     const [first] = this.#pieces
     if (first !== undefined && first.start < copy.firstOffset) {
@@ -220,12 +217,8 @@ export class LogAssembly {
     const chunks: Chunk[] = []
     let { cleanEnd, purgeEnd = 0, firstOffset: offset }: { cleanEnd: number, purgeEnd?: number, firstOffset: number } =
       copy
-    const addGaps = async (holeEnd: number, term: number): Promise<void> => {
-      for (; offset < holeEnd; offset += gapOffsetsMax) {
-        const end = Math.min(holeEnd, offset + gapOffsetsMax)
-        chunks.push(await put({ start: offset, end }, gapBatch({ offset, endOffset: end, term, forgottenMax: -1 })))
-      }
-    }
+    const addGaps = async (end: number, term: number) =>
+      chunks.push(...await putGaps({ start: offset, end }, term, put))
     for (const piece of this.#pieces) {
       const { start, end, chunk } = piece
       // Terms must never fall within a log, so a gap takes the term of the next intact batch.
@@ -249,6 +242,18 @@ export class LogAssembly {
   async #batchAt (piece: Piece, offset: number): Promise<Uint8Array> {
     return (await this.#reader.batchesIn(piece)).find(batch => nextOffsetOf(batch, 0) > offset)!
   }
+}
+
+/** Stores a new chunk. */
+export type PutChunk = (range: Range, bytes: Uint8Array) => Promise<Chunk>
+
+export async function putGaps (hole: Range, term: number, put: PutChunk): Promise<Chunk[]> {
+  const chunks: Chunk[] = []
+  for (let offset = hole.start; offset < hole.end; offset += gapOffsetsMax) {
+    const end = Math.min(hole.end, offset + gapOffsetsMax)
+    chunks.push(await put({ start: offset, end }, gapBatch({ offset, endOffset: end, term, forgottenMax: -1 })))
+  }
+  return chunks
 }
 
 const byStart = (a: Range, b: Range): number => a.start - b.start

@@ -1,16 +1,24 @@
 /** A log that is read with BackupRead. */
+import { decode } from '../../base/encoding/msgpack.ts'
 import type { Offset, Term } from '../../base/ids.ts'
-import { cutLimits } from '../../domain/cut-steps.ts'
-import type { LogRead, LogSource, LogStatus } from '../source.ts'
-import type { Brokers, Located } from './brokers.ts'
+import { cutLimits, type ListedHistory } from '../../domain/cut-steps.ts'
+import type { HistorySource, LogRead, LogSource, LogStatus } from '../source.ts'
+import { type Brokers, clusterWaits, type Located, nameOf, Unavailable } from './brokers.ts'
 import { ReplicaReads } from './replica-reads.ts'
 
 export class RemoteLog implements LogSource {
   readonly #reads: ReplicaReads
+  readonly #brokers: Brokers
+  readonly #located: Located
+  readonly #isHeld: boolean
+  #hasHistory = false
 
   /** @param cutId  if given, reads go to the hold on `located.broker` instead of following the leader */
   constructor (brokers: Brokers, located: Located, cutId?: number) {
     this.#reads = new ReplicaReads(brokers, located, cutId)
+    this.#brokers = brokers
+    this.#located = located
+    this.#isHeld = cutId !== undefined
   }
 
   suspect (): boolean {
@@ -28,8 +36,38 @@ export class RemoteLog implements LogSource {
   async read (offset: number, wantedEnd: number, maxBytes: number): Promise<LogRead> {
     const response = await this.#reads.send({ offset, end: wantedEnd, maxBytes })
     const { firstOffset, end, bytes, cleanEnd, purgeEnd, data: batches } = response
+    // A read of batches may come from a follower.
+    if (maxBytes === 0) this.#hasHistory = response.hasHistory
     const previousTerm = response.previousTerm < 0 ? undefined : response.previousTerm
     return { firstOffset, end, bytes, cleanEnd, purgeEnd, batches, previousTerm } as LogRead
+  }
+
+  async history (): Promise<HistorySource | undefined> {
+    if (!this.#hasHistory) return undefined
+    const first = await listHistory(this.#reads, 0)
+    const rows = [...first.rows]
+    for (let page = first; page.rows.length === cutLimits.rowsMax; rows.push(...page.rows)) {
+      page = await listHistory(this.#reads, rows.at(-1)!.end)
+    }
+    const end = rows.at(-1)?.end ?? first.end
+    // Such a leader hands the partition over, so the next cut may succeed.
+    if (this.#isHeld && end < first.end) {
+      throw new Unavailable(
+        `offsets ${end} to ${first.end - 1} of ${nameOf(this.#located)} are neither archived nor on its leader; ` +
+          `if no replica has them, delete the records below ${first.end}, or exclude the topic`
+      )
+    }
+    return { ...first, rows, currentStart: async expected => await this.#currentStart(first.generation, expected) }
+  }
+
+  async #currentStart (generation: number, expected: number): Promise<number> {
+    for (let isRetry = false;; isRetry = true) {
+      const now = await listHistory(new ReplicaReads(this.#brokers, this.#located), Number.MAX_SAFE_INTEGER)
+      const start = now.generation > generation ? Infinity : now.start
+      if (start >= expected || isRetry) return start
+      // The controller may clear a folder before the leader learns that its topic or generation has ended.
+      await this.#brokers.port.sleep(clusterWaits.retry.msMax)
+    }
   }
 
   /** Downloads the snapshot of the replica's hold. */
@@ -42,4 +80,9 @@ export class RemoteLog implements LogSource {
       if (offset >= bytes) return Buffer.concat(pieces)
     }
   }
+}
+
+async function listHistory (reads: ReplicaReads, offset: number): Promise<HistorySource> {
+  const { data, archive } = await reads.send({ isHistory: true, offset, maxBytes: 0 })
+  return { ...decode<ListedHistory>(data), store: archive || undefined }
 }

@@ -107,7 +107,7 @@ export class ReplicaReads {
   async #request (broker: number, range: ReadRange): Promise<Response> {
     const { topicId, partition } = this.#located
     const cutId = range.fromFollower === true ? noCut : this.#cutId
-    return await this.#brokers.request(broker, backupRead, { cutId, topicId, partition, ...range })
+    return await this.#brokers.request(broker, backupRead, { cutId, topicId, partition, knowsArchive: true, ...range })
   }
 }
 

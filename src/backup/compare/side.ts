@@ -84,9 +84,13 @@ export class ComparedLog {
     const { port } = this.side
     const { results } = await port.retrying(`read the size of ${this.name}`, async () => {
       const { leaderId, topic, partition } = await this.#leaders.locate(this.#led)
-      return await port.request(leaderId, describeLogDirs, { topics: [{ name: topic, partitions: [partition] }] })
+      return await port.request(leaderId, describeLogDirs, {
+        topics: [{ name: topic, partitions: [partition] }],
+        withArchive: this.side.name === 'RingMQ'
+      })
     }).catch(error => this.#fail(error))
-    return results.flatMap(({ topics }) => topics)[0]?.partitions[0]?.partitionSize ?? 0
+    const { partitionSize = 0, archive } = results.flatMap(({ topics }) => topics)[0]?.partitions[0] ?? {}
+    return archive ? archive.archivedBytes + archive.unarchivedBytes : partitionSize
   }
 
   #fail (error: unknown): never {

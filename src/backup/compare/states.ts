@@ -93,7 +93,9 @@ function compareTopic (wanted: Topic & MovedTopic, found: Topic, brokerCount: nu
     if (setting === undefined || typeof value !== 'string') continue
     const actual = found.settings[name]?.value ?? (typeof setting.fallback === 'string' ? setting.fallback : '')
     if (canonicalValue(setting, value) === canonicalValue(setting, actual)) continue
-    differences.add('setting', subject, `${name} is ${inBoth(wanted.settings[name]?.value ?? value, actual)}`)
+    // These settings decide only where messages are kept. An import with --tier changes them on purpose.
+    const findings = /^(remote\.storage\.enable|local\.retention\.)/.test(name) ? expected : differences
+    findings.add('setting', subject, `${name} is ${inBoth(wanted.settings[name]?.value ?? value, actual)}`)
   }
 }
 

@@ -6,7 +6,7 @@ import type { Offset, Term } from '../../base/ids.ts'
 import { isGap } from '../../record/gap-batch.ts'
 import { baseOffsetOf, crcOf, nextOffsetOf } from '../../record/record-batch.ts'
 import { BackupError, unlessUnusable } from '../backup-error.ts'
-import { batchesOf, intactStart, isTimeless, trimBatches } from '../batches.ts'
+import { batchesOf, intactStart, isTimeless, type Range, trimBatches } from '../batches.ts'
 import type { Chunk, PartitionCopy, PartitionName, StoredObject } from '../manifest.ts'
 import { chunkName, stateName } from '../names.ts'
 import { getObject, putObject, sha256Of, sizeOf } from '../objects.ts'
@@ -102,6 +102,28 @@ export class Copier {
   async storeState (log: PartitionName | 'metadata', state: Uint8Array, earlier?: StoredObject): Promise<StoredObject> {
     if (earlier?.sha256 === sha256Of([state])) return earlier
     return await this.#upload(stateName(this.#draft.clusterId, log, this.#options.port.random), [state])
+  }
+
+  /** Copies a chunk from another store, within the run's rate and memory. Returns its new name, if it was found. */
+  async storeChunk (
+    log: PartitionName,
+    { start, end }: Range,
+    download: () => Promise<Uint8Array | undefined>
+  ): Promise<string | undefined> {
+    await this.#chunksInMemory.acquire()
+    try {
+      this.#throwIfStopped()
+      const batches = await download()
+      if (batches === undefined) return undefined
+      const name = chunkName(this.#draft.clusterId, log, start, end, this.#options.port.random)
+      await this.#draft.store.put(name, [batches])
+      this.uploadedBytes += batches.length
+      this.#options.onCopied?.(batches.length)
+      await this.#keepRate(batches.length)
+      return name
+    } finally {
+      this.#chunksInMemory.release()
+    }
   }
 
   /** Whether the log has lost the copy's last entry, and has another one at that offset. */
@@ -298,14 +320,22 @@ export class Copier {
   }
 
   async #read (log: LogSource, offset: Offset, end: Offset, bytesMax: number): Promise<LogRead> {
-    const { port, signal, bytesPerSecond = Infinity } = this.#options
-    signal?.throwIfAborted()
-    if (this.#failure !== undefined) throw this.#failure
-    const read = await log.read(offset, end, Math.min(bytesMax, bytesPerSecond))
-    const nowMs = port.clock.monotonicMs()
-    this.#nextReadMs = Math.max(this.#nextReadMs, nowMs - catchUpMs) + 1000 * read.batches.length / bytesPerSecond
-    if (this.#nextReadMs > nowMs) await port.sleep(this.#nextReadMs - nowMs, signal)
+    this.#throwIfStopped()
+    const read = await log.read(offset, end, Math.min(bytesMax, this.#options.bytesPerSecond ?? Infinity))
+    await this.#keepRate(read.batches.length)
     return read
+  }
+
+  #throwIfStopped (): void {
+    this.#options.signal?.throwIfAborted()
+    if (this.#failure !== undefined) throw this.#failure
+  }
+
+  async #keepRate (readBytes: number): Promise<void> {
+    const { port, signal, bytesPerSecond = Infinity } = this.#options
+    const nowMs = port.clock.monotonicMs()
+    this.#nextReadMs = Math.max(this.#nextReadMs, nowMs - catchUpMs) + 1000 * readBytes / bytesPerSecond
+    if (this.#nextReadMs > nowMs) await port.sleep(this.#nextReadMs - nowMs, signal)
   }
 
   async #upload (name: string, parts: readonly Uint8Array[]): Promise<StoredObject> {

@@ -6,9 +6,9 @@ import type { Term } from '../../base/ids.ts'
 import { keyOf } from '../assembly/holdings.ts'
 import { BackupError, unlessUnusable } from '../backup-error.ts'
 import { listBackups } from '../catalog.ts'
-import type { PartitionCopy, PartitionName, Pass, StoredObject } from '../manifest.ts'
+import { archivedChunks, type PartitionCopy, type PartitionName, type Pass, type StoredObject } from '../manifest.ts'
 import { dataFolder, draftsFolder, isOwnName, newBackupId, withoutMark } from '../names.ts'
-import { getDocument, putDocument } from '../objects.ts'
+import { formatFor, getDocument, putDocument } from '../objects.ts'
 import type { ClusterPort } from '../source.ts'
 import type { Store } from '../stores/store.ts'
 import { isDocument, listVersions, type Version, versionName } from '../versions.ts'
@@ -31,6 +31,7 @@ export interface LogCopy
     Pick<PartitionCopy, 'chunks' | 'cleanEnd' | 'purgeEnd' | 'lastTerm' | 'lastCrc' | 'checkedIn' | 'extended'>
 {
   readonly state?: StoredObject | undefined
+  readonly history?: PartitionCopy['history']
   readonly pass?: Pass | undefined
 }
 
@@ -55,11 +56,12 @@ export interface DraftOptions extends History {
   readonly full?: boolean | undefined
 }
 
-export const namesIn = ({ state, chunks }: LogCopy): string[] =>
-  [...state === undefined ? [] : [state], ...chunks].map(({ name }) => name)
+export const namesIn = ({ state, chunks, history }: LogCopy): string[] =>
+  [...state === undefined ? [] : [state], ...chunks, ...archivedChunks({ history })].map(({ name }) => name)
 
-export function emptyCopy ({ topic, topicId, partition, state }: PartitionName & Pick<LogCopy, 'state'>): LogCopy {
-  return { topic, topicId, partition, state, chunks: [], cleanEnd: 0, lastTerm: 0 as Term }
+export function emptyCopy (earlier: PartitionName & Pick<LogCopy, 'state' | 'history'>): LogCopy {
+  const { topic, topicId, partition, state, history } = earlier
+  return { topic, topicId, partition, state, history, chunks: [], cleanEnd: 0, lastTerm: 0 as Term }
 }
 
 export class Draft {
@@ -122,7 +124,7 @@ export class Draft {
     const content: DraftContent = { source: this.#source, after: this.#after, copies, dropped: this.#dropped, hasEnded }
     this.#dueMs = Infinity
     const version = ++this.#newestVersion
-    await putDocument(this.store, versionName(this.#stem, version), content)
+    await putDocument(this.store, versionName(this.#stem, version), content, formatFor(copies))
     await this.#removeBefore(version)
     const tookMs = this.#port.clock.monotonicMs() - startMs
     const growth = intervalGrowth ** (version - this.#oldestVersion)
@@ -207,7 +209,9 @@ export class Draft {
     const isIntact = ({ name, bytes }: StoredObject): boolean => sizes.get(name) === bytes && !unusable.has(name)
     for (const copy of this.#copies.values()) {
       const state = copy.state !== undefined && isIntact(copy.state) ? copy.state : undefined
-      this.set({ ...copy.chunks.every(isIntact) ? copy : emptyCopy(copy), state })
+      const rows = copy.history?.rows.map(({ row, chunks }) => ({ row, chunks: chunks.filter(isIntact) }))
+      const history = rows && { ...copy.history!, rows }
+      this.set({ ...copy.chunks.every(isIntact) ? copy : emptyCopy(copy), state, history })
     }
   }
 }

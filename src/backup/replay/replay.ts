@@ -1,21 +1,27 @@
 /** Produces the committed messages of one topic of a backup into a new topic of a running cluster. */
 import type { Cluster } from '../../client/cluster/cluster.ts'
+import { BrokerError } from '../../client/errors/broker-error.ts'
 import { HeaderBlock } from '../../client/producer/header-block.ts'
 import type { Compression } from '../../client/producer/producer-options.ts'
 import { TopicWriter } from '../../client/producer/topic-writer.ts'
+import { isTiered } from '../../config/tiering.ts'
 import { readTopicSetting } from '../../config/topic-config.ts'
 import { Codec, decompress } from '../../record/compression.ts'
 import {
   baseOffsetOf,
   batchHeaderBytes,
   codecOf,
+  isControl,
   isLogAppendTime,
   maxTimestampOf,
+  nextOffsetOf,
   recordCountOf
 } from '../../record/record-batch.ts'
 import { readRecords, timestampOf } from '../../record/records.ts'
+import type { Range } from '../batches.ts'
+import { type HistorySources, lostHistory, outcomesFrom, readSpan, spansOf } from '../history.ts'
+import type { Loss } from '../losses.ts'
 import type { Outcomes, PartitionCopy } from '../manifest.ts'
-import type { Store } from '../stores/store.ts'
 import { committedBatches } from './committed-batches.ts'
 
 const unpackedBytesMax = 256 << 20
@@ -31,8 +37,10 @@ const acceptingAll = {
   'message.timestamp.after.max.ms': `${2n ** 63n - 1n}`,
   'message.timestamp.before.max.ms': `${2n ** 63n - 1n}`
 }
-/** These settings name brokers or another topic's consumer group, and do not apply to the new topic. */
-const notCopied = /^ringmq\.retry\.|\.throttled\.replicas$/
+/** A tiered topic gets these at once, because its history may not fit on the disks. */
+const tiering = /^(remote\.storage\.enable|local\.retention\.|segment\.bytes)/
+/** These settings name brokers or another topic's consumer group, or depend on the original's archive. */
+const notCopied = /^remote\.|^ringmq\.retry\.|\.throttled\.replicas$/
 
 /** A topic as a backup holds it. */
 export interface StoredTopic {
@@ -47,32 +55,47 @@ export interface StoredTopic {
 }
 
 export class TopicReplay {
-  readonly #store: Store
+  readonly #sources: HistorySources
   readonly #topic: StoredTopic
   readonly #cluster: Cluster
   readonly #target: string
   messages = 0
+  /** The archived messages that could not be found. */
+  readonly losses: Loss[] = []
 
-  constructor (store: Store, topic: StoredTopic, cluster: Cluster, target: string) {
-    this.#store = store
+  constructor (sources: HistorySources, topic: StoredTopic, cluster: Cluster, target: string) {
+    this.#sources = sources
     this.#topic = topic
     this.#cluster = cluster
     this.#target = target
   }
 
   /** Creates the target, with the original's number of replicas if the cluster has enough brokers. */
-  async create (): Promise<void> {
+  async create (warn: (text: string) => void): Promise<void> {
     const replicas = Math.min(this.#topic.replicas, (await this.#cluster.brokers()).length)
-    const settings = asSettings({ ...noRetention, ...acceptingAll })
-    await this.#cluster.createTopic(this.#target, this.#topic.partitionCount, replicas, settings)
+    const { config, partitionCount } = this.#topic
+    const create = async (more: object): Promise<unknown> =>
+      await this.#cluster.createTopic(
+        this.#target,
+        partitionCount,
+        replicas,
+        asSettings({ ...noRetention, ...acceptingAll, ...more })
+      )
+    const tiered = Object.entries(config).filter(([name]) => isTiered(config) && tiering.test(name))
+    await create(Object.fromEntries(tiered)).catch(async (error: unknown) => {
+      if (tiered.length === 0 || !(error instanceof BrokerError) || error.code !== 'INVALID_CONFIG') throw error
+      warn(`${this.#target} is not tiered like its original: ${error.message}`)
+      await create({})
+    })
   }
 
   /** @param onProgress  receives the number of offsets that have been passed in all partitions */
   async produce (onProgress: (offsets: number) => void): Promise<void> {
     let passed = 0
     for (const copy of this.#topic.copies) {
-      await this.#producePartition(copy, offset => onProgress(passed + offset - copy.logStart))
-      passed += copy.end - copy.logStart
+      const start = startOf(copy)
+      await this.#producePartition(copy, start, offset => onProgress(passed + offset - start))
+      passed += copy.end - start
     }
   }
 
@@ -87,12 +110,24 @@ export class TopicReplay {
     await this.#cluster.alterTopicSettings(this.#target, settings)
   }
 
-  async #producePartition (copy: PartitionCopy, onOffset: (offset: number) => void): Promise<void> {
+  async *#batchesOf (copy: PartitionCopy): AsyncGenerator<Uint8Array> {
+    const lost: Range[] = []
+    for (const span of spansOf(copy)) {
+      const isWanted = (batch: Uint8Array): boolean =>
+        !isControl(batch, 0) && nextOffsetOf(batch, 0) > span.start && nextOffsetOf(batch, 0) <= span.end
+      for await (const part of readSpan(this.#sources, copy, span)) {
+        if (part.batches === undefined) lost.push(part)
+        else yield* outcomesFrom(part, part.start).kept.filter(isWanted)
+      }
+    }
+    this.losses.push(...lostHistory(copy, lost))
+    yield* committedBatches(this.#sources.store, copy, this.#topic.outcomesOf(copy), this.#topic.committing)
+  }
+
+  async #producePartition (copy: PartitionCopy, start: number, onOffset: (offset: number) => void): Promise<void> {
     let writer: TopicWriter | undefined
     let codec: number = Codec.none
-    for await (
-      const batch of committedBatches(this.#store, copy, this.#topic.outcomesOf(copy), this.#topic.committing)
-    ) {
+    for await (const batch of this.#batchesOf(copy)) {
       // The first codec that the partition uses serves for the rest of it, because each change needs a new writer.
       if (writer === undefined || (codec === Codec.none && codecOf(batch, 0) !== Codec.none)) {
         await writer?.flush()
@@ -100,8 +135,8 @@ export class TopicReplay {
         const [topic, compression] = [this.#target, compressions[codec]!]
         writer = await TopicWriter.open(this.#cluster, { topic, partition: copy.partition, acks: -1, compression })
       }
-      await this.#produceBatch(batch, copy.logStart, writer)
-      onOffset(Math.max(copy.logStart, baseOffsetOf(batch, 0)))
+      await this.#produceBatch(batch, start, writer)
+      onOffset(Math.max(start, baseOffsetOf(batch, 0)))
     }
     await writer?.flush()
   }
@@ -123,6 +158,8 @@ export class TopicReplay {
     }
   }
 }
+
+export const startOf = (copy: PartitionCopy): number => spansOf(copy)[0]?.start ?? copy.logStart
 
 function asSettings<Value> (config: Readonly<Record<string, Value>>): Array<{ name: string, value: Value }> {
   return Object.entries(config).map(([name, value]) => ({ name, value }))

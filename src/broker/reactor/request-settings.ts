@@ -1,4 +1,6 @@
 /** Derives the settings that responses to clients depend on from the broker's configuration. */
+import { resolve } from 'node:path'
+import { archiveUrlOf } from '../../config/tiering.ts'
 import type { ControllerOptions } from '../../actors/controller/options.ts'
 import type { Logger } from '../../base/logging/logger.ts'
 import { SharedLevel } from '../../base/logging/shared-level.ts'
@@ -12,6 +14,7 @@ import { batchCompressor, compressionDefaults } from './topic-compression.ts'
 
 type Settings = Pick<
   RequestOptions,
+  'archiveUrl' |
   'autoCreateTopics' |
   'enableFollowerRead' |
   'brokerSettings' |
@@ -34,7 +37,10 @@ export const reachableThreads = (
 export function requestSettings (context: ThreadContext<ReactorInit>, logger: Logger): Settings {
   const { init, thread, system } = context
   const { config, logger: { sharedLevel } } = init
+  const archive = archiveUrlOf(config)?.trim()
   return {
+    // A backup runs in another working directory.
+    archiveUrl: archive === undefined || /^(s3|file):/i.test(archive) ? archive : resolve(archive),
     autoCreateTopics: config.autoCreateTopics,
     enableFollowerRead: config.enableFollowerRead,
     choosesReplicas: init.choosesReplicas === true,

@@ -37,8 +37,18 @@ export function addBackupCommands (program: Command): void {
       collect
     )
     .option('--full', 'copy everything again, and share nothing with earlier backups')
+    .option(
+      '--archive <url>',
+      "the archive of tiered topics, as this machine reaches it (default: the brokers' setting)"
+    )
+    .option('--without-archive', 'do not copy archived messages; a restore then takes them from the archive')
     .option('--from-kafka', 'import Apache Kafka with the same offsets; --broker and the login then name Kafka')
     .option('--final', 'with --from-kafka: fail unless all clients have stopped and nothing changes during the run')
+    .option(
+      '--tier <topic>',
+      'with --from-kafka: turn on tiered storage for a topic; repeat it or use commas for more',
+      collect
+    )
 
   addStoreCommand('list', 'list the backups in a store', ['list --store backups'])
     .action(async (flags: StoreFlags) => await (await import('./store-commands.ts')).list(flags))
@@ -66,6 +76,7 @@ export function addBackupCommands (program: Command): void {
     .requiredOption(...storeFlag)
     .option('--topic <name>', 'the topic in the backup')
     .option('--as <name>', 'the topic to create, which must not exist (default: the same name)')
+    .option('--archive <url>', 'the archive with the history that the backup lacks (default: the one that it names)')
 
   addClientCommand<CompareFlags>(
     backup,
@@ -86,6 +97,10 @@ export function addBackupCommands (program: Command): void {
   )
     .option('--data-dir <folder>', "first, for each survivor: upload this copy of the broker's data folder")
     .option('--finish', 'then, once: make a backup from the newest copy of each partition, and list the losses')
+    .option(
+      '--archive <url>',
+      'with --finish: search this archive for messages of tiered topics that no survivor knows'
+    )
     .option('--skip-interrupted', 'with --finish: go on without the uploads that have not ended')
     .option('--cluster <id>', 'the cluster, if the store has survivors of several or the folder has lost its identity')
     .addHelpText('after', '\nFor all steps, see docs/operations/disasters.md.')

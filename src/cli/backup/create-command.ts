@@ -1,6 +1,8 @@
 /** Implements `ringmq backup create`, which makes one backup or import, or repeats it at an interval. */
+import { Archives } from '../../backup/archives.ts'
 import { StoreFull } from '../../backup/backup-error.ts'
 import { clusterPort } from '../../backup/cluster/cluster-port.ts'
+import { noArchive } from '../../backup/copy/history-copier.ts'
 import { makeRoom, type Pruned, Pruning } from '../../backup/copy/prune.ts'
 import { createBackup, type CreatedBackup } from '../../backup/create.ts'
 import type { ClusterPort, ClusterSource } from '../../backup/source.ts'
@@ -15,7 +17,8 @@ import { showProgress, warnOverProgress as warn } from '../terminal/progress.ts'
 import { StopSignal } from '../terminal/stop-signal.ts'
 import { plural } from '../terminal/table.ts'
 import { parseSpan, reject, spanAsText } from '../terminal/times.ts'
-import { excludedTopics } from './excluded-topics.ts'
+import { noteArchived } from './archive-note.ts'
+import { excludedTopics, topicsIn } from './excluded-topics.ts'
 
 /** A longer interval would overflow the timers of Node.js. */
 const everyMsMax = 24 * 86_400_000
@@ -30,6 +33,9 @@ export interface CreateFlags {
   readonly rate?: string
   readonly exclude?: readonly string[]
   readonly full?: boolean
+  readonly archive?: string
+  readonly withoutArchive?: boolean
+  readonly tier?: readonly string[]
   readonly fromKafka?: boolean
   readonly final?: boolean
   readonly json?: boolean
@@ -76,6 +82,11 @@ function parseFlags (flags: CreateFlags) {
   const { every, keep, rate, exclude = [], full, json, fromKafka = false, final: isFinal = false } = flags
   if (isFinal && !fromKafka) throw new CliError('--final needs --from-kafka', exitCode.usage)
   if (isFinal && every !== undefined) throw new CliError('--final cannot be used with --every', exitCode.usage)
+  const { archive, withoutArchive, tier = [] } = flags
+  if (tier.length > 0 && !fromKafka) throw new CliError('--tier needs --from-kafka', exitCode.usage)
+  if ([archive !== undefined, withoutArchive, fromKafka].filter(Boolean).length > 1) {
+    throw new CliError('use only one of --archive, --without-archive and --from-kafka', exitCode.usage)
+  }
   const everyMs = every === undefined ? undefined : parseSpan('--every', every)
   if (everyMs !== undefined && (everyMs < 1000 || everyMs > everyMsMax)) reject('--every', every!, '1s to 24d')
   if (keep !== undefined && !/^[1-9]\d*$/.test(keep)) reject('--keep', keep, 'a number of backups, at least 1')
@@ -86,6 +97,9 @@ function parseFlags (flags: CreateFlags) {
     keep: keep === undefined ? undefined : Number(keep),
     bytesPerSecond,
     excluded: excludedTopics(exclude, { fromKafka }),
+    tiered: topicsIn(tier),
+    archive,
+    withoutArchive,
     full,
     json,
     fromKafka,
@@ -158,7 +172,9 @@ async function kafkaOrigin ({ cluster, given }: Session, signal: AbortSignal, se
   }
 }
 
-async function copy ({ sourceOf, store, port, signal, excluded, full, bytesPerSecond }: Run): Promise<CreatedBackup> {
+async function copy (run: Run): Promise<CreatedBackup> {
+  const { sourceOf, store, port, signal, excluded, full, bytesPerSecond, archive, withoutArchive } = run
+  const archives = new Archives(openStore)
   const bar = await showProgress('{step} {bar} {percentage}% {copied}', 100, { step: 'copying', copied: '' })
   let [copiedBytes, estimatedBytes] = [0, 0]
   // A managed Kafka may not tell its sizes.
@@ -171,6 +187,8 @@ async function copy ({ sourceOf, store, port, signal, excluded, full, bytesPerSe
     excluded,
     full,
     bytesPerSecond,
+    withoutArchive,
+    archiveOf: async url => await archives.get(archive ?? url ?? await noArchive()),
     onWarning: warn,
     onEstimate: bar && (bytes => {
       estimatedBytes = bytes
@@ -182,7 +200,10 @@ async function copy ({ sourceOf, store, port, signal, excluded, full, bytesPerSe
   }).then(backup => {
     bar?.update(100)
     return backup
-  }).finally(() => bar?.stop())
+  }).finally(() => {
+    bar?.stop()
+    archives.close()
+  })
 }
 
 /** Reports a finished backup to the user and to the cluster, and then removes old ones. */
@@ -195,6 +216,7 @@ async function report (run: Run, { manifest, note, uploadedBytes, pauseMs }: Cre
   if (json !== true) printLine(`created backup ${id}: ${formatBytes(bytes)}, ${formatBytes(uploadedBytes)} uploaded`)
   else if (run.everyMs === undefined) printJson(result)
   else console.log(JSON.stringify(result))
+  noteArchived(manifest)
   if (isFinal === false) printNote('note: this import is a rehearsal; to switch, stop all clients and add --final')
   if (!run.fromKafka) {
     await new ClusterAdmin(session.cluster).noteBackup(note).catch((error: Error) =>

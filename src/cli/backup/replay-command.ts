@@ -1,8 +1,9 @@
 /** Implements `ringmq backup replay`, which brings one topic of a backup into a running cluster. */
+import { Archives } from '../../backup/archives.ts'
 import { BackupError } from '../../backup/backup-error.ts'
 import { readManifest } from '../../backup/catalog.ts'
 import { allLogs, describeLosses, metadataLog } from '../../backup/losses.ts'
-import { TopicReplay } from '../../backup/replay/replay.ts'
+import { startOf, TopicReplay } from '../../backup/replay/replay.ts'
 import { openStore } from '../../backup/stores/open-store.ts'
 import type { Store } from '../../backup/stores/store.ts'
 import { BrokerError, isDenial } from '../../client/errors/broker-error.ts'
@@ -18,13 +19,15 @@ import type { StoreFlags } from './store-commands.ts'
 
 export interface ReplayFlags extends StoreFlags {
   readonly as?: string
+  readonly archive?: string
 }
 
 export async function replayTopic (session: Session, flags: ReplayFlags, [id]: readonly string[]): Promise<void> {
   const target = flags.as ?? requireTopic(session.config)
   const store = await openStore(flags.store)
+  const archives = new Archives(openStore)
   try {
-    await replayInto(target, store, id, session, flags)
+    await replayInto(target, store, archives, id, session, flags)
   } catch (error) {
     if (error instanceof BackupError && error.problem === 'damaged') {
       printNote('note: "backup repair" makes a backup from the intact parts, which you can then replay')
@@ -38,12 +41,14 @@ export async function replayTopic (session: Session, flags: ReplayFlags, [id]: r
     throw new CliError(text, code)
   } finally {
     store.close()
+    archives.close()
   }
 }
 
 async function replayInto (
   target: string,
   store: Store,
+  archives: Archives,
   id: string | undefined,
   { cluster, config }: Session,
   flags: ReplayFlags
@@ -66,8 +71,11 @@ async function replayInto (
     printNote(`note: ${name} was deleted and created again; for the earlier topic, replay backup ${earlier}`)
   }
 
-  const replay = new TopicReplay(store, topic, cluster, target)
-  const offsets = topic.copies.reduce((sum, { logStart, end }) => sum + end - logStart, 0)
+  if (flags.archive !== undefined) await archives.get(flags.archive)
+  const remedy = 'give the place of that archive with --archive, or an empty folder if it is lost'
+  const originals = (recorded: string | undefined) => archives.ifPresent(flags.archive ?? recorded, remedy)
+  const replay = new TopicReplay({ store, clusterId: manifest.clusterId, archives: originals }, topic, cluster, target)
+  const offsets = topic.copies.reduce((sum, copy) => sum + copy.end - startOf(copy), 0)
   let progress: Awaited<ReturnType<typeof showProgress>>
   const giveUp = (): void => {
     progress?.stop()
@@ -77,7 +85,7 @@ async function replayInto (
     giveUp()
     process.exit(code)
   })
-  await replay.create().catch((error: unknown) => {
+  await replay.create(text => printNote(`warning: ${text}`)).catch((error: unknown) => {
     release()
     throw error
   })
@@ -95,6 +103,7 @@ async function replayInto (
   progress?.stop()
   const { messages } = replay
   const losses = (manifest.losses ?? []).filter(loss => [name, metadataLog.topic, allLogs.topic].includes(loss.topic))
+    .filter(({ kind }) => kind !== 'history').concat(replay.losses)
   for (const line of describeLosses(losses)) printNote(line)
   const result = { id: manifest.id, topic: target, partitions: topic.partitionCount, messages, losses }
   printResult(flags, `replayed ${plural(messages, 'message')} from backup ${manifest.id} into ${target}`, result)

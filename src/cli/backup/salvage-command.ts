@@ -1,4 +1,5 @@
 /** Implements `ringmq backup salvage`, which makes a backup from the data folders of stopped brokers. */
+import { Archives } from '../../backup/archives.ts'
 import { keyOf, nameOf } from '../../backup/assembly/holdings.ts'
 import { asRanges, describeLosses } from '../../backup/losses.ts'
 import { bytesOf } from '../../backup/objects.ts'
@@ -8,16 +9,19 @@ import type { Choice, Finished } from '../../recovery/salvage/finish.ts'
 import { damageOf } from '../../recovery/salvage/inventory.ts'
 import type { Survivor } from '../../recovery/salvage/survivor.ts'
 import { expandHome } from '../../config/home-path.ts'
+import { defaultArchiveFolder } from '../../config/tiering.ts'
 import { commandLine, shellWord } from '../command-line.ts'
 import { CliError, exitCode } from '../failure.ts'
 import { printJson, printLine, printNote } from '../terminal/output.ts'
 import { showProgress } from '../terminal/progress.ts'
 import { plural, Table } from '../terminal/table.ts'
+import { noteArchived } from './archive-note.ts'
 import type { StoreFlags } from './store-commands.ts'
 
 export interface SalvageFlags extends StoreFlags {
   readonly dataDir?: string
   readonly finish?: boolean
+  readonly archive?: string
   readonly cluster?: string
   readonly skipInterrupted?: boolean
 }
@@ -43,14 +47,19 @@ async function upload (survivor: Survivor, flags: SalvageFlags): Promise<void> {
   if (flags.cluster !== undefined && (flags.cluster !== survivor.clusterId || !/^[0-9a-f]{32}$/.test(flags.cluster))) {
     throw new CliError(`${flags.cluster} is not the id of this folder's cluster`, exitCode.usage)
   }
+  if (flags.archive !== undefined) printNote('note: --archive takes effect only with --finish')
+  const ownFolder = defaultArchiveFolder(survivor.directory.path)
+  const [archive] = await Array.fromAsync(new Archives(openStore).ifPresent(ownFolder, 'make that folder readable'))
   const count = (await survivor.listPartitions()).length
   const store = await openStore(flags.store, { create: true })
   const progress = await showProgress('salvaging {bar} {value} of {total} partitions, {size}', count, { size: '' })
   const onProgress = (done: number, bytes: number): void => progress?.update(done, { size: formatBytes(bytes) })
-  const { inventory, uploadedBytes } = await uploadSurvivor(survivor, store, onProgress).finally(() => {
-    progress?.stop()
-    store.close()
-  })
+  const { inventory, uploadedBytes } = await uploadSurvivor(survivor, store, onProgress, undefined, archive).finally(
+    () => {
+      progress?.stop()
+      store.close()
+    }
+  )
   const { broker, clusterId, metadata, partitions } = inventory
   if (survivor.clusterId === undefined) {
     warn(
@@ -73,8 +82,15 @@ async function upload (survivor: Survivor, flags: SalvageFlags): Promise<void> {
 async function finish (flags: SalvageFlags): Promise<void> {
   const { finishSalvage } = await import('../../recovery/salvage/finish.ts')
   const store = await openStore(flags.store)
-  const finished = await finishSalvage(store, flags.cluster, warn, undefined, flags.skipInterrupted)
-    .finally(() => store.close())
+  const archive = flags.archive === undefined ? undefined : await openStore(flags.archive)
+  // A bucket's URL keeps its options, and a folder's path becomes absolute.
+  const named = archive && { store: archive, url: archive.url.startsWith('s3:') ? flags.archive! : archive.url }
+  const finished = await finishSalvage(store, flags.cluster, warn, undefined, flags.skipInterrupted, named).finally(
+    () => {
+      store.close()
+      archive?.close()
+    }
+  )
   const { manifest, avoidable, ...choices } = finished
   const { id, clusterId, metadata, securityMode, losses } = manifest
   const bytes = bytesOf(manifest)
@@ -85,6 +101,7 @@ async function finish (flags: SalvageFlags): Promise<void> {
     const security = securityMode === 'on' ? ' --security on' : ''
     printLine(`start empty brokers with: --restore-from ${shellWord(flags.store)} --restore-backup ${id}${security}`)
   }
+  noteArchived(manifest)
   if (avoidable === undefined) return
   throw new CliError(`${avoidable}, and use backup ${id} only if that folder is gone`, exitCode.damaged)
 }

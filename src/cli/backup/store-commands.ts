@@ -2,6 +2,7 @@
 import { CheckedReader } from '../../backup/assembly/checked-reader.ts'
 import { BackupError, ifDamaged } from '../../backup/backup-error.ts'
 import { findRecoverable, isOnlySpare, listBackups, readManifest } from '../../backup/catalog.ts'
+import { topicsInArchive } from '../../backup/history.ts'
 import { describeLosses } from '../../backup/losses.ts'
 import type { Manifest } from '../../backup/manifest.ts'
 import { bytesOf, getObject } from '../../backup/objects.ts'
@@ -15,6 +16,7 @@ import { CliError, exitCode } from '../failure.ts'
 import { printJson, printLine, printNote } from '../terminal/output.ts'
 import { showProgress } from '../terminal/progress.ts'
 import { plural, Table } from '../terminal/table.ts'
+import { noteArchived } from './archive-note.ts'
 
 export interface StoreFlags {
   readonly store: string
@@ -55,7 +57,8 @@ export async function list (flags: StoreFlags): Promise<void> {
       damagedFiles > 0 ? `DAMAGED in ${plural(damagedFiles, 'file')}` : '',
       originNotes[origin] + (losses.length > 0 ? ' with losses' : ''),
       backup.isFinal === undefined ? '' : backup.isFinal ? 'final' : 'rehearsal',
-      excluded.length > 0 ? `without ${excluded.join(', ')}` : ''
+      excluded.length > 0 ? `without ${excluded.join(', ')}` : '',
+      backup.needsArchive === undefined ? '' : `without the archive of ${backup.needsArchive.join(', ')}`
     ]
     table.push([id, time, clusterId, topics.length, formatBytes(bytes), notes.filter(note => note !== '').join(', ')])
   }
@@ -90,7 +93,7 @@ export async function* describeAll (store: Store) {
 function describe (manifest: Manifest, damagedFiles: number | undefined) {
   const { id, clusterId, createdMs, origin, version, securityMode, excluded, partitions, losses = [] } = manifest
   const topics = [...new Set(partitions.map(({ topic }) => topic))].filter(topic => !internalTopic(topic)).sort()
-  const bytes = bytesOf(manifest)
+  const [bytes, inArchive] = [bytesOf(manifest), topicsInArchive(partitions)]
   return {
     id,
     clusterId,
@@ -101,6 +104,7 @@ function describe (manifest: Manifest, damagedFiles: number | undefined) {
     bytes,
     topics,
     excluded,
+    needsArchive: inArchive.length === 0 ? undefined : inArchive,
     damagedFiles,
     losses,
     isFinal: manifest.isFinal
@@ -131,6 +135,7 @@ export async function verify (wanted: string | undefined, flags: StoreFlags): Pr
     if (flags.json === true) printJson({ id, clusterId, bytes, intact, problems, losses })
     else if (intact) printLine(`backup ${id} is intact: ${formatBytes(bytes)} checked`)
     else problems.forEach(printLine)
+    noteArchived(manifest)
     if (intact) return
     printNote(repairNote)
     const advice = markFailure === undefined

@@ -71,6 +71,8 @@ export interface RequestOptions {
   readonly wallMs?: () => number
   /** A random number that changes when the broker restarts. */
   readonly incarnation?: number
+  /** Where a backup finds the history of tiered topics. */
+  readonly archiveUrl?: string | undefined
 }
 
 export interface RequestContext {

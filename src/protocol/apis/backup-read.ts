@@ -9,6 +9,10 @@
  *
  * Since version 0.4.0, any replica serves a read with `fromFollower`. `cleanTo` says how far it may be compacting its
  * log, and `schedules` counts a leader's schedules, or is -1 if that is unknown.
+ *
+ * Since version 0.5.0, `hasHistory` says that only the archive has the partition's oldest messages. Reads within a cut
+ * are then refused without `knowsArchive`, because the backup would lack those. With `isHistory`, `archive` names the
+ * store, and `data` is MessagePack `{generation, start, end, rows}`, with up to 500 rows that end above `offset`.
  */
 import { defineApi } from '../api.ts'
 import { bool, byteString, int16, int32, int64, string, uuid } from '../schema.ts'
@@ -26,7 +30,9 @@ export const backupRead = defineApi({
     offset: int64(),
     end: int64().or(0),
     maxBytes: int32(),
-    fromFollower: bool().tagged(0)
+    fromFollower: bool().tagged(0),
+    knowsArchive: bool().tagged(1),
+    isHistory: bool().tagged(2)
   },
   response: {
     throttleTimeMs: int32().or(0),
@@ -40,6 +46,8 @@ export const backupRead = defineApi({
     previousTerm: int32().or(-1),
     data: byteString().or(new Uint8Array(0)),
     cleanTo: int64().tagged(0),
-    schedules: int32().or(-1).tagged(1)
+    schedules: int32().or(-1).tagged(1),
+    hasHistory: bool().tagged(2),
+    archive: string().tagged(3)
   }
 })

@@ -37,6 +37,8 @@ import { snapshotsOf } from './snapshots.ts'
 export interface KafkaSourceOptions {
   readonly isFinal: boolean
   readonly excluded: readonly string[]
+  /** The topics that become tiered although they are not in Kafka. */
+  readonly tiered?: readonly string[]
   readonly onWarning: (text: string) => void
   /** Receives a few words for a progress bar whenever the run turns to other work. */
   readonly onStep?: ((step: string) => void) | undefined
@@ -104,7 +106,7 @@ export class KafkaSource implements ClusterSource {
     const block: OnObstacle = obstacle => blockers.push(obstacle)
     const survey = await this.#survey(block)
     const { state, ends } = survey
-    const moved = movedState(state, ends, block)
+    const moved = movedState(state, ends, block, this.#options.tiered)
     const createdMs = systemClock.wallMs()
     const { metadata, partitions: coordinators } = snapshotsOf(moved, createdMs, block)
     if (blockers.length === 0) { for (const text of moved.warnings) this.#warnOnce(text) }

@@ -5,13 +5,14 @@ import { RestoringStart, type RestoringStartOptions } from './restoring-start.ts
 
 /** @param poolSize  the size of libuv's pool. The restore uses all of it, because the threads have no work yet. */
 export function openRestore (
-  options: Omit<RestoringStartOptions, 'disk' | 'openStore'>,
+  options: Omit<RestoringStartOptions, 'disk' | 'openStore' | 'openArchive'>,
   poolSize: number
 ): RestoringStart {
   const { securityMode, restoreFrom } = options.config
   return new RestoringStart({
     ...options,
     disk: new RealDisk(diskQuotas(poolSize, 1), undefined, { isPrivate: securityMode !== 'off' }),
-    openStore: async () => await openStore(restoreFrom)
+    openStore: async () => await openStore(restoreFrom),
+    openArchive: openStore
   })
 }

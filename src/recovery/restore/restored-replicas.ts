@@ -5,8 +5,10 @@ import type { Members } from '../../actors/controller/metadata/record.ts'
 import { targetOf, type TopicState } from '../../actors/controller/metadata/state.ts'
 import { metadataTopicId } from '../../actors/controller/options.ts'
 import { GroupTable } from '../../actors/coordinator/groups/group-table.ts'
+import { ArchiveList } from '../../actors/partition/archive/archive-list.ts'
 import { PartitionState } from '../../actors/partition/partition-state.ts'
 import { TransactionTable } from '../../actors/coordinator/transactions/transaction-table.ts'
+import type { Archives } from '../../backup/archives.ts'
 import { BackupError } from '../../backup/backup-error.ts'
 import { batchesOf, checkChunk, trimBatches } from '../../backup/batches.ts'
 import { forEach } from '../../backup/copy/concurrency.ts'
@@ -20,12 +22,15 @@ import { groupOf, type Offset, type Term } from '../../base/ids.ts'
 import type { Logger } from '../../base/logging/logger.ts'
 import { formatBytes } from '../../base/text/units.ts'
 import type { BrokerConfig } from '../../config/config.ts'
+import { generationOf, isTiered } from '../../config/tiering.ts'
 import type { Membership } from '../../discovery/membership.ts'
 import type { Disk } from '../../disk/disk.ts'
+import type { ArchiveRow } from '../../domain/archive.ts'
 import { groupsTopic, heldBy, isInternal, jobsTopic, transactionsTopic } from '../../domain/internal-topics.ts'
 import { PendingStatus } from '../../domain/pending-status.ts'
 import { EntryWriter } from '../../pending/entries.ts'
 import { votersOnly } from '../../raft/configuration.ts'
+import { archivedBatch, controlRecordOf, logStartBatch } from '../../record/control-record.ts'
 import { ControlType } from '../../record/control-types.ts'
 import { gapBatch } from '../../record/gap-batch.ts'
 import { hiddenTypeOf } from '../../record/hidden-batch.ts'
@@ -37,6 +42,8 @@ import { logConfig, partitionConfig } from '../../broker/partitions/partition-co
 import { metadataEntries } from '../salvage/stored-states.ts'
 import { type LogStart, LogWriter } from './log-writer.ts'
 import { rewriteGroups } from './restored-groups.ts'
+import type { RestoredHistory } from './restored-history.ts'
+import { planTiering } from './restored-tiering.ts'
 import { addJobQueue, restoredMetadata, skippedIds } from './restored-metadata.ts'
 import { RestoredTransactions } from './restored-transactions.ts'
 import { withImportedDefaults } from './imported-defaults.ts'
@@ -59,6 +66,7 @@ export interface RestoredReplicasOptions {
   readonly topicDefaults?: TopicState['config']
   readonly membership: Membership
   readonly store: Store
+  readonly archives: Archives
   readonly manifest: Manifest
   readonly disk: Disk
   readonly topicsFolder: string
@@ -84,15 +92,19 @@ export class RestoredReplicas {
   readonly #groups: readonly Group[]
   readonly #own: readonly Group[]
   readonly #transactions: RestoredTransactions
+  readonly #history: RestoredHistory | undefined
+  /** The size of this founder's share, and the part of it that goes to the archive. */
   readonly #bytes: number
+  readonly #archivedBytes: number
   readonly #done = { bytes: 0, logs: 0 }
   #reportedAt = 0
   /** Aborted by the first failure, which stops the other logs that are being written. */
   readonly #failure = new AbortController()
 
-  private constructor (options: RestoredReplicasOptions, metadata: Metadata) {
+  private constructor (options: RestoredReplicasOptions, metadata: Metadata, history: RestoredHistory | undefined) {
     const { manifest, membership } = this.#options = options
     this.#metadata = metadata
+    this.#history = history
     this.#transactions = new RestoredTransactions(manifest)
     this.#copies = new Map(manifest.partitions.map(copy => [groupOf(copy.topicId, copy.partition), copy]))
     const groups = [...metadata.state.topics.values()].flatMap(({ id, config, partitions }) =>
@@ -104,7 +116,8 @@ export class RestoredReplicas {
     // The running broker creates the logs that the backup lacks. The job queue's is written here, to skip job ids.
     this.#groups = groups.filter(group => group.copy !== undefined || heldBy(group) === jobsTopic.holds)
     this.#own = this.#groups.filter(({ voters }) => voters.includes(membership.member))
-    this.#bytes = this.#own.reduce((sum, group) => sum + bytesOf(group), 0)
+    this.#bytes = this.#own.reduce((sum, group) => sum + this.#sizesOf(group).total, 0)
+    this.#archivedBytes = this.#own.reduce((sum, group) => sum + this.#sizesOf(group).archived, 0)
   }
 
   /** Reads the backup's metadata and places the replicas. Writes nothing. */
@@ -129,23 +142,34 @@ export class RestoredReplicas {
       const outcome = isKept ? 'is a cluster-wide default' : "of Kafka gives way to the brokers' configuration"
       logger.info({}, `${name}=${value} ${outcome}`)
     }
-    metadata.state.load(restoredMetadata(settled, founders, manifest))
+    const { tables, history } = await planTiering(restoredMetadata(settled, founders, manifest), options)
+    metadata.state.load(tables)
     metadata.held = () => []
     const decided = await withOutcomes(store, manifest)
-    for (const line of describeLosses(decided.losses)) logger.warn({}, line)
-    return new RestoredReplicas({ ...options, manifest: decided }, metadata)
+    // The archive may still have the history that a backup lacks, so those losses are listed once they are certain.
+    for (const line of describeLosses(decided.losses?.filter(({ kind }) => kind !== 'history'))) logger.warn({}, line)
+    return new RestoredReplicas({ ...options, manifest: decided }, metadata, history)
   }
 
   /** @throws BackupError  if the replicas do not fit on the disk */
   async checkSpace (): Promise<void> {
     const { disk, topicsFolder, manifest, config } = this.#options
-    const needed = Math.ceil(this.#bytes * (1 + overhead.share)) + (this.#own.length + 1) * overhead.bytes
+    // Without a setting, the archive lies in the data folder.
+    const elsewhere = config.archiveStore === '' ? await this.#history?.writtenBytes() ?? 0 : this.#archivedBytes
+    const needed = Math.ceil((this.#bytes - elsewhere) * (1 + overhead.share)) + (this.#own.length + 1) * overhead.bytes
     const free = await disk.freeBytes(topicsFolder)
     if (free >= needed) return
+    const remedies = [
+      ...manifest.isFinal === undefined ? [] : ['import large topics again with --tier TOPIC'],
+      ...config.archiveStore === '' && (manifest.isFinal !== undefined || this.#archivedBytes > 0)
+        ? ['set archive.store to a bucket or another disk']
+        : []
+    ]
     throw new BackupError(
       'rejected',
       `this broker's share of backup ${manifest.id} needs ${formatBytes(needed)}, ` +
-        `but the disk of ${config.dataDir} has only ${formatBytes(free)} free`
+        `but the disk of ${config.dataDir} has only ${formatBytes(free)} free` +
+        (remedies.length === 0 ? '' : `; to keep history in tiered storage, ${remedies.join(', and ')}`)
     )
   }
 
@@ -170,7 +194,10 @@ export class RestoredReplicas {
 
   /** Returns or throws only when no write is in flight, because the caller then unlocks the folder. */
   async #writeAll (groups: readonly Group[]): Promise<void> {
-    const bySize = Map.groupBy(groups, group => bytesOf(group) > concurrency.smallBytesMax ? 'large' : 'small')
+    const bySize = Map.groupBy(
+      groups,
+      group => this.#sizesOf(group).total > concurrency.smallBytesMax ? 'large' : 'small'
+    )
     for (const [size, alike] of bySize) {
       await forEach(alike, concurrency[size], async group =>
         await this.#writeOne(group).catch(error => {
@@ -209,13 +236,33 @@ export class RestoredReplicas {
     await log.finish(snapshotOf(group, entries))
   }
 
-  async #writePartition (group: Group): Promise<void> {
-    const { store, config, manifest } = this.#options
+  /** Returns undefined unless the partition is tiered. Tiering may have been turned off during the backup's cut. */
+  #historyOf ({ config, copy }: Group): RestoredHistory | undefined {
+    const isCurrent = (copy?.history?.generation ?? Infinity) >= generationOf(config)
+    return copy !== undefined && isTiered(config) && isCurrent ? this.#history : undefined
+  }
+
+  #sizesOf (group: Group): { readonly total: number, readonly archived: number } {
     const { copy } = group
+    const { bytes = 0, local = copy?.chunks ?? [] } = this.#historyOf(group)?.divide(copy!) ?? {}
+    return { total: (copy?.state.bytes ?? 0) + sizeOf(local) + bytes, archived: bytes }
+  }
+
+  async #writePartition (group: Group): Promise<void> {
+    const { store, config, manifest, membership, logger } = this.#options
+    const generation = generationOf(group.config)
+    const { local: copy = group.copy, rows = [], losses } = await this.#historyOf(group)?.write({
+      copy: group.copy!,
+      generation,
+      turn: group.voters.indexOf(membership.member) / group.voters.length,
+      onCopied: bytes => this.#advance(bytes)
+    }) ?? {}
+    for (const line of describeLosses(losses)) logger.warn({}, line)
     const outcomes = copy && outcomesOf(manifest, copy)
     const amend = amender(outcomes)
     const state = new PartitionState(partitionConfig(config, group.config).dedup)
     if (copy !== undefined) await load(store, copy.state, state)
+    state.archive = listOf(generation, rows)
     const log = await this.#createLog(group, copy ?? emptyAt(0 as Offset, 0 as Term))
     const append = async (batches: IteratorObject<Uint8Array>): Promise<void> => {
       await log.append(batches.map(batch => {
@@ -230,7 +277,7 @@ export class RestoredReplicas {
       if (chunk.start > log.end) break
       checkChunk(bytes, chunk)
       const batches = batchesOf(trimBatches(bytes, { start: log.end, end: copy!.end }, chunk.name))
-      await append(amend(batches).map(withoutMembers))
+      await append(amend(batches).map(withoutMembers).map(withoutRow))
       this.#advance(chunk.bytes)
     }
     if (copy !== undefined && log.end !== copy.end) {
@@ -241,6 +288,10 @@ export class RestoredReplicas {
     const holdsJobs = heldBy(group) === jobsTopic.holds
     added.push(...endRows(outcomes?.ended ?? [], holdsJobs, manifest.createdMs))
     if (holdsJobs) added.push(skipJobIds(state, this.#metadata, this.#options))
+    // A replica that is added later gets no snapshot if the log begins at 0, so it needs the rows as entries.
+    if (copy?.firstOffset === 0) {
+      added.push(...rows.map(row => archivedBatch({ generation, row, offset: rows[0]!.start })))
+    }
     // The log may end between a delivery's entry and its batch. A record of the same term would pass for that batch.
     for (const [index, batch] of added.entries()) stamp(batch, 0, log.end + index, log.lastTerm + 1)
     await append(added.values())
@@ -267,7 +318,8 @@ export class RestoredReplicas {
   }
 }
 
-const bytesOf = ({ copy }: Group): number => copy === undefined ? 0 : copy.state.bytes + sizeOf(copy.chunks)
+const listOf = (generation: number, rows: readonly ArchiveRow[]): ArchiveList | undefined =>
+  rows.length === 0 ? undefined : new ArchiveList([{ generation, rows, end: rows.at(-1)!.end, begunAt: -1 }, []])
 
 /** Yields each chunk with its bytes. The next chunk is downloaded and hashed while the caller writes this one. */
 async function* download (store: Store, chunks: readonly Chunk[]): AsyncGenerator<[Chunk, Uint8Array]> {
@@ -323,4 +375,13 @@ function withoutMembers (batch: Uint8Array): Uint8Array {
   if (hiddenTypeOf(batch, 0) !== ControlType.configuration) return batch
   const [offset, endOffset] = [baseOffsetOf(batch, 0), nextOffsetOf(batch, 0)]
   return gapBatch({ offset, endOffset, term: leaderEpochOf(batch, 0), forgottenMax: -1 })
+}
+
+/** Keeps only the start that the entry of an upload sets, because its row names objects of the original cluster. */
+function withoutRow (batch: Uint8Array): Uint8Array {
+  const entry = hiddenTypeOf(batch, 0) === ControlType.archived ? controlRecordOf(batch) : undefined
+  if (entry?.type !== ControlType.archived) return batch
+  const replacement = logStartBatch(entry.offset)
+  stamp(replacement, 0, baseOffsetOf(batch, 0), leaderEpochOf(batch, 0))
+  return replacement
 }

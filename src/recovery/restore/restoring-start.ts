@@ -8,6 +8,7 @@
  * start can delete its logs and begin again, even with another backup.
  */
 import { join } from 'node:path'
+import { Archives, type OpenArchive } from '../../backup/archives.ts'
 import { BackupError } from '../../backup/backup-error.ts'
 import { readManifest } from '../../backup/catalog.ts'
 import type { Manifest } from '../../backup/manifest.ts'
@@ -16,12 +17,14 @@ import type { Store } from '../../backup/stores/store.ts'
 import { systemClock } from '../../base/clock.ts'
 import type { BrokerConfig } from '../../config/config.ts'
 import type { SecurityMode } from '../../config/listeners.ts'
+import { archiveUrlOf } from '../../config/tiering.ts'
 import { findMembership, type FindOptions } from '../../discovery/find-membership.ts'
 import { type Membership, unmarkedId } from '../../discovery/membership.ts'
 import type { Restore } from '../../discovery/newcomer.ts'
 import type { DataDirectory } from '../../disk/data-directory.ts'
 import type { Disk } from '../../disk/disk.ts'
 import { RestoredReplicas } from './restored-replicas.ts'
+import { hasArchiveKey } from './restored-tiering.ts'
 
 export interface RestoringStartOptions extends FindOptions {
   readonly config: BrokerConfig
@@ -31,8 +34,10 @@ export interface RestoringStartOptions extends FindOptions {
   readonly disk: Disk
   /** Whether the operator has confirmed a lower security mode than the backup's. */
   readonly lowerSecurity: boolean
-  /** Called at most once, and only if the broker may found the cluster. */
+  /** Called only if the broker may found the cluster. */
   readonly openStore: () => Promise<Store>
+  /** Called only for a backup with tiered topics. By default, the archive is the backups' store. */
+  readonly openArchive?: OpenArchive
 }
 
 const securityRanks: Record<SecurityMode, number> = { off: 0, migrate: 1, on: 2 }
@@ -42,13 +47,15 @@ export class RestoringStart implements Restore {
   readonly topicDefaults: Readonly<Record<string, string>>
   readonly #options: RestoringStartOptions
   readonly #topicsFolder: string
+  readonly #archives: Archives
   #store: Store | undefined
   #manifest: Promise<Manifest> | undefined
 
   constructor (options: RestoringStartOptions) {
     this.#options = options
     this.backupId = options.config.restoreBackup
-    this.topicDefaults = options.topicDefaults ?? {}
+    this.topicDefaults = { ...options.topicDefaults, ...archiveUrlOf(options.config) && { [hasArchiveKey]: 'set' } }
+    this.#archives = new Archives(options.openArchive ?? options.openStore)
     this.#topicsFolder = join(options.directory.path, 'topics')
   }
 
@@ -61,7 +68,10 @@ export class RestoringStart implements Restore {
     const restore = this.backupId === '' ? undefined : this
     await this.#checkFolder()
     // Closing the store ends the downloads in flight, so that a stop need not wait for them.
-    const closeStore = (): void => this.#store?.close()
+    const closeStore = (): void => {
+      this.#store?.close()
+      this.#archives.close()
+    }
     signal.addEventListener('abort', closeStore)
     try {
       const membership = await findMembership({ ...this.#options, restore })
@@ -95,6 +105,7 @@ export class RestoringStart implements Restore {
       clock,
       membership,
       store: this.#store!,
+      archives: this.#archives,
       manifest: await this.#manifest!,
       topicsFolder: this.#topicsFolder
     })

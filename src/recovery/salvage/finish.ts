@@ -46,11 +46,17 @@ export async function finishSalvage (
   wantedCluster: string | undefined,
   warn: (text: string) => void,
   { clock, random }: Pick<ClusterPort, 'clock' | 'random'> = { clock: systemClock, random: cryptoRandom },
-  skipsInterrupted = false
+  skipsInterrupted = false,
+  archive?: Sources['archive']
 ): Promise<Finished> {
-  const { inventories, damagedFiles } = await readUploads(store, wantedCluster, warn)
+  const { inventories, damagedFiles } = await readUploads(store, wantedCluster, warn, archive !== undefined)
   if (!skipsInterrupted) refuseInterrupted(inventories)
   const { clusterId } = inventories[0]!
+  if (
+    archive !== undefined && (await archive.store.list(`${clusterId}/`)[Symbol.asyncIterator]().next()).done === true
+  ) {
+    throw new BackupError('notFound', `${archive.store.url} holds no archive of cluster ${clusterId}`)
+  }
   const reader = new CheckedReader(store)
   const backups = (await listRecoverable(store, clusterId)).reverse()
   const { backup, unreadManifests } = await findNewestCut({ reader, warn }, backups)
@@ -58,7 +64,12 @@ export async function finishSalvage (
   // The survivors and the newest cut compete for each log. Older backups only supply what all of them lack.
   const survivors = inventories.flatMap(heldBySurvivor)
   const choices = backup === undefined ? survivors : [...survivors, heldByBackup(backup)]
-  const { content, logs } = await recover({ reader, choices, survivors, backups, warn }, clusterId, backup, random)
+  const { content, logs } = await recover(
+    { reader, choices, survivors, backups, archive, warn },
+    clusterId,
+    backup,
+    random
+  )
 
   const createdMs = clock.wallMs()
   const manifest = await publish(store, {
@@ -92,7 +103,8 @@ const isWaiting = ({ backup }: Inventory): boolean => backup === undefined
 async function readUploads (
   store: Store,
   wantedCluster: string | undefined,
-  warn: (text: string) => void
+  warn: (text: string) => void,
+  mayRepeat: boolean
 ): Promise<{ readonly inventories: Inventory[], readonly damagedFiles: string[] }> {
   const damaged: string[] = []
   const all = await readInventories(store, wantedCluster, (problem, name) => {
@@ -100,14 +112,25 @@ async function readUploads (
     warn(`${problem}; salvage that data folder again`)
   })
   if (all.length === 0 && damaged.length > 0) throw new BackupError('damaged', 'no salvaged folder can be read')
-  const inventories = inventoriesToFinish(store, all, wantedCluster)
+  const inventories = inventoriesToFinish(store, all, wantedCluster, mayRepeat)
   const { clusterId } = inventories[0]!
   return { inventories, damagedFiles: damaged.filter(name => name.split('/')[1] === clusterId) }
 }
 
-/** Returns all inventories of the one cluster that has a new one. A survivor that turns up later can thus be added. */
-function inventoriesToFinish (store: Store, all: readonly Inventory[], wantedCluster: string | undefined): Inventory[] {
-  const waiting = Map.groupBy(all.filter(isWaiting), ({ clusterId }) => clusterId)
+/**
+ * Returns all inventories of the one cluster that has a new one. A survivor that turns up later can thus be added.
+ * @param mayRepeat  accepts finished inventories if there is no new one, so that an archive can be added too
+ */
+function inventoriesToFinish (
+  store: Store,
+  all: readonly Inventory[],
+  wantedCluster: string | undefined,
+  mayRepeat: boolean
+): Inventory[] {
+  const waiting = Map.groupBy(
+    mayRepeat && !all.some(isWaiting) ? all : all.filter(isWaiting),
+    ({ clusterId }) => clusterId
+  )
   if (waiting.size === 0) {
     const ofCluster = wantedCluster === undefined ? '' : ` of cluster ${wantedCluster}`
     const last = all[0] === undefined ? '' : ` (the last salvage was finished as backup ${all[0].backup})`

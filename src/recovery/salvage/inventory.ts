@@ -14,7 +14,7 @@ import {
 import { ifDamaged } from '../../backup/backup-error.ts'
 import type { Range } from '../../backup/batches.ts'
 import type { Manifest, PartitionCopy } from '../../backup/manifest.ts'
-import { getDocument, putDocument } from '../../backup/objects.ts'
+import { formatFor, getDocument, putDocument } from '../../backup/objects.ts'
 import type { Store } from '../../backup/stores/store.ts'
 import { isDocument, listVersions, versionName } from '../../backup/versions.ts'
 
@@ -47,7 +47,7 @@ export async function writeInventory (store: Store, inventory: Inventory): Promi
   const stem = folder + inventory.directoryId
   const [newest] = (await listVersions(store, folder)).get(stem) ?? []
   const name = versionName(stem, (newest?.number ?? 0) + 1)
-  await putDocument(store, name, inventory)
+  await putDocument(store, name, inventory, formatFor(inventory.partitions.map(({ copy }) => copy)))
   return name
 }
 

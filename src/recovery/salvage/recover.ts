@@ -2,15 +2,19 @@
 import { PartitionState } from '../../actors/partition/partition-state.ts'
 import { assemble, type AssembledLog, mixedHistories, type Sources } from '../../backup/assembly/assembler.ts'
 import { holesIn, type LogLoss, lostOffsets, metadataName, nameOf, without } from '../../backup/assembly/holdings.ts'
+import type { PutChunk } from '../../backup/assembly/log-assembly.ts'
 import { BackupError } from '../../backup/backup-error.ts'
 import type { ListedBackup } from '../../backup/catalog.ts'
-import type { Loss } from '../../backup/losses.ts'
+import { type Loss, metadataLog } from '../../backup/losses.ts'
 import type { Chunk, Manifest, PartitionCopy } from '../../backup/manifest.ts'
 import { chunkName, stateName } from '../../backup/names.ts'
 import { getObject, putObject } from '../../backup/objects.ts'
 import type { RandomSource } from '../../base/prng.ts'
+import { generationOf, isTiered } from '../../config/tiering.ts'
 import { type Noted, notesOf } from '../../domain/backup-note.ts'
 import { groupsTopic, heldBy, transactionsTopic } from '../../domain/internal-topics.ts'
+import { findRows } from './archived-rows.ts'
+import { type RecoveredLog, withIntactHistory, withRows } from './recovered-history.ts'
 import { metadataEntries, replicaState } from './stored-states.ts'
 import { fitTopics } from './unnamed-partitions.ts'
 
@@ -53,19 +57,30 @@ export async function recover (
   }
 
   const partitions: PartitionCopy[] = []
-  for (const log of [metadata, ...logs]) {
+  for (const loss of lossesOf(metadata, repaired)) losses.push({ ...loss, ...metadataLog })
+  for (const log of logs) {
     const { topic, partition, winner } = log
-    for (const loss of lossesOf(log, repaired)) losses.push({ ...loss, topic, partition })
-    if (log === metadata || winner === undefined) continue
-    const copy = await winner.build(async ({ start, end }, bytes) =>
+    const put: PutChunk = async ({ start, end }, bytes) =>
       ({ ...await putObject(store, chunkName(clusterId, log, start, end, random), [bytes]), start, end }) as Chunk
-    )
-    const snapshot = winner.state ?? await putObject(store, stateName(clusterId, log, random), [emptyState(copy)])
+    let built: RecoveredLog = { copy: await winner?.build(put), losses: lossesOf(log, repaired) }
+    if (repaired === undefined) {
+      const generation = generationOf(state.topics.get(log.topicId)!.config)
+      const rows = await findRows(sources, clusterId, log, generation, built.copy?.visibleStart ?? 0)
+      built = await withRows(log, built, rows, put)
+    }
+    const { copy, losses: own } = await withIntactHistory(sources, built)
+    for (const loss of own) losses.push({ ...loss, topic, partition })
+    if (copy === undefined) continue
+    const snapshot = winner?.state ?? await putObject(store, stateName(clusterId, log, random), [emptyState(copy)])
     partitions.push({ ...copy, topic, state: snapshot })
-    if (winner.state !== undefined || copy.firstOffset === 0) continue
+    if (winner?.state !== undefined || copy.firstOffset === 0) continue
     const text =
       `no messages, but what it knew of producers, duplicates and ordered routing before offset ${copy.firstOffset}`
     losses.push({ kind: 'state', topic, partition, text })
+  }
+  const tiered = [...state.topics.values()].filter(({ config }) => isTiered(config)).map(({ name }) => name)
+  if (tiered.length > 0 && repaired === undefined && sources.archive === undefined) {
+    sources.warn(`the archive may have messages of ${tiered.join(', ')} that no survivor knows; --archive finds them`)
   }
   // Kafka keeps no notes of its imports.
   const forgotten = backup?.isFinal === undefined ? forgottenBackups(sources, metadata, state) : []
@@ -88,7 +103,7 @@ function forgottenBackups ({ backups }: Sources, { winner }: AssembledLog, state
   return backups.filter(({ id }) => id > (noted?.id ?? '') && (kind === 'survivor' || id < name))
 }
 
-function emptyState ({ firstOffset }: PartitionCopy): Uint8Array {
+function emptyState ({ firstOffset }: Pick<PartitionCopy, 'firstOffset'>): Uint8Array {
   const owner = new PartitionState()
   if (firstOffset > 0) owner.missed()
   return replicaState(owner, undefined).snapshot(firstOffset)

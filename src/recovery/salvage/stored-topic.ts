@@ -2,7 +2,7 @@
 import { targetOf } from '../../actors/controller/metadata/state.ts'
 import { BackupError, ifDamaged } from '../../backup/backup-error.ts'
 import { listBackups, type ListedBackup, readManifest } from '../../backup/catalog.ts'
-import type { Manifest, PartitionCopy } from '../../backup/manifest.ts'
+import { archivedChunks, type Manifest, type PartitionCopy } from '../../backup/manifest.ts'
 import { checkPresent, getObject } from '../../backup/objects.ts'
 import { outcomesOf } from '../../backup/outcomes.ts'
 import type { StoredTopic } from '../../backup/replay/replay.ts'
@@ -80,7 +80,7 @@ export async function storedTopic (store: Store, manifest: Manifest, name: strin
   await checkPresent(
     store,
     manifest,
-    copies.flatMap(({ chunks, logStart }) => chunks.filter(({ end }) => end > logStart))
+    copies.flatMap(copy => [...archivedChunks(copy), ...copy.chunks.filter(({ end }) => end > copy.logStart)])
   )
   let committing: Promise<number[]> | undefined
   return {

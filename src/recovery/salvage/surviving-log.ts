@@ -6,6 +6,7 @@ import { type LogBounds, snapshotBounds } from '../../backup/manifest.ts'
 import type { Offset, Term } from '../../base/ids.ts'
 import { readChecked } from '../../disk/checked-file.ts'
 import type { Disk } from '../../disk/disk.ts'
+import type { ListedHistory } from '../../domain/cut-steps.ts'
 import { readCleaned } from '../../log/compaction/cleaned-file.ts'
 import type { JournalReplay } from '../../log/journal/journal-replay.ts'
 import { LeaderEpochs } from '../../log/leader-epochs.ts'
@@ -47,6 +48,7 @@ export interface SurvivingLog {
 
 export interface SurvivingPartition extends SurvivingLog {
   readonly owner: PartitionState
+  readonly history: ListedHistory | undefined
   readonly cleanEnd: Offset
   /** The replica may have removed tombstones below this offset. */
   readonly purgeEnd: number
@@ -107,6 +109,8 @@ export async function readPartition (files: SurvivingFiles): Promise<SurvivingPa
   const cleanEnd = cleaned.cleanEnd || (hasGaps ? owner.purgeTo : 0) as Offset
   const mayLackEntry = lost.some(({ end }) => end > (snapshot?.offset ?? 0))
   const purgeEnd = Math.min(cleanEnd, Math.max(owner.purgeTo, mayLackEntry ? cleaned.agedEnd : 0))
+  // A row holds only committed batches, so it counts even if its entry is lost.
+  const rows = owner.archive?.known
   // The snapshot may cover batches that are lost.
   owner.truncate(end)
   owner.starts.commit(end)
@@ -127,6 +131,7 @@ export async function readPartition (files: SurvivingFiles): Promise<SurvivingPa
     batches,
     lost,
     owner,
+    history: rows && { ...rows, start: owner.starts.committed, end: visibleStart },
     terms: termsOf(files, batches),
     cleanEnd,
     purgeEnd

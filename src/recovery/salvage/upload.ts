@@ -4,6 +4,7 @@ import { overlap, type TermRange, without } from '../../backup/assembly/holdings
 import { unlessUnusable } from '../../backup/backup-error.ts'
 import { Copier, type CopierOptions } from '../../backup/copy/copier.ts'
 import { Draft, emptyCopy } from '../../backup/copy/draft.ts'
+import { HistoryCopier } from '../../backup/copy/history-copier.ts'
 import type { PartitionCopy, PartitionName, StoredObject } from '../../backup/manifest.ts'
 import type { LogSource, LogStatus } from '../../backup/source.ts'
 import type { Store } from '../../backup/stores/store.ts'
@@ -18,12 +19,16 @@ import type { FoundPartition, Place, Survivor } from './survivor.ts'
 
 const systemPort = { clock: systemClock, random: cryptoRandom, sleep: (ms: number) => realDelay(ms) }
 
-/** @param onProgress  receives the number of finished partitions, and the bytes that have been copied */
+/**
+ * @param onProgress  receives the number of finished partitions, and the bytes that have been copied
+ * @param archive  the one inside the survivor's folder. It is copied too, because it would be discarded with that.
+ */
 export async function uploadSurvivor (
   survivor: Survivor,
   store: Store,
   onProgress: (partitions: number, bytes: number) => void,
-  port: CopierOptions['port'] = systemPort
+  port: CopierOptions['port'] = systemPort,
+  archive?: Store
 ): Promise<{ readonly inventory: Inventory, readonly uploadedBytes: number }> {
   const { directoryId, nodeNumber, founders } = survivor.directory.identity
   const { entries, bounds: { end, lastTerm }, lost, lostEndReason } = await survivor.readMetadata()
@@ -76,8 +81,10 @@ export async function uploadSurvivor (
     const filled = copy.chunks.filter(chunk => backedUp.has(chunk))
       .map(({ start, end }) => ({ start: Math.max(start, bounds.firstOffset), end }))
     const extended = copy.extended ?? noted
+    const histories = new HistoryCopier(draft, copier, archive && (async () => archive))
+    const history = await histories.copy(copy, 'history' in found ? found.history : undefined)
     return {
-      copy: { ...copy, extended },
+      copy: { ...copy, extended, history },
       lost: lost.flatMap(range => without(range, filled)),
       lostTerms,
       doubt: lostEndReason

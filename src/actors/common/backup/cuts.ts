@@ -8,7 +8,7 @@
  */
 import { assert } from '../../../base/assert.ts'
 import type { Offset } from '../../../base/ids.ts'
-import { cutLimits } from '../../../domain/cut-steps.ts'
+import { cutLimits, type ListedHistory } from '../../../domain/cut-steps.ts'
 import { ErrorCode } from '../../../domain/error-code.ts'
 import type { Replica } from '../../../replica/replica.ts'
 import type { Outbox } from '../../../runtime/actor.ts'
@@ -30,6 +30,7 @@ export interface Hold {
   /** The term in which the replica led when it was asked to mark. */
   term?: number
   bounds?: CutBounds
+  history?: ListedHistory
   snapshot?: Uint8Array
   /** The step that awaits its reply. `attempt` tries to complete it, and returns whether it did. */
   waiting?: { readonly request: BackupStep, readonly attempt: () => boolean } | undefined

@@ -46,6 +46,7 @@ export interface BackupRead extends Request {
   readonly cutId: number
   readonly isSnapshot: boolean
   readonly fromFollower?: boolean
+  readonly isHistory?: boolean
   readonly offset: number
   readonly end: number
   readonly bytesMax: number
@@ -62,6 +63,7 @@ export interface BackupFound extends Reply {
   readonly purgeEnd?: number
   readonly cleanTo?: number
   readonly schedules?: number
+  readonly hasHistory?: boolean
   readonly previousTerm?: number
   readonly data?: Uint8Array
   readonly plan?: ReadPlan | undefined

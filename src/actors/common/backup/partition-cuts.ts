@@ -1,7 +1,8 @@
 /** A partition's part in backups: its holds keep the log's files as they are, and it says where batches are stored. */
 import { assert } from '../../../base/assert.ts'
+import { encode } from '../../../base/encoding/msgpack.ts'
 import type { Offset } from '../../../base/ids.ts'
-import { cutLimits, noCut } from '../../../domain/cut-steps.ts'
+import { cutLimits, type ListedHistory, noCut } from '../../../domain/cut-steps.ts'
 import { ErrorCode } from '../../../domain/error-code.ts'
 import type { Replica } from '../../../replica/replica.ts'
 import type { Outbox } from '../../../runtime/actor.ts'
@@ -12,7 +13,11 @@ export interface PartitionParts {
   readonly offsets: { visibleEnd(end: Offset): Offset }
   /** `floorBytes` is the free disk space below which the partition rejects new jobs or delayed messages. */
   readonly pending: { readonly floorBytes: number, readonly scheduleCount: number | undefined }
-  readonly state: { readonly compactions: { readonly last: { readonly cleanTo: number } } }
+  readonly state: {
+    readonly compactions: { readonly last: { readonly cleanTo: number } }
+    readonly starts: { readonly committed: number }
+    readonly archive: { readonly known: Pick<ListedHistory, 'generation' | 'rows'> } | undefined
+  }
 }
 
 export class PartitionCuts extends Cuts {
@@ -51,7 +56,16 @@ export class PartitionCuts extends Cuts {
       end,
       lastTerm: this.termBefore(end) ?? 0
     }
+    // The log's start can move after the hold, so only the rows of this moment are sure to reach it.
+    hold.history = this.#history()
     return true
+  }
+
+  #history (): ListedHistory {
+    const { archive, starts } = this.#parts.state
+    const { generation = 0, rows = [] } = archive?.known ?? {}
+    const end = this.replica.log.visibleStart
+    return { generation, start: Math.max(starts.committed, rows[0]?.start ?? end), end, rows }
   }
 
   protected override newHold (): Hold {
@@ -74,11 +88,16 @@ export class PartitionCuts extends Cuts {
     })
   }
 
-  protected override readLog ({ cutId, fromFollower, offset, end: wantedEnd, bytesMax }: BackupRead): Found {
+  protected override readLog ({ cutId, fromFollower, isHistory, offset, end: wantedEnd, bytesMax }: BackupRead): Found {
     const { log, highWatermark } = this.replica
     const hold = this.holds.get(cutId)
     if (cutId === noCut && fromFollower !== true && !this.leads) return { errorCode: ErrorCode.NOT_LEADER_OR_FOLLOWER }
     if (cutId !== noCut && hold?.bounds === undefined) return { errorCode: ErrorCode.RESOURCE_NOT_FOUND }
+    const history = hold?.history ?? this.#history()
+    if (isHistory === true) {
+      const rows = history.rows.filter(row => row.end > offset && row.start < history.end).slice(0, cutLimits.rowsMax)
+      return { errorCode: ErrorCode.NONE, data: encode({ ...history, rows }) }
+    }
     const end = hold?.bounds?.end ?? highWatermark
     const readEnd = Math.min(wantedEnd, end)
     // Followers can commit a batch before the leader has written it.
@@ -92,6 +111,7 @@ export class PartitionCuts extends Cuts {
       cleanEnd: log.compaction.cleaned.cleanEnd,
       cleanTo: this.#parts.state.compactions.last.cleanTo,
       schedules: this.#parts.pending.scheduleCount ?? -1,
+      hasHistory: history.start < history.end,
       purgeEnd: hold?.purgeEnd ?? this.purgeEnd,
       previousTerm: offset < log.firstOffset || offset > end ? -1 : this.termBefore(offset) ?? -1,
       plan: plan && { ...plan, memory: undefined }

@@ -12,6 +12,7 @@ import {
   type Note,
   noteBrokerSettings
 } from './moved-settings.ts'
+import { withTiering } from './moved-tiering.ts'
 import { type OnObstacle, refuse } from './obstacles.ts'
 import { someNames } from './requests.ts'
 import type { KafkaState } from './state.ts'
@@ -40,11 +41,13 @@ export interface MovedState extends MovedSecurity {
 /**
  * @param ends  adds a warning about committed offsets that lie beyond them
  * @param onObstacle  learns of the topic names that RingMQ reserves, and of the denials that it cannot store
+ * @param tiered  the topics that become tiered although they are not in Kafka
  */
 export function movedState (
   state: KafkaState,
   ends: readonly PartitionEnd[] = [],
-  onObstacle: OnObstacle = refuse
+  onObstacle: OnObstacle = refuse,
+  tiered: readonly string[] = []
 ): MovedState {
   const notes = new Map<string, Set<string>>()
   const note: Note = (text, subject) => {
@@ -55,8 +58,9 @@ export function movedState (
   for (const name of reserved) {
     onObstacle({ cause: `RingMQ reserves the topic name ${name}`, remedy: `leave it out with --exclude ${name}` })
   }
+  const topics = state.topics.filter(({ name }) => !reserved.includes(name)).map(topic => movedTopic(topic, note))
   const moved = {
-    topics: state.topics.filter(({ name }) => !reserved.includes(name)).map(topic => movedTopic(topic, note)),
+    topics: withTiering(topics, tiered, note, onObstacle),
     groups: state.groups.map(group => movedGroup(group, note)).filter(({ offsets }) => offsets.length > 0),
     defaults: movedDefaults(state.brokerSettings),
     groupSettings: movedGroupSettings(state, note),

@@ -71,7 +71,8 @@ export function handleBackupRead (
   context: RequestContext
 ): boolean {
   if (rejectsLevel(exchange, context)) return true
-  const { cutId, topicId, partition, isSnapshot, fromFollower, offset, end, maxBytes } = request
+  const { cutId, topicId, partition, isSnapshot, fromFollower, isHistory, knowsArchive, offset, end, maxBytes } =
+    request
   if (offset < 0 || maxBytes < 0) return reject(exchange, ErrorCode.INVALID_REQUEST, 'the offset or size is negative')
   const actor = actorOf(request, context)
   if (actor === noActor) return reject(exchange, ErrorCode.NOT_LEADER_OR_FOLLOWER)
@@ -86,9 +87,15 @@ export function handleBackupRead (
     }
   }
   const bytesMax = Math.min(maxBytes, responseBytesMax)
-  const body = { kind: 'backup-read', cutId, isSnapshot, fromFollower, offset, end, bytesMax } as const
+  const body = { kind: 'backup-read', cutId, isSnapshot, fromFollower, isHistory, offset, end, bytesMax } as const
   context.gateway.call(actor, body, deadlineMs, reply => {
     const { plan, ...found } = resultOf<BackupFound>(reply)
+    if (found.hasHistory === true && cutId !== noCut && !knowsArchive) {
+      const topic = context.metadata.byId(topicId)?.name ?? topicId
+      const text = `${topic} has messages in tiered storage, which this backup would lack; use RingMQ 0.5.0 or later`
+      return reject(exchange, ErrorCode.UNSUPPORTED_VERSION, text)
+    }
+    if (isHistory) return exchange.respond({ ...found, archive: context.options.archiveUrl } satisfies ReadResponse)
     if (plan === undefined) return exchange.respond(found satisfies ReadResponse)
     const directory = context.options.partitionDirectory(topicId as TopicId, partition)
     const method = session.connection.sendsFiles ? 'readOrLend' : 'read'

@@ -1,0 +1,38 @@
+/** The archives that one command uses. Each is opened at its first use, because most commands need none. */
+import { BackupError } from './backup-error.ts'
+import type { Store } from './stores/store.ts'
+
+export type OpenArchive = (url: string, options: { readonly create: boolean }) => Promise<Store>
+
+export class Archives {
+  readonly #open: OpenArchive
+  readonly #stores = new Map<string, Promise<Store>>()
+
+  constructor (open: OpenArchive) {
+    this.#open = open
+  }
+
+  async get (url: string, create = false): Promise<Store> {
+    if (!this.#stores.has(url)) this.#stores.set(url, this.#open(url, { create }))
+    return await this.#stores.get(url)!
+  }
+
+  /** Yields the archive, unless it no longer exists. One that merely cannot be reached has lost nothing, so it throws. */
+  async *ifPresent (url: string | undefined, remedy: string): AsyncGenerator<Store> {
+    const store = url === undefined ? undefined : await this.get(url).catch((error: unknown) => {
+      if (error instanceof BackupError && error.problem === 'notFound') return undefined
+      return archiveFailure('the backup has left history in the archive', remedy)(error)
+    })
+    if (store !== undefined) yield store
+  }
+
+  close (): void {
+    for (const opening of this.#stores.values()) opening.then(store => store.close(), () => {})
+  }
+}
+
+/** Returns a handler for `catch` that tells a failure of the archive from one of the backups' store. */
+export const archiveFailure = (subject: string, remedy: string) => (cause: unknown): never => {
+  if (!(cause instanceof BackupError)) throw cause
+  throw new BackupError(cause.problem, `${subject}: ${cause.message}; ${remedy}`, { cause })
+}

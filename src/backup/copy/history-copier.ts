@@ -1,0 +1,92 @@
+/**
+ * Copies the history of tiered partitions from their archive into a backup. It takes over what the draft has of the
+ * same row or with the same SHA-256, and never goes by offsets, which a cluster that was put back uses again.
+ */
+import type { ArchiveChunk } from '../../domain/archive.ts'
+import { archiveFailure } from '../archives.ts'
+import { overlap, without } from '../assembly/holdings.ts'
+import { BackupError, ifDamaged } from '../backup-error.ts'
+import type { Range } from '../batches.ts'
+import { getIndex, historyFolder } from '../history.ts'
+import { archivedChunks, type ArchivedHistory, type PartitionName } from '../manifest.ts'
+import { getObject } from '../objects.ts'
+import type { HistorySource } from '../source.ts'
+import type { Store } from '../stores/store.ts'
+import { forEach } from './concurrency.ts'
+import type { Copier } from './copier.ts'
+import type { Draft } from './draft.ts'
+import { copyTuning } from './tuning.ts'
+
+/** Returns the archive, given the URL under which the brokers know it. */
+export type ArchiveOf = (url: string | undefined) => Promise<Store>
+
+const remedy = 'if this machine knows the archive by another name, give that with --archive; ' +
+  'or leave the archived messages out with --without-archive'
+
+export class HistoryCopier {
+  readonly #draft: Draft
+  readonly #copier: Copier
+  readonly #archiveOf: ArchiveOf | undefined
+
+  /** @param archiveOf  without it, nothing is copied */
+  constructor (draft: Draft, copier: Copier, archiveOf: ArchiveOf | undefined) {
+    this.#draft = draft
+    this.#copier = copier
+    this.#archiveOf = archiveOf
+  }
+
+  /** Returns the history as the draft then records it. */
+  async copy (name: PartitionName, source: HistorySource | undefined): Promise<ArchivedHistory | undefined> {
+    const earlier = this.#draft.get(name)
+    if (source === undefined) return earlier.history && await this.#record(name, undefined)
+    const byIndex = new Map(earlier.history?.rows.map(({ row, chunks }) => [row.index, chunks]))
+    const byHash = new Map(archivedChunks(earlier).map(chunk => [chunk.sha256, chunk.name]))
+    const wanted = { start: source.start, end: source.end }
+    const rows = source.rows.map(row => ({ row, chunks: byIndex.get(row.index) ?? [] }))
+    const current = (): ArchivedHistory => ({
+      generation: source.generation,
+      store: source.store,
+      start: wanted.start,
+      rows: rows.filter(({ row }) => row.end > wanted.start)
+        .map(({ row, chunks }) => ({ row, chunks: chunks.filter(chunk => overlap(chunk, wanted)) }))
+    })
+    const folder = historyFolder(this.#draft.clusterId, name, source.generation)
+    const fail = archiveFailure(`cannot copy the archived history of ${name.topic}-${name.partition}`, remedy)
+    // Holds do not stop expiry, so an object may have been removed since the rows were listed.
+    const unlessExpired = async <Result>(range: Range, download: Promise<Result>) =>
+      await download.catch(ifDamaged(async error => {
+        if (source.currentStart === undefined) return undefined
+        const start = await source.currentStart(range.end)
+        if (start < Math.min(range.end, wanted.end)) throw error
+        wanted.start = Math.min(wanted.end, Math.max(wanted.start, start))
+        return undefined
+      })).catch(fail)
+
+    for (const held of this.#archiveOf === undefined ? [] : rows) {
+      if (!without(held.row, held.chunks).some(range => overlap(range, wanted))) continue
+      const archive = await this.#archiveOf!(source.store).catch(fail)
+      const index = await unlessExpired(held.row, getIndex(archive, folder, held.row.index))
+      const chunks: ArchiveChunk[] = []
+      await forEach(index?.chunks ?? [], copyTuning.chunksMax, async chunk => {
+        if (!overlap(chunk, wanted)) return
+        const download = () => unlessExpired(chunk, getObject(archive, { ...chunk, name: folder + chunk.name }))
+        const stored = byHash.get(chunk.sha256) ?? await this.#copier.storeChunk(name, chunk, download)
+        if (stored !== undefined) chunks.push({ ...chunk, name: stored })
+      })
+      if (index !== undefined) held.chunks = chunks.sort((a, b) => a.start - b.start)
+      await this.#record(name, current())
+    }
+    return await this.#record(name, current())
+  }
+
+  async #record (name: PartitionName, history: ArchivedHistory | undefined): Promise<ArchivedHistory | undefined> {
+    this.#draft.set({ ...this.#draft.get(name), history })
+    await this.#draft.saveIfDue()
+    return history
+  }
+}
+
+/** Stands in for an archive whose place is unknown. */
+export async function noArchive (): Promise<never> {
+  throw new BackupError('notFound', 'its leader has no archive.store')
+}
