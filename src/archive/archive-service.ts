@@ -13,7 +13,10 @@ import { upload } from './upload.ts'
 export const serviceLimits = {
   /** Each kind of job has its own slots. They bound the memory too, since a job works on one chunk at a time. */
   slots: { upload: 3, thaw: 4, index: 4, remove: 2, announce: 1 } satisfies Record<ArchiveJob, number>,
-  /** The longest wait for a slot. Each partition has only a few jobs at a time, which bounds the queues. */
+  /**
+   * The longest wait for a slot while no job of that kind succeeds. A queue that moves keeps its order, or some partitions
+   * would never get their turn. Each partition has only a few jobs at a time, which bounds the queues.
+   */
   waitMs: 300_000
 }
 
@@ -41,6 +44,7 @@ export class ArchiveService implements ArchiveHelper {
   readonly #isFolder: boolean
   readonly #markers: Markers
   readonly #slots = new Map(Object.entries(serviceLimits.slots).map(([job, count]) => [job, new Slots(count)]))
+  readonly #successes = new Map<ArchiveJob, number>()
 
   constructor (options: ArchiveServiceOptions) {
     const store = new GuardedStore(options)
@@ -88,10 +92,17 @@ export class ArchiveService implements ArchiveHelper {
     const { waitMs } = serviceLimits
     const slots = this.#slots.get(job)!
     const wait = new AbortController()
-    const cancel = later(waitMs, () => {
-      wait.abort(new ArchiveError('unavailable', `${store.url} has been busy with earlier requests for ${waitMs} ms`))
-    })
-    await slots.acquire(wait.signal).finally(cancel)
-    return await work().finally(() => slots.release())
+    const successes = (): number => this.#successes.get(job) ?? 0
+    const watch = (before: number): () => void =>
+      later(waitMs, () => {
+        const message = `${store.url} has been busy with earlier requests for ${waitMs} ms`
+        if (successes() > before) cancel = watch(successes())
+        else wait.abort(new ArchiveError('unavailable', message))
+      })
+    let cancel = watch(successes())
+    await slots.acquire(wait.signal).finally(() => cancel())
+    const result = await work().finally(() => slots.release())
+    this.#successes.set(job, successes() + 1)
+    return result
   }
 }

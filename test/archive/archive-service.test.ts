@@ -30,14 +30,15 @@ function open (
   const timers = new Set<{ at: number, callback: () => void }>()
   const row = new MetricRow(createMetrics(1), 0)
   let now = 0
+  const later: ArchiveServiceOptions['later'] = (delayMs, callback) => {
+    const timer = { at: now + delayMs, callback }
+    timers.add(timer)
+    return () => timers.delete(timer)
+  }
   const service = new ArchiveService({
     openStore: async () => store,
     clusterId: 'c',
-    later: (delayMs, callback) => {
-      const timer = { at: now + delayMs, callback }
-      timers.add(timer)
-      return () => timers.delete(timer)
-    },
+    later,
     metrics: row,
     disk: new MemoryDisk(systemClock),
     random: seededRandom(1),
@@ -60,7 +61,7 @@ function open (
     }
   }
   const run = async (job: keyof typeof requests): Promise<string> => (await Promise.all([start(job), settle()]))[0]
-  return { service, start, settle, run, now: () => now, requestCount: () => row.sum(metrics.archiveRequests) }
+  return { service, start, settle, run, later, now: () => now, requestCount: () => row.sum(metrics.archiveRequests) }
 }
 
 /** Returns a store in which one operation hangs until the test ends each call. */
@@ -180,4 +181,15 @@ t.test('closing ends running and waiting jobs at once', async t => {
   await nextTurn()
   await service.close()
   t.same([...new Set(await Promise.all(jobs))], ['unavailable: the broker is stopping'])
+})
+
+t.test('jobs keep their places in a long queue as long as the store works', async t => {
+  const store = new MemoryStore()
+  const { start, settle, later } = open(store)
+  await putDocument(store, 'c/row', { row: { index: 'row' }, chunks: [] })
+  const bytes = await store.get('c/row')
+  store.get = () => new Promise(resolve => later(10_000, () => resolve(bytes)))
+  const jobs = Array.from({ length: 300 }, () => start('index', { folder: '', row: { index: 'row' } }))
+  await settle()
+  t.same([...new Set(await Promise.all(jobs))], ['ok'])
 })
