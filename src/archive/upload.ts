@@ -7,7 +7,7 @@ import type { DiskFile } from '../disk/disk.ts'
 import type { ArchiveIndex } from '../domain/archive.ts'
 import { type AbortedRange, noneAborted } from '../log/aborted-range.ts'
 import { readAborted } from '../log/segments/aborted-files.ts'
-import { findBatch } from '../log/segments/segment-files.ts'
+import { findBatch, readTimeIndex } from '../log/segments/segment-files.ts'
 import { Segment, segmentPath } from '../log/segments/segment.ts'
 import { batchBytesOf, batchHeaderBytes } from '../record/record-batch.ts'
 import { readIndex } from './indexes.ts'
@@ -38,6 +38,7 @@ async function putChunks (ports: JobPorts, request: Request, writer: RowWriter):
   let begunMs = -1
   for (const segment of request.segments) {
     const { base, end, size } = segment
+    if (begunMs >= 0 && Math.max(writer.newestMs, await indexedMs(ports, request, base)) - begunMs > spanMs) break
     const own = segment.aborted ?? (await readAborted(disk, directory, base)).touching(base, end, Infinity).ranges
     aborted = (writer.waitingBytes > 0 ? aborted : noneAborted).concat(own)
     let { position, base: offset } = await findStart(ports, directory, segment, start)
@@ -60,9 +61,14 @@ async function putChunks (ports: JobPorts, request: Request, writer: RowWriter):
       await file.close()
     }
     if (begunMs < 0) begunMs = writer.newestMs
-    if (writer.newestMs - begunMs > spanMs) break
   }
   await writer.putChunk(aborted)
+}
+
+/** Returns the time of a segment's newest message, or -1 if its time index does not tell. */
+async function indexedMs ({ disk }: JobPorts, { directory, wallMs }: Request, base: Offset): Promise<number> {
+  const index = await readTimeIndex(disk, directory, base).catch(() => undefined)
+  return Math.min(index?.lastTimestamp ?? -1, wallMs)
 }
 
 /** An upload begins inside a segment if the last one ended early, or was made by a replica with other segments. */

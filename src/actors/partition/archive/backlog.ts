@@ -9,7 +9,7 @@ import type { ArchiveParts } from './tiering.ts'
 
 /**
  * An upload extends the last row while that holds less than `1 / rows` of the archive, so the list grows far slower than
- * the archive. A row expires as a whole, so it spans about `1 / spans` of `retention.ms` at most.
+ * the archive. A row expires as a whole, so it spans about `1 / spans` of the retention at most.
  */
 export const rowLimits = { rows: 1000, spans: 100, uploadedSegments: 256 } // lower in simulations
 
@@ -46,9 +46,12 @@ export function planUpload (parts: ArchiveParts, folder: string, now: number): A
   const { replica, offsets, state: { archive, transactions } } = parts
   const stableEnd = transactions?.lastStableOffset(offsets.readableEnd) ?? offsets.readableEnd
   const start = uploadStart(parts)
+  const { retentionMs, retentionBytes } = parts.limits()
+  let roomBytes = retentionBytes < 0 ? Infinity : retentionBytes / rowLimits.spans
   const segments: UploadedSegment[] = []
   for (const { base, end, size } of waitingSegments(parts).take(rowLimits.uploadedSegments)) {
-    if (end > stableEnd) break
+    if (end > stableEnd || roomBytes < 0) break
+    roomBytes -= size
     const first = Math.max(base, start, replica.log.logStartOffset)
     segments.push({
       base,
@@ -60,7 +63,6 @@ export function planUpload (parts: ArchiveParts, folder: string, now: number): A
   if (segments.length === 0) return undefined
   const rows = archive?.committed.rows ?? []
   const last = rows.at(-1)
-  const { retentionMs } = parts.limits()
   return {
     folder,
     directory: replica.log.directory,

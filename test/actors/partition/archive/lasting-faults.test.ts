@@ -4,6 +4,7 @@ import { rowLimits } from '../../../../src/actors/partition/archive/backlog.ts'
 import { archiveLimits } from '../../../../src/archive/job-ports.ts'
 import { BackupError } from '../../../../src/backup/backup-error.ts'
 import { MemoryStore } from '../../../backup/memory-store.ts'
+import { buildBatch } from '../../../../src/record/records.ts'
 import { override } from '../../../support/override.ts'
 import { folder, openSite, tiered } from './archiver-kit.ts'
 
@@ -71,4 +72,27 @@ t.test('an index that is lost for good keeps the local files, until its messages
   await cluster.call(node, { kind: 'delete-records', offset: 10 })
   await cluster.run(31_000)
   t.same([node.log.segmentCount, statusOf(node).failure], [1, undefined])
+})
+
+t.test('a burst of small segments expires down to retention.bytes', async t => {
+  const { cluster, write, start } = await openSite(t, { ...alone, config: { retentionBytes: 8000 } })
+  await write(6)
+  await write(50)
+  const count = cluster.leader!.log.visibleEnd(cluster.leader!.log.logEndOffset) - await start()
+  t.ok(count >= 10 && count <= 25, `${count} offsets remain`)
+})
+
+t.test('a segment does not wait for a much younger one of the same backlog to expire', async t => {
+  const retentionMs = 3_600_000
+  const { cluster, hooks, start } = await openSite(t, { ...alone, config: { retentionMs } })
+  const wallMs = cluster.scheduler.clock.wallMs()
+  hooks.isDown = true
+  for (let i = 0; i < 11; i++) {
+    const timestamp = Math.floor(i < 5 ? wallMs - retentionMs + 20_000 : wallMs)
+    const records = buildBatch({ records: [{ value: 'x'.repeat(330) }], timestamp })
+    await cluster.call(cluster.leader!, { kind: 'append', acks: -1, records })
+  }
+  hooks.isDown = false
+  await cluster.run(30_000)
+  t.equal(await start(), 5)
 })
