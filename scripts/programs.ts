@@ -161,6 +161,10 @@ const trial: Choices = {
     command: 'test/backup/import/speed.ts',
     release: []
   },
+  'tiered-import': {
+    about: 'imports Apache Kafka into a broker with half the disk space, backs that up, and compares both restores',
+    command: 'test/backup/history/run.ts'
+  },
   'backup-chain': {
     about: 'compares the uploads of 30 backups of a compacted topic with those of an earlier release',
     command: 'test/backup/chain/run.ts'
