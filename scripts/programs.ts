@@ -228,7 +228,8 @@ const trial: Choices = {
       '--groups',
       '--endless',
       '--clocks',
-      '--moves'
+      '--moves',
+      '--archive'
     ]
   },
   mutations: {

@@ -42,6 +42,17 @@ t.test('seeds with moves between threads violate nothing, and give the same run 
   t.equal((await run(firstSeed))?.digest, outcomes[0]?.digest)
 })
 
+t.test('seeds with a tiered topic violate nothing, and give the same run each time', async t => {
+  const counts = new Set<string>()
+  for (let seed = firstSeed; seed < firstSeed + 5; seed++) {
+    const { outcome, error } = await runSeed(seed, { archive: true })
+    t.same(error === undefined ? [] : failureLines(seed, error, ' --archive'), [])
+    for (const name of outcome?.counts.keys() ?? []) counts.add(name)
+    if (seed === firstSeed) t.equal((await runSeed(seed, { archive: true })).outcome?.digest, outcome?.digest)
+  }
+  t.same(['uploads', 'local-deletions', 'cold-reads'].filter(name => !counts.has(name)), [])
+})
+
 t.test('a seed with backups violates nothing, and gives the same run each time', async t => {
   const run = async () => await runSeed(firstSeed, { backups: true })
   const { outcome, error } = await run()

@@ -1,5 +1,6 @@
 /** The course of a run with a tiered topic. It has none of the general shape's clients. */
 import { metadataTopicId } from '../../../src/actors/controller/options.ts'
+import { offsetQuery } from '../../../src/actors/partition/messages.ts'
 import { Replica } from '../../../src/replica/replica.ts'
 import { Admin } from '../clients/admin.ts'
 import { outputTopic } from '../clients/caller.ts'
@@ -10,6 +11,7 @@ import type { HaveFaults } from '../groups/group-run.ts'
 import { ShareTeam } from '../groups/share-team.ts'
 import { progressMsMax, type Stage } from '../groups/stage.ts'
 import { override } from '../mutations/mutation.ts'
+import { visibleIn } from '../offset-view.ts'
 import { undoAll } from '../undo.ts'
 import type { ArchiveJudge } from './archive-judge.ts'
 import { awaitRest } from './archive-rest.ts'
@@ -33,15 +35,23 @@ export function runArchive (stage: Stage, judge: ArchiveJudge, ledger: Ledger, h
     if (drill === undefined) workThroughFaults(topic, ledger, haveFaults)
     else world.complete('the drill has ended', stepMsMax, () => drill(topic))
     awaitRest(topic)
-    world.complete('everything is read', progressMsMax, () =>
-      Promise.all(stage.partitions.map(async index => {
-        await topic.readAll(index)
-        for (let left = 3; left > 0; left--) await searcher(topic)(topic.admin, index)
-      })))
+    world.complete(
+      'all is read',
+      progressMsMax,
+      () => Promise.all(stage.partitions.map(index => readBack(topic, index)))
+    )
     for (const [name, count] of judge.counts) stage.count(name, count)
   } finally {
     undo()
   }
+}
+
+async function readBack (topic: TieredTopic, index: number): Promise<void> {
+  const { group, deletedEnd } = topic.historyOf(index)
+  await topic.readAll(index)
+  for (let left = 3; left > 0; left--) await searcher(topic)(topic.admin, index)
+  const [kept] = visibleIn(group, await topic.offsetAt(offsetQuery.earliest, index), deletedEnd)
+  if (kept !== undefined) topic.stage.world.violate('DeletedStaysDeleted', `${group.name}: ${kept.base} has returned`)
 }
 
 function loseRaftMessages (topic: TieredTopic): () => void {

@@ -50,7 +50,7 @@ export function archiveShapeOf (world: World): Shape {
     ...!apart && isSynced && loss === 'none' && oneIn(2) ? ['blackout'] : [],
     // A single broker that starts with a later date has no reason to doubt it.
     ...oneIn(6) ? [pick('clock-behind', apart ? 'clock-behind' : 'clock-ahead')] : [],
-    ...Array.from({ length: pick(1, 3, 4) }, () => pick(...storeFaultNames))
+    ...Array.from({ length: pick(1, 4, 8) }, () => pick(...storeFaultNames))
   ].map(faultKindOf)
   return shapeOfScenario({
     shape: {
@@ -87,8 +87,8 @@ export function archiveShapeOf (world: World): Shape {
         settings: {
           'remote.storage.enable': !oneIn(4),
           'segment.ms': pick(400, 1500),
-          ...pick({ 'local.retention.ms': pick(1, 700) }, { 'local.retention.bytes': pick(1, 1500) }),
-          ...pick({}, {}, { 'retention.ms': pick(2500, 5000) }, { 'retention.bytes': pick(3000, 6000) })
+          ...pick<Settings>({ 'local.retention.ms': pick(1, 700) }, { 'local.retention.bytes': pick(1, 1500) }),
+          ...pick<Settings>({}, {}, { 'retention.ms': pick(2500, 5000) }, { 'retention.bytes': pick(3000, 6000) })
         },
         pauseMs: pick(100, 200),
         changes: (['pause', 'disable', 'delete-records', 'recreate'] as const).filter(() => oneIn(4))

@@ -411,7 +411,7 @@ export async function coldBesideLive (topic: TieredTopic): Promise<void> {
   for (const index of cold) await topic.write(5, index)
   for (const index of cold) await topic.untilCold(index)
   await topic.configure({ 'local.retention.ms': -2 })
-  const positions = partitions.map(index => ({ index, fetchOffset: 0, partitionMaxBytes: 300 }))
+  const positions = partitions.map(index => ({ index, fetchOffset: 0, partitionMaxBytes: 500 }))
   const request = { maxWaitMs: 500, minBytes: 1, maxBytes: 1 << 20, topics: [{ name, partitions: positions }] }
   const consumer = topic.connect('consumer')
   const poll = async (): Promise<void> => {
@@ -435,6 +435,8 @@ export async function coldBesideLive (topic: TieredTopic): Promise<void> {
     expect(topic, positions[0]!.fetchOffset === topic.end && consumer.nowMs < untilMs, 'live messages come at once')
   }
   hold.release()
-  while (cold.some(index => positions[index]!.fetchOffset < visibleEndOf(stage.logOf(index)!, Infinity))) await poll()
+  const behind = () => cold.filter(index => positions[index]!.fetchOffset < visibleEndOf(stage.logOf(index)!, Infinity))
+  for (let left = 100; left > 0 && behind().length > 0; left--) await poll()
+  expect(topic, behind().length === 0, `the partitions ${behind().join(', ')} advance`)
   await topic.enable()
 }

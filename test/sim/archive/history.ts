@@ -44,6 +44,8 @@ export class History {
   readonly topic: TopicFacts
   /** The highest offset in any DeleteRecords request so far. */
   deletionEnd = 0
+  /** The highest offset in an acknowledged one. */
+  deletedEnd = 0
   /** The highest start that any replica's log has had. */
   localStart = 0
   /** Each committed start, and the date of its commit. */

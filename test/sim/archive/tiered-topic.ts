@@ -146,7 +146,10 @@ export class TieredTopic {
     const history = this.historyOf(index)
     history.deletionEnd = Math.max(history.deletionEnd, offset)
     const topics = [{ name: this.name, partitions: [{ index, offset }] }]
-    return await this.admin.attempt(index, deleteRecords, 2, { timeoutMs, topics }) !== undefined
+    const response = await this.admin.attempt(index, deleteRecords, 2, { timeoutMs, topics })
+    const lowWatermark = response?.topics[0]!.partitions[0]!.lowWatermark ?? 0
+    history.deletedEnd = Math.max(history.deletedEnd, Math.min(offset, lowWatermark))
+    return response !== undefined
   }
 
   /** Returns the response to ListOffsets. */

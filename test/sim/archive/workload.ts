@@ -46,8 +46,10 @@ export async function runWorkload (topic: TieredTopic): Promise<void> {
     repeat('searcher', 2 * pauseMs, searcher(topic)),
     changes.includes('recreate') && repeat('recreator', 100, recreator(new TieredTopic(stage, topic.judge, 'brief'))),
     changes.includes('delete-records') && repeat('deleter', 1200, ({ client }, index) => {
-      const { committedEnd } = topic.historyOf(index).group
-      return topic.deleteBefore(Math.floor(committedEnd * client.pick(0.2, 0.3, 0.5, 0.7, 1)), index)
+      const { committed, committedEnd } = topic.historyOf(index).group
+      // Tools delete up to the first message of some time, which often follows hidden batches.
+      const base = committed[client.below(committed.length * 0.7)]?.base ?? 0
+      return topic.deleteBefore(client.pick(base, base, base, client.below(committedEnd), committedEnd), index)
     })
   ])
 }

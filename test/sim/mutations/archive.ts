@@ -111,7 +111,7 @@ export const archive: readonly Mutation[] = [
       const failed = new Set<number>()
       return override(ColdReads.prototype, 'plan', plan =>
         function (this: ColdReads, offset, ...rest) {
-          if (this.takeFailure(offset)) failed.add(offset)
+          if (this.takeFailure(offset, rest[0])) failed.add(offset)
           return plan.call(this, (failed.has(offset) ? offset + 6 : offset) as Offset, ...rest)
         })
     }
@@ -122,10 +122,14 @@ export const archive: readonly Mutation[] = [
     scenario: 'ten-leaders-near-limit',
     inject: () => {
       const seemUnarchived = () =>
-        overrideGetter(Log.prototype, 'readableSegments', segments =>
-          function (this: Log) {
-            return segments.call(this).map(segment => Object.create(segment, { base: { value: Infinity } }))
-          })
+        overrideGetter(
+          Object.getPrototypeOf(Log.prototype) as Log,
+          'readableSegments',
+          segments =>
+            function (this: Log) {
+              return segments.call(this).map(segment => Object.create(segment, { base: { value: Infinity } }))
+            }
+        )
       return undoAll(
         overrideWithin(Archiver.prototype, 'hasExpiredRows', seemUnarchived),
         overrideWithin(Archiver.prototype, 'expire', seemUnarchived)
