@@ -21,9 +21,10 @@ t.test('the helper thread', { skip: process.platform !== 'linux' && 'only Linux 
 
   const id = await createTiered(client, 'history')
   const before = lowThreads()
-  writeFileSync(join(folder, 'crash'), '')
+  for (const fault of ['unstartable', 'crash']) writeFileSync(join(folder, fault), '')
   await untilCold([dataDir], id, (await fill(client, 'history', 300))[100]!)
-  t.match(broker.errors, /the archive's thread has failed/, 'is replaced when it dies')
+  t.match(broker.errors, /the archive's thread has failed: too many open files/, 'may fail to start')
+  t.equal(await metric(broker.address, 'archive_failures_total'), 2, 'is replaced then, and when it dies')
   t.same(await readNumbers(client, 'history', 300), numbers(300))
   t.ok(lowThreads() > before, 'has a low priority')
 

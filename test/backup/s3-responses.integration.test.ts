@@ -128,3 +128,24 @@ t.test('requests follow the proxy of Node.js, in either style of addressing', as
   t.teardown(setGlobalProxyFromEnv({ ...proxies, NO_PROXY: '127.0.0.1' }))
   t.equal(await targetOf(await open(t)), '/backups/a')
 })
+
+t.test('a signal ends each kind of request, and its connection', async t => {
+  const store = await open(t)
+  const requests: Array<(signal: AbortSignal) => Promise<unknown>> = [
+    signal => store.put('a', [content], signal),
+    signal => store.get('a', signal),
+    signal => Array.fromAsync(store.list('a/', signal)),
+    signal => store.remove('a', signal)
+  ]
+  for (const request of requests) {
+    const deadline = new AbortController()
+    const closings: Array<Promise<unknown>> = []
+    respond = ({ socket }) => {
+      closings.push(new Promise(resolve => socket.once('close', resolve)))
+      deadline.abort()
+      return undefined
+    }
+    await t.rejects(request(deadline.signal), { problem: 'unreachable' })
+    t.equal((await Promise.all(closings)).length, 1, 'it is not repeated')
+  }
+})

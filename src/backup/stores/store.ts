@@ -1,4 +1,4 @@
-/** The place of backups or of the archive: a folder or an S3 bucket. Objects are named by relative paths with slashes. */
+/** A folder or an S3 bucket that holds backups or the archive. Names of objects are relative paths with slashes. */
 import { staysInside } from '../../base/plain-name.ts'
 import { BackupError } from '../backup-error.ts'
 

@@ -1,4 +1,4 @@
-/** Loads a thread's support for tiered topics when a partition, the controller or the broker's marker first needs it. */
+/** Loads a thread's support for tiered topics when it is first needed. */
 import type { RunArchiveJob } from '../../archive/requests.ts'
 import { RateLimitedLogger } from '../../net/rate-limited-logger.ts'
 import type { ArchiveSupport, ArchiveSupportOptions } from './archive-support.ts'

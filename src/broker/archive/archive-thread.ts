@@ -18,23 +18,48 @@ export class ArchiveThread implements ArchiveHelper {
   /** Whether the thread has been told to end, and has not yet. */
   isEnding = false
   readonly #setup: HelperSetup
-  readonly #pool: Offload
+  readonly #flags: NodeFlags
+  #pool: Offload
+  readonly #failures = new WeakMap<Offload, Error>()
 
   /** The broker must have a store. */
   constructor ({ config, broker: { clusterId }, poolSize, metrics }: ReactorInit, flags: NodeFlags = threadFlags()) {
     const isPrivate = config.securityMode !== 'off'
     this.#setup = { version, url: archiveUrlOf(config)!, clusterId, poolSize, isPrivate, metrics }
-    // An idle thread stays, because a successor would not know of the operations that still hang.
-    this.#pool = new Offload({ threadsMax: 1, jobsPerThread: callsMax, queueMax: callsMax, idleMs: Infinity, flags })
+    this.#flags = flags
+    this.#pool = this.#openPool()
   }
 
   async run<Job extends ArchiveJob> (call: ArchiveCall<Job>): Promise<ArchiveOutcome<Job>> {
-    return await this.#pool.run(entryUrl('broker/archive/archive-job'), 'run', { setup: this.#setup, call })
+    const pool = this.#pool
+    try {
+      return await pool.run(entryUrl('broker/archive/archive-job'), 'run', { setup: this.#setup, call })
+    } catch (error) {
+      throw this.#failures.get(pool) ?? error
+    }
   }
 
   async close (): Promise<void> {
     const late = new Promise(resolve => realTimers.setTimeout(resolve, closeMsMax).unref())
     this.isEnding = true
     await Promise.race([this.#pool.close().then(() => (this.isEnding = false)), late])
+  }
+
+  #openPool (): Offload {
+    const pool = new Offload({
+      threadsMax: 1,
+      jobsPerThread: callsMax,
+      queueMax: callsMax,
+      // An idle thread stays, because a successor would not know of the operations that still hang.
+      idleMs: Infinity,
+      flags: this.#flags,
+      // Closing the pool ends the calls that wait for a thread which could not start.
+      onError: error => {
+        this.#failures.set(pool, error)
+        this.#pool = this.#openPool()
+        pool.close().catch(() => {})
+      }
+    })
+    return pool
   }
 }

@@ -16,6 +16,8 @@ export interface OffloadOptions {
   readonly idleMs?: number
   /** By default, the pool inherits the flags of the calling thread. */
   readonly flags?: NodeFlags | undefined
+  /** Called if a thread fails while it has no job, as at its start. By default that is an uncaught error. */
+  readonly onError?: (error: Error) => void
 }
 
 /** The function that a pool thread is to call, and its argument. */
@@ -28,7 +30,7 @@ export interface OffloadJob {
 export class Offload {
   readonly #pool: Piscina<OffloadJob, unknown>
 
-  constructor ({ threadsMax, queueMax, jobsPerThread = 1, idleMs = 10_000, flags }: OffloadOptions) {
+  constructor ({ threadsMax, queueMax, jobsPerThread = 1, idleMs = 10_000, flags, onError }: OffloadOptions) {
     this.#pool = new Piscina({
       ...flags,
       filename: entryUrl('runtime/threads/offload-entry').href,
@@ -42,6 +44,7 @@ export class Offload {
       // The jobs make only short-lived garbage, for which V8 would otherwise grow the heap by about 100 MiB.
       resourceLimits: { maxYoungGenerationSizeMb: 6 }
     })
+    if (onError !== undefined) this.#pool.on('error', onError)
   }
 
   get waiting (): number {

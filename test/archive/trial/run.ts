@@ -65,7 +65,10 @@ async function kills ({ cluster, client, proxy, dataDirs }: Site): Promise<void>
   while (count < Number(flags.kills)) {
     const leader = await cluster.leaderOf(topic, 0).catch(() => undefined) ?? 0
     const writing = Promise.withResolvers<boolean>()
-    proxy.fault = ({ method }) => void (method === 'PUT' && writing.resolve(true))
+    proxy.fault = ({ method }) => {
+      if (method === 'PUT') writing.resolve(true)
+      return undefined
+    }
     const isUploading = await Promise.race([writing.promise, sleep(10_000, false)])
     // The pause spreads the kills over an upload's requests, the commit of its row, and the deletion of its files.
     await sleep(300 * random.next() ** 2)
@@ -120,7 +123,7 @@ const parts = Object.entries({ replace, kills, outages: suffer }).filter(([name]
 assert(parts.length > 0, '--part is replace, kills or outages')
 for (const [name, part] of parts) {
   await using stack = new AsyncDisposableStack()
-  const site = await startS3Cluster({ teardown: end => stack.defer(async () => void await end()) }, [])
+  const site = await startS3Cluster({ teardown: end => stack.defer(end as () => Promise<void>) }, [])
   await part(site).catch((error: unknown) => {
     throw site.cluster.withLogs(error)
   })
