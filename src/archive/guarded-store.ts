@@ -49,9 +49,9 @@ export class GuardedStore implements Store {
     this.#options.metrics.add(metrics.archiveSentBytes, parts.reduce((sum, part) => sum + part.length, 0))
   }
 
-  async get (name: string): Promise<Uint8Array | undefined> {
+  async get (name: string, _signal?: AbortSignal, spare?: Uint8Array): Promise<Uint8Array | undefined> {
     const store = await this.#begin('get')
-    const bytes = await this.#inTime(this.#reads, signal => store.get(this.#folder + name, signal))
+    const bytes = await this.#inTime(this.#reads, signal => store.get(this.#folder + name, signal, spare))
     this.#options.metrics.add(metrics.archiveReceivedBytes, bytes?.length ?? 0)
     return bytes
   }

@@ -22,22 +22,31 @@ import type { ArchiveRequests, ArchiveResults } from './requests.ts'
 type Thawed = ArchiveResults['thaw']
 
 const indexIntervalBytes = 16384
+/** The buffers of earlier downloads, until they are collected. The pages of a new one cost as much as the hash. */
+const spares: Array<WeakRef<Uint8Array>> = []
 
 export async function thaw (
   { store, disk }: JobPorts,
   { folder, chunk, path }: ArchiveRequests['thaw']
 ): Promise<Thawed> {
-  const bytes = await getObject(store, { ...chunk, name: folder + chunk.name })
-  return { ...await write(disk, path, bytes), ...indexOf(bytes, chunk), aborted: abortedIn(bytes, chunk) }
+  let spare = spares.pop()?.deref()
+  if (spare === undefined || spare.length < chunk.bytes) spare = Buffer.allocUnsafeSlow(chunk.bytes)
+  // The buffer is dropped after a failure, because a read that was given up may still write to it.
+  const bytes = await getObject(store, { ...chunk, name: folder + chunk.name }, spare.subarray(0, chunk.bytes))
+  const thawed = { ...await write(disk, path, bytes), ...indexOf(bytes, chunk), aborted: abortedIn(bytes, chunk) }
+  spares.push(new WeakRef(spare))
+  return thawed
 }
 
 async function write (disk: Disk, path: string, bytes: Uint8Array): Promise<Pick<Thawed, 'fileId' | 'freeBytes'>> {
   await disk.makeFolder(dirname(path))
+  const freeBytes = await disk.freeBytes(dirname(path)) - bytes.length
+  if (freeBytes < bytes.length) throw new Error(`the disk is too full for ${path}`)
   const file = await disk.open(path, 'write')
   try {
     // The threads of libuv's pool have a normal priority, and live partitions need them.
     file.writeNow([bytes], 0)
-    return { fileId: (await file.stat()).id, freeBytes: await disk.freeBytes(dirname(path)) }
+    return { fileId: (await file.stat()).id, freeBytes }
   } finally {
     await file.close()
   }

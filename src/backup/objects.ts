@@ -38,8 +38,12 @@ export async function putObject (
 }
 
 /** @throws BackupError  `damaged` if the object is missing or has changed */
-export async function getObject (store: Store, { name, sha256 }: StoredObject): Promise<Uint8Array> {
-  const bytes = await store.get(name)
+export async function getObject (
+  store: Store,
+  { name, sha256 }: StoredObject,
+  spare?: Uint8Array
+): Promise<Uint8Array> {
+  const bytes = await store.get(name, undefined, spare)
   if (bytes === undefined) throw new BackupError('damaged', `${store.url}/${name} is missing`)
   if (sha256Of([bytes]) !== sha256) throw damaged(store, name)
   return bytes

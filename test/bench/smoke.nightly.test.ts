@@ -75,6 +75,12 @@ t.test('backup', async t => {
   t.match(stdout, /^\| peak memory of the restoring broker, MiB \| \d/m)
 })
 
+t.test('cold-reads', async t => {
+  const { stdout } = await runProgram(process.execPath, ['bench/cold-reads.ts', '--smoke'], { withinMs: 300_000 })
+  t.match(stdout, /^\| downloaded bytes \/ size \| 1/m)
+  t.match(stdout, /^\| beside a hung store \/ alone \| \d/m)
+})
+
 t.test('share', async t => {
   const args = ['bench/share/run.ts', 'handlers', '--rows', 'sdk', '--smoke']
   const { stdout } = await runProgram(process.execPath, args, { withinMs: 300_000 })

@@ -46,12 +46,12 @@ export class FolderStore implements Store {
     await this.#explained(syncFolders(dirname(path), this.url))
   }
 
-  async get (name: string): Promise<Uint8Array | undefined> {
+  async get (name: string, _signal?: AbortSignal, spare?: Uint8Array): Promise<Uint8Array | undefined> {
     const path = this.#pathOf(name)
     for (let isRetry = false;; isRetry = true) {
       try {
         await this.#checkFile(path)
-        return await this.#explained(orAbsent(readAtOnce(path)))
+        return await this.#explained(orAbsent(readAtOnce(path, spare)))
       } catch (error) {
         const { cause } = error as BackupError
         if (errorCode(cause) !== 'EIO') throw error
@@ -134,10 +134,11 @@ export class FolderStore implements Store {
 }
 
 /** Node's `readFile` needs a turn of the event loop for every 512 KiB, so it stalls while another object is hashed. */
-async function readAtOnce (path: string): Promise<Uint8Array> {
+async function readAtOnce (path: string, spare: Uint8Array | undefined): Promise<Uint8Array> {
   const file = await open(path, 'r')
   try {
-    const { buffer, bytesRead } = await file.read(Buffer.allocUnsafeSlow((await file.stat()).size))
+    const { size } = await file.stat()
+    const { buffer, bytesRead } = await file.read(spare?.length === size ? spare : Buffer.allocUnsafeSlow(size))
     return bytesRead === buffer.length ? buffer : Buffer.concat([buffer.subarray(0, bytesRead), await file.readFile()])
   } finally {
     await file.close()

@@ -38,8 +38,11 @@ export interface Store {
    * @param name  must be new, or belong to an object with the same content, because a store may refuse to replace one
    */
   put(name: string, parts: readonly Uint8Array[], signal?: AbortSignal): Promise<void>
-  /** Returns undefined if there is no such object. */
-  get(name: string, signal?: AbortSignal): Promise<Uint8Array | undefined>
+  /**
+   * Returns undefined if there is no such object.
+   * @param spare  memory that the store may use for the result
+   */
+  get(name: string, signal?: AbortSignal, spare?: Uint8Array): Promise<Uint8Array | undefined>
   /**
    * Lists all objects below a folder, at any depth and in no particular order. Foreign ones are left out. If an object
    * is written meanwhile, and one that sorts before it in its folder is then removed, one of the two is listed.

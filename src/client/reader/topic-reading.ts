@@ -203,9 +203,18 @@ export class TopicReading {
     this.#admission.enter(0)
     try {
       const bytes = await this.#router.requestLeader(topic, partition, true, async connection => {
-        const { errorCode, records } = await fetchPartition(connection, topic, { partition, offset }, limits)
+        const { errorCode, records, readableEnd } = await fetchPartition(
+          connection,
+          topic,
+          { partition, offset },
+          limits
+        )
         if (errorCode === ErrorCode.OFFSET_OUT_OF_RANGE) throw offsetGone({ topic, partition }, offset)
         check(errorCode, null, { topic: ['Read', topic], user: this.#router.cluster.username })
+        // Callers take an empty result for the end, but the broker may still be downloading archived messages.
+        if (records.length === 0 && offset < readableEnd) {
+          throw new BrokerError(ErrorCode.OFFSET_NOT_AVAILABLE, `the leader has not read offset ${offset} yet`)
+        }
         return records
       })
       const messages = Array.from(
