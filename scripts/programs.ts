@@ -161,6 +161,15 @@ const trial: Choices = {
     command: 'test/backup/import/speed.ts',
     release: []
   },
+  'tiered-clients': {
+    about: 'compares what five kinds of consumer read from 2 GB of archive with a topic without tiering',
+    command: 'test/clients/tiered/run.ts'
+  },
+  'tiered-kafka': {
+    about: "records what Kafka's tools print for a tiered topic of Apache Kafka, which a test then expects of RingMQ",
+    command: 'test/clients/tiered/record-kafka.ts',
+    release: []
+  },
   'tiered-import': {
     about: 'imports Apache Kafka into a broker with half the disk space, backs that up, and compares both restores',
     command: 'test/backup/history/run.ts'

@@ -8,6 +8,7 @@ import { buildGoPrograms } from './go.ts'
 import { java, olderJava } from './java.ts'
 import { environments, pythonEnvironment } from './python/environments.ts'
 import { Results } from './results.ts'
+import { javaArguments } from './tiered/java.ts'
 
 const results = new Results()
 await Promise.all([
@@ -16,6 +17,7 @@ await Promise.all([
   results.run('Java: the older client', olderJava.prepare),
   results.run('Java: Streams, Connect and MirrorMaker', async () => await compileProgram(wordCountSource, 'ecosystem')),
   results.run('Java: the witness of a move from Kafka', compileWitness),
+  results.run('Java: the readers of tiered topics', javaArguments),
   ...environments.map(async name => await results.run(`Python: ${name}`, async () => await pythonEnvironment(name)))
 ])
 results.finish()
