@@ -21,7 +21,7 @@ export interface PartitionStorage {
   readonly partition: number
   /** The size of the log on its leader's disk. */
   readonly localBytes: number
-  /** The size of the partition with its archive. A message that is in both places counts once. */
+  /** The size of the partition with its archive, to within a segment. A message that is in both counts once. */
   readonly totalBytes: number
   /** Null unless the topic is tiered. */
   readonly archive: PartitionArchive | null
@@ -40,7 +40,9 @@ export async function storageOn (
     partitions.map(({ index: partition, partitionSize: localBytes, archive }): [string, PartitionStorage] => {
       if (archive === null) return [name, { partition, localBytes, totalBytes: localBytes, archive }]
       const { unarchivedBytes, ...shown } = archive
-      return [name, { partition, localBytes, totalBytes: shown.archivedBytes + unarchivedBytes, archive: shown }]
+      // The sum leaves out the rest of a segment that is partly archived.
+      const totalBytes = Math.max(localBytes, shown.archivedBytes + unarchivedBytes)
+      return [name, { partition, localBytes, totalBytes, archive: shown }]
     })
   )
 }

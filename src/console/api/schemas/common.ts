@@ -43,7 +43,7 @@ const counted = v.object({
   accuracy: doc(
     v.picklist(['exact', 'estimate', 'at-most']),
     'An `estimate` comes from samples or an earlier count, or includes open transactions. With `at-most`, offsets ' +
-      'were counted, because the caller lacks Read on the topic or the messages have not been read yet.'
+      'were counted, because the caller lacks Read on the topic, or the messages are archived or not read yet.'
   )
 })
 export type MessageCount = v.InferOutput<typeof counted>

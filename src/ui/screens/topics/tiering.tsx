@@ -75,7 +75,7 @@ function TurnOn ({ topic }: Props): VNode {
       <Input name='local' label='Keep on disk' initial='1d' hint='Such as 12h. Only archived messages leave.' />
       <Input
         name='retention'
-        label='Keep in all'
+        label='Keep in total'
         placeholder={readable(settingOf(topic, 'retention.ms')!)}
         hint='Such as 365d; -1 is for ever.' />
     </Row>
