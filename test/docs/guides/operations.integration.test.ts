@@ -42,12 +42,14 @@ t.test('tiered storage', async t => {
   const isReadable = '$ ringmq consume orders\nlamp'
   await followGuide(t, 'docs/operations/tiered-storage.md', {
     ...ownBrokers,
-    repeat: /topic describe|^find /,
+    replace: { 'ringmq topic describe': 'sleep 3; ringmq topic describe' },
+    repeat: /topic describe|find /,
     given: { 'An object is missing': '$ rm history/*/*/0/*.log' },
     outcomes: {
+      'Try it on one broker': "$ sleep 1; find data/topics -name '*000000.log' | wc -l\n0",
       'An object is missing': isReadable,
       'Pause the uploads': isReadable,
-      'Turn it off': "$ find history -name '*.log' | wc -l\n0"
+      'Turn it off': "$ sleep 1; find history -name '*.log' | wc -l\n0"
     }
   })
 })
