@@ -4,12 +4,13 @@
  * - ArchivedIsReadable: every visible batch above the start is in a replica's log, or in an intact object of a
  *   committed row that this replica has.
  * - StartIsJustified: the start moves only as retention, DeleteRecords or the end of a generation demands.
- * - RemovedIsDead: no removed object belongs to a live row, or to another cluster.
+ * - RemovedIsDead: no removed object belongs to a live row, or to another cluster. Only a sole replica with a full
+ *   disk may remove what is due before the start's entry is committed, because the archive may be what fills that disk.
  */
 import { Metadata } from '../../../src/actors/controller/metadata/metadata.ts'
 import { sha256Of } from '../../../src/backup/objects.ts'
 import { generationOf } from '../../../src/config/tiering.ts'
-import type { ArchiveIndex, ArchiveRow } from '../../../src/domain/archive.ts'
+import { type ArchiveIndex, type ArchiveRow, endInName } from '../../../src/domain/archive.ts'
 import type { Log } from '../../../src/log/log.ts'
 import { Replica } from '../../../src/replica/replica.ts'
 import { beginningMs } from '../broker-clock.ts'
@@ -180,8 +181,9 @@ export class ArchiveJudge implements Invariant {
     if (seen === undefined || (rejection !== undefined && rejection !== 'full')) return
     const { view: { group, broker }, start: startBefore, end: endBefore } = seen
     Object.assign(seen, { start, end })
-    if (start === startBefore && end >= endBefore) return
     const history = this.histories.get(folderOf(group))!
+    if (replica.isAlone && rejection === 'full') history.wasFullAlone = true
+    if (start === startBefore && end >= endBefore) return
     const wanted = visibleIn(group, this.#noteRemovedEnd(history), start)
     if (wanted.length === 0) return
     if (startBefore >= 0 && start > startBefore) this.count('local-deletions')
@@ -203,12 +205,11 @@ export class ArchiveJudge implements Invariant {
     const history = place && this.histories.get(`${place.topicId}-${place.partition}`)
     if (place === undefined || history === undefined) return
     this.count(place.generation < history.topic.generation ? 'cleared-objects' : 'removed-objects')
-    const { start } = history
-    const isLive = this.bucket.names.get(place.file) !== name ||
-      history.rows.some(row =>
-        row.index === place.file ||
-        this.#indexOf(row)?.chunks.some(chunk => chunk.name === place.file && chunk.end > start)
-      )
+    const start = Math.max(history.start, history.wasFullAlone ? this.#noteRemovedEnd(history) : 0)
+    const needs = (row: ArchiveRow): boolean =>
+      row.index === place.file || !!this.#indexOf(row)?.chunks.some(chunk => chunk.name === place.file)
+    const isForeign = this.bucket.names.get(place.file) !== name
+    const isLive = isForeign || (endInName(place.file) > start && history.rows.some(needs))
     if (isLive) this.#world.violate('RemovedIsDead', `${name} was removed, though a live row needs it`)
   }
 

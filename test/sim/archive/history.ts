@@ -52,6 +52,8 @@ export class History {
   readonly starts: Array<{ readonly offset: number, readonly wallMs: number, readonly endsRow: boolean }> = []
   /** The highest start that an entry or a response has named. */
   checkedStart = 0
+  /** Whether its only replica has had a full disk. */
+  wasFullAlone = false
   #justified = 0
 
   constructor (group: GroupView, topic: TopicFacts) {

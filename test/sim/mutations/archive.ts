@@ -145,7 +145,8 @@ export const archive: readonly Mutation[] = [
       return undoAll(
         override(ArchiveList.prototype, 'startBefore', startBefore =>
           function (this: ArchiveList, visibleStart) {
-            return startBefore.call(this, localStart = visibleStart)
+            localStart = visibleStart
+            return startBefore.call(this, visibleStart)
           }),
         override(Deletions.prototype, 'request', request =>
           function (this: Deletions, message, ...rest) {
@@ -163,7 +164,7 @@ export const archive: readonly Mutation[] = [
       return undoAll(
         override(GuardedStore.prototype, 'put', put =>
           function (this: GuardedStore, name, parts) {
-            if (name.endsWith('.json')) removeLast = () => void this.remove(name)
+            if (name.endsWith('.json')) removeLast = () => this.remove(name)
             return put.call(this, name, parts)
           }),
         override(Deletions.prototype, 'fail', fail =>
@@ -217,7 +218,7 @@ export const archive: readonly Mutation[] = [
     inject: () => {
       const truth = Object.getOwnPropertyDescriptor(storeLimits, 'requestMs')!
       Object.defineProperty(storeLimits, 'requestMs', { get: () => 1e9, set: () => {} })
-      return () => void Object.defineProperty(storeLimits, 'requestMs', truth)
+      return () => Object.defineProperty(storeLimits, 'requestMs', truth)
     }
   }
 ]
