@@ -61,7 +61,7 @@ const argumentsOf = ({ brokers, topic, isolation, fromMs, count }: Reading): str
 export const readers = {
   async 'the SDK' ({ brokers, topic, isolation, fromMs, count }) {
     await using client = new RingMQ({ brokers })
-    using _deadline = setTimeout(async () => await client.close(), readMsMax)
+    setTimeout(async () => await client.close(), readMsMax).unref()
     const seen: Seen[] = []
     const reader = client.reader({
       topic,
