@@ -111,7 +111,16 @@ async function suffer ({ cluster, client, proxy, dataDirs }: Site): Promise<void
     )
     proxy.fault = () => undefined
     const endMs = performance.now()
-    await untilCold(dataDirs, id, ledger.lastOffset)
+    const { lastOffset } = ledger
+    const starts = (): number[] => dataDirs.map(dataDir => segmentsIn(dataDir, id)[0]!.base)
+    // On a saturated machine, the helper's low priority makes this slow.
+    for (let round = 1; Math.min(...starts()) <= lastOffset; round++) {
+      assert(round < 600, 'uploads resume')
+      await sleep(1000)
+      if (round % 30 > 0) continue
+      const left = await metric(cluster.addresses, 'archive_backlog_bytes')
+      console.log(`  a backlog of ${left} bytes is left, and the logs start at ${starts()}`)
+    }
     console.log(`  the backlog is archived ${secondsSince(endMs)} s after the store's repair`)
     await untilAlert(client)
   }
