@@ -190,6 +190,7 @@ t.test('one thread', async t => {
   })
 
   await t.test('a search that waits for a chunk returns no offset that is deleted meanwhile', async t => {
+    override(t, coldLimits, { deletionMs: 0 })
     const release = helper.hold()
     const found = offsetAt(raw, 'deleted', 0)
     await untilDownload('deleted')

@@ -150,6 +150,8 @@ export class GroupView {
   removedEnd = 0
   /** Whether it may have an archive. The archive's judge then decides which starts of logs count for `removedEnd`. */
   isTiered = false
+  /** The archived offsets that DeleteRecords took as they were, because it could not download their chunks. */
+  readonly uncheckedStarts = new Set<number>()
   /** In a restored cluster, the end of the batches that came from the backup. */
   restoredEnd = 0
 

@@ -8,6 +8,7 @@
  *   disk may remove what is due before the start's entry is committed, because the archive may be what fills that disk.
  */
 import { Metadata } from '../../../src/actors/controller/metadata/metadata.ts'
+import { ColdSearches } from '../../../src/actors/partition/archive/cold-searches.ts'
 import { sha256Of } from '../../../src/backup/objects.ts'
 import { generationOf } from '../../../src/config/tiering.ts'
 import { type ArchiveIndex, type ArchiveRow, endInName } from '../../../src/domain/archive.ts'
@@ -67,6 +68,13 @@ export class ArchiveJudge implements Invariant {
           apply.call(this, record)
           for (const id of before) if (!this.state.topics.has(id)) judge.#generationSeen(id, Infinity)
           for (const { id, name, config } of this.state.topics.values()) judge.#topicSeen(id, name, config)
+        }),
+      override(ColdSearches.prototype, 'findVisibleEnd', find =>
+        async function (this: ColdSearches, offset) {
+          const end = await find.call(this, offset)
+          judge.count(end === undefined ? 'cold-deletions-without-chunk' : 'cold-deletions')
+          if (end === undefined) { for (const { group } of judge.histories.values()) group.uncheckedStarts.add(offset) }
+          return end
         }),
       override(Replica.prototype, 'receive', receive =>
         function (this: Replica, message, out) {

@@ -27,6 +27,7 @@ export function paceArchive (shape: ArchiveShape | undefined): () => void {
     adjust(markerLimits, { pauseMs: 100 }),
     adjust(clearingLimits, { secondAfterMs: secondClearingMs, retryMs: 1000 }),
     adjust(coldLimits, { stayMs: 400, turnMs: 1000, idleMs: 2000, tickMs: 100, freeBytesMin: 5000, searchMs: 800 }),
+    adjust(coldLimits, { deletionMs: 600 }),
     adjust(coldLimits.retry, { firstMs: 100, msMax: 300 })
   )
 }

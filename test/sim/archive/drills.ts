@@ -328,6 +328,20 @@ export async function startInsideBatch (topic: TieredTopic): Promise<void> {
   })
 }
 
+export async function startAfterGap (topic: TieredTopic): Promise<void> {
+  const { stage, history } = topic
+  await archive(topic)
+  const { end } = topic
+  await archive(topic)
+  const [next, later] = visibleIn(history.group, end, Infinity)
+  await topic.deleteBefore(next!.base)
+  expect(topic, next!.base > end && history.start === end, 'the start stays before the gap')
+  const endFault = stage.strike('store-down', stage.leader)
+  stage.strike('kill', stage.leader)()
+  while (!await topic.deleteBefore(later!.base + 1));
+  endFault()
+}
+
 export async function recreatedTopic (topic: TieredTopic): Promise<void> {
   const { stage, judge: { bucket } } = topic
   await archive(topic)

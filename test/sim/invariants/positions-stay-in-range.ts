@@ -15,13 +15,14 @@ export class PositionsStayInRange implements Invariant {
   }
 
   startTold (group: GroupView, { who, offset, isUpgraded }: StartTold): void {
-    if (isUpgraded && !followsVisible(group, offset)) {
+    if (isUpgraded && !followsVisible(group, offset) && !group.uncheckedStarts.has(offset)) {
       this.#violate(`${who}: the start ${offset} follows no message or marker`)
     }
   }
 
   outOfRange (group: GroupView, { who, isUpgraded }: Asked, position: number): void {
     if (!isUpgraded || position > group.committedEnd) return
+    if (group.uncheckedStarts.values().some(start => position < start)) return
     if (visibleIn(group, position, group.removedEnd).length === 0) {
       this.#violate(`${who}: ${position} is out of range, though no later message was removed`)
     }

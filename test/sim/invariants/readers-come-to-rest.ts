@@ -33,7 +33,7 @@ export class ReadersComeToRest implements Invariant {
   appended (group: GroupView, { entries }: ReplicaView, { base, deletesBefore }: Entry): void {
     if (deletesBefore === undefined || base < (this.#checkedFrom.get(group) ?? Infinity)) return
     const from = entries.findLast(entry => entry.base < base && entry.deletesBefore !== undefined)?.deletesBefore ?? 0
-    if (visibleIn(group, from, deletesBefore).length === 0) {
+    if (visibleIn(group, from, deletesBefore).length === 0 && !group.uncheckedStarts.has(deletesBefore)) {
       this.#violate(
         `${group.name}: the entry at ${base} deletes no message or marker, from ${from} to ${deletesBefore}`
       )

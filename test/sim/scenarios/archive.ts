@@ -108,6 +108,10 @@ export const archive = {
     story: 'DeleteRecords and retention move the start within the archive, and a client searches for an earlier time',
     ...tiered(drills.startInsideBatch, alone, { 'retention.ms': 15_000 })
   },
+  'deletion-after-archived-gap': {
+    story: 'DeleteRecords names the first message after a gap in the archive, and a later one while the store is down',
+    ...tiered(drills.startAfterGap, alone)
+  },
   'recreated-during-upload': {
     story: 'a topic is deleted and created again, and an object of the old one arrives after the first clearing',
     ...tiered(drills.recreatedTopic, alone)

@@ -32,6 +32,8 @@ export const coldLimits = {
   indexBytesMax: 16 << 20,
   /** Thawed files leave this much of the disk free, which is more than a leader needs to accept producers. */
   freeBytesMin: 320 << 20,
+  /** DeleteRecords waits this long for a chunk, and then does without it. */
+  deletionMs: 2000,
   searchMs: 5000
 }
 

@@ -12,6 +12,9 @@ import {
   type TimestampFound,
   type TimestampPlan
 } from '../../../log/reading/timestamp-search.ts'
+import { walkBatches } from '../../../log/recovery/scan.ts'
+import { segmentPath } from '../../../log/segments/segment.ts'
+import { baseOffsetOf, isHidden, nextOffsetOf } from '../../../record/record-batch.ts'
 import { type CacheEntry, coldLimits } from './cold-cache.ts'
 import type { ColdFiles, ThawedChunk } from './cold-files.ts'
 import type { ArchiveParts } from './tiering.ts'
@@ -80,6 +83,30 @@ export class ColdSearches {
     return { errorCode: ErrorCode.OFFSET_NOT_AVAILABLE }
   }
 
+  /** Returns the end of the last visible batch below an archived offset, or undefined if the archive cannot tell now. */
+  async findVisibleEnd (offset: Offset): Promise<Offset | undefined> {
+    const { disk, directory } = this.#files.options
+    const wait = { deadline: this.#now + coldLimits.deletionMs }
+    // Rows and chunks end with a visible batch.
+    const isAround = ({ start, end }: ArchiveRow | ArchiveChunk): boolean => start < offset && offset < end
+    try {
+      const row = this.#parts.state.archive?.known.rows.find(isAround)
+      const chunk = row && (await this.#load(() => this.#downloads.index(row), wait))[0].find(isAround)
+      if (chunk === undefined) return offset
+      const [{ segment, number }] = await this.#load(() => this.#downloads.chunk(chunk), wait)
+      const from = segment.index!.floorPosition(offset - 1 as Offset)
+      let end = offset
+      await walkBatches(disk, segmentPath(directory, number, 'log'), from, segment.size, (bytes, at) => {
+        if (nextOffsetOf(bytes, at) < offset) return true
+        if (isHidden(bytes, at)) end = baseOffsetOf(bytes, at) as Offset
+        return false
+      })
+      return end
+    } catch {
+      return undefined
+    }
+  }
+
   wake (): void {
     for (const resume of this.#waiting.splice(0)) resume()
   }
@@ -138,7 +165,10 @@ export class ColdSearches {
     return await findAsPlanned(options.disk, plan, await options.decompress())
   }
 
-  async #load<Value> (want: () => CacheEntry<Value>, { deadline }: Search): Promise<[Value, CacheEntry<Value>]> {
+  async #load<Value> (
+    want: () => CacheEntry<Value>,
+    { deadline }: Pick<Search, 'deadline'>
+  ): Promise<[Value, CacheEntry<Value>]> {
     while (this.#now < deadline && !this.#isClosed) {
       const entry = want()
       const { value, failures } = entry

@@ -13,6 +13,7 @@ import type { Message } from '../../../base/effect.ts'
 import { logStartBatch } from '../../../record/control-record.ts'
 import type { Outbox } from '../../../runtime/actor.ts'
 import type { Replica } from '../../../replica/replica.ts'
+import type { ColdSearches } from '../archive/cold-searches.ts'
 import type { ClientOffsets } from '../reading/client-offsets.ts'
 import type { PartitionState } from '../partition-state.ts'
 import type { LogStarts } from './log-starts.ts'
@@ -37,6 +38,8 @@ export interface TargetFound extends Message {
 }
 
 export class Deletions {
+  /** Set once a tiered partition has loaded its code. */
+  searches: ColdSearches | undefined
   readonly #replica: Replica
   readonly #state: PartitionState
   readonly #starts: LogStarts
@@ -89,14 +92,15 @@ export class Deletions {
     if (problem !== ErrorCode.NONE) return this.#respond(request, problem, out)
     const deletion = { request, target: Infinity }
     this.#waiting.push(deletion)
-    // For an archived offset the log returns its own start, which would delete too much.
-    const lowered = (end: Offset): Offset => Math.min(end, target) as Offset
     const known = this.#offsets.excludesHidden ? log.knownVisibleEnd(target) : target
-    if (known !== undefined) return this.#begin(deletion, lowered(known), out)
+    // For an archived offset the log returns its own start. A deletion must not depend on the store, which may be down.
+    const isCold = (end: Offset): boolean => end > target && this.#isArchived
+    const inArchive = async (): Promise<Offset> => await this.searches?.findVisibleEnd(target) ?? target
+    if (known !== undefined && !isCold(known)) return this.#begin(deletion, known, out)
     out.effect({
       run: post => {
         const found = (target?: Offset): void => post<TargetFound>({ kind: 'deletion-target-found', deletion, target })
-        log.findVisibleEnd(target).then(end => found(lowered(end)), () => found())
+        log.findVisibleEnd(target).then(end => isCold(end) ? inArchive() : end).then(found, () => found())
       }
     })
   }
