@@ -17,7 +17,7 @@ const value = Buffer.alloc(40_000)
 const config = { 'remote.storage.enable': 'true', 'segment.bytes': '65536', 'local.retention.bytes': '1' }
 
 async function withBroker<Result> (work: (client: RingMQ, broker: Subject) => Promise<Result>): Promise<Result> {
-  const broker = await startRingmq({ flush: 'always', threads: 1, dataDir, keepData: true })
+  const broker = await startRingmq({ flush: 'os', threads: 1, dataDir, keepData: true })
   const client = new RingMQ({ brokers: `127.0.0.1:${broker.port}` })
   try {
     return await work(client, broker)
@@ -39,7 +39,6 @@ async function untilArchived (client: RingMQ, uploads: number): Promise<void> {
 }
 
 let [done, archivedBytes] = [0, 0]
-const table = []
 for (const count of process.argv.length > 2 ? process.argv.slice(2).map(Number) : [10, 1000, 10_000]) {
   await withBroker(async client => {
     const [admin, producer] = [client.admin(), client.producer({ compression: 'none' })]
@@ -66,7 +65,7 @@ for (const count of process.argv.length > 2 ? process.argv.slice(2).map(Number) 
     )
   }
   const indexes = globSync(`${dataDir}/archive/*/*/0/*.json`)
-  table.push({
+  console.log({
     uploads: indexes.length,
     rows: new Set(indexes.map(path => parseInt(basename(path)))).size,
     'snapshot, bytes': Math.max(...globSync(`${dataDir}/topics/*/*.snapshot`).map(path => statSync(path).size)),
@@ -74,4 +73,3 @@ for (const count of process.argv.length > 2 ? process.argv.slice(2).map(Number) 
     'memory, MiB': Math.round(median(starts.map(({ bytes }) => bytes)) / 2 ** 20)
   })
 }
-console.table(table)

@@ -246,6 +246,7 @@ export class Archiver {
     // A single broker's archive may be what fills its disk, so it removes the objects before it can store the entry.
     const end = Math.max(state.starts.committed, replica.isAlone ? deletions.freedEnd : 0)
     if (!replica.readable || end <= progress.removedEnd) return this.#removals.rest()
+    this.#parts.offsets.removedEnd = end
     this.#removals.start({ folder: this.#folder, end }, out, ({ isComplete }) => {
       if (isComplete) progress.removedEnd = end
     })

@@ -20,6 +20,8 @@ export class ClientOffsets {
   readonly #replica: Replica
   readonly #state: PartitionState
   featureLevel: number
+  /** How far archived objects are being removed. On a full disk, that can precede the entry which moves the start. */
+  removedEnd = 0
 
   constructor (replica: Replica, state: PartitionState, featureLevel: number) {
     this.#replica = replica
@@ -108,7 +110,8 @@ export class ClientOffsets {
 
   #withArchive (start: number): number {
     const { archive } = this.#state
-    return archive === undefined ? start : Math.min(start, archive.startBefore(this.#replica.log.visibleStart))
+    if (archive === undefined) return start
+    return Math.min(start, Math.max(this.removedEnd, archive.startBefore(this.#replica.log.visibleStart)))
   }
 
   #agreed (offset: Offset): number {

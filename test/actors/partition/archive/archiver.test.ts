@@ -180,6 +180,20 @@ for (const remedy of ['a deletion', 'a lower retention']) {
   })
 }
 
+t.test('a disk that stays full does not offer the offsets whose objects it has removed', async t => {
+  const { cluster, write, start } = await openSite(t, alone)
+  const node = cluster.leader!
+  await write(22)
+  fill(node, () => false)
+  cluster.produce(node, ['x'])
+  await cluster.until(() => node.log.rejection === 'full', 'the disk is full')
+  node.disk.freeBytes = async () => 0
+  cluster.ask(node, { kind: 'delete-records', offset: 7 })
+  await cluster.run(10_000)
+  t.equal(await start(), 7)
+  node.disk.fault = undefined
+})
+
 t.test('a replica whose settings are older than its rows deletes nothing', async t => {
   const { cluster, write, configure, rowsOf } = await openSite(t)
   const [stale, other] = cluster.followers
