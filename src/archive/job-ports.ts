@@ -2,6 +2,7 @@
 import { BackupError } from '../backup/backup-error.ts'
 import type { Store } from '../backup/stores/store.ts'
 import type { Clock } from '../base/clock.ts'
+import { isError } from '../base/host/realms.ts'
 import type { RandomSource } from '../base/prng.ts'
 import type { Disk } from '../disk/disk.ts'
 import type { ArchiveFailure, ArchiveProblem } from './requests.ts'
@@ -36,7 +37,7 @@ export class ArchiveError extends Error {
 
 /** Stores throw only `BackupError`, so any other error comes from the broker's own disk. */
 export function failureOf (error: unknown): ArchiveFailure {
-  const message = error instanceof Error ? error.message : String(error)
+  const message = isError(error) ? error.message : String(error)
   if (error instanceof BackupError) return { problem: error.problem === 'damaged' ? 'missing' : 'unavailable', message }
   return { problem: error instanceof ArchiveError ? error.problem : 'local', message }
 }
