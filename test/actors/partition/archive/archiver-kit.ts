@@ -103,7 +103,7 @@ export async function openSite (t: Test, options: PartitionClusterOptions = {}) 
     },
     start: async (): Promise<number> => {
       const request = { kind: 'list-offset', timestamp: offsetQuery.earliest, leaderEpoch: -1 }
-      return (await cluster.call(await cluster.elected(), request)).offset
+      return (await cluster.call(cluster.leader ?? await cluster.elected(), request)).offset
     },
     /** Returns the offsets of the messages in a replica's rows, and checks each chunk. */
     archived: async (node: Replying): Promise<number[]> => {
