@@ -47,8 +47,7 @@ t.test('the table of requests', { ...needsSeaweed, timeout: 900_000 }, async t =
   await check('archive a segment with one message')
   await archive('large', 128)
   await check('archive a segment of 64 MiB')
-  let left = 128
-  for await (const _ of client.reader({ topic: 'large', from: 'earliest' })) if (--left === 0) break
+  for await (const { offset } of client.reader({ topic: 'large', from: 'earliest' })) if (offset >= 127) break
   await check('read that segment')
   await admin.alterTopic('large', { 'retention.ms': '1s' })
   await until(() => requests.includes('DELETE'))

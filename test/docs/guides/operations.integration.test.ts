@@ -46,7 +46,8 @@ t.test('tiered storage', async t => {
     repeat: /topic describe|find /,
     given: { 'An object is missing': '$ rm history/*/*/0/*.log' },
     outcomes: {
-      'Try it on one broker': "$ sleep 1; find data/topics -name '*000000.log' | wc -l\n0",
+      // Only the metadata log still has its first segment.
+      'Try it on one broker': "$ sleep 1; find data/topics -name '*000000.log' | wc -l\n1",
       'An object is missing': isReadable,
       'Pause the uploads': isReadable,
       'Turn it off': "$ sleep 1; find history -name '*.log' | wc -l\n0"
