@@ -68,7 +68,8 @@ async function chain (start: number, known: readonly ArchiveIndex[], archive: St
     if (best.end <= end) continue
     const row = best.held?.row ?? (await getIndex(archive!, folder, best.name).catch(absent))?.row
     if (row === undefined) continue
-    if (rows.length > 0 && row.start > end) rows.push(lostRow(end, row.start))
+    // The archive may have expired more than any copy knows, but a log's own rows begin at its start.
+    if (row.start > end && (rows.length > 0 || archive === undefined)) rows.push(lostRow(end, row.start))
     rows.push(best.held ?? { row, chunks: [] })
     end = row.end
   }

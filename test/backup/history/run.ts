@@ -44,7 +44,7 @@ const kafka = await startKafka(dataFolder('kafka'), { heapMegabytes: 512, javaFl
 /** Each transaction stays open across a sixth of the data, and every second one is aborted. */
 async function fill (): Promise<void> {
   await using sdk = new RingMQ({ brokers: addressOf(kafka), timeoutMs: 120_000 })
-  const producer = sdk.producer({ transactionalId: 'shop', transactionTimeout: '10m' })
+  const producer = sdk.producer({ transactionalId: 'shop', timeout: '10m' })
   const [random, abort] = [seededRandom(seed).uint32, new Error('abort')]
   await withClient(kafka, async client => {
     await client.createTopic(topic, partitions.length)
@@ -61,10 +61,27 @@ async function fill (): Promise<void> {
   })
 }
 
-const restoreFlags = (store: string, id: string): string[] =>
-  ['--restore-from', store, '--restore-backup', id, '--archive-store', archive, '--jobs-port', '0', '--threads', '1']
-const restoreCommand = (id: string): string[] =>
-  [...ringmq, 'broker', '--bind-port', '0', '--data-dir', dataDir, ...restoreFlags(imports, id)]
+const restoreFlags = (store: string, id: string): string[] => [
+  '--restore-from',
+  store,
+  '--restore-backup',
+  id,
+  '--archive-store',
+  archive,
+  '--jobs-port',
+  '0',
+  '--threads',
+  '1'
+]
+const restoreCommand = (id: string): string[] => [
+  ...ringmq,
+  'broker',
+  '--bind-port',
+  '0',
+  '--data-dir',
+  dataDir,
+  ...restoreFlags(imports, id)
+]
 
 async function restoreAndCompare (what: string, store: string, id: string): Promise<Subject> {
   const startMs = performance.now()
