@@ -4,11 +4,13 @@ import { join } from 'node:path'
 import t, { type Test } from 'tap'
 import { checkOut, hasCommit } from '../../../bench/earlier-commit.ts'
 import { runProgram } from '../../../bench/process-stats.ts'
+import { without } from '../../../src/backup/assembly/holdings.ts'
 import { clusterWaits } from '../../../src/backup/cluster/brokers.ts'
 import { RemoteLog } from '../../../src/backup/cluster/remote-log.ts'
 import { copyTuning } from '../../../src/backup/copy/tuning.ts'
 import { archivedChunks } from '../../../src/backup/manifest.ts'
-import { RingMQ } from '../../../src/index.ts'
+import { cutLimits } from '../../../src/domain/cut-steps.ts'
+import { RingMQ, startBroker } from '../../../src/index.ts'
 import { Site } from '../../recovery/salvage/kit.ts'
 import { Brokers } from '../../support/brokers.ts'
 import { override } from '../../support/override.ts'
@@ -68,6 +70,18 @@ t.test('the client cannot reach the archive, or an object is missing there', asy
   renameSync(site.path('aside'), path)
   await backUp(original, `--archive ${site.path('mounted')}`)
   t.equal(join(site.store, archivedChunks(await copyIn(site))[0]!.name), copied, 'the run resumes')
+})
+
+t.test('the rows take several reads', async t => {
+  override(t, cutLimits, { rowsMax: 1 })
+  const site = await open(t)
+  await using broker = await startBroker(
+    { port: 0, dataDir: site.path('data'), loggingLevel: 'error' },
+    { runsHere: true }
+  )
+  await site.run(`backup create --broker ${broker.address} --timeout 60s`)
+  const copy = await copyIn(site)
+  t.same(without({ start: 0, end: copy.visibleStart }, archivedChunks(copy)), [])
 })
 
 /** Runs `act` once the cut has listed its rows. The passes before the cut see no history. */

@@ -1,7 +1,8 @@
 /**
- * `npm run trial tiered-import`: imports a real Kafka into a broker whose disk has half its size, and kills that restore
- * once. It then backs the broker up, discards its disk and archive, and restores the backup. `backup compare --full` must
- * find no difference in either broker. It needs the right to mount a tmpfs, and free space of three times the size.
+ * `npm run trial tiered-import`: imports a real Kafka into a broker whose disk has half its size, and kills that
+ * restore once. It then backs the broker up, discards its disk and archive, and restores the backup.
+ * `backup compare --full` must find no difference in either broker. It needs the right to mount a tmpfs, and free space
+ * of three times the size.
  *
  * - `--size 500MB`: Kafka's data (default: 2GB)
  * - `--disk 200MB`: the broker's disk (default: half of that)
