@@ -17,7 +17,7 @@ export class Archives {
     return await this.#stores.get(url)!
   }
 
-  /** Yields the archive, unless it no longer exists. One that merely cannot be reached has lost nothing, so it throws. */
+  /** Yields the archive, unless it no longer exists. Other failures are thrown, because they are no loss. */
   async *ifPresent (url: string | undefined, remedy: string): AsyncGenerator<Store> {
     const store = url === undefined ? undefined : await this.get(url).catch((error: unknown) => {
       if (error instanceof BackupError && error.problem === 'notFound') return undefined

@@ -8,22 +8,18 @@ import { GroupTable } from '../../actors/coordinator/groups/group-table.ts'
 import { ArchiveList } from '../../actors/partition/archive/archive-list.ts'
 import { PartitionState } from '../../actors/partition/partition-state.ts'
 import { TransactionTable } from '../../actors/coordinator/transactions/transaction-table.ts'
-import type { Archives } from '../../backup/archives.ts'
 import { BackupError } from '../../backup/backup-error.ts'
 import { batchesOf, checkChunk, trimBatches } from '../../backup/batches.ts'
 import { forEach } from '../../backup/copy/concurrency.ts'
 import { describeLosses } from '../../backup/losses.ts'
-import type { Chunk, LogEnd, Manifest, PartitionCopy, StoredObject } from '../../backup/manifest.ts'
+import type { Chunk, LogEnd, PartitionCopy, StoredObject } from '../../backup/manifest.ts'
 import { getObject, sizeOf } from '../../backup/objects.ts'
 import { amender, outcomesOf } from '../../backup/outcomes.ts'
 import type { Store } from '../../backup/stores/store.ts'
 import type { Clock } from '../../base/clock.ts'
 import { groupOf, type Offset, type Term } from '../../base/ids.ts'
-import type { Logger } from '../../base/logging/logger.ts'
 import { formatBytes } from '../../base/text/units.ts'
-import type { BrokerConfig } from '../../config/config.ts'
 import { generationOf, isTiered } from '../../config/tiering.ts'
-import type { Membership } from '../../discovery/membership.ts'
 import type { Disk } from '../../disk/disk.ts'
 import type { ArchiveRow } from '../../domain/archive.ts'
 import { groupsTopic, heldBy, isInternal, jobsTopic, transactionsTopic } from '../../domain/internal-topics.ts'
@@ -43,7 +39,7 @@ import { metadataEntries } from '../salvage/stored-states.ts'
 import { type LogStart, LogWriter } from './log-writer.ts'
 import { rewriteGroups } from './restored-groups.ts'
 import type { RestoredHistory } from './restored-history.ts'
-import { planTiering } from './restored-tiering.ts'
+import { planTiering, type TieringOptions } from './restored-tiering.ts'
 import { addJobQueue, restoredMetadata, skippedIds } from './restored-metadata.ts'
 import { RestoredTransactions } from './restored-transactions.ts'
 import { withImportedDefaults } from './imported-defaults.ts'
@@ -60,17 +56,11 @@ const overhead = { bytes: 20 << 10, share: 0.01 }
 const progressEveryMs = 5000
 const endsPerBatch = 10_000
 
-export interface RestoredReplicasOptions {
-  readonly config: BrokerConfig
+export interface RestoredReplicasOptions extends TieringOptions {
   /** The defaults of topics that this broker's configuration names. */
   readonly topicDefaults?: TopicState['config']
-  readonly membership: Membership
-  readonly store: Store
-  readonly archives: Archives
-  readonly manifest: Manifest
   readonly disk: Disk
   readonly topicsFolder: string
-  readonly logger: Logger
   readonly clock: Pick<Clock, 'monotonicMs'>
   readonly signal: AbortSignal
 }

@@ -1,10 +1,24 @@
 /** Decides which topics of a restored cluster are tiered, and opens the stores for their history. */
 import type { MetadataTables } from '../../actors/controller/metadata/state.ts'
+import type { Archives } from '../../backup/archives.ts'
 import { BackupError } from '../../backup/backup-error.ts'
 import { spansOf } from '../../backup/history.ts'
+import type { Manifest } from '../../backup/manifest.ts'
+import type { Store } from '../../backup/stores/store.ts'
+import type { Logger } from '../../base/logging/logger.ts'
+import type { BrokerConfig } from '../../config/config.ts'
 import { archiveUrlOf, generationKey, generationOf, isTiered, tieringSetting } from '../../config/tiering.ts'
+import type { Membership } from '../../discovery/membership.ts'
 import { RestoredHistory } from './restored-history.ts'
-import type { RestoredReplicasOptions } from './restored-replicas.ts'
+
+export interface TieringOptions {
+  readonly config: BrokerConfig
+  readonly membership: Membership
+  readonly store: Store
+  readonly archives: Archives
+  readonly manifest: Manifest
+  readonly logger: Logger
+}
 
 /** A founder that has an archive announces this among its defaults for topics, so that all founders decide alike. */
 export const hasArchiveKey = 'archive.store'
@@ -14,7 +28,7 @@ const remedy = 'set restore.archive to the place of that archive, or to an empty
 /** @throws BackupError  if this broker needs an archive and has none */
 export async function planTiering (
   saved: MetadataTables,
-  { config, manifest, membership, store, archives, logger }: RestoredReplicasOptions
+  { config, manifest, membership, store, archives, logger }: TieringOptions
 ): Promise<{ readonly tables: MetadataTables, readonly history?: RestoredHistory }> {
   const generations = new Map<string, number>()
   for (const { topicId, history } of manifest.partitions.filter(copy => spansOf(copy).length > 0)) {
@@ -40,7 +54,7 @@ export async function planTiering (
   if (url === undefined) {
     throw new BackupError(
       'rejected',
-      `backup ${manifest.id} has tiered topics (${names}); set archive.store to a folder or bucket that all brokers share`
+      `backup ${manifest.id} has tiered topics (${names}); set archive.store to a store that all brokers share`
     )
   }
   const archive = await archives.get(url, true)

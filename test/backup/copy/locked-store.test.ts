@@ -146,7 +146,7 @@ t.test('an inventory keeps its logs when a later version is incomplete or damage
   const world = new World()
   const store = locked(world)
   const begun: Inventory = { clusterId: 'a', directoryId: '7', partitions: [], isComplete: false } as never
-  const whole = { ...begun, partitions: [{}], spares: [{}], isComplete: true } as unknown as Inventory
+  const whole = { ...begun, partitions: [{ copy: {} }], spares: [{}], isComplete: true } as unknown as Inventory
   const damaged: string[] = []
   const read = async () => await readInventories(store, 'a', (_, name) => damaged.push(name))
   await putDocument(store, 'salvage/a/7.json', whole)

@@ -3,16 +3,17 @@ import { suggestion } from '../../../base/text/nearest.ts'
 import { isTiered, tieringSetting } from '../../../config/tiering.ts'
 import { hasCleanupPolicy } from '../../../config/topic-config.ts'
 import type { Note } from './moved-settings.ts'
-import type { MovedTopic } from './moved-state.ts'
 import type { OnObstacle } from './obstacles.ts'
 
 /** @param added  the topics that `--tier` names */
-export function withTiering (
-  topics: readonly MovedTopic[],
+export function withTiering<
+  Topic extends { readonly name: string, readonly config: Readonly<Record<string, string>> }
+> (
+  topics: readonly Topic[],
   added: readonly string[],
   note: Note,
   onObstacle: OnObstacle
-): MovedTopic[] {
+): Topic[] {
   const names = topics.map(({ name }) => name)
   for (const name of added.filter(name => !names.includes(name))) {
     onObstacle({ cause: `--tier ${name} names no imported topic${suggestion(name, names)}`, problem: 'usage' })
