@@ -21,6 +21,9 @@ export interface AbortedRange {
 
 export const noneAborted: readonly AbortedRange[] = []
 
+/** The most aborted transactions that one read may span. If there are more, the read ends before the next one. */
+export const abortedRangesMax = 1000
+
 /** Identifies the batches of aborted transactions during a sequential read of the log. */
 export class AbortedBatches {
   readonly #ranges: readonly AbortedRange[]

@@ -36,7 +36,7 @@ t.test('three brokers', async t => {
   const offsets = await fill(client, topic, 100, 100)
   await t.rejects(
     client.producer({ transactionalId: 'aborts' }).transaction(async transaction => {
-      for (const _ of numbers(20)) await transaction.send({ topic, value: 'aborted'.padEnd(10_000) })
+      for (let n = 0; n < 20; n++) await transaction.send({ topic, value: 'aborted'.padEnd(10_000) })
       throw new RangeError()
     }),
     RangeError

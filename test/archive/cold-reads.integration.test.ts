@@ -5,6 +5,7 @@ import t from 'tap'
 import { coldLimits } from '../../src/actors/partition/archive/cold-cache.ts'
 import { offsetQuery } from '../../src/actors/partition/messages.ts'
 import { startBroker } from '../../src/broker/broker.ts'
+import { RingMQ } from '../../src/client/index.ts'
 import { coldFolderOf } from '../../src/disk/data-directory.ts'
 import { ErrorCode } from '../../src/domain/error-code.ts'
 import { buildBatch } from '../../src/record/records.ts'
@@ -21,6 +22,7 @@ import {
   recordsIn,
   whenLed
 } from '../broker/requests.ts'
+import { runHere } from '../cli/in-process.ts'
 import { override } from '../support/override.ts'
 import { until } from '../until.ts'
 import { fetchOne, openHelper, untilLocalStart, valuesFrom } from './cold-kit.ts'
@@ -43,7 +45,7 @@ t.test('one thread', async t => {
   const broker = await startBroker(options, { runsHere: true })
   t.teardown(() => broker.close())
   const [client, raw, other] = [connect(t, broker.address), await openClient(t, broker), await openClient(t, broker)]
-  const plain = ['slow', 'session', 'evicted', 'damaged', 'full', 'deleted', 'glanced', 'disabled']
+  const plain = ['slow', 'session', 'evicted', 'damaged', 'lost', 'full', 'deleted', 'glanced', 'disabled']
   const ids = new Map<string, string>()
   const config = { ...tiered, 'retention.ms': '-1', 'max.message.bytes': '4000000' }
   for (const name of [...plain, 'times', 'aborts', 'huge', 'shared']) {
@@ -160,6 +162,30 @@ t.test('one thread', async t => {
     t.same(await valuesFrom(raw, { topic: 'damaged', offset: 40 }), texts(160, 40), 'the other chunks are served')
     writeFileSync(path, intact)
     t.same(await kcatNumbers(broker.address, 'damaged'), numbers(200))
+  })
+
+  await t.test('the CLI and the SDK name a chunk that stays missing, despite empty responses between its errors', async t => {
+    override(t, coldLimits, { retry: { firstMs: 1200, msMax: 1200 } })
+    rmSync(objectsIn(helper.folder).find(path => path.includes(ids.get('lost')!))!)
+    const message = /cannot read offset 0 in partition 0 of lost from its disk or archive/
+    const args = [
+      'consume',
+      'lost',
+      '--from',
+      'earliest',
+      '--count',
+      '1',
+      '--timeout',
+      '4s',
+      '--broker',
+      broker.address
+    ]
+    const impatient = new RingMQ({ brokers: broker.address, timeoutMs: 4000 })
+    t.teardown(() => impatient.close())
+    t.match((await runHere(t, args)).stderr, message)
+    const { promise: reported, resolve: onError } = Promise.withResolvers<unknown>()
+    Array.fromAsync(impatient.reader({ topic: 'lost', onError })).catch(onError)
+    t.match(await reported, { code: 'KAFKA_STORAGE_ERROR', message })
   })
 
   await t.test('aborted transactions that span chunks, or end in the local log, reach no committed reader', async t => {

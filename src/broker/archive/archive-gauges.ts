@@ -1,5 +1,5 @@
 /** The gauges of a thread's tiered partitions. */
-import type { ArchiveParts } from '../../actors/partition/archive/tiering.ts'
+import type { ArchiveParts } from '../../actors/partition/archive/parts.ts'
 import { Partition } from '../../actors/partition/partition.ts'
 import type {
   ArchiveFailure,

@@ -2,7 +2,8 @@
 import { Archiver } from '../../actors/partition/archive/archiver.ts'
 import { ColdFiles, type ColdFilesOptions } from '../../actors/partition/archive/cold-files.ts'
 import { ColdReads } from '../../actors/partition/archive/cold-reads.ts'
-import type { ArchiveParts, LoadedArchive } from '../../actors/partition/archive/tiering.ts'
+import type { ArchiveParts } from '../../actors/partition/archive/parts.ts'
+import type { LoadedArchive } from '../../actors/partition/archive/tiering.ts'
 import type { ArchiveHelper } from '../../archive/archive-service.ts'
 import type { ArchiveJob, ArchiveOutcome, ArchiveRequests, RunArchiveJob } from '../../archive/requests.ts'
 import { backOffMs } from '../../base/back-off.ts'
@@ -12,17 +13,20 @@ import { archiveProblems, type MetricRow, metrics } from '../../base/metrics/met
 import { archiveUrlOf } from '../../config/tiering.ts'
 import { coldFolderOf } from '../../disk/data-directory.ts'
 import type { Disk } from '../../disk/disk.ts'
+import { type Decompress, findAsPlanned } from '../../log/reading/timestamp-search.ts'
+import { walkBatches } from '../../log/recovery/scan.ts'
 import type { MetadataCache } from '../../net/gateway/metadata-cache.ts'
 import { RateLimitedLogger } from '../../net/rate-limited-logger.ts'
 import type { ReactorInit } from '../actor-specs.ts'
 import { ArchiveGauges } from './archive-gauges.ts'
 
-export interface ArchiveSupportOptions extends Pick<ColdFilesOptions, 'thread' | 'threads' | 'every' | 'decompress'> {
+export interface ArchiveSupportOptions extends Pick<ColdFilesOptions, 'thread' | 'threads' | 'every'> {
   readonly init: ReactorInit
   readonly clock: Clock
   readonly disk: Disk
   readonly logger: Logger
   readonly metrics: MetricRow
+  readonly decompress: () => Promise<Decompress>
   readonly metadata: () => MetadataCache | undefined
 }
 
@@ -57,6 +61,9 @@ export class ArchiveSupport {
       ...options,
       directory: coldFolderOf(dataDir),
       bytesMax: archiveCacheBytes,
+      remove: path => options.disk.remove(path),
+      search: async plan => await findAsPlanned(options.disk, plan, await options.decompress()),
+      walkBatches: (...walk) => walkBatches(options.disk, ...walk),
       onSize: bytes => options.metrics.set(metrics.archiveCacheBytes, bytes)
     })
   }

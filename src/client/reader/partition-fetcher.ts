@@ -506,15 +506,17 @@ export class PartitionFetcher {
     const offset = source.next!
     if (errorCode === ErrorCode.OFFSET_OUT_OF_RANGE) return this.#skipGap(source, offset)
     if (errorCode !== ErrorCode.NONE) {
-      const error = brokerError(errorCode, null, { topic: ['Read', source.topic], user: this.#cluster.username })
+      const reason = errorCode === ErrorCode.KAFKA_STORAGE_ERROR ? unreadable(source, offset) : null
+      const error = brokerError(errorCode, reason, { topic: ['Read', source.topic], user: this.#cluster.username })
       if (!error.canRetry) throw error
       return this.#detach(source, error)
     }
-    source.failingSinceMs = undefined
-    source.failures = 0
     const end = hasEnded ? source.end : records.length === 0 ? offset : endOf(records, offset)
     const { atEndMs } = source
     const isAtEnd = end >= readableEnd
+    // A broker sends empty responses between its attempts to read the archive, so those do not end an outage.
+    if (isAtEnd || end > offset) source.failingSinceMs = undefined
+    source.failures = 0
     if (isAtEnd) source.atEndMs = sentAtMs
     if (end === offset) return
     // If the records are a small part of the response, copy them, so a paused partition does not retain all of it.
@@ -583,5 +585,8 @@ export const offsetGone = ({ topic, partition }: AssignedPartition, offset: numb
     `offset ${offset} is out of range in partition ${partition} of ${topic}`,
     false
   )
+
+const unreadable = ({ topic, partition }: AssignedPartition, offset: number): string =>
+  `the broker cannot read offset ${offset} in partition ${partition} of ${topic} from its disk or archive; see its log`
 
 const nameOf = ({ topic, partition }: AssignedPartition): string => `${topic}/${partition}`

@@ -21,6 +21,7 @@ import type { Disk, DiskFile } from '../../disk/disk.ts'
 import { readWhole } from '../../disk/checked-file.ts'
 import type { ReadPlan } from './read-plan.ts'
 import { readAborted } from '../segments/aborted-files.ts'
+import { abortedRangesMax } from '../aborted-range.ts'
 import type { AbortedRanges } from '../aborted-ranges.ts'
 import { OffsetIndex, segmentSpanMax } from '../segments/offset-index.ts'
 import { ReadBuffers, type ReadLease, unpooledLease } from './read-buffers.ts'
@@ -45,9 +46,6 @@ const sliceMs = 3
  */
 const stallMs = 100
 const sliceReadsMin = 32
-
-/** The most aborted transactions that one read filters out. If there are more, the read stops before them. */
-const abortedMax = 1000
 
 /** A byte range of a file. */
 export interface Piece {
@@ -472,6 +470,6 @@ function knowsAborted (open: OpenFile, plan: ReadPlan): boolean {
 }
 
 function withAborted (plan: ReadPlan, aborted: AbortedRanges): ReadPlan {
-  const { ranges, end } = aborted.touching(plan.offset, plan.endOffset, abortedMax)
+  const { ranges, end } = aborted.touching(plan.offset, plan.endOffset, abortedRangesMax)
   return { ...plan, aborted: ranges, endOffset: end as Offset }
 }

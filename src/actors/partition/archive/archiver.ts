@@ -16,7 +16,7 @@ import type { ArchiveConfig, ArchiveStatus } from '../messages.ts'
 import { backlogOf, bytesOf, expiredRows, nextStart, planUpload, unarchivedBytes } from './backlog.ts'
 import { archiveSpaceLimits, FreeSpace } from './free-space.ts'
 import { type ArchiveDone, JobSlot } from './job-slot.ts'
-import type { ArchiveParts } from './tiering.ts'
+import type { ArchiveParts } from './parts.ts'
 
 export type ArchiverMessage = ArchiveDone
 

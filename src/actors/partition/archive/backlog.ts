@@ -5,7 +5,7 @@ import { expiryMsOf } from '../../../base/timing/dates.ts'
 import type { ArchiveRow } from '../../../domain/archive.ts'
 import { noneAborted } from '../../../log/aborted-range.ts'
 import type { Expired } from '../../../log/segments/retention.ts'
-import type { ArchiveParts } from './tiering.ts'
+import type { ArchiveParts } from './parts.ts'
 
 /**
  * An upload extends the last row while that holds less than `1 / rows` of the archive, so the list grows far slower than

@@ -16,7 +16,7 @@ export const coldLimits = {
   /** While others wait, an entry stays this long after its last use, but at most `turnMs` after its download. */
   stayMs: 10_000,
   turnMs: 30_000,
-  /** A search, or a read of at most these bytes, is a glance. Its client returns soon or never, so the stay is short. */
+  /** A search, or a read of at most these bytes, is a glance. Its client returns soon or never. */
   glanceBytes: 16 * 1024,
   glanceMs: 250,
   /** If none waits, an unfinished entry stays this long after its last use. */

@@ -1,24 +1,25 @@
 /**
- * The thawed chunks and the indexes that the partitions of one thread share. The files of all threads lie in one folder.
+ * The thawed chunks and the indexes that the partitions of one thread share. All threads' files lie in one folder.
  * Their numbers never repeat, so a read of an evicted file finds none, and a late download disturbs no partition.
  */
 import type { RunArchiveJob } from '../../../archive/requests.ts'
 import type { Offset } from '../../../base/ids.ts'
-import type { Disk } from '../../../disk/disk.ts'
 import type { ArchiveChunk } from '../../../domain/archive.ts'
 import { AbortedRanges } from '../../../log/aborted-ranges.ts'
-import type { Decompress } from '../../../log/reading/timestamp-search.ts'
+import type { TimestampFound, TimestampPlan } from '../../../log/reading/timestamp-search.ts'
 import { Segment, segmentPath } from '../../../log/segments/segment.ts'
 import { type CachePorts, ColdCache, coldLimits } from './cold-cache.ts'
 
 export interface ColdFilesOptions extends CachePorts {
-  readonly disk: Disk
   readonly directory: string
   /** The limit for the files of all threads. */
   readonly bytesMax: number
   readonly thread: number
   readonly threads: number
-  decompress(): Promise<Decompress>
+  remove(path: string): Promise<void>
+  /** Rejects if a file that it needs is gone. */
+  search(plan: TimestampPlan): Promise<TimestampFound | undefined>
+  walkBatches(path: string, from: number, to: number, visit: (bytes: Uint8Array, at: number) => boolean): Promise<void>
   /** Reports the size of this thread's files. */
   onSize(bytes: number): void
 }
@@ -78,8 +79,8 @@ export class ColdFiles {
   }
 
   #remove (number: Offset): void {
-    const { disk, directory } = this.options
+    const { remove, directory } = this.options
     // A file that cannot be removed stays until the broker's next start.
-    this.removals = this.removals.then(() => disk.remove(segmentPath(directory, number, 'log'))).catch(() => {})
+    this.removals = this.removals.then(() => remove(segmentPath(directory, number, 'log'))).catch(() => {})
   }
 }

@@ -3,13 +3,12 @@ import type { RunArchiveJob } from '../../../archive/requests.ts'
 import { partitionPoint } from '../../../base/collections/partition-point.ts'
 import type { Offset } from '../../../base/ids.ts'
 import { type ArchiveChunk, type ArchiveRow, partitionFolder } from '../../../domain/archive.ts'
-import { noneAborted } from '../../../log/aborted-range.ts'
+import { abortedRangesMax, noneAborted } from '../../../log/aborted-range.ts'
 import { planRead, type ReadPlan } from '../../../log/reading/read-plan.ts'
-import { abortedRangesMax } from '../reading/reads.ts'
 import { type CacheEntry, type CacheOwner, coldLimits, type Download } from './cold-cache.ts'
 import type { ColdFiles, ThawedChunk } from './cold-files.ts'
 import { ColdSearches } from './cold-searches.ts'
-import type { ArchiveParts } from './tiering.ts'
+import type { ArchiveParts } from './parts.ts'
 
 /** The memory for one chunk of an index. */
 const listedChunkBytes = 300

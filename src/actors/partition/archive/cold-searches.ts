@@ -6,18 +6,12 @@ import { BoundedMap } from '../../../base/collections/bounded.ts'
 import type { Offset } from '../../../base/ids.ts'
 import type { ArchiveChunk, ArchiveRow } from '../../../domain/archive.ts'
 import { ErrorCode } from '../../../domain/error-code.ts'
-import {
-  findAsPlanned,
-  planTimestampSearch,
-  type TimestampFound,
-  type TimestampPlan
-} from '../../../log/reading/timestamp-search.ts'
-import { walkBatches } from '../../../log/recovery/scan.ts'
+import { planTimestampSearch, type TimestampFound, type TimestampPlan } from '../../../log/reading/timestamp-search.ts'
 import { segmentPath } from '../../../log/segments/segment.ts'
 import { baseOffsetOf, isHidden, nextOffsetOf } from '../../../record/record-batch.ts'
 import { type CacheEntry, coldLimits } from './cold-cache.ts'
 import type { ColdFiles, ThawedChunk } from './cold-files.ts'
-import type { ArchiveParts } from './tiering.ts'
+import type { ArchiveParts } from './parts.ts'
 
 const runningMax = 1000
 const rememberedMax = 8
@@ -85,7 +79,7 @@ export class ColdSearches {
 
   /** Returns the end of the last visible batch below an archived offset, or undefined if the archive cannot tell now. */
   async findVisibleEnd (offset: Offset): Promise<Offset | undefined> {
-    const { disk, directory } = this.#files.options
+    const { walkBatches, directory } = this.#files.options
     const wait = { deadline: this.#now + coldLimits.deletionMs }
     // Rows and chunks end with a visible batch.
     const isAround = ({ start, end }: ArchiveRow | ArchiveChunk): boolean => start < offset && offset < end
@@ -96,7 +90,7 @@ export class ColdSearches {
       const [{ segment, number }] = await this.#load(() => this.#downloads.chunk(chunk), wait)
       const from = segment.index!.floorPosition(offset - 1 as Offset)
       let end = offset
-      await walkBatches(disk, segmentPath(directory, number, 'log'), from, segment.size, (bytes, at) => {
+      await walkBatches(segmentPath(directory, number, 'log'), from, segment.size, (bytes, at) => {
         if (nextOffsetOf(bytes, at) < offset) return true
         if (isHidden(bytes, at)) end = baseOffsetOf(bytes, at) as Offset
         return false
@@ -123,7 +117,7 @@ export class ColdSearches {
   async #search (search: Search, local: TimestampPlan): Promise<Found> {
     const isMax = search.timestamp === Infinity
     const rows = this.#parts.state.archive?.known.rows ?? []
-    let best = isMax ? await this.#findIn(local) : undefined
+    let best = isMax ? await this.#files.options.search(local) : undefined
     const beats = (timestamp: number, offset: number): boolean => {
       if (best === undefined) return timestamp >= (isMax ? 0 : search.timestamp)
       return isMax && (timestamp > best.timestamp || (timestamp === best.timestamp && offset < best.offset))
@@ -141,7 +135,7 @@ export class ColdSearches {
         if (found !== undefined && beats(found.timestamp, found.offset)) best = found
       }
     }
-    return isMax ? best : best ?? await this.#findIn(local)
+    return isMax ? best : best ?? await this.#files.options.search(local)
   }
 
   async #findInChunk (chunk: ArchiveChunk, search: Search): Promise<Found> {
@@ -151,18 +145,16 @@ export class ColdSearches {
       const [{ segment, number }, entry] = await this.#load(() => this.#downloads.chunk(chunk), search)
       const plan = planTimestampSearch(this.#files.options.directory, [segment], timestamp, start, end)
       try {
-        this.#remembered.set(key, await this.#findIn({ ...plan, segments: [{ ...plan.segments[0]!, base: number }] }))
+        this.#remembered.set(
+          key,
+          await this.#files.options.search({ ...plan, segments: [{ ...plan.segments[0]!, base: number }] })
+        )
         if (entry.use === 'glance') this.#files.chunks.finish(entry)
       } catch (error) {
         if (entry.status !== 'gone') throw error
       }
     }
     return this.#remembered.get(key)
-  }
-
-  async #findIn (plan: TimestampPlan): Promise<Found> {
-    const { options } = this.#files
-    return await findAsPlanned(options.disk, plan, await options.decompress())
   }
 
   async #load<Value> (

@@ -1,32 +1,12 @@
 /** Connects a partition to the code of tiered storage, which is loaded only when its topic needs it. */
 import type { Message } from '../../../base/effect.ts'
-import type { PartitionIndex, TopicId } from '../../../base/ids.ts'
-import type { Dates } from '../../../base/timing/dates.ts'
 import type { LocalRetention } from '../../../log/segments/retention.ts'
-import type { Replica } from '../../../replica/replica.ts'
 import type { Outbox } from '../../../runtime/actor.ts'
-import type { Deletions } from '../cleanup/deletions.ts'
-import type { PartitionConfig } from '../messages.ts'
-import type { PartitionState } from '../partition-state.ts'
-import type { Pending } from '../pending/pending.ts'
-import type { ClientOffsets } from '../reading/client-offsets.ts'
 import type { ArchiveThawed } from '../reading/fetches.ts'
 import type { ArchiveSearched } from '../reading/reads.ts'
 import type { Archiver, ArchiverMessage } from './archiver.ts'
 import type { ColdReads } from './cold-reads.ts'
-
-export interface ArchiveParts extends Dates {
-  readonly topicId: TopicId
-  readonly partition: PartitionIndex
-  readonly replica: Replica
-  readonly state: PartitionState
-  readonly offsets: ClientOffsets
-  readonly deletions: Deletions
-  readonly pending: Pending
-  readonly limits: () => PartitionConfig
-  /** Applies retention now, and not at its next periodic check. */
-  readonly removeFiles: (out: Outbox, now: number) => void
-}
+import type { ArchiveParts } from './parts.ts'
 
 export interface LoadedArchive {
   readonly archiver: Archiver

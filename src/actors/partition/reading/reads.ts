@@ -1,6 +1,7 @@
 /** Serves a replica's reads: it locates records, the offset for a timestamp, and where a leader's term ended. */
 import { ErrorCode } from '../../../domain/error-code.ts'
 import type { Offset, Term } from '../../../base/ids.ts'
+import { abortedRangesMax } from '../../../log/aborted-range.ts'
 import { planFiller, type ReadPlan } from '../../../log/reading/read-plan.ts'
 import type { TimestampPlan } from '../../../log/reading/timestamp-search.ts'
 import type { Message, Outbox } from '../../../runtime/actor.ts'
@@ -18,9 +19,6 @@ import {
   type EpochEnded
 } from '../messages.ts'
 import type { PartitionState } from '../partition-state.ts'
-
-/** The most aborted transactions that one read may span. If there are more, the read ends before the next one. */
-export const abortedRangesMax = 1000
 
 /** The result of a tiered partition's search by time. */
 export interface ArchiveSearched extends Message, SearchResult {

@@ -16,6 +16,7 @@ import { batchesOf, checkChunk } from '../../../../src/backup/batches.ts'
 import { getObject } from '../../../../src/backup/objects.ts'
 import { seededRandom } from '../../../../src/base/prng.ts'
 import { partitionFolder } from '../../../../src/domain/archive.ts'
+import { walkBatches } from '../../../../src/log/recovery/scan.ts'
 import { baseOffsetOf, isHidden } from '../../../../src/record/record-batch.ts'
 import { MemoryStore } from '../../../backup/memory-store.ts'
 import { override } from '../../../support/override.ts'
@@ -60,13 +61,14 @@ export async function openSite (t: Test, options: PartitionClusterOptions = {}) 
         }
         const files = new ColdFiles({
           clock,
-          disk,
           directory: '/cold',
           bytesMax: 1 << 20,
           thread: 0,
           threads: 1,
           every: () => assert.fail('these tests read the store directly'),
-          decompress: () => assert.fail('these tests do not search'),
+          search: () => assert.fail('these tests do not search'),
+          remove: path => disk.remove(path),
+          walkBatches: (...walk) => walkBatches(disk, ...walk),
           onSize: () => {}
         })
         return { archiver: new Archiver(parts, run), cold: new ColdReads(parts, run, files) }
