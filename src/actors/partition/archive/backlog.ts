@@ -18,7 +18,7 @@ export const bytesOf = (rows: readonly ArchiveRow[]): number => rows.reduce((sum
 /** Returns the partition's start as it will be when the deletions in progress have ended. */
 export function nextStart ({ replica: { log }, state: { archive, starts } }: ArchiveParts): number {
   if (archive?.hasRows === true) return starts.last
-  return Math.max(starts.last, log.wantedStartOffset > log.logStartOffset ? log.wantedStartOffset : log.visibleStart)
+  return Math.max(starts.last, log.knownVisibleEnd(log.wantedStartOffset) ?? log.visibleEnd(log.wantedStartOffset))
 }
 
 const uploadStart = (parts: ArchiveParts): Offset =>
