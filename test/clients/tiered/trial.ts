@@ -75,7 +75,7 @@ async function write (cluster: Cluster, { archivedBytes, localBytes }: TieredSiz
   const messages = (kind: string, count: number, timing: object = { timestamp: Date.now() }) =>
     Array.from({ length: count }, () => ({ key: kind + sent++, value: randomBytes(valueBytes / 2).toString('hex') }))
       .flatMap(message => topics.map(topic => ({ topic, ...message, ...timing })))
-  const perStep = Math.ceil(localBytes / 80 / valueBytes)
+  const perStep = Math.max(30, Math.ceil(localBytes / 80 / valueBytes))
   const rounds = Math.ceil((archivedBytes + localBytes / 4) / (3 * perStep * valueBytes))
   const abort = new Error('aborted on purpose')
   for (let round = 0; round < rounds; round++) {
