@@ -77,7 +77,7 @@ export class ColdSearches {
     return { errorCode: ErrorCode.OFFSET_NOT_AVAILABLE }
   }
 
-  /** Returns the end of the last visible batch below an archived offset, or undefined if the archive cannot tell now. */
+  /** Returns the end of the last visible batch below an archived offset, or undefined if it cannot be read now. */
   async findVisibleEnd (offset: Offset): Promise<Offset | undefined> {
     const { walkBatches, directory } = this.#files.options
     const wait = { deadline: this.#now + coldLimits.deletionMs }

@@ -13,7 +13,6 @@ import type { Message } from '../../../base/effect.ts'
 import { logStartBatch } from '../../../record/control-record.ts'
 import type { Outbox } from '../../../runtime/actor.ts'
 import type { Replica } from '../../../replica/replica.ts'
-import type { ColdSearches } from '../archive/cold-searches.ts'
 import type { ClientOffsets } from '../reading/client-offsets.ts'
 import type { PartitionState } from '../partition-state.ts'
 import type { LogStarts } from './log-starts.ts'
@@ -39,7 +38,7 @@ export interface TargetFound extends Message {
 
 export class Deletions {
   /** Set once a tiered partition has loaded its code. */
-  searches: ColdSearches | undefined
+  searches: { findVisibleEnd(offset: Offset): Promise<Offset | undefined> } | undefined
   readonly #replica: Replica
   readonly #state: PartitionState
   readonly #starts: LogStarts
