@@ -8,6 +8,7 @@
  */
 import type { Offset } from '../../base/ids.ts'
 import type { EffectSink } from '../../base/effect.ts'
+import { clockToleranceMs } from '../../base/timing/dates.ts'
 import type { Disk } from '../../disk/disk.ts'
 import type { LogConfig } from '../log-config.ts'
 import type { LogFiles } from '../log-files.ts'
@@ -22,6 +23,8 @@ export interface RetentionLimits {
   /** -1 means no size limit. */
   readonly retentionBytes: number
   readonly hiddenBytes: number
+  /** Whether the messages stay in the archive. */
+  readonly isArchived?: boolean
   /**
    * Nothing at or above this offset is removed, because it is uncommitted or still needed for the Raft group's
    * configuration.
@@ -86,7 +89,10 @@ export function expiredSegments (
   while (count < segments.length - 1) {
     const segment = segments[count]!
     if (segments[count + 1]!.base > limits.limit) break
-    const isOld = limits.retentionMs >= 0 && isTooOld(segment, expiryMs - limits.retentionMs, wallMs) === true
+    // A file that was dated while the machine's clock was ahead would keep all later ones on a small disk.
+    const isMisdated = limits.isArchived === true && youngestMs(segment, wallMs) > wallMs + clockToleranceMs
+    const isOld = limits.retentionMs >= 0 &&
+      (isMisdated || isTooOld(segment, expiryMs - limits.retentionMs, wallMs) === true)
     const isTooMuch = limits.retentionBytes >= 0 && bytes - segment.size >= limits.retentionBytes
     if (!isOld && !isTooMuch) break
     if (isOld) tooOld++
@@ -127,7 +133,8 @@ export interface RetentionMoment {
 }
 
 function limitsAt (config: LogConfig, { local, limit, hiddenBytes }: RetentionMoment): RetentionLimits {
-  return { ...local ?? config, limit: Math.min(limit, local?.end ?? limit) as Offset, hiddenBytes }
+  const isArchived = local !== undefined
+  return { ...local ?? config, limit: Math.min(limit, local?.end ?? limit) as Offset, hiddenBytes, isArchived }
 }
 
 /** Applies retention to one log. It reads the timestamps of each closed segment from its files only once. */

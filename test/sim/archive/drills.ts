@@ -53,6 +53,21 @@ async function settledLeader (topic: TieredTopic): Promise<SimBroker> {
   return topic.stage.leader
 }
 
+/** Writes a transaction's batches among others, and waits for a while. @returns the function that aborts it */
+async function leaveOpen (topic: TieredTopic, batches: number): Promise<() => Promise<unknown>> {
+  const caller = topic.connect('transactor')
+  const transactionalId = caller.name
+  const wish = { transactionalId, transactionTimeoutMs: compactedTimeoutMs }
+  const producer = await caller.insist('transaction', initProducerId, 5, wish)
+  for (let index = 0; index < batches; index++) {
+    const request = topic.produceRequest(0, { ...producer, baseSequence: 3 * index, attributes: transactional })
+    await caller.insist(0, produce, 12, { ...request, transactionalId })
+    await topic.write(2)
+  }
+  await topic.stage.sleep(1500)
+  return () => caller.insist('transaction', endTxn, 5, { ...producer, transactionalId, committed: false })
+}
+
 // ---- uploads and leaders
 
 export async function deposedUploader (topic: TieredTopic): Promise<void> {
@@ -166,6 +181,16 @@ export async function entryInsideSegment (topic: TieredTopic): Promise<void> {
   const endsAtRow = replicaOn(topic, late).log.segments.some(({ base }) => base === topic.end)
   expect(topic, !endsAtRow, 'that segment ends after the row')
   await topic.enable()
+}
+
+export async function misdatedFile (topic: TieredTopic): Promise<void> {
+  await settledLeader(topic)
+  const abort = await leaveOpen(topic, 1)
+  const end = topic.stage.strike('clock-ahead', followerOf(topic))
+  await abort()
+  await topic.stage.sleep(retainedMs)
+  end()
+  await topic.write(3)
 }
 
 export async function pausedUploads (topic: TieredTopic): Promise<void> {
@@ -375,21 +400,10 @@ export async function secondGeneration (topic: TieredTopic): Promise<void> {
 // ---- readers
 
 export async function abortAcrossTiers (topic: TieredTopic): Promise<void> {
-  const { stage, history } = topic
-  const caller = topic.connect('transactor')
-  const transactionalId = caller.name
-  const producer = await caller.insist('transaction', initProducerId, 5, {
-    transactionalId,
-    transactionTimeoutMs: compactedTimeoutMs
-  })
+  const { history } = topic
   await topic.configure({ 'local.retention.ms': -2, 'local.retention.bytes': 1, 'segment.ms': 3_600_000 })
-  for (let baseSequence = 0; baseSequence < 12; baseSequence += 3) {
-    const request = topic.produceRequest(0, { ...producer, baseSequence, attributes: transactional })
-    await caller.insist(0, produce, 12, { ...request, transactionalId })
-    await topic.write(2)
-  }
-  await stage.sleep(1500)
-  await caller.insist('transaction', endTxn, 5, { ...producer, transactionalId, committed: false })
+  const abort = await leaveOpen(topic, 4)
+  await abort()
   const [first] = visibleIn(history.group, 0, Infinity)
   const startOf = ({ log }: ReplicaView): number => log.logStartOffset
   await topic.until(

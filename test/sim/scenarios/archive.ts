@@ -66,6 +66,10 @@ export const archive = {
     story: "an idle follower's segment ends after the last upload's entry",
     ...tiered(drills.entryInsideSegment)
   },
+  'misdated-archived-file': {
+    story: "a follower writes a segment with only a marker while its machine's clock is a month ahead",
+    ...tiered(drills.misdatedFile)
+  },
   // redpanda-data/docs 1017
   'paused-uploads': {
     story: 'the store refuses writes, and later an operator pauses uploads, each for longer than the local retention',
