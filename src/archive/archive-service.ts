@@ -14,8 +14,8 @@ export const serviceLimits = {
   /** Each kind of job has its own slots. They bound the memory too, since a job works on one chunk at a time. */
   slots: { upload: 3, thaw: 4, index: 4, remove: 2, announce: 1 } satisfies Record<ArchiveJob, number>,
   /**
-   * The longest wait for a slot while no job of that kind succeeds. A queue that moves keeps its order, or some partitions
-   * would never get their turn. Each partition has only a few jobs at a time, which bounds the queues.
+   * The longest wait for a slot while no job of that kind succeeds. A queue that moves keeps its order, or some
+   * partitions would never get their turn. Each partition has only a few jobs at a time, which bounds the queues.
    */
   waitMs: 300_000
 }

@@ -81,7 +81,7 @@ async function findStart ({ disk }: JobPorts, directory: string, { base, size }:
   return found.base <= start ? found : { position: 0, base }
 }
 
-/** Reads the intact batches that fit into `wanted` bytes, or a single larger one. Returns undefined if it is damaged. */
+/** Reads the intact batches that fit into `wanted` bytes, or one larger batch. Returns undefined if it is damaged. */
 async function readBatches (file: DiskFile, position: number, wanted: number, remaining: number) {
   const read = async (count: number): Promise<Uint8Array> => {
     const bytes = Buffer.allocUnsafeSlow(Math.min(count, remaining))

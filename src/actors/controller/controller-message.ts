@@ -10,12 +10,12 @@ import type {
 } from '../../replica/placement-messages.ts'
 import type { ControllerIn, MemberPaused, MemberStatus } from '../../replica/link-messages.ts'
 import type { ReplicaMessage } from '../../replica/replica.ts'
-import type { ClearingStep } from './active/archive-clearing.ts'
 import type { ClaimExpired } from './degraded/own-claims.ts'
 import type { JoinAttempted } from './rejoin.ts'
 import type { ShutdownHandoverStep } from './shutdown-handover.ts'
 import type { RetryPlacement } from './local-replicas.ts'
 import type {
+  ClearingStep,
   BrokerLeaving,
   ControllerRequest,
   CreateExpired,

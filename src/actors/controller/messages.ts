@@ -553,3 +553,10 @@ export type ControllerReply =
   MetadataRead |
   BrokerLeft |
   MetadataImage
+
+/** Continues the active controller's removal of the archives that no topic uses any more. */
+export interface ClearingStep extends Message {
+  readonly kind: 'clearing-step'
+  readonly term: number
+  readonly event: 'timer' | 'cleared' | 'unfinished' | 'failed'
+}

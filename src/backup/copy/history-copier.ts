@@ -21,7 +21,7 @@ import { copyTuning } from './tuning.ts'
 export type ArchiveOf = (url: string | undefined) => Promise<Store>
 
 const remedy = 'if this machine knows the archive by another name, give that with --archive; ' +
-  'or leave the archived messages out with --without-archive'
+  'if it has lost an object, put that back; or leave the archived messages out with --without-archive'
 
 export class HistoryCopier {
   readonly #draft: Draft

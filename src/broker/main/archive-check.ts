@@ -1,4 +1,4 @@
-/** Checks `archive.store` at the start. It does not contact the store, because a broker must start while that is down. */
+/** Checks `archive.store` at the start. It does not contact the store, because a broker must start without it. */
 import { join, resolve } from 'node:path'
 import type { Logger } from '../../base/logging/logger.ts'
 import { type BrokerConfig, ConfigError } from '../../config/config.ts'

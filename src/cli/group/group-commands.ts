@@ -146,7 +146,9 @@ async function partitionsToReset (
         exitCode.notFound
       )
     }
-    return await resetPartitionsOf(cluster, topic, partitions, committed, target)
+    const plan = async (info: typeof topic) => await resetPartitionsOf(cluster, info, partitions, committed, target)
+    // A broker asks for a retry while it downloads the archived messages of that time.
+    return await (target.kind === 'time' ? cluster.askLeaders(name, plan) : plan(topic))
   }))
   return [...new Map(found.flat().map(one => [`${one.topic}/${one.partition}`, one])).values()]
 }

@@ -570,7 +570,11 @@ export class Cluster {
       return await this.#offsetLookups.ask(kind, own, async all => await listAt(node, all))
     })
     const rows = (await Promise.all(lookups)).flat()
-    for (const { errorCode } of rows) checkTopic(topic.name, errorCode, null, 'Describe', this.username)
+    const unreadable = `the broker cannot search ${topic.name} on its disk or in the archive; see its log`
+    for (const { errorCode } of rows) {
+      const reason = errorCode === ErrorCode.KAFKA_STORAGE_ERROR ? unreadable : null
+      checkTopic(topic.name, errorCode, reason, 'Describe', this.username)
+    }
     return new Map(rows.map(({ index, offset }) => [index, offset]))
   }
 

@@ -3,9 +3,9 @@
  * again a day later, because a leader that had not yet learnt of the change may have finished an upload. The metadata
  * records the progress, so the next active controller continues the work.
  */
-import type { Message } from '../../../base/effect.ts'
 import type { Decided } from '../../../replica/state-machine.ts'
 import type { Outbox } from '../../../runtime/actor.ts'
+import type { ClearingStep } from '../messages.ts'
 import type { ArchiveCleared } from '../metadata/record.ts'
 import type { MetadataState } from '../metadata/state.ts'
 import type { ControllerOptions } from '../options.ts'
@@ -16,12 +16,6 @@ export const clearingLimits = {
   retryMs: 30_000,
   /** With this many folders, no further topic becomes tiered. Above half of it, second clearings do not wait. */
   foldersMax: 10_000
-}
-
-export interface ClearingStep extends Message {
-  readonly kind: 'clearing-step'
-  readonly term: number
-  readonly event: 'timer' | 'cleared' | 'unfinished' | 'failed'
 }
 
 export interface ClearingParts extends Pick<ControllerOptions, 'archive' | 'clock'> {

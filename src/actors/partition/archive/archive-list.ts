@@ -86,7 +86,7 @@ export class ArchiveList {
 
   checkInvariants (logEnd: number): void {
     const { rows, end } = this.known
-    assert(rows.every((row, i) => row.start < row.end && row.end === (rows[i + 1]?.start ?? end)), 'rows are contiguous')
+    assert(rows.every((row, i) => row.start < row.end && row.end === (rows[i + 1]?.start ?? end)), 'rows have no hole')
     assert(this.#uncommitted.every(({ at, row }) => row.end <= at && at < logEnd), 'an entry follows its batches')
   }
 }

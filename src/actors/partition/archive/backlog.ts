@@ -8,8 +8,8 @@ import type { Expired } from '../../../log/segments/retention.ts'
 import type { ArchiveParts } from './parts.ts'
 
 /**
- * An upload extends the last row while that holds less than `1 / rows` of the archive, so the list grows far slower than
- * the archive. A row expires as a whole, so it spans about `1 / spans` of the retention at most.
+ * An upload extends the last row while that holds less than `1 / rows` of the archive, so the list grows far slower
+ * than the archive. A row expires as a whole, so it spans about `1 / spans` of the retention at most.
  */
 export const rowLimits = { rows: 1000, spans: 100, uploadedSegments: 256 } // lower in simulations
 

@@ -36,7 +36,7 @@ export class FreeSpace {
     this.#appendedBytes = 0
     out.effect({
       run: post => {
-        void this.#log.freeBytes().catch(() => Infinity).then(bytes =>
+        this.#log.freeBytes().catch(() => Infinity).then(bytes =>
           post<ArchiveDone>({ kind: 'archive-done', resume: (out, now) => this.#measured(bytes, out, now) })
         )
       }

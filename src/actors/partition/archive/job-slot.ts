@@ -43,7 +43,7 @@ export class JobSlot<Job extends ArchiveJob> {
     this.state = 'running'
     out.effect({
       run: post => {
-        void this.#run(this.#job, request).then(({ result, failure }) => {
+        this.#run(this.#job, request).then(({ result, failure }) => {
           const resume: ArchiveDone['resume'] = (out, now) => {
             this.#ended(failure, out)
             if (failure === undefined) succeeded(result, out, now)

@@ -50,7 +50,7 @@ export class Tiering {
     if (this.#isLoading || load === undefined || !(limits().archive?.isEnabled || state.archive?.hasRows)) return
     this.#isLoading = true
     out.effect({
-      run: post => void load(this.#parts).then(loaded => post<ArchiveLoaded>({ kind: 'archive-loaded', loaded }))
+      run: post => load(this.#parts).then(loaded => post<ArchiveLoaded>({ kind: 'archive-loaded', loaded }))
     })
   }
 

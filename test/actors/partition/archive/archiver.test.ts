@@ -120,7 +120,9 @@ t.test('a follower that had expired more than the first upload covers goes on up
   configure({ retentionBytes: 2000 }, cluster.followers)
   await cluster.run(8000)
   override(t, rowLimits, { uploadedSegments: 1 })
-  hooks.ended = async () => void (hooks.isDown = true)
+  hooks.ended = async () => {
+    hooks.isDown = true
+  }
   configure({ retentionBytes: -1, archive: tiered })
   await cluster.run(3000)
   t.same(await site.archived(first), range(5))
