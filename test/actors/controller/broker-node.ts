@@ -153,8 +153,8 @@ export class BrokerNode {
       archive: {
         lacks: undefined,
         defaults: { 'retention.ms': -1, 'retention.bytes': -1 },
-        run: async (_job, { folder }) =>
-          await new Promise(resolve => this.removals.push({ folder, end: resolve as never }))
+        run: async (_job, request) =>
+          await new Promise(resolve => this.removals.push({ folder: request!.folder, end: resolve as never }))
       },
       disk: this.disk,
       clock: singleBrokerClock({ wallMs: () => cluster.now, monotonicMs: () => cluster.now }).keeper,
