@@ -39,7 +39,10 @@ export function awaitRest (topic: TieredTopic): void {
 }
 
 function excessOf (topic: TieredTopic, { group, rows, topic: facts }: History): string | undefined {
-  const [waiting] = visibleIn(group, Math.max(rows.at(-1)?.end ?? 0, group.removedEnd), Infinity)
+  // A segment without messages stays open unless a limit demands its removal, and only closed ones are uploaded.
+  const closedEnd = runningReplicas(group).find(({ role }) => role === 'leader')?.log.closedEnd ?? Infinity
+  const waiting = visibleIn(group, Math.max(rows.at(-1)?.end ?? 0, group.removedEnd), Infinity)
+    .find(({ base, marker }) => marker === undefined || base < closedEnd)
   if (waiting !== undefined) return `${group.name}: the batch at ${waiting.base} is not uploaded`
   if (rows.length > 0 && (facts.retentionMs < Infinity || sizeOf(rows.slice(1)) >= facts.retentionBytes)) {
     return `${group.name}: the row ${JSON.stringify(rows[0])} has not expired`
