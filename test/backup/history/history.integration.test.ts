@@ -76,7 +76,7 @@ t.test('the rows take several reads', async t => {
   override(t, cutLimits, { rowsMax: 1 })
   const site = await open(t)
   await using broker = await startBroker(
-    { port: 0, dataDir: site.path('data'), loggingLevel: 'error' },
+    { port: 0, threads: 1, dataDir: site.path('data'), loggingLevel: 'error' },
     { runsHere: true }
   )
   await site.run(`backup create --broker ${broker.address} --timeout 60s`)
