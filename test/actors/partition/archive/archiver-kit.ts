@@ -48,7 +48,7 @@ export async function openSite (t: Test, options: PartitionClusterOptions = {}) 
       loadArchive: async parts => {
         const { disk, member } = cluster.at(parts.replica.self)
         const { clock } = cluster.scheduler
-        const run = async (job: string, request: object): Promise<any> => {
+        const run = async (job: string, request: unknown): Promise<any> => {
           if (hooks.isDown) return { failure: { problem: 'unavailable', message: 'down' } }
           try {
             await hooks.queued(job)
