@@ -26,7 +26,7 @@ import type { Shape } from '../swarm.ts'
 import { undoAll } from '../undo.ts'
 import type { World } from '../world.ts'
 import { Bucket, placeOf } from './bucket.ts'
-import { History, startSetBy, type TopicFacts, uploadOf } from './history.ts'
+import { History, startSetBy, type TopicFacts, type Upload, uploadOf } from './history.ts'
 
 /** A broker's date may be this far ahead, because it corrects a wrong clock by messages that take time. */
 const dateErrorMs = 100
@@ -122,9 +122,8 @@ export class ArchiveJudge implements Invariant {
     const from = Math.max(before.highWatermark, group.committedEnd)
     for (const entry of entries.slice(indexAt(entries, from), indexAt(entries, highWatermark))) {
       const offset = startSetBy(entry)
-      const { row } = uploadOf(entry) ?? {}
-      if (row !== undefined) this.count('uploads')
-      if (row !== undefined && row.start === history.rows.at(-1)?.start) this.count('extended-rows')
+      const upload = uploadOf(entry)
+      if (upload !== undefined) this.#uploadCommitted(history, upload)
       if (offset <= (history.starts.at(-1)?.offset ?? 0)) continue
       const { length } = history.rows.filter(({ end }) => end <= offset)
       history.starts.push({ offset, wallMs: this.wallMs, endsRow: length > 0 })
@@ -140,6 +139,17 @@ export class ArchiveJudge implements Invariant {
 
   timeFound (group: GroupView, { offset }: TimeFound): void {
     if (offset >= 0 && isCold(group, offset)) this.count('cold-searches')
+  }
+
+  #uploadCommitted (history: History, { row, generation }: Upload): void {
+    const { group, topic, rows } = history
+    this.count('uploads')
+    if (row.start === rows.at(-1)?.start) this.count('extended-rows')
+    if (generation < topic.generation) return
+    const stored = this.#batchesOf(row)
+    const lost = visibleIn(group, Math.max(row.start, this.#noteRemovedEnd(history)), row.end)
+      .find(({ base, crc }) => entryAt(stored, base)?.crc !== crc)
+    if (lost !== undefined) this.#world.violate('ArchivedIsReadable', `${group.name}: ${row.index} lacks ${lost.base}`)
   }
 
   #topicSeen (id: string, name: string, config: Readonly<Record<string, string>>): void {
