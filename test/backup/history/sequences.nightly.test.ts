@@ -1,5 +1,5 @@
 /** The sequences that could cost a backup, a restore or a salvage the archived history of a tiered topic. */
-import { cpSync, globSync, readFileSync, renameSync, rmSync, statSync } from 'node:fs'
+import { cpSync, globSync, readFileSync, renameSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t, { type Test } from 'tap'
 import { without } from '../../../src/backup/assembly/holdings.ts'
