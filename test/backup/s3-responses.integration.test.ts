@@ -145,7 +145,7 @@ t.test('a signal ends each kind of request, and its connection', async t => {
       deadline.abort()
       return undefined
     }
-    await t.rejects(request(deadline.signal), { problem: 'unreachable' })
+    t.match(await request(deadline.signal).catch(error => error), { problem: 'unreachable' })
     t.equal((await Promise.all(closings)).length, 1, 'it is not repeated')
   }
 })

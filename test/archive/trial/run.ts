@@ -40,6 +40,7 @@ async function replace ({ cluster, client, dataDirs }: Site): Promise<void> {
     10 * withinMs,
     async () => dataDirs.every(dataDir => segmentsIn(dataDir, id).length <= 6)
   )
+  await cluster.isHealthy(topic, withinMs)
   const { index, address } = cluster.nodes[(await cluster.leaderOf(topic, 0))!]!
   await cluster.kill(index)
   await cluster.erase(index)
@@ -101,6 +102,8 @@ async function suffer ({ cluster, client, proxy, dataDirs }: Site): Promise<void
     const startMs = performance.now()
     await ledger.send(1)
     const offset = ledger.lastOffset
+    // A hung request takes up to a minute to fail, before the alert's own minute begins.
+    if (name === 'hangs') await sleep(60_000)
     await untilAlert(client, rule)
     console.log(`the store ${name}: ${rule} fires after ${secondsSince(startMs)} s`)
     if (name === 'is down') await sleep(Math.max(0, startMs + 60_000 * Number(flags.minutes) - performance.now()))
