@@ -29,6 +29,11 @@ export const coldLimits = {
   /** Every entry counts as at least this fraction of the cache, which bounds the number of tiny ones. */
   entriesMax: 4096,
   aheadChunks: 2,
+  /**
+   * This much stays for a second reader that follows closely. The rest goes at once, so that the kernel gives its pages
+   * to the next file: writing to pages that were long unused can cost several times as much.
+   */
+  finishedBytesMax: 32 << 20,
   indexBytesMax: 16 << 20,
   /** Thawed files leave this much of the disk free, which is more than a leader needs to accept producers. */
   freeBytesMin: 320 << 20,
@@ -123,6 +128,10 @@ export class ColdCache<Value> {
   /** Lets others have the entry's space, unless a reader asks for it again first. */
   finish (entry: CacheEntry<Value>): void {
     entry.use = 'finished'
+    let keptBytes = 0
+    for (const other of [...this.#ready].reverse()) {
+      if (other.use === 'finished' && (keptBytes += other.bytes) > coldLimits.finishedBytesMax) this.#remove(other)
+    }
     this.#startDownloads()
   }
 
