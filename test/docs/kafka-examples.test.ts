@@ -9,7 +9,7 @@ const unindented = (text: string): string => text.replace(/^ +/gm, '')
 
 t.test('their code and settings are taken from the examples', async t => {
   const examples = globSync(join(root, 'examples/kafka/*')).map(path => unindented(readFileSync(path, 'utf8')))
-  const blocks = ['stream-processing', 'connectors', 'from-kafka']
+  const blocks = ['stream-processing', 'connectors', 'mirrormaker']
     .flatMap(name => blocksOf(`docs/guides/${name}.md`, 'java', 'properties', 'json'))
   t.ok(blocks.length > 0)
   for (const { code, place } of blocks) t.ok(examples.some(text => text.includes(unindented(code))), place)
@@ -49,5 +49,5 @@ t.test('the manual names the differences that surprise users of Kafka', async t 
     'nearly the whole topic',
     'default_replication_factor'
   ]
-  t.same(missing('docs/guides/from-kafka.md', ...losses), [])
+  t.same(missing('docs/guides/mirrormaker.md', ...losses), [])
 })

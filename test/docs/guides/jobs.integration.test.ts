@@ -3,7 +3,7 @@ import t from 'tap'
 import { followGuide } from './follow.ts'
 
 await followGuide(t, 'docs/guides/jobs-quick-start.md', { broker: false })
-await followGuide(t, 'docs/guides/job-library.md')
+await followGuide(t, 'docs/guides/putting-jobs.md')
 await followGuide(t, 'docs/guides/job-workers.md')
 await followGuide(t, 'docs/guides/job-failures.md')
 await followGuide(t, 'docs/guides/job-results.md')
@@ -13,6 +13,6 @@ await followGuide(t, 'docs/guides/job-limits.md')
 await followGuide(t, 'docs/guides/job-control.md')
 await followGuide(t, 'docs/guides/job-storages.md', { broker: false })
 await followGuide(t, 'docs/guides/job-scripts.md')
-await followGuide(t, 'docs/guides/jobs.md')
+await followGuide(t, 'docs/guides/beanstalkd.md')
 // The usual port, unlike the page's, is replaced by a free one.
 await followGuide(t, 'docs/guides/migration.md', { broker: false, replace: { 11301: '11300' } })

@@ -34,6 +34,4 @@ until RINGMQ_BROKER=127.0.0.1:9093 ringmq produce orders 'a lamp'; do sleep 0.2;
 await followGuide(t, 'docs/guides/share-groups-java.md', { before })
 await followGuide(t, 'docs/guides/stream-processing.md', { before, replace })
 await followGuide(t, 'docs/guides/connectors.md', { before, replace })
-// test/backup/move follows the sections on the import.
-const follows = (heading: string): boolean => heading.includes('MirrorMaker')
-await followGuide(t, 'docs/guides/from-kafka.md', { before: before + source, replace, follows })
+await followGuide(t, 'docs/guides/mirrormaker.md', { before: before + source, replace })
