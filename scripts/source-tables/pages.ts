@@ -76,12 +76,12 @@ export const tablesByPage: Readonly<Record<string, Tables>> = {
   'docs/reference/metrics.md': { metrics: metricTable },
   'docs/reference/protocol.md': figuresOf('src/protocol/frame.ts', 'src/net/peers/frames.ts', 'src/raft/wire.ts'),
   'docs/internals/actors.md': { messages: actorMessageTables },
-  'docs/internals/compaction.md': figuresOf('src/actors/partition/cleanup/compaction-bounds.ts'),
   'docs/internals/controller.md': { records: metadataRecordTable },
   'docs/internals/decisions/README.md': { decisions: decisionList },
   'docs/internals/raft.md': figuresOf('src/raft/follower.ts', 'src/raft/progress.ts', 'src/raft/membership.ts'),
   'docs/internals/storage.md': figuresOf(
     'src/disk/data-directory.ts',
+    'src/actors/partition/cleanup/compaction-bounds.ts',
     'src/record/record-batch.ts',
     'src/log/recovery/checkpoint.ts',
     'src/disk/checked-file.ts',
