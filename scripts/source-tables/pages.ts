@@ -14,6 +14,7 @@ import { actorMessageTables, exitCodeTable, metadataRecordTable } from './declar
 import { figuresOf } from './header-comments.ts'
 import { metricTable } from './metrics.ts'
 import { readmeFigures } from './readme-figures.ts'
+import { invariantTables, shapeSections, trialSections } from './test-comments.ts'
 
 export const command = 'npm run docs tables'
 
@@ -41,17 +42,6 @@ function caseTable (): string {
   return markdownTable(['case', 'fault'], all.map(([name, { about }]) => [`\`${name}\``, about]))
 }
 
-/** The simulator's invariants that observe the responses of clients, each with its file's first comment. */
-function responseInvariantTable (): string {
-  const rows = globSync('test/sim/invariants/*.ts').sort().flatMap(path => {
-    const text = readFileSync(path, 'utf8')
-    if (!text.includes("'../offset-observations.ts'")) return []
-    const comment = /^\/\*\*([^]*?)\*\//.exec(text)![1]!.replace(/\s*\n \*/g, '').trim()
-    return [[`\`${/^export class (\w+)/m.exec(text)![1]}\``, comment]]
-  })
-  return markdownTable(['invariant', 'what it requires'], rows)
-}
-
 const releaseRuns = (name: string): string[] =>
   ((programs.trial![name] as Program).release ?? ['']).map(flags => `npm run trial ${name}${flags && ` -- ${flags}`}`)
 
@@ -75,7 +65,7 @@ export const tablesByPage: Readonly<Record<string, Tables>> = {
   'docs/reference/commands.md': { commands: commandTable, 'exit codes': exitCodeTable },
   'docs/reference/metrics.md': { metrics: metricTable },
   'docs/reference/protocol.md': figuresOf('src/protocol/frame.ts', 'src/net/peers/frames.ts', 'src/raft/wire.ts'),
-  'docs/internals/actors.md': { messages: actorMessageTables },
+  'docs/reference/actor-messages.md': { messages: actorMessageTables },
   'docs/internals/controller.md': { records: metadataRecordTable },
   'docs/internals/decisions/README.md': { decisions: decisionList },
   'docs/internals/raft.md': figuresOf('src/raft/follower.ts', 'src/raft/progress.ts', 'src/raft/membership.ts'),
@@ -95,7 +85,8 @@ export const tablesByPage: Readonly<Record<string, Tables>> = {
     'src/record/control-record.ts',
     'src/log/journal/journal-format.ts'
   ),
-  'docs/internals/testing.md': { cases: caseTable, responses: responseInvariantTable }
+  'docs/reference/invariants.md': { invariants: invariantTables, shapes: shapeSections },
+  'docs/reference/trials.md': { trials: trialSections, cases: caseTable }
 }
 
 /** Returns the page's text with the present tables in it. */

@@ -4,8 +4,21 @@
  * `npm run trial cluster -- [--minutes M] [--seed S] [--cases kill-leader,pause,…] [--brokers 3] [--network
  * auto|namespaces|proxy|plain] [--groups] [--messages 20000] [--again]`
  *
- * Without minutes each case runs once, as short as it can be: three to five minutes. docs/internals/testing.md says
- * more.
+ * Without minutes each case runs once, as short as it can be: three to five minutes.
+ *
+ * `--cases` also takes the first word of a name, such as `kill`, and `--messages` sizes those with messages or jobs.
+ * `--root DIR` tests another checkout. By default the test drops packets between network namespaces, which needs
+ * `unshare`, `nsenter` and `ip`. Otherwise it uses proxies, which cannot cut off clients.
+ *
+ * Each round starts three brokers with 6 partitions, 3 replicas and `min.insync.replicas` 2, and runs idempotent
+ * `acks=all` producers and readers. While a majority is up, each partition must acknowledge a write every 20 s. After
+ * the faults, all replicas must be in sync within a minute, the history must pass the checker, every broker must exit
+ * with 0, and the logs on disk must match. After compaction, each replica's files must give the acknowledged table.
+ *
+ * `test/cluster/checker.ts` searches the clients' history for records that are lost, duplicated, reordered or invented,
+ * and for readers that skip or go back. It uses the anomaly names of Jepsen's Kafka workload, where `int-` means within
+ * one fetch or batch. An operation without a response may happen later or never. A deposed leader's stale end offset is
+ * only noted, as Kafka allows it too.
  */
 import { fileURLToPath } from 'node:url'
 import { currentCommit, median } from '../../bench/harness.ts'

@@ -3,6 +3,9 @@
  *
  * `npm run trial crash -- [--kills 100] [--connections 10000] [--frames 100000] [--seed S] [--only kills,hostile,…]`
  * `[--threads N] [--starts 20] [--mib 4096]`
+ *
+ * With `--only journal`, a broker is killed while it uses journals, and restarts on another number of threads. No
+ * acknowledged record is lost.
  */
 import { cases } from './cases.ts'
 import { crashOptions } from './options.ts'

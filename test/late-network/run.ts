@@ -2,6 +2,15 @@
  * `npm run trial late-network -- [--timeouts 10,30] [--spells 200] [--seed 1] [--commit COMMIT]` compares this SDK with
  * earlier ones at each timeout, in seconds (comparison.ts), and then runs the spells (trial.ts). `--timeouts ''` and
  * `--spells 0` each leave out one part. `--commit` runs only the spells, with that commit's SDK and broker.
+ *
+ * Each kind of call meets slow and dead links with this SDK and those of be458845 and 2ec2ec71. Then nine processes of
+ * the SDK work on 20,000 jobs and 100,000 messages through 200 late, silent, reset, frozen and throttled spells. No
+ * call fails that an earlier SDK completes, and none recovers later than with 2ec2ec71. In the spells no call fails,
+ * and related calls keep their order. No job stays reserved, is put twice, or starts after a cancel that found it
+ * waiting. No message is lost, doubled or reordered.
+ *
+ * `test/client/lifecycle-network.integration.test.ts` takes each kind of worker and call through each such spell, and
+ * through a silent first address. A new kind needs a cell in `lifecycle-network-cells.ts`.
  */
 import { parseArgs } from 'node:util'
 import { checkOut } from '../../bench/earlier-commit.ts'

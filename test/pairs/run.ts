@@ -6,6 +6,18 @@
  *
  * `--commit` runs the SDK and the broker of another commit. `--shrink` says how many failing programs of each rule are
  * shortened. `--trace` prints what happened in a program, and `--json` prints one line for each broken rule.
+ *
+ * Most faults of the SDK lie where two features meet. `test/pairs` draws short programs that combine keys, delays,
+ * conditions, deduplication, transactions, every kind of consumer and failure policy, patterns, pauses, seeks,
+ * restarts, and topics that grow or are deleted. The real SDK runs them against a simulated broker in virtual time.
+ *
+ * A model of the manual judges each program's history: which messages a topic must hold, and which calls of handlers
+ * and dead letters must follow. An option that has no effect must be refused, or named in a warning. A failure prints
+ * its seed, the broken rule and a shortened program. Every change runs 40 programs, and the nightly tier checks that
+ * the model finds six known faults of version 0.4.0.
+ *
+ * A new option needs a field in `program.ts`, a draw in `draw.ts` and its rule in `model/`. Take the rule from the
+ * manual, not from the code. The programs have one broker, and no crashes or network faults.
  */
 import { join } from 'node:path'
 import { parseArgs } from 'node:util'

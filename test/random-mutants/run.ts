@@ -9,6 +9,15 @@
  *   --replay FILE  takes the survivors that an earlier run printed into FILE, instead of drawing
  *   --tests GLOB   judges by these test files of any tier instead; may be repeated
  *   --verbose      also prints what found each of the other mutants
+ *
+ * It leaves out `assert` and `checkInvariants`, and changes one operator while its file is loaded: `<` and `<=`, `>`
+ * and `>=`, `===` and `!==`, `&&` and `||`, `+` and `-`, `*` and `/`, `++` and `--`, or `Math.min` and `Math.max` swap,
+ * or a `!` goes. A file is judged by all fast tests under the nearest folder of `test` that mirrors its path and has
+ * any. Only the tests that execute the operator on their own thread run, and a hang or runaway memory counts as found.
+ *
+ * For each survivor, add the invariant or the model's step that finds its kind; a test for one line is the last resort.
+ * The trial does not use Stryker, which cannot draw a sample, and which rewrites the source text that the planted bugs
+ * of the models and the simulator patch.
  */
 import { globSync, readFileSync } from 'node:fs'
 import { posix } from 'node:path'

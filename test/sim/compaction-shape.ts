@@ -1,5 +1,8 @@
 /**
  * The shape and the faults of a seed with a compacted topic. That topic takes the place of the seed's other features.
+ *
+ * With `--compaction`, producers write hot keys and delete cold ones, while cleaners run late, copies stall, and
+ * replicas move or lose their log. The invariants use the original committed log as their reference.
  */
 import type { Battlefield } from './faults/fault-kind.ts'
 import type { GroupView } from './group-view.ts'

@@ -1,6 +1,9 @@
 /**
  * A short shape in which every seed has schedules, conditions and flows, on three brokers whose leaders change often.
  * Everything else is left out or slowed down, so that thousands of seeds take minutes.
+ *
+ * With `--workflows`, three synced brokers use all of those features at once, through four or five faults in 2.5 s, and
+ * with different zone tables.
  */
 import { compactedShapeOf } from './compaction-shape.ts'
 import { faultKindOf } from './nemesis.ts'

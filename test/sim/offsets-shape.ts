@@ -1,6 +1,10 @@
 /**
- * A short shape for the offsets that clients see. Its partitions are mostly idle, because a new message conceals a
- * wrong end offset, while elections, moves, deletions and delayed messages add hidden batches to them.
+ * With `--offsets`, one or three brokers serve a topic that gets few messages and then none, because a new message
+ * would conceal a wrong end offset. For 6 s, elections, moves, DeleteRecords, delayed messages and compaction add
+ * hidden batches to it, while transactions overlap, retention empties logs and brokers restart. Consumers of both
+ * isolation levels wait at the end, seek back and read from followers. Finally they must reach the end, and everything
+ * is deleted twice. Most seeds shrink the index of hidden runs so that it is pruned, and some begin at level 13 and
+ * upgrade.
  */
 import { featureRange, visibleOffsetsLevel } from '../../src/base/versions.ts'
 import { type FaultKind, faultKindOf } from './nemesis.ts'

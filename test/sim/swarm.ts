@@ -1,4 +1,25 @@
-/** What a seed's world is like: every seed draws another shape, so that no combination stays untried. */
+/**
+ * What a seed's world is like: every seed draws another shape, so that no combination stays untried.
+ *
+ * Clients work through 6 to 12 faults in 12 s, or 45 s in one seed of twenty. Then every partition must accept a write
+ * within 15 s, and a final read is checked. One seed in ten continues with an idle week, an upgrade and a clock step.
+ *
+ * Groups, delayed messages, transactions, jobs, workflows and corner cases such as 1 KiB segments each appear in up to
+ * a fifth of the seeds. The faults (`test/sim/faults`) are:
+ *
+ * - **Processes:** kill, clean stop, reboot, pause, and power loss of one or all brokers, which tears unsynced writes.
+ * - **Disks:** failed syncs and I/O, stalled, slow and full disks, and a lost partition folder. During a burst of write
+ *   errors, the page cache keeps showing pages that the disk lacks, until they are evicted or the machine reboots.
+ * - **Clocks:** drift of up to 10% and jumps of up to an hour.
+ * - **Networks:** cuts in one or both directions, latency, loss, duplicates and reordering, and a broker that is 250 ms
+ *   away.
+ *
+ * In scripts and in half of the seeds, false alarms do not extend the links' timeout, so that short faults keep
+ * deposing leaders.
+ *
+ * With `interval` and `os`, unsynced data is lost at most once per run, as RingMQ guarantees no more. Likewise, at most
+ * one partition folder is lost, and only with three or more replicas.
+ */
 import type { BrokerConfig } from '../../src/config/config.ts'
 import { internalTopicsLevel, jobsTopic, transactionsTopic } from '../../src/domain/internal-topics.ts'
 import { pendingLevel } from '../../src/domain/pending-level.ts'

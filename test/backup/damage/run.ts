@@ -7,6 +7,25 @@
  *   --only PATTERN          runs the cases whose line matches, such as "full 212 " or "repair.*orders"
  *   --release-writes        version 0.3 writes the store and the folders
  *   --release-recovers      version 0.3 also repairs, salvages and restores, which shows its faults
+ *
+ * The trial in `test/backup/damage` has three simulated brokers leave three backups and two survivors behind, with
+ * transactions, compacted topics, delayed messages and jobs. Its four *scenes* differ in how the backups share their
+ * chunks, how the survivors end, and whether the cluster was rolled back. Each file is removed, has a bit changed and
+ * is truncated in turn, and then random pairs are. After a repair or a salvage, a simulated broker restores the result,
+ * and a client reads its committed messages, its jobs and a group's offset.
+ *
+ * A model that shares no code with the product finds the batches that are still intact, and demands the following:
+ *
+ * - Every committed message among them returns at its offset. The exceptions are a filler that is unproven or compacted
+ *   differently, and a transaction whose outcome is lost. A shorter copy may be chosen only if it has at least as many
+ *   offsets.
+ * - The manifest lists every other committed message as lost.
+ * - No aborted or undone message appears. A deleted key or a finished job returns only if its deletion is listed as
+ *   lost.
+ * - No object that was in the store has changed.
+ *
+ * The model does not demand batches that only a journal still has, and the trial does not damage a salvage's own
+ * uploads.
  */
 import { parseArgs } from 'node:util'
 import { seededRandom } from '../../../src/base/prng.ts'

@@ -4,6 +4,28 @@
  *
  *   --trial A,B   only these trials: cluster, kafka-3, zookeeper, streams, streams-protocol, spark
  *   --runs N      imports before the final one, in the first two trials; default 10
+ *
+ * The import uses a login that may only read. The trial restores the final import into three brokers, and runs `backup
+ * compare`. Kafka's own Java client then reads both clusters, and must find the same topic ids, bounds, group offsets,
+ * lag, ACLs and quotas. Every committed message must have the same offset, key, value, headers and time; in a compacted
+ * topic, this holds for each key's last message. A topic setting must be equal or named in a warning, unless it is a
+ * default of Kafka 3 that RingMQ does not know.
+ *
+ * - **`cluster`:** Java clients use plain, compacted and transactional topics on three brokers during ten imports. The
+ *   import is killed four times, and each broker once. Between runs, records are deleted and a topic is recreated. Nine
+ *   logins that each lack a right are refused, and so is `--final` beside a writer, a group member or an open
+ *   transaction. The clients continue on RingMQ without a reset.
+ * - **`kafka-3`:** One broker of Kafka 3.9 gets the same load and kills. Two of those logins and the writer are
+ *   refused.
+ * - **`zookeeper`:** Kafka 3.9 with ZooKeeper writes the message formats 0 and 1, and is then upgraded. Each format is
+ *   refused, and the move succeeds once the old messages are deleted.
+ * - **`streams`, `streams-protocol`:** Kafka Streams counts words exactly once, and moves with unread input. The second
+ *   trial uses `group.protocol=streams` on Kafka. Streams restores nothing while it has its state folder. Every count
+ *   is exact, also after that folder is deleted.
+ * - **`spark`:** A structured query moves with its checkpoint and unread input. It copies every message once.
+ *
+ * Kafka has one controller, and the load is a few megabytes. CI moves one broker of the current Kafka to one of RingMQ,
+ * with one killed import and two refusals.
  */
 import { join } from 'node:path'
 import { parseArgs } from 'node:util'

@@ -2,6 +2,25 @@
  * Backs up three secured brokers under load and faults, and restores every backup into a new cluster. The checks use
  * only what the clients were told, and never read the backup or the source's files. The source stops before the first
  * restore, so that its load neither slows the restores down nor makes the later backups large.
+ *
+ * The backups run through the command line and as a user who has only the role `backup`. The first tenth of the backups
+ * meet no fault, and no request may fail during them, even in kafkajs with its retries turned off. If an unplanned
+ * election coincides with such a failure, the trial reports that and repeats the backup, at most twice in a run. During
+ * the later backups, it kills brokers, moves partitions or kills the backup itself.
+ *
+ * Every backup is then restored into a new cluster of one to four brokers, some of which are killed while they restore.
+ * Each client works in numbered steps. The restored cluster must contain all steps that were acknowledged before the
+ * backup began, and none that began after it ended. The trial also checks the following:
+ *
+ * - **transactions:** Each is in all three of its partitions and in its group's offset, or nowhere.
+ * - **committed offsets and finished jobs:** The output that was written before them is there.
+ * - **compacted topics:** The table equals one that the client had written during the backup, even after tombstones
+ *   were purged.
+ * - **delayed messages:** Each arrives once or still waits. Those that wait below the log start still have their
+ *   bodies.
+ * - **jobs, flows and schedules:** A beanstalkd client gets the unfinished jobs, flows finish with their results, and
+ *   schedules run on.
+ * - **users and ACLs:** All are listed. The newest user can log in, and can use its own topic but not another.
  */
 import assert from 'node:assert/strict'
 import { join } from 'node:path'

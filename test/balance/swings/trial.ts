@@ -1,7 +1,23 @@
 /**
- * Three brokers serve replicated partitions under a steady load from Java clients, while the replicas move between
- * threads. In every other swing their appends are expensive, so that the balancers spread them, and then pack them again.
- * With `forced`, appends are never expensive, and all replicas are made to move once in each swing.
+ * Three brokers with three threads each hold 100 synced, replicated partitions. A Java producer sends them 100 messages
+ * a second, and a Java consumer reads those. In every other minute, a preloaded module makes appends so expensive that
+ * each broker has work for 1.2 threads. The thread then blocks for 2 ms in each turn, and the broker sees idle cores,
+ * so the trial needs no free core. It uses about half of one. Work that a thread cannot serve is forgotten, because a
+ * backlog would hide the pauses of moves. With `--forced`, nothing is slowed down, and the supervisor is made to move
+ * every replica in each swing.
+ *
+ * - **messages:** No send fails, and no message is lost, doubled or out of order.
+ * - **leaders:** No election begins, and no partition changes its leader or term.
+ * - **lateness:** Within two seconds of a move, no message arrives more than 300 ms after it was due. The other seconds
+ *   are reported beside these, and show what the machine's other work adds.
+ * - **moves:** Replicas spread and pack. No swing in the last third of the run has more than 1.2 times the most moves
+ *   in the first.
+ * - **memory:** After a calm swing, the brokers hold at most 1.1 times as much in the last third as in the first.
+ *
+ * A thread that waits for a core counts as busy, so brokers on an overloaded machine do not pack, and their messages
+ * are late anyway.
+ *
+ * The nightly tier runs a short round with forced moves beside a broker of the last release, and does not judge times.
  */
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'

@@ -1,6 +1,8 @@
 /**
  * Third-party clients with the consumer protocol of KIP-848, each in its own group, on three brokers with TLS and ACLs.
  * Under load, the groups move from the classic protocol, are redeployed while brokers are killed, and move back.
+ *
+ * No partition may have two owners, and no record may be lost.
  */
 import { setTimeout as sleep } from 'node:timers/promises'
 import { hasNoLag } from '../../ecosystem/offsets.ts'

@@ -12,6 +12,11 @@
  *   --slow-ms N    how long all disks are slow; default 60000
  *   --threads N    threads of each broker; default 1
  *   --root FOLDER  runs the brokers of another checkout
+ *
+ * One of three brokers has a stalled or slow disk, is frozen, or has a cut or flapping link, without end and in each
+ * role. The SDK, Java, librdkafka and franz-go work with their default timeouts. In a last case, all disks are slow.
+ * Work resumes within 15 s, plus a third-party client's request timeout. Nothing is lost, leaders come to rest, and an
+ * alert names the broker. Equally slow disks move no leader.
  */
 import { parseArgs } from 'node:util'
 import { choices, wholeNumber } from '../groups/steps.ts'

@@ -1,4 +1,15 @@
-/** Third-party share consumers and Kafka's tools, on three brokers with two threads each. */
+/**
+ * Third-party share consumers and Kafka's tools, on three brokers with two threads each.
+ *
+ * - `kills`: 50 Java consumers work on 10,000 keys through 50 kills of brokers and consumers. Each key is finished in
+ *   order, and has one worker at a time.
+ * - `parking`: Java and franz-go read 15,000 records behind 300 failing keys, and the leader is killed twice. Other
+ *   keys pass the backlog, and no record is lost or reordered.
+ * - `slow-polls,locks`: Java and franz-go read from three leaders, with polls of 0.7 of the lock. Others renew, accept
+ *   late or are killed. No record is reordered or held twice, and only a killed consumer's record repeats.
+ * - `restarts`: Java consumers with polls of 0.9 s work through six graceful restarts of brokers. Similar parts use
+ *   franz-go and the SDK. No key waits more than 10 s, and no record repeats.
+ */
 import { Rig } from '../../ecosystem/rig.ts'
 import { type ClientName, clientNames, Host } from '../groups/host.ts'
 import { acknowledges, renews } from './acknowledgements.ts'

@@ -3,6 +3,10 @@
  * variants.
  *
  * `npm run trial upgrade -- [--from 2ec2ec71|be458845|0727fdaa] [--rounds 0,1,2,3] [--short]`
+ *
+ * It upgrades three brokers of the last release under 24 groups of six clients, which must neither skip nor repeat a
+ * message. With `--from 0727fdaa`, as in CI, end offsets fall too. The trial reports, but allows, a repeat by a member
+ * that had to rejoin its group before it could commit, which happens on an overloaded machine.
  */
 import { parseArgs } from 'node:util'
 import t from 'tap'

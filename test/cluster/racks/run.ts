@@ -4,6 +4,8 @@
  * create a topic, write to all partitions, put a job, and read every acknowledged message in a new group.
  *
  * `npm run trial racks -- [--seed N] [--rounds N]`
+ *
+ * CI runs one simulated round, and `npm run sim -- --scenario racks-rebalanced --seed 1 --count 50` runs more.
  */
 import assert from 'node:assert/strict'
 import { mkdtemp, rm } from 'node:fs/promises'

@@ -4,6 +4,40 @@
  * `npm run trial disks -- [--losses 100] [--bursts 100] [--full 10] [--modes always,os] [--disks 2] [--seed S]
  * [--moves N] [--root DIR]`. The counts are for each mode, and `--disks` is how many disks of each mode are tried at
  * once. Under `always`, `--moves` of the power losses fall into moves between threads, by default half of them.
+ *
+ * The trial in `test/disk/trial` runs one broker with five partitions on ext4 over a loop device. The integration tests
+ * run each fault once under each flush mode, if the machine allows it. Under `always`, half of the trial's rounds flood
+ * 32 partitions instead, so that the faults meet large journal records and grown files.
+ *
+ * - **power loss:** The kernel writes back random parts of the newest segments. With requests in flight, the broker is
+ *   then killed and ext4 is shut down without a flush. Under `always`, the loss counts only if a journal was in use.
+ * - **burst of write errors:** The device's image is sparse, and its tmpfs has no space left, as with a full thin
+ *   volume. The burst ends up to 1.5 s after the first failed write or sync. After a quarter of the bursts, the kernel
+ *   is told to evict the pages that it failed to write.
+ * - **full disk:** Another file takes all free space, until the broker rejects writes.
+ *
+ * A burst or a full disk is followed by a power loss, a kill, a kill and a remount, or a stop and a remount. In a
+ * quarter of the rounds that happens while the disk still fails. In the others, all partitions must first accept writes
+ * again and serve every acknowledged record, without a restart. After each start, the trial reads all records and
+ * checks:
+ *
+ * - **The mode's promise.** Under `always`, after a mere kill, and after a stop with exit code 0, nothing is lost.
+ *   Otherwise `interval` keeps what is older than its interval, and `os` keeps the closed segments; both get 4 s for
+ *   the sync. Only a tail may be lost, and no record is repeated or invented. After a burst, these two modes may also
+ *   lose unsynced records whose pages the kernel has evicted, if the broker logs that loss.
+ * - **Failures are logged.** A module that is preloaded into the broker notes each write and sync that the kernel
+ *   fails. Each needs an error line with its path, except in the last moment before a kill.
+ * - **Losses are logged.** The trial reads the segments before the broker does. If a later segment or a later whole
+ *   batch proves that records are missing, an error line must give their offsets.
+ *
+ * Under `always`, half of the power losses fall into moves between threads. The supervisor is made to move three of
+ * twelve partitions at a time, with writes in between, so that some have joined the journal of their new thread. A loss
+ * counts only if a move had begun and not ended, and the logs' tickets name journals of both threads. Half of these
+ * rounds have three replicas, of which two run and lose their power together. The third then takes the place of one of
+ * them, so the other must have every acknowledged record on its own disk. Such a round takes twice the usual CPU.
+ *
+ * The loop device has no volatile cache of its own, and writes to ext4's journal never fail. A round takes about 2 s of
+ * CPU, and the full count needs about 530 rounds.
  */
 import { writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'

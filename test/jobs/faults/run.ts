@@ -2,6 +2,11 @@
  * Runs the storages' tests with MySQL 8 in place of MariaDB, and then the faults of MySQL 8 and Redis Cluster at length.
  *
  *   --rounds N   how often each fault happens; 10 by default
+ *
+ * The conformance tests run on MariaDB, on Redis and on a Redis Cluster of three nodes. `test/jobs/faults` makes every
+ * kind of call while MySQL 8.4 is restarted and killed, and while the slots of a Redis Cluster with three replicas
+ * migrate and its primaries hand over, die and freeze. No call may fail, and no job may be lost or run twice. CI runs
+ * one round of each.
  */
 import { spawnSync } from 'node:child_process'
 import { parseArgs } from 'node:util'

@@ -1,6 +1,6 @@
 /**
  * `npm run trial job-model`: runs random concurrent programs against each storage of the job library, and compares what
- * they see with one model. docs/internals/testing.md describes the method.
+ * they see with one model.
  *
  *   --storage NAMES    some of memory, sqlite, redis, mysql and brokers, with commas
  *   --seed N           the seed of the first program, which fixes its choices but not its timing
@@ -9,6 +9,47 @@
  *   --commit REV       the library and the brokers of an earlier commit
  *   --without REGEXP   leaves out the actions of program.ts with such names, to narrow a failure down
  *   --failures N       stops a storage's run after this many failures
+ *
+ * The model (`test/jobs/model/model.ts`) follows the contract in `src/jobs/storage`, and shares no code with the
+ * library. The full run takes about 11 minutes of CPU time, and CI runs a sample.
+ *
+ * A program has four concurrent clients on three queues, or on one in memory. Three clients put, debounce, reserve,
+ * finish, kick, delete and cancel jobs and flows, run tasks, wait for results, pause topics, set limits and control
+ * schedules. The fourth only polls, as a dashboard does. Afterwards one client ends all remaining jobs and reads every
+ * status, and every wait must return.
+ *
+ * Some jobs have fairness keys, and some a TTR of 60 ms, which their workers overrun. Some claims reach their worker
+ * only after that TTR, as in a frozen process, and some tasks stop with a claim in flight. The model checks that no
+ * reservation expires early, that no lost job starts, and that a job which is given back uses no attempt, crash or
+ * rate. Redis and MariaDB have no keys or limits.
+ *
+ * A TCP proxy delays requests, loses requests and responses, and closes connections. For every tenth seed, the storage
+ * is full at times:
+ *
+ * - **memory, SQLite:** a small `bytesMax`, which other jobs take up
+ * - **Redis:** `maxmemory`, which is set close to the memory in use
+ * - **MariaDB:** a tablespace that cannot grow
+ * - **brokers:** their file system. Mounting it needs root; otherwise the run says so, and continues without this fault
+ *
+ * The checker searches for an order of the calls that respects their beginnings and ends, and in which the model
+ * returns what each client has seen. A call that has failed with `UNAVAILABLE` may take effect once and wholly, and one
+ * that was refused with `QUEUE_FULL` not at all. Where a storage needs more freedom, such as to cancel a flow in
+ * several steps, `sites.ts` quotes the sentence of the contract that gives it.
+ *
+ * A failure prints the first call that no order explains, the calls up to it, the model's state and a command to replay
+ * the program. In this line, client 3 on queue 2 made a call that lasted from event 24 to event 29:
+ *
+ * ```text
+ * 24-29 q2/c3 children #3 -> [], but the model has [{id:1,state:pending},{id:2,state:done,result:r10}]
+ * ```
+ *
+ * A seed fixes a program's choices but not its timing, so the replay repeats the program. `--without 'Schedule|cancel'`
+ * leaves actions out, and `--commit be458845` tests a release with the calls that it has.
+ *
+ * The programs let no `keep`, `keepFailed` or period of a rate expire, use no progress, reserve from one topic at a
+ * time, and kill no server. Keys with equally many reservations may go in any order. The programs check the order of
+ * claims on brokers only while no other change is in flight, and in MariaDB not at all. The conformance tests and the
+ * cluster's fault tests cover these.
  */
 import { parseArgs } from 'node:util'
 import { checkOut } from '../../../bench/earlier-commit.ts'

@@ -1,6 +1,19 @@
 /**
  * The full trials of the codecs: `npm run trial codecs -- [--schemas N] [--damaged N] [--values N] [FOLDER…]`.
  * Each folder adds .proto files to the comparison with protoc, which encodes `--values` messages for each file.
+ *
+ * `npm run trial codecs` has three parts, and CI runs a short round of each:
+ *
+ * - avsc encodes values of 10,000 random Avro schemas. RingMQ must print each value, and turn that JSON into the same
+ *   bytes.
+ * - protoc compiles `.proto` files, and encodes random messages. RingMQ must derive the same types from the text and
+ *   from the descriptor, and reproduce the bytes. The JSON parser of @bufbuild/protobuf checks the meaning of what it
+ *   printed. Folders after `--` add files. The trial expects protoc in `.peers/protoc`, where `.ci/run programs`
+ *   installs it.
+ * - 100,000 damaged messages of each format are decoded in a small heap. Each must give a short reason, or JSON that
+ *   can be sent again.
+ *
+ * Another test drives the codecs to their bounds under `--disallow-code-generation-from-strings`.
  */
 import { resolve } from 'node:path'
 import { parseArgs } from 'node:util'

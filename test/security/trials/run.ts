@@ -5,6 +5,18 @@
  * [--seed S] [--connections 1000] [--seconds 60] [--only PATTERN] [--root CHECKOUT] [--short]`
  *
  * The last two apply to `large-requests`: they select requests by their titles, and the checkout whose broker runs.
+ *
+ * - **`upgrade`:** A cluster of 50de253 under load goes through `migrate` to `on`, and rotates its certificate and
+ *   secret. No message or job is lost or repeated.
+ * - **`certificates`:** Three brokers replace a CA from `openssl` while Java, librdkafka and the SDK work. No call
+ *   fails, and revoked certificates are refused.
+ * - **`fuzz`:** Two million mutated inputs reach all ports. The broker neither crashes nor allows an unauthorized
+ *   change, and responds or closes the connection within 20 s. Its peak RSS grows by at most 10% in the second half.
+ * - **`secrets`:** Planted secrets are used rightly and wrongly. None appears in any output or file.
+ * - **`flood`:** 1,000 connections never log in. Clients see no election or error.
+ * - **`large-requests`:** Every API gets its largest lists and longest names, derived from its definition, and
+ *   compressed batches that grow. The broker sees 512 MiB. No thread ends, and memory and stalls stay within the threat
+ *   model.
  */
 import { parseArgs } from 'node:util'
 import t, { type Test } from 'tap'

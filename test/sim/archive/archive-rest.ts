@@ -1,6 +1,8 @@
 /**
  * ArchiveComesToRest: after the faults and the last write, all messages are uploaded, files, rows and objects obey their
  * limits, and neither the store nor the logs get anything more.
+ *
+ * An object may remain if a listing has omitted it, or if it arrived after the start had passed it.
  */
 import { sizeOf } from '../../../src/backup/objects.ts'
 import { endInName } from '../../../src/domain/archive.ts'

@@ -1,4 +1,18 @@
-/** A short shape with a tiered topic. Its transactions and its share group are those of the groups' shape. */
+/**
+ * A short shape with a tiered topic. Its transactions and its share group are those of the groups' shape.
+ *
+ * With `--archive`, one or three brokers run the real archive service on a simulated store, with chunks of at most 1 KB
+ * and a cache for two of them. The store goes down, hangs, refuses or drops writes, changes bytes, and hides objects.
+ * The brokers meet power losses in every flush mode, full disks and wrong clocks. Replicas move between brokers and
+ * threads, lose their folder, or get a new broker.
+ *
+ * For 6 s, clients write plain, transactional and delayed messages, rewind at both isolation levels, and search by
+ * time. A share group begins in the archive. An operator enables tiering late, pauses and disables it, deletes records,
+ * and recreates a topic. The soak counts the uploads, local deletions, cold reads, expired rows and removed objects.
+ *
+ * `ColdEqualsLocal` and the other invariants of responses judge the reads. The scenarios in
+ * `test/sim/scenarios/archive.ts` replay faults that were reported against other brokers.
+ */
 import type { StoreWeather } from '../backups/faulty-store.ts'
 import { storeFaultNames } from '../faults/store-faults.ts'
 import { amidMoves } from '../faults/thread-faults.ts'

@@ -1,4 +1,21 @@
-/** A short shape in which backups are made during faults, and one of them is restored into a new cluster. */
+/**
+ * With `--backups`, the product's backup code copies one, three or four brokers for 3 to 5 s, during three faults and,
+ * in half of the seeds, moves of replicas. Runs extend earlier backups, overlap, prune, stand still between the steps
+ * of a cut, and are killed. Requests to the store fail, hang, repeat or take effect late. The store's clock advances by
+ * a day between rounds of runs, so that pruning removes chunks.
+ *
+ * The load makes a bad cut visible. Each transaction writes to two partitions and commits an offset, and other clients
+ * write a message before they commit an offset or delete a job. Each seed adds one of compaction, delayed messages with
+ * retention, DeleteRecords, consumer groups and workflows.
+ *
+ * Every backup is compared with the committed logs when its manifest arrives. One of them is then restored into a
+ * cluster of another size, whose founders crash while they write, or name different backups at first. A fifth of the
+ * seeds restore a salvage of all disks, or of at most half of them, instead. The new cluster inherits the original logs
+ * up to the cut as its history, so the invariants of logs and responses apply to it too.
+ *
+ * A salvage that lacks some disks need not keep transactions whole or progress behind data. The soak ends with counts
+ * of backups, repeated cuts, crashes and checked items, which show what its seeds have reached.
+ */
 import type { RandomSource } from '../../../src/base/prng.ts'
 import { compactedShapeOf } from '../compaction-shape.ts'
 import { faultKindOf } from '../nemesis.ts'

@@ -1,7 +1,8 @@
 /**
  * Sends delayed messages to a partition that also has transactions.
  *
- * BodyThere: a restored cluster has delivered, or still delivers, each one that was acknowledged before the cut.
+ * BodyThere: a restored cluster has delivered, or still delivers, each delayed message that was acknowledged
+ * before the cut.
  */
 import type { Connect, Pipeline, RestoredCluster } from './pipeline.ts'
 

@@ -1,7 +1,7 @@
 /**
  * An ordered share group in which one key gets records much faster than it finishes them, so that it is parked.
  *
- * NothingSkipped: the restored group gets that key's records in order, from the first one that was never accepted or
+ * NothingSkipped: the restored group gets a parked key's records in order, from the first one that was never accepted or
  * from an earlier one.
  */
 import { produce } from '../../../src/protocol/apis/produce.ts'

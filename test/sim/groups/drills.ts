@@ -1,6 +1,13 @@
 /**
  * Sequences of requests and faults that chance seldom produces. The judges of every run watch them, so they check
  * only what holds without other faults. Their topic has one partition.
+ *
+ * KeysWaitBriefly: in a scenario with graceful restarts of the leader, no key waits more than 2 s for its next
+ * delivery.
+ *
+ * LateAcceptCounts: without faults, an acceptance succeeds after its lock has expired.
+ *
+ * HandoverDrains: without faults, an acceptance succeeds during a planned change of leader.
  */
 import { ErrorCode } from '../../../src/domain/error-code.ts'
 import { AcknowledgeType } from '../../../src/protocol/group-fields.ts'

@@ -1,4 +1,28 @@
-/** A short shape with a consumer group of the KIP-848 protocol, a share group, or both. */
+/**
+ * With `--groups`, one or three brokers serve a consumer group, a share group or both, through four to six faults in 5
+ * to 8 s. The faults hit the coordinator and the partition's leader. One kind loses only Raft messages, so that a
+ * deposed leader still reaches the coordinator.
+ *
+ * Members join, leave, die and lose responses, and their requests arrive late. Those of the consumer group revoke
+ * slowly, commit with old epochs, and change to the classic protocol and back. Half of those groups are mixed, with
+ * eager and cooperative classic members. Share consumers fail, renew or outlast their locks, and acknowledge with their
+ * next fetch or on a second connection. Seeds add compaction, transactions, delayed messages, DeleteRecords, retention,
+ * a new partition, a reset, changes of order, an operator's skips, or a power loss that takes accepted records.
+ *
+ * Most seeds send bursts of one key into a window of 6 to 24 rows, so that keys are parked. Up to three *broken* keys
+ * keep failing after the faults, until all other keys are finished. The soak counts what happened to parked keys, and a
+ * third of the seeds of `--backups` restore a group that parks one.
+ *
+ * The files in `test/sim/groups` judge only what the clients send and receive, and compare it with the committed log.
+ *
+ * A consumer *holds* a record until it acknowledges it, or until its lock, counted from its request, may have ended. An
+ * acknowledgement names no attempt, so a consumer does not hold a redelivered record while its earlier acknowledgement
+ * may still arrive. In an ordered group, that excuse applies only after a new session, a second acknowledgement or two
+ * lock times.
+ *
+ * `drills.ts` scripts the sequences that chance seldom produces, such as the compaction of a locked record. The shape
+ * has one topic, and no compression, ACLs, quotas or offsets in transactions.
+ */
 import type { shareLimits } from '../../../src/actors/partition/share/limits.ts'
 import { faultKindOf } from '../nemesis.ts'
 import { shapeOfScenario } from '../scenarios/scenario.ts'

@@ -1,4 +1,13 @@
-/** A share group's consumers, which come and go, and its operator. */
+/**
+ * A share group's consumers, which come and go, and its operator.
+ *
+ * HealthyKeysProgress: within 40 s of the last fault, all keys but the broken ones are finished. A group with a small
+ * window must always have been ordered, and a lowered cache adds the time of its slow reads.
+ *
+ * LagCoversBacklog: once the healthy keys are finished, the saved lag includes all records of the broken keys.
+ *
+ * Progress: within 40 s of the last failure, the share group finishes all records and has no lag.
+ */
 import { shareLimits } from '../../../src/actors/partition/share/limits.ts'
 import { alterShareGroupOffsets } from '../../../src/protocol/apis/alter-share-group-offsets.ts'
 import { deleteShareGroupOffsets } from '../../../src/protocol/apis/delete-share-group-offsets.ts'

@@ -2,7 +2,8 @@
  * Writes to many sleeping partitions at once, on brokers whose Raft messages cost time. A few partitions with dear
  * messages stand for thousands with cheap ones.
  *
- * ElectionsEnd: the writes succeed, and all partitions fall asleep again. Without a fault, hardly any has an election.
+ * ElectionsEnd: in the scenarios `burst` and `burst-and-kill`, where Raft messages cost time, writes to all partitions
+ * succeed, and all fall asleep again. Without a fault, hardly any has an election.
  */
 import { ErrorCode } from '../../../src/domain/error-code.ts'
 import { produce } from '../../../src/protocol/apis/produce.ts'

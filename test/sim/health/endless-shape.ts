@@ -1,4 +1,37 @@
-/** The shape in which a few ordinary faults are followed by some that never end. */
+/**
+ * A simulator that heals every fault cannot see a broker that stays half alive. With `--endless`, three or five brokers
+ * first go through a few ordinary faults. The run then chooses a *core* that holds a majority of every Raft group, and
+ * gives each other broker a fault for good:
+ *
+ * - **Disks** hang, take 5 s for a sync, stall twice a minute, fail all writes, or are full. A full disk either loses
+ *   all space that its broker frees, or keeps it.
+ * - **Processes** are dead or frozen, or are killed or paused again and again.
+ * - **Links** are cut in one or both directions, to one peer or to all, or they flap. One bulk connection, or every
+ *   one, loses its frames while beats still arrive. A *far* broker's links have a round trip of 250 ms.
+ *
+ * The usual clients and checks continue under these faults. In addition, *errands* repeat each kind of work up to its
+ * visible result: a send and its delivery, a commit, a transaction, a delayed message and a job. One creates a topic.
+ * Like Kafka's clients, all of them keep asking one broker for metadata until its connection ends or it omits itself.
+ * The files in `test/sim/health` watch the cluster for 45 s, or 150 s in one seed of ten.
+ *
+ * The shape syncs every write. Its endless faults begin only when no replica has amnesia. A fifth of its seeds have
+ * wrong clocks, and a fifth have moves; `--clocks` and `--moves` run only those.
+ *
+ * With `--clocks`, the wall clocks of a minority are a month ahead or behind: from the cluster's founding, from a
+ * restart or by a jump, for a minute or without end. In one seed of seven, all clocks jump together. Two seeds of three
+ * add brief faults of any broker at that moment. The errands continue, unless all clocks are wrong. A client keeps
+ * storing things whose time has not come, on one or three replicas, and judges them by the true time for 70 s.
+ *
+ * No run outlasts the wait of deletions after a jump. Tombstones, deduplication and schedules are not judged here.
+ *
+ * With `--moves`, operators move partitions to one, two or three brokers, plan and cancel rebalances, cancel moves, and
+ * drain and undo, while one broker has an endless fault. They move the partitions that the errands use, so `CoreServes`
+ * requires that no move stops a working partition. A target may depend on the faulty broker once the cluster can know
+ * of the fault, and never if the fault pauses. A new topic with one replica must avoid that broker too.
+ *
+ * Other seeds start 4 or 101 moves to the faulty broker, replace a second broker by one with an empty disk, and may
+ * drain a third.
+ */
 import type { RandomSource } from '../../../src/base/prng.ts'
 import { groupShapeOf } from '../groups/group-shape.ts'
 import { faultKindOf } from '../nemesis.ts'

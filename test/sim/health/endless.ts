@@ -1,9 +1,11 @@
 /**
  * Chooses a healthy core that holds a majority of every Raft group, and gives the other brokers faults that never end.
  *
- * CoreServes: from then on, every errand ends within 15 s and one request timeout.
+ * CoreServes: once the endless faults have begun, every errand ends within 15 s and one request timeout.
  * ClaimWithdrawn: after that time, no broker names itself as the leader of a term that had ended by then.
  * LeadersRest: after that time, no group changes its leader twice. One change may bring back a preferred leader.
+ * Moves of replicas are exempt, a killed leader may succeed itself, and a disk that regains space may be trusted and
+ * fill again once a minute.
  * NoFalseClockAlert: no broker raises an alert about clocks while all are right.
  */
 import { metadata } from '../../../src/protocol/apis/metadata.ts'

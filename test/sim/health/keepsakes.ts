@@ -1,7 +1,8 @@
 /**
  * Stores things whose time has not come, before and while clocks are wrong, and judges them by the true time.
  *
- * NothingExpiresEarly: every message, committed offset and job result stays. All of them are kept for days.
+ * NothingExpiresEarly: under wrong clocks, every message, committed offset and job result stays.
+ * All of them are kept for days.
  * ReplicasKeepAll: no replica removes such a message, so an in-sync replica holds all that its leader does.
  * NothingComesEarly: no delayed message or job is delivered before it is due.
  * DueComes: each one that was due 20 s ago has been delivered.

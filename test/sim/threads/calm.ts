@@ -1,4 +1,13 @@
-/** In a run without faults, nobody may notice the moves between threads, except as a short delay. */
+/**
+ * In a run without faults, nobody may notice the moves between threads, except as a short delay.
+ *
+ * MovesKeepTerms: while partitions move between threads without faults, no Raft group begins a new term.
+ *
+ * MovesFailNothing: the leaders of the main topic answer every request, and none with an error that says they cannot
+ * serve.
+ *
+ * MovesDelayLittle: a waiting consumer, with or without a fetch session, has each message within 300 ms of its commit.
+ */
 import { ErrorCode } from '../../../src/domain/error-code.ts'
 import { fetch } from '../../../src/protocol/apis/fetch.ts'
 import { splitBatches } from '../../log/kit.ts'

@@ -1,4 +1,19 @@
-/** A short shape in which partitions move between the threads of their brokers, during another shape's work. */
+/**
+ * With `--threads`, a broker draws one to three threads at each start. The product's supervisor places and moves the
+ * actors, and each thread has its own actor system, journal, links and rings. Every wake-up and every call between
+ * threads is an event with a random delay. Connections land on any thread.
+ *
+ * A seed takes its clients and faults from a shortened general shape, or from `--journal`, `--offsets`, `--groups`,
+ * `--workflows`, `--backups` or `--compaction`. Several times a second, partitions for which `canMove` holds change
+ * their thread: one, many of a broker, or all replicas of a group. Half of the faults begin within 100 ms after their
+ * broker has begun to move all its partitions. In half of the seeds, partitions also crash around their moves. All
+ * other invariants apply, and every move must end. A leader may keep its term only if its log still has all its
+ * entries, and a replica must keep its vote.
+ *
+ * Three seeds in twenty have no faults, and nobody may notice their moves.
+ *
+ * The mutants of these moves drop a journal's tail, a vote, a watch or the role.
+ */
 import { backupShapeOf } from '../backups/backup-shape.ts'
 import { compactedShapeOf } from '../compaction-shape.ts'
 import { denseShapeOf } from '../dense-shape.ts'

@@ -2,6 +2,20 @@
  * Runs all kinds of work together on a broker with many threads and partitions. A small machine cannot show the speed of
  * many threads, but it shows their results, their memory and where the work lands.
  * All rounds share one data folder, and each starts the broker anew.
+ *
+ * The trial in `test/threads/trial` compiles a checkout's broker and SDK, and runs them with 256 partitions and fixed
+ * caches. Producers of the SDK and kafkajs, transactions, delayed messages, a consumer group and jobs all run at once.
+ * Each round ends with a kill or a stop while messages and jobs wait, and the next continues with the same data.
+ *
+ * - **results:** No message or job is lost, doubled, damaged or early. Messages keep their order, and aborted ones stay
+ *   hidden. A second group reads them after the restart.
+ * - **shares:** Each thread has between half and twice the mean of partitions and of appended records. Connections do
+ *   not gather on one thread.
+ * - **memory:** After a garbage collection on every thread, the broker keeps at most a fixed amount plus an amount for
+ *   each thread.
+ *
+ * The trial counts and does not time anything, so two cores are enough. The nightly tier runs one round on 16 threads,
+ * and then a small one with TLS on three.
  */
 import { join, resolve } from 'node:path'
 import type { Test } from 'tap'
