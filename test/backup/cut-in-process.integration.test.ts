@@ -46,7 +46,7 @@ t.test('a broker with three threads', async t => {
     })
   })
 
-  await t.test('topics that come and go', async t => {
+  await t.test('topics are created, deleted or given more partitions during a cut', async t => {
     const cutter = cutterOf(t, broker)
     const { partitions } = await cutter.source.describe()
     await deleteTopic(client, 'orders')

@@ -11,7 +11,7 @@ async function recover (history: History, damage: Damage): Promise<string> {
   return [...values, ...losses.map(({ partition, offsets }) => `${partition}@${offsets!.start}?`)].join(' ')
 }
 
-t.test('a commit that has reached only one of its partitions', async t => {
+t.test('a broker is killed between two markers of a commit, and its partitions may lag', async t => {
   const killed = (raisesEpoch: boolean, isEarlierCommitted: boolean): History => {
     const history = new History()
     history.producer(raisesEpoch).send('a', 0).end(isEarlierCommitted).send('b', 0, 1).end(true).mark([0])
