@@ -10,7 +10,7 @@ import type { Identity, ReceptionHost } from './reception.ts'
 import type { SendLimits } from './send-queue.ts'
 import type { ListenAt, Transport } from './transport.ts'
 
-export interface PeerLimits {
+interface PeerLimits {
   /** The size limit of a frame (a Raft message with its batches, or a controller message), less the length prefix. */
   readonly frameBytesMax: number
   /** The limits for unsent frames, per peer. */
