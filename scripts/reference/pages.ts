@@ -106,7 +106,7 @@ const topics: Readonly<Record<string, Topic>> = {
   jobs: {
     title: 'Job library',
     about: "A job queue inside a program: `import { JobQueue } from 'ringmq/jobs'`. " +
-      'See the [job library guide](../../guides/job-library.md).',
+      'See the [job library guide](../../guides/jobs-quick-start.md).',
     types: [
       'JobQueue',
       'JobQueueOptions',
