@@ -60,7 +60,7 @@ export const tablesByPage: Readonly<Record<string, Tables>> = {
   'CONTRIBUTING.md': { soaks: () => ['```sh', ...releaseRuns('soak'), '```'].join('\n') },
   'README.md': { figures: readmeFigures },
   'RELEASING.md': { trials: releaseTable },
-  'docs/guides/security.md': { roles: roleTable },
+  'docs/security/quick-start.md': { roles: roleTable },
   'docs/operations/upgrade.md': { levels: () => markdownTable(['level', 'adds'], Object.entries(featureLevels)) },
   'docs/reference/commands.md': { commands: commandTable, 'exit codes': exitCodeTable },
   'docs/reference/metrics.md': { metrics: metricTable },

@@ -30,7 +30,7 @@ t.test('it names only released commits', async t => {
   t.strictSame([...hashes, ...afterWord].filter(([, hash]) => !releasedCommits.includes(hash.slice(0, 7))), [])
 })
 
-const guides = pages.filter(page => page.startsWith('docs/guides/'))
+const guides = pages.filter(page => /^docs\/(guides|security)\//.test(page))
 
 t.test('guides describe only this version', async t => {
   const history =

@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import t from 'tap'
 import { blocksOf, pages, root, sectionsOf } from './pages.ts'
 
-const runbooks = pages.filter(page => page.startsWith('docs/operations/'))
+const runbooks = pages.filter(page => /^docs\/(operations|security)\//.test(page))
 const read = (path: string): string => readFileSync(join(root, path), 'utf8')
 
 /** These pages need a bucket, Kubernetes or systemd, so `followGuide` cannot run them. */

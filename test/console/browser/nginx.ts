@@ -28,7 +28,7 @@ export async function startNginx (
   { port, brokerPorts, stripsPrefix }: Proxying
 ): Promise<void> {
   const dir = await temporaryFolder(t)
-  const guide = await readFile(new URL('../../../docs/operations/console-access.md', import.meta.url), 'utf8')
+  const guide = await readFile(new URL('../../../docs/security/console.md', import.meta.url), 'utf8')
   const site = /```nginx\n(.*?)```/s.exec(guide)![1]!
     .replace(/(?<=upstream ringmq \{)[^}]*/, brokerPorts.map(one => `server 127.0.0.1:${one};`).join(' '))
     .replace(/listen \d+/, `listen 127.0.0.1:${port}`)

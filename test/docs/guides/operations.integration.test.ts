@@ -10,6 +10,7 @@ import { kafkaClasspath, kafkaTool } from '../../../bench/peers/kafka.ts'
 import { EtcdServer, withoutEtcd } from '../../discovery/kit.ts'
 import { freePorts } from '../../ports.ts'
 import { followGuide, needs, noJobsPort, ownBrokers } from './follow.ts'
+import { saveSettings } from './practice-cluster.ts'
 
 const kafkaConfigs = async (): Promise<Record<string, string>> => ({
   'kafka-configs.sh': `java ${lightJavaFlags.join(' ')} -cp '${await kafkaClasspath()}' ${kafkaTool.configs}`
@@ -18,8 +19,8 @@ const kafkaConfigs = async (): Promise<Record<string, string>> => ({
 t.setTimeout(1_200_000)
 
 t.test('the security guides', needs('openssl', 'kcat'), async t => {
-  await followGuide(t, 'docs/guides/security.md', {
-    continuedBy: ['docs/guides/secure-clients.md', 'docs/guides/rights.md', 'docs/guides/quotas.md'],
+  await followGuide(t, 'docs/security/quick-start.md', {
+    continuedBy: ['docs/security/clients.md', 'docs/security/rights.md', 'docs/guides/quotas.md'],
     broker: false,
     before: noJobsPort,
     repeat: /^node /
@@ -56,7 +57,7 @@ t.test('tiered storage', async t => {
 })
 
 t.test('a restore', needs('jq'), async t => {
-  await followGuide(t, 'docs/operations/restore.md', { ...ownBrokers, before: noJobsPort })
+  await followGuide(t, 'docs/operations/restore.md', { ...ownBrokers, before: `${noJobsPort}\n${saveSettings}` })
 })
 
 t.test('monitoring', needs('java', 'mvn'), async t => {
@@ -78,24 +79,26 @@ t.test('short benchmarks, with RingMQ in the place of Kafka', async t => {
 })
 
 t.test('certificates and secrets', needs('openssl'), async t => {
-  await followGuide(t, 'docs/operations/logins.md', { ...ownBrokers, before: noJobsPort })
-  await followGuide(t, 'docs/operations/certificates.md', {
+  await followGuide(t, 'docs/security/logins.md', { ...ownBrokers, before: noJobsPort })
+  await followGuide(t, 'docs/security/certificates.md', {
     ...ownBrokers,
     before: `${noJobsPort}; bash '${join(import.meta.dirname, 'company-certificates.sh')}'`
   })
-  await followGuide(t, 'docs/operations/security.md', {
+  const migration = 'Turning security on in a running cluster'
+  await followGuide(t, 'docs/security/brokers.md', {
     ...ownBrokers,
+    continuedBy: ['docs/security/rotation.md', 'docs/security/migrate.md'],
     before: `${noJobsPort}; export RINGMQ_PROFILE=security/profile.yaml
       ringmq security init security localhost:9092
       ringmq broker --security on --security-dir security/broker &`,
     given: {
-      'Secure a running cluster': `
+      [migration]: `
         $ kill %1; mkdir open; cd open; unset RINGMQ_PROFILE
         $ ringmq broker &
         $ ringmq produce orders paid
         …`
     },
-    outcomes: { 'Secure a running cluster': '$ ringmq consume orders --profile security/profile.yaml\npaid' }
+    outcomes: { [migration]: '$ ringmq consume orders --profile security/profile.yaml\npaid' }
   })
 })
 
@@ -111,7 +114,7 @@ t.test('a cluster that changes', needs('jq', 'java', 'mvn'), async t => {
 })
 
 t.test('a secured cluster', needs('openssl'), async t => {
-  await followGuide(t, 'docs/operations/secure-cluster.md', {
+  await followGuide(t, 'docs/security/cluster.md', {
     ...ownBrokers,
     before: noJobsPort,
     repeat: / status|send.mjs paid/
@@ -119,7 +122,8 @@ t.test('a secured cluster', needs('openssl'), async t => {
 })
 
 t.test('racks', async t => {
-  await followGuide(t, 'docs/operations/racks.md', { broker: false, before: noJobsPort, repeat: /topic create/ })
+  const before = `${noJobsPort}\n${saveSettings}`
+  await followGuide(t, 'docs/operations/racks.md', { broker: false, before, repeat: /topic create/ })
 })
 
 t.test('etcd', { skip: withoutEtcd ?? false }, async t => {

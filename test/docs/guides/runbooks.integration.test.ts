@@ -1,8 +1,8 @@
 /** Causes the accident of each runbook, follows the page as written, and checks which messages are there afterwards. */
 import t from 'tap'
 import { openRelease, withoutRelease } from '../../compat/2ec2ec71/release.ts'
-import { blocksOf } from '../pages.ts'
 import { followGuide, needs, noJobsPort, ownBrokers } from './follow.ts'
+import { saveSettings, startCluster, startThird } from './practice-cluster.ts'
 
 t.setTimeout(1_200_000)
 
@@ -17,10 +17,8 @@ const damage = `damage () {
 const before = `${noJobsPort}; export RINGMQ_THREADS=1\n${damage}`
 const repeat = /cluster status|^curl /
 
-const [settings, brokers] = blocksOf('docs/operations/disasters.md')
-const saveSettings = `cat > cluster.yaml <<END\n${settings!.code}END`
-const startCluster = `$ ${brokers!.code.trim().replaceAll('\n', ' ')}`
-const startThird = `$ ${brokers!.code.split('\n')[2]}`
+/** The timeout shortens the wait for a replaced broker. */
+const beforeCluster = `${before}\n${saveSettings}\necho 'broker_session_timeout: 3s' >> cluster.yaml`
 const startSingle = '$ ringmq broker --data-dir data &'
 const quarantined = (count: number): string => `$ curl -s http://127.0.0.1:9092/health
   …"quarantinedPartitions":${count}…`
@@ -28,16 +26,18 @@ const quarantined = (count: number): string => `$ curl -s http://127.0.0.1:9092/
 t.test('disasters', needs('jq'), async t => {
   await followGuide(t, 'docs/operations/disasters.md', {
     ...ownBrokers,
-    before,
+    continuedBy: ['docs/operations/salvage.md', 'docs/operations/backup-repair.md', 'docs/operations/replay.md'],
+    before: beforeCluster,
     repeat,
     given: {
-      'The backup is damaged': `
+      'Practise a recovery': startCluster,
+      'Repairing a damaged backup': `
         $ ringmq produce notes unlucky && ringmq backup create --store backups
         …
         $ damage unlucky backups`,
-      'A topic was deleted': '$ ringmq topic delete orders\n…'
+      'Recovering a deleted topic': '$ ringmq topic delete orders\n…'
     },
-    outcomes: { 'The backup is damaged': '$ ringmq backup verify --store backups\n…' }
+    outcomes: { 'Repairing a damaged backup': '$ ringmq backup verify --store backups\n…' }
   })
 })
 
@@ -46,7 +46,7 @@ t.test('partitions of a cluster', needs('jq'), async t => {
     `$ for n in 0 1 2; do ringmq produce clicks ${text} --partition $n; done\n…`
   await followGuide(t, 'docs/operations/partition-repair.md', {
     ...ownBrokers,
-    before: `${before}\n${saveSettings}`,
+    before: beforeCluster,
     repeat,
     given: {
       'Replace one replica': `
@@ -160,7 +160,7 @@ t.test('upgrades', { skip: withoutRelease }, async t => {
   await followGuide(t, 'docs/operations/upgrade.md', {
     ...ownBrokers,
     // The installation uncovers this version's command. test/package runs the real one.
-    before: `${before}\n${saveSettings}\nmkdir ~/bin; PATH=~/bin:$PATH; npm () { rm ~/bin/ringmq; hash -r; }`,
+    before: `${beforeCluster}\nmkdir ~/bin; PATH=~/bin:$PATH; npm () { rm ~/bin/ringmq; hash -r; }`,
     given: {
       'Upgrading a single broker': `
         ${installRelease}; replicas=1
