@@ -40,10 +40,8 @@ t.test('guides describe only this version', async t => {
 })
 
 t.test('a test follows each guide, and reaches each of its programs', async t => {
-  const followers = ['test/docs/guides/*.ts', 'test/backup/move/guide.ts']
-  const tests = globSync(followers, { exclude: ['**/*.nightly.test.ts'] }).map(path => readFileSync(path, 'utf8')).join(
-    ''
-  )
+  const followers = globSync(['test/docs/guides/*.ts', 'test/backup/move/guide.ts'], { exclude: ['**/*.nightly.*'] })
+  const tests = followers.map(path => readFileSync(path, 'utf8')).join('')
   const targets = globSync('test/platforms/**/*.ts').map(path => readFileSync(path, 'utf8')).join('')
   for (const page of platformGuides) {
     t.ok(targets.includes(`'${page}'`) && blocksOf(page, 'js', 'ts').every(fileNameOf), page)
