@@ -146,8 +146,11 @@ export class RowWriter {
 }
 
 function isSame (bytes: Uint8Array | undefined, parts: readonly Uint8Array[]): boolean {
+  if (bytes === undefined) return false
   let at = 0
-  return bytes !== undefined &&
-    parts.every(part => Buffer.compare(part, bytes.subarray(at, at += part.length)) === 0) &&
-    at === bytes.length
+  for (const part of parts) {
+    if (Buffer.compare(part, bytes.subarray(at, at + part.length)) !== 0) return false
+    at += part.length
+  }
+  return at === bytes.length
 }

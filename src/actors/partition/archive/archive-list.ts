@@ -40,7 +40,9 @@ export class ArchiveList {
    * were deleted. Reading them is safe, since only committed batches are uploaded.
    */
   get known (): ArchiveRows {
-    return this.isSettled ? this.committed : this.#known ??= this.#uncommitted.reduce(withEntry, this.committed)
+    if (this.isSettled) return this.committed
+    this.#known ??= this.#uncommitted.reduce(withEntry, this.committed)
+    return this.#known
   }
 
   get isSettled (): boolean {
