@@ -1,7 +1,7 @@
 /**
  * Finds, reads and writes the manifests of a store. A backup exists once its manifest does. The newest backup is the
  * one whose id sorts last, and new ids are chosen here so that this holds whatever the clocks say.
- * Each manifest has a spare copy: see "Spare manifests" in docs/internals/assembly.md.
+ * Each manifest has a spare copy: see "Spare manifests" in docs/internals/backup.md.
  */
 import { version } from '../base/package-version.ts'
 import type { RandomSource } from '../base/prng.ts'

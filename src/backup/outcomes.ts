@@ -1,4 +1,4 @@
-/** Applies what a repair or salvage has decided in place of lost entries. See docs/internals/lost-outcomes.md. */
+/** Applies what a repair or salvage has decided in place of lost entries. See docs/internals/backup.md. */
 import { groupOf } from '../base/ids.ts'
 import { gapBatch } from '../record/gap-batch.ts'
 import { baseOffsetOf, leaderEpochOf, nextOffsetOf, producerIdOf, stamp } from '../record/record-batch.ts'

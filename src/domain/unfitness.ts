@@ -1,4 +1,4 @@
-/** The reasons why a running broker may be unfit to lead. See docs/internals/fitness.md. */
+/** The reasons why a running broker may be unfit to lead. See docs/internals/controller.md. */
 
 export const unfitCauses = ['disk', 'cut', 'flapping', 'space', 'clock'] as const
 export type UnfitCause = typeof unfitCauses[number]

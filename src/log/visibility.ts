@@ -1,6 +1,6 @@
 /**
  * Finds where a log's client-visible batches (messages and transaction markers) end. It uses {@link HiddenRuns}, the
- * index of broker-only batches, or else reads the segments backwards. See docs/internals/offsets.md.
+ * index of broker-only batches, or else reads the segments backwards. See docs/internals/storage.md.
  */
 import type { Offset } from '../base/ids.ts'
 import type { Disk } from '../disk/disk.ts'

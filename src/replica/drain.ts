@@ -1,7 +1,7 @@
 /**
  * Lets share consumers acknowledge their records before a planned change of leader, because most clients acknowledge
  * only at the broker that delivered them. The leader grants no locks meanwhile, and serves everything else. See
- * docs/internals/share-drain.md.
+ * docs/internals/share-groups.md.
  *
  * ```
  *  idle --request--> waiting --all is acknowledged, or time is up--> over --the change has ended or failed--> idle

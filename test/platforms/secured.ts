@@ -1,4 +1,4 @@
-/** Brokers with TLS and logins, set up as docs/operations/secure-cluster.md says. */
+/** Brokers with TLS and logins, set up as docs/security/cluster.md says. */
 import { readFileSync } from 'node:fs'
 import type { Test } from 'tap'
 import { freePorts } from '../ports.ts'

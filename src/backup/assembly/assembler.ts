@@ -1,4 +1,4 @@
-/** Chooses a copy of each log, and fills its holes from all others in the store. See docs/internals/assembly.md. */
+/** Chooses a copy of each log, and fills its holes from all others in the store. See docs/internals/backup.md. */
 import { BackupError, ifArchived, ifDamaged } from '../backup-error.ts'
 import type { Range } from '../batches.ts'
 import { isOnlySpare, type ListedBackup, readManifest } from '../catalog.ts'

@@ -1,4 +1,4 @@
-/** Finds the batches of a damaged chunk that can still be trusted. See docs/internals/assembly.md. */
+/** Finds the batches of a damaged chunk that can still be trusted. See docs/internals/backup.md. */
 import {
   baseOffsetOf,
   batchBytesOf,

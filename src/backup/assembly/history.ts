@@ -1,4 +1,4 @@
-/** Proves how far another copy of a log has the history of the chosen one. See docs/internals/assembly.md. */
+/** Proves how far another copy of a log has the history of the chosen one. See docs/internals/backup.md. */
 import type { Offset } from '../../base/ids.ts'
 import { isGap } from '../../record/gap-batch.ts'
 import { crcOf, leaderEpochOf, nextOffsetOf } from '../../record/record-batch.ts'

@@ -1,6 +1,6 @@
 /**
  * Compares the bounds and messages of one partition. Both logs are read side by side, and a message that only one has
- * is a difference unless retention or compaction explains it. See docs/internals/compare.md.
+ * is a difference unless retention or compaction explains it. See docs/internals/backup.md.
  */
 import { systemClock } from '../../base/clock.ts'
 import { hasCleanupPolicy } from '../../config/topic-config.ts'

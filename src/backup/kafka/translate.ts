@@ -1,6 +1,6 @@
 /**
  * Turns the batches of one fetch from Kafka into a piece of a RingMQ log with the same offsets. No batch of the result
- * belongs to a producer, so none depends on a later marker. See docs/internals/import.md.
+ * belongs to a producer, so none depends on a later marker. See docs/internals/backup.md.
  */
 import { ControlType } from '../../record/control-types.ts'
 import { gapBatch } from '../../record/gap-batch.ts'

@@ -1,4 +1,4 @@
-/** The dates that a broker gives its actors, in milliseconds since 1970. See docs/internals/clocks.md. */
+/** The dates that a broker gives its actors, in milliseconds since 1970. See docs/internals/controller.md. */
 
 /** Two clocks agree if they differ by at most this. A larger change of one clock is a jump. */
 export const clockToleranceMs = 60_000

@@ -1,4 +1,4 @@
-/** Skips one message of a share group, after making it a dead letter. See docs/internals/share-skips.md. */
+/** Skips one message of a share group, after making it a dead letter. See docs/internals/share-groups.md. */
 import { systemClock } from '../../base/clock.ts'
 import { cryptoRandom, uuidHex } from '../../base/prng.ts'
 import { shareSkipLevel } from '../../base/versions.ts'

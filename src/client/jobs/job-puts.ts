@@ -7,7 +7,7 @@
  *               ^            |
  *               +- a failure +    sending stops until none is in flight; then the oldest put finds the leader alone
  * ```
- * docs/internals/job-control.md lists the sequences of events.
+ * docs/internals/pending.md explains the rules.
  */
 import { systemClock } from '../../base/clock.ts'
 import { realTimers } from '../../base/host/real-timers.ts'

@@ -1,6 +1,6 @@
 /**
  * Keeps a share group's message from getting a second dead letter when a writer loses its lock while its letter is on
- * the way. See docs/internals/share-skips.md.
+ * the way. See docs/internals/share-groups.md.
  */
 import { bytesOrNull } from '../../base/buffers.ts'
 import { keyPartition } from '../../base/encoding/murmur2.ts'

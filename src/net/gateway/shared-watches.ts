@@ -1,5 +1,5 @@
 /**
- * The requests of this thread that wait at partitions for a change; see docs/internals/fetch.md. Equal ones are sent
+ * The requests of this thread that wait at partitions for a change; see docs/internals/network.md. Equal ones are sent
  * once. Idle consumers all wait at the end of the log, so a thousand of them need as many requests as one.
  */
 import type { Fetch, Unwatch } from '../../actors/partition/messages.ts'

@@ -1,6 +1,6 @@
 /**
  * A fetch session. It remembers which partitions a client fetches, and which of them are due for a visit, so that
- * requests, responses and the broker's work cover only what has changed; see docs/internals/fetch.md. There is one
+ * requests, responses and the broker's work cover only what has changed; see docs/internals/network.md. There is one
  * session per connection, so a client that reconnects starts a new one.
  *
  * Source: KIP-227.

@@ -1,4 +1,4 @@
-/** Apache Kafka as the source of one backup. Only the command line loads it. See docs/internals/import.md. */
+/** Apache Kafka as the source of one backup. Only the command line loads it. See docs/internals/backup.md. */
 import { PartitionState } from '../../actors/partition/partition-state.ts'
 import { BackupError } from '../../backup/backup-error.ts'
 import { KafkaLog } from '../../backup/kafka/kafka-log.ts'

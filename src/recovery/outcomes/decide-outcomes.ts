@@ -1,6 +1,6 @@
 /**
  * Decides what a repaired or salvaged backup leaves open: the transactions that lack their markers, and the pending
- * messages that may have ended. It only reads the store. See docs/internals/lost-outcomes.md.
+ * messages that may have ended. It only reads the store. See docs/internals/backup.md.
  */
 import type { MetadataState } from '../../actors/controller/metadata/state.ts'
 import { GroupTable } from '../../actors/coordinator/groups/group-table.ts'

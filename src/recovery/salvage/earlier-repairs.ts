@@ -1,4 +1,4 @@
-/** Relates a repair to the earlier ones of the same backup. See "Repairing again" in docs/internals/assembly.md. */
+/** Relates a repair to the earlier ones of the same backup. See "Repairing again" in docs/internals/backup.md. */
 import { holesIn, without } from '../../backup/assembly/holdings.ts'
 import type { ListedBackup } from '../../backup/catalog.ts'
 import { allLogs, derivedKinds, logOf, type Loss } from '../../backup/losses.ts'

@@ -1,4 +1,4 @@
-# Writes the files that the reader of docs/operations/certificates.md gets from a company's CA.
+# Writes the files that the reader of docs/security/certificates.md gets from a company's CA.
 set -eu
 
 cat > openssl.cnf <<END

@@ -1,4 +1,4 @@
-/** The sequences of docs/internals/lost-outcomes.md for transactions, and random ones against the true outcomes. */
+/** The sequences of docs/internals/backup.md for transactions, and random ones against the true outcomes. */
 import assert from 'node:assert/strict'
 import t from 'tap'
 import { OutcomeSearch, outcomesMax } from '../../../src/recovery/outcomes/outcome-search.ts'

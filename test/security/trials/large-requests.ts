@@ -27,7 +27,7 @@ const machine = { cores: 3, memoryBytes: 512 * mib, limit: 'hard' } as const
 const { maxRequestBytes } = sizeBroker(brokerConfig(), () => false, machine).config
 const prefixes = { own: 'a-inside', foreign: 'a-outside' }
 
-/** The limits that docs/reference/threat-model.md states. */
+/** The limits that docs/security/threat-model.md states. */
 const memoryMax = (requestBytes: number): number =>
   Math.min(48 * mib + 100 * requestBytes, 128 * mib + 3 * requestBytes)
 const stallMsMax = 1500

@@ -1,5 +1,5 @@
 /**
- * Moves a partition's history to the archive, and removes it from there. See docs/internals/archive.md.
+ * Moves a partition's history to the archive, and removes it from there. See docs/internals/storage.md.
  *
  * ```
  *  leader        upload -> entry with the row -> commit           expiry -> entry with the start -> commit -> removal

@@ -1,4 +1,4 @@
-/** Plans a partition's reads of the offsets that only the archive has. See docs/internals/archive.md. */
+/** Plans a partition's reads of the offsets that only the archive has. See docs/internals/storage.md. */
 import type { RunArchiveJob } from '../../../archive/requests.ts'
 import { partitionPoint } from '../../../base/collections/partition-point.ts'
 import type { Offset } from '../../../base/ids.ts'

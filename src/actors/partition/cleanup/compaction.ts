@@ -1,6 +1,6 @@
 /**
  * Drives the compaction of a partition's log. The leader logs a command that says how far to compact, and every replica
- * rewrites its own segments once that command is committed. See docs/internals/compaction.md.
+ * rewrites its own segments once that command is committed. See docs/internals/storage.md.
  *
  * ```
  *  leader          dirty enough, or tombstones old enough -> compaction entry

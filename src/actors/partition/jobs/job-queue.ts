@@ -10,7 +10,7 @@
  *                        +---------- reserved --bury--> buried --kick--> ready
  *                                        +--delete--> removed or done, as from all other states
  * ```
- * Reservation deadlines are kept only in memory. docs/internals/job-queue.md explains the rules and their reasons.
+ * Reservation deadlines are kept only in memory. docs/internals/pending.md explains the rules and their reasons.
  */
 import { assert } from '../../../base/assert.ts'
 import { ErrorCode } from '../../../domain/error-code.ts'

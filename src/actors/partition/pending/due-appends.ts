@@ -1,6 +1,6 @@
 /**
  * Holds the replies to batches whose messages were due on arrival, until those are delivered. Otherwise the producer's
- * next message could overtake them. docs/internals/pending.md lists the sequences of events.
+ * next message could overtake them. docs/internals/pending.md explains the rules.
  */
 import { assert } from '../../../base/assert.ts'
 import type { Message } from '../../../base/effect.ts'

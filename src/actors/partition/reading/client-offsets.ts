@@ -1,6 +1,6 @@
 /**
  * Computes the offsets that a replica reports to clients. The broker's internal (hidden) batches take offsets too, and
- * a client must notice them only as gaps between messages (m). See docs/internals/offsets.md.
+ * a client must notice them only as gaps between messages (m). See docs/internals/storage.md.
  *
  * ```
  *  removed m m | removed hidden | m m hidden m | hidden | uncommitted

@@ -1,4 +1,4 @@
-/** Holds fetches for as long as a reply would tell their senders nothing new; see docs/internals/fetch.md. */
+/** Holds fetches for as long as a reply would tell their senders nothing new; see docs/internals/network.md. */
 import { assert } from '../../../base/assert.ts'
 import type { Outbox } from '../../../runtime/actor.ts'
 import type { Fetch } from '../messages.ts'

@@ -1,6 +1,6 @@
 /**
  * Reads all of a cluster but its logs into plain data, from Kafka or from RingMQ. It fails rather than return a part.
- * docs/internals/import-state.md lists the responses in which Kafka omits something without an error.
+ * docs/internals/backup.md lists the responses in which Kafka omits something without an error.
  */
 import type { KafkaPort } from '../kafka-port.ts'
 import { type KafkaTopic, type KafkaTopics, listTopics } from '../topics.ts'

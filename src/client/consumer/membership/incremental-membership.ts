@@ -1,6 +1,6 @@
 /**
  * Joins and leaves a group with the consumer protocol (KIP-848). Each generation has a member id of its own, so no late
- * request of one counts for the next. docs/internals/consumers.md lists the sequences of events.
+ * request of one counts for the next. docs/internals/client.md lists the sequences of events.
  */
 import { systemClock } from '../../../base/clock.ts'
 import { cryptoRandom, uuidHex } from '../../../base/prng.ts'

@@ -1,7 +1,7 @@
 /**
  * Lends the partitions of share group members that do not fetch to members that do. Locks keep the readers of a
  * partition apart, so a wrong guess costs only a change of assignment, and nothing here is logged. See
- * docs/internals/share-states.md.
+ * docs/internals/share-groups.md.
  */
 import type { TopicId } from '../../../../base/ids.ts'
 import { merged, type NamedPartitions } from '../assigned/partitions.ts'

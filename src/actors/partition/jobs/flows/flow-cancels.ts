@@ -1,6 +1,6 @@
 /**
  * Cancels a job in any state, with the parents and children to which the cancellation spreads. Each job is locked once
- * it has no uncommitted change, and then all are cancelled together. See docs/internals/job-control.md.
+ * it has no uncommitted change, and then all are cancelled together. See docs/internals/pending.md.
  */
 import { assert } from '../../../../base/assert.ts'
 import { Operation, tubeResource } from '../../../../domain/acl.ts'

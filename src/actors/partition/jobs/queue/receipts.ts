@@ -2,7 +2,7 @@
  * Makes a client's call take effect once, however often it is retried. Each change is written atomically with a
  * *receipt*, which holds the response for retries. A receipt is stored like a job: the call's id is its idempotency
  * key, its lifetime the TTR, and the response its body. A debounced put also stores a *mark*, by which older puts are
- * recognized as outdated even after its job is gone. See docs/internals/job-control.md.
+ * recognized as outdated even after its job is gone. See docs/internals/pending.md.
  */
 import { assert } from '../../../../base/assert.ts'
 import { ErrorCode } from '../../../../domain/error-code.ts'

@@ -1,4 +1,4 @@
-/** Serves the steps with which an operator skips a key's first record. See docs/internals/share-skips.md. */
+/** Serves the steps with which an operator skips a key's first record. See docs/internals/share-groups.md. */
 import { ErrorCode } from '../../../../domain/error-code.ts'
 import { isSkipHolder, skipHoldMs, type SkipRefusal } from '../../../../domain/share-skip.ts'
 import type { Outbox } from '../../../../runtime/actor.ts'

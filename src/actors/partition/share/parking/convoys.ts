@@ -1,6 +1,6 @@
 /**
  * Keeps parked keys of similar speed together, so that they share their reads. Left alone, each key would pass through
- * the log at its own speed, and read all of it for itself. docs/internals/parked-keys.md gives the rules.
+ * the log at its own speed, and read all of it for itself. docs/internals/share-groups.md gives the rules.
  */
 import { shareLimits } from '../limits.ts'
 import type { ParkedKey, ParkedKeys } from './parked-keys.ts'

@@ -1,6 +1,6 @@
 /**
  * Decides which available records a fetch gets if the lowest offsets would be unfair: retries have the lowest offsets,
- * and so has a key with a backlog. docs/internals/share-turns.md gives the rules and their reasons.
+ * and so has a key with a backlog. docs/internals/share-groups.md gives the rules and their reasons.
  */
 import { suspectGroupsLevel } from '../../../../base/versions.ts'
 import { shareLimits } from '../limits.ts'

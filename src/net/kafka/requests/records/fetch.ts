@@ -1,6 +1,6 @@
 /**
  * Fetch: asks the session's due partitions where their bytes are (the plan), waits until there are enough, reads them
- * on this thread, and responds. See docs/internals/fetch.md.
+ * on this thread, and responds. See docs/internals/network.md.
  *
  * ```
  *  plan ----> enough, or nothing to wait for ----> read ----> respond
