@@ -2,8 +2,8 @@
  * Knows which brokers are unfit to lead. While any broker sees trouble, all report to each other at every beat. The
  * leader of the metadata judges the reports, and its verdict travels with them. A healthy cluster sends nothing.
  *
- * Fitness only influences which replica leads, and Raft's safety does not depend on it. docs/internals/controller.md says
- * what late, duplicate and lost reports do.
+ * Fitness only influences which replica leads, and Raft's safety does not depend on it. docs/internals/controller.md
+ * says what late, duplicate and lost reports do.
  */
 import type { MemberId } from '../../../base/ids.ts'
 import { healthLevel, pacedMovesLevel } from '../../../base/versions.ts'
