@@ -98,7 +98,7 @@ t.test('the rest of a damaged chunk proves an older backup', async t => {
   }
 })
 
-t.test('a changed byte costs at most its batch, and changes no other', async t => {
+t.test('a changed term is corrected, and a changed offset or other byte costs only its batch', async t => {
   const scene = new Scene()
   scene.log.append(2).term = 3
   const backup = await scene.add(2)
@@ -222,7 +222,7 @@ for (const purgeEnd of [0, 25]) {
   })
 }
 
-t.test('a copy that is compacted beyond the end fills no hole with its gaps', async t => {
+t.test('a copy that is compacted beyond the end fills a hole only with its untouched batches', async t => {
   const scene = new Scene()
   const older = await scene.add(20)
   scene.log.compact(2, 4)

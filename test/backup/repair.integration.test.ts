@@ -65,7 +65,7 @@ t.test('a repair loses only what the damaged files held', async t => {
   }
 })
 
-t.test('lost snapshots and manifests cost no more than they must, and every command names the loss', async t => {
+t.test('the snapshots of partitions, the metadata or all objects are lost, and commands name the loss', async t => {
   const site = await Site.open(t)
   await using running = await site.start('data')
   const backUp = async (...lines: string[]) => {
@@ -128,7 +128,7 @@ t.test('the only backup survives the damage or loss of its manifest', async t =>
   t.match((await site.run('backup verify')).stderr, `the newer backup ${newest} has lost its manifest`)
 })
 
-t.test('a file that turns up is used by the next repair, which becomes the newest backup', async t => {
+t.test('a lost manifest, snapshot or chunk returns, and the next repair becomes the newest backup', async t => {
   const site = await Site.open(t)
   await using running = await site.start('data')
   const commit = 'group reset-offsets --group billing --topic orders --to-latest --execute'

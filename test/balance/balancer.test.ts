@@ -55,7 +55,7 @@ function open (timesGiven = 0, isNew = false) {
   return { board, run }
 }
 
-t.test('a thread gives only by loads that are current', async t => {
+t.test('a thread has just given load away, its target stops reporting, or a claim outlives its thread', async t => {
   t.strictSame(await open().run(4, 1, 0), ['load at 1', 'load at 3'], 'it awaits a whole sample after a move')
   const blocked = open()
   await blocked.run(2, 0)

@@ -50,7 +50,7 @@ async function startHolder (t: Test, rules: string, ...flags: string[]) {
 }
 
 for (const rules of ['linux', 'no-sockets', 'darwin', 'win32']) {
-  t.test(`${rules}: a folder has one holder by any path, also when two replace a killed one`, async t => {
+  t.test(`${rules}: a locked folder is reached by a link or copied, and two replace a killed holder`, async t => {
     const [first, ...others] = await Promise.all([startHolder(t, rules), startHolder(t, rules), startHolder(t, rules)])
     const folders = [newFolder(), newFolder(long)]
     for (const folder of folders) {

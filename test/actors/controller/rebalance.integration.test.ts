@@ -93,7 +93,7 @@ t.test('cancelling keeps finished moves, takes back running ones, and drops the 
   t.same(replicasOf(cluster), ['124', ...Array(total - 1).fill('123')])
 })
 
-t.test('a move waits for an absent broker, and yields to what an operator does meanwhile', async t => {
+t.test('a move waits for an absent broker, and yields to a reassignment, a drain or a deletion', async t => {
   const reassign = (replicas: number[] | null) => ({
     kind: 'alter-reassignments',
     partitions: [{ topic: 'orders', partition: 0, replicas }]

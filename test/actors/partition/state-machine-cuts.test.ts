@@ -64,7 +64,7 @@ t.test('holds share one timer, and each ends when it has not been renewed', asyn
   t.same([step('renew'), kit.timers.length], [RESOURCE_NOT_FOUND, 0])
 })
 
-t.test('a mark pauses writes and waits for those in flight, and the last resume ends the pause', async t => {
+t.test('overlapping cuts share one pause, which waits for writes in flight and ends at the last resume', async t => {
   const { entries, host, kit, step } = setUp()
   t.same([step('mark'), step('resume'), step('hold'), step('renew')], [RESOURCE_NOT_FOUND, RESOURCE_NOT_FOUND, 0, 0])
   t.notOk(host.isPaused)

@@ -16,7 +16,7 @@ import { cutterOf, valuesOf } from '../cut-kit.ts'
 
 t.setTimeout(300_000)
 
-t.test('each replica is damaged in another place, a follower differs, or none has the batch', async t => {
+t.test('replicas are damaged in different places or the same, or a follower differs or compacts a cut', async t => {
   const [site, brokers] = [await Site.open(t), await Brokers.three(t, { logSegmentBytes: 1 << 20 })]
   const broker = brokers.running.get(0)!
   await using sdk = new RingMQ({ brokers: broker.address, timeoutMs: 60_000 })

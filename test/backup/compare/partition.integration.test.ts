@@ -156,7 +156,7 @@ t.test('only Kafka may drop the messages without a key from a compacted topic', 
   t.same(await compare(keyless, dropped, compact), ['message: only Kafka has the message at offset 0'])
 })
 
-t.test('a higher start needs a limit that explains it, also if it rises during the comparison', async t => {
+t.test('retention by age or size, or a deletion, raises one start before or during the comparison', async t => {
   const [byAge, bySize] = [{ 'retention.ms': '3600000' }, { 'retention.bytes': '100' }]
   const cases: Array<[config: object, log: Partial<ListedLog>, inKafka: boolean, inRingMQ: boolean]> = [
     [byAge, {}, true, true],

@@ -50,7 +50,7 @@ const runs: Record<string, (world: World) => Promise<unknown>> = {
 }
 
 for (const notesStores of [true, false]) {
-  t.test(`no backup keeps an undone history, with ${notesStores ? 'a note for each store' : 'one note'}`, async t => {
+  t.test(`a rollback undoes backups or drafts in any store, with ${notesStores ? 'many notes' : 'one'}`, async t => {
     const names = Object.keys(runs)
     const poisoned: string[][] = []
     for (const order of names.flatMap(a => names.flatMap(b => names.map(c => [a, b, c])))) {
@@ -144,7 +144,7 @@ t.test('a store that has lost its backups gets a warning, and a new one only if 
   }
 })
 
-t.test('ids follow one in the future, also in a restored cluster, and leave room for repairs', async t => {
+t.test('ids follow one in the future, even after correct ones or a restore, and leave room for repairs', async t => {
   const world = new World()
   world.log.append(10)
   const { manifest } = await world.backUp()

@@ -37,7 +37,7 @@ t.test('batches are checked, and only gaps are shortened', async t => {
   t.throws(() => checkChunk(content, { name: 'x', start: 0, end: 11 } as Chunk), /0 to 10 instead of 0 to 11/)
 })
 
-t.test('a backup uploads only what has changed', async t => {
+t.test('the log grows, retention deletes batches, or a replica begins earlier: only changes are uploaded', async t => {
   const world = await withBackup()
   t.equal(await backUp(t, world), 0)
   world.log.append(3)

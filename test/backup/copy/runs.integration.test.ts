@@ -88,7 +88,7 @@ t.test('runs that keep failing leave only one draft', async t => {
   t.equal(world.names('drafts/').length, 1)
 })
 
-t.test('overlapping runs that prune all succeed, and leave only whole backups', async t => {
+t.test('runs with --keep 1 overlap in any order: all succeed, and leave only whole backups', async t => {
   for (const seed of testSeeds(200)) {
     const random = seededRandom(seed)
     const world = await withOldBackups()

@@ -144,7 +144,7 @@ t.test('old formats, damage and an old Kafka are refused', async t => {
   await refuses(/Kafka 3.1 or later/)
 })
 
-t.test('an empty or failed fetch is repeated, and proves no hole', async t => {
+t.test('a throttled, tiered or failed fetch returns nothing: it is repeated, and proves no hole', async t => {
   const { kafka, run, refuses, stored } = await openSite(t)
   const log = kafka.create('orders').write('a').write('b')
   const { topicId } = kafka.topics.get('orders')!

@@ -30,7 +30,7 @@ async function repairWithout (site: Site, names: Iterable<string>, id: string) {
   return { stdout, id: /made backup (\S+)/.exec(stdout)![1]! }
 }
 
-t.test('a lost end is proved or listed', async t => {
+t.test('a hole swallows the ends of transactions, messages and jobs, of which later entries name some', async t => {
   const site = await Site.open(t)
   await using original = await site.start('original')
   const { sdk, broker: { address } } = original

@@ -11,7 +11,7 @@ async function recover (history: History, damage: Damage): Promise<string> {
   return [...values, ...losses.map(({ partition, offsets }) => `${partition}@${offsets!.start}?`)].join(' ')
 }
 
-t.test('a broker is killed between two markers of a commit, and its partitions may lag', async t => {
+t.test('a kill splits the markers of a commit that follows an abort or a commit, or raises the epoch', async t => {
   const killed = (raisesEpoch: boolean, isEarlierCommitted: boolean): History => {
     const history = new History()
     history.producer(raisesEpoch).send('a', 0).end(isEarlierCommitted).send('b', 0, 1).end(true).mark([0])
@@ -23,7 +23,7 @@ t.test('a broker is killed between two markers of a commit, and its partitions m
   t.equal(await recover(killed(true, false), { source: 'cluster', coordinatorLag: 99 }), 'b b', 'the epoch tells')
 })
 
-t.test('a hole that has swallowed markers', async t => {
+t.test('a hole swallows a commit, and an abort whose producer commits its next transaction', async t => {
   const history = new History()
   const [anna, ben] = [history.producer().send('aborted', 0), history.producer().send('committed', 0)]
   anna.end(false).mark()

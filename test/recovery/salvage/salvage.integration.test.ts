@@ -194,7 +194,7 @@ t.test('a salvage that was interrupted, or has lost an object, must be repeated'
   t.notMatch((await site.salvage('late')).stdout, /LOST/)
 })
 
-t.test('wrong folders and flags are refused', async t => {
+t.test('a survivor is still running or belongs to another cluster, or a folder or flag is wrong', async t => {
   const site = await openSite(t)
   const upload = async (name: string) => await site.attempt(`backup salvage --json --data-dir ${site.path(name)}`)
   t.match(await site.attempt('backup salvage'), { code: exitCode.usage })

@@ -91,7 +91,7 @@ t.test('a retried put gets its first response after its jobs have ended, also fr
   t.same((await jobs.call(first)).ids, [3, 4], 'the receipt has expired')
 })
 
-t.test('other retried changes take effect once', async t => {
+t.test('a burial, kick, pause or limit is undone before its retry, which changes nothing', async t => {
   const jobs = await open(t, {}, three)
   const id = await put(jobs, 'x')
   const held = await take(jobs, 'a')
@@ -293,7 +293,7 @@ t.test('a debounced put replaces the waiting job, and waits for the running one'
   t.same((await takeAll(jobs)).sort(), ['5', '6'], 'a job that was buried has lost its id')
 })
 
-t.test('an older debounced put never replaces a newer one', async t => {
+t.test('a late or retried debounced put replaces no newer one, of its own program or of another', async t => {
   const jobs = await open(t)
   await put(jobs, 'newer', { debounceId: 'd' }, token(3))
   await complete(jobs, 'a')

@@ -133,7 +133,7 @@ t.test('requests wait for a leader that moves with an open transaction, which th
   }
 })
 
-t.test('the first pending message arrives just before the move, and the next has an idempotency key', async t => {
+t.test('a move begins before the store has applied its first message, and a message with a key follows', async t => {
   const { cluster, leader } = await setUp({ initial: [1] })
   const { newestRows } = leader.log
   leader.log.newestRows = async () => {

@@ -4,7 +4,7 @@ import t from 'tap'
 import { ErrorCode } from '../../../../src/domain/error-code.ts'
 import { Leader, lowerLimits } from './kit.ts'
 
-t.test('replies wait for their save, and late records are given back', async t => {
+t.test('a save takes 4 s: an acknowledgement and its repetition time out, and records are given back', async t => {
   const leader = new Leader('key').append('aab')
   leader.take('A', 1)
   leader.coordinator = 'slow'
@@ -27,7 +27,7 @@ t.test('replies wait for their save, and late records are given back', async t =
   t.same(leader.acquire('B').ranges, [1, 2, 1])
 })
 
-t.test('a member does not receive records whose locks ended while the save was in flight', async t => {
+t.test('a member closes its session, or its lock expires, while its fetch waits for a save', async t => {
   const leader = new Leader('key', { lockMs: 1000 }).append('a')
   leader.take('A', 0)
   leader.coordinator = 'slow'
@@ -58,7 +58,7 @@ t.test('a leader uses a state only once it is confirmed, and notices a reset whi
   t.equal(leader.acknowledge('A', 'accept', [0]).errorCode, ErrorCode.NOT_LEADER_OR_FOLLOWER)
 })
 
-t.test('the latest offset is chosen only once', async t => {
+t.test('a group starts at the latest offset, and the leader changes before a record arrives', async t => {
   const leader = new Leader('none', { start: 'latest' }).append('a')
   t.same(leader.take('A'), [])
   leader.changeLeader()
@@ -84,7 +84,7 @@ t.test('a new leader frees the locks of an unordered group, and keeps the last a
   }
 })
 
-t.test('a key waits for its locked record even if the log has lost it', async t => {
+t.test('retention or compaction removes a locked record, and its key still waits for the lock', async t => {
   for (const [removal, changesLeader] of [['compaction', true], ['retention', true], ['retention', false]] as const) {
     const leader = new Leader('key').append('aa', 'a')
     leader.take('A')

@@ -42,7 +42,7 @@ t.test('a parked record is not taken for a finished one', async t => {
   t.same(leader.take('B'), [4])
 })
 
-t.test('no reply precedes its save, and an outdated state refuses nothing', async t => {
+t.test('a skip waits for its save, and a leader whose state was reset refuses nothing', async t => {
   const leader = new Leader('key').append('aa')
   leader.take('A')
   leader.coordinator = 'slow'
@@ -56,7 +56,7 @@ t.test('no reply precedes its save, and an outdated state refuses nothing', asyn
   t.equal(leader.skip(0).errorCode, ErrorCode.NOT_LEADER_OR_FOLLOWER)
 })
 
-t.test('a hold excludes members and other skips, until it is cancelled or abandoned', async t => {
+t.test('a hold excludes members and other skips, also at a new leader, until cancelled or abandoned', async t => {
   const leader = new Leader('key', { locksMax: 1 }).append('aa')
   leader.take('A')
   t.hasStrict(leader.skip(0, 'hold'), { ...done, deliveryCount: 1, hasLapsed: false })

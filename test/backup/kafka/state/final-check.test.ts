@@ -43,7 +43,7 @@ t.test('the clients of excluded topics may go on', async t => {
   t.throws(() => checkFinal(survey(shared)), /have members.*\(billing\)/)
 })
 
-t.test('each cause is named', async t => {
+t.test('a group has members, a transaction is open, or a client writes, commits or changes a right', async t => {
   const crowd = Array.from({ length: 1000 }, (_, index) => ({ ...group(`g${index}`, []), hasMembers: true }))
   const cases: Array<[Survey, RegExp]> = [
     [survey({ groups: crowd }), /have members.*g9 and 990 more\); stop .*\n +- the committed offsets.*\(billing\)/],

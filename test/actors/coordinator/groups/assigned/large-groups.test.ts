@@ -39,7 +39,7 @@ for (const type of ['consumer', 'share'] as const) {
   })
 }
 
-t.test('heartbeats that are committed together see each other, and reveal nothing uncommitted', async t => {
+t.test('heartbeats and their duplicates wait together, see each other, and reveal nothing uncommitted', async t => {
   const kit = new MemberKit({ membersMax: 3 })
   const settled = kit.join('settled')
   kit.commits = false
