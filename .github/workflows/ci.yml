@@ -101,3 +101,39 @@ jobs:
           cache: npm
       - run: npm ci
       - run: npm test
+
+  # To publish the manual, choose GitHub Actions as the source of the repository's Pages, and set the repository's
+  # variable PUBLISH_SITE to true.
+  site:
+    name: publish the manual
+    if: vars.PUBLISH_SITE == 'true' && github.ref == 'refs/heads/main' && github.event_name != 'schedule'
+    needs: [checks, tests]
+    runs-on: ubuntu-24.04
+    timeout-minutes: 15
+    permissions:
+      contents: read
+      pages: write
+      id-token: write
+    environment:
+      name: github-pages
+      url: ${{ steps.deployment.outputs.page_url }}
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - uses: actions/setup-node@v5
+        with:
+          node-version: 24.24.0
+          cache: npm
+      - id: pages
+        uses: actions/configure-pages@v5
+      - run: npm ci
+      - run: npm run docs site -- --build-only --base "$BASE" --repository "$FILES"
+        env:
+          BASE: ${{ steps.pages.outputs.base_path }}/
+          FILES: ${{ github.server_url }}/${{ github.repository }}/blob/${{ github.sha }}
+      - uses: actions/upload-pages-artifact@v4
+        with:
+          path: site/dist/html
+      - id: deployment
+        uses: actions/deploy-pages@v4

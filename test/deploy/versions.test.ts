@@ -14,7 +14,7 @@ t.test('the image has the Node.js and the S3 client that CI runs', async t => {
 t.test('the tests and the workflow run on exact versions of Node.js', async t => {
   const workflow = readFileSync('.github/workflows/ci.yml', 'utf8')
   const named = Array.from(workflow.matchAll(/(?:image: node:|node-version: )([^\s-]+)/g), ([, version]) => version!)
-  t.equal(named.length, 4)
+  t.equal(named.length, 5)
   for (const version of [manifest.devDependencies.node, ...named]) t.match(version, /^\d+\.\d+\.\d+$/)
   t.notMatch(workflow, /latest/)
 })

@@ -2,6 +2,9 @@
 import { existsSync, globSync, readFileSync } from 'node:fs'
 import { join, posix } from 'node:path'
 import t from 'tap'
+import { anchorOf, contentsPage, entriesIn, readParts } from '../../scripts/site/contents.ts'
+import { readMoves } from '../../scripts/site/redirects.ts'
+import { questions } from './site/questions.ts'
 
 process.chdir(join(import.meta.dirname, '../..'))
 
@@ -15,8 +18,7 @@ const proseOf = (page: string): string => readFileSync(page, 'utf8').replace(/^`
 function anchorsOf (page: string): Set<string> {
   const anchors = new Set<string>()
   for (const [, heading] of proseOf(page).matchAll(/^#+ (.*)$/gm)) {
-    const name = heading!.replace(/\[([^\]]*)\]\([^)]*\)/g, '$1').toLowerCase().replace(/[^\p{L}\p{N}_\- ]/gu, '')
-      .replaceAll(' ', '-')
+    const name = anchorOf(heading!.replace(/\[([^\]]*)\]\([^)]*\)/g, '$1'))
     let anchor = name
     for (let count = 1; anchors.has(anchor); count++) anchor = `${name}-${count}`
     anchors.add(anchor)
@@ -45,9 +47,38 @@ t.test('every link leads somewhere', async t => {
 const linkedFrom = (page: string): string[] =>
   Array.from(proseOf(page).matchAll(/\]\(([^)#\s]+)/g), ([, path]) => posix.join(posix.dirname(page), path!))
 
-t.test('every page is in an index', async t => {
-  const listed = ['CHANGELOG.md', ...manual.filter(page => page.endsWith('/README.md'))].flatMap(linkedFrom)
-  t.strictSame(manual.filter(page => !['README.md', 'docs/README.md', ...listed].includes(page)), [])
+t.test('the table of contents, and so a sidebar of the site, has every page once', async t => {
+  const listed = readParts().flatMap(entriesIn).map(({ page }) => page)
+  t.strictSame([contentsPage, ...listed].sort(), manual.toSorted())
+})
+
+function isMissing (target: string): boolean {
+  const [page, anchor] = target.split('#') as [string, string?]
+  return !existsSync(page) || (anchor !== undefined && !anchorsOf(page).has(anchor))
+}
+
+/** What releases print in errors, logs, help and alerts. Readers look these up in the package, so never remove one. */
+const printed = [
+  'docs/operations/damaged-data.md',
+  'docs/operations/disasters.md',
+  'docs/operations/tiered-storage.md'
+]
+
+t.test('every page and anchor that a release prints is still there', async t => {
+  t.strictSame(printed.filter(isMissing), [])
+  const printedNow = find('src/**/*.{ts,tsx}', 'deploy/**/*.{yml,yaml,json,txt}').flatMap(path =>
+    readFileSync(path, 'utf8').replace(/^ *(\/?\*|# ).*|(^| )\/\/ .*/gm, '').match(/docs\/[\w/.-]+\.md(#[\w-]+)?/g) ?? []
+  )
+  t.ok(printedNow.length > 0)
+  t.strictSame(printedNow.filter(target => !printed.includes(target)), [], 'the list is complete')
+})
+
+t.test('the site redirects only from what is gone, to what is there', async t => {
+  t.strictSame(readMoves().filter(([from, to]) => !isMissing(from) || isMissing(to)), [])
+})
+
+t.test("the pages that the site's search must find are there", async t => {
+  t.strictSame(questions.filter(([, page]) => isMissing(page)), [])
 })
 
 t.test('the architecture links to the README of each source folder', async t => {

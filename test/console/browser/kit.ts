@@ -35,6 +35,10 @@ const waitMsMax = 90_000
 /** Bundles the page from its current sources, and starts a browser that ends with the test. */
 export async function openBrowser (t: Owner): Promise<Browser> {
   useCurrentBuild()
+  return await launchBrowser(t)
+}
+
+export async function launchBrowser (t: Owner): Promise<Browser> {
   const browser = await chromium.launch({
     executablePath,
     args: [
