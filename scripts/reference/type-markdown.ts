@@ -46,7 +46,7 @@ function typeSection (type: PublicType, link: Link): string {
 }
 
 function callSection ({ title, signature, doc }: Call, link: Link, type: string): string[] {
-  const heading = title.startsWith(`${type}(`) ? [] : [`### ${title}`]
+  const heading = title.startsWith(`${type}(`) ? [] : [`### ${title.replace('[', '\\[')}`]
   return [...heading, code(signature), prose(doc.text), ...details(doc), ...typeLinks(signature, link, type)]
 }
 

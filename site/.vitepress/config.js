@@ -7,13 +7,21 @@ const parts = readParts()
 const pathOf = ({ page }) => `/${sitePathOf(page)}`
 const linkOf = entry => pathOf(entry).replace(/(index)?\.md$/, '')
 
-// Parts do not follow folders, so each page names its sidebar.
-const sidebar = Object.fromEntries(parts.flatMap(part => {
+const sidebarOfPage = parts.flatMap(part => {
   const groups = part.groups.map(({ title, entries }) => ({
     text: title,
     items: entries.map(entry => ({ text: entry.title, link: linkOf(entry) }))
   }))
   return entriesIn(part).map(entry => [pathOf(entry), groups])
+})
+
+// Every page downloads all sidebars. A folder's usual sidebar is therefore listed once, after the pages that differ.
+const folders = Map.groupBy(sidebarOfPage, ([path]) => path.replace(/[^/]*$/, ''))
+const sidebar = Object.fromEntries([...folders].flatMap(([folder, pages]) => {
+  const [usual, ...others] = [...Map.groupBy(pages, ([, groups]) => groups).values()].sort((a, b) =>
+    b.length - a.length
+  )
+  return [...others.flat(), [folder, usual[0][1]]]
 }))
 
 const nav = parts.map(part => {
@@ -57,7 +65,7 @@ export default {
   vite: { plugins: [searchRoles], build: { chunkSizeWarningLimit: 3000 } },
   themeConfig: {
     nav,
-    sidebar: { ...sidebar, '/contents.md': sidebar['/index.md'] },
+    sidebar,
     outline: [2, 3],
     search: { provider: 'local', options: searchOptions(parts.flatMap(entriesIn)) },
     moved: Object.fromEntries(readMoves().map(move => move.map(addressOf)))

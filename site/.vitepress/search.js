@@ -32,7 +32,7 @@ export function searchOptions (entries) {
   }
 }
 
-/** VitePress declares its search dialog as a button and nests links in options, which hides both from screen readers. */
+/** Corrects the search dialog for screen readers. VitePress declares it as a button, and nests links in its options. */
 export const searchRoles = {
   name: 'search-roles',
   enforce: 'pre',
@@ -40,5 +40,7 @@ export const searchRoles = {
     if (!path.endsWith('/VPLocalSearchBox.vue')) return
     return code.replace(/role="button"[^>]*aria-haspopup="listbox"/, 'role="dialog" aria-modal="true"')
       .replace(/(:id="'localsearch-item-[^>]*role="option")\s*>\s*<a/, 'role="none"><a $1')
+      .replace(/:aria-label="\[\.\.\.p\.titles[^"]*"/, '')
+      .replaceAll('<kbd :aria-label', '<kbd role="img" :aria-label')
   }
 }

@@ -67,7 +67,8 @@ const printed = [
 t.test('every page and anchor that a release prints is still there', async t => {
   t.strictSame(printed.filter(isMissing), [])
   const printedNow = find('src/**/*.{ts,tsx}', 'deploy/**/*.{yml,yaml,json,txt}').flatMap(path =>
-    readFileSync(path, 'utf8').replace(/^ *(\/?\*|# ).*|(^| )\/\/ .*/gm, '').match(/docs\/[\w/.-]+\.md(#[\w-]+)?/g) ?? []
+    readFileSync(path, 'utf8').replace(/^ *(\/?\*|# ).*|(^| )\/\/ .*/gm, '').match(/docs\/[\w/.-]+\.md(#[\w-]+)?/g) ??
+      []
   )
   t.ok(printedNow.length > 0)
   t.strictSame(printedNow.filter(target => !printed.includes(target)), [], 'the list is complete')

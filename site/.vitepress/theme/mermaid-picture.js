@@ -15,7 +15,7 @@ async function draw (source, isDark) {
     startOnLoad: false,
     theme: isDark ? 'dark' : 'neutral',
     themeVariables: { edgeLabelBackground: isDark ? '#1b1b1f' : '#ffffff' },
-    flowchart: { nodeSpacing: 24, rankSpacing: 36 },
+    flowchart: { nodeSpacing: 24, padding: 10 },
     sequence: { width: 90, actorMargin: 20, diagramMarginX: 8, mirrorActors: false }
   })
   return (await window.mermaid.render(`picture-${drawings++}`, source)).svg

@@ -81,7 +81,7 @@ await t.test('a moved page, a section of one, and a section of a remaining page 
   const kinds = Map.groupBy(readMoves(), ([from]) => `${from.includes('#')} ${existsSync(from.split('#')[0]!)}`)
   for (const [from, to] of kinds.values().map(moves => moves[0]!)) {
     await page.goto(url + addressOf(from), { waitUntil: 'commit' })
-    await t.resolves(page.waitForURL(url + addressOf(to).replace('index.html', '')), from)
+    await t.resolves(page.waitForURL(url + addressOf(to)), from)
   }
 })
 
