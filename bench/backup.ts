@@ -15,6 +15,7 @@ import { backUp, limits, memoryRow, restore, row, withClient } from './backup-st
 import { benchOptions, figure, median, seed, settleDisk, takeCount, takeOption, total, warmMemory } from './harness.ts'
 import type { Client } from './loads/client.ts'
 import { cpuSince, runProgram } from './process-stats.ts'
+import { recordRound } from './published/rounds.ts'
 import { dataFolder, startRingmq } from './subjects.ts'
 import { produceRequest, recordBatch } from './wire.ts'
 
@@ -65,6 +66,8 @@ for (let round = 0; round < rounds; round++) {
   const backup = await backUp(broker, store)
   assert(backup.uploadedBytes >= dataBytes, 'the first backup uploads everything')
   console.error(`round ${round + 1}: cp and sync ${figure(copy.seconds)} s, backup ${figure(backup.seconds)} s`)
+  recordRound('backup', 'ringmq', { rate: dataBytes / 1e6 / backup.seconds })
+  recordRound('backup', 'cp', { rate: dataBytes / 1e6 / copy.seconds })
   turns.push({ ...backup, copySeconds: copy.seconds, cpuSeconds: total(cpuSince(cpuBefore, broker.server.cpu))! })
 }
 console.log(`| ${figure(dataBytes / 1e9)} GB in ${partitions} partitions, ${cache} cache | |\n|---|---|`)

@@ -32,6 +32,7 @@ import {
 } from './harness.ts'
 import { Fetcher, forRecords } from './loads/fetch.ts'
 import { cpuOfProcess, cpuOfThreads, memoryOfProcess } from './process-stats.ts'
+import { recordRound } from './published/rounds.ts'
 import { runLoad } from './raw-loader.ts'
 import { type Flush, type RingmqOptions, startRingmq, type Subject } from './subjects.ts'
 import { fetchRequest, recordBatch } from './wire.ts'
@@ -128,7 +129,11 @@ async function measureRead (broker: Subject, topic: Topic): Promise<number[]> {
 async function compare (columns: string[], kinds: Record<string, () => Promise<number[]>>): Promise<void> {
   const entries = Object.entries(kinds).map(([name, measure]) => ({ name, measure, results: [] as number[][] }))
   for (let round = 0; round < rounds; round++) {
-    for (const { measure, results } of round % 2 === 0 ? entries : entries.toReversed()) results.push(await measure())
+    for (const { name, measure, results } of round % 2 === 0 ? entries : entries.toReversed()) {
+      const values = await measure()
+      recordRound('cold-reads', name, Object.fromEntries(columns.map((column, i) => [column, values[i]])))
+      results.push(values)
+    }
   }
   console.log(`\n| | ${columns.join(' | ')} |\n|${'---|'.repeat(columns.length + 1)}`)
   const [base, ...others] = entries

@@ -6,6 +6,7 @@
  * their threads, as `flood/this/kafka` and `flood/1` do. At most three clusters run at once.
  *
  *   --warm-up N  limits the turns in which a Kafka cluster warms up, which takes it minutes
+ *   --warm-up-seconds S  limits the time of each warm-up
  *   --idle S     the seconds for which the brokers of a burst row idle first; 600 by default. They start at once, and
  *                their rows come last
  *   --hold FILE  starts and warms the first servers, but measures nothing while this file exists
@@ -27,10 +28,12 @@ import { type Contestant, startTarget } from './compare/targets.ts'
 import { type WarmUp, warmUp } from './compare/warm-up.ts'
 import { checkOut } from './earlier-commit.ts'
 import { benchOptions, figure, projectRoot, settleDisk, takeCount, takeOption, wants, warmMemory } from './harness.ts'
+import { recordRound } from './published/rounds.ts'
 
 const threadCounts = takeOption('--threads')?.split(',').map(Number) ?? [undefined]
 const givenStarts = takeCount('--starts')
 const clusterWarmUpTurns = takeCount('--warm-up') ?? 30
+const warmUpSeconds = takeCount('--warm-up-seconds')
 const idleSeconds = takeCount('--idle')
 const holdFile = takeOption('--hold')
 const options = benchOptions()
@@ -101,7 +104,7 @@ interface Plan {
 const report = (text: string): void => console.error(`${process.uptime().toFixed(0)} s, ${text}`)
 
 async function warm (row: Row, works: readonly Work[], plan: WarmUp): Promise<void> {
-  const own = row.warmUpTurns === undefined ? {} : { min: row.warmUpTurns }
+  const own = { min: row.warmUpTurns ?? plan.min, secondsMax: warmUpSeconds }
   if (!options.smoke) await warmUp(works, { ...plan, ...own }, text => report(`${row.name}, ${text}`))
 }
 
@@ -150,7 +153,11 @@ async function runRow (
   const countsBytes = group.isBulk && row.countsMessages !== true
   for (let round = entries[0]!.rounds.length; round < rounds; round++) {
     const turns = await runRound(group, row, works, round)
-    for (const [index, turn] of turns.entries()) entries[index]!.rounds.push(turn)
+    for (const [index, turn] of turns.entries()) {
+      entries[index]!.rounds.push(turn)
+      const figures = { cpu: costOf(turn, countsBytes), rate: rateOf(turn), compiling: turn.compilingShare }
+      recordRound(row.name, labelOf(entries[index]!), { ...figures, ...turn.details })
+    }
     const costs = turns.map((turn, index) =>
       `${labelOf(entries[index]!)} ${figure(costOf(turn, countsBytes))} at ${figure(rateOf(turn))}/s`
     )

@@ -20,6 +20,7 @@ export const seed = 20_240_607
 export const projectRoot = resolve(import.meta.dirname, '..')
 /** Peers, their data, and the data of the broker under test: all on one disk. */
 export const peersRoot = join(projectRoot, '.peers')
+export const machine = `${cpus()[0]?.model ?? 'unknown'} x${availableParallelism()}`
 
 export interface BenchOptions {
   readonly smoke: boolean
@@ -78,6 +79,13 @@ export function takeCount (name: string): number | undefined {
   if (text === undefined) return undefined
   if (!/^[1-9]\d*$/.test(text)) throw new Error(`${name} ${text}: expected a positive integer`)
   return Number(text)
+}
+
+/** Takes `--share`, by which a bench multiplies the size of its rounds. */
+export function takeShare (): number {
+  const share = Number(takeOption('--share') ?? 1)
+  if (!(share > 0 && share <= 10)) throw new Error('--share: expected more than 0, and at most 10')
+  return share
 }
 
 /** The values of a setting to go through: for a smoke run the last one stands for all. */
@@ -146,6 +154,12 @@ export interface Result extends Measurement {
 
 export function total (cpu: Cpu | undefined): number | undefined {
   return cpu === undefined ? undefined : cpu.user + cpu.system
+}
+
+/** Returns the figures of a result by the names under which they are published. */
+export function figuresOf (line: Result): Record<string, number | undefined> {
+  const { messagesPerSecond, cpuPerMillion, latencyMs } = line
+  return { rate: messagesPerSecond, cpu: total(cpuPerMillion), 'median ms': latencyMs?.p50, 'p99 ms': latencyMs?.p99 }
 }
 
 function git (...args: string[]): string {
@@ -223,7 +237,7 @@ export class Results {
     const line: Result = {
       ...identity,
       node: process.version,
-      machine: `${cpus()[0]?.model ?? 'unknown'} x${availableParallelism()}`,
+      machine,
       time: new Date().toISOString(),
       ...measured,
       messagesPerSecond: measured.messages / measured.seconds,

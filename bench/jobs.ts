@@ -1,20 +1,32 @@
 /**
  * `npm run bench jobs`: what a job costs in the queue, and how many go through it when each step is synced, beside
- * beanstalkd and BullMQ.
+ * beanstalkd and BullMQ. `--share 0.5` halves the measured jobs.
  */
-import { benchOptions, printResults, type Result, Results, settleDisk, summary, wants } from './harness.ts'
+import {
+  benchOptions,
+  figuresOf,
+  printResults,
+  type Result,
+  Results,
+  settleDisk,
+  summary,
+  takeShare,
+  wants
+} from './harness.ts'
 import { startJobs } from './job-subjects.ts'
 import type { JobWork } from './loads/jobs.ts'
 import { startBeanstalkd } from './peers/beanstalkd.ts'
 import { startRedis } from './peers/redis.ts'
+import { recordRound } from './published/rounds.ts'
 import { runLoad } from './raw-loader.ts'
 import type { Flush, Subject } from './subjects.ts'
 
+const share = takeShare()
 const options = benchOptions()
 const connections = 64
 const valueBytes = 100
 /** A server that syncs for each command needs long. */
-const cycleSecondsMax = 15
+const cycleSecondsMax = 15 * share
 
 interface Row {
   readonly flush: Flush
@@ -26,7 +38,7 @@ interface Row {
 const warmUp = { work: 'cycle', jobs: 20_000 } as const
 const rows: Record<JobWork, Row> = {
   put: { flush: 'os', jobs: 100_000, before: [warmUp] },
-  take: { flush: 'os', jobs: 100_000, before: [warmUp, { work: 'put', jobs: 100_000 }] },
+  take: { flush: 'os', jobs: 100_000, before: [warmUp, { work: 'put', jobs: Math.ceil(100_000 * share) }] },
   cycle: { flush: 'always', jobs: 50_000, before: [warmUp] }
 }
 
@@ -41,36 +53,37 @@ const medians: Result[] = []
 for (const work of Object.keys(rows) as JobWork[]) {
   if (!wants(options.rows, work)) continue
   const { flush, jobs, before } = rows[work]
-  for (const [server, start] of Object.entries(starters)) {
-    if (!wants(options.servers, server)) continue
-    const lines: Result[] = []
-    for (let round = 0; round < options.rounds; round++) {
-      lines.push(
-        await results.measure(work, { server, flush, connections, valueBytes }, async () => {
-          if (!options.smoke) settleDisk()
-          const subject = await start(flush)
-          const run = async (work: JobWork, jobs: number): ReturnType<typeof runLoad> =>
-            await runLoad({
-              load: server === 'bullmq' ? 'bullmq-jobs' : 'jobs',
-              port: subject.port,
-              serverPid: subject.server.pid,
-              work,
-              connections,
-              valueBytes,
-              jobs: options.smoke ? connections : jobs,
-              ...work === 'cycle' ? { secondsMax: cycleSecondsMax } : {}
-            })
-          try {
-            for (const step of before) await run(step.work, step.jobs)
-            return await run(work, jobs)
-          } finally {
-            await subject.stop()
-          }
-        }, round)
-      )
+  const lines: Result[] = []
+  for (let round = 0; round < options.rounds; round++) {
+    for (const [server, start] of Object.entries(starters)) {
+      if (!wants(options.servers, server)) continue
+      const line = await results.measure(work, { server, flush, connections, valueBytes, share }, async () => {
+        if (!options.smoke) settleDisk()
+        const subject = await start(flush)
+        const run = async (work: JobWork, jobs: number): ReturnType<typeof runLoad> =>
+          await runLoad({
+            load: server === 'bullmq' ? 'bullmq-jobs' : 'jobs',
+            port: subject.port,
+            serverPid: subject.server.pid,
+            work,
+            connections,
+            valueBytes,
+            jobs: options.smoke ? connections : jobs,
+            ...work === 'cycle' ? { secondsMax: cycleSecondsMax } : {}
+          })
+        try {
+          // The other servers have no compiler that must warm up.
+          for (const step of before) await run(step.work, step === warmUp && server !== 'ringmq' ? 1000 : step.jobs)
+          return await run(work, Math.ceil(jobs * share))
+        } finally {
+          await subject.stop()
+        }
+      }, round)
+      recordRound(work, server, { ...figuresOf(line), 'peak MiB': line.peakRssBytes! / 2 ** 20 })
+      lines.push(line)
     }
-    medians.push(summary(lines))
   }
+  medians.push(...Map.groupBy(lines, ({ settings }) => settings.server).values().map(summary))
 }
 printResults(medians)
 process.exit(0)

@@ -8,6 +8,7 @@ import { RingMQ } from '../src/index.ts'
 import {
   benchOptions,
   Checksum,
+  figuresOf,
   printResults,
   type Result,
   Results,
@@ -17,6 +18,7 @@ import {
   wants
 } from './harness.ts'
 import type { SdkCost, SdkLoad } from './loads/sdk-client.ts'
+import { recordRound } from './published/rounds.ts'
 import { startRingmq } from './subjects.ts'
 import { startTurns, type TurnProcess } from './turn-process.ts'
 
@@ -58,6 +60,7 @@ async function compare (load: Omit<SdkLoad, 'client'>, more: Result['settings'] 
           return { messages, bytes, seconds, cpu: { user, system }, checksum: new Checksum().add(bytes).toString() }
         }, round)
       )
+      recordRound(`${load.topic} ${more.flush ?? 'os'}`, client, figuresOf(lines.at(-1)!))
     }
   }
   for (const child of kept.values()) child.stop()

@@ -1,6 +1,7 @@
 /**
  * `npm run bench startup`: from exec to the first answered ApiVersions and Metadata (second start, so caches are
  * there), memory when idle, and memory after a load of 64 connections and one of large batches.
+ * `--rows startup` leaves out those loads.
  */
 import { setTimeout as sleep } from 'node:timers/promises'
 import {
@@ -11,10 +12,12 @@ import {
   type Measurement,
   printResults,
   type Result,
-  Results
+  Results,
+  wants
 } from './harness.ts'
 import { Client } from './loads/client.ts'
 import { startKafka } from './peers/kafka.ts'
+import { recordRound } from './published/rounds.ts'
 import { runLoad } from './raw-loader.ts'
 import { answersKafka, dataFolder, startRingmq, type Subject } from './subjects.ts'
 
@@ -31,8 +34,8 @@ const starters: Record<string, Starter> = {
   }
 }
 
-/** Starts once to fill caches and data, once more to be timed. `seconds` is the time to the first answer. */
-async function measureStart (start: Starter, waitMs: number): Promise<Measurement> {
+/** The first start fills the caches and the data folder. */
+async function prepare (start: Starter): Promise<void> {
   const first = await start(false)
   const client = await Client.connect(first.port)
   await client.createTopic('startup', 1)
@@ -50,20 +53,25 @@ async function measureStart (start: Starter, waitMs: number): Promise<Measuremen
     requests: 100
   })
   await first.stop()
-  const second = await start(true)
+}
+
+/** Starts the servers one after another, and lets them idle together. `bytes` is the memory that is then resident. */
+async function measureStarts (names: readonly string[], waitMs: number): Promise<Measurement[]> {
+  const subjects: Subject[] = []
   try {
-    await sleep(waitMs)
-    // `bytes` is what is resident when nothing happens.
-    return {
+    for (const name of names) subjects.push(await starters[name]!(true))
+    // RingMQ starts first, and only it needs the whole wait.
+    await sleep(Math.max(0, subjects.slice(1).reduce((leftMs, { server }) => leftMs - server.readyMs, waitMs)))
+    return subjects.map(({ server: { memory, readyMs, cpu } }) => ({
       messages: 1,
-      bytes: second.server.memory.rssBytes,
-      seconds: second.server.readyMs / 1000,
-      cpu: second.server.cpu,
-      peakRssBytes: second.server.memory.peakRssBytes,
+      bytes: memory.rssBytes,
+      seconds: readyMs / 1000,
+      cpu,
+      peakRssBytes: memory.peakRssBytes,
       checksum: 'ready'
-    }
+    }))
   } finally {
-    await second.stop()
+    for (const subject of subjects) await subject.stop()
   }
 }
 
@@ -110,31 +118,34 @@ async function measurePeak (start: Starter, smoke: boolean): Promise<Measurement
 /** Runs the rounds and returns a markdown table. */
 export async function startupTable (
   results: Results,
-  options: Pick<BenchOptions, 'smoke' | 'rounds'> & { readonly servers: readonly string[] }
+  options: Pick<BenchOptions, 'smoke' | 'rounds'> & { readonly servers: readonly string[] },
+  hasPeak = true
 ): Promise<string> {
   const lines = ['| server | ready (second start) | idle RSS | peak RSS under load |', '|---|---|---|---|']
-  for (const [name, start] of Object.entries(starters)) {
-    if (!options.servers.includes(name)) continue
+  const names = Object.keys(starters).filter(name => options.servers.includes(name))
+  for (const name of names) await prepare(starters[name]!)
+  const rounds: Measurement[][] = []
+  const startsOf = async (round: number): Promise<Measurement[]> =>
+    rounds[round] ??= await measureStarts(names, options.smoke ? 10 : idleMs)
+  for (const [index, name] of names.entries()) {
     const starts: Result[] = []
     for (let round = 0; round < options.rounds; round++) {
-      starts.push(
-        await results.measure(
-          'startup',
-          { server: name },
-          async () => await measureStart(start, options.smoke ? 10 : idleMs),
-          round
-        )
+      const line = await results.measure(
+        'startup',
+        { server: name },
+        async () => (await startsOf(round))[index]!,
+        round
       )
+      recordRound('startup', name, { seconds: line.seconds, 'idle MiB': line.bytes / 2 ** 20 })
+      starts.push(line)
     }
-    const peak = await results.measure(
-      'peak-memory',
-      { server: name },
-      async () => await measurePeak(start, options.smoke)
-    )
+    const peak = hasPeak
+      ? await results.measure('peak-memory', { server: name }, () => measurePeak(starters[name]!, options.smoke))
+      : undefined
     lines.push(
       `| ${name} | ${figure(median(starts.map(line => line.seconds)))} s | ${
         figure(median(starts.map(line => line.bytes)) / 2 ** 20)
-      } MiB | ${figure((peak.peakRssBytes ?? 0) / 2 ** 20)} MiB |`
+      } MiB | ${figure((peak?.peakRssBytes ?? NaN) / 2 ** 20)} MiB |`
     )
   }
   return lines.join('\n')
@@ -143,9 +154,8 @@ export async function startupTable (
 if (import.meta.main) {
   const options = benchOptions()
   const results = new Results('startup', options)
-  console.log(
-    await startupTable(results, { ...options, servers: options.servers.length > 0 ? options.servers : ['ringmq'] })
-  )
+  const servers = options.servers.length > 0 ? options.servers : ['ringmq']
+  console.log(await startupTable(results, { ...options, servers }, wants(options.rows, 'peak-memory')))
   printResults(results.lines.filter(line => line.bench === 'peak-memory'))
   process.exit(0)
 }

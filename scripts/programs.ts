@@ -276,6 +276,7 @@ const trial: Choices = {
 }
 
 const bench: Choices = {
+  published: { about: 'measures the figures of the manual and the README', command: 'bench/published/run.ts' },
   daily: {
     about: 'runs ring, log, protocol, produce, fetch and latency',
     steps: ['ring', 'log', 'protocol', 'produce', 'fetch', 'latency']
@@ -316,7 +317,7 @@ const bench: Choices = {
 
 const docs: Choices = {
   all: {
-    about: 'regenerates everything but pictures, chart and transcripts',
+    about: 'regenerates everything but pictures and transcripts',
     steps: ['reference', 'tables', 'configuration', 'protocol', 'http-api', 'compatibility', 'monitoring']
   },
   check: { about: 'fails if anything that `all` writes is out of date', command: 'scripts/docs-check.ts' },
@@ -343,7 +344,6 @@ const docs: Choices = {
     about: "retakes the console's screenshots in two minutes; use a quiet machine",
     command: 'test/console/browser/pictures.ts'
   },
-  chart: { about: 'draws the results of `npm run bench peers`', command: 'bench/chart.ts' },
   transcripts: {
     about: "records Raft's behaviour in the transcripts that its tests expect; review the diff",
     command: 'test/raft/transcripts.test.ts --rewrite'

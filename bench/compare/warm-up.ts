@@ -1,6 +1,6 @@
 /** The unmeasured turns before a row's rounds. */
 import { figure } from '../harness.ts'
-import type { Work } from './row.ts'
+import type { Turn } from './row.ts'
 
 /** A server is warm when its compilers take less than this share of its CPU. */
 export const compilingShareMax = 0.05
@@ -8,11 +8,17 @@ export const compilingShareMax = 0.05
 /** A JVM compiles in waves, so one quiet turn proves little. */
 const warmTurnsMin = 3
 
+interface Work {
+  turn(): Promise<Pick<Turn, 'compilingShare'>>
+}
+
 export interface WarmUp {
   /** Every server gets this many turns. */
   readonly min: number
   /** A JVM that is not warm gets further turns, up to this many. */
   readonly max: number
+  /** No further turn begins after this time. */
+  readonly secondsMax?: number | undefined
   /** The servers work at the same time, which fills the cores that one of them leaves idle. */
   readonly isConcurrent?: boolean
   /** Warm servers go on with the others. One that idled meanwhile would cost a tenth more in the next round. */
@@ -24,10 +30,11 @@ export interface WarmUp {
  * RingMQ is warm, and its versions get equally many turns.
  */
 export async function warmUp (works: readonly Work[], plan: WarmUp, report: (text: string) => void): Promise<void> {
-  const { min, max, isConcurrent = false, keepsAll = false } = plan
+  const { min, max, secondsMax = Infinity, isConcurrent = false, keepsAll = false } = plan
+  const endMs = performance.now() + 1000 * secondsMax
   /** The turns that each server must still spend warm. */
   const cold = new Map<Work, number>()
-  for (let done = 0; done < min || (cold.size > 0 && done < max); done++) {
+  for (let done = 0; done < min || (cold.size > 0 && done < max && performance.now() < endMs); done++) {
     const run = async (work: Work): Promise<void> => {
       const { compilingShare = 0 } = await work.turn()
       if (compilingShare > 0) {

@@ -15,6 +15,8 @@ export interface Row {
   /** Messages, and less where a server would take minutes. */
   readonly messages: number
   readonly fewer?: Partial<Record<ServerName, number>>
+  /** All rounds use the same server, because they leave no message behind. */
+  readonly keepsServer?: true
   run(queue: DelayedQueue, messages: number): Promise<Values>
 }
 
@@ -41,10 +43,9 @@ class Arrivals {
     this.count++
   }
 
-  /**
-   * Resolves when the first `messages` are here. @throws when some are missing after ten minutes, or some came twice
-   */
-  async all (messages = this.at.length): Promise<void> {
+  /** Resolves when all are here. @throws when some are missing after ten minutes, or some came twice */
+  async all (): Promise<void> {
+    const messages = this.at.length
     const deadline = performance.now() + 1000 * secondsMax
     while (this.count < messages && performance.now() < deadline) await sleep(5)
     if (this.count !== messages || this.#doubled.length > 0) {
@@ -72,19 +73,21 @@ async function cpuSecondsOf (queue: DelayedQueue, work: () => Promise<void>): Pr
 }
 
 /**
- * Messages leave at a steady rate, each with the same delay, which is longer than all of that takes. All of it is done
- * once before it counts: a compiler may have to warm up.
+ * Messages leave at a steady rate, each with the same delay, which is as long as all of that takes. A new server does
+ * it once before it counts: a compiler may have to warm up.
  */
 function lateness (messages: number, perSecond: number): Row {
+  const current = new WeakMap<DelayedQueue, Arrivals>()
   return {
     name: `lateness-${messages / 1000}k`,
     messages,
+    keepsServer: true,
     run: async (queue, messages) => {
-      const arrivals = new Arrivals(2 * messages)
-      const dues = new Float64Array(2 * messages)
-      await queue.consume(arrivals.arrived)
-      const delayMs = 1000 * Math.ceil(messages / perSecond + 2)
-      const send = async (first: number): Promise<void> => {
+      const dues = new Float64Array(messages)
+      const delayMs = 1000 * Math.ceil(messages / perSecond)
+      const send = async (): Promise<void> => {
+        const arrivals = new Arrivals(messages)
+        current.set(queue, arrivals)
         const startMs = Date.now()
         const puts: Array<Promise<unknown>> = []
         for (let sent = 0; sent < messages;) {
@@ -92,23 +95,30 @@ function lateness (messages: number, perSecond: number): Row {
           // A client that had to wait for its processor makes up for it in several batches.
           const end = Math.min(messages, sent + queue.putMessages, Math.floor((now - startMs) * perSecond / 1000) + 1)
           if (end > sent) {
-            dues.fill(now + delayMs, first + sent, first + end)
-            puts.push(queue.put(first + sent, end - sent, dues))
+            dues.fill(now + delayMs, sent, end)
+            puts.push(queue.put(sent, end - sent, dues))
             sent = end
           }
           await sleep(1)
         }
         await Promise.all(puts)
-        await arrivals.all(first + messages)
+        await arrivals.all()
       }
-      await send(0)
-      const cpuSeconds = await cpuSecondsOf(queue, async () => {
-        await send(messages)
-      })
-      const late = arrivals.at.map((at, mark) => at - dues[mark]!).subarray(messages)
+      if (!current.has(queue)) {
+        await queue.consume(mark => current.get(queue)!.arrived(mark))
+        await send()
+      }
+      const cpuSeconds = await cpuSecondsOf(queue, send)
+      const late = current.get(queue)!.at.map((at, mark) => at - dues[mark]!)
       const early = late.filter(ms => ms < 0).length
       const { p50, p99 } = percentiles(late)
-      return { 'p50 ms': p50, 'p99 ms': p99, 'latest ms': late.at(-1)!, early, 'CPU-s': cpuSeconds }
+      return {
+        'p50 ms': p50,
+        'p99 ms': p99,
+        'latest ms': late.at(-1)!,
+        early,
+        'CPU µs a message': cpuSeconds / messages * 1e6
+      }
     }
   }
 }

@@ -59,7 +59,7 @@ export function labelOf ({ name, flush }: Contestant): string {
 export interface WarmUp {
   /** In batches, by the Java clients: Kafka only. */
   readonly messages: number
-  /** Of one record each; for at most 10 s. */
+  /** Of one record each; for at most 10 s. Kafka gets them five times. */
   readonly requests: number
 }
 
@@ -156,7 +156,8 @@ export class Contestants {
       await javaProduce(load)
       await javaFetch(load)
     }
-    return await this.#warmRequests(subject)
+    for (let left = 5; left > 0; left--) await this.#warmRequests(subject)
+    return subject
   }
 
   /** Ends a server that failed a run, so that its next case meets a new one. Kafka stays. */

@@ -394,7 +394,7 @@ function latencyCase (messages: number): Case {
         topic,
         valueBytes: 1024,
         perSecond: 1000,
-        warmupMessages: Math.ceil(messages / 10),
+        warmupMessages: Math.ceil(messages * share / 10),
         messages: Math.ceil(messages * share)
       })
   }

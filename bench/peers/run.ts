@@ -3,13 +3,28 @@
  * Kafka, Redis, NATS, Apache Iggy, Tansu, the limit and RingMQ, all on the loopback and one disk. Servers take turns
  * within each round, so that whatever else the machine does meets all of them; each figure is the median of the rounds.
  * A CASE chooses among the cases of a row: `64x1` (connections × requests in flight), `8p` (partitions) or `8p-8x1`.
+ * `--share 0.5` halves each run that writes.
  */
-import { benchOptions, type Result, Results, settleDisk, wants, warmMemory } from '../harness.ts'
+import { warmUp } from '../compare/warm-up.ts'
+import {
+  benchOptions,
+  figuresOf,
+  type Measurement,
+  type Result,
+  Results,
+  settleDisk,
+  takeShare,
+  wants,
+  warmMemory
+} from '../harness.ts'
+import { recordRound } from '../published/rounds.ts'
 import { startupTable } from '../startup.ts'
+import { watchUsage } from '../usage.ts'
 import { type Contestant, Contestants, isOurs, labelOf, type ServerName, serverNames } from './contestants.ts'
 import { allCases, type Case } from './rows.ts'
 import { markdownTable } from './table.ts'
 
+const share = takeShare()
 const options = benchOptions()
 const cases = allCases(options.smoke)
 const rows = [...new Set([...cases.map(({ row }) => row), 'startup'])]
@@ -22,32 +37,44 @@ for (const name of options.names) {
   if (!caseNames.includes(name)) throw new Error(`case ${name} is none of ${caseNames.join(', ')}`)
 }
 
+const hasBulkRows = rows.some(row => /^(produce|fetch)-/.test(row) && wants(options.rows, row))
 const results = new Results('peers', options)
 const contestants = new Contestants(
-  options.smoke ? { messages: 0, requests: 0 } : { messages: 8_000_000, requests: 200_000 },
+  options.smoke ? { messages: 0, requests: 0 } : { messages: hasBulkRows ? 8_000_000 : 0, requests: 200_000 },
   !options.smoke
 )
 /** Peers that are missing or did not start. */
 const absent = new Set<ServerName>()
 let topics = 0
 
-/** One run; the first of a case has another one before it, as warm-up. */
+const warmUpPlan = { min: 1, max: options.smoke ? 1 : 30, secondsMax: 20 }
+const rowOf = ({ row, name }: Case): string => name === undefined ? row : `${row} ${name}`
+
+/** One run. The first of a case follows a warm-up. */
 async function measure (work: Case, contestant: Contestant, number: number): Promise<Result> {
   return await results.measure(
     work.row,
-    { ...work.settings, server: contestant.name, flush: contestant.flush },
+    { ...work.settings, share, server: contestant.name, flush: contestant.flush },
     async () => {
       const subject = await contestants.start(contestant).catch((error: unknown) => {
         absent.add(contestant.name)
         throw error
       })
-      const topic = (): string => `bench-${process.pid}-${topics++}`
-      if (number === 0) await work.run(subject, contestant, topic(), work.warmUpShare ?? 0.2)
+      const turn = async (size: number): Promise<Measurement & { compilingShare: number }> => {
+        const used = watchUsage([subject.server.pid])
+        const measured = await work.run(subject, contestant, `bench-${process.pid}-${topics++}`, size)
+        const { compilingSeconds, ranSeconds } = used()
+        return { ...measured, compilingShare: compilingSeconds / ranSeconds }
+      }
+      const warmUpSize = Math.max(0.2, share * (work.warmUpShare ?? 0))
+      if (number === 0) await warmUp([{ turn: async () => await turn(warmUpSize) }], warmUpPlan, console.error)
       if (!options.smoke) {
         settleDisk()
-        warmMemory(work.bytes * 1.3)
+        warmMemory(work.bytes * share * 1.3)
       }
-      return await work.run(subject, contestant, topic(), 1)
+      const measured = await turn(share)
+      if (contestant.name === 'kafka') recordRound(rowOf(work), 'kafka', { compiling: measured.compilingShare })
+      return measured
     },
     number
   )
@@ -67,6 +94,7 @@ async function runCase (work: Case): Promise<Map<string, Result[]>> {
         for (let run = 0; run < (contestant.name === 'ringmq' && !options.smoke ? work.runsOfOurs : 1); run++) {
           const number = round * work.runsOfOurs + run
           const line = await measure(work, contestant, number)
+          recordRound(rowOf(work), contestant.name, figuresOf(line))
           byContestant.set(label, [...byContestant.get(label) ?? [], line])
           process.stderr.write(
             `${work.title}: ${label}, run ${number + 1}: ${Math.round(line.messagesPerSecond)} msg/s\n`

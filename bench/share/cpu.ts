@@ -7,6 +7,7 @@ import { RingMQ } from '../../src/client/index.ts'
 import { type BenchOptions, figure, median, settleDisk, wants } from '../harness.ts'
 import { type KafkaNode, startKafka } from '../peers/kafka.ts'
 import { runWarmTool } from '../peers/warm-tools.ts'
+import { recordRound } from '../published/rounds.ts'
 import { answersKafka, dataFolder, startRingmq } from '../subjects.ts'
 import { watchUsage } from '../usage.ts'
 import { type Backlog, fill, newGroup, randomKeys } from './backlog.ts'
@@ -58,6 +59,7 @@ export async function measureCpu (options: BenchOptions): Promise<void> {
     }
     warmUps = 1
     for (const [index, { name }] of contestants.entries()) {
+      for (const costs of rounds) recordRound(`share ${row.topic}`, name, { cpu: costs[index] })
       const cost = median(rounds.map(costs => costs[index]!))
       const ratio = median(rounds.map(costs => costs[index]! / costs[0]!))
       console.log(`| ${row.topic} | ${name} | ${figure(cost)} | ${figure(ratio)} |`)

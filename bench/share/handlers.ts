@@ -2,6 +2,7 @@
  * How the rate of an ordered group grows with its handlers. Each handler sleeps for 10 ms, and the backlog has 100
  * keys. The broker and all clients have their default settings, so every save is synced. A handler is one slot of the
  * SDK's `concurrency`, or one consumer of Java or franz-go. Each run is counted after as long a warm-up.
+ * `--handlers N` measures only that number, and `--seconds N` sets the length of a run.
  */
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -11,6 +12,7 @@ import { type BenchOptions, figure, median, wants } from '../harness.ts'
 import { franz } from '../peers/clients.ts'
 import { kafkaClasspath } from '../peers/kafka.ts'
 import { runProgram } from '../process-stats.ts'
+import { recordRound } from '../published/rounds.ts'
 import { startRingmq } from '../subjects.ts'
 import { fill, newGroup, randomKeys } from './backlog.ts'
 
@@ -28,20 +30,26 @@ const clients = [
   { name: 'franz-go', counts: [1, 10], count: withFranz }
 ]
 
-export async function measureHandlers (options: BenchOptions): Promise<void> {
+export async function measureHandlers (
+  options: BenchOptions,
+  given: Readonly<Record<'handlers' | 'seconds', number | undefined>>
+): Promise<void> {
   const { port, stop } = await startRingmq({ flush: 'always' })
   const broker = `127.0.0.1:${port}`
   const client = new RingMQ({ brokers: broker })
-  const ms = options.smoke ? 100 : 4000
+  const ms = options.smoke ? 100 : 1000 * (given.seconds ?? 4)
   // This lasts for the warm-up and the run of 100 handlers that never wait.
   await fill(client, { topic, records: 25 * ms, keyOf: randomKeys(100) })
-  console.log('| client | handlers | records/s | ÷ one handler |\n|---|---|---|---|')
-  for (const { name, counts, count } of clients.filter(({ name }) => wants(options.rows, name))) {
+  console.log('| client | handlers | records/s | ÷ the first row |\n|---|---|---|---|')
+  for (const { name, counts: usual, count } of clients.filter(({ name }) => wants(options.rows, name))) {
+    const counts = given.handlers === undefined ? usual : [given.handlers]
     const rates = counts.map((): number[] => [])
     for (let round = 0; round < options.rounds; round++) {
       for (const [index, handlers] of counts.entries()) {
         const group = await newGroup(client, true, round)
-        rates[index]!.push(1000 * await count({ broker, group, handlers, ms }) / ms)
+        const rate = 1000 * await count({ broker, group, handlers, ms }) / ms
+        recordRound(`${handlers} handlers`, name, { rate })
+        rates[index]!.push(rate)
       }
     }
     for (const [index, rate] of rates.map(median).entries()) {

@@ -18,6 +18,8 @@ const parts = {
 }
 const counts = {
   records: takeCount('--records'),
+  handlers: takeCount('--handlers'),
+  seconds: takeCount('--seconds'),
   changes: takeCount('--changes'),
   valueBytes: takeCount('--value-bytes')
 }
