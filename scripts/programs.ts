@@ -91,6 +91,10 @@ const trial: Choices = {
     about: 'checks the HTTP API against its OpenAPI document with Schemathesis',
     command: 'test/console/api/contract/run.ts'
   },
+  site: {
+    about: "checks the links, search and accessibility of the manual's site in Chromium",
+    command: 'test/docs/site/run.ts'
+  },
   platforms: {
     about: 'runs the packed package on other runtimes and systems, and under test runners and bundlers',
     command: 'test/platforms/run.ts'
@@ -317,7 +321,7 @@ const bench: Choices = {
 
 const docs: Choices = {
   all: {
-    about: 'regenerates everything but pictures and transcripts',
+    about: 'regenerates everything but the site, pictures and transcripts',
     steps: ['reference', 'tables', 'configuration', 'protocol', 'http-api', 'compatibility', 'monitoring']
   },
   check: { about: 'fails if anything that `all` writes is out of date', command: 'scripts/docs-check.ts' },
@@ -340,6 +344,7 @@ const docs: Choices = {
     about: 'writes the Prometheus rules and the Grafana dashboard in deploy/',
     command: 'scripts/monitoring/files.ts'
   },
+  site: { about: "builds the manual's site, and serves it on 127.0.0.1", command: 'scripts/site/run.ts' },
   pictures: {
     about: "retakes the console's screenshots in two minutes; use a quiet machine",
     command: 'test/console/browser/pictures.ts'
