@@ -40,6 +40,7 @@ export class ChunkReader {
   /** Ascending by offset. */
   readonly #chunks: Chunk[] = []
   #failures = 0
+  #awaitsDownload = false
   #turnAt = 0
   #turnReads = 0
   #status: 'idle' | 'reading' | 'closed' = 'idle'
@@ -78,6 +79,7 @@ export class ChunkReader {
     const first = replica.log.skipHidden(Math.max(offset, visible.logStart))
     if (first > offset) return new Chunk(offset, Math.min(first, end), buffers)
     const plan = visible.plan({ offset, bytesMax, committedOnly: this.#settings.committedOnly }, readableEnd)
+    this.#awaitsDownload = plan === undefined
     // Both kinds of read copy their bytes, because the log and the segment reader reuse their buffers.
     if (plan === undefined || plan.memory !== undefined) {
       return this.receive({ offset, end, batches: plan && buffers.copy(plan.memory!), isStale: true }, out, now)
@@ -111,6 +113,11 @@ export class ChunkReader {
     this.#chunks.splice(this.#indexFrom(offset), 0, chunk)
     this.#ports.memory.use(chunk, this)
     return chunk
+  }
+
+  /** Ends a pause for a download from the archive. A busy cache would evict the file before a late retry. */
+  thawed (): void {
+    if (this.#awaitsDownload) this.retryAt = 0
   }
 
   evict (chunk: Chunk): void {

@@ -103,6 +103,11 @@ export class ShareGroups {
     for (const state of this.#states.values()) this.#advance(state, out, now)
   }
 
+  thawed (out: Outbox, now: number): void {
+    for (const { dispatcher } of this.#states.values()) dispatcher?.reader.thawed()
+    this.advance(out, now)
+  }
+
   endTurn (out: Outbox, now: number): void {
     for (const state of this.#states.values()) state.endTurn(out, now)
   }
