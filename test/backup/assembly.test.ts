@@ -113,7 +113,7 @@ t.test('a changed term is corrected, and a changed offset or other byte costs on
   t.same(wrong, [])
 })
 
-t.test('a chunk of another length keeps its batches, but another chunk in its place gives none', async t => {
+t.test('a chunk that is cut, even between batches, keeps them, but another in its place gives none', async t => {
   const scene = new Scene()
   scene.logs.set('other', new FakeLog().append(5, 'other'))
   const backup = await scene.add(8)

@@ -91,7 +91,7 @@ t.test('the snapshots of partitions, the metadata or all objects are lost, and c
   t.match((await running.run('backup replay --topic recent --as recent-2')).stderr, loss)
   await using restored = await site.restore(id)
   t.same([await restored.values('orders'), await restored.values('recent')], [['a', 'b'], ['c']])
-  t.notMatch((await restored.run('topic list')).stdout, 'deleted')
+  t.notMatch((await restored.run('topic list')).stdout, 'deleted', 'a topic was deleted after the metadata')
   t.match((await restored.run('group describe billing')).stdout, 'orders')
 
   await remove(older.metadata)

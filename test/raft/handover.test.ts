@@ -28,7 +28,7 @@ t.test('all members move between two writes, and the group keeps its term and it
   t.same(stateOf(group), Array(3).fill('1 1 ab'))
 })
 
-t.test('a leader with an uncommitted entry hands nothing over, as the entry may be on other disks only', async t => {
+t.test('a leader with appends in flight hands over once they are committed, and otherwise nothing', async t => {
   const group = led()
   const leader = group.at(1)
   leader.propose('b')

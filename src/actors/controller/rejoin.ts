@@ -8,6 +8,10 @@
  * An operator may start a broker from its old data folder in place of the broker that replaced it, and it then takes
  * its node id back. It *yields* (leaves the id alone) if it merely wakes from a pause, or has long been rejected
  * because the replacement runs. In those cases the replacement may only be restarting.
+ *
+ * A leader reaches a broker only at its registered address. So a restarted broker that hears no leader for a second
+ * joins again, every 1 to 4 s. Without a leader, peers remember its address for 20 s, so brokers that have all moved
+ * still find each other.
  */
 import { backOffMs } from '../../base/back-off.ts'
 import type { Message } from '../../base/effect.ts'

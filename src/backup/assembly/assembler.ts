@@ -1,4 +1,10 @@
-/** Chooses a copy of each log, and fills its holes from all others in the store. See docs/internals/backup.md. */
+/**
+ * Chooses a copy of each log, and fills its holes from all others in the store. See docs/internals/backup.md.
+ *
+ * Manifests are read one at a time, and only while something is missing. Each damaged log remembers four other copies
+ * for its proofs. Memory therefore grows with the size of one manifest, and not with the number of backups or their
+ * data.
+ */
 import { BackupError, ifArchived, ifDamaged } from '../backup-error.ts'
 import type { Range } from '../batches.ts'
 import { isOnlySpare, type ListedBackup, readManifest } from '../catalog.ts'

@@ -1,4 +1,10 @@
-/** Finds the batches of a damaged chunk that can still be trusted. See docs/internals/backup.md. */
+/**
+ * Finds the batches of a damaged chunk that can still be trusted. See docs/internals/backup.md.
+ *
+ * A batch's CRC covers neither its offset nor its term, and does not say to which log it belongs. An offset therefore
+ * counts only if a neighbour or an end of the chunk confirms it. A changed term or appended bytes are corrected only if
+ * that restores the SHA-256. A file with no damaged batch to explain its hash is another chunk, and is not used.
+ */
 import {
   baseOffsetOf,
   batchBytesOf,

@@ -1,4 +1,12 @@
-/** Decides whether pieces of differently compacted copies form a log in which no deleted key returns. */
+/**
+ * Decides whether pieces of differently compacted copies form a log in which no deleted key returns.
+ *
+ * The *filler* is the copy that fills a hole. If a later part of the log has purged tombstones or abort markers, the
+ * filler is used only if it was compacted as far as that part was purged. A filler may also have dropped a record in
+ * favour of one that the chosen copy lacks. So if one of its compaction entries reaches beyond the common history, or
+ * may do so, only the batches that compaction has not touched are used, up to the last 64 runs of each chunk. The
+ * offsets between them stay holes.
+ */
 import { controlRecordOf } from '../../record/control-record.ts'
 import { ControlType } from '../../record/control-types.ts'
 import { hiddenTypeOf } from '../../record/hidden-batch.ts'

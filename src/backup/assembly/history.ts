@@ -1,4 +1,10 @@
-/** Proves how far another copy of a log has the history of the chosen one. See docs/internals/backup.md. */
+/**
+ * Proves how far another copy of a log has the history of the chosen one. See docs/internals/backup.md.
+ *
+ * Two histories can share batches that have neither messages nor a time. These prove nothing, and a chunk that has no
+ * others only replaces its lost twin. Batches need no proof if, together with what is left of a chunk, they give that
+ * chunk's SHA-256.
+ */
 import type { Offset } from '../../base/ids.ts'
 import { isGap } from '../../record/gap-batch.ts'
 import { crcOf, leaderEpochOf, nextOffsetOf } from '../../record/record-batch.ts'

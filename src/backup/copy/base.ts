@@ -1,4 +1,14 @@
-/** Chooses the backup that a run extends. See "The chain of backups" in docs/internals/backup.md. */
+/**
+ * Chooses the backup that a run extends. See "The chain of backups" in docs/internals/backup.md.
+ *
+ * A note does not cover the chunks that a draft has added, and only copies that a run has checked get the new
+ * incarnation. A note replaces only those whose backups the run has found in its store, so two disks can take turns
+ * under one path. The cluster keeps the last 16 notes. A run warns if its store has a note but no backup, since the
+ * disk may not be mounted.
+ *
+ * The client reads the notes from a snapshot of the metadata, which brokers of every version give to the role `backup`.
+ * Brokers before version 0.4.0 report neither their time nor an incarnation, so the client then uses its own clock.
+ */
 import { unlessUnusable } from '../backup-error.ts'
 import { backupsOf, getManifest } from '../catalog.ts'
 import { isOriginal, type PartitionCopy } from '../manifest.ts'

@@ -1,4 +1,13 @@
-/** Removes a cluster's old backups, and then the objects that no backup and no unfinished run needs. */
+/**
+ * Removes a cluster's old backups, and then the objects that no backup and no unfinished run needs.
+ *
+ * In a full folder, a run prunes on behalf of the newest backup. It ignores `removed`, or backups would fail for a day.
+ *
+ * A version of a draft may be superseded while pruning reads it, and a folder is then read again. One version is
+ * enough, because later ones add only uploads that their age protects.
+ *
+ * Ages are differences between the store's own timestamps, because a machine's clock may be wrong.
+ */
 import { cryptoRandom, type RandomSource, uuidHex } from '../../base/prng.ts'
 import { BackupError, ifArchived, ifDenied, ObjectLocked, StoreFull, unlessUnusable } from '../backup-error.ts'
 import { backupsOf, getManifest, type ListedBackup, readManifest } from '../catalog.ts'

@@ -1,6 +1,10 @@
 /**
  * One partition of Kafka as the source of a copy. Kafka has no holds, so its log changes even during the cut. After any
  * failure the bounds are taken again, and a read that no longer fits them returns nothing, which restarts the copier.
+ *
+ * A throttled or tiered fetch may return nothing, so only a later batch proves a hole. Kafka never tiers a compacted
+ * log, so a hole at its end is proved by an unthrottled fetch that stays empty for 10 s, if the message with the
+ * highest timestamp precedes it.
  */
 import { systemClock } from '../../base/clock.ts'
 import type { Offset, Term } from '../../base/ids.ts'

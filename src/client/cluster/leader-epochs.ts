@@ -1,6 +1,9 @@
 /**
  * Remembers how far the leader epochs of each topic have advanced, in order to recognise outdated metadata. Epochs only
  * grow, so their sum orders two views of a topic.
+ *
+ * A restore lowers epochs, so the client accepts lower ones if the cluster's or topic's id has changed, or if no broker
+ * confirms the higher ones within 1 s.
  */
 import { systemClock } from '../../base/clock.ts'
 import type { ResponseToRead } from '../../protocol/api.ts'

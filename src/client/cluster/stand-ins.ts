@@ -2,6 +2,10 @@
  * The requests that a second connection sends in the place of one that has no response yet; see suspicion.ts. A
  * stand-in has the same API, so that it waits wherever requests of that kind wait. It stores no message, takes no job
  * or lock and touches no session, so it may arrive at any time. It needs no right that its original does not need.
+ *
+ * A retry would write offsets or the start of a transactional producer anew, so a coordinator responds to those
+ * stand-ins only after its earlier writes. Apache Kafka and brokers before 0.5.0 respond at once, so they must store
+ * each within the 40%.
  */
 import type { AnyApi, RequestToWrite } from '../../protocol/api.ts'
 import { ShareSessionEpoch } from '../../protocol/group-fields.ts'

@@ -7,6 +7,10 @@
  * | the note that it has begun, or offsets of such a consumer | at its beginning: older topics would have offsets |
  * | nothing, or only members that are starting too | at its end |
  * | anything else, such as the offsets of kafkajs | where the group was last active, with a warning |
+ *
+ * In the last case, the consumer warns, and starts the topics without offsets at the time of the group's last activity.
+ * If the broker does not report that time, it reads them from their beginning, or only their last 15 minutes if the
+ * group has no offsets and so cannot have been idle for long.
  */
 import { systemClock } from '../../base/clock.ts'
 import type { ResponseToRead } from '../../protocol/api.ts'

@@ -4,6 +4,11 @@
  *
  * After any doubt about what the broker remembers, the next fetch is a full one, which starts a new session.
  * docs/internals/client.md lists the sequences of events.
+ *
+ * A partition that a response omits keeps its last reported end, but an empty response to a throttled client says
+ * nothing about any partition. Sessions name topics by id, so a recreated topic causes an error even while it is idle.
+ * RingMQ keeps one session for a connection, so each consumer, reader and table has its own connections. Fetches are
+ * full while a broker refuses a session, or short reads share a connection.
  */
 import { ErrorCode } from '../../domain/error-code.ts'
 import { fetch } from '../../protocol/apis/fetch.ts'

@@ -12,6 +12,9 @@
  *
  * A handler that waits for another job leaves the isolation, because that job could otherwise not run. Once a stalled
  * job has run without crashing the process, its retries no longer run alone.
+ *
+ * After a stalled job, a task reserves one job at a time until it gets one that has not stalled. It would otherwise
+ * reserve and give back a whole claim for each job of the killed worker.
  */
 import type { Clock } from '../../base/clock.ts'
 import { sharedByCopies } from '../../base/host/copies.ts'

@@ -11,6 +11,13 @@
  *
  * After its first failure, a journal accepts no more writes and overwrites none of its files, because they may hold
  * batches that a log has lost.
+ *
+ * In a burst, larger groups take part, a record grows from 1 MiB to 8 MiB, and a file to 64 MiB. Less memory lowers
+ * these sizes, and they shrink again afterwards. The threads divide 512 MiB for this growth, and all journals fit into
+ * half of the free space.
+ *
+ * A thread has up to four files of 8 MiB. The oldest is reused once its logs are synced; until then, groups sync
+ * directly. Idle logs sync within 10 s.
  */
 import type { Offset } from '../../base/ids.ts'
 import { syncFile, writeAt } from '../../disk/checked-file.ts'

@@ -2,6 +2,9 @@
  * Keeps the share sessions whose connections closed while the client had unacknowledged records. franz-go closes a
  * connection after 30 idle seconds, even if a response waits in its buffer, and continues the session on a new one. If
  * the session were gone, it would drop the acknowledgements of those records.
+ *
+ * Every thread therefore keeps a copy of a closed session with unacknowledged responses, for 32 lock durations and
+ * within about 10 MB. A request with exactly the next epoch resumes it.
  */
 import { lockDurationsMax } from '../../actors/partition/share/messages.ts'
 import type { Message } from '../../base/effect.ts'

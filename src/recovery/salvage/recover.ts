@@ -1,4 +1,10 @@
-/** Assembles the metadata and all partitions for a repair or a salvage, and says what is lost. */
+/**
+ * Assembles the metadata and all partitions for a repair or a salvage, and says what is lost.
+ *
+ * A log from a backup that a rollback may have undone is listed as a loss. There may be no messages left that could
+ * reveal the rollback. A log is therefore also listed if its backup is newer than all the notes of the chosen metadata,
+ * and that metadata is a survivor's or a later backup's. It is still used, because a note can be lost.
+ */
 import { PartitionState } from '../../actors/partition/partition-state.ts'
 import { assemble, type AssembledLog, mixedHistories, type Sources } from '../../backup/assembly/assembler.ts'
 import { holesIn, type LogLoss, lostOffsets, metadataName, nameOf, without } from '../../backup/assembly/holdings.ts'

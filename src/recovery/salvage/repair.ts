@@ -1,6 +1,12 @@
 /**
  * Makes a new backup from the intact parts of a damaged one, and of the other copies in its store. Backups share their
  * chunks, so without this one damaged file could leave a store with no backup that can be restored.
+ *
+ * Each manifest has a spare copy. If all manifests of one cluster are gone while another cluster has a backup, a repair
+ * uses their spares only if it is given an id.
+ *
+ * The command assembles the given backup, the original and the latest repair. It keeps the first result, unless another
+ * loses strictly less.
  */
 import { intactManifest } from '../../backup/assembly/assembler.ts'
 import type { CheckedReader } from '../../backup/assembly/checked-reader.ts'

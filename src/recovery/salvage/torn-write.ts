@@ -1,6 +1,9 @@
 /**
  * Recognizes a write of which a power cut has left only later parts. It was never acknowledged, and its batches may
  * depend on the missing ones, so a salvage ends the log there, as the broker's next start would.
+ *
+ * Only a zeroed sector or end of a batch counts as a tear, and only after the checkpoint and the snapshot, within the
+ * last 4 MiB, and under `log.flush: always`.
  */
 import type { Range } from '../../backup/batches.ts'
 import type { Offset } from '../../base/ids.ts'

@@ -6,6 +6,9 @@
  * ```
  * A partition also repays a loan whose message was lost or is no longer wanted. Every loan expires, so credit returns
  * whatever becomes of the partition or the follower.
+ *
+ * Credit returns as soon as a copy is interrupted. It also expires after about 2 s, which shrinks the window, so that a
+ * stalled disk cannot block the link. The credit of a thread that hangs or dies is free for the others after 1 s.
  */
 import type { MemberId } from '../../base/ids.ts'
 import { linkCount, LinkWindow, type LinkWindowOptions } from './link-window.ts'

@@ -4,6 +4,10 @@
  * That fills a fast link, and keeps the queue short on a slow one.
  *
  * There is no lock. A thread writes only its own row and the estimates, where a lost update costs one sample.
+ *
+ * More exactly, it follows what the link carries in its shortest round trip plus 75 ms, or plus a quarter if that is
+ * more. That is then about the delay for other messages, although a large batch is never divided and can take longer. A
+ * round trip of over 250 ms counts as distance only if the link's beats take as long.
  */
 import type { Clock } from '../../base/clock.ts'
 

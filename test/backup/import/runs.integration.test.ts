@@ -78,7 +78,7 @@ t.test('a recreated topic or a rewritten log is copied afresh', async t => {
   for (const topic of ['unclean', 'put-back']) t.equal(await stored(topic), '0:a 1:x 2:y')
 })
 
-t.test('a compacted copy is extended only while no tombstone can have been purged', async t => {
+t.test('a compacted copy is extended only while the settings of both runs keep its tombstones', async t => {
   const [{ kafka, run, stored }, pass] = [await openSite(t), travel(t)]
   const log = kafka.create('table', { ...compacted }).write('a').write(large('b'))
   await run()
@@ -202,7 +202,7 @@ t.test('imports and backups of the restored cluster leave each other alone', asy
   log.write('late')
   await run()
   const late = await run('--keep', '1', '--full')
-  t.match(late.stderr, `kept backup ${final.id}, which is the last final import`)
+  t.match(late.stderr, `kept backup ${final.id}, which is the last final import`, 'rehearsals follow the final import')
   t.same(await ids(), [final.id, own.id, late.id].sort())
   for (const id of await ids()) t.equal((await runHere(t, ['backup', 'verify', id, '--store', url])).code, 0)
   t.match((await runHere(t, ['backup', 'list', '--store', url])).stdout, /from Kafka, final[^]*from Kafka, rehearsal/)

@@ -160,7 +160,7 @@ t.test('a damaged chunk is named, and the folder then takes another backup', asy
   const { name } = manifest.partitions[1]!.chunks[1]!
   store.objects.get(name)!.bytes[100]! ^= 1
   t.match(await start(alone), `${name} is damaged`)
-  t.match(await start(alone, ''), 'holds an unfinished restore')
+  t.match(await start(alone, ''), 'holds an unfinished restore', 'a restart without the settings during a restore')
   t.equal(await start(alone, otherId), 'started')
   const { alone: model } = await setUp()
   await start(model, otherId)

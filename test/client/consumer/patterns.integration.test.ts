@@ -56,7 +56,7 @@ for (const groupProtocol of ['classic', 'consumer'] as const) {
     await send('3', 'new')
     start(`${name}-named`)
     await until(hasOffsets(4))
-    t.same([...seen], ['new'])
+    t.same([...seen], ['new'], 'members of a new group that start together all start at the end')
   })
 
   t.test(`${groupProtocol}: retrying consumers share topics of one partition`, async t => {

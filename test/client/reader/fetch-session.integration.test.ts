@@ -81,11 +81,11 @@ t.test('requests list only changes, and omitted partitions keep their ends', asy
   t.same(await step([a, b]), ['4 +1@0', '0 idle to 3', '1 read to 1'])
   b.next = 99
   t.same(await step([b]), ['5 +1@99 -0', '1 failed'])
-  t.same(await step([b]), ['6 +1@99', '1 failed'])
+  t.same(await step([b]), ['6 +1@99', '1 failed'], 'a partition that has failed is listed again')
   t.same(await step([a], 'west'), ['0 +0@3', '0 idle to 3'], 'another rack')
   session.close()
   await until(() => tap.of('fetch').length === 9)
-  t.match(tap.of('fetch').at(-1), { sessionEpoch: -1, sessionId: /^[1-9]/ })
+  t.match(tap.of('fetch').at(-1), { sessionEpoch: -1, sessionId: /^[1-9]/ }, 'reading ends with a closing fetch')
 })
 
 const faults = {

@@ -144,7 +144,7 @@ t.test('missing files are listed, and a partition without any copy is restored e
 })
 
 for (const lags of [true, false]) {
-  t.test(`topics, jobs and offsets return although the metadata ${lags ? 'lags' : 'is gone'}`, async t => {
+  t.test(`partitions that the metadata does not name return if it ${lags ? 'lags' : 'is gone'}`, async t => {
     const site = await openSite(t)
     rmSync(site.path('late/topics', metadataGroupKey), { recursive: true })
     if (lags) site.copy(`early/topics/${metadataGroupKey}`, `late/topics/${metadataGroupKey}`)
@@ -179,7 +179,7 @@ t.test('an open transaction is aborted, although its coordinator knows only an e
   t.same(await restored.values('orders'), ['committed', 'plain'])
 })
 
-t.test('a salvage that was interrupted, or has lost an object, must be repeated', async t => {
+t.test('an upload that was interrupted, or is damaged beyond replacement, must be repeated', async t => {
   const site = await openSite(t)
   const upload = `backup salvage --data-dir ${site.path('late')}`
   const unreadable = site.path('late', orders, '00000000000000000099.snapshot')
@@ -194,7 +194,7 @@ t.test('a salvage that was interrupted, or has lost an object, must be repeated'
   t.notMatch((await site.salvage('late')).stdout, /LOST/)
 })
 
-t.test('a survivor is still running or belongs to another cluster, or a folder or flag is wrong', async t => {
+t.test('a survivor runs, a flag is wrong, or the store holds an earlier salvage or another cluster', async t => {
   const site = await openSite(t)
   const upload = async (name: string) => await site.attempt(`backup salvage --json --data-dir ${site.path(name)}`)
   t.match(await site.attempt('backup salvage'), { code: exitCode.usage })

@@ -4,6 +4,12 @@
  * the other dead. A voter is replaced when its node returns with a new data folder, is drained, or is unregistered.
  * While all voters are alive, one is also replaced if that spreads them over more racks. A majority of two voters is
  * both, so a single voter gets company only from two brokers at once.
+ *
+ * A voter that is drained or unregistered is replaced from the rack with the fewest voters, and one that is back with a
+ * new folder by that folder.
+ *
+ * Of two voters, one that is no founder and holds no replica becomes a learner. Otherwise both keep their votes,
+ * because each then has every committed change.
  */
 import type { MemberId, NodeId } from '../../../base/ids.ts'
 import { lowest } from '../../../domain/placement/layout.ts'

@@ -1,4 +1,10 @@
-/** Chooses the brokers that are unfit for a set of faults: as few as it can, and the same as before if possible. */
+/**
+ * Chooses the brokers that are unfit for a set of faults: as few as it can, and the same as before if possible.
+ *
+ * The leader of the metadata makes this choice. It prefers a slow disk to a faulty link, then the broker with the most
+ * faults, and then one that is unfit already. Of two equal ends of a cut it chooses itself, because the next controller
+ * then reaches both, and neither is fenced.
+ */
 import type { MemberId } from '../../../base/ids.ts'
 import type { UnfitCause } from '../../../domain/unfitness.ts'
 import type { Blamed, Fault } from './messages.ts'

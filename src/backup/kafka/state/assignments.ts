@@ -1,4 +1,9 @@
-/** Finds the topics that the members of groups read, which the offsets show only after a commit. */
+/**
+ * Finds the topics that the members of groups read, which the offsets show only after a commit.
+ *
+ * Kafka describes no assignments during a rebalance, so the run waits for such a group unless its offsets show what it
+ * reads.
+ */
 import { assignedTopics } from '../../../client/consumer/assignment.ts'
 import { BrokerError } from '../../../client/errors/broker-error.ts'
 import { ErrorCode } from '../../../domain/error-code.ts'

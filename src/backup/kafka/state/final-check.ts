@@ -1,4 +1,9 @@
-/** Kafka offers no consistent cut, so a final import must find it idle and unchanged from its start to its end. */
+/**
+ * Kafka offers no consistent cut, so a final import must find it idle and unchanged from its start to its end.
+ *
+ * If `--exclude` matches a topic, only groups and transactions that use imported topics count, and a warning names the
+ * others.
+ */
 import { isDeepStrictEqual } from 'node:util'
 import { printable } from '../../../base/text/printable.ts'
 import { aclText } from '../../../domain/acl.ts'

@@ -2,6 +2,9 @@
  * Resolves a consumer's `topics` to names, and keeps them current. The client matches patterns itself with both group
  * protocols. A coordinator would match whole names with RE2, which lacks some of JavaScript's syntax, and it would not
  * leave out retry and dead-letter topics.
+ *
+ * The setting `ringmq.retry.of` identifies those topics. Without the right to read it, the consumer leaves out names
+ * that end in `.dlq`, and those for which a topic with the same stem and the suffix `.retry` exists.
  */
 import { claimSetting, derivedName, nameCharsMax, parseClaim, retrySuffix } from '../../../domain/dead-letters.ts'
 import type { TopicInfo } from '../../cluster/cluster.ts'

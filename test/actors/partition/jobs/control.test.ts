@@ -71,7 +71,7 @@ t.test('the kick of a buried job that was debounced is reported for the log', as
 })
 const tree = { name: 'root', keepMs: hourMs, children: [{ name: 'middle', children: leaves('a', 'b') }, { name: 'c' }] }
 
-t.test('a retried put gets its first response after its jobs have ended, also from other leaders', async t => {
+t.test('a retried put that stored jobs or found its key taken gets its first response after they end', async t => {
   const jobs = await open(t, {}, three)
   const flow = flowRequest([{ name: 'root', ownId: 'order', children: leaves('a') }])
   const [first, duplicate] = [1, 2].map(sequence => ({ ...flow, retry: token(sequence) })) as [object, object]
@@ -183,7 +183,7 @@ t.test('a new leader knows the age of each receipt, and refuses only retries as 
   t.equal(await put(jobs, 'x', {}, token(1, 'shop', since(5000))), kept)
 })
 
-t.test('a cancellation ends the reservations that it reaches, also those in flight', async t => {
+t.test('two cancellations reach the same jobs, and end their reservations, also those in flight', async t => {
   const jobs = await open(t, {}, three)
   const { root, a, c } = await putTree(jobs, tree)
   const held = await take(jobs, 'a')
@@ -319,7 +319,7 @@ for (const isStrict of [true, false]) {
     t.same(await takeAll(jobs), ['x'])
     await jobs.call(limitsOf({ rate: 3, perMs: 24 * hourMs, isStrict: !isStrict }))
     await jobs.restart()
-    t.same(await takeAll(jobs), [])
+    t.same(await takeAll(jobs), [], 'a change between a bucket and a window admits no further jobs')
   })
 }
 

@@ -50,7 +50,7 @@ t.test('a batch costs one request among 300 partitions, and two if it comes betw
   t.same(received.splice(0), ['watch', 'watch'])
   for (let i = 0; i < 3; i++) commit(9)
   t.same(received, [], 'a paused client causes no requests')
-  t.match(await next([], forLong), [{ index: 9, highWatermark: 93 }])
+  t.match(await next([], forLong), [{ index: 9, highWatermark: 93 }], 'a watch has ended between fetches')
   await next([at(9, 3)], { maxWaitMs: 1 })
   t.same(received, ['fetch', 'watch'])
 })

@@ -1,6 +1,14 @@
 /**
  * Decides which available records a fetch gets if the lowest offsets would be unfair: retries have the lowest offsets,
  * and so has a key with a backlog. docs/internals/share-groups.md gives the rules and their reasons.
+ *
+ * If the lowest first attempt belongs to a parked key, or has 256 rows behind it, every other fetch serves all keys in
+ * turn. After each round the leader scans one more chunk. So even a single handler reaches the keys behind a burst.
+ * This applies whenever the first attempts fill a fetch, whether its limit is records, bytes or the partition's locks.
+ *
+ * A short chain can be slow too, if each of its records times out and becomes a dead letter. So after a record is
+ * rejected or reaches the delivery limit, every such fetch serves the keys in turn, until the lowest first attempt lies
+ * beyond that key's next record.
  */
 import { suspectGroupsLevel } from '../../../../base/versions.ts'
 import { shareLimits } from '../limits.ts'

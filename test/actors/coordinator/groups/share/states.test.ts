@@ -25,7 +25,7 @@ t.test('the newest saves survive late ones and a change of coordinator', async t
   t.same(kit.codes(save(epoch, 3, 'newer', 1), save(epoch, 2, 'older', 1)), [NONE, NONE])
   kit.takeOver()
   t.same(kit.codes(save(epoch, 3, 'newer', 1), save(epoch, 1, 'whole')), [NONE, NONE])
-  t.same(kit.codes(save(epoch, 5, 'no base', 4)), [FENCED_STATE_EPOCH])
+  t.same(kit.codes(save(epoch, 5, 'no base', 4)), [FENCED_STATE_EPOCH], 'changes build on a missing whole state')
   t.same(kit.ask('share-offsets-described', { kind: 'describe-share-offsets', groupId }).topics, [{
     id: topicId,
     offsets: [[0, 30, 3]]
