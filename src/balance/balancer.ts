@@ -11,9 +11,6 @@
  * ```
  * The load thresholds lie far apart, so that a partition does not move back and forth. docs/internals/actors.md
  * lists the cases in which that could still happen, and test/balance simulates them.
- *
- * A partition may cost more than its requests suggest, so after its third move for load it stays 15 s, and then four
- * times as long each time, up to an hour.
  */
 import type { ActorId } from '../base/ids.ts'
 import { calmLoadMax, calmSecondsMin } from '../net/kafka/moves/thread-load.ts'

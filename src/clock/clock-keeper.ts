@@ -2,12 +2,11 @@
  * Decides which dates the {@link GuardedClock} shows, from the machine's clock and those of the other brokers. Each
  * broker has one, on thread 0. Every date here is an offset from the monotonic time, which only a jump changes.
  *
- * A broker may come to follow another clock. Its own clock must then come within half a minute to count again, so that
- * it cannot waver at the tolerance. Without peers, the broker keeps the correction until its clock jumps again or comes
- * close, or it restarts.
+ * Once a broker follows its peers' clocks, its own must come within half a minute to count again, so that it cannot
+ * waver at the tolerance. Without peers, the broker keeps the correction until its clock jumps again or comes close, or
+ * it restarts.
  *
- * The file `meta/clock` has the date of the last run. If it is missing or damaged, the times of `meta/disk-probe` and
- * `meta/hard-state` stand in.
+ * Below feature level 16, the file `meta/clock` is created only when a wait begins. Earlier versions ignore it.
  */
 import type { ClockResponse, ComparedClock } from '../actors/controller/fitness/clock-exchange.ts'
 import { assert } from '../base/assert.ts'

@@ -1,6 +1,6 @@
 /**
  * The clock from which a broker takes its dates. It equals the machine's clock, except after a jump or while other
- * brokers contradict that. docs/internals/controller.md gives the rules, and lists the decisions.
+ * brokers contradict that. docs/internals/controller.md gives the rules, and says what each date decides.
  *
  * ```
  *  expiryMs    <=    dueMs    <=    wallMs

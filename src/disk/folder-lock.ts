@@ -8,7 +8,7 @@
  * 3. The socket file `lock`, which is held if it accepts a connection. Replacing a dead one takes several steps, which
  *    the second claim protects.
  *
- * Versions before 0.4.0 make only the first and third claims. docs/internals/storage.md lists the cases.
+ * Versions before 0.4.0 make only the first and third claims. docs/internals/storage.md says what follows from that.
  */
 import { mkdtemp, realpath, rm, symlink } from 'node:fs/promises'
 import net from 'node:net'

@@ -2,9 +2,9 @@
  * Watches the disk of the data folder. Each thread publishes the age of its oldest operation as a metric, and the
  * controller's thread combines them. That thread also writes a small synced probe, so that an idle disk is tested too.
  *
- * The age begins when the operation leaves the broker's own queue, so a backlog of quick operations is no stall. The
+ * An operation's age begins when it leaves the broker's own queue, so a backlog of quick operations is no stall. The
  * removal of a whole folder does not count. Blocking calls are marked in shared memory, where other threads see them. A
- * disk counts as *quick* only after a synced write to `meta/disk-probe` and ten seconds without a slow operation, or an
+ * disk counts as *quick* only after a synced write to `meta/disk-probe` and some time without a slow operation, or an
  * idle disk would look better than an equally slow busy one.
  */
 import { join } from 'node:path'

@@ -1,6 +1,7 @@
 /**
  * Reconnects a restarted broker that hears from no leader. The other brokers may be trying its old address, or may have
- * stopped trying, so it repeats a join request until it hears from a leader.
+ * stopped trying, so it repeats a join request until it hears from a leader. While there is none, its peers remember
+ * its address for 20 s, so brokers that have all moved still find each other.
  *
  * A broker that was paused or cut off for a whole session timeout also sends join requests. It may have been removed
  * meanwhile, and the others do not contact a removed broker.
@@ -8,10 +9,6 @@
  * An operator may start a broker from its old data folder in place of the broker that replaced it, and it then takes
  * its node id back. It *yields* (leaves the id alone) if it merely wakes from a pause, or has long been rejected
  * because the replacement runs. In those cases the replacement may only be restarting.
- *
- * A leader reaches a broker only at its registered address. So a restarted broker that hears no leader for a second
- * joins again, every 1 to 4 s. Without a leader, peers remember its address for 20 s, so brokers that have all moved
- * still find each other.
  */
 import { backOffMs } from '../../base/back-off.ts'
 import type { Message } from '../../base/effect.ts'

@@ -1,7 +1,7 @@
 /**
  * Chooses a copy of each log, and fills its holes from all others in the store. See docs/internals/backup.md.
  *
- * Manifests are read one at a time, and only while something is missing. Each damaged log remembers four other copies
+ * Manifests are read one at a time, and only while something is missing. Each damaged log remembers a few other copies
  * for its proofs. Memory therefore grows with the size of one manifest, and not with the number of backups or their
  * data.
  */

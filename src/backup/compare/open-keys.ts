@@ -2,9 +2,8 @@
  * The keys of a compacted partition whose newest message so far is in only one cluster. A later message in both closes
  * a key, so logs that are compacted to the same point need no memory, however many keys they have.
  *
- * Only open keys take memory, as hashes of 53 bits. Sixteen partitions are compared at a time, each with up to 32,768
- * open keys, and one of them may have two million. At that bound a pass opens no more keys, and the next pass starts
- * where it stopped opening them.
+ * Keys are kept as hashes of 53 bits, and `compareTuning` in partition.ts limits their number. At that limit a pass
+ * opens no more keys, and the next pass starts where it stopped opening them.
  */
 import { NumberMap } from '../../base/collections/number-map.ts'
 import { Cursor } from './cursor.ts'

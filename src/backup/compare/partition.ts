@@ -2,12 +2,13 @@
  * Compares the bounds and messages of one partition. Both logs are read side by side, and a message that only one has
  * is a difference unless retention or compaction explains it. See docs/internals/backup.md.
  *
- * A higher start needs a limit that explains it. Either every missing message is older than Kafka's `retention.ms`, or
- * RingMQ's log still holds `retention.bytes`. For Kafka's own start that setting suffices, since nothing is lost.
- * Further markers or aborted messages at one end are expected, unless a group's offset then lies beyond RingMQ's end.
+ * If one log starts later than the other, a retention limit must explain that. Either every missing message is older
+ * than Kafka's `retention.ms`, or RingMQ's log still holds `retention.bytes`. For Kafka's own start that setting
+ * suffices, since nothing is lost. Further markers or aborted messages at one end are expected, unless a group's offset
+ * then lies beyond RingMQ's end.
  *
- * Without `--full`, the command reads the offsets that lie within only one log's bounds, and the last ten that lie in
- * both. It goes further back until it has compared a message.
+ * Without `--full`, the command reads the offsets that lie within only one log's bounds, and the last few that lie in
+ * both.
  */
 import { systemClock } from '../../base/clock.ts'
 import { hasCleanupPolicy } from '../../config/topic-config.ts'

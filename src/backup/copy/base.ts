@@ -1,10 +1,11 @@
 /**
  * Chooses the backup that a run extends. See "The chain of backups" in docs/internals/backup.md.
  *
- * A note does not cover the chunks that a draft has added, and only copies that a run has checked get the new
- * incarnation. A note replaces only those whose backups the run has found in its store, so two disks can take turns
- * under one path. The cluster keeps the last 16 notes. A run warns if its store has a note but no backup, since the
- * disk may not be mounted.
+ * The cluster keeps a *note* of its last backup in each store, and each copy records a broker's *incarnation*. Either
+ * proves that a copy belongs to the cluster's present history. A note does not cover the chunks that a draft has added,
+ * and only copies that a run has checked get the new incarnation. A note replaces only those whose backups the run has
+ * found in its store, so two disks can take turns under one path. A run warns if its store has a note but no backup,
+ * since the disk may not be mounted.
  *
  * The client reads the notes from a snapshot of the metadata, which brokers of every version give to the role `backup`.
  * Brokers before version 0.4.0 report neither their time nor an incarnation, so the client then uses its own clock.

@@ -2,9 +2,10 @@
  * Copies logs into a store. A copy extends the one that the draft holds, as long as the two together still form a valid
  * log. Reading continues while full chunks are hashed and uploaded.
  *
- * A copy that no note or incarnation proves is kept only if the log has its last batch. If that is a control batch
- * without a time, which two histories can share, the batches before it must be equal too, back to the last message, job
- * or other entry with a time. If there are more than 64, the copy starts afresh.
+ * If neither a note nor an incarnation shows that a copy has the cluster's present history (see base.ts), it is kept
+ * only if the log still has its last batch. If that is a control batch without a time, which two histories can share,
+ * the batches before it must be equal too, back to the last message, job or other entry with a time. If there are more
+ * than {@link comparedBatchesMax}, the copy starts afresh.
  */
 import type { Offset, Term } from '../../base/ids.ts'
 import { isGap } from '../../record/gap-batch.ts'

@@ -1,12 +1,11 @@
 /**
  * Removes a cluster's old backups, and then the objects that no backup and no unfinished run needs.
  *
- * In a full folder, a run prunes on behalf of the newest backup. It ignores `removed`, or backups would fail for a day.
+ * The lists in `removed` normally protect a removed backup's objects for a day. Pruning a full store ignores them, or
+ * backups would fail for that day.
  *
- * A version of a draft may be superseded while pruning reads it, and a folder is then read again. One version is
- * enough, because later ones add only uploads that their age protects.
- *
- * Ages are differences between the store's own timestamps, because a machine's clock may be wrong.
+ * A version of a draft may be superseded while pruning reads it, and pruning then looks for its successor. Reading any
+ * one version is enough, because later ones add only uploads that their age protects.
  */
 import { cryptoRandom, type RandomSource, uuidHex } from '../../base/prng.ts'
 import { BackupError, ifArchived, ifDenied, ObjectLocked, StoreFull, unlessUnusable } from '../backup-error.ts'

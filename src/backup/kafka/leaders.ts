@@ -2,9 +2,9 @@
  * Asks the leaders of Kafka's partitions. Each call is about one partition and fails only for that one, but calls that
  * begin together share a request. They belong within `KafkaPort.retrying`.
  *
- * Up to 1,000 partitions share a request for bounds or epochs. Partitions that are copied together also share their
- * first fetch, with 64 KiB each. One that has more continues alone, because Kafka exceeds a size limit, and in most
- * versions reads tiered storage, only for the first partition of a request.
+ * Partitions that are copied together share only their first fetch. One that has more than {@link sharedBytesMax}
+ * continues alone, because Kafka exceeds a size limit, and in most versions reads tiered storage, only for the first
+ * partition of a request.
  */
 import { systemClock } from '../../base/clock.ts'
 import { byTopic } from '../../client/cluster/by-topic.ts'

@@ -1,8 +1,9 @@
 /**
  * A store in a bucket of Amazon S3, or of a server with the same API.
  *
- * Writes to S3 carry `If-None-Match: *` if the server supports it. A retry that is refused succeeds if the object has
- * the same content. Without that condition, a retry can write the same bytes again, unless the bucket is locked.
+ * No object may be replaced, so writes carry `If-None-Match: *` if the server supports it. A retry that is refused
+ * succeeds if the object has the same content. Without that condition, a retry can write the same bytes again, unless
+ * the bucket is locked.
  */
 import { createHash } from 'node:crypto'
 import http from 'node:http'

@@ -8,9 +8,10 @@
  * | nothing, or only members that are starting too | at its end |
  * | anything else, such as the offsets of kafkajs | where the group was last active, with a warning |
  *
- * In the last case, the consumer warns, and starts the topics without offsets at the time of the group's last activity.
- * If the broker does not report that time, it reads them from their beginning, or only their last 15 minutes if the
- * group has no offsets and so cannot have been idle for long.
+ * If the broker does not report when such a group was last active, the consumer reads those topics from their
+ * beginning. A group without any offsets cannot have been idle for long, so it reads only their most recent messages.
+ * The consumer commits these starts for all available partitions, whichever member owns them, because kafkajs may keep
+ * a topic and commit nothing there.
  */
 import { systemClock } from '../../base/clock.ts'
 import type { ResponseToRead } from '../../protocol/api.ts'

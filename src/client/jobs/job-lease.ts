@@ -2,8 +2,9 @@
  * Tells a worker whether it must confirm a reservation before it starts the job. A response may have waited in the
  * network or in the socket of a frozen process, so the reservation's time counts from the request.
  *
- * A renewal's own latency raises no doubt unless it reaches the TTR. After three such renewals the job is given back,
- * as it is after an abort, a stop or an outage. Giving it back is retried until the TTR ends or the queue stops.
+ * The worker confirms a reservation by renewing it, and renews again only if that has taken the whole TTR. After three
+ * such slow renewals the job is given back, as it is after an abort, a stop or an outage. Giving it back is retried
+ * until the TTR ends or the queue stops.
  */
 import { programClock } from '../../base/host/program-time.ts'
 

@@ -9,9 +9,9 @@
  * ```
  * docs/internals/pending.md explains retries.
  *
- * Several requests may be in flight. To keep their order, each names the one before it, and is rejected unless that one
- * is open or has a receipt. If one job makes the leader refuse a request, each of its calls is sent alone, unless an
- * earlier attempt may have been stored. Below feature level 14, the client repeats only puts with idempotency keys.
+ * To keep the order, each request names the one before it, and is rejected unless that one is open or has a receipt. If
+ * one job makes the leader refuse a request, each of its calls is sent alone, unless an earlier attempt may have been
+ * stored. Below feature level 14, the client repeats only puts with idempotency keys.
  */
 import { systemClock } from '../../base/clock.ts'
 import { realTimers } from '../../base/host/real-timers.ts'

@@ -1,9 +1,6 @@
 /**
  * The claims that have ended without a response, and may have reserved jobs for no worker. Those are given back as soon
  * as the server responds again. Otherwise they would wait for their TTR, and then count as crashes.
- *
- * The client keeps up to 1,000 such tokens for a day, asks for their jobs twice a second, and gives them back
- * unstarted.
  */
 import { systemClock } from '../../base/clock.ts'
 import { realTimers } from '../../base/host/real-timers.ts'

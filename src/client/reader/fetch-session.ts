@@ -2,13 +2,12 @@
  * The client's side of an incremental fetch session with one broker (KIP-227). The caller names all its partitions in
  * every fetch and gets a result for each, but only the changes cross the network.
  *
- * After any doubt about what the broker remembers, the next fetch is a full one, which starts a new session.
- * docs/internals/client.md lists the sequences of events.
+ * After any doubt about what the broker remembers, the next fetch is a full one, which starts a new session. Fetches
+ * are also full while a broker refuses a session, or short reads share a connection. See docs/internals/client.md.
  *
  * A partition that a response omits keeps its last reported end, but an empty response to a throttled client says
  * nothing about any partition. Sessions name topics by id, so a recreated topic causes an error even while it is idle.
- * RingMQ keeps one session for a connection, so each consumer, reader and table has its own connections. Fetches are
- * full while a broker refuses a session, or short reads share a connection.
+ * RingMQ keeps one session for a connection, so each consumer, reader and table has its own connections.
  */
 import { ErrorCode } from '../../domain/error-code.ts'
 import { fetch } from '../../protocol/apis/fetch.ts'

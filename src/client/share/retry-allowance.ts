@@ -2,9 +2,9 @@
  * Keeps handlers free for first attempts, because failures are often slow. While first attempts keep arriving, retries
  * get half of the handlers. Where they need all, with a single handler or as suspects, they get half of the time.
  *
- * A busy leader must not always get the allowance. Responses therefore say whether retries wait, and the SDK offers the
- * allowance to those leaders in turn; a silent one loses its turn after 1 s. A hung retry stops counting once its lock
- * is lost, or after one lock duration if there is no `timeout`.
+ * The *allowance* is the number of retries that a fetch may bring. A busy leader must not always get it, so responses
+ * say whether retries wait, and the SDK offers the allowance to those leaders in turn; a silent one loses its turn
+ * after 1 s. A hung retry stops counting once its lock is lost, or after one lock duration if there is no `timeout`.
  */
 import { type Clock, systemClock } from '../../base/clock.ts'
 

@@ -10,8 +10,9 @@
  * still running when one wait timed out is not waited for again. After the process has been closed for a total of
  * `phaseMsMax`, it runs no stalled job for as long as it was closed.
  *
- * A handler that waits for another job leaves the isolation, because that job could otherwise not run. Once a stalled
- * job has run without crashing the process, its retries no longer run alone.
+ * A handler that calls `waitFor`, `status`, `peek` or `reserve` may be waiting for another job. It leaves the
+ * isolation, because that job could otherwise not run. Once a stalled job has run without crashing the process, its
+ * retries no longer run alone.
  *
  * After a stalled job, a task reserves one job at a time until it gets one that has not stalled. It would otherwise
  * reserve and give back a whole claim for each job of the killed worker.

@@ -6,18 +6,16 @@
  *   oldest                               current        spare
  *   [ records ][ records ][ records |  …      ]         the oldest file, renamed once its logs are synced
  * ```
+ * A journal has up to four files of 8 MiB. While all are full, logs sync their groups directly. Idle logs sync within
+ * 10 s.
+ *
  * Reusing a file costs a sync of every log in it. A burst, which fills a file with few records, therefore writes on
- * beyond the file's end. After the burst, each file is cut back when it is reused.
+ * beyond the file's end, up to 64 MiB. Larger groups then take part, and a record grows from 1 MiB to 8 MiB. Less
+ * memory lowers these sizes. The threads divide 512 MiB for this growth, and all journals fit into half of the free
+ * space. After the burst, each file is cut back when it is reused.
  *
  * After its first failure, a journal accepts no more writes and overwrites none of its files, because they may hold
  * batches that a log has lost.
- *
- * In a burst, larger groups take part, a record grows from 1 MiB to 8 MiB, and a file to 64 MiB. Less memory lowers
- * these sizes, and they shrink again afterwards. The threads divide 512 MiB for this growth, and all journals fit into
- * half of the free space.
- *
- * A thread has up to four files of 8 MiB. The oldest is reused once its logs are synced; until then, groups sync
- * directly. Idle logs sync within 10 s.
  */
 import type { Offset } from '../../base/ids.ts'
 import { syncFile, writeAt } from '../../disk/checked-file.ts'

@@ -1,8 +1,6 @@
 /**
  * Manages the journals of one thread: decides when sharing a sync pays, creates a journal then, replaces one that has
  * failed, and deletes those that are no longer needed. A thread whose logs do not sync concurrently never has one.
- *
- * Any failure ends the journal, and logs sync directly for 30 s.
  */
 import { join } from 'node:path'
 import { type Share, wholeShare } from '../../base/fair-share.ts'

@@ -2,7 +2,7 @@
  * Writes a log's checkpoints and its leader epoch file, one at a time and in the order that recovery relies on.
  *
  * Checkpoints that go through the thread pool are expensive, so a thread that needs more than 50 in a second lets logs
- * with less than 1 MiB of new data take turns, so 1,500 of them each get one in 30 s.
+ * with less than 1 MiB of new data take turns. With 1,500 such logs, each gets one in 30 s.
  */
 import type { SpareFiles } from '../../disk/spare-files.ts'
 import type { Offset } from '../../base/ids.ts'

@@ -1,8 +1,7 @@
 /**
  * Copies parts of segments, for the repair after a failed sync.
  *
- * After the kernel has evicted a failed page, ext4 can fail every read of it. An unsynced block that stays unreadable
- * therefore counts as zeros, which the journal replaces or recovery reports as a loss.
+ * An unsynced block that cannot be read becomes zeros, which the journal replaces or recovery reports as a loss.
  */
 import { isFailedRead, readAt, syncFile, writeAt } from '../../disk/checked-file.ts'
 import type { Disk, DiskFile } from '../../disk/disk.ts'

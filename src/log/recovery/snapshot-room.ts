@@ -2,8 +2,8 @@
  * Saves the snapshot that deleted segments wait for, on a disk that is too full for it. Their files may never go first,
  * because a crash would then lose the state that was built from them, such as producers and deduplication entries.
  *
- * If the snapshot does not fit, the older snapshot and the segments' indexes go first, and the reserve lends the rest
- * if the deletion gives back as much.
+ * The older snapshot and the segments' indexes are removed instead, and the reserve lends the rest if the deletion
+ * gives back as much.
  */
 import type { Offset } from '../../base/ids.ts'
 import type { Disk } from '../../disk/disk.ts'

@@ -3,8 +3,8 @@
  * connection after 30 idle seconds, even if a response waits in its buffer, and continues the session on a new one. If
  * the session were gone, it would drop the acknowledgements of those records.
  *
- * Every thread therefore keeps a copy of a closed session with unacknowledged responses, for 32 lock durations and
- * within about 10 MB. A request with exactly the next epoch resumes it.
+ * Every thread keeps a copy of such a session, for 32 lock durations and within about 10 MB. A request with exactly the
+ * next epoch resumes it.
  */
 import { lockDurationsMax } from '../../actors/partition/share/messages.ts'
 import type { Message } from '../../base/effect.ts'

@@ -2,8 +2,8 @@
  * Names the committed transactions that may lie wholly in the lost offsets of one partition. No marker lists its
  * transaction's partitions, so the candidates are those that other partitions have committed meanwhile.
  *
- * A committed transaction that borders on a hole is listed as a loss. So are the commits whose numbers the markers
- * around a hole skip, although some may never have written to that partition.
+ * They include the commits whose numbers the markers around a hole skip, although some may never have written to that
+ * partition.
  */
 import type { Range } from '../../backup/batches.ts'
 import type { Loss } from '../../backup/losses.ts'

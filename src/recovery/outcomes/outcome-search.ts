@@ -2,8 +2,8 @@
  * Seeks the outcome of a transaction whose marker is lost. Its batches do not carry its number, so the search narrows
  * the range of possible numbers, and accepts an outcome only if all transactions in that range had it.
  *
- * The search reads at most the cluster's last 100 backups, and keeps the markers of at most 4,096 transactions for a
- * run. The outcome of a wider range stays unknown.
+ * The search reads at most the cluster's last 100 backups, and keeps the markers of at most {@link outcomesMax}
+ * transactions. The outcome of a wider range stays unknown.
  */
 import type { Identity } from '../../actors/coordinator/transactions/transaction-entry.ts'
 import type { TransactionRow } from '../../actors/coordinator/transactions/transaction-table.ts'

@@ -5,8 +5,8 @@
  * Each manifest has a spare copy. If all manifests of one cluster are gone while another cluster has a backup, a repair
  * uses their spares only if it is given an id.
  *
- * The command assembles the given backup, the original and the latest repair. It keeps the first result, unless another
- * loses strictly less.
+ * If the backup has been repaired before, the command assembles the given backup, the original and the latest repair.
+ * It keeps the first result, unless another loses strictly less.
  */
 import { intactManifest } from '../../backup/assembly/assembler.ts'
 import type { CheckedReader } from '../../backup/assembly/checked-reader.ts'

@@ -5,10 +5,8 @@
  *   claim --> waits by rank --> loan --> read --> sent --> arrived --> on the follower's disk: repaid
  * ```
  * A partition also repays a loan whose message was lost or is no longer wanted. Every loan expires, so credit returns
- * whatever becomes of the partition or the follower.
- *
- * Credit returns as soon as a copy is interrupted. It also expires after about 2 s, which shrinks the window, so that a
- * stalled disk cannot block the link. The credit of a thread that hangs or dies is free for the others after 1 s.
+ * whatever becomes of the partition or the follower, and a stalled disk cannot block the link. An expiry also shrinks
+ * the window.
  */
 import type { MemberId } from '../../base/ids.ts'
 import { linkCount, LinkWindow, type LinkWindowOptions } from './link-window.ts'

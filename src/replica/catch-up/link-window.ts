@@ -1,13 +1,9 @@
 /**
  * How many bytes of catching up a broker may have on their way to one peer. All of its threads share the link, so the
- * numbers are in shared memory. The window is what the link carries in its shortest round trip plus {@link queueMs}.
- * That fills a fast link, and keeps the queue short on a slow one.
+ * numbers are in shared memory. The window is what the link carries in its shortest round trip plus {@link queueMs}, or
+ * plus a quarter of the round trip if that is more. That fills a fast link, and keeps the queue short on a slow one.
  *
  * There is no lock. A thread writes only its own row and the estimates, where a lost update costs one sample.
- *
- * More exactly, it follows what the link carries in its shortest round trip plus 75 ms, or plus a quarter if that is
- * more. That is then about the delay for other messages, although a large batch is never divided and can take longer. A
- * round trip of over 250 ms counts as distance only if the link's beats take as long.
  */
 import type { Clock } from '../../base/clock.ts'
 

@@ -189,7 +189,7 @@ t.test('a tail without messages is no difference, and hides none', async t => {
   t.same(await quickly([...tailed, ...numbered(1)], numbered(6)), [
     'end: the end offset is 107 in Kafka, but 6 in RingMQ'
   ])
-  t.same(await quickly(numbered(6), [], 6), ['end: the end offset is 6 in Kafka, but 0 in RingMQ'], 'new messages are deleted')
+  t.same(await quickly(numbered(6), [], 6), ['end: the end offset is 6 in Kafka, but 0 in RingMQ'], 'since deleted')
 })
 
 t.test('times in nanoseconds raise no false alarm', async t => {

@@ -1,4 +1,4 @@
-/** The sequences of events in "Fetch sessions" of docs/internals/client.md, and the bytes that sessions save. */
+/** How the client keeps its fetch sessions, and the bytes that they save. See docs/internals/client.md. */
 import t, { type Test } from 'tap'
 import { Cluster } from '../../../src/client/cluster/cluster.ts'
 import { idsOf } from '../../../src/client/cluster/topic-ids.ts'

@@ -1,14 +1,14 @@
 /**
  * Chooses the voters of the metadata group. All other brokers are learners. A voter that is merely unreachable stays a
  * voter for however long that lasts, because replacing it after a timeout could produce two groups that each consider
- * the other dead. A voter is replaced when its node returns with a new data folder, is drained, or is unregistered.
- * While all voters are alive, one is also replaced if that spreads them over more racks. A majority of two voters is
- * both, so a single voter gets company only from two brokers at once.
+ * the other dead.
  *
- * A voter that is drained or unregistered is replaced from the rack with the fewest voters, and one that is back with a
- * new folder by that folder.
+ * A voter whose node returns with a new data folder is replaced by that folder. One that is drained or unregistered is
+ * replaced from the rack with the fewest voters. While all voters are alive, one is also replaced if that spreads them
+ * over more racks.
  *
- * Of two voters, one that is no founder and holds no replica becomes a learner. Otherwise both keep their votes,
+ * A majority of two voters is both, so a single voter gets company only from two brokers at once. If there are two
+ * voters nevertheless, one that is no founder and holds no replica becomes a learner. Otherwise both keep their votes,
  * because each then has every committed change.
  */
 import type { MemberId, NodeId } from '../../../base/ids.ts'

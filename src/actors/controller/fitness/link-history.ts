@@ -3,9 +3,8 @@
  * restart of the peer. Repeated ones mean that the link flaps, unless the other links have them too: then this broker
  * is at fault, which its peers report, or the whole cluster is overloaded.
  *
- * A link *flaps* if it repeatedly returns without a restart of the peer, while the broker's links to a majority have
- * been steady for at least 20 s. After more than one such false alarm, the controller returns no leaders to the peer. A
- * pause that only the link's extended timeout has hidden counts as half of one.
+ * After more than one false alarm, the controller returns no leaders to the peer. A *pause* is a silence that only the
+ * link's extended timeout has kept from becoming a false alarm.
  */
 import type { MemberId } from '../../../base/ids.ts'
 

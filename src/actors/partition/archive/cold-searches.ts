@@ -2,9 +2,9 @@
  * Searches a tiered partition by time, first in the archive and then in the log. The partition runs the whole search as
  * an effect, because only it can tell that local files have gone meanwhile, whose messages must still be found.
  *
- * A search by time picks chunks by their largest timestamps. The search for the largest timestamp begins in the local
- * log, and downloads only chunks that could beat its result. Either starts again if the partition's start or the local
- * start has moved meanwhile, and gives `OFFSET_NOT_AVAILABLE` after 5 s.
+ * The search for a given time picks chunks by their largest timestamps. The search for the largest timestamp begins in
+ * the local log, and downloads only chunks that could beat its result. Either starts again if the partition's start or
+ * the local start has moved meanwhile, and gives `OFFSET_NOT_AVAILABLE` after 5 s.
  */
 import { BoundedMap } from '../../../base/collections/bounded.ts'
 import type { Offset } from '../../../base/ids.ts'

@@ -1,8 +1,6 @@
 /**
  * Reuses the buffers of chunks and responses. V8 answers a stream of large new buffers with full garbage collections,
  * which took a third of the broker's time. A buffer that is never returned is simply collected.
- *
- * Chunks and responses reuse their buffers, of which a thread keeps up to 8 MiB.
  */
 import { assert } from '../../../base/assert.ts'
 const pooledBytesMin = 4096

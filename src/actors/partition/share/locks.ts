@@ -2,12 +2,13 @@
  * Grants, renews and ends the locks on a window's records, and decides what becomes of a record that has failed.
  *
  * A *lapse* is a lock that ends without an acknowledgement. If every member needs longer than the lock, each accept
- * would find that another member has had the record. So after two lapses, a refused accept keeps the record for its
- * latest holder, for one duration per delivery, up to 32.
+ * would find that another member has had the record. So after {@link slowLapses} lapses, a refused accept keeps the
+ * record for its latest holder, for one duration per delivery, up to 32.
  *
- * A member whose lock has expired is *barred* from that record for a while. One bar is enough, because it ends before
- * the next holder's lock could expire. Locks of an earlier session cause none: Java and franz-go drop that session's
- * acknowledgements, and the SDK confirms a repeated delivery with a renewal.
+ * In an ordered group, a member whose lock has expired is *barred* from that record for a while, because its late
+ * acknowledgement would end its next lock. One bar for each record is enough, because it ends before the next holder's
+ * lock could expire. Locks of an earlier session cause none: Java and franz-go drop that session's acknowledgements,
+ * and the SDK confirms a repeated delivery with a renewal.
  */
 import { assert } from '../../../base/assert.ts'
 import { backOffMs } from '../../../base/back-off.ts'

@@ -3,7 +3,7 @@
  * says nothing about a partition that has no leader, has just moved, or has failed to load.
  *
  * If a managed service pretends to have no internal topics, the import asks every broker for its groups and
- * transactions. It also asks about 600 unused ids, and waits if only some of them have a coordinator. It cannot tell a
+ * transactions. It also probes with unused ids, and waits if only some of them have a coordinator. It cannot tell a
  * service whose coordinators are all down from one that has never needed any, and it can only warn about a missing
  * start offset.
  */

@@ -2,8 +2,8 @@
  * Reads all of a cluster but its logs into plain data, from Kafka or from RingMQ. It fails rather than return a part.
  * docs/internals/backup.md lists the responses in which Kafka omits something without an error.
  *
- * ACLs, quotas, users and transactions are left out, with a warning, only if no live broker serves their request. Any
- * other failure ends the run.
+ * The only exception is a request for ACLs, quotas, users or transactions that no live broker serves. That part is left
+ * out, with a warning.
  */
 import type { KafkaPort } from '../kafka-port.ts'
 import { type KafkaTopic, type KafkaTopics, listTopics } from '../topics.ts'

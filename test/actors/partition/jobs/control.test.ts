@@ -1,4 +1,4 @@
-/** The sequences of events in docs/internals/pending.md, and the other means of controlling jobs. */
+/** Retries, cancellations, debounce, rates and the other means of controlling jobs. See docs/internals/pending.md. */
 import t from 'tap'
 import type { TubeRights } from '../../../../src/actors/partition/jobs/job-access.ts'
 import type { NewJob, RetryToken } from '../../../../src/actors/partition/jobs/messages.ts'

@@ -6,8 +6,7 @@
  * - If another replica leads for a while, it may have served the result, so the next failure here starts a new search.
  * - If an intact replica loses leadership at once for another reason, the next periodic search finds it again.
  *
- * A job's result stays after it was read, so the search for an intact copy begins again after other replicas have led
- * for 15 s, and otherwise every ten minutes. If there is none, reads fail until the result expires.
+ * Without an intact copy, reads fail until the result expires.
  */
 import type { Offset } from '../../../../base/ids.ts'
 import type { Outbox } from '../../../../runtime/actor.ts'

@@ -4,8 +4,8 @@
  * key, its lifetime the TTR, and the response its body. A debounced put also stores a *mark*, by which older puts are
  * recognized as outdated even after its job is gone. See docs/internals/pending.md.
  *
- * With a heap of 2 GiB, the leader keeps 524,288 receipts, and beyond that removes the oldest. It then refuses the
- * retries that are old enough to have lost their receipts, and so does a successor that finds as many.
+ * The leader's heap limits the number of receipts, and beyond that limit the leader removes the oldest. It then refuses
+ * the retries that are old enough to have lost their receipts, and so does a successor that finds as many.
  */
 import { assert } from '../../../../base/assert.ts'
 import { ErrorCode } from '../../../../domain/error-code.ts'

@@ -2,9 +2,6 @@
  * The keys of a window whose later records have no rows. Every record in a parked key's range that has the key's hash
  * is unfinished and has never been delivered. All rows of the key lie before that range.
  *
- * After a deletion, a range's count is an upper bound. To limit the error, a range saves a mark at its end with its
- * count, and drops that count when the log start reaches the mark.
- *
  * The parked keys divide half of the window equally, and none gets more than a tenth. Each gets a row for its head even
  * if the window is full.
  */

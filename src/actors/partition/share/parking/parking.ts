@@ -2,8 +2,7 @@
  * Makes room in a full window whose members want more, by parking the keys with the longest chains.
  *
  * A key whose head has failed or was postponed is parked at once. The first healthy keys are parked only if the window
- * needs more than half a second to advance by half of its size, because a faster window holds nobody up, and parked
- * records are read twice.
+ * needs more than half a second to advance by half of its size.
  */
 import { shareLimits } from '../limits.ts'
 import { isStuck, undelivered } from '../record-state.ts'

@@ -1,6 +1,6 @@
 /**
  * Decides which available records a fetch gets if the lowest offsets would be unfair: retries have the lowest offsets,
- * and so has a key with a backlog. docs/internals/share-groups.md gives the rules and their reasons.
+ * and so has a key with a backlog. docs/internals/share-groups.md gives the rules for retries.
  *
  * If the lowest first attempt belongs to a parked key, or has 256 rows behind it, every other fetch serves all keys in
  * turn. After each round the leader scans one more chunk. So even a single handler reaches the keys behind a burst.

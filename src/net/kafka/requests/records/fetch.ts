@@ -10,16 +10,12 @@
  *    +-- watch: each partition replies again when it has more for clients
  * ```
  * A read may find only batches that the client must not see, such as aborted ones. The fetch then reads on from there,
- * even after its wait is over, because a client advances its offset only by the batches that it receives.
- * It also watches again rather than respond with nothing while records are downloaded from the archive.
+ * even after its wait is over, because a client advances its offset only by the batches that it receives. If that takes
+ * too long, the client's next fetch resumes where this one stopped.
  *
- * A read that finds only hidden batches is planned again behind them. The fetch continues like this for up to 5 s, even
- * after its wait has ended, or for 50 ms if it has records of another partition. The client's next fetch resumes where
- * it stopped.
- *
- * A read of the archive needs a download. A fetch that would be empty waits up to 5 s, even beyond its own limit,
- * because some clients take an empty response for the end. Java's fetches and incremental ones do not, since their
- * clients omit busy partitions, which would wait too.
+ * While records are downloaded from the archive, a fetch that would be empty also waits beyond its own limit, because
+ * some clients take an empty response for the end. Java's fetches and incremental ones do not, since their clients omit
+ * busy partitions, which would wait too.
  */
 import { noActor, noNode } from '../../../../actors/controller/messages.ts'
 import type { Fetch, Fetched } from '../../../../actors/partition/messages.ts'
