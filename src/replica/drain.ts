@@ -6,6 +6,9 @@
  * ```
  *  idle --request--> waiting --all is acknowledged, or time is up--> over --the change has ended or failed--> idle
  * ```
+ *
+ * Java and franz-go send one request at a time, so acknowledgements can wait behind a fetch. During a drain, the fetch
+ * of a member that holds locks therefore ends after 10 ms.
  */
 import type { Message } from '../base/effect.ts'
 import type { Outbox } from '../runtime/actor.ts'

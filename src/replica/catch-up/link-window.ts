@@ -4,6 +4,9 @@
  * plus a quarter of the round trip if that is more. That fills a fast link, and keeps the queue short on a slow one.
  *
  * There is no lock. A thread writes only its own row and the estimates, where a lost update costs one sample.
+ *
+ * To time the link and not the follower's disk, the leader sends an empty append after the batches, to which a follower
+ * responds at once.
  */
 import type { Clock } from '../../base/clock.ts'
 
