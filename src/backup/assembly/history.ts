@@ -2,8 +2,8 @@
  * Proves how far another copy of a log has the history of the chosen one. See docs/internals/backup.md.
  *
  * Two histories can share batches that have neither messages nor a time. These prove nothing, so a chunk that consists
- * of them can replace only a lost chunk with the same SHA-256. Batches need no proof if, together with what is left of
- * a chunk, they give that chunk's SHA-256.
+ * of them can replace only an identical one that was lost. Batches need no proof if, together with what is left of a
+ * chunk, they give that chunk's SHA-256.
  */
 import type { Offset } from '../../base/ids.ts'
 import { isGap } from '../../record/gap-batch.ts'

@@ -1,9 +1,7 @@
 /**
- * Reads all of a cluster but its logs into plain data, from Kafka or from RingMQ. It fails rather than return a part.
- * docs/internals/backup.md lists the responses in which Kafka omits something without an error.
- *
- * The only exception is a request for ACLs, quotas, users or transactions that no live broker serves. That part is left
- * out, with a warning.
+ * Reads all of a cluster but its logs into plain data, from Kafka or from RingMQ. It fails rather than return a part,
+ * except that it leaves out ACLs, quotas, users or transactions, with a warning, if no live broker serves their
+ * request. docs/internals/backup.md lists the responses in which Kafka omits something without an error.
  */
 import type { KafkaPort } from '../kafka-port.ts'
 import { type KafkaTopic, type KafkaTopics, listTopics } from '../topics.ts'

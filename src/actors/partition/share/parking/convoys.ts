@@ -3,8 +3,8 @@
  * the log at its own speed, and read all of it for itself.
  *
  * The key that is furthest behind is the *rear* of a convoy. A key ahead of it joins unless it is much faster or
- * slower, or too far ahead. It then causes no read while it is more than 2 MiB ahead. A key that joins no convoy is the
- * rear of a new one.
+ * slower, or too far ahead. A key that has joined causes no read while it is more than 2 MiB ahead. A key that joins no
+ * convoy is the rear of a new one.
  *
  * "Much faster" means as many times as keys have been parked at once, and at most 64. That also bounds how much a key
  * is slowed down, because a rear never waits. A key gets rows for about 2 MiB of the log, so that their batches stay
