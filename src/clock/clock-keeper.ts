@@ -5,8 +5,6 @@
  * Once a broker follows its peers' clocks, its own must come within half a minute to count again, so that it cannot
  * waver at the tolerance. Without peers, the broker keeps the correction until its clock jumps again or comes close, or
  * it restarts.
- *
- * Below feature level 16, the file `meta/clock` is created only when a wait begins. Earlier versions ignore it.
  */
 import type { ClockResponse, ComparedClock } from '../actors/controller/fitness/clock-exchange.ts'
 import { assert } from '../base/assert.ts'
