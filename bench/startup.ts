@@ -125,8 +125,10 @@ export async function startupTable (
   const names = Object.keys(starters).filter(name => options.servers.includes(name))
   for (const name of names) await prepare(starters[name]!)
   const rounds: Measurement[][] = []
-  const startsOf = async (round: number): Promise<Measurement[]> =>
+  const startsOf = async (round: number): Promise<Measurement[]> => {
     rounds[round] ??= await measureStarts(names, options.smoke ? 10 : idleMs)
+    return rounds[round]
+  }
   for (const [index, name] of names.entries()) {
     const starts: Result[] = []
     for (let round = 0; round < options.rounds; round++) {

@@ -242,6 +242,7 @@ const trial: Choices = {
       '--endless',
       '--clocks',
       '--moves',
+      '--threads',
       '--archive'
     ]
   },
