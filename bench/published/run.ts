@@ -15,12 +15,12 @@ import { readRounds, roundsVariable } from './rounds.ts'
 
 /** The arguments of `npm run bench` for each part. */
 const commands: Readonly<Record<string, string>> = {
-  requests: 'peers 1x1 64x1 --servers kafka,redis,ringmq --rows one-record,one-record-synced,latency --share 0.15',
+  requests: 'peers 1x1 64x1 --servers kafka,redis,ringmq --rows one-record,one-record-synced,latency --share 0.4',
   batches: 'compare --rows java-batches/this/kafka,java-fetches/this/kafka',
-  replicas: 'compare --rows ordinary/this/kafka,flood/this/kafka --warm-up 100 --warm-up-seconds 100',
+  replicas: 'compare --rows ordinary/this/kafka,flood/this/kafka --warm-up 100 --warm-up-seconds 240',
   start: 'startup --rows startup --servers ringmq,kafka',
-  jobs: 'jobs --rows cycle --share 0.3',
-  delayed: 'delayed --rows lateness-10k --share 0.2',
+  jobs: 'jobs --rows cycle --share 0.5',
+  delayed: 'delayed --rows lateness-10k --share 0.5',
   share: 'share cpu --rows 1KiB',
   clients: 'sdk --rows keyed-16',
   'cold-reads': `cold-reads cpu --flush always --threads ${availableParallelism()}`,
