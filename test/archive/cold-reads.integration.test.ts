@@ -167,7 +167,7 @@ t.test('one thread', async t => {
   await t.test('the CLI and the SDK name a chunk that stays missing, despite empty responses between its errors', async t => {
     override(t, coldLimits, { retry: { firstMs: 1200, msMax: 1200 } })
     rmSync(objectsIn(helper.folder).find(path => path.includes(ids.get('lost')!))!)
-    const message = /cannot read offset 0 in partition 0 of lost from its disk or archive/
+    const message = /cannot read offset 0 in partition 0 of lost from its disk or archive; see the log of broker \d/
     const args = [
       'consume',
       'lost',

@@ -586,7 +586,8 @@ export const offsetGone = ({ topic, partition }: AssignedPartition, offset: numb
     false
   )
 
-const unreadable = ({ topic, partition }: AssignedPartition, offset: number): string =>
-  `the broker cannot read offset ${offset} in partition ${partition} of ${topic} from its disk or archive; see its log`
+const unreadable = ({ topic, partition, broker }: Source, offset: number): string =>
+  `the broker cannot read offset ${offset} in partition ${partition} of ${topic} from its disk or archive; ` +
+  `see the log of broker ${broker?.node}`
 
 const nameOf = ({ topic, partition }: AssignedPartition): string => `${topic}/${partition}`
