@@ -262,7 +262,8 @@ export function alertRules (config: MonitorConfig): Readonly<Record<RuleName, Ru
       forMs: 0,
       promql: 'ringmq_expiry_suspended > 0',
       check: above('isExpirySuspended', 0),
-      summary: broker => `Broker ${broker} keeps expired messages and groups, because --restore-from is set`
+      summary: broker =>
+        `Broker ${broker} keeps expired messages and groups, because --restore-from or RINGMQ_RESTORE_FROM is set`
     },
     TopicSkew: {
       severity: 'warning',
