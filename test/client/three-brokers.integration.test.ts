@@ -102,7 +102,11 @@ t.test('without a controller, each message of a new group waits its own time, an
   t.ok(performance.now() - sentAtMs > 3500, 'the second message does not fail with the first')
   await first
 
-  await Promise.all(others.map(start))
+  const [creation] = await Promise.all([
+    runHere(t, ['topic', 'create', 'late', '--replicas', '1', '--timeout', '2m', '--broker', brokerOf(leader).address]),
+    sleep(500).then(async () => await Promise.all(others.map(start)))
+  ])
+  t.match(creation, { code: 0 }, 'the command line waits for a controller too')
   const [one, two] = await waiting
   t.equal(two.offset, one.offset + 1)
 })

@@ -4,7 +4,8 @@
  */
 import { ErrorCode } from '../../domain/error-code.ts'
 import type { Cluster } from '../../client/cluster/cluster.ts'
-import { checkTopic } from '../../client/errors/broker-error.ts'
+import { retrying } from '../../client/deadlines.ts'
+import { checkTopic, lacksController } from '../../client/errors/broker-error.ts'
 import { createTopics } from '../../protocol/apis/create-topics.ts'
 
 /** As a partition or replica count, this asks for the broker's default. In a response, it means "not revealed". */
@@ -17,12 +18,13 @@ export interface TopicShape {
   readonly replicas: number
 }
 
+type Plan = TopicShape & { readonly isReduced: boolean }
+
 /** Resolves default partition and replica counts. With too few brokers, it lowers the replicas (`isReduced`). */
-export async function planTopic (
-  cluster: Cluster,
-  name: string,
-  wanted: TopicShape
-): Promise<TopicShape & { readonly isReduced: boolean }> {
+export const planTopic = async (cluster: Cluster, name: string, wanted: TopicShape): Promise<Plan> =>
+  await retrying(cluster.timeoutMs, async () => await planOnce(cluster, name, wanted), lacksController)
+
+async function planOnce (cluster: Cluster, name: string, wanted: TopicShape): Promise<Plan> {
   if (wanted.partitions === byDefault || wanted.replicas === byDefault) {
     for (const replicas of wanted.replicas === byDefault ? [byDefault, ...fewerReplicas] : [wanted.replicas]) {
       const { topics: [result] } = await cluster.requestSlow(createTopics, 7, {

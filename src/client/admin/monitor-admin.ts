@@ -15,7 +15,7 @@ import { testWebhooks } from '../../protocol/apis/test-webhooks.ts'
 import type { Cluster } from '../cluster/cluster.ts'
 import { type OwnFeature, requestExtension } from '../cluster/extension-apis.ts'
 import { beforeDeadline, retrying } from '../deadlines.ts'
-import { BrokerError, check, isDenial, type Needs } from '../errors/broker-error.ts'
+import { BrokerError, check, isDenial, lacksController, type Needs } from '../errors/broker-error.ts'
 import { invalidArgument, RingMQError } from '../errors/error.ts'
 import { type ListedAlert, mergeAlerts, mergeHistories } from './monitor-merge.ts'
 
@@ -137,7 +137,7 @@ export class MonitorAdmin {
       const response = await requestExtension(await cluster.any(), alterSilence, request, feature)
       check(response.errorCode, response.errorMessage, { cluster: 'Alter', user: cluster.username })
       return response.silences
-    }, error => error instanceof BrokerError && error.code === 'NOT_CONTROLLER')
+    }, lacksController)
   }
 
   /**

@@ -13,7 +13,7 @@ import { iterationsMax, iterationsMin, randomSalt, saltPassword } from '../../sa
 import { optionsProblem, requireObject } from '../arguments.ts'
 import type { Cluster } from '../cluster/cluster.ts'
 import { isRetriable, retrying } from '../deadlines.ts'
-import { BrokerError, check, type Needs } from '../errors/broker-error.ts'
+import { BrokerError, check, lacksController, type Needs } from '../errors/broker-error.ts'
 import { invalidArgument, RingMQError, shown } from '../errors/error.ts'
 import { isText } from '../security/security-options.ts'
 import { type Acl, type AclFilter, decodeAcl, encodeAcl, encodeFilter } from './acls.ts'
@@ -194,7 +194,6 @@ export class SecurityAdmin {
     }
   ): Promise<ResponseToRead<A>> {
     let isSent = false
-    const isRejected = (error: unknown): boolean => error instanceof BrokerError && error.code === 'NOT_CONTROLLER'
     return await retrying(this.#cluster.timeoutMs, async inTime => {
       isSent = false
       const connection = await inTime(this.#cluster.any())
@@ -204,7 +203,7 @@ export class SecurityAdmin {
         check(errorCode, errorMessage, { ...needs, user: this.#cluster.username })
       }
       return response
-    }, error => isRetriable(error) && (canRepeat || !isSent || isRejected(error)))
+    }, error => isRetriable(error) && (canRepeat || !isSent || lacksController(error)))
   }
 }
 

@@ -3,7 +3,7 @@ import { systemClock } from '../../base/clock.ts'
 import { createPartitions } from '../../protocol/apis/create-partitions.ts'
 import { ErrorCode } from '../../domain/error-code.ts'
 import { deleteRecords } from '../../protocol/apis/delete-records.ts'
-import { BrokerError, checkTopic, isDenial } from '../errors/broker-error.ts'
+import { BrokerError, checkTopic, isDenial, lacksController } from '../errors/broker-error.ts'
 import type { Cluster, TopicInfo } from '../cluster/cluster.ts'
 import { beforeDeadline, retrying } from '../deadlines.ts'
 
@@ -43,7 +43,7 @@ export async function addPartitions (cluster: Cluster, topic: string, total: num
     })
     for (const { errorCode, errorMessage } of results) checkTopic(topic, errorCode, errorMessage, 'Alter')
     return results[0]?.errorMessage || undefined
-  }, error => error instanceof BrokerError && error.code === 'NOT_CONTROLLER')
+  }, lacksController)
 }
 
 /**

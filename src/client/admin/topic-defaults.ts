@@ -13,7 +13,7 @@ import type { Cluster } from '../cluster/cluster.ts'
 import { askEach, topicsAtOnce } from '../cluster/shared-lookups.ts'
 import { TopicRouter } from '../cluster/topic-router.ts'
 import { retrying } from '../deadlines.ts'
-import { BrokerError, check, ignoreDenial } from '../errors/broker-error.ts'
+import { BrokerError, check, ignoreDenial, lacksController } from '../errors/broker-error.ts'
 import { RingMQError } from '../errors/error.ts'
 import { MessageSchedules } from '../schedules/message-schedules.ts'
 
@@ -83,7 +83,7 @@ export async function alterTopicDefaults (
     const response = await (await cluster.any()).request(incrementalAlterConfigs, 1, { resources, validateOnly: false })
     const { errorCode, errorMessage } = response.resources[0]!
     check(errorCode, errorMessage && explained(errorMessage), { cluster: 'AlterConfigs', user: cluster.username })
-  }, error => error instanceof BrokerError && error.code === 'NOT_CONTROLLER')
+  }, lacksController)
 }
 
 /**

@@ -10,7 +10,7 @@ import { describeConfigs } from '../../protocol/apis/describe-configs.ts'
 import { incrementalAlterConfigs } from '../../protocol/apis/incremental-alter-configs.ts'
 import { initProducerId } from '../../protocol/apis/init-producer-id.ts'
 import { listOffsets } from '../../protocol/apis/list-offsets.ts'
-import { BrokerError, check, checkTopic, topicError } from '../errors/broker-error.ts'
+import { BrokerError, check, checkTopic, lacksController, topicError } from '../errors/broker-error.ts'
 import {
   Connection,
   defaultClientId,
@@ -479,7 +479,7 @@ export class Cluster {
       for (const { errorCode, errorMessage } of response.resources) {
         checkTopic(topic, errorCode, errorMessage, 'AlterConfigs', this.username)
       }
-    }, error => error instanceof BrokerError && error.code === 'NOT_CONTROLLER')
+    }, lacksController)
   }
 
   /** Returns the size of the largest record batch that a topic accepts. */

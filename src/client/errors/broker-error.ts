@@ -76,6 +76,10 @@ export function brokerError (errorCode: number, detail: string | null, needs: Ne
 export const isDenial = (error: unknown): error is BrokerError =>
   error instanceof BrokerError && error.code.endsWith('_AUTHORIZATION_FAILED')
 
+/** Whether a request found no active controller, as during an election. It may have taken effect nevertheless. */
+export const lacksController = (error: unknown): boolean =>
+  error instanceof BrokerError && error.code === 'NOT_CONTROLLER'
+
 /** For `catch`, where a request's result is optional: returns undefined for a denial, and throws any other error. */
 export function ignoreDenial (error: unknown): undefined {
   if (!isDenial(error)) throw error

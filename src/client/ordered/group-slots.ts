@@ -16,7 +16,7 @@ import { ErrorCode } from '../../domain/error-code.ts'
 import { slotCount, slotOf, slotPartitionsMax } from '../../domain/message-slots.ts'
 import { orderedSlots } from '../../protocol/apis/ordered-slots.ts'
 import type { Connection } from '../cluster/connection.ts'
-import { BrokerError, checkTopic } from '../errors/broker-error.ts'
+import { BrokerError, checkTopic, lacksController } from '../errors/broker-error.ts'
 import { ClosedError } from '../errors/connection-error.ts'
 import { fillingShare, hasTimeToRetry, inTimeFor, isRetriable, type Outage, retrying } from '../deadlines.ts'
 import { requestExtension, orderedMessages } from '../cluster/extension-apis.ts'
@@ -273,5 +273,3 @@ export class GroupSlots {
     return slots
   }
 }
-
-const lacksController = (error: unknown): boolean => error instanceof BrokerError && error.code === 'NOT_CONTROLLER'
