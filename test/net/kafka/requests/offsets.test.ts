@@ -85,5 +85,5 @@ t.test('a question that a version does not have is refused, and not taken for a 
     await client.call(listOffsets, 11, { topics: [{ name: topic, partitions: [{ index: 0, timestamp: -7 }] }] }),
     { topics: [{ partitions: [{ errorCode: ErrorCode.UNSUPPORTED_VERSION, offset: -1 }] }] }
   )
-  t.strictSame(requested.toSorted(), [-3, -4, -5, -5], 'nothing is ever to be tiered')
+  t.strictSame(requested.toSorted(), [-3, -4, -5, -6], 'the partition gets each valid question once')
 })
