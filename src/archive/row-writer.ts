@@ -1,6 +1,7 @@
 /** Turns stored batches into the chunks and the index of one row, and reads each object back. */
 import { ifDamaged } from '../backup/backup-error.ts'
 import { putDocument, putObject, sizeOf } from '../backup/objects.ts'
+import { crc32c } from '../base/encoding/crc32c.ts'
 import type { Offset } from '../base/ids.ts'
 import { type ArchiveChunk, type ArchiveIndex, type ArchiveRow, objectName } from '../domain/archive.ts'
 import type { AbortedRange } from '../log/aborted-range.ts'
@@ -98,7 +99,8 @@ export class RowWriter {
     const { bytes, sha256 } = await putObject(store, this.#folder + name, parts)
     await this.#verify(name, [name], async () => isSame(await store.get(this.#folder + name), parts))
     const aborting = aborted.filter(({ first, marker }) => first < end && marker >= end).map(range => range.producerId)
-    this.chunks.push({ name, bytes, sha256, start, end, maxTimestamp, aborting: [...new Set(aborting)] })
+    const crc = parts.reduce((previous, part) => crc32c(part, previous), 0)
+    this.chunks.push({ name, bytes, sha256, crc, start, end, maxTimestamp, aborting: [...new Set(aborting)] })
     this.#parts = []
     this.waitingBytes = 0
     this.#maxTimestamp = -1

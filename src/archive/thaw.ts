@@ -1,6 +1,6 @@
 /** Downloads a chunk, checks it, and writes it to a file that readers can use like a segment. */
 import { dirname } from 'node:path'
-import { getObject } from '../backup/objects.ts'
+import { getByCrc } from '../backup/objects.ts'
 import type { Offset } from '../base/ids.ts'
 import type { Disk } from '../disk/disk.ts'
 import type { ArchiveChunk } from '../domain/archive.ts'
@@ -22,7 +22,7 @@ import type { ArchiveRequests, ArchiveResults } from './requests.ts'
 type Thawed = ArchiveResults['thaw']
 
 const indexIntervalBytes = 16384
-/** The buffers of earlier downloads, until they are collected. The pages of a new one cost as much as the hash. */
+/** The buffers of earlier downloads, until they are collected. A new one would need fresh pages from the kernel. */
 const spares: Array<WeakRef<Uint8Array>> = []
 
 export async function thaw (
@@ -32,7 +32,7 @@ export async function thaw (
   let spare = spares.pop()?.deref()
   if (spare === undefined || spare.length < chunk.bytes) spare = Buffer.allocUnsafeSlow(chunk.bytes)
   // The buffer is dropped after a failure, because a read that was given up may still write to it.
-  const bytes = await getObject(store, { ...chunk, name: folder + chunk.name }, spare.subarray(0, chunk.bytes))
+  const bytes = await getByCrc(store, folder + chunk.name, chunk.crc, spare.subarray(0, chunk.bytes))
   const thawed = { ...await write(disk, path, bytes), ...indexOf(bytes, chunk), aborted: abortedIn(bytes, chunk) }
   spares.push(new WeakRef(spare))
   return thawed
@@ -52,7 +52,7 @@ async function write (disk: Disk, path: string, bytes: Uint8Array): Promise<Pick
   }
 }
 
-/** Reads only the headers. The upload has checked each batch, and the hash shows that none has changed. */
+/** Reads only the headers. The upload has checked each batch, and the chunk's CRC shows that none has changed. */
 function indexOf (bytes: Uint8Array, { start }: ArchiveChunk): Pick<Thawed, 'scan' | 'visibleFrom'> {
   const index: number[] = []
   let [maxTimestamp, maxTimestampOffset, visibleFrom] = [-1, start, 0]

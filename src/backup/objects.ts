@@ -1,6 +1,7 @@
-/** Writes and reads a store's objects with their SHA-256, so that a reader never uses one that has changed. */
+/** Writes and reads a store's objects with their checksums, so that a reader never uses one that has changed. */
 import { constants } from 'node:buffer'
 import { createHash } from 'node:crypto'
+import { crc32c } from '../base/encoding/crc32c.ts'
 import { gunzipSync, gzipSync } from 'node:zlib'
 import { BackupError } from './backup-error.ts'
 import { archivedChunks, type Manifest, type PartitionCopy, type StoredObject } from './manifest.ts'
@@ -38,14 +39,22 @@ export async function putObject (
 }
 
 /** @throws BackupError  `damaged` if the object is missing or has changed */
-export async function getObject (
-  store: Store,
-  { name, sha256 }: StoredObject,
-  spare?: Uint8Array
-): Promise<Uint8Array> {
+export async function getObject (store: Store, { name, sha256 }: StoredObject): Promise<Uint8Array> {
+  const bytes = await getPresent(store, name)
+  if (sha256Of([bytes]) !== sha256) throw damaged(store, name)
+  return bytes
+}
+
+/** Like {@link getObject}, with a cheaper check. @param spare  has the object's size, and may receive its bytes */
+export async function getByCrc (store: Store, name: string, crc: number, spare: Uint8Array): Promise<Uint8Array> {
+  const bytes = await getPresent(store, name, spare)
+  if (bytes.length === spare.length && crc32c(bytes) === crc) return bytes
+  throw damaged(store, name, 'its content does not match its CRC')
+}
+
+async function getPresent (store: Store, name: string, spare?: Uint8Array): Promise<Uint8Array> {
   const bytes = await store.get(name, undefined, spare)
   if (bytes === undefined) throw new BackupError('damaged', `${store.url}/${name} is missing`)
-  if (sha256Of([bytes]) !== sha256) throw damaged(store, name)
   return bytes
 }
 

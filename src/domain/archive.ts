@@ -29,7 +29,10 @@ export interface ArchiveRow {
 export interface ArchiveChunk {
   readonly name: string
   readonly bytes: number
+  /** Identifies the chunk in backups. */
   readonly sha256: string
+  /** Reads check this CRC-32C of the whole chunk, because a SHA-256 can cost more than all the rest of a read. */
+  readonly crc: number
   readonly start: Offset
   readonly end: Offset
   readonly maxTimestamp: number

@@ -20,6 +20,7 @@ import {
 import type { Chunk, Manifest, PartitionCopy } from '../../backup/manifest.ts'
 import { getObject, putDocument, putObject, sizeOf } from '../../backup/objects.ts'
 import type { Store } from '../../backup/stores/store.ts'
+import { crc32c } from '../../base/encoding/crc32c.ts'
 import type { Offset, Term } from '../../base/ids.ts'
 import { type ArchiveChunk, type ArchiveIndex, type ArchiveRow, objectName } from '../../domain/archive.ts'
 import { segmentSpanMax } from '../../log/segments/offset-index.ts'
@@ -130,7 +131,7 @@ export class RestoredHistory {
           const batches = await getObject(store, chunk)
           checkChunk(batches, chunk)
           for (const ms of timesOf(batches)) newestMs = Math.max(newestMs, ms < 0 ? createdMs : Math.min(ms, createdMs))
-          const part = { ...chunk, batches, maxTimestamp: largestTime(batches), aborting: [] }
+          const part = { ...chunk, batches, crc: crc32c(batches), maxTimestamp: largestTime(batches), aborting: [] }
           maxTimestamp = Math.max(maxTimestamp, part.maxTimestamp)
           yield part
         }
@@ -152,7 +153,7 @@ export class RestoredHistory {
         const name = objectName(chunk.start, chunk.end, part.batches === undefined ? lostMark : restoredMark, 'log')
         const object = await putObject(archive, folder + name, [batches])
         await this.#verify(object.name, getObject(archive, object))
-        chunks.push({ ...chunk, ...object, name } as ArchiveChunk)
+        chunks.push({ ...chunk, ...object, name, crc: crc32c(batches) } as ArchiveChunk)
         onChunk()
       }
     }
