@@ -13,7 +13,7 @@ import { type Program, programs } from '../programs.ts'
 import { actorMessageTables, exitCodeTable, metadataRecordTable } from './declarations.ts'
 import { figuresOf } from './header-comments.ts'
 import { metricTable } from './metrics.ts'
-import { readmeFigures } from './readme-figures.ts'
+import { performanceTables, readmeFigures } from './published-figures.ts'
 import { invariantTables, shapeSections, trialSections } from './test-comments.ts'
 
 export const command = 'npm run docs tables'
@@ -64,6 +64,7 @@ export const tablesByPage: Readonly<Record<string, Tables>> = {
   'docs/operations/upgrade.md': { levels: () => markdownTable(['level', 'adds'], Object.entries(featureLevels)) },
   'docs/reference/commands.md': { commands: commandTable, 'exit codes': exitCodeTable },
   'docs/reference/metrics.md': { metrics: metricTable },
+  'docs/reference/performance.md': performanceTables,
   'docs/reference/protocol.md': figuresOf('src/protocol/frame.ts', 'src/net/peers/frames.ts', 'src/raft/wire.ts'),
   'docs/reference/actor-messages.md': { messages: actorMessageTables },
   'docs/internals/controller.md': { records: metadataRecordTable },
