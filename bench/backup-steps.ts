@@ -1,11 +1,11 @@
 /** The steps that the measurements of a backup and of an import share. */
 import assert from 'node:assert/strict'
-import { until } from '../test/until.ts'
+import { until } from '../test/support/until.ts'
 import { figure } from './harness.ts'
-import { Client } from './loads/client.ts'
-import { runProgram } from './process-stats.ts'
+import { Client } from '../test/support/wire/client.ts'
+import { runProgram } from '../test/support/process-stats.ts'
 import { startCommand } from '../test/support/start-command.ts'
-import { startRingmq, type Subject } from './subjects.ts'
+import { startRingmq, type Subject } from '../test/support/programs/subjects.ts'
 
 export const limits = { withinMs: 3_600_000 }
 

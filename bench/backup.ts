@@ -13,11 +13,11 @@ import { seededRandom } from '../src/base/prng.ts'
 import { parseSize } from '../src/base/text/units.ts'
 import { backUp, limits, memoryRow, restore, row, withClient } from './backup-steps.ts'
 import { benchOptions, figure, median, seed, settleDisk, takeCount, takeOption, total, warmMemory } from './harness.ts'
-import type { Client } from './loads/client.ts'
-import { cpuSince, runProgram } from './process-stats.ts'
+import type { Client } from '../test/support/wire/client.ts'
+import { cpuSince, runProgram } from '../test/support/process-stats.ts'
 import { recordRound } from './published/rounds.ts'
-import { dataFolder, startRingmq } from './subjects.ts'
-import { produceRequest, recordBatch } from './wire.ts'
+import { dataFolder, startRingmq } from '../test/support/programs/subjects.ts'
+import { produceRequest, recordBatch } from '../test/support/wire/wire.ts'
 
 const [size, cache = 'warm', partitions = 8] = [takeOption('--size'), takeOption('--cache'), takeCount('--partitions')]
 const { smoke, rounds } = benchOptions()

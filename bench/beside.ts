@@ -11,7 +11,7 @@ import {
   warmMemory
 } from './harness.ts'
 import { type JobOptions, type LoadOptions, runLoad } from './raw-loader.ts'
-import { dataFolder, type Flush, startLimit, startRingmq, type Subject } from './subjects.ts'
+import { dataFolder, type Flush, startLimit, startRingmq, type Subject } from '../test/support/programs/subjects.ts'
 
 /** What a load needs to know of its server. */
 export type Target = Pick<Exclude<LoadOptions, JobOptions>, 'port' | 'serverPid' | 'topic'>

@@ -16,8 +16,8 @@ import { seededRandom } from '../src/base/prng.ts'
 import { batchBytesOf, nextOffsetOf, recordCountOf } from '../src/record/record-batch.ts'
 import { append, createTopic, fetchFrom, offsetAt, whenLed } from '../test/broker/requests.ts'
 import { RawClient } from '../test/support/raw-client.ts'
-import { until } from '../test/until.ts'
-import { countersOf } from './broker-metrics.ts'
+import { until } from '../test/support/until.ts'
+import { countersOf } from '../test/support/programs/broker-metrics.ts'
 import {
   benchOptions,
   figure,
@@ -31,11 +31,11 @@ import {
   warmMemory
 } from './harness.ts'
 import { Fetcher, forRecords } from './loads/fetch.ts'
-import { cpuOfProcess, cpuOfThreads, memoryOfProcess } from './process-stats.ts'
+import { cpuOfProcess, cpuOfThreads, memoryOfProcess } from '../test/support/process-stats.ts'
 import { recordRound } from './published/rounds.ts'
 import { runLoad } from './raw-loader.ts'
-import { type Flush, type RingmqOptions, startRingmq, type Subject } from './subjects.ts'
-import { fetchRequest, recordBatch } from './wire.ts'
+import { type Flush, type RingmqOptions, startRingmq, type Subject } from '../test/support/programs/subjects.ts'
+import { fetchRequest, recordBatch } from '../test/support/wire/wire.ts'
 
 const flush = (takeOption('--flush') ?? 'os') as Flush
 const threads = takeCount('--threads') ?? 1

@@ -7,12 +7,13 @@
  * broker of its own commit, whose CPU is measured too.
  */
 import { RingMQ } from '../src/index.ts'
-import { checkOut } from './earlier-commit.ts'
-import { benchOptions, figure, median, projectRoot, takeCount, wants } from './harness.ts'
+import { checkOut } from '../test/support/earlier-commit.ts'
+import { projectRoot } from '../test/support/folders.ts'
+import { benchOptions, figure, median, takeCount, wants } from './harness.ts'
 import type { SdkTurns, TurnCost } from './loads/sdk-turns.ts'
-import { ranSeconds } from './process-stats.ts'
+import { ranSeconds } from '../test/support/process-stats.ts'
 import { builtCommand } from '../test/support/start-command.ts'
-import { dataFolder, startRingmq, type Subject } from './subjects.ts'
+import { dataFolder, startRingmq, type Subject } from '../test/support/programs/subjects.ts'
 import { startTurns } from './turn-process.ts'
 
 type Work = SdkTurns['work']

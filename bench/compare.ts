@@ -26,8 +26,9 @@ import { allGroups } from './compare/rows.ts'
 import { costOf, labelOf, type Outcome, rateOf, tableOf } from './compare/table.ts'
 import { type Contestant, startTarget } from './compare/targets.ts'
 import { type WarmUp, warmUp } from './compare/warm-up.ts'
-import { checkOut } from './earlier-commit.ts'
-import { benchOptions, figure, projectRoot, settleDisk, takeCount, takeOption, wants, warmMemory } from './harness.ts'
+import { checkOut } from '../test/support/earlier-commit.ts'
+import { projectRoot } from '../test/support/folders.ts'
+import { benchOptions, figure, settleDisk, takeCount, takeOption, wants, warmMemory } from './harness.ts'
 import { recordRound } from './published/rounds.ts'
 
 const threadCounts = takeOption('--threads')?.split(',').map(Number) ?? [undefined]

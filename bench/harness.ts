@@ -10,16 +10,14 @@ import { execFile, execFileSync } from 'node:child_process'
 import { createHash } from 'node:crypto'
 import { appendFileSync, existsSync, mkdirSync, readFileSync } from 'node:fs'
 import { availableParallelism, cpus } from 'node:os'
-import { join, resolve } from 'node:path'
+import { join } from 'node:path'
 import { parseArgs } from 'node:util'
 import Table from 'cli-table3'
-import type { Cpu } from './process-stats.ts'
+import { projectRoot } from '../test/support/folders.ts'
+import type { Cpu } from '../test/support/process-stats.ts'
 
 /** The seed of everything random in the benches. */
 export const seed = 20_240_607
-export const projectRoot = resolve(import.meta.dirname, '..')
-/** Peers, their data, and the data of the broker under test: all on one disk. */
-export const peersRoot = join(projectRoot, '.peers')
 export const machine = `${cpus()[0]?.model ?? 'unknown'} x${availableParallelism()}`
 
 export interface BenchOptions {

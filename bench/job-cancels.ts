@@ -6,7 +6,7 @@
 import { once } from 'node:events'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { JobQueue, Task } from '../src/jobs/index.ts'
-import { until } from '../test/until.ts'
+import { until } from '../test/support/until.ts'
 import { benchOptions, figure, median, wants } from './harness.ts'
 import { starters } from './job-storages.ts'
 

@@ -16,7 +16,7 @@ import {
   wants
 } from './harness.ts'
 import { childCount, type FeatureQueue, openBullmq, openRingmq, workers } from './loads/feature-queues.ts'
-import { cpuOfProcess, cpuSince } from './process-stats.ts'
+import { cpuOfProcess, cpuSince } from '../test/support/process-stats.ts'
 
 const options = benchOptions()
 const queues = { bullmq: openBullmq, ringmq: openRingmq }

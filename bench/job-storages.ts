@@ -12,7 +12,7 @@ import {
 } from '../src/jobs/index.ts'
 import { MySQLServer } from '../test/jobs/mysql-server.ts'
 import { startRedis } from './peers/redis.ts'
-import { dataFolder, startRingmq } from './subjects.ts'
+import { dataFolder, startRingmq } from '../test/support/programs/subjects.ts'
 
 interface Opened {
   readonly connect: () => JobStorage

@@ -1,8 +1,8 @@
 /** The broker of this project as a job queue: its port is the one for clients of beanstalkd. */
 import { setTimeout as sleep } from 'node:timers/promises'
-import { freePort } from '../test/ports.ts'
+import { freePort } from '../test/support/ports.ts'
 import { answersJobs } from './peers/beanstalkd.ts'
-import { dataFolder, type RingmqOptions, startRingmq, type Subject } from './subjects.ts'
+import { dataFolder, type RingmqOptions, startRingmq, type Subject } from '../test/support/programs/subjects.ts'
 
 /** Each waits up to 10 s for the leader, which reads all jobs first. */
 const requestsMax = 30

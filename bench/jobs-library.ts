@@ -16,7 +16,7 @@ import {
   wants
 } from './harness.ts'
 import { starters } from './job-storages.ts'
-import { type Cpu, cpuOfProcess, cpuSince } from './process-stats.ts'
+import { type Cpu, cpuOfProcess, cpuSince } from '../test/support/process-stats.ts'
 
 const options = benchOptions()
 const valueBytes = 100

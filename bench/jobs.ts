@@ -19,7 +19,7 @@ import { startBeanstalkd } from './peers/beanstalkd.ts'
 import { startRedis } from './peers/redis.ts'
 import { recordRound } from './published/rounds.ts'
 import { runLoad } from './raw-loader.ts'
-import type { Flush, Subject } from './subjects.ts'
+import type { Flush, Subject } from '../test/support/programs/subjects.ts'
 
 const share = takeShare()
 const options = benchOptions()

@@ -1,6 +1,6 @@
 /** The files of `limit.ts`: group writes, one call each, and reads of whole batches. */
 import { closeSync, constants, fdatasync, openSync, readSync, rmSync, write, writev, writevSync } from 'node:fs'
-import { batchField, crcFits } from './wire.ts'
+import { batchField, crcFits } from '../test/support/wire/wire.ts'
 
 /**
  * How a group gets to the disk before it is answered: not at all, by the write itself (O_DSYNC), or by fdatasync after

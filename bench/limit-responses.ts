@@ -2,7 +2,7 @@
  * The answers of `limit.ts` that no measured path needs: what clients and Kafka's perf tools ask before and between
  * their work.
  */
-import { apiKey, Reader, Writer } from './wire.ts'
+import { apiKey, Reader, Writer } from '../test/support/wire/wire.ts'
 
 export interface Topics {
   create(name: string, partitions: number): void

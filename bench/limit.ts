@@ -12,7 +12,7 @@ import { join } from 'node:path'
 import { parseArgs } from 'node:util'
 import { respond, type ConnectionLike, type Topics } from './limit-responses.ts'
 import { Partition, pool, type SyncKind } from './limit-partition.ts'
-import { apiKey } from './wire.ts'
+import { apiKey } from '../test/support/wire/wire.ts'
 
 const readBytes = 256 * 1024
 /** A frame that misses more than this is received right into its own memory. */

@@ -9,7 +9,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { appendRow } from './compare/append-turns.ts'
 import type { Target } from './compare/row.ts'
 import { benchOptions, figure, median, wants, warmMemory } from './harness.ts'
-import { dataFolder, startRingmq } from './subjects.ts'
+import { dataFolder, startRingmq } from '../test/support/programs/subjects.ts'
 
 const options = benchOptions()
 const threadCounts = options.smoke ? [1, 2] : [2, 32]

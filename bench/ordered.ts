@@ -7,11 +7,11 @@ import { mkdirSync, readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { benchOptions, Checksum, figure, median, type Result, Results, settleDisk, total, wants } from './harness.ts'
-import { Client } from './loads/client.ts'
+import { Client } from '../test/support/wire/client.ts'
 import type { GroupsCost, GroupsLoad } from './loads/ordered-groups.ts'
 import type { ProducerCost, ProducerLoad } from './loads/own-producer.ts'
-import { runProgram } from './process-stats.ts'
-import { dataFolder, startRingmq } from './subjects.ts'
+import { runProgram } from '../test/support/process-stats.ts'
+import { dataFolder, startRingmq } from '../test/support/programs/subjects.ts'
 
 interface Way extends Pick<ProducerLoad, 'by' | 'hasIds'> {
   readonly dedup?: string

@@ -2,7 +2,7 @@
  * The raw loader, in a process of its own: `node bench/raw-loader.ts '{"load":"produce","port":…,"serverPid":…}'`
  * runs one load and prints its outcome as one JSON line. {@link runLoad} is how benches start it.
  */
-import { Client } from './loads/client.ts'
+import { Client } from '../test/support/wire/client.ts'
 import { runAppends } from './loads/append.ts'
 import { runFetches } from './loads/fetch.ts'
 import { runBullmqJobs } from './loads/bullmq-jobs.ts'
@@ -17,14 +17,14 @@ import { type JobLoad, runJobs } from './loads/jobs.ts'
 import { KafkaAppend, OffsetLedger, sharesOf } from './loads/kafka-append.ts'
 import { KafkaCommit } from './loads/kafka-commit.ts'
 import { kafkaLatency, type LatencyLoad, redisLatency } from './loads/latency.ts'
-import type { Login } from './loads/login.ts'
+import type { Login } from '../test/support/wire/login.ts'
 import { runTransactions } from './loads/kafka-transactions.ts'
 import { transactionLatency } from './loads/transaction-latency.ts'
 import { NatsAppend, natsRequest } from './loads/nats-append.ts'
 import { RedisAppend, redisCall } from './loads/redis-append.ts'
 import { Checksum, type Measurement, seed } from './harness.ts'
-import { runProgram } from './process-stats.ts'
-import { recordBatch } from './wire.ts'
+import { runProgram } from '../test/support/process-stats.ts'
+import { recordBatch } from '../test/support/wire/wire.ts'
 
 interface Target {
   readonly port: number

@@ -3,7 +3,7 @@
  * each step of a request costs here, and simulates up to 64 threads with these costs.
  */
 import { setTimeout as sleep } from 'node:timers/promises'
-import { countedAfterMs, countersOf } from './broker-metrics.ts'
+import { countedAfterMs, countersOf } from '../test/support/programs/broker-metrics.ts'
 import {
   benchOptions,
   figure,
@@ -19,7 +19,7 @@ import {
 import { runLoad } from './raw-loader.ts'
 import { simulate } from './scaling/arrivals.ts'
 import { type CostLoad, costLoads, type Costs, costsOf, type Sample, type Samples } from './scaling/costs.ts'
-import { dataFolder, startRingmq, type Subject } from './subjects.ts'
+import { dataFolder, startRingmq, type Subject } from '../test/support/programs/subjects.ts'
 
 type Counts = Omit<Sample, 'cpuUs'>
 

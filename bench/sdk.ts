@@ -19,7 +19,7 @@ import {
 } from './harness.ts'
 import type { SdkCost, SdkLoad } from './loads/sdk-client.ts'
 import { recordRound } from './published/rounds.ts'
-import { startRingmq } from './subjects.ts'
+import { startRingmq } from '../test/support/programs/subjects.ts'
 import { startTurns, type TurnProcess } from './turn-process.ts'
 
 const options = benchOptions()

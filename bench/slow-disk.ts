@@ -5,9 +5,9 @@
 import { readdirSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { benchOptions, figure, type Result, Results, summary, values } from './harness.ts'
-import { Client } from './loads/client.ts'
+import { Client } from '../test/support/wire/client.ts'
 import { runLoad } from './raw-loader.ts'
-import { dataFolder, startRingmq } from './subjects.ts'
+import { dataFolder, startRingmq } from '../test/support/programs/subjects.ts'
 
 const options = benchOptions()
 const results = new Results('slow-disk', options)

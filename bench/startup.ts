@@ -15,11 +15,11 @@ import {
   Results,
   wants
 } from './harness.ts'
-import { Client } from './loads/client.ts'
-import { startKafka } from './peers/kafka.ts'
+import { Client } from '../test/support/wire/client.ts'
+import { startKafka } from '../test/support/programs/kafka.ts'
 import { recordRound } from './published/rounds.ts'
 import { runLoad } from './raw-loader.ts'
-import { answersKafka, dataFolder, startRingmq, type Subject } from './subjects.ts'
+import { answersKafka, dataFolder, startRingmq, type Subject } from '../test/support/programs/subjects.ts'
 
 /** A thread frees the memory of its start once it has been idle for five seconds. */
 const idleMs = 12_000

@@ -4,11 +4,11 @@
  */
 import { setTimeout as sleep } from 'node:timers/promises'
 import { endOfResponse } from './delayed/beanstalkd.ts'
-import { Pipeline } from './delayed/pipeline.ts'
+import { Pipeline } from '../test/support/wire/pipeline.ts'
 import { benchOptions, figure, Results, wants } from './harness.ts'
 import { startJobs } from './job-subjects.ts'
 import { startBeanstalkd } from './peers/beanstalkd.ts'
-import type { Subject } from './subjects.ts'
+import type { Subject } from '../test/support/programs/subjects.ts'
 
 const options = benchOptions()
 const jobs = options.smoke ? 1000 : 5_000_000

@@ -4,7 +4,7 @@
  */
 import { readFileSync, writeFileSync } from 'node:fs'
 import { pathToFileURL } from 'node:url'
-import { type Recorded, readRecorded } from '../test/clients/compatibility/recorded.ts'
+import { type Recorded, readRecorded } from '../test/system/kafka-clients/compatibility/recorded.ts'
 import { markdownTable, type Tables, withTables } from './marked-tables.ts'
 
 export const page = 'docs/reference/compatibility.md'

@@ -22,7 +22,7 @@ const largeYoungHeap = '--max-semi-space-size=64'
 const trial: Choices = {
   clients: {
     about: 'tests third-party clients; needs Java, Maven, Go, Python and kcat',
-    command: 'test/clients/run.ts'
+    command: 'test/system/kafka-clients/run.ts'
   },
   'clients-ci': {
     about: 'runs the short rounds of third-party clients that every change must pass',
@@ -31,11 +31,11 @@ const trial: Choices = {
   },
   'clients-secured': {
     about: "tests clients, Kafka's tools, Streams and Connect with TLS, logins and ACLs",
-    command: 'test/clients/secured/run.ts'
+    command: 'test/system/kafka-clients/secured/run.ts'
   },
   'clients-record': {
     about: 'records the requests of each client for `npm run docs compatibility`',
-    command: 'test/clients/compatibility/record.ts',
+    command: 'test/system/kafka-clients/compatibility/record.ts',
     release: []
   },
   codecs: {
@@ -44,48 +44,48 @@ const trial: Choices = {
   },
   groups: {
     about: "redeploys four clients' consumers with the protocol of KIP-848 while brokers are killed",
-    command: 'test/clients/groups/run.ts'
+    command: 'test/system/kafka-clients/groups/run.ts'
   },
   'mixed-groups': {
     about: 'moves six members of a group to KIP-848 one at a time and back, while the coordinator is killed',
-    command: 'test/clients/groups/run-mixed.ts'
+    command: 'test/system/kafka-clients/groups/run-mixed.ts'
   },
   crowd: {
     about: 'starts 100 consumers of librdkafka at once, and measures when all have work',
-    command: 'test/clients/groups/run-crowd.ts'
+    command: 'test/system/kafka-clients/groups/run-crowd.ts'
   },
   rebalances: {
     about: "redeploys the SDK's consumers beside a slow handler, and measures how long partitions pause",
-    command: 'test/clients/rebalances/run.ts'
+    command: 'test/system/kafka-clients/rebalances/run.ts'
   },
   share: {
     about: "tests share consumers and Kafka's share tools, and order by key through kills",
-    command: 'test/clients/share/run.ts'
+    command: 'test/system/kafka-clients/share/run.ts'
   },
   ecosystem: {
     about: 'runs stream processors and connectors through kills and changes of leader',
-    command: 'test/ecosystem/run.ts'
+    command: 'test/system/stream-processors/run.ts'
   },
   streams: {
     about: 'does the same with Kafka Streams alone',
-    command: 'test/ecosystem/run.ts --trial streams',
+    command: 'test/system/stream-processors/run.ts --trial streams',
     release: []
   },
   registry: {
     about: "runs the guide's consumer while its schema registry is unreachable for a minute",
-    command: 'test/docs/guides/schema-registry.clients.test.ts 60'
+    command: 'test/system/docs/guides/schema-registry.clients.test.ts 60'
   },
   answers: {
     about: "compares responses with Apache Kafka's, without and with ACLs",
-    command: 'test/clients/answers/run.ts'
+    command: 'test/system/kafka-clients/answers/run.ts'
   },
   differential: {
     about: 'takes random steps in Apache Kafka and RingMQ, and compares what clients see',
-    command: 'test/clients/differential/run.ts'
+    command: 'test/system/kafka-clients/differential/run.ts'
   },
   'secured-kafka': {
     about: 'runs the SDK and the CLI against a secured Apache Kafka',
-    command: 'test/clients/secured-kafka.ts'
+    command: 'test/system/kafka-clients/secured-kafka.ts'
   },
   api: {
     about: 'checks the HTTP API against its OpenAPI document with Schemathesis',
@@ -93,72 +93,72 @@ const trial: Choices = {
   },
   site: {
     about: "checks the links, search and accessibility of the manual's site in Chromium",
-    command: 'test/docs/site/run.ts'
+    command: 'test/system/docs/site/run.ts'
   },
   platforms: {
     about: 'runs the packed package on other runtimes and systems, and under test runners and bundlers',
-    command: 'test/platforms/run.ts'
+    command: 'test/system/platforms/run.ts'
   },
   newest: {
     about: 'runs secured brokers on the newest release of each Node.js line, and the job library on the newest drivers',
-    command: 'test/platforms/newest.ts',
+    command: 'test/system/platforms/newest.ts',
     release: ['--oldest']
   },
 
-  crash: { about: 'kills, floods and fills a broker under load', command: 'test/crash/run.ts' },
+  crash: { about: 'kills, floods and fills a broker under load', command: 'test/system/crash/run.ts' },
   cluster: {
     about: 'breaks a cluster of real processes while clients work on it',
-    command: 'test/cluster/run.ts',
+    command: 'test/system/cluster/run.ts',
     release: ['--minutes 30']
   },
   'half-failures': {
     about: 'stalls, freezes or cuts off one broker for good, and measures when four clients resume',
-    command: 'test/clients/half-failures/run.ts'
+    command: 'test/system/kafka-clients/half-failures/run.ts'
   },
   'late-network': {
     about: 'compares the SDK with earlier ones on slow and dead links, and runs 200 spells of such trouble',
-    command: 'test/late-network/run.ts'
+    command: 'test/trials/late-network/run.ts'
   },
   clocks: {
     about: 'gives one or all of three brokers a clock that is wrong by a month',
-    command: 'test/cluster/clocks/run.ts'
+    command: 'test/trials/clocks/run.ts'
   },
   racks: {
     about: 'grows a cluster to nine brokers in three racks, rebalances it, and kills each rack',
-    command: 'test/cluster/racks/run.ts'
+    command: 'test/trials/racks/run.ts'
   },
   'rolling-restart': {
     about: 'restarts three brokers by their readiness probes under load, with a gigabyte to catch up',
-    command: 'test/cluster/catch-up/run.ts'
+    command: 'test/trials/rolling-restart/run.ts'
   },
   transfers: {
     about: 'counts the offsets that 100 transfers and ten rolling restarts take, beside the last version',
-    command: 'test/cluster/transfers/run.ts'
+    command: 'test/trials/transfers/run.ts'
   },
   disks: {
     about: "cuts a file system's power, fails its writes and fills it; needs root",
-    command: 'test/disk/trial/run.ts'
+    command: 'test/trials/disks/run.ts'
   },
   'full-disk': {
     about: 'fills the disk of one broker, while a second is replaced and a third is drained; needs root',
-    command: 'test/cluster/full-disk/run.ts'
+    command: 'test/trials/full-disk/run.ts'
   },
   'rolling-upgrade': {
     about: 'upgrades three brokers of the last version under load, with a way back before the last one',
-    command: 'test/cluster/rolling-upgrade/run.ts'
+    command: 'test/trials/rolling-upgrade/run.ts'
   },
   upgrade: {
     about: 'upgrades three brokers of the last version while consumers of six clients wait',
-    command: 'test/clients/upgrade/run.ts'
+    command: 'test/system/kafka-clients/upgrade/run.ts'
   },
   backup: {
     about: 'backs up a cluster under load and faults, and restores and checks every backup',
-    command: 'test/backup/trial/run.ts',
+    command: 'test/trials/backup/run.ts',
     release: ['', '--backups 10 --s3']
   },
   archive: {
     about: 'tiers a topic to S3 through a replaced broker, 200 kills, and a store that is down or lies',
-    command: 'test/archive/trial/run.ts'
+    command: 'test/trials/archive/run.ts'
   },
   'import-speed': {
     about: 'measures an import from Apache Kafka and its restore, beside a backup of the restored broker',
@@ -167,11 +167,11 @@ const trial: Choices = {
   },
   'tiered-clients': {
     about: 'compares what five kinds of consumer read from 2 GB of archive with a topic without tiering',
-    command: 'test/clients/tiered/run.ts'
+    command: 'test/system/kafka-clients/tiered/run.ts'
   },
   'tiered-kafka': {
     about: "records what Kafka's tools print for a tiered topic of Apache Kafka, which a test then expects of RingMQ",
-    command: 'test/clients/tiered/record-kafka.ts',
+    command: 'test/system/kafka-clients/tiered/record-kafka.ts',
     release: []
   },
   'tiered-import': {
@@ -180,53 +180,56 @@ const trial: Choices = {
   },
   'backup-chain': {
     about: 'compares the uploads of 30 backups of a compacted topic with those of an earlier release',
-    command: 'test/backup/chain/run.ts'
+    command: 'test/trials/backup-chain/run.ts'
   },
   'from-kafka': {
     about: 'imports Apache Kafka under load and kills, and moves Kafka Streams and Spark to RingMQ',
-    command: 'test/backup/move/run.ts'
+    command: 'test/trials/from-kafka/run.ts'
   },
   damage: {
     about: 'damages each file of a store and two survivors, and compares each recovery with a model',
-    command: 'test/backup/damage/run.ts'
+    command: 'test/trials/damage/run.ts'
   },
   salvage: {
     about: 'kills a broker under transactions, and compares each salvage with a restart',
     command: 'test/recovery/outcomes/run.ts'
   },
-  deployments: { about: 'redeploys the example services while they handle orders', command: 'test/deployments/run.ts' },
+  deployments: {
+    about: 'redeploys the example services while they handle orders',
+    command: 'test/trials/redeploys/run.ts'
+  },
   kubernetes: {
     about: "installs the Helm chart in Kubernetes' API server, and runs its pods as processes",
-    command: 'test/deploy/kubernetes/run.ts'
+    command: 'test/trials/kubernetes/run.ts'
   },
   machine: {
     about: 'runs the systemd units, the image and the Compose file in a virtual machine; needs root',
-    command: 'test/deploy/machine/run.ts'
+    command: 'test/trials/machine/run.ts'
   },
   security: {
     about: "replaces a cluster's CA, fuzzes and floods its ports, sends the largest requests, and seeks leaks",
-    command: 'test/security/trials/run.ts'
+    command: 'test/trials/security/run.ts'
   },
   threads: {
     about: 'runs all kinds of work on many threads, and checks results and memory',
-    command: 'test/threads/trial/run.ts'
+    command: 'test/trials/threads/run.ts'
   },
   moves: {
     about: 'forces 100,000 moves of connections between threads, under five clients',
-    command: 'test/clients/moves/run.ts'
+    command: 'test/system/kafka-clients/moves/run.ts'
   },
   balance: {
     about: 'overloads one of four threads, with and without a free core; its CPU quota needs root',
-    command: 'test/balance/trial/run.ts'
+    command: 'test/trials/balance/run.ts'
   },
   swings: {
     about: 'lets three brokers spread and pack 100 replicated partitions again and again, under Java clients',
-    command: 'test/balance/swings/run.ts'
+    command: 'test/trials/swings/run.ts'
   },
 
   pairs: {
     about: "runs 2,000 programs that combine the SDK's features in virtual time, and judges them by a model",
-    command: `${largeYoungHeap} test/pairs/run.ts`
+    command: `${largeYoungHeap} test/trials/pairs/run.ts`
   },
   soak: {
     about: 'runs the simulator on seed after seed, and continues where it last stopped',
@@ -252,13 +255,13 @@ const trial: Choices = {
   },
   'random-mutants': {
     about: 'measures how many random changes of one operator the fast tests find',
-    command: 'test/random-mutants/run.ts',
+    command: 'test/trials/random-mutants/run.ts',
     release: []
   },
-  ageing: { about: 'simulates a year of work', command: `${largeYoungHeap} test/ageing/run.ts` },
+  ageing: { about: 'simulates a year of work', command: `${largeYoungHeap} test/trials/ageing/run.ts` },
   cron: {
     about: 'compares a year of schedules in 20 time zones with an independent calculation',
-    command: 'test/schedules/run-year.ts'
+    command: 'test/trials/cron/run-year.ts'
   },
   'raft-model': { about: 'explores the states of Raft', command: 'test/raft/explore.ts' },
   'pending-model': {
@@ -275,9 +278,9 @@ const trial: Choices = {
   },
   storages: {
     about: "runs the job library's tests on MySQL 8, and restarts, reshards and fails over its servers under load",
-    command: 'test/jobs/faults/run.ts'
+    command: 'test/trials/storages/run.ts'
   },
-  fresh: { about: 'runs the random tests with a new seed; TEST_SEED=N replays one', command: 'scripts/test-fresh.ts' }
+  fresh: { about: 'runs the random tests with a new seed; TEST_SEED=N replays one', command: 'scripts/test/fresh.ts' }
 }
 
 const bench: Choices = {
@@ -348,7 +351,7 @@ const docs: Choices = {
   site: { about: "builds the manual's site, and serves it on 127.0.0.1", command: 'scripts/site/run.ts' },
   pictures: {
     about: "retakes the console's screenshots in two minutes; use a quiet machine",
-    command: 'test/console/browser/pictures.ts'
+    command: 'test/system/browser/pictures.ts'
   },
   transcripts: {
     about: "records Raft's behaviour in the transcripts that its tests expect; review the diff",

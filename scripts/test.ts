@@ -6,12 +6,12 @@
 import { availableParallelism } from 'node:os'
 import { parseArgs } from 'node:util'
 import { useCurrentBuild } from './build/current.mjs'
-import { costTable } from './test-costs.ts'
-import { failureSummary } from './test-failures.ts'
-import { filesOfShard, planTests, readDurations, saveDurations } from './test-plan.ts'
-import { runTests } from './test-run.ts'
-import { maySkip } from './test-skips.ts'
-import { isTier, testFiles, tierOf, tiers } from './test-tiers.ts'
+import { costTable } from './test/costs.ts'
+import { failureSummary } from './test/failures.ts'
+import { filesOfShard, planTests, readDurations, saveDurations } from './test/plan.ts'
+import { runTests } from './test/run.ts'
+import { maySkip } from './test/skips.ts'
+import { isTier, testFiles, tierOf, tiers } from './test/tiers.ts'
 
 // Three times what a slow, busy machine needs: only what hangs meets them.
 const minutesMax = { file: 20, run: 70 }

@@ -493,9 +493,9 @@ t.test('no source file is unused', async t => {
   for (const path of sources) t.ok(reached.has(path), `${path} is used`)
 })
 
-t.test('property tests share the settings in test/properties.ts', async t => {
+t.test('property tests share the settings in test/support/properties.ts', async t => {
   const own = globSync('test/**/*.ts').filter(path =>
-    path !== 'test/properties.ts' && / from 'fast-check'$/m.test(readFileSync(path, 'utf8'))
+    path !== 'test/support/properties.ts' && / from 'fast-check'$/m.test(readFileSync(path, 'utf8'))
   )
   t.same(own, [])
 })

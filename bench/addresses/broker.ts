@@ -1,13 +1,13 @@
 /** A broker of the bench `addresses`: it gives each run an empty topic, and tells what the run cost it. */
 import { setTimeout as sleep } from 'node:timers/promises'
-import { until } from '../../test/until.ts'
-import { countedAfterMs, countersOf, metricsOf } from '../broker-metrics.ts'
+import { until } from '../../test/support/until.ts'
+import { countedAfterMs, countersOf, metricsOf } from '../../test/support/programs/broker-metrics.ts'
 import { Checksum, type Measurement } from '../harness.ts'
-import { Client } from '../loads/client.ts'
+import { Client } from '../../test/support/wire/client.ts'
 import { observe } from '../loads/observe.ts'
 import type { ClientLoad } from '../peers/clients.ts'
 import { runLoad } from '../raw-loader.ts'
-import { dataFolder, startRingmq, type Subject } from '../subjects.ts'
+import { dataFolder, startRingmq, type Subject } from '../../test/support/programs/subjects.ts'
 import type { Producer } from './producers.ts'
 
 export interface Variant {

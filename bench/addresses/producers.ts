@@ -2,9 +2,9 @@
 import { appendFileSync, existsSync } from 'node:fs'
 import { join } from 'node:path'
 import { type ClientLoad, franzProduce, javaProduce } from '../peers/clients.ts'
-import { kafkaClasspath } from '../peers/kafka.ts'
-import { runProgram } from '../process-stats.ts'
-import { dataFolder } from '../subjects.ts'
+import { kafkaClasspath } from '../../test/support/programs/kafka.ts'
+import { runProgram } from '../../test/support/process-stats.ts'
+import { dataFolder } from '../../test/support/programs/subjects.ts'
 import type { NodeLoad } from './node-producer.ts'
 
 export interface Producer {

@@ -7,8 +7,8 @@ import { basename } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { RingMQ } from '../../src/client/index.ts'
 import { median } from '../harness.ts'
-import { ranSeconds } from '../process-stats.ts'
-import { dataFolder, startRingmq, type Subject } from '../subjects.ts'
+import { ranSeconds } from '../../test/support/process-stats.ts'
+import { dataFolder, startRingmq, type Subject } from '../../test/support/programs/subjects.ts'
 
 const topic = 'growth'
 const dataDir = dataFolder('archive-growth')

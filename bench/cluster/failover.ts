@@ -4,16 +4,16 @@
  * is the figure. What was acknowledged is read and checked at the end.
  */
 import { seededRandom } from '../../src/base/prng.ts'
-import { check } from '../../test/cluster/checker.ts'
+import { check } from '../../test/system/cluster/checker.ts'
 import { ClusterClient, sleep } from '../../test/support/cluster-client.ts'
-import { History } from '../../test/cluster/history.ts'
-import { readEverything } from '../../test/cluster/raw-consumer.ts'
-import { RawProducer } from '../../test/cluster/raw-producer.ts'
-import { RealProducer, realClientNames } from '../../test/cluster/real-clients.ts'
+import { History } from '../../test/system/cluster/history.ts'
+import { readEverything } from '../../test/system/cluster/raw-consumer.ts'
+import { RawProducer } from '../../test/system/cluster/raw-producer.ts'
+import { RealProducer, realClientNames } from '../../test/system/cluster/real-clients.ts'
 import { median } from '../harness.ts'
 import type { Values } from './figures.ts'
 import type { ClusterSubject } from './subject.ts'
-import { eventually, leaderIndex, topicWithThree, wholeTopic } from './topics.ts'
+import { eventually, leaderIndex, topicWithThree, wholeTopic } from '../../test/support/replicated-topics.ts'
 
 export const failures = ['kill', 'pause', 'drop', 'graceful'] as const
 export type Failure = typeof failures[number]

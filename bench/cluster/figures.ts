@@ -7,7 +7,7 @@ import { appendFileSync, existsSync, mkdirSync, readFileSync } from 'node:fs'
 import { availableParallelism, cpus } from 'node:os'
 import { join } from 'node:path'
 import { type BenchOptions, currentCommit, figure, median, type Settings } from '../harness.ts'
-import { kafkaVersion } from '../peers/kafka.ts'
+import { kafkaVersion } from '../../test/support/programs/kafka.ts'
 import { natsVersion } from '../peers/nats.ts'
 
 export type ServerName = 'ringmq' | 'kafka' | 'nats'

@@ -12,7 +12,7 @@ import { offsetCommit } from '../../src/protocol/apis/offset-commit.ts'
 import { offsetFetch } from '../../src/protocol/apis/offset-fetch.ts'
 import { syncGroup } from '../../src/protocol/apis/sync-group.ts'
 import { ClusterClient, sleep } from '../../test/support/cluster-client.ts'
-import { Pulse } from '../../test/cluster/pulse.ts'
+import { Pulse } from '../../test/system/cluster/pulse.ts'
 
 export interface GroupMemberOptions {
   readonly addresses: readonly string[]

@@ -15,7 +15,7 @@ import { median } from '../harness.ts'
 import type { Values } from './figures.ts'
 import { GroupMember } from './group-member.ts'
 import { type ClusterSubject, costSince, cpuOf } from './subject.ts'
-import { eventually, topicWithThree, wholeTopic } from './topics.ts'
+import { eventually, topicWithThree, wholeTopic } from '../../test/support/replicated-topics.ts'
 
 const longWaitMs = 5000
 const commitsAfter = 50

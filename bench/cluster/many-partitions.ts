@@ -4,10 +4,10 @@
  */
 import { setTimeout as sleep } from 'node:timers/promises'
 import { ClusterClient, type Metadata } from '../../test/support/cluster-client.ts'
-import { runKafkaTool } from '../peers/kafka.ts'
+import { runKafkaTool } from '../../test/support/programs/kafka.ts'
 import type { Values } from './figures.ts'
 import { type ClusterSubject, costSince, cpuOf, memoryOf } from './subject.ts'
-import { topicWithThree } from './topics.ts'
+import { topicWithThree } from '../../test/support/replicated-topics.ts'
 
 export async function idle (
   subject: ClusterSubject,

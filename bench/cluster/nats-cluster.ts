@@ -1,11 +1,11 @@
 /** Three NATS servers with JetStream: a stream of three copies is a Raft group of theirs. */
 import { mkdirSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { freePort } from '../../test/ports.ts'
+import { freePort } from '../../test/support/ports.ts'
 import { natsRequest } from '../loads/nats-append.ts'
 import { natsProgram } from '../peers/nats.ts'
-import { Server } from '../process-stats.ts'
-import { dataFolder } from '../subjects.ts'
+import { Server } from '../../test/support/process-stats.ts'
+import { dataFolder } from '../../test/support/programs/subjects.ts'
 import { type ClusterSubject, nodes } from './subject.ts'
 
 /** @throws where Go cannot fetch and build it */

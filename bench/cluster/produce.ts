@@ -5,13 +5,13 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { ClusterClient } from '../../test/support/cluster-client.ts'
 import { settleDisk, warmMemory } from '../harness.ts'
-import { countedAfterMs } from '../broker-metrics.ts'
+import { countedAfterMs } from '../../test/support/programs/broker-metrics.ts'
 import { type Driven, javaProducer } from '../peers/clients.ts'
 import { untilIdle, watchUsage } from '../usage.ts'
-import { cpuOfProcess } from '../process-stats.ts'
+import { cpuOfProcess } from '../../test/support/process-stats.ts'
 import { runLoad } from '../raw-loader.ts'
 import type { Values } from './figures.ts'
-import { removeTopic, topicWithThree } from './topics.ts'
+import { removeTopic, topicWithThree } from '../../test/support/replicated-topics.ts'
 import { type ClusterCost, type ClusterSubject, costSince, cpuOf, memoryOf, pidsOf } from './subject.ts'
 
 export interface ProduceSettings {

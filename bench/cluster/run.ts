@@ -7,7 +7,7 @@
 import { fileURLToPath } from 'node:url'
 import { enterNamespaces, isInside } from '../../test/support/namespaces.ts'
 import { benchOptions, type Settings, takeCount, takeOption, wants } from '../harness.ts'
-import type { Flush } from '../subjects.ts'
+import type { Flush } from '../../test/support/programs/subjects.ts'
 import { delayed, distant } from './distant.ts'
 import { electionStorm, type Failure, failOver } from './failover.ts'
 import { Figures, markdownTable, type ServerName, type Values } from './figures.ts'

@@ -2,8 +2,8 @@
 import { rmSync } from 'node:fs'
 import { Cluster } from '../../test/support/cluster.ts'
 import { type Network, openNetwork, type NetworkKind } from '../../test/support/network.ts'
-import { cpuOfProcess, memoryOfProcess, type Cpu } from '../process-stats.ts'
-import { dataFolder, type Flush } from '../subjects.ts'
+import { cpuOfProcess, memoryOfProcess, type Cpu } from '../../test/support/process-stats.ts'
+import { dataFolder, type Flush } from '../../test/support/programs/subjects.ts'
 
 export const nodes = 3
 

@@ -9,7 +9,7 @@ import { ClusterClient, type PartitionState } from '../../test/support/cluster-c
 import type { Values } from './figures.ts'
 import { startSends } from './paced-sends.ts'
 import { type ClusterSubject, costSince, cpuOf, memoryOf } from './subject.ts'
-import { eventually } from './topics.ts'
+import { eventually } from '../../test/support/replicated-topics.ts'
 
 const perSecond = 300
 

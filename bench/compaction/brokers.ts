@@ -3,9 +3,9 @@ import { existsSync, readdirSync, readFileSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { RealDisk } from '../../src/disk/real-disk.ts'
 import { cleanedName, readCleaned } from '../../src/log/compaction/cleaned-file.ts'
-import { startKafka } from '../peers/kafka.ts'
-import type { Server } from '../process-stats.ts'
-import { answersKafka, dataFolder, startRingmq } from '../subjects.ts'
+import { startKafka } from '../../test/support/programs/kafka.ts'
+import type { Server } from '../../test/support/process-stats.ts'
+import { answersKafka, dataFolder, startRingmq } from '../../test/support/programs/subjects.ts'
 
 export interface CompactingBroker extends AsyncDisposable {
   readonly port: number

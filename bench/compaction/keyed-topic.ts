@@ -2,9 +2,16 @@
 import { seededRandom } from '../../src/base/prng.ts'
 import { readRecords } from '../../src/record/records.ts'
 import { seed } from '../harness.ts'
-import type { Client } from '../loads/client.ts'
+import type { Client } from '../../test/support/wire/client.ts'
 import { type Fetcher, forRecords } from '../loads/fetch.ts'
-import { batchField, crcFits, fetchRequest, produceRequest, recordBatch, sealBatch } from '../wire.ts'
+import {
+  batchField,
+  crcFits,
+  fetchRequest,
+  produceRequest,
+  recordBatch,
+  sealBatch
+} from '../../test/support/wire/wire.ts'
 
 /** A key is as long as the text of a UUID. Its last four bytes hold its number. */
 export const keyBytes = 36

@@ -1,8 +1,8 @@
 /** Writes single records to a topic of its own at a steady rate, and notes how long each acknowledgement takes. */
 import { setTimeout as sleep } from 'node:timers/promises'
 import { percentiles, type Percentiles } from '../harness.ts'
-import { Client } from '../loads/client.ts'
-import { produceRequest, recordBatch } from '../wire.ts'
+import { Client } from '../../test/support/wire/client.ts'
+import { produceRequest, recordBatch } from '../../test/support/wire/wire.ts'
 import { append } from './keyed-topic.ts'
 
 const intervalMs = 10

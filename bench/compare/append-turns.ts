@@ -2,9 +2,9 @@
 import { Codec, compress, decompress } from '../../src/record/compression.ts'
 import { median } from '../harness.ts'
 import { openAppends } from '../loads/append.ts'
-import { Client } from '../loads/client.ts'
+import { Client } from '../../test/support/wire/client.ts'
 import { KafkaAppend, OffsetLedger, sharesOf } from '../loads/kafka-append.ts'
-import { batchField, recordBatch, sealBatch } from '../wire.ts'
+import { batchField, recordBatch, sealBatch } from '../../test/support/wire/wire.ts'
 import type { Row, Turn } from './row.ts'
 
 interface Load {

@@ -1,6 +1,6 @@
 /** Long turns of the Java client and franz-go, with messages of 1 KiB and the clients' default batching. */
 import { settleDisk } from '../harness.ts'
-import { Client } from '../loads/client.ts'
+import { Client } from '../../test/support/wire/client.ts'
 import { type ClientRun, type Driver, javaConsumer, javaProducer } from '../peers/clients.ts'
 import { untilIdle, watchUsage } from '../usage.ts'
 import type { Row, Target, Turn } from './row.ts'

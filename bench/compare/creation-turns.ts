@@ -1,6 +1,6 @@
 /** Turns that create a topic on one broker. They count its partitions. */
 import { setTimeout as sleep } from 'node:timers/promises'
-import { Client } from '../loads/client.ts'
+import { Client } from '../../test/support/wire/client.ts'
 import { untilIdle, watchUsage } from '../usage.ts'
 import type { Row } from './row.ts'
 

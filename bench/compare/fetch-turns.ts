@@ -1,6 +1,6 @@
 /** Short turns of fetches. */
-import { fetchRequest, produceRequest, recordBatch } from '../wire.ts'
-import { Client } from '../loads/client.ts'
+import { fetchRequest, produceRequest, recordBatch } from '../../test/support/wire/wire.ts'
+import { Client } from '../../test/support/wire/client.ts'
 import { Fetcher, forRecords, walkBatches } from '../loads/fetch.ts'
 import { observe } from '../loads/observe.ts'
 import type { Target, Turn } from './row.ts'

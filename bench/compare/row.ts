@@ -1,7 +1,7 @@
 /** What a comparison consists of: rows of work, and the servers that do it. */
 import type { Values } from '../cluster/figures.ts'
-import type { Login } from '../loads/login.ts'
-import type { Flush } from '../subjects.ts'
+import type { Login } from '../../test/support/wire/login.ts'
+import type { Flush } from '../../test/support/programs/subjects.ts'
 
 /** One broker, or the brokers of a cluster. */
 export interface Target {

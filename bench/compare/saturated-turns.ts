@@ -1,11 +1,11 @@
 /** Turns that saturate one broker with prebuilt requests of one message, and note the rate in each second. */
 import { availableParallelism } from 'node:os'
-import { metricsOf } from '../broker-metrics.ts'
+import { metricsOf } from '../../test/support/programs/broker-metrics.ts'
 import { openAppends } from '../loads/append.ts'
-import { Client } from '../loads/client.ts'
+import { Client } from '../../test/support/wire/client.ts'
 import { KafkaAppend, OffsetLedger, sharesOf } from '../loads/kafka-append.ts'
 import { untilIdle, watchUsage } from '../usage.ts'
-import { recordBatch } from '../wire.ts'
+import { recordBatch } from '../../test/support/wire/wire.ts'
 import type { Row, Target, Turn } from './row.ts'
 import { rateOf } from './table.ts'
 

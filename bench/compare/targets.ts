@@ -1,13 +1,13 @@
 /** The servers of a comparison. */
 import { rmSync } from 'node:fs'
 import { initSecurity } from '../../src/cli/security/security-folder.ts'
-import { freePort } from '../../test/ports.ts'
+import { freePort } from '../../test/support/ports.ts'
 import { SecurityFolder } from '../../test/security/kit.ts'
 import { delayed } from '../cluster/distant.ts'
 import { startKafkaCluster } from '../cluster/kafka-cluster.ts'
 import { type ClusterSubject, pidsOf, startRingmqCluster } from '../cluster/subject.ts'
-import { startKafka } from '../peers/kafka.ts'
-import { answersKafka, dataFolder, startRingmq, type Subject } from '../subjects.ts'
+import { startKafka } from '../../test/support/programs/kafka.ts'
+import { answersKafka, dataFolder, startRingmq, type Subject } from '../../test/support/programs/subjects.ts'
 import { countingEnv } from './counts.ts'
 import type { Group, Target } from './row.ts'
 

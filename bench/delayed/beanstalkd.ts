@@ -1,6 +1,6 @@
 /** beanstalkd from Debian, with its log of jobs on the disk, never synced. Its delays are whole seconds. */
 import { startBeanstalkd } from '../peers/beanstalkd.ts'
-import { Pipeline } from './pipeline.ts'
+import { Pipeline } from '../../test/support/wire/pipeline.ts'
 import type { DelayedQueue, MessageId, QueueOptions } from './queue.ts'
 
 const consumers = 16

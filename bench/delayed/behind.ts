@@ -4,10 +4,10 @@
  */
 import { rmSync } from 'node:fs'
 import { benchOptions, figure } from '../harness.ts'
-import { Client } from '../loads/client.ts'
+import { Client } from '../../test/support/wire/client.ts'
 import { Fetcher, forRecords, walkBatches } from '../loads/fetch.ts'
-import { dataFolder, startRingmq } from '../subjects.ts'
-import { fetchRequest, produceRequest, recordBatch } from '../wire.ts'
+import { dataFolder, startRingmq } from '../../test/support/programs/subjects.ts'
+import { fetchRequest, produceRequest, recordBatch } from '../../test/support/wire/wire.ts'
 import { DelayedBatch } from './ringmq-wire.ts'
 
 const messages = benchOptions().smoke ? 1000 : 1_000_000

@@ -5,10 +5,10 @@
 import { existsSync, mkdirSync, writeFileSync } from 'node:fs'
 import { createRequire } from 'node:module'
 import { join } from 'node:path'
-import { peersRoot } from '../harness.ts'
+import { peersRoot } from '../../test/support/folders.ts'
 import { redisCall } from '../loads/redis-append.ts'
 import { startRedis } from '../peers/redis.ts'
-import { runProgram } from '../process-stats.ts'
+import { runProgram } from '../../test/support/process-stats.ts'
 import type { DelayedQueue, QueueOptions } from './queue.ts'
 
 const packages = ['bullmq@6.7.12', 'ioredis@5']

@@ -2,7 +2,7 @@
  * A server that delays messages, as the rows see it. Messages are known by their marks: whole numbers that stand in
  * their values.
  */
-import type { Server } from '../process-stats.ts'
+import type { Server } from '../../test/support/process-stats.ts'
 
 export const serverNames = ['ringmq', 'beanstalkd', 'bullmq'] as const
 export type ServerName = typeof serverNames[number]

@@ -2,7 +2,7 @@
  * What the bench of delayed messages says to RingMQ, written by hand as in `wire.ts`: batches whose headers delay them,
  * and DelayedList 0.
  */
-import { batchField, sealBatch, Writer } from '../wire.ts'
+import { batchField, sealBatch, Writer } from '../../test/support/wire/wire.ts'
 
 const header = 'ringmq-deliver-at'
 const digits = 13

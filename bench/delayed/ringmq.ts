@@ -1,9 +1,9 @@
 /** RingMQ as its users start it, with one topic whose messages are delayed by a header. Its log is never synced. */
-import { Client } from '../loads/client.ts'
+import { Client } from '../../test/support/wire/client.ts'
 import { Fetcher, forRecords } from '../loads/fetch.ts'
-import { startRingmq } from '../subjects.ts'
-import { fetchRequest, produceRequest } from '../wire.ts'
-import { Pipeline } from './pipeline.ts'
+import { startRingmq } from '../../test/support/programs/subjects.ts'
+import { fetchRequest, produceRequest } from '../../test/support/wire/wire.ts'
+import { Pipeline } from '../../test/support/wire/pipeline.ts'
 import type { DelayedQueue, MessageId, QueueOptions } from './queue.ts'
 import { RingMQ } from '../../src/client/ringmq.ts'
 import { DelayedBatch, marksIn, pendingIn, totalsRequest } from './ringmq-wire.ts'

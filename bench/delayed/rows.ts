@@ -4,7 +4,7 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { percentiles } from '../harness.ts'
 import { runLoad } from '../raw-loader.ts'
-import { cpuOfProcess, cpuSince } from '../process-stats.ts'
+import { cpuOfProcess, cpuSince } from '../../test/support/process-stats.ts'
 import { type DelayedQueue, type MessageId, pipelined, type ServerName } from './queue.ts'
 
 /** By name, with the unit last. */

@@ -7,7 +7,7 @@ import { initProducerId } from '../../src/protocol/apis/init-producer-id.ts'
 import { metadata } from '../../src/protocol/apis/metadata.ts'
 import type { RawClient } from '../../test/support/raw-client.ts'
 import { append, batchOf, createTopic, fetchFrom, recordsIn } from '../../test/broker/requests.ts'
-import { commitAll, range } from '../../test/growth/kit.ts'
+import { commitAll, range } from '../../test/broker/growth/kit.ts'
 import { type MeasuredBroker, waitMsMax } from './measured-broker.ts'
 
 export const kinds = {

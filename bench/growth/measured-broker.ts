@@ -3,8 +3,8 @@ import { readdirSync } from 'node:fs'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { RawClient } from '../../test/support/raw-client.ts'
 import { total } from '../harness.ts'
-import { ranSeconds, type Server } from '../process-stats.ts'
-import { startRingmq } from '../subjects.ts'
+import { ranSeconds, type Server } from '../../test/support/process-stats.ts'
+import { startRingmq } from '../../test/support/programs/subjects.ts'
 
 export const waitMsMax = 600_000
 

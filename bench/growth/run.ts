@@ -10,7 +10,8 @@
  *   --smoke      uses tiny sizes and no pauses
  */
 import { parseArgs } from 'node:util'
-import { figure, projectRoot, wants } from '../harness.ts'
+import { projectRoot } from '../../test/support/folders.ts'
+import { figure, wants } from '../harness.ts'
 import { kinds } from './kinds.ts'
 import { MeasuredBroker } from './measured-broker.ts'
 

@@ -5,7 +5,7 @@
  */
 import type { Socket } from 'node:net'
 import { percentiles, type Percentiles } from '../harness.ts'
-import { connectTo, type Login } from './login.ts'
+import { connectTo, type Login } from '../../test/support/wire/login.ts'
 import { type Observed, observe } from './observe.ts'
 
 /** How one connection speaks to its server. */

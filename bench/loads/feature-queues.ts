@@ -2,7 +2,7 @@
 import { BrokerStorage, JobQueue, Task } from '../../src/jobs/index.ts'
 import { loadBullmq } from '../delayed/bullmq.ts'
 import { startRedis } from '../peers/redis.ts'
-import { startRingmq } from '../subjects.ts'
+import { startRingmq } from '../../test/support/programs/subjects.ts'
 
 export const workers = 64
 export const childCount = 4

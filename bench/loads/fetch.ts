@@ -3,10 +3,10 @@
  * is right.
  */
 import type { Socket } from 'node:net'
-import { type Cpu, cpuOfProcess, cpuSince, memoryOfProcess } from '../process-stats.ts'
+import { type Cpu, cpuOfProcess, cpuSince, memoryOfProcess } from '../../test/support/process-stats.ts'
 import { percentiles, type Percentiles } from '../harness.ts'
-import { batchField, crcFits, fetchRequest } from '../wire.ts'
-import { connectTo, type Login } from './login.ts'
+import { batchField, crcFits, fetchRequest } from '../../test/support/wire/wire.ts'
+import { connectTo, type Login } from '../../test/support/wire/login.ts'
 
 export interface FetchLoad {
   readonly port: number

@@ -1,6 +1,6 @@
 /** Produce requests, one batch each, and the proof that every batch got an offset range of its own without gaps. */
 import type { AppendProtocol } from './append.ts'
-import { correlationAt, produceRequest } from '../wire.ts'
+import { correlationAt, produceRequest } from '../../test/support/wire/wire.ts'
 
 /** Which offsets were given away, for all connections and partitions of a load. */
 export class OffsetLedger {

@@ -2,9 +2,9 @@
  * OffsetCommit requests of one partition each, every connection with a group of its own; and the proof that each group
  * holds what it committed last.
  */
-import { correlationAt, offsetCommitRequest } from '../wire.ts'
+import { correlationAt, offsetCommitRequest } from '../../test/support/wire/wire.ts'
 import type { AppendProtocol } from './append.ts'
-import type { Client } from './client.ts'
+import type { Client } from '../../test/support/wire/client.ts'
 
 /** A connection that commits 0, 1, 2 and so on for its group. */
 export class KafkaCommit implements AppendProtocol {

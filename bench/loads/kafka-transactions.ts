@@ -5,8 +5,16 @@
  */
 import { setTimeout as sleep } from 'node:timers/promises'
 import { percentiles, type Percentiles } from '../harness.ts'
-import { apiKey, batchField, findCoordinatorRequest, type Reader, request, sealBatch, type Writer } from '../wire.ts'
-import { Client } from './client.ts'
+import {
+  apiKey,
+  batchField,
+  findCoordinatorRequest,
+  type Reader,
+  request,
+  sealBatch,
+  type Writer
+} from '../../test/support/wire/wire.ts'
+import { Client } from '../../test/support/wire/client.ts'
 import { type Observed, observe } from './observe.ts'
 
 export interface TransactionLoad {

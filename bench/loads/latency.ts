@@ -5,8 +5,8 @@
 import { connect, type Socket } from 'node:net'
 import { performance } from 'node:perf_hooks'
 import { type Percentiles, percentiles } from '../harness.ts'
-import { type Cpu, cpuOfProcess, cpuSince, memoryOfProcess } from '../process-stats.ts'
-import { fetchRequest, produceRequest, recordBatch } from '../wire.ts'
+import { type Cpu, cpuOfProcess, cpuSince, memoryOfProcess } from '../../test/support/process-stats.ts'
+import { fetchRequest, produceRequest, recordBatch } from '../../test/support/wire/wire.ts'
 import { Fetcher, forRecords, walkBatches } from './fetch.ts'
 import { redisCommand } from './redis-append.ts'
 

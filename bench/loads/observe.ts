@@ -1,5 +1,5 @@
 /** What a load costs its server, and how busy it keeps the loader itself. */
-import { type Cpu, cpuOfProcess, cpuSince, memoryOfProcess, ranSeconds } from '../process-stats.ts'
+import { type Cpu, cpuOfProcess, cpuSince, memoryOfProcess, ranSeconds } from '../../test/support/process-stats.ts'
 
 export interface Observed {
   readonly seconds: number

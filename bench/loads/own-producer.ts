@@ -4,7 +4,7 @@
  * broker, all their threads.
  */
 import { type MessageToSend, RingMQ } from '../../src/index.ts'
-import { type Cpu, cpuOfProcess, cpuSince } from '../process-stats.ts'
+import { type Cpu, cpuOfProcess, cpuSince } from '../../test/support/process-stats.ts'
 
 export interface ProducerLoad {
   readonly port: number

@@ -4,8 +4,8 @@
  */
 import { setTimeout as sleep } from 'node:timers/promises'
 import { percentiles, type Percentiles } from '../harness.ts'
-import { batchField, fetchRequest } from '../wire.ts'
-import { Client } from './client.ts'
+import { batchField, fetchRequest } from '../../test/support/wire/wire.ts'
+import { Client } from '../../test/support/wire/client.ts'
 import { Fetcher, forRecords, walkBatches } from './fetch.ts'
 import { TransactionalProducer } from './kafka-transactions.ts'
 import { type Observed, observe } from './observe.ts'

@@ -2,9 +2,9 @@
 import { once } from 'node:events'
 import { existsSync, mkdirSync, rmSync } from 'node:fs'
 import { connect } from 'node:net'
-import { freePort } from '../../test/ports.ts'
-import { Server } from '../process-stats.ts'
-import { dataFolder, type Flush, type Subject } from '../subjects.ts'
+import { freePort } from '../../test/support/ports.ts'
+import { Server } from '../../test/support/process-stats.ts'
+import { dataFolder, type Flush, type Subject } from '../../test/support/programs/subjects.ts'
 
 const program = '/usr/bin/beanstalkd'
 /** Of one file of its log. */

@@ -4,11 +4,12 @@
  */
 import { existsSync, mkdirSync, statSync } from 'node:fs'
 import { join } from 'node:path'
-import { Checksum, type Measurement, peersRoot } from '../harness.ts'
-import { Client } from '../loads/client.ts'
-import { cpuSince, runProgram } from '../process-stats.ts'
-import type { Subject } from '../subjects.ts'
-import { runKafkaTool } from './kafka.ts'
+import { peersRoot } from '../../test/support/folders.ts'
+import { Checksum, type Measurement } from '../harness.ts'
+import { Client } from '../../test/support/wire/client.ts'
+import { cpuSince, runProgram } from '../../test/support/process-stats.ts'
+import type { Subject } from '../../test/support/programs/subjects.ts'
+import { runKafkaTool } from '../../test/support/programs/kafka.ts'
 import { runWarmTool } from './warm-tools.ts'
 
 export interface ClientLoad {

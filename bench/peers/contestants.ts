@@ -11,11 +11,11 @@ import {
   startLimit,
   startRingmq,
   type Subject
-} from '../subjects.ts'
+} from '../../test/support/programs/subjects.ts'
 import { runLoad } from '../raw-loader.ts'
 import { javaFetch, javaProduce } from './clients.ts'
 import { startIggy } from './iggy.ts'
-import { startKafka } from './kafka.ts'
+import { startKafka } from '../../test/support/programs/kafka.ts'
 import { startNats } from './nats.ts'
 import { startRedis } from './redis.ts'
 import { startTansu } from './tansu.ts'

@@ -1,10 +1,10 @@
 /** Apache Iggy, one node with only its TCP listener: an optional peer, left out where its program is missing. */
 import { existsSync } from 'node:fs'
 import { delimiter, join } from 'node:path'
-import { freePort } from '../../test/ports.ts'
-import { peersRoot } from '../harness.ts'
+import { freePort } from '../../test/support/ports.ts'
+import { peersRoot } from '../../test/support/folders.ts'
 import { answersIggy, iggyUser } from '../loads/iggy-append.ts'
-import type { Flush, Subject } from '../subjects.ts'
+import type { Flush, Subject } from '../../test/support/programs/subjects.ts'
 import { startIsolated } from './isolated.ts'
 
 export const iggyVersion = '0.8.0'

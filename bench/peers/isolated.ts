@@ -4,8 +4,8 @@
  */
 import { mkdirSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { Server } from '../process-stats.ts'
-import { dataFolder, type Subject } from '../subjects.ts'
+import { Server } from '../../test/support/process-stats.ts'
+import { dataFolder, type Subject } from '../../test/support/programs/subjects.ts'
 
 export interface IsolatedPeer {
   /** Also names the empty folder in which it runs and keeps its data. */

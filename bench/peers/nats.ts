@@ -1,11 +1,11 @@
 /** NATS with JetStream, built by Go from its module: an optional peer, left out where Go cannot fetch it. */
 import { existsSync, mkdirSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { freePort } from '../../test/ports.ts'
-import { peersRoot } from '../harness.ts'
+import { freePort } from '../../test/support/ports.ts'
+import { peersRoot } from '../../test/support/folders.ts'
 import { natsRequest } from '../loads/nats-append.ts'
-import { runProgram, Server } from '../process-stats.ts'
-import { dataFolder, type Flush, type Subject } from '../subjects.ts'
+import { runProgram, Server } from '../../test/support/process-stats.ts'
+import { dataFolder, type Flush, type Subject } from '../../test/support/programs/subjects.ts'
 
 export const natsVersion = 'v2.11.10'
 const program = join(peersRoot, 'nats', 'nats-server')

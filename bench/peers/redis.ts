@@ -1,9 +1,9 @@
 /** Redis from Debian, one node, for its streams: appended to a log file that is synced never or before each answer. */
 import { existsSync, mkdirSync, rmSync } from 'node:fs'
-import { freePort } from '../../test/ports.ts'
+import { freePort } from '../../test/support/ports.ts'
 import { redisCall } from '../loads/redis-append.ts'
-import { runProgram, Server } from '../process-stats.ts'
-import { dataFolder, type Flush, type Subject } from '../subjects.ts'
+import { runProgram, Server } from '../../test/support/process-stats.ts'
+import { dataFolder, type Flush, type Subject } from '../../test/support/programs/subjects.ts'
 
 const program = '/usr/bin/redis-server'
 

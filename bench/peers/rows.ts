@@ -1,8 +1,8 @@
 /** The rows of the comparison: what work is done, by which servers, and which figures count. */
 import { figure, median, type Measurement, type Result, type Settings, total } from '../harness.ts'
-import { Client } from '../loads/client.ts'
+import { Client } from '../../test/support/wire/client.ts'
 import { type AppendOptions, runLoad } from '../raw-loader.ts'
-import type { Flush, Subject } from '../subjects.ts'
+import type { Flush, Subject } from '../../test/support/programs/subjects.ts'
 import { type ClientLoad, franzFetch, franzProduce, javaFetch, javaProduce } from './clients.ts'
 import { type Contestant, ourNames, type ServerName, topicSettings } from './contestants.ts'
 

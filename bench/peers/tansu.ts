@@ -4,10 +4,10 @@
  */
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
-import { freePort } from '../../test/ports.ts'
-import { peersRoot } from '../harness.ts'
-import { runProgram } from '../process-stats.ts'
-import { answersKafka, type Subject } from '../subjects.ts'
+import { freePort } from '../../test/support/ports.ts'
+import { peersRoot } from '../../test/support/folders.ts'
+import { runProgram } from '../../test/support/process-stats.ts'
+import { answersKafka, type Subject } from '../../test/support/programs/subjects.ts'
 import { startIsolated } from './isolated.ts'
 
 export const tansuVersion = '0.6.0'

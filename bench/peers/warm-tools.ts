@@ -5,9 +5,9 @@
 import { type ChildProcess, spawn } from 'node:child_process'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
-import { adopt } from '../process-stats.ts'
-import { compileJava } from './jvm.ts'
-import { kafkaClasspath, kafkaTool } from './kafka.ts'
+import { adopt } from '../../test/support/process-stats.ts'
+import { compileJava } from '../../test/support/programs/jvm.ts'
+import { kafkaClasspath, kafkaTool } from '../../test/support/programs/kafka.ts'
 
 const endMark = 'the tool has ended'
 let jvm: { readonly child: ChildProcess, readonly lines: AsyncIterator<string> } | undefined

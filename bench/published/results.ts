@@ -1,7 +1,8 @@
 /** The file with every round behind the published figures. */
 import { existsSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { figure, median, projectRoot } from '../harness.ts'
+import { projectRoot } from '../../test/support/folders.ts'
+import { figure, median } from '../harness.ts'
 import type { Rounds } from './rounds.ts'
 
 export const resultsFile = join(projectRoot, 'docs/reference/performance.json')

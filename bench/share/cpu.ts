@@ -5,10 +5,10 @@
  */
 import { RingMQ } from '../../src/client/index.ts'
 import { type BenchOptions, figure, median, settleDisk, wants } from '../harness.ts'
-import { type KafkaNode, startKafka } from '../peers/kafka.ts'
+import { type KafkaNode, startKafka } from '../../test/support/programs/kafka.ts'
 import { runWarmTool } from '../peers/warm-tools.ts'
 import { recordRound } from '../published/rounds.ts'
-import { answersKafka, dataFolder, startRingmq } from '../subjects.ts'
+import { answersKafka, dataFolder, startRingmq } from '../../test/support/programs/subjects.ts'
 import { watchUsage } from '../usage.ts'
 import { type Backlog, fill, newGroup, randomKeys } from './backlog.ts'
 

@@ -7,13 +7,13 @@
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { RingMQ } from '../../src/client/index.ts'
-import { until } from '../../test/until.ts'
+import { until } from '../../test/support/until.ts'
 import { type BenchOptions, figure, median, wants } from '../harness.ts'
 import { franz } from '../peers/clients.ts'
-import { kafkaClasspath } from '../peers/kafka.ts'
-import { runProgram } from '../process-stats.ts'
+import { kafkaClasspath } from '../../test/support/programs/kafka.ts'
+import { runProgram } from '../../test/support/process-stats.ts'
 import { recordRound } from '../published/rounds.ts'
-import { startRingmq } from '../subjects.ts'
+import { startRingmq } from '../../test/support/programs/subjects.ts'
 import { fill, newGroup, randomKeys } from './backlog.ts'
 
 interface Run {

@@ -7,7 +7,7 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { RingMQ } from '../../src/client/index.ts'
 import { type BenchOptions, figure, wants } from '../harness.ts'
-import { startRingmq } from '../subjects.ts'
+import { startRingmq } from '../../test/support/programs/subjects.ts'
 import { fill, newGroup, randomKeys } from './backlog.ts'
 
 const full = { keys: 10_000, failingKeys: 500, records: 200_000, timeoutMs: 2000, countedMs: 40_000 }

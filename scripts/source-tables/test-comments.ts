@@ -38,7 +38,7 @@ function descriptionOf (path: string): string {
 export function trialSections (): string {
   const described = new Set<string>()
   return Object.entries(programs.trial!).map(([name, program]) => {
-    const path = /\btest\/\S+\.ts/.exec((program as Program).command)?.[0]
+    const path = /(?<!\S)test\/\S+\.ts/.exec((program as Program).command)?.[0]
     const summary = `## ${name}\n\nThis trial ${program.about}.`
     if (path === undefined || described.has(path)) return summary
     described.add(path)

@@ -7,7 +7,7 @@ import { leaderEpochOf } from '../../src/record/record-batch.ts'
 import { openClient } from '../broker/kit.ts'
 import { offsetAt, recordsIn } from '../broker/requests.ts'
 import { Brokers } from '../support/brokers.ts'
-import { until } from '../until.ts'
+import { until } from '../support/until.ts'
 import { fetchOne, openHelper, valuesFrom } from './cold-kit.ts'
 import { connect, createTiered, fill, numbers, untilCold } from './kit.ts'
 

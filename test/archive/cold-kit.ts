@@ -17,7 +17,7 @@ import { type FetchFrom, fetchFrom, type FetchOptions, offsetAt, recordsIn } fro
 import { splitBatches } from '../log/kit.ts'
 import { override } from '../support/override.ts'
 import type { RawClient } from '../support/raw-client.ts'
-import { until } from '../until.ts'
+import { until } from '../support/until.ts'
 
 type Thaw = ArchiveRequests['thaw']
 

@@ -24,7 +24,7 @@ import {
 } from '../broker/requests.ts'
 import { runHere } from '../cli/in-process.ts'
 import { override } from '../support/override.ts'
-import { until } from '../until.ts'
+import { until } from '../support/until.ts'
 import { fetchOne, openHelper, untilLocalStart, valuesFrom } from './cold-kit.ts'
 import { connect, fill, kcatNumbers, numbers, objectsIn, openTieredBroker, tiered, untilCold } from './kit.ts'
 

@@ -6,7 +6,7 @@ import { join } from 'node:path'
 import t from 'tap'
 import { temporaryFolder } from '../broker/kit.ts'
 import { BrokerProcess } from '../support/broker-process.ts'
-import { until } from '../until.ts'
+import { until } from '../support/until.ts'
 import { connect, createTiered, fill, metric, numbers, readNumbers, untilCold } from './kit.ts'
 
 t.test('the helper thread', { skip: process.platform !== 'linux' && 'only Linux shows threads' }, async t => {

@@ -2,11 +2,11 @@
 import { globSync, statSync } from 'node:fs'
 import { basename, join } from 'node:path'
 import type { Test } from 'tap'
-import { runProgram } from '../../bench/process-stats.ts'
+import { runProgram } from '../support/process-stats.ts'
 import { RingMQ } from '../../src/client/index.ts'
 import type { BrokerOptions } from '../../src/index.ts'
 import { openBroker, type Teardowns, temporaryFolder } from '../broker/kit.ts'
-import { until } from '../until.ts'
+import { until } from '../support/until.ts'
 
 /** The settings of a topic whose segments are small, and leave the disk as soon as they are archived. */
 export const tiered = { 'remote.storage.enable': 'true', 'segment.bytes': '65536', 'local.retention.bytes': '1' }

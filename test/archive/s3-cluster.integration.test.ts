@@ -1,7 +1,7 @@
 /** A cluster on a real S3 server that fails in many ways. `npm run trial archive` has the long outages. */
 import t from 'tap'
 import { needsSeaweed } from '../backup/seaweed.ts'
-import { until } from '../until.ts'
+import { until } from '../support/until.ts'
 import { createTiered, fill, numbers, readNumbers, segmentsIn, untilCold } from './kit.ts'
 import { outages, startS3Cluster, untilAlert } from './s3-cluster.ts'
 

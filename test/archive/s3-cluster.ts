@@ -7,7 +7,7 @@ import { startSeaweed } from '../backup/seaweed.ts'
 import { type Teardowns, temporaryFolder } from '../broker/kit.ts'
 import { Cluster } from '../support/cluster.ts'
 import { openNetwork } from '../support/network.ts'
-import { until } from '../until.ts'
+import { until } from '../support/until.ts'
 import { connect } from './kit.ts'
 
 export interface Outage {

@@ -1,8 +1,8 @@
 /** Tiered storage on one embedded broker, which needs no setting for it. */
 import { readFileSync, rmSync, writeFileSync } from 'node:fs'
 import t from 'tap'
-import { kcat } from '../clients/kcat.ts'
-import { until } from '../until.ts'
+import { kcat } from '../system/kafka-clients/kcat.ts'
+import { until } from '../support/until.ts'
 import {
   createTiered,
   fill,

@@ -3,7 +3,7 @@ import { join } from 'node:path'
 import t from 'tap'
 import { temporaryFolder } from '../broker/kit.ts'
 import { Brokers } from '../support/brokers.ts'
-import { until } from '../until.ts'
+import { until } from '../support/until.ts'
 import { connect, createTiered, fill, metric, numbers, objectsIn, readNumbers, segmentsIn, untilCold } from './kit.ts'
 import { untilAlert } from './s3-cluster.ts'
 

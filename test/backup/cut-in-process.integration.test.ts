@@ -11,8 +11,8 @@ import { RingMQ } from '../../src/index.ts'
 import { apis } from '../../src/protocol/apis.ts'
 import { openBroker, openClient, temporaryFolder } from '../broker/kit.ts'
 import { append, batchOf, createTopic, deleteTopic } from '../broker/requests.ts'
-import kafkajs from '../kafkajs.ts'
-import { until } from '../until.ts'
+import kafkajs from '../support/kafkajs.ts'
+import { until } from '../support/until.ts'
 import { cutterOf, valuesOf } from './cut-kit.ts'
 
 t.setTimeout(300_000)

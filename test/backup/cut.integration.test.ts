@@ -1,6 +1,6 @@
 /** Cuts of a cluster whose brokers stop. */
 import t from 'tap'
-import { startRingmq } from '../../bench/subjects.ts'
+import { startRingmq } from '../support/programs/subjects.ts'
 import { clusterWaits } from '../../src/backup/cluster/brokers.ts'
 import { RingMQ } from '../../src/index.ts'
 import { Brokers } from '../support/brokers.ts'
@@ -43,7 +43,7 @@ t.test('a broker stops during a backup', async t => {
 })
 
 t.test('a cluster at an earlier feature level refuses', async t => {
-  const env = { NODE_OPTIONS: `--import ${import.meta.resolve('../cluster/first-level.ts')}` }
+  const env = { NODE_OPTIONS: `--import ${import.meta.resolve('../system/cluster/first-level.ts')}` }
   const broker = await startRingmq({ flush: 'os', threads: 1, dataDir: await temporaryFolder(t), env })
   t.teardown(() => broker.stop())
   await t.rejects(cutterOf(t, { address: `127.0.0.1:${broker.port}` }).source.describe(), {

@@ -5,9 +5,9 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { S3 } from '@aws-sdk/client-s3'
-import { peersRoot } from '../../bench/harness.ts'
-import { Server } from '../../bench/process-stats.ts'
-import { freePorts } from '../ports.ts'
+import { peersRoot } from '../support/folders.ts'
+import { Server } from '../support/process-stats.ts'
+import { freePorts } from '../support/ports.ts'
 
 const weed = join(peersRoot, 'seaweedfs/bin/weed')
 const bucket = 'backups'

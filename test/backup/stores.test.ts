@@ -10,7 +10,7 @@ import { checkPresent, getDocument, getObject, putDocument, putObject } from '..
 import { openStore } from '../../src/backup/stores/open-store.ts'
 import { seededRandom } from '../../src/base/prng.ts'
 import { featureRange } from '../../src/base/versions.ts'
-import { freePort } from '../ports.ts'
+import { freePort } from '../support/ports.ts'
 import { checkStore } from './store-contract.ts'
 
 t.test('a folder store keeps objects for its owner alone', async t => {

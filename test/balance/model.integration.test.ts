@@ -1,7 +1,7 @@
 /** A short round of the model, and the mutants that it must find. */
 import t from 'tap'
 import { LoadBoard } from '../../src/runtime/threads/load-board.ts'
-import { testSeeds } from '../seeds.ts'
+import { testSeeds } from '../support/seeds.ts'
 import { runModel } from './model.ts'
 
 /** A mutant may break several rules. Returns whether some seed breaks the given one. */

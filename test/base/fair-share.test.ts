@@ -1,6 +1,6 @@
 import t from 'tap'
 import { createShares, fairShare } from '../../src/base/fair-share.ts'
-import fc from '../properties.ts'
+import fc from '../support/properties.ts'
 
 t.test('threads get what they want or an equal part of the rest, and together no more than the total', async t => {
   const total = 1000

@@ -1,6 +1,6 @@
 /** Brokers that come back elsewhere or with a folder that was replaced. */
 import t from 'tap'
-import { freePort } from '../ports.ts'
+import { freePort } from '../support/ports.ts'
 import { Brokers } from '../support/brokers.ts'
 
 // A busy machine is no failure.

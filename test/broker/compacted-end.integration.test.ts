@@ -2,7 +2,7 @@
 import t from 'tap'
 import { buildBatch } from '../../src/record/records.ts'
 import { RingMQ } from '../../src/client/index.ts'
-import { until } from '../until.ts'
+import { until } from '../support/until.ts'
 import { openBroker, openClient, temporaryFolder } from './kit.ts'
 import { append, createTopic, fetchFrom, offsetAt, recordsIn, whenLed } from './requests.ts'
 

@@ -22,7 +22,7 @@ import { blocksIn } from '../../src/net/tls/key-files.ts'
 import { tlsParts } from '../net/tls/parts.ts'
 import { securityFolder } from '../security/kit.ts'
 import { Issued } from '../security/openssl.ts'
-import { until } from '../until.ts'
+import { until } from '../support/until.ts'
 import { temporaryFolder } from './kit.ts'
 
 t.setTimeout(120_000)

@@ -1,9 +1,9 @@
 /** Delayed messages inside transactions, through a whole broker that is restarted in between. */
 import t from 'tap'
 import { type Broker, startBroker } from '../../src/index.ts'
-import kafkajs, { type Kafka, type Transaction } from '../kafkajs.ts'
-import { freePort } from '../ports.ts'
-import { until } from '../until.ts'
+import kafkajs, { type Kafka, type Transaction } from '../support/kafkajs.ts'
+import { freePort } from '../support/ports.ts'
+import { until } from '../support/until.ts'
 import { temporaryFolder } from './kit.ts'
 import { RawClient } from '../support/raw-client.ts'
 import { createTopic, messagesOf } from './requests.ts'

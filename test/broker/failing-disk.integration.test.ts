@@ -4,8 +4,8 @@ import { existsSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { RingMQ } from '../../src/index.ts'
 import { type Running, startRingmq } from '../cli/kit.ts'
-import { freePort } from '../ports.ts'
-import { until } from '../until.ts'
+import { freePort } from '../support/ports.ts'
+import { until } from '../support/until.ts'
 
 // A busy machine is no failure.
 t.setTimeout(300_000)

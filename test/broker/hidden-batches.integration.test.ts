@@ -2,7 +2,7 @@
 import t from 'tap'
 import { ErrorCode } from '../../src/domain/error-code.ts'
 import { buildBatch } from '../../src/record/records.ts'
-import { until } from '../until.ts'
+import { until } from '../support/until.ts'
 import { openBroker, openClient, temporaryFolder } from './kit.ts'
 import { append, batchOf, createTopic, fetchFrom, offsetAt, partitionsOf, recordsIn, whenLed } from './requests.ts'
 

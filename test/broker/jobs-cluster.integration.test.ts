@@ -1,7 +1,7 @@
 /** Clients of beanstalkd's protocol on all brokers of a cluster, one of which leads the jobs. */
 import t from 'tap'
 import { play } from '../net/beanstalk/play.ts'
-import { until } from '../until.ts'
+import { until } from '../support/until.ts'
 import { Brokers } from '../support/brokers.ts'
 
 // A busy machine is no failure.

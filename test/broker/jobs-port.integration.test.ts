@@ -4,7 +4,7 @@ import net from 'node:net'
 import t from 'tap'
 import { startBroker } from '../../src/broker/broker.ts'
 import { play } from '../net/beanstalk/play.ts'
-import { freePort } from '../ports.ts'
+import { freePort } from '../support/ports.ts'
 
 const inMemory = { dataDir: 'memory', port: 0, loggingLevel: 'silent' } as const
 

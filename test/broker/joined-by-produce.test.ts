@@ -9,7 +9,7 @@ import { endTxn } from '../../src/protocol/apis/end-txn.ts'
 import { findCoordinator } from '../../src/protocol/apis/find-coordinator.ts'
 import { initProducerId } from '../../src/protocol/apis/init-producer-id.ts'
 import { produce } from '../../src/protocol/apis/produce.ts'
-import { until } from '../until.ts'
+import { until } from '../support/until.ts'
 import { openBroker, openClient } from './kit.ts'
 import { batchOf, createTopic, fetchFrom, partitionsOf, recordsIn } from './requests.ts'
 

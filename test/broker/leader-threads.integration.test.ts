@@ -11,12 +11,12 @@ import { stoppedBeforeStart } from '../../src/runtime/actors/actor-lifecycle.ts'
 import type { Placer } from '../../src/runtime/program.ts'
 import { nodeScheduler } from '../../src/runtime/actors/scheduler.ts'
 import { Supervisor } from '../../src/runtime/threads/supervisor.ts'
-import { until } from '../until.ts'
+import { until } from '../support/until.ts'
 
 t.setTimeout(600_000)
 
 t.test('each of three threads gets a third of the partitions that one of three brokers leads', async t => {
-  const program = new URL('../threads/program-thread.ts', import.meta.url)
+  const program = new URL('../runtime/threads/program-thread.ts', import.meta.url)
   const supervisor = await Supervisor.start({
     threads: 3,
     program,
@@ -49,7 +49,7 @@ t.test('each of three threads gets a third of the partitions that one of three b
 })
 
 t.test('new partitions fill the active threads first, and those with files go to all threads', async t => {
-  const program = new URL('../threads/program-thread.ts', import.meta.url)
+  const program = new URL('../runtime/threads/program-thread.ts', import.meta.url)
   const supervisor = await Supervisor.start({ threads: 3, program, init: { board: new SharedArrayBuffer(256) } })
   t.teardown(async () => await supervisor.close())
   const placer = { place: async (name, spec) => await supervisor.place(name, { ...spec, type: 'echo' }) } as Placer

@@ -2,10 +2,10 @@
 import { existsSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
-import { startRingmq } from '../../bench/subjects.ts'
+import { startRingmq } from '../support/programs/subjects.ts'
 import { RingMQ } from '../../src/client/index.ts'
-import { freePort } from '../ports.ts'
-import { until } from '../until.ts'
+import { freePort } from '../support/ports.ts'
+import { until } from '../support/until.ts'
 import { temporaryFolder } from './kit.ts'
 
 const security = new RegExp([

@@ -7,7 +7,7 @@ import { silentLogger, type Logger } from '../../src/base/logging/logger.ts'
 import { LostLeaders } from '../../src/health/lost-leaders.ts'
 import { describeQuorum } from '../../src/protocol/apis/describe-quorum.ts'
 import { buildBatch } from '../../src/record/records.ts'
-import { until } from '../until.ts'
+import { until } from '../support/until.ts'
 import { openBroker, openClient, temporaryFolder } from './kit.ts'
 import { append, createTopic, deleteTopic } from './requests.ts'
 

@@ -2,7 +2,7 @@
 import t, { type Test } from 'tap'
 import type { Admin, Kafka } from 'kafkajs'
 import { type BrokerOptions, ConfigError, startBroker } from '../../src/index.ts'
-import { quietKafka } from '../clients/checks.ts'
+import { quietKafka } from '../system/kafka-clients/checks.ts'
 import { openBroker, temporaryFolder } from './kit.ts'
 
 const day = 24 * 3_600_000

@@ -2,7 +2,7 @@
 import t from 'tap'
 import { RingMQ } from '../../src/index.ts'
 import { metadata } from '../../src/protocol/apis/metadata.ts'
-import { until } from '../until.ts'
+import { until } from '../support/until.ts'
 import { Brokers } from '../support/brokers.ts'
 import { openBroker, openClient, temporaryFolder } from './kit.ts'
 import { append, batchOf, createTopic, deleteTopic, readAll } from './requests.ts'

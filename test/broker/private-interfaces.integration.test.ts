@@ -7,7 +7,7 @@ import type { InterfaceUse } from '../../src/broker/main/check-interfaces.ts'
 import { RingMQ } from '../../src/client/index.ts'
 import { ffiProblem } from '../../src/linux/ffi.ts'
 import { ringmq, startRingmq } from '../cli/kit.ts'
-import { environment, root, run } from '../package/kit.ts'
+import { environment, root, run } from '../system/package/kit.ts'
 import { securityFolder } from '../security/kit.ts'
 import { temporaryFolder } from './kit.ts'
 

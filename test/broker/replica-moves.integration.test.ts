@@ -5,7 +5,7 @@ import { partitionName } from '../../src/broker/actor-specs.ts'
 import { metadata } from '../../src/protocol/apis/metadata.ts'
 import { Supervisor } from '../../src/runtime/threads/supervisor.ts'
 import { Brokers } from '../support/brokers.ts'
-import { until } from '../until.ts'
+import { until } from '../support/until.ts'
 import { openClient } from './kit.ts'
 import { append, batchOf, createTopic, fetchFrom, partitionsOf } from './requests.ts'
 

@@ -16,7 +16,7 @@ import {
   recordCountOf
 } from '../../src/record/record-batch.ts'
 import { buildBatch, type BatchInput, readRecords } from '../../src/record/records.ts'
-import { until } from '../until.ts'
+import { until } from '../support/until.ts'
 import type { RawClient } from '../support/raw-client.ts'
 
 export type ProducedPartition = ResponseToRead<typeof produce>['topics'][number]['partitions'][number]

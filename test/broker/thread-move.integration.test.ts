@@ -1,7 +1,7 @@
 /** A partition that follows its clients to another thread is opened again there. */
 import t from 'tap'
 import { incrementalAlterConfigs } from '../../src/protocol/apis/incremental-alter-configs.ts'
-import { until } from '../until.ts'
+import { until } from '../support/until.ts'
 import { openBroker, openClient, temporaryFolder } from './kit.ts'
 import { append, batchOf, createTopic, fetchFrom } from './requests.ts'
 

@@ -5,7 +5,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import t from 'tap'
 import type { Broker } from '../../src/index.ts'
 import { runHere } from '../cli/in-process.ts'
-import { until } from '../until.ts'
+import { until } from '../support/until.ts'
 import { openBroker, openClient, temporaryFolder } from './kit.ts'
 import { append, batchOf, createTopic, messagesOf, whenLed } from './requests.ts'
 

@@ -2,8 +2,8 @@
 import t from 'tap'
 import type { Broker } from '../../src/index.ts'
 import { apis } from '../../src/protocol/apis.ts'
-import kafkajs, { type Kafka } from '../kafkajs.ts'
-import { until } from '../until.ts'
+import kafkajs, { type Kafka } from '../support/kafkajs.ts'
+import { until } from '../support/until.ts'
 import { openBroker } from './kit.ts'
 import { RawClient } from '../support/raw-client.ts'
 

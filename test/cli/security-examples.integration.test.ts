@@ -1,9 +1,9 @@
 /** The examples of the commands for security work in the order of `--help`, beginning with an empty folder. */
 import { join } from 'node:path'
 import t from 'tap'
-import { freePort } from '../ports.ts'
+import { freePort } from '../support/ports.ts'
 import { openSecuredBroker, SecurityFolder } from '../security/kit.ts'
-import { until } from '../until.ts'
+import { until } from '../support/until.ts'
 import { useVariables } from './environment.ts'
 import { examples } from './help-examples.ts'
 import { type Output, runHere } from './in-process.ts'

@@ -8,7 +8,7 @@ import { Writer } from '../../src/protocol/writer.ts'
 import { batchHeaderBytes, recordCountOf } from '../../src/record/record-batch.ts'
 import { readRecords } from '../../src/record/records.ts'
 import type { Teardowns } from '../broker/kit.ts'
-import { freePort } from '../ports.ts'
+import { freePort } from '../support/ports.ts'
 
 /** Listens until the test ends, and hands each connection to `handle`. */
 export async function serve (t: Teardowns, handle: (socket: Socket) => void): Promise<{ host: string, port: number }> {

@@ -9,7 +9,7 @@ import {
   type Transaction,
   type WorkContext
 } from '../../src/index.ts'
-import { until } from '../until.ts'
+import { until } from '../support/until.ts'
 
 type Handler = (message: ConsumedMessage, context?: WorkContext, transaction?: Transaction) => Promise<void>
 

@@ -4,7 +4,7 @@ import t, { type Test } from 'tap'
 import { producerSettings } from '../../src/client/producer/producer-options.ts'
 import { RingMQ } from '../../src/index.ts'
 import { JobQueue, MemoryStorage, Task } from '../../src/jobs/index.ts'
-import { until } from '../until.ts'
+import { until } from '../support/until.ts'
 import { group, openNumbers } from './consumer-kit.ts'
 import { openProxiedBroker } from './outage-kit.ts'
 

@@ -6,7 +6,7 @@ import { alterPartitionReassignments } from '../../src/protocol/apis/alter-parti
 import { Brokers } from '../support/brokers.ts'
 import { openClient } from '../broker/kit.ts'
 import { runHere } from '../cli/in-process.ts'
-import { until } from '../until.ts'
+import { until } from '../support/until.ts'
 import { connect, group, numbers } from './consumer-kit.ts'
 import { createCompacted, loaded, write } from './table/kit.ts'
 

@@ -1,4 +1,4 @@
-import fc from '../properties.ts'
+import fc from '../support/properties.ts'
 import { mkdirSync, readFileSync } from 'node:fs'
 import { homedir } from 'node:os'
 import { join, resolve } from 'node:path'

@@ -10,10 +10,10 @@ import { callerOf } from '../../src/security/caller.ts'
 import { Brokers } from '../support/brokers.ts'
 import { openBroker, temporaryFolder } from '../broker/kit.ts'
 import { startRingmq } from '../cli/kit.ts'
-import { freePort } from '../ports.ts'
+import { freePort } from '../support/ports.ts'
 import { openSecuredBroker, openSecuredCluster, securityFolder } from '../security/kit.ts'
 import { TokenIssuer } from '../security/token-issuer.ts'
-import { until } from '../until.ts'
+import { until } from '../support/until.ts'
 import { hasEnded, open, type Reply, send, type Sending } from './http-kit.ts'
 
 const cookieOf = ({ headers }: Reply): { cookie: string } => ({ cookie: headers['set-cookie']![0]!.split(';')[0]! })

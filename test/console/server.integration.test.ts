@@ -20,7 +20,7 @@ import {
   writeDelegation
 } from '../../src/security/delegation.ts'
 import { bodyOf, everything, patient, request, Server, statusOf } from '../net/http/kit.ts'
-import { until } from '../until.ts'
+import { until } from '../support/until.ts'
 import { hasEnded, open, send } from './http-kit.ts'
 import { digestOf, echoApps, flood, seen } from './echo-apps.ts'
 

@@ -4,10 +4,10 @@ import { SignInWatch } from '../../src/credentials/sign-in-watch.ts'
 import { IdentityProvider, newChallenge } from '../../src/net/http/console/identity-provider.ts'
 import { SecurityFiles } from '../../src/security/security-files.ts'
 import { runHere } from '../cli/in-process.ts'
-import { clientSecret, startProvider } from '../console/browser/provider.ts'
+import { clientSecret, startProvider } from '../system/browser/provider.ts'
 import { send } from '../console/http-kit.ts'
 import { openSecuredBroker, securityFolder } from '../security/kit.ts'
-import { until } from '../until.ts'
+import { until } from '../support/until.ts'
 
 t.setTimeout(300_000)
 

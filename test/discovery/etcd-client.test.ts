@@ -3,7 +3,7 @@ import http from 'node:http'
 import type { AddressInfo } from 'node:net'
 import t, { type Test } from 'tap'
 import { EtcdClient, EtcdError } from '../../src/discovery/etcd-client.ts'
-import { freePort } from '../ports.ts'
+import { freePort } from '../support/ports.ts'
 
 // A busy machine is no failure.
 t.setTimeout(600_000)

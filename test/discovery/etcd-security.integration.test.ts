@@ -9,8 +9,8 @@ import { EtcdClient } from '../../src/discovery/etcd-client.ts'
 import { EtcdCluster } from '../../src/discovery/etcd-cluster.ts'
 import { openBroker, temporaryFolder } from '../broker/kit.ts'
 import { selfSigned } from '../net/tls/self-signed.ts'
-import { freePort } from '../ports.ts'
-import { until } from '../until.ts'
+import { freePort } from '../support/ports.ts'
+import { until } from '../support/until.ts'
 import { EtcdServer, withoutEtcd } from './kit.ts'
 
 t.setTimeout(600_000)

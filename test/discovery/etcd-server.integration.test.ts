@@ -10,7 +10,7 @@ import { findMembership } from '../../src/discovery/find-membership.ts'
 import { aloneIn, discoveredOf, joinedOf, type Membership } from '../../src/discovery/membership.ts'
 import { DataDirectory } from '../../src/disk/data-directory.ts'
 import { MemoryDisk } from '../../src/disk/memory-disk.ts'
-import { until } from '../until.ts'
+import { until } from '../support/until.ts'
 import { brokerRecord, EtcdServer, keepLines, withoutEtcd } from './kit.ts'
 import { World } from './world.ts'
 

@@ -7,8 +7,8 @@ import type { Test } from 'tap'
 import type { Logger } from '../../src/base/logging/logger.ts'
 import type { MemberId, NodeId } from '../../src/base/ids.ts'
 import type { BrokerRecord } from '../../src/discovery/etcd-cluster.ts'
-import { freePort } from '../ports.ts'
-import { until } from '../until.ts'
+import { freePort } from '../support/ports.ts'
+import { until } from '../support/until.ts'
 
 /** Why tests with a real etcd cannot run here; undefined: they can. */
 export const withoutEtcd: string | undefined = spawnSync('etcd', ['--version']).status === 0

@@ -8,7 +8,7 @@ import { decode } from '../../src/base/encoding/msgpack.ts'
 import { seededRandom } from '../../src/base/prng.ts'
 import type { DirectoryIdentity } from '../../src/disk/data-directory.ts'
 import type { FaultyDisk } from '../disk/faulty-disk.ts'
-import { testSeeds } from '../seeds.ts'
+import { testSeeds } from '../support/seeds.ts'
 import { listedMachines, type Machine, World } from './world.ts'
 
 // A busy machine is no failure.

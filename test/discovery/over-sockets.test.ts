@@ -13,8 +13,8 @@ import { PeerCalls } from '../../src/net/peers/peer-calls.ts'
 import { SocketTransport } from '../../src/net/peers/socket-transport.ts'
 import { nodeScheduler } from '../../src/runtime/actors/scheduler.ts'
 import { Broker } from '../net/peers/peer-kit.ts'
-import { freePort } from '../ports.ts'
-import { until } from '../until.ts'
+import { freePort } from '../support/ports.ts'
+import { until } from '../support/until.ts'
 import { keepLines } from './kit.ts'
 
 // A busy machine is no failure.

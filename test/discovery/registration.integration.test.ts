@@ -5,7 +5,7 @@ import type { EtcdClient } from '../../src/discovery/etcd-client.ts'
 import { type BrokerRecord, EtcdCluster } from '../../src/discovery/etcd-cluster.ts'
 import { EtcdRegistration } from '../../src/discovery/etcd-registration.ts'
 import { FakeEtcd } from './fake-etcd.ts'
-import { until } from '../until.ts'
+import { until } from '../support/until.ts'
 import { brokerRecord, keepLines } from './kit.ts'
 import { World } from './world.ts'
 

@@ -3,7 +3,7 @@ import cluster from 'node:cluster'
 import { once } from 'node:events'
 import { join } from 'node:path'
 import t from 'tap'
-import { freePort } from '../ports.ts'
+import { freePort } from '../support/ports.ts'
 
 t.test('a second worker gets neither the data folder nor the port of the first', async t => {
   cluster.setupPrimary({ exec: join(import.meta.dirname, 'cluster-worker.ts'), execArgv: [] })

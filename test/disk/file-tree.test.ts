@@ -1,7 +1,7 @@
 import assert from 'node:assert'
 import t from 'tap'
 import { FileTree, isIn, movedPath } from '../../src/disk/file-tree.ts'
-import fc from '../properties.ts'
+import fc from '../support/properties.ts'
 
 const path = fc.array(fc.constantFrom('a', 'ab', 'b'), { minLength: 1, maxLength: 3 }).map(steps =>
   `/${steps.join('/')}`

@@ -10,7 +10,7 @@ import { apis } from '../../src/protocol/apis.ts'
 import { openBroker, temporaryFolder } from '../broker/kit.ts'
 import { RawClient } from '../support/raw-client.ts'
 import { batchOf } from '../broker/requests.ts'
-import { until } from '../until.ts'
+import { until } from '../support/until.ts'
 
 t.setTimeout(300_000)
 

@@ -3,7 +3,7 @@ import t, { type Test } from 'tap'
 import { borrowingDisk } from '../../src/disk/borrowing-disk.ts'
 import { replaceWhole } from '../../src/disk/checked-file.ts'
 import { Reserve } from '../../src/disk/reserve.ts'
-import { until } from '../until.ts'
+import { until } from '../support/until.ts'
 import { FaultyDisk } from './faulty-disk.ts'
 
 const mib = 1 << 20

@@ -8,7 +8,7 @@ import { abandonedMax, StalledReads } from '../../src/health/stalled-reads.ts'
 import type { DiskDone } from '../../src/disk/disk.ts'
 import { RealDisk } from '../../src/disk/real-disk.ts'
 import type { FetchReader } from '../../src/net/kafka/fetch-reader.ts'
-import { until } from '../until.ts'
+import { until } from '../support/until.ts'
 
 const times = <T>(length: number, step: () => T): T[] => Array.from({ length }, step)
 

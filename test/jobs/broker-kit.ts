@@ -3,7 +3,7 @@ import type { Test } from 'tap'
 import { type Clock, systemClock } from '../../src/base/clock.ts'
 import { BrokerStorage } from '../../src/jobs/broker/broker-storage.ts'
 import { openBroker } from '../broker/kit.ts'
-import { until } from '../until.ts'
+import { until } from '../support/until.ts'
 import type { FeatureSubject } from './features/kit.ts'
 
 /** How far this process's monotonic clock was moved ahead: TTRs follow it. */

@@ -6,7 +6,7 @@ import { BrokerStorage, storageOn } from '../../src/jobs/broker/broker-storage.t
 import { JobQueue } from '../../src/jobs/job-queue.ts'
 import { openProxiedBroker } from '../client/outage-kit.ts'
 import type { OutageProxy } from '../support/outage-proxy.ts'
-import { until } from '../until.ts'
+import { until } from '../support/until.ts'
 
 const job = { topic: 'a', body: Buffer.from('x'), priority: 0, delayMs: 0, ttrMs: 600_000 }
 const never = new AbortController().signal

@@ -11,7 +11,7 @@ import { JobQueue } from '../../src/jobs/job-queue.ts'
 import { Task } from '../../src/jobs/tasks/task.ts'
 import { openBroker } from '../broker/kit.ts'
 import { closedAddresses, serveJobs } from '../client/kit.ts'
-import { until } from '../until.ts'
+import { until } from '../support/until.ts'
 import { startBroker } from './broker-kit.ts'
 import { conformance } from './conformance.ts'
 

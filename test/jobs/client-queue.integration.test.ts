@@ -6,8 +6,8 @@ import t from 'tap'
 import { RingMQ } from '../../src/client/index.ts'
 import { BrokerStorage, Task } from '../../src/jobs/index.ts'
 import { openBroker } from '../broker/kit.ts'
-import { freePort } from '../ports.ts'
-import { until } from '../until.ts'
+import { freePort } from '../support/ports.ts'
+import { until } from '../support/until.ts'
 
 t.test('the queue of a client', async t => {
   const { address: brokers } = await openBroker(t)

@@ -12,7 +12,7 @@ import {
   type StoredJob,
   sweepJobsMax
 } from '../../src/jobs/storage/storage.ts'
-import fc from '../properties.ts'
+import fc from '../support/properties.ts'
 import { claim, newJob } from './kit.ts'
 import { anyCommand, Model } from './reference-storage.ts'
 

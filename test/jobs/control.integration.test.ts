@@ -2,7 +2,7 @@
 import { once } from 'node:events'
 import t from 'tap'
 import { JobQueue, Task, type TaskRun } from '../../src/jobs/index.ts'
-import { until } from '../until.ts'
+import { until } from '../support/until.ts'
 import { storageKinds } from './matrix-places.ts'
 
 await t.test('control of jobs', async t => {

@@ -7,7 +7,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import t, { type Test } from 'tap'
 import { type Job, JobQueue, type JobStorage, type RingMQError, Task, type TaskOptions } from '../../src/jobs/index.ts'
 import { blockEventLoop } from '../client/outage-kit.ts'
-import { until } from '../until.ts'
+import { until } from '../support/until.ts'
 import { newJob } from './kit.ts'
 import { type Place, type StorageKind, storageKinds } from './matrix-places.ts'
 

@@ -14,8 +14,8 @@ import { promisify } from 'node:util'
 import type { Test } from 'tap'
 import { MySQLDatabase } from '../../src/jobs/mysql/database.ts'
 import { type Teardowns, temporaryFolder } from '../broker/kit.ts'
-import { freePort } from '../ports.ts'
-import { until } from '../until.ts'
+import { freePort } from '../support/ports.ts'
+import { until } from '../support/until.ts'
 
 const programs = {
   MariaDB: { path: '/usr/sbin/mariadbd', remedy: 'Debian: apt-get install mariadb-server' },

@@ -12,7 +12,7 @@ import {
   RingMQError,
   Task
 } from '../../src/jobs/index.ts'
-import { until } from '../until.ts'
+import { until } from '../support/until.ts'
 import { featureConformance } from './features/conformance.ts'
 import { VirtualClock } from './virtual-clock.ts'
 

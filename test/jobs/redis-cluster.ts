@@ -1,7 +1,7 @@
 /** A real Redis Cluster of three primaries, which ends with the test. */
 import { Redis } from 'ioredis'
 import type { Teardowns } from '../broker/kit.ts'
-import { until } from '../until.ts'
+import { until } from '../support/until.ts'
 import { RedisServer } from './redis-server.ts'
 
 export interface Member {

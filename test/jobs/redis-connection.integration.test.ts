@@ -7,8 +7,8 @@ import { RedisStorage, type RedisStorageOptions } from '../../src/jobs/redis/sto
 import { serve } from '../client/kit.ts'
 import { blockEventLoop } from '../client/outage-kit.ts'
 import { OutageProxy } from '../support/outage-proxy.ts'
-import { freePort } from '../ports.ts'
-import { until } from '../until.ts'
+import { freePort } from '../support/ports.ts'
+import { until } from '../support/until.ts'
 import { newJob } from './kit.ts'
 import { RedisServer, withoutRedis } from './redis-server.ts'
 

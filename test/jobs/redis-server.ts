@@ -3,8 +3,8 @@ import { type ChildProcess, spawn, spawnSync } from 'node:child_process'
 import { once } from 'node:events'
 import { redisCall } from '../../bench/loads/redis-append.ts'
 import { type Teardowns, temporaryFolder } from '../broker/kit.ts'
-import { freePort } from '../ports.ts'
-import { until } from '../until.ts'
+import { freePort } from '../support/ports.ts'
+import { until } from '../support/until.ts'
 
 const program = '/usr/bin/redis-server'
 

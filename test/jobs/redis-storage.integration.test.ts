@@ -1,6 +1,6 @@
 import t from 'tap'
 import { RedisStorage } from '../../src/jobs/redis/storage.ts'
-import { until } from '../until.ts'
+import { until } from '../support/until.ts'
 import { OutageProxy } from '../support/outage-proxy.ts'
 import { conformance } from './conformance.ts'
 import { newJob } from './kit.ts'

@@ -1,6 +1,6 @@
 /** A minimal reference storage, against which random calls on the real storages are compared. */
 import type { JobState, JobStorage, Outcome } from '../../src/jobs/storage/storage.ts'
-import fc from '../properties.ts'
+import fc from '../support/properties.ts'
 import { claim, newJob } from './kit.ts'
 
 interface ModelJob {

@@ -1,10 +1,10 @@
 /** Schedules in a database that a program of the release 0727fdaa uses too, as during a rolling deployment. */
 import { join } from 'node:path'
 import type { Test } from 'tap'
-import { checkOut, hasCommit } from '../../bench/earlier-commit.ts'
+import { checkOut, hasCommit } from '../support/earlier-commit.ts'
 import { timingOf } from '../../src/client/schedule-timing.ts'
 import * as current from '../../src/jobs/index.ts'
-import { until } from '../until.ts'
+import { until } from '../support/until.ts'
 import { bodiesOf, bodyOf, type FullStorage, hourMs, take, type Taken } from './features/kit.ts'
 import { newJob } from './kit.ts'
 

@@ -10,7 +10,7 @@ import t from 'tap'
 import { systemClock } from '../../src/base/clock.ts'
 import { seededRandom } from '../../src/base/prng.ts'
 import { SQLiteStorage } from '../../src/jobs/sqlite/storage.ts'
-import { firstSeed } from '../seeds.ts'
+import { firstSeed } from '../support/seeds.ts'
 import { claim } from './kit.ts'
 
 // A busy machine is no failure.

@@ -1,9 +1,9 @@
 /** During a deployment, workers of release 0727fdaa share a SQLite file with this version. */
 import { join } from 'node:path'
 import t from 'tap'
-import { checkOut } from '../../bench/earlier-commit.ts'
+import { checkOut } from '../support/earlier-commit.ts'
 import { SQLiteStorage } from '../../src/jobs/index.ts'
-import { until } from '../until.ts'
+import { until } from '../support/until.ts'
 import { bodiesOf, bodyOf, deleted, end, kicked, take } from './features/kit.ts'
 import { newJob } from './kit.ts'
 import { VirtualClock } from './virtual-clock.ts'

@@ -12,8 +12,8 @@ import {
   type TaskRun
 } from '../../src/jobs/index.ts'
 import { TurnBatch } from '../../src/jobs/queue/turn-batch.ts'
-import { NamedTask } from '../compat/0727fdaa/task-types.ts'
-import { until } from '../until.ts'
+import { NamedTask } from '../compat/0.2.0/task-types.ts'
+import { until } from '../support/until.ts'
 import { VirtualClock } from './virtual-clock.ts'
 
 const onError = (): void => {}

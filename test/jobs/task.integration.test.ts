@@ -11,7 +11,7 @@ import { SQLiteStorage } from '../../src/jobs/sqlite/storage.ts'
 import { Task } from '../../src/jobs/tasks/task.ts'
 import type { TaskRun } from '../../src/jobs/tasks/task-options.ts'
 import { blockEventLoop } from '../client/outage-kit.ts'
-import { until } from '../until.ts'
+import { until } from '../support/until.ts'
 import { VirtualClock } from './virtual-clock.ts'
 
 const codeOf = (error: unknown): string => (error as RingMQError).code

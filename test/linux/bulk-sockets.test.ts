@@ -8,7 +8,7 @@ import { Connection } from '../../src/net/connection.ts'
 import { FramePool } from '../../src/net/frame-pool.ts'
 import { WriteJoiner } from '../../src/net/write-joiner.ts'
 import { connectedPair } from '../net/socket-kinds.ts'
-import { until } from '../until.ts'
+import { until } from '../support/until.ts'
 
 const onLinux = { skip: ffiProblem() }
 /** These lie below every kernel's default limits. */

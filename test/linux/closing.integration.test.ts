@@ -10,7 +10,7 @@ import { temporaryFolder } from '../broker/kit.ts'
 import { RawClient, requestFrame } from '../support/raw-client.ts'
 import { append, batchOf, createTopicFor } from '../broker/requests.ts'
 import { BrokerProcess } from '../support/broker-process.ts'
-import { until } from '../until.ts'
+import { until } from '../support/until.ts'
 import { metricOf } from './socket-suite.ts'
 
 t.setTimeout(600_000)

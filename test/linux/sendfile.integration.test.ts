@@ -22,8 +22,8 @@ import { stamp } from '../../src/record/record-batch.ts'
 import { buildBatch } from '../../src/record/records.ts'
 import { temporaryFolder } from '../broker/kit.ts'
 import { connectedPair, type SocketKind } from '../net/socket-kinds.ts'
-import { firstSeed } from '../seeds.ts'
-import { until } from '../until.ts'
+import { firstSeed } from '../support/seeds.ts'
+import { until } from '../support/until.ts'
 import { expectsSendfile } from './kit.ts'
 
 type Lease = ReadLease | SegmentRange

@@ -17,7 +17,7 @@ import {
   readAll,
   recordsIn
 } from '../broker/requests.ts'
-import { until } from '../until.ts'
+import { until } from '../support/until.ts'
 
 export interface Served {
   readonly port: number

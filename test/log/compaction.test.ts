@@ -21,8 +21,8 @@ import {
 } from '../../src/record/record-batch.ts'
 import { frameBatch } from '../../src/record/records.ts'
 import { FaultyDisk } from '../disk/faulty-disk.ts'
-import { firstSeed } from '../seeds.ts'
-import { until } from '../until.ts'
+import { firstSeed } from '../support/seeds.ts'
+import { until } from '../support/until.ts'
 import {
   closeSegment,
   compact,

@@ -2,7 +2,7 @@
 import t from 'tap'
 import { seededRandom } from '../../src/base/prng.ts'
 import { FaultyDisk } from '../disk/faulty-disk.ts'
-import { firstSeed } from '../seeds.ts'
+import { firstSeed } from '../support/seeds.ts'
 import { batchOf, LogHost } from './kit.ts'
 
 const directory = '/d/topics/a-0'

@@ -1,6 +1,6 @@
 /** Compares the batches gathered for followers with a plain list, and checks that lent bytes do not change. */
 import t from 'tap'
-import fc from '../properties.ts'
+import fc from '../support/properties.ts'
 import type { Offset, Term } from '../../src/base/ids.ts'
 import { Appender } from '../../src/log/writing/appender.ts'
 import { type Block, type BlockHolder, BlockPool } from '../../src/log/writing/block-pool.ts'

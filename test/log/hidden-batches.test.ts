@@ -9,7 +9,7 @@ import { isHidden } from '../../src/record/record-batch.ts'
 import { buildBatch } from '../../src/record/records.ts'
 import { markerBatch } from '../../src/record/transaction-marker.ts'
 import { FaultyDisk } from '../disk/faulty-disk.ts'
-import fc from '../properties.ts'
+import fc from '../support/properties.ts'
 import {
   batchOf,
   type BatchSeen,

@@ -1,6 +1,6 @@
 /** The small structures of a log against plain models. */
 import t from 'tap'
-import fc from '../properties.ts'
+import fc from '../support/properties.ts'
 import type { Offset, Term } from '../../src/base/ids.ts'
 import { IoQuota } from '../../src/disk/io-quota.ts'
 import { LeaderEpochs } from '../../src/log/leader-epochs.ts'

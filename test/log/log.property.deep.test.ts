@@ -2,7 +2,7 @@
  * The whole log against a plain array of batches: any sequence of appends, flushes, reads, cuts, crashes and restarts.
  */
 import t from 'tap'
-import fc from '../properties.ts'
+import fc from '../support/properties.ts'
 import { seededRandom } from '../../src/base/prng.ts'
 import type { Offset, Term } from '../../src/base/ids.ts'
 import { BlockPool } from '../../src/log/writing/block-pool.ts'

@@ -14,7 +14,7 @@ import { expiredSegments, isDue, youngestMs } from '../../src/log/segments/reten
 import { Segment } from '../../src/log/segments/segment.ts'
 import { Padding } from '../../src/log/writing/padding.ts'
 import { FaultyDisk } from '../disk/faulty-disk.ts'
-import { firstSeed } from '../seeds.ts'
+import { firstSeed } from '../support/seeds.ts'
 
 const hourMs = 3_600_000
 const segmentOf = (base: number, fields: Partial<Segment> = {}): Segment =>

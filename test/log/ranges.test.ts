@@ -13,8 +13,8 @@ import { segmentPath } from '../../src/log/segments/segment.ts'
 import { isHidden } from '../../src/record/record-batch.ts'
 import { buildBatch } from '../../src/record/records.ts'
 import { temporaryFolder } from '../broker/kit.ts'
-import { firstSeed } from '../seeds.ts'
-import { until } from '../until.ts'
+import { firstSeed } from '../support/seeds.ts'
+import { until } from '../support/until.ts'
 import { batchOf, LogHost, splitBatches } from './kit.ts'
 
 const hidden = buildBatch({ records: [{ value: 'hidden' }], attributes: 0x20 })

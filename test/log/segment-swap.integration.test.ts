@@ -2,7 +2,7 @@ import t from 'tap'
 import { seededRandom } from '../../src/base/prng.ts'
 import type { FlushMode } from '../../src/log/log.ts'
 import { FaultyDisk } from '../disk/faulty-disk.ts'
-import { firstSeed } from '../seeds.ts'
+import { firstSeed } from '../support/seeds.ts'
 import { closeSegment, compact, directory, keyed, roundOf, rowsOf, stored } from './compaction-kit.ts'
 import { LogHost } from './kit.ts'
 

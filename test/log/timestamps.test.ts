@@ -5,7 +5,7 @@ import { seededRandom } from '../../src/base/prng.ts'
 import { findTimestamp } from '../../src/log/reading/timestamp-search.ts'
 import { buildBatch } from '../../src/record/records.ts'
 import { FaultyDisk } from '../disk/faulty-disk.ts'
-import { testSeeds } from '../seeds.ts'
+import { testSeeds } from '../support/seeds.ts'
 import { marker } from './compaction-kit.ts'
 import { LogHost } from './kit.ts'
 

@@ -9,7 +9,7 @@ import { HiddenRuns, keptRuns } from '../../src/log/hidden-runs.ts'
 import { noteRestart } from '../../src/log/recovery/log-restart.ts'
 import { Visibility } from '../../src/log/visibility.ts'
 import { FaultyDisk } from '../disk/faulty-disk.ts'
-import fc from '../properties.ts'
+import fc from '../support/properties.ts'
 import { batchOf, hiddenBatchOf, LogHost } from './kit.ts'
 
 const directory = '/data/topics/t-0'

@@ -1,6 +1,6 @@
 /** The first seeds of the log's random walks. test/sim/models.deep.test.ts runs many more. */
 import t from 'tap'
-import { testSeeds } from '../seeds.ts'
+import { testSeeds } from '../support/seeds.ts'
 import { runAbortedFilesModel } from '../sim/models/aborted-files-model.ts'
 import { runJournalModel } from '../sim/models/journal-model.ts'
 import { runLogModel } from '../sim/models/log-model.ts'

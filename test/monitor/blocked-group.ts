@@ -1,7 +1,7 @@
 /** A share group that is ordered by key, with one key that keeps failing. */
 import type { Test } from 'tap'
 import type { RingMQ } from '../../src/index.ts'
-import { until } from '../until.ts'
+import { until } from '../support/until.ts'
 
 /**
  * Creates the topic `transfers`. In each partition, `key` has the offsets 1 to 3, and the group `accounts` fails at the

@@ -5,7 +5,7 @@ import { orderedSlots } from '../../src/protocol/apis/ordered-slots.ts'
 import { Brokers } from '../support/brokers.ts'
 import { openClient } from '../broker/kit.ts'
 import { send } from '../console/http-kit.ts'
-import { until } from '../until.ts'
+import { until } from '../support/until.ts'
 import { Receiver } from './receiver.ts'
 
 t.setTimeout(600_000)

@@ -14,7 +14,7 @@ import { openBroker, openClient, temporaryFolder } from '../broker/kit.ts'
 import { append, batchOf, createTopic } from '../broker/requests.ts'
 import { runHere } from '../cli/in-process.ts'
 import { securityFolder } from '../security/kit.ts'
-import { until } from '../until.ts'
+import { until } from '../support/until.ts'
 import { override } from '../support/override.ts'
 import { Receiver } from './receiver.ts'
 

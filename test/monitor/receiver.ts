@@ -5,7 +5,7 @@ import type { AddressInfo } from 'node:net'
 import { text } from 'node:stream/consumers'
 import type { Test } from 'tap'
 import type { BrokerOptions } from '../../src/index.ts'
-import { until } from '../until.ts'
+import { until } from '../support/until.ts'
 
 export interface Received {
   readonly path: string

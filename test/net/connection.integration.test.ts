@@ -5,7 +5,7 @@ import { seededRandom } from '../../src/base/prng.ts'
 import { Connection, type ConnectionOwner } from '../../src/net/connection.ts'
 import { FramePool } from '../../src/net/frame-pool.ts'
 import { WriteJoiner } from '../../src/net/write-joiner.ts'
-import { until } from '../until.ts'
+import { until } from '../support/until.ts'
 import { connectedPair, type SocketKind, testEachSocket } from './socket-kinds.ts'
 
 /** Keeps what a connection brings; `refuse` says how many offers of frames are not admitted first. */

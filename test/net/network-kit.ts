@@ -1,6 +1,6 @@
 /** A network actor with real sockets and real clients, in front of partitions that do what the test says. */
 import type { Test } from 'tap'
-import { plainListener } from '../listeners.ts'
+import { plainListener } from '../support/listeners.ts'
 import { partitionCodecs } from '../../src/actors/partition/codec.ts'
 import type { ListenerConfig } from '../../src/config/listeners.ts'
 import type { ReactorSecurity } from '../../src/broker/security/reactor-security.ts'
@@ -28,7 +28,7 @@ import { Credits } from '../../src/runtime/credit.ts'
 import { createPlacement, Placement } from '../../src/runtime/actors/placement.ts'
 import type { RuntimeEvent } from '../../src/runtime/runtime-event.ts'
 import { RawClient } from '../support/raw-client.ts'
-import { until } from '../until.ts'
+import { until } from '../support/until.ts'
 
 export const networkId = 0 as ActorId
 export const partitionId = 5 as ActorId

@@ -6,7 +6,7 @@ import t, { type Test } from 'tap'
 import { nodeSockets } from '../../src/net/node-sockets.ts'
 import { Listener } from '../../src/net/listener.ts'
 import { ProxiedConnections, type ProxiedOptions } from '../../src/net/proxied-connections.ts'
-import { until } from '../until.ts'
+import { until } from '../support/until.ts'
 import { fromDocumentationHost, proxyHeader } from './proxy-headers.ts'
 
 const hello = Buffer.from('hello')

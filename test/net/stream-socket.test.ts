@@ -6,7 +6,7 @@ import t, { type Test } from 'tap'
 import { seededRandom } from '../../src/base/prng.ts'
 import { innerOf, type NodeSocket } from '../../src/net/client-socket.ts'
 import { openSocket } from '../../src/net/node-sockets.ts'
-import { until } from '../until.ts'
+import { until } from '../support/until.ts'
 import { connectedPair, type SocketKind, testEachSocket } from './socket-kinds.ts'
 
 async function setUp (t: Test, kind: SocketKind, { halfOpen = false } = {}) {

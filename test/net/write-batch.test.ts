@@ -11,7 +11,7 @@ import { Connection } from '../../src/net/connection.ts'
 import { FramePool } from '../../src/net/frame-pool.ts'
 import { batchedBytesMax, batchMemoryBytes, type Sender, WriteBatch } from '../../src/net/write-batch.ts'
 import { WriteJoiner } from '../../src/net/write-joiner.ts'
-import { until } from '../until.ts'
+import { until } from '../support/until.ts'
 import { connectedPair, type SocketKind } from './socket-kinds.ts'
 
 const skip = sendRingProblem()

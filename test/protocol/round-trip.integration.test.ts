@@ -1,5 +1,5 @@
 /** Every message must survive a round trip, in every version and with any values. */
-import fc from '../properties.ts'
+import fc from '../support/properties.ts'
 import t from 'tap'
 import { Reader } from '../../src/protocol/reader.ts'
 import { Writer } from '../../src/protocol/writer.ts'

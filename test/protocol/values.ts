@@ -1,5 +1,5 @@
 /** Values for messages, made from their definitions: fixed ones, random ones, and what a reader should make of them. */
-import fc from '../properties.ts'
+import fc from '../support/properties.ts'
 import type { AnyApi } from '../../src/protocol/api.ts'
 import { apis } from '../../src/protocol/apis.ts'
 import type { AnyField, Fields } from '../../src/protocol/schema.ts'

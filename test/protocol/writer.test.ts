@@ -1,4 +1,4 @@
-import fc from '../properties.ts'
+import fc from '../support/properties.ts'
 import t from 'tap'
 import { AssertionError } from '../../src/base/assert.ts'
 import { Reader } from '../../src/protocol/reader.ts'

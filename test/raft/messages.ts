@@ -1,5 +1,5 @@
 /** Sample Raft messages of every kind, for tests of codecs and transports. */
-import fc from '../properties.ts'
+import fc from '../support/properties.ts'
 import type { RaftGroupKey } from '../../src/base/ids.ts'
 import type { RaftMessage } from '../../src/raft/messages.ts'
 

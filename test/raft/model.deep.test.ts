@@ -5,7 +5,7 @@
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
-import { sampleOf } from '../mutant-sample.ts'
+import { sampleOf } from '../support/mutant-sample.ts'
 import { mutants, visibleChanges } from './mutants.ts'
 import { explore, type Outcome } from './model.ts'
 import { samples } from './recovery.ts'

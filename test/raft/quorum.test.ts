@@ -1,5 +1,5 @@
 import t from 'tap'
-import fc from '../properties.ts'
+import fc from '../support/properties.ts'
 import type { MemberId, Offset } from '../../src/base/ids.ts'
 import { type Configuration, hasQuorum, votersOnly } from '../../src/raft/configuration.ts'
 import { highWatermark, quorumEnd } from '../../src/raft/quorum.ts'

@@ -1,6 +1,6 @@
 /** The first seeds of random.deep.test.ts. */
 import t from 'tap'
-import { testSeeds } from '../seeds.ts'
+import { testSeeds } from '../support/seeds.ts'
 import { fails } from './random-run.ts'
 
 t.test('random runs keep the invariants, and come to rest', async t => {

@@ -1,5 +1,5 @@
 /** The Raft machine with small changes to its text. */
-import { type Change, makeVariant } from '../variants.ts'
+import { type Change, makeVariant } from '../support/variants.ts'
 import type { Machine } from './kit.ts'
 
 export type { Change }

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict'
-import fc from '../properties.ts'
+import fc from '../support/properties.ts'
 import t from 'tap'
 import { peersCodecs } from '../../src/replica/link-codec.ts'
 import type { Offset, RaftGroupKey } from '../../src/base/ids.ts'

@@ -1,4 +1,4 @@
-import fc from '../properties.ts'
+import fc from '../support/properties.ts'
 import { createRequire } from 'node:module'
 import t from 'tap'
 import { Codec, compress, CompressionError, decompress } from '../../src/record/compression.ts'

@@ -1,5 +1,5 @@
 import t from 'tap'
-import fc from '../properties.ts'
+import fc from '../support/properties.ts'
 import { encodeRecords, readRecords, type RecordInput } from '../../src/record/records.ts'
 import { RecordScan } from '../../src/record/record-scan.ts'
 

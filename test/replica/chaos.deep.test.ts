@@ -6,7 +6,7 @@
 import t from 'tap'
 import type { MemberId, Offset } from '../../src/base/ids.ts'
 import { type RandomSource, seededRandom } from '../../src/base/prng.ts'
-import { testSeeds } from '../seeds.ts'
+import { testSeeds } from '../support/seeds.ts'
 import type { Node } from './kit.ts'
 import { type Values, ValuesCluster } from './values.ts'
 

@@ -1,4 +1,4 @@
-import fc from '../properties.ts'
+import fc from '../support/properties.ts'
 import t from 'tap'
 import type { ActorId } from '../../src/base/ids.ts'
 import { Credits } from '../../src/runtime/credit.ts'

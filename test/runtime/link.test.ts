@@ -7,7 +7,7 @@ import { ActorSystem } from '../../src/runtime/actors/actor-system.ts'
 import { createPlacement, Placement } from '../../src/runtime/actors/placement.ts'
 import { createRing } from '../../src/runtime/rings/ring.ts'
 import { createThreadWords } from '../../src/runtime/rings/thread-words.ts'
-import { until } from '../until.ts'
+import { until } from '../support/until.ts'
 
 t.setTimeout(600_000)
 

@@ -1,4 +1,4 @@
-import fc from '../properties.ts'
+import fc from '../support/properties.ts'
 import t from 'tap'
 import { assert } from '../../src/base/assert.ts'
 import { createRing, RingReader, RingWriter } from '../../src/runtime/rings/ring.ts'

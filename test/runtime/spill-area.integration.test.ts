@@ -1,5 +1,5 @@
 /** Small rings that share a spill area: what arrives, how much memory it touches, and what a stuck peer can hold up. */
-import fc from '../properties.ts'
+import fc from '../support/properties.ts'
 import t from 'tap'
 import { assert } from '../../src/base/assert.ts'
 import type { ActorId, ThreadIndex } from '../../src/base/ids.ts'

@@ -1,5 +1,5 @@
 /** The runtime's small data structures against plain slow models. */
-import fc from '../properties.ts'
+import fc from '../support/properties.ts'
 import t from 'tap'
 import type { ActorId } from '../../src/base/ids.ts'
 import { ActorNames } from '../../src/runtime/actors/actor-names.ts'

@@ -1,5 +1,5 @@
 /** The timing wheel against a plain list, with clocks that stand, crawl, jump ahead and go back. */
-import fc from '../properties.ts'
+import fc from '../support/properties.ts'
 import t from 'tap'
 import { TimingWheel } from '../../src/runtime/timing-wheel.ts'
 

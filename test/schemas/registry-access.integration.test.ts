@@ -11,7 +11,7 @@ import { connect } from '../client/consumer-kit.ts'
 import { apiOf, okOf } from '../console/api/kit.ts'
 import { securityFolder } from '../security/kit.ts'
 import { Issued } from '../security/openssl.ts'
-import { until } from '../until.ts'
+import { until } from '../support/until.ts'
 import { lamp, lamps, type Routes, serveRegistry, shop } from './registry-kit.ts'
 
 t.setTimeout(300_000)

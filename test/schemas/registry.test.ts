@@ -6,7 +6,7 @@ import { Decoder } from '../../src/schemas/decoder.ts'
 import { Registry, registryLimits } from '../../src/schemas/registry.ts'
 import { frameOf } from '../../src/schemas/wire.ts'
 import { securityFolder } from '../security/kit.ts'
-import { until } from '../until.ts'
+import { until } from '../support/until.ts'
 import { framed, lamp, lamps, type Routes, serveRegistry, shop } from './registry-kit.ts'
 
 const wanted = (id: number) => ({ id, subject: 'orders-value' })

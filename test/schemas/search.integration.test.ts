@@ -6,7 +6,7 @@ import { openBroker } from '../broker/kit.ts'
 import { runHere } from '../cli/in-process.ts'
 import { connect } from '../client/consumer-kit.ts'
 import { apiOf, okOf } from '../console/api/kit.ts'
-import { until } from '../until.ts'
+import { until } from '../support/until.ts'
 import { hex } from './codecs/kit.ts'
 import { framed, guid, lamp, lamps, serveRegistry, shop } from './registry-kit.ts'
 

@@ -12,7 +12,7 @@ import { securityLimits } from '../../src/security/tables.ts'
 import { Brokers } from '../support/brokers.ts'
 import { openBroker, openClient, temporaryFolder } from '../broker/kit.ts'
 import { RawClient } from '../support/raw-client.ts'
-import { until } from '../until.ts'
+import { until } from '../support/until.ts'
 import { aclOf } from './acls.ts'
 import { openSecuredBroker, securityFolder } from './kit.ts'
 

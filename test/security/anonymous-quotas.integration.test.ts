@@ -2,7 +2,7 @@
 import { connect } from 'node:net'
 import { join } from 'node:path'
 import t, { type Test } from 'tap'
-import { checkOut } from '../../bench/earlier-commit.ts'
+import { checkOut } from '../support/earlier-commit.ts'
 import * as sdk from '../../src/index.ts'
 import { apis } from '../../src/protocol/apis.ts'
 import { openSite } from '../backup/import/site.ts'
@@ -10,9 +10,9 @@ import { openBroker, openClient, temporaryFolder } from '../broker/kit.ts'
 import { batchOf, createTopic } from '../broker/requests.ts'
 import { runHere } from '../cli/in-process.ts'
 import { LineClient } from '../net/beanstalk/line-client.ts'
-import { freePort } from '../ports.ts'
+import { freePort } from '../support/ports.ts'
 import type { RawClient } from '../support/raw-client.ts'
-import { until } from '../until.ts'
+import { until } from '../support/until.ts'
 
 t.setTimeout(600_000)
 

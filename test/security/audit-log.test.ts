@@ -22,7 +22,7 @@ import type { ThreadIndex } from '../../src/base/ids.ts'
 import { findingsMax, sumFindings } from '../../src/security/audit-findings.ts'
 import { AuditLog, detailedMax, distinctMax } from '../../src/security/audit-log.ts'
 import { SecurityFiles } from '../../src/security/security-files.ts'
-import { until } from '../until.ts'
+import { until } from '../support/until.ts'
 
 const alice = { principal: 'User:alice', host: '10.0.0.1', listener: 'default' }
 const denial = { api: 'fetch', operation: 'Read', resource: 'Topic:orders', isEnforced: true }

@@ -5,7 +5,7 @@ import { aclsMatching } from '../../src/security/acl-filter.ts'
 import { Authorizer, cachedMax, type Subject } from '../../src/security/authorizer.ts'
 import { canonicalAddress } from '../../src/security/ip-address.ts'
 import { aclKey } from '../../src/security/tables.ts'
-import fc from '../properties.ts'
+import fc from '../support/properties.ts'
 import { aclOf } from './acls.ts'
 
 const { Read, Write, Delete, Alter, Describe, AlterConfigs, DescribeConfigs, All } = Operation

@@ -22,9 +22,9 @@ import {
   offsetAt,
   readAll
 } from '../broker/requests.ts'
-import fc from '../properties.ts'
+import fc from '../support/properties.ts'
 import { anyMessage, everyMessage } from '../protocol/values.ts'
-import { until } from '../until.ts'
+import { until } from '../support/until.ts'
 import { jobLeader, putSecret } from './job-kit.ts'
 import { openSecuredBroker, securityFolder } from './kit.ts'
 import { allowing, connectAs, createAcls, createUsers, deleteAcls } from './raw-users.ts'

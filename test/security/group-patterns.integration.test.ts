@@ -3,7 +3,7 @@ import t from 'tap'
 import { ResourceType } from '../../src/domain/acl.ts'
 import { apis } from '../../src/protocol/apis.ts'
 import { temporaryFolder } from '../broker/kit.ts'
-import { until } from '../until.ts'
+import { until } from '../support/until.ts'
 import {
   aclOf,
   connectRoot,

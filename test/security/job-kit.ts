@@ -6,7 +6,7 @@ import { ErrorCode, errorName } from '../../src/domain/error-code.ts'
 import type { Broker } from '../../src/index.ts'
 import { apis } from '../../src/protocol/apis.ts'
 import { RawClient } from '../support/raw-client.ts'
-import { until } from '../until.ts'
+import { until } from '../support/until.ts'
 
 /** A listener without TLS whose clients are all `User:PRINCIPAL`. */
 export function fixedListener (name: string, protocol: 'kafka' | 'jobs', principal: string): ListenerEntry {

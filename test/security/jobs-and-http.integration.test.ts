@@ -17,7 +17,7 @@ import { Brokers } from '../support/brokers.ts'
 import { temporaryFolder } from '../broker/kit.ts'
 import type { RawClient } from '../support/raw-client.ts'
 import { LineClient } from '../net/beanstalk/line-client.ts'
-import { until } from '../until.ts'
+import { until } from '../support/until.ts'
 import {
   aclOf,
   connectRoot,

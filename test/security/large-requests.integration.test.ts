@@ -9,10 +9,10 @@ import { Codec, compress } from '../../src/record/compression.ts'
 import { encodeRecords, frameBatch } from '../../src/record/records.ts'
 import { temporaryFolder } from '../broker/kit.ts'
 import { createTopic } from '../broker/requests.ts'
-import { until } from '../until.ts'
+import { until } from '../support/until.ts'
 import { openSecuredBroker, securityFolder } from './kit.ts'
 import { allowing, connectAs, createAcls, createUsers } from './raw-users.ts'
-import { costlyBatches } from './trials/large-requests/batches.ts'
+import { costlyBatches } from '../trials/security/large-requests/batches.ts'
 
 t.setTimeout(600_000)
 

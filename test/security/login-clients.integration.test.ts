@@ -8,7 +8,7 @@ import t from 'tap'
 import { RingMQ } from '../../src/index.ts'
 import { isScram, saslMechanisms } from '../../src/sasl/mechanisms.ts'
 import { temporaryFolder } from '../broker/kit.ts'
-import kafkajs, { type KafkaConfig, type SASLOptions } from '../kafkajs.ts'
+import kafkajs, { type KafkaConfig, type SASLOptions } from '../support/kafkajs.ts'
 import { openSecuredBroker, securityFolder } from './kit.ts'
 import { signingKey, TokenIssuer } from './token-issuer.ts'
 

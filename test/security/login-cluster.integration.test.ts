@@ -11,7 +11,7 @@ import { apis } from '../../src/protocol/apis.ts'
 import { temporaryFolder } from '../broker/kit.ts'
 import { RawClient } from '../support/raw-client.ts'
 import { runHere } from '../cli/in-process.ts'
-import { until } from '../until.ts'
+import { until } from '../support/until.ts'
 import { openSecuredCluster, securityFolder } from './kit.ts'
 import { logIn } from './raw-login.ts'
 

@@ -9,7 +9,7 @@ import { checkLogins } from '../../src/security/login-checks.ts'
 import { temporaryFolder } from '../broker/kit.ts'
 import { runHere } from '../cli/in-process.ts'
 import { Receiver } from '../monitor/receiver.ts'
-import { until } from '../until.ts'
+import { until } from '../support/until.ts'
 import { openSecuredBroker, securityFolder } from './kit.ts'
 import { TokenIssuer } from './token-issuer.ts'
 

@@ -8,7 +8,7 @@ import { apis } from '../../src/protocol/apis.ts'
 import { temporaryFolder } from '../broker/kit.ts'
 import { runHere } from '../cli/in-process.ts'
 import { Stage } from '../client/security/stage.ts'
-import { until } from '../until.ts'
+import { until } from '../support/until.ts'
 import { connectRoot, fixedListener, portOf, rootListener, securitySuperUsers } from './job-kit.ts'
 import { openSecuredBroker, securityFolder } from './kit.ts'
 

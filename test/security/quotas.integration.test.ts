@@ -10,7 +10,7 @@ import { temporaryFolder } from '../broker/kit.ts'
 import { RawClient } from '../support/raw-client.ts'
 import { append, batchOf, createTopic, fetchFrom } from '../broker/requests.ts'
 import { LineClient } from '../net/beanstalk/line-client.ts'
-import { until } from '../until.ts'
+import { until } from '../support/until.ts'
 import { connectTo } from './job-kit.ts'
 import { openSecuredBroker, securityFolder } from './kit.ts'
 

@@ -1,7 +1,7 @@
 /** A short round of `npm run trial security -- --trial upgrade`, which secures a cluster of an earlier release. */
 import t from 'tap'
-import { withoutRelease } from '../compat/50de253/release.ts'
-import { upgrade } from './trials/upgrade.ts'
+import { withoutRelease } from '../compat/0.1.0-second/release.ts'
+import { upgrade } from '../trials/security/upgrade.ts'
 
 const timeout = 600_000
 t.setTimeout(timeout)

@@ -3,7 +3,7 @@
  * step, from one that the seed chooses; `STRIDE=1` takes them all, in a few minutes.
  */
 import t from 'tap'
-import { firstSeed } from '../seeds.ts'
+import { firstSeed } from '../support/seeds.ts'
 import { Draws } from './models/draws.ts'
 import { type JournalFault, journalFaults, walkJournals } from './models/journal-model.ts'
 

@@ -1,6 +1,6 @@
 /** Random walks of parts of a broker. WALK=log SEED=42 runs one and shows what it says. */
 import t from 'tap'
-import { testSeeds } from '../seeds.ts'
+import { testSeeds } from '../support/seeds.ts'
 import { type ModelTestName, modelTests } from './models/all.ts'
 
 // A busy machine is no failure.

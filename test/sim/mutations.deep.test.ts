@@ -1,7 +1,7 @@
 /** Each planted bug is found by its walk or scenario, with a seed that passes without the bug. */
 import t from 'tap'
-import { sampleOf } from '../mutant-sample.ts'
-import { firstSeed } from '../seeds.ts'
+import { sampleOf } from '../support/mutant-sample.ts'
+import { firstSeed } from '../support/seeds.ts'
 import { mutations } from './mutations/all.ts'
 import { byAssertion, finderOf, search } from './mutations/detect.ts'
 

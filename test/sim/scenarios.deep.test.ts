@@ -1,6 +1,6 @@
 /** Every scenario plays to its end, with each of its faults, and violates nothing. */
 import t from 'tap'
-import { firstSeed } from '../seeds.ts'
+import { firstSeed } from '../support/seeds.ts'
 import { failureLines } from './report.ts'
 import { runSeed } from './run-seed.ts'
 import { scenarios } from './scenarios/all.ts'

@@ -1,6 +1,6 @@
 /** Whole clusters in virtual time. `npm run trial soak` runs new seeds. */
 import t from 'tap'
-import { testSeeds } from '../seeds.ts'
+import { testSeeds } from '../support/seeds.ts'
 import { failureLines, problemOf } from './report.ts'
 import { runSeed } from './run-seed.ts'
 

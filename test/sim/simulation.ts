@@ -8,7 +8,7 @@
 import { metadataTopicId } from '../../src/actors/controller/options.ts'
 import { groupsTopic, internalReplicas, jobsTopic, transactionsTopic } from '../../src/domain/internal-topics.ts'
 import { firstFeatureLevel } from '../../src/base/versions.ts'
-import { check } from '../cluster/checker.ts'
+import { check } from '../system/cluster/checker.ts'
 import { ArchiveJudge } from './archive/archive-judge.ts'
 import { cacheSlots } from './archive/archive-pace.ts'
 import { runArchive } from './archive/archive-run.ts'

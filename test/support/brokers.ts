@@ -2,8 +2,8 @@
 import { join } from 'node:path'
 import type { Test } from 'tap'
 import { type Broker, type BrokerHooks, type BrokerOptions, startBroker } from '../../src/index.ts'
-import { freePort } from '../ports.ts'
-import { until } from '../until.ts'
+import { freePort } from './ports.ts'
+import { until } from './until.ts'
 import { placementFor, temporaryFolder } from '../broker/kit.ts'
 
 interface Status {

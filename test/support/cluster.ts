@@ -3,7 +3,7 @@ import { mkdir, rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { BrokerProcess, type Exit } from './broker-process.ts'
 import { ClusterClient, type ClusterClientOptions, type Metadata, sleep } from './cluster-client.ts'
-import type { Sample } from '../cluster/memory.ts'
+import type { Sample } from '../system/cluster/memory.ts'
 import type { Network, Place } from './network.ts'
 
 export interface ClusterOptions {

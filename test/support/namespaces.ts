@@ -17,7 +17,7 @@ import { type ChildProcess, execFile, spawn, spawnSync } from 'node:child_proces
 import { once } from 'node:events'
 import { readlinkSync } from 'node:fs'
 import { promisify } from 'node:util'
-import { adopt } from '../../bench/process-stats.ts'
+import { adopt } from './process-stats.ts'
 import type { Network, Party, Place } from './network.ts'
 
 const run = promisify(execFile)

@@ -6,7 +6,7 @@
 import { type ChildProcess, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { createInterface } from 'node:readline'
-import { adopt } from '../../bench/process-stats.ts'
+import { adopt } from './process-stats.ts'
 import { enterNamespaces, isInside } from './namespaces.ts'
 import { type Network, openNetwork } from './network.ts'
 

@@ -7,7 +7,7 @@
  *   back.
  * - `plain`: all on the loopback, nothing can be broken.
  */
-import { freePort } from '../ports.ts'
+import { freePort } from './ports.ts'
 import { NamespaceNetwork } from './namespaces.ts'
 import { ProxyNetwork } from './proxy-network.ts'
 

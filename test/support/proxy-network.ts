@@ -7,7 +7,7 @@
 import { readdirSync, readlinkSync } from 'node:fs'
 import { readFile } from 'node:fs/promises'
 import { connect, createServer, type Server, type Socket } from 'node:net'
-import { freePort } from '../ports.ts'
+import { freePort } from './ports.ts'
 import type { Network, Party, Place } from './network.ts'
 
 interface Pipe {

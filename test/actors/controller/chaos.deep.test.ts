@@ -4,7 +4,7 @@
  */
 import t from 'tap'
 import { seededRandom } from '../../../src/base/prng.ts'
-import { testSeeds } from '../../seeds.ts'
+import { testSeeds } from '../../support/seeds.ts'
 import { Cluster, type AnyMessage, type BrokerNode } from './cluster-kit.ts'
 import { registration } from './records.ts'
 

@@ -1,6 +1,6 @@
 /** Tests duplicate messages: what is stored, which replies producers get, and what each replica remembers. */
 import t from 'tap'
-import fc from '../../properties.ts'
+import fc from '../../support/properties.ts'
 import { type DedupConfig, Deduplication } from '../../../src/actors/partition/writing/deduplication.ts'
 import { PartitionState } from '../../../src/actors/partition/partition-state.ts'
 import { ErrorCode } from '../../../src/domain/error-code.ts'

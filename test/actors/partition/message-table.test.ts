@@ -1,6 +1,6 @@
 /** The table of messages beside a plain list that does the same. */
 import t from 'tap'
-import fc from '../../properties.ts'
+import fc from '../../support/properties.ts'
 import { MessageTable } from '../../../src/actors/partition/writing/message-table.ts'
 
 /** Many of these share a bucket, and differ in only one word. */

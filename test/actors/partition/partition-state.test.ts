@@ -1,6 +1,6 @@
 /** The state that a partition derives from its log must be the same, however the log reached its content. */
 import t from 'tap'
-import fc from '../../properties.ts'
+import fc from '../../support/properties.ts'
 import { LogStarts } from '../../../src/actors/partition/cleanup/log-starts.ts'
 import { PartitionState } from '../../../src/actors/partition/partition-state.ts'
 import { ProducerState } from '../../../src/actors/partition/writing/producer-state.ts'

@@ -1,5 +1,5 @@
 import t from 'tap'
-import fc from '../../properties.ts'
+import fc from '../../support/properties.ts'
 import { encode } from '../../../src/base/encoding/msgpack.ts'
 import { lastSequence, ProducerState } from '../../../src/actors/partition/writing/producer-state.ts'
 

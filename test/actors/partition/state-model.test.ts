@@ -8,7 +8,7 @@ import { seededRandom } from '../../../src/base/prng.ts'
 import { stamp } from '../../../src/record/record-batch.ts'
 import { buildBatch } from '../../../src/record/records.ts'
 import { markerBatch } from '../../../src/record/transaction-marker.ts'
-import { firstSeed } from '../../seeds.ts'
+import { firstSeed } from '../../support/seeds.ts'
 
 /** An entry's offset is its index. */
 interface Entry {

@@ -1,5 +1,5 @@
 import t from 'tap'
-import fc from '../../properties.ts'
+import fc from '../../support/properties.ts'
 import { FetchWaiters } from '../../../src/actors/partition/reading/fetch-waiters.ts'
 import type { Fetch } from '../../../src/actors/partition/messages.ts'
 import { WaitingAppends } from '../../../src/actors/partition/writing/waiting-appends.ts'

@@ -10,7 +10,7 @@ import { Codec, compress } from '../../../src/record/compression.ts'
 import { gapBatch } from '../../../src/record/gap-batch.ts'
 import { KeyedRecords } from '../../../src/record/keyed-records.ts'
 import { encodeRecords, frameBatch } from '../../../src/record/records.ts'
-import fc from '../../properties.ts'
+import fc from '../../support/properties.ts'
 import { override } from '../../support/override.ts'
 
 interface Message {

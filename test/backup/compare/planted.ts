@@ -10,7 +10,7 @@ import { apis } from '../../../src/protocol/apis.ts'
 import { temporaryFolder } from '../../broker/kit.ts'
 import { runHere } from '../../cli/in-process.ts'
 import { openSecuredBroker, type SecurityFolder, securityFolder } from '../../security/kit.ts'
-import { until } from '../../until.ts'
+import { until } from '../../support/until.ts'
 
 const plain = ['gone', 'wider', 'set', 'start', 'end', 'key', 'value', 'header', 'time', 'middle', 'tail', 'expired']
 const timestamp = Date.now()

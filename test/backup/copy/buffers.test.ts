@@ -5,7 +5,7 @@ import t from 'tap'
 import { ResponseBuffers } from '../../../src/backup/copy/response-buffers.ts'
 import { DirectWrites } from '../../../src/backup/stores/direct-writes.ts'
 import { openStore } from '../../../src/backup/stores/open-store.ts'
-import fc from '../../properties.ts'
+import fc from '../../support/properties.ts'
 import { shrinkChunks } from './kit.ts'
 
 function response (bytes: number): Buffer {

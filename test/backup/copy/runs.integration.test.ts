@@ -9,7 +9,7 @@ import { copyTuning } from '../../../src/backup/copy/tuning.ts'
 import { getDocument, objectsOf } from '../../../src/backup/objects.ts'
 import { verifyBackup } from '../../../src/backup/verify.ts'
 import { seededRandom } from '../../../src/base/prng.ts'
-import { testSeeds } from '../../seeds.ts'
+import { testSeeds } from '../../support/seeds.ts'
 import { override } from '../../support/override.ts'
 import { batchBytes, dayMs, intercepted, metadataBytes, shrinkChunks, World } from './kit.ts'
 

@@ -7,9 +7,9 @@ import type { PartitionCopy } from '../../../src/backup/manifest.ts'
 import { openStore } from '../../../src/backup/stores/open-store.ts'
 import { endInName } from '../../../src/domain/archive.ts'
 import type { RingMQ } from '../../../src/index.ts'
-import { readTopic } from '../../compat/50de253/contents.ts'
+import { readTopic } from '../../compat/0.1.0-second/contents.ts'
 import { type Running, Site } from '../../recovery/salvage/kit.ts'
-import { until } from '../../until.ts'
+import { until } from '../../support/until.ts'
 
 export const topic = 'orders'
 export const tiered = { 'remote.storage.enable': 'true', 'segment.bytes': '65536', 'local.retention.bytes': '100000' }

@@ -11,7 +11,7 @@ import { RingMQ, startBroker } from '../../../src/index.ts'
 import { Site } from '../../recovery/salvage/kit.ts'
 import { Brokers } from '../../support/brokers.ts'
 import { override } from '../../support/override.ts'
-import { until } from '../../until.ts'
+import { until } from '../../support/until.ts'
 import { backUp, copyIn, damage, large, objectsIn, outside, prepare, read, tiered, topic, wordsOf } from './kit.ts'
 
 t.setTimeout(600_000)

@@ -12,7 +12,7 @@ import { buildBatch, encodeRecords, frameBatch } from '../../../src/record/recor
 import { openClient } from '../../broker/kit.ts'
 import { append, messagesOf, offsetAt, whenLed } from '../../broker/requests.ts'
 import { runHere } from '../../cli/in-process.ts'
-import { until } from '../../until.ts'
+import { until } from '../../support/until.ts'
 import { override } from '../../support/override.ts'
 import { timestamp } from './scripted-kafka.ts'
 import { large, openSite } from './site.ts'

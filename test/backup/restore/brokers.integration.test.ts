@@ -6,8 +6,8 @@ import { type Broker, type ReaderOptions, RingMQ } from '../../../src/index.ts'
 import { Brokers } from '../../support/brokers.ts'
 import { openBroker, temporaryFolder } from '../../broker/kit.ts'
 import { ringmq } from '../../cli/kit.ts'
-import { freePort } from '../../ports.ts'
-import { until } from '../../until.ts'
+import { freePort } from '../../support/ports.ts'
+import { until } from '../../support/until.ts'
 import { sampleId, writeSample } from './sample-backup.ts'
 
 t.setTimeout(600_000)

@@ -2,9 +2,9 @@
 import t from 'tap'
 import { temporaryFolder } from '../../broker/kit.ts'
 import { ringmq } from '../../cli/kit.ts'
-import { BlockedGroup } from '../../cluster/share/blocked-group.ts'
+import { BlockedGroup } from '../../system/cluster/share/blocked-group.ts'
 import { install } from '../../compat/kit/installation.ts'
-import { until } from '../../until.ts'
+import { until } from '../../support/until.ts'
 
 t.setTimeout(600_000)
 

@@ -8,7 +8,7 @@ import { AcknowledgeType } from '../../../src/protocol/group-fields.ts'
 import { openBroker, openClient, temporaryFolder } from '../../broker/kit.ts'
 import { createTopic, recordsIn } from '../../broker/requests.ts'
 import { ringmq } from '../../cli/kit.ts'
-import { until } from '../../until.ts'
+import { until } from '../../support/until.ts'
 
 t.setTimeout(600_000)
 

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import t from 'tap'
 import { Heap, type HeapItem, isBefore } from '../../../src/base/collections/heap.ts'
-import fc from '../../properties.ts'
+import fc from '../../support/properties.ts'
 
 t.test('any additions and removals leave the items in order', async t => {
   const steps = fc.array(fc.record({ remove: fc.boolean(), rank: fc.integer({ min: 0, max: 50 }), at: fc.nat(200) }), {

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import t from 'tap'
 import { IndexHeap, Places } from '../../../src/base/collections/index-heap.ts'
-import fc from '../../properties.ts'
+import fc from '../../support/properties.ts'
 
 t.test('heaps that share their places stay in order while they grow and shrink', async t => {
   const size = 100

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import t from 'tap'
 import { NumberMap } from '../../../src/base/collections/number-map.ts'
-import fc from '../../properties.ts'
+import fc from '../../support/properties.ts'
 
 /** Small ones, neighbours of large ones, and multiples of a table's size. */
 const keys = fc.oneof(fc.nat(40), fc.nat(20).map(key => 2 ** 52 + key), fc.nat(20).map(key => key * 4096))

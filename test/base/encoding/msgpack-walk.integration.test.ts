@@ -1,5 +1,5 @@
 import { isDeepStrictEqual } from 'node:util'
-import fc from '../../properties.ts'
+import fc from '../../support/properties.ts'
 import t from 'tap'
 import { decodeUntrusted, encode } from '../../../src/base/encoding/msgpack.ts'
 import { isWholeMessagePack } from '../../../src/base/encoding/msgpack-walk.ts'

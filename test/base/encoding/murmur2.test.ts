@@ -1,5 +1,5 @@
 import { murmur2 as theirs } from '@platformatic/kafka'
-import fc from '../../properties.ts'
+import fc from '../../support/properties.ts'
 import t from 'tap'
 import { murmur2 } from '../../../src/base/encoding/murmur2.ts'
 

@@ -15,7 +15,7 @@ import t from 'tap'
 import { brokerConfig } from '../../../src/config/config.ts'
 import { sweepLogFiles, watchLogFile } from '../../../src/base/logging/log-file.ts'
 import { loggerOptions, openLog, silentLogger } from '../../../src/base/logging/logger.ts'
-import { until } from '../../until.ts'
+import { until } from '../../support/until.ts'
 
 const options = { maxBytes: 1000, maxBackups: 2, maxAgeMs: 0, compress: false }
 const linesOf = (path: string): Array<Record<string, unknown>> =>

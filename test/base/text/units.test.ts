@@ -1,4 +1,4 @@
-import fc from '../../properties.ts'
+import fc from '../../support/properties.ts'
 import t from 'tap'
 import {
   durationWarning,

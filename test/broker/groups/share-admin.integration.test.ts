@@ -2,7 +2,7 @@
 import t from 'tap'
 import { ErrorCode } from '../../../src/domain/error-code.ts'
 import { apis } from '../../../src/protocol/apis.ts'
-import { until } from '../../until.ts'
+import { until } from '../../support/until.ts'
 import { Brokers } from '../../support/brokers.ts'
 import { openClient } from '../kit.ts'
 import type { RawClient } from '../../support/raw-client.ts'

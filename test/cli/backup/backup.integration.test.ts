@@ -2,7 +2,7 @@ import { globSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
 import { openBroker, temporaryFolder } from '../../broker/kit.ts'
-import { until } from '../../until.ts'
+import { until } from '../../support/until.ts'
 import { type Output, runHere } from '../in-process.ts'
 import { startRingmq } from '../kit.ts'
 

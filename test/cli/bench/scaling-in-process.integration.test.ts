@@ -9,7 +9,7 @@ import { type Evidence, limitOf } from '../../../src/cli/bench/scaling/limit.ts'
 import { planScaling } from '../../../src/cli/bench/scaling/plan.ts'
 import { notesOf, panelsOf, type Result } from '../../../src/cli/bench/scaling/report.ts'
 import { openBroker } from '../../broker/kit.ts'
-import { until } from '../../until.ts'
+import { until } from '../../support/until.ts'
 
 t.test('the broker doubles up to the cores, and the client grows with it', async t => {
   const threadsOn = (cores: number): string =>

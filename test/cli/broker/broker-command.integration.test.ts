@@ -3,7 +3,7 @@ import { once } from 'node:events'
 import { existsSync, readdirSync, truncateSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
-import { freePort } from '../../ports.ts'
+import { freePort } from '../../support/ports.ts'
 import { ringmq, startRingmq } from '../kit.ts'
 
 t.setTimeout(600_000)

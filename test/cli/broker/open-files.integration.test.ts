@@ -7,9 +7,9 @@ import { setTimeout } from 'node:timers/promises'
 import t from 'tap'
 import { RawClient } from '../../support/raw-client.ts'
 import { append, batchOf, createTopic } from '../../broker/requests.ts'
-import { freePort } from '../../ports.ts'
+import { freePort } from '../../support/ports.ts'
 import { securityFolder } from '../../security/kit.ts'
-import { until } from '../../until.ts'
+import { until } from '../../support/until.ts'
 import { startRingmq } from '../kit.ts'
 
 t.setTimeout(600_000)

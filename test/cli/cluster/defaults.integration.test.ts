@@ -1,11 +1,11 @@
 /** The defaults of topics through the command line, and beside a broker of the last release. */
 import { join } from 'node:path'
 import t from 'tap'
-import { checkOut } from '../../../bench/earlier-commit.ts'
+import { checkOut } from '../../support/earlier-commit.ts'
 import type * as sdk from '../../../src/index.ts'
 import { openBroker } from '../../broker/kit.ts'
 import { Brokers } from '../../support/brokers.ts'
-import { until } from '../../until.ts'
+import { until } from '../../support/until.ts'
 import { runHere } from '../in-process.ts'
 
 t.setTimeout(600_000)

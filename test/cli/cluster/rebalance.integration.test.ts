@@ -4,8 +4,8 @@ import { RingMQ } from '../../../src/index.ts'
 import { describeConfigs } from '../../../src/protocol/apis/describe-configs.ts'
 import { Brokers } from '../../support/brokers.ts'
 import { openClient } from '../../broker/kit.ts'
-import { freePort } from '../../ports.ts'
-import { until } from '../../until.ts'
+import { freePort } from '../../support/ports.ts'
+import { until } from '../../support/until.ts'
 import { runHere } from '../in-process.ts'
 
 t.setTimeout(600_000)

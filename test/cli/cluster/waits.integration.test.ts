@@ -7,8 +7,8 @@ import { parseAddress } from '../../../src/base/address.ts'
 import { RingMQ } from '../../../src/index.ts'
 import { Brokers } from '../../support/brokers.ts'
 import { apiOf, okOf } from '../../console/api/kit.ts'
-import { freePort } from '../../ports.ts'
-import { until } from '../../until.ts'
+import { freePort } from '../../support/ports.ts'
+import { until } from '../../support/until.ts'
 import { runHere } from '../in-process.ts'
 
 t.setTimeout(600_000)

@@ -2,7 +2,7 @@
 import t, { type Test } from 'tap'
 import { openBroker } from '../../broker/kit.ts'
 import { billing, connect, order, run as consume } from '../../client/retries/kit.ts'
-import { until } from '../../until.ts'
+import { until } from '../../support/until.ts'
 import { type Output, runHere } from '../in-process.ts'
 
 t.setTimeout(600_000)

@@ -1,11 +1,11 @@
 /** The group commands beside consumers of kafkajs, with a broker in a process of its own. */
 import t from 'tap'
 import { Brokers } from '../../support/brokers.ts'
-import { until } from '../../clients/client.ts'
-import { kafkaJs } from '../../clients/kafkajs.ts'
+import { until } from '../../system/kafka-clients/client.ts'
+import { kafkaJs } from '../../system/kafka-clients/kafkajs.ts'
 import { type Output, runHere } from '../in-process.ts'
 import { ringmq, startRingmq } from '../kit.ts'
-import { until as untilTrue } from '../../until.ts'
+import { until as untilTrue } from '../../support/until.ts'
 
 t.setTimeout(600_000)
 

@@ -10,7 +10,7 @@ import { consumerGroupHeartbeat } from '../../../src/protocol/apis/consumer-grou
 import { Brokers } from '../../support/brokers.ts'
 import { apiOf, okOf } from '../../console/api/kit.ts'
 import { blockGroup } from '../../monitor/blocked-group.ts'
-import { until } from '../../until.ts'
+import { until } from '../../support/until.ts'
 import { runHere } from '../in-process.ts'
 
 t.setTimeout(600_000)

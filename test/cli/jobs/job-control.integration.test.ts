@@ -5,7 +5,7 @@ import { Cluster } from '../../../src/client/cluster/cluster.ts'
 import { clusterAt } from '../../../src/client/cluster/cluster-options.ts'
 import { JobClient } from '../../../src/client/jobs/job-client.ts'
 import { openBroker } from '../../broker/kit.ts'
-import { until } from '../../until.ts'
+import { until } from '../../support/until.ts'
 import { type Output, runHere } from '../in-process.ts'
 import { startRingmq } from '../kit.ts'
 

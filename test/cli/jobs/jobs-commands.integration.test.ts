@@ -2,7 +2,7 @@
 import t from 'tap'
 import { JobClient } from '../../../src/client/jobs/job-client.ts'
 import { openBroker, temporaryFolder } from '../../broker/kit.ts'
-import { until } from '../../until.ts'
+import { until } from '../../support/until.ts'
 import { type Output, runHere } from '../in-process.ts'
 import { ringmq, type Run, startRingmq } from '../kit.ts'
 

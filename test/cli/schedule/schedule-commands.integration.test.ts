@@ -1,7 +1,7 @@
 /** Tests the schedule commands against a running broker. */
 import t from 'tap'
 import { openBroker } from '../../broker/kit.ts'
-import { until } from '../../until.ts'
+import { until } from '../../support/until.ts'
 import { type Output, runHere } from '../in-process.ts'
 
 t.setTimeout(600_000)

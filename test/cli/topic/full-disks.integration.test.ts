@@ -5,8 +5,8 @@ import { RealDisk } from '../../../src/disk/real-disk.ts'
 import { RingMQ } from '../../../src/index.ts'
 import { readCheckpoint } from '../../../src/log/recovery/checkpoint.ts'
 import { Brokers } from '../../support/brokers.ts'
-import { SmallDisk } from '../../cluster/disks.ts'
-import { until } from '../../until.ts'
+import { SmallDisk } from '../../system/cluster/disks.ts'
+import { until } from '../../support/until.ts'
 import { runHere } from '../in-process.ts'
 
 t.setTimeout(600_000)

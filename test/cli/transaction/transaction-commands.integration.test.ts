@@ -4,7 +4,7 @@ import { TransactionAdmin } from '../../../src/client/admin/transaction-admin.ts
 import { type Producer, RingMQ } from '../../../src/index.ts'
 import { openBroker, openClient } from '../../broker/kit.ts'
 import { createTopic } from '../../broker/requests.ts'
-import { until } from '../../until.ts'
+import { until } from '../../support/until.ts'
 import { type Output, runHere } from '../in-process.ts'
 import { ringmq } from '../kit.ts'
 

@@ -2,7 +2,7 @@
 import t from 'tap'
 import { RingMQ } from '../../../src/index.ts'
 import { openBroker } from '../../broker/kit.ts'
-import { freePort } from '../../ports.ts'
+import { freePort } from '../../support/ports.ts'
 
 t.setTimeout(300_000)
 

@@ -8,7 +8,7 @@ import { ClusterAdmin } from '../../../src/client/admin/cluster-admin.ts'
 import { PlacementReader } from '../../../src/client/admin/placement-view.ts'
 import { Cluster } from '../../../src/client/cluster/cluster.ts'
 import { brokerImage, clusterImage, NetworkKit, partitionImage, topic } from '../../net/network-kit.ts'
-import { freePort } from '../../ports.ts'
+import { freePort } from '../../support/ports.ts'
 
 t.setTimeout(120_000)
 

@@ -1,7 +1,7 @@
 /** `admin.resetOffsets` moves consumer groups and share groups. */
 import t from 'tap'
 import type { ResetOffsetsOptions } from '../../../src/index.ts'
-import { until } from '../../until.ts'
+import { until } from '../../support/until.ts'
 import { committedBy, group, numbers, openNumbers, put, valuesOf } from '../consumer-kit.ts'
 
 const topic = 'numbers'

@@ -2,7 +2,7 @@
 import { retryNames } from '../../../src/client/retries/retry-names.ts'
 import type { Admin, RingMQ } from '../../../src/index.ts'
 import type { Job, JobQueue, Task, TaskDefinition } from '../../../src/jobs/index.ts'
-import { until } from '../../until.ts'
+import { until } from '../../support/until.ts'
 
 interface Scene<Subject> {
   /** A name that no other run uses. The SDK's cases find a topic of this name. */

@@ -2,7 +2,7 @@
 import { once } from 'node:events'
 import type { Test } from 'tap'
 import { PermanentError, type RetryContext, TryAgainError } from '../../../src/index.ts'
-import { until } from '../../until.ts'
+import { until } from '../../support/until.ts'
 
 type Context = Pick<RetryContext, 'signal' | 'postpone'>
 

@@ -10,7 +10,7 @@ import {
   TryAgainError
 } from '../../../src/index.ts'
 import { openBroker } from '../../broker/kit.ts'
-import { until } from '../../until.ts'
+import { until } from '../../support/until.ts'
 import { Stage } from '../share/kit.ts'
 import { handlerNames, Handlers, policy } from './handlers.ts'
 

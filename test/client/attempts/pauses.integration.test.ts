@@ -3,7 +3,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import t, { type Test } from 'tap'
 import type { ConsumedMessage, GroupConsumer, RetryingConsumerOptions } from '../../../src/index.ts'
 import { openBroker } from '../../broker/kit.ts'
-import { until } from '../../until.ts'
+import { until } from '../../support/until.ts'
 import { Stage } from '../share/kit.ts'
 
 t.setTimeout(300_000)

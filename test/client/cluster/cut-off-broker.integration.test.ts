@@ -4,7 +4,7 @@ import { RingMQ } from '../../../src/index.ts'
 import { ClusterClient } from '../../support/cluster-client.ts'
 import { Cluster } from '../../support/cluster.ts'
 import { ProxyNetwork } from '../../support/proxy-network.ts'
-import { until } from '../../until.ts'
+import { until } from '../../support/until.ts'
 
 t.setTimeout(600_000)
 

@@ -6,7 +6,7 @@ import { TopicRouter } from '../../../src/client/cluster/topic-router.ts'
 import { BrokerError } from '../../../src/client/errors/broker-error.ts'
 import { ErrorCode } from '../../../src/domain/error-code.ts'
 import { heartbeat } from '../../../src/protocol/apis/heartbeat.ts'
-import { until } from '../../until.ts'
+import { until } from '../../support/until.ts'
 import { serveApis, topicId } from '../kit.ts'
 
 t.setTimeout(120_000)

@@ -12,7 +12,7 @@ import type { ConsumedMessage, RingMQ } from '../../../src/index.ts'
 import { offsetCommit } from '../../../src/protocol/apis/offset-commit.ts'
 import type { RawClient } from '../../support/raw-client.ts'
 import { createTopic, deleteTopic } from '../../broker/requests.ts'
-import { until } from '../../until.ts'
+import { until } from '../../support/until.ts'
 import { committedBy, group, numbers, openNumbers, put, valuesOf } from '../consumer-kit.ts'
 import { offerVersion1, valuesIn } from '../transaction-kit.ts'
 

@@ -1,7 +1,7 @@
 /** What a program is told about plausible mistakes with consumers, and whether that advice works. */
 import t from 'tap'
 import { openBroker } from '../../broker/kit.ts'
-import { until } from '../../until.ts'
+import { until } from '../../support/until.ts'
 import { openScene } from './incremental-kit.ts'
 
 t.setTimeout(600_000)

@@ -4,7 +4,7 @@ import { firstCountIn, withFirstCounts } from '../../../src/client/consumer/firs
 import type { RingMQ } from '../../../src/index.ts'
 import type { RawClient } from '../../support/raw-client.ts'
 import { createTopic, deleteTopic, whenLed } from '../../broker/requests.ts'
-import { until } from '../../until.ts'
+import { until } from '../../support/until.ts'
 import { committedBy, connect, group, numbers, openNumbers, put, valuesOf } from '../consumer-kit.ts'
 import { recordsIn } from '../transaction-kit.ts'
 

@@ -3,7 +3,7 @@ import { Connection } from '../../../src/client/cluster/connection.ts'
 import { apiVersions, ownSoftware } from '../../../src/protocol/apis/api-versions.ts'
 import { consumerGroupHeartbeat } from '../../../src/protocol/apis/consumer-group-heartbeat.ts'
 import { joinGroup } from '../../../src/protocol/apis/join-group.ts'
-import { until } from '../../until.ts'
+import { until } from '../../support/until.ts'
 import { group, numbers, openNumbers, put } from '../consumer-kit.ts'
 
 for (const groupProtocol of ['classic', 'consumer'] as const) {

@@ -1,7 +1,7 @@
 /** Tests automatic and manual commits, and the callbacks for assignment changes. */
 import t from 'tap'
 import type { AssignedTopic, ConsumedMessage } from '../../../src/index.ts'
-import { until } from '../../until.ts'
+import { until } from '../../support/until.ts'
 import { committedBy, connect, group, numbers, openNumbers, put, valuesOf } from '../consumer-kit.ts'
 
 t.setTimeout(600_000)

@@ -1,7 +1,7 @@
 /** Tests pause, resume, seek and deserializers on a running consumer. */
 import t from 'tap'
 import { offsetCommit } from '../../../src/protocol/apis/offset-commit.ts'
-import { until } from '../../until.ts'
+import { until } from '../../support/until.ts'
 import { committedBy, connect, group, numbers, openNumbers, put, valuesOf } from '../consumer-kit.ts'
 
 t.setTimeout(600_000)

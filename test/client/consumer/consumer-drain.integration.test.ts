@@ -2,7 +2,7 @@
 import { once } from 'node:events'
 import t from 'tap'
 import type { ConsumedMessage, WorkContext } from '../../../src/index.ts'
-import { until } from '../../until.ts'
+import { until } from '../../support/until.ts'
 import { committedBy, group, numbers, openNumbers, put, valuesOf } from '../consumer-kit.ts'
 
 t.setTimeout(600_000)

@@ -1,7 +1,7 @@
 /** Consumers that work on several messages at once, before a broker that runs. */
 import t from 'tap'
 import { leaveGroup } from '../../../src/protocol/apis/leave-group.ts'
-import { until } from '../../until.ts'
+import { until } from '../../support/until.ts'
 import { committedBy, group, numbers, openNumbers, put } from '../consumer-kit.ts'
 
 t.setTimeout(600_000)

@@ -2,7 +2,7 @@
 import t from 'tap'
 import { RingMQ } from '../../../src/index.ts'
 import { Brokers } from '../../support/brokers.ts'
-import { until } from '../../until.ts'
+import { until } from '../../support/until.ts'
 import { group, numbers } from '../consumer-kit.ts'
 
 t.setTimeout(600_000)

@@ -1,6 +1,6 @@
 /** Loops over the messages of a consumer. */
 import t from 'tap'
-import { until } from '../../until.ts'
+import { until } from '../../support/until.ts'
 import { committedBy, connect, group, numbers, openNumbers, put } from '../consumer-kit.ts'
 
 t.setTimeout(600_000)

@@ -6,7 +6,7 @@ import { Codec, compress } from '../../../src/record/compression.ts'
 import { encodeRecords, frameBatch } from '../../../src/record/records.ts'
 import { append, createTopic, deleteTopic, whenLed } from '../../broker/requests.ts'
 import { failOnce, noMemory } from '../../record/failing-codec.ts'
-import { until } from '../../until.ts'
+import { until } from '../../support/until.ts'
 import { committedBy, group, numbers, openNumbers, put, valuesOf } from '../consumer-kit.ts'
 
 t.setTimeout(600_000)

@@ -3,7 +3,7 @@ import t, { type Test } from 'tap'
 import { type Broker, type ConsumedMessage, type GroupOptions, RingMQ } from '../../../src/index.ts'
 import { openBroker, openClient } from '../../broker/kit.ts'
 import { createTopic } from '../../broker/requests.ts'
-import { until } from '../../until.ts'
+import { until } from '../../support/until.ts'
 
 t.setTimeout(600_000)
 

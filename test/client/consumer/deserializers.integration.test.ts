@@ -9,7 +9,7 @@ import {
   withContext
 } from '../../../src/index.ts'
 import { openBroker } from '../../broker/kit.ts'
-import { until } from '../../until.ts'
+import { until } from '../../support/until.ts'
 import { connect, numbers } from '../consumer-kit.ts'
 
 t.setTimeout(300_000)

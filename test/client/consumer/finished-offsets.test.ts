@@ -1,6 +1,6 @@
 import t from 'tap'
 import { FinishedOffsets } from '../../../src/client/consumer/finished-offsets.ts'
-import fc from '../../properties.ts'
+import fc from '../../support/properties.ts'
 
 const at = (
   offset: number,

@@ -2,11 +2,11 @@
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import t, { type Test } from 'tap'
-import { checkOut } from '../../../bench/earlier-commit.ts'
+import { checkOut } from '../../support/earlier-commit.ts'
 import * as sdk from '../../../src/index.ts'
 import { openBroker } from '../../broker/kit.ts'
-import kafkajs from '../../kafkajs.ts'
-import { until } from '../../until.ts'
+import kafkajs from '../../support/kafkajs.ts'
+import { until } from '../../support/until.ts'
 import { connect } from '../consumer-kit.ts'
 
 t.setTimeout(600_000)

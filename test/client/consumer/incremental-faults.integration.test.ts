@@ -6,7 +6,7 @@ import { ErrorCode } from '../../../src/domain/error-code.ts'
 import { consumerGroupHeartbeat } from '../../../src/protocol/apis/consumer-group-heartbeat.ts'
 import { RingMQ } from '../../../src/index.ts'
 import { openBroker } from '../../broker/kit.ts'
-import { until } from '../../until.ts'
+import { until } from '../../support/until.ts'
 import { openScene } from './incremental-kit.ts'
 
 type Fault = (api: string, request: any, send: (request: any) => Promise<any>) => Promise<any>

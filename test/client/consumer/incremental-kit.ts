@@ -1,7 +1,7 @@
 /** A group with the consumer protocol on a topic of its own, so that many tests can wait side by side on one broker. */
 import type { Test } from 'tap'
 import { type AssignedTopic, type ConsumedMessage, type GroupOptions, RingMQ } from '../../../src/index.ts'
-import { until } from '../../until.ts'
+import { until } from '../../support/until.ts'
 
 let scenes = 0
 

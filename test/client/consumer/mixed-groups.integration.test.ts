@@ -1,8 +1,8 @@
 /** The SDK shares a group with kafkajs, whichever of them leads it. */
 import { once } from 'node:events'
 import t, { type Test } from 'tap'
-import kafkajs, { type PartitionAssigner } from '../../kafkajs.ts'
-import { until } from '../../until.ts'
+import kafkajs, { type PartitionAssigner } from '../../support/kafkajs.ts'
+import { until } from '../../support/until.ts'
 import { connect, group, openNumbers, put } from '../consumer-kit.ts'
 
 t.setTimeout(600_000)

@@ -1,13 +1,13 @@
 /** Classic consumers of this SDK, of version 0.4.0 and of kafkajs share their group with a member of KIP-848. */
 import { join } from 'node:path'
 import t from 'tap'
-import { checkOut } from '../../../bench/earlier-commit.ts'
+import { checkOut } from '../../support/earlier-commit.ts'
 import * as sdk from '../../../src/index.ts'
 import { consumerGroupDescribe } from '../../../src/protocol/apis/consumer-group-describe.ts'
 import { openBroker } from '../../broker/kit.ts'
-import kafkajs from '../../kafkajs.ts'
+import kafkajs from '../../support/kafkajs.ts'
 import { RawClient } from '../../support/raw-client.ts'
-import { until } from '../../until.ts'
+import { until } from '../../support/until.ts'
 import { numbers } from '../consumer-kit.ts'
 import { openScene } from './incremental-kit.ts'
 

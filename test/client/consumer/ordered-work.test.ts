@@ -10,7 +10,7 @@ import type { ConsumedMessage, NextOffset } from '../../../src/client/consumer/c
 import { OrderedWork } from '../../../src/client/consumer/ordered-work.ts'
 import { PartitionControl } from '../../../src/client/consumer/partition-control.ts'
 import { WaitingRetries } from '../../../src/client/consumer/waiting-retries.ts'
-import fc from '../../properties.ts'
+import fc from '../../support/properties.ts'
 
 const turns = async (count: number): Promise<void> => {
   for (let i = 0; i < count; i++) await new Promise(resolve => setImmediate(resolve))

@@ -4,7 +4,7 @@ import { keepRecent } from '../../../src/client/consumer/membership/topic-patter
 import { retryNames } from '../../../src/client/retries/retry-names.ts'
 import type { Consumer } from '../../../src/index.ts'
 import { openBroker } from '../../broker/kit.ts'
-import { until } from '../../until.ts'
+import { until } from '../../support/until.ts'
 import { connect } from '../consumer-kit.ts'
 
 t.setTimeout(600_000)

@@ -2,7 +2,7 @@
 import { setImmediate } from 'node:timers/promises'
 import t from 'tap'
 import { keyPartition } from '../../../src/base/encoding/murmur2.ts'
-import { until } from '../../until.ts'
+import { until } from '../../support/until.ts'
 import { committedBy, group, numbers, openNumbers, put } from '../consumer-kit.ts'
 
 t.test('a seek is committed although the running handler throws while the consumer stops', async t => {

@@ -2,7 +2,7 @@
 import t from 'tap'
 import type { TrackedMessage } from '../../../src/client/consumer/offset-progress.ts'
 import { StalledKeys } from '../../../src/client/consumer/stalled-keys.ts'
-import { until } from '../../until.ts'
+import { until } from '../../support/until.ts'
 import { group, numbers, openNumbers, put } from '../consumer-kit.ts'
 
 t.setTimeout(600_000)

@@ -5,7 +5,7 @@ import { openBroker, openClient } from '../../broker/kit.ts'
 import { createTopic, deleteTopic, fetchFrom, partitionsOf, recordsIn } from '../../broker/requests.ts'
 import type { RawClient } from '../../support/raw-client.ts'
 import { Brokers } from '../../support/brokers.ts'
-import { until } from '../../until.ts'
+import { until } from '../../support/until.ts'
 import { closedAddresses } from '../kit.ts'
 
 t.setTimeout(600_000)

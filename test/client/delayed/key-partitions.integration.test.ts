@@ -5,9 +5,9 @@ import { type OutgoingMessage, RingMQ } from '../../../src/index.ts'
 import { Brokers } from '../../support/brokers.ts'
 import { openBroker } from '../../broker/kit.ts'
 import { runHere } from '../../cli/in-process.ts'
-import kafkajs from '../../kafkajs.ts'
+import kafkajs from '../../support/kafkajs.ts'
 import { openSecuredBroker, securityFolder } from '../../security/kit.ts'
-import { until } from '../../until.ts'
+import { until } from '../../support/until.ts'
 import { connect, numbers } from '../consumer-kit.ts'
 
 t.setTimeout(300_000)

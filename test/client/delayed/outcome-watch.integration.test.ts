@@ -7,7 +7,7 @@ import { OutcomeWatch } from '../../../src/client/delayed/outcome-watch.ts'
 import { openClient } from '../../../src/client/open-client.ts'
 import { type DelayedOutcome, RingMQ } from '../../../src/index.ts'
 import { openBroker } from '../../broker/kit.ts'
-import { until } from '../../until.ts'
+import { until } from '../../support/until.ts'
 import { leaderResponse, serveApis, topicId, valuesOf } from '../kit.ts'
 
 t.jobs = 6

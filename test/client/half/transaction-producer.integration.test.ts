@@ -18,7 +18,7 @@ import { parseAddress } from '../../../src/base/address.ts'
 import { Cluster } from '../../../src/client/cluster/cluster.ts'
 import { retrying } from '../../../src/client/deadlines.ts'
 import { messagesIn, readBatches } from '../../../src/client/reader/topic-reader.ts'
-import { until } from '../../until.ts'
+import { until } from '../../support/until.ts'
 
 t.setTimeout(600_000)
 

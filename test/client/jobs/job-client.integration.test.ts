@@ -6,7 +6,7 @@ import { JobClient, type JobToFinish, type NewJob } from '../../../src/client/jo
 import type { Broker } from '../../../src/index.ts'
 import { Brokers } from '../../support/brokers.ts'
 import { openBroker } from '../../broker/kit.ts'
-import { until } from '../../until.ts'
+import { until } from '../../support/until.ts'
 import { serveApis, serveJobs } from '../kit.ts'
 
 // A busy machine is no failure.

@@ -10,7 +10,7 @@ import { JobClient } from '../../../src/client/jobs/job-client.ts'
 import { JobLeader } from '../../../src/client/jobs/job-leader.ts'
 import { JobRequests } from '../../../src/client/jobs/job-requests.ts'
 import { runHere } from '../../cli/in-process.ts'
-import { until } from '../../until.ts'
+import { until } from '../../support/until.ts'
 import { serveApis, serveJobs } from '../kit.ts'
 
 t.test('requests leave a silent leader when a replica names another one', async t => {

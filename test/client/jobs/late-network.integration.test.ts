@@ -5,7 +5,7 @@ import { RingMQ, type RingMQOptions } from '../../../src/index.ts'
 import { type JobQueue, Task } from '../../../src/jobs/index.ts'
 import { openBroker } from '../../broker/kit.ts'
 import { openSecuredBroker, securityFolder } from '../../security/kit.ts'
-import { until } from '../../until.ts'
+import { until } from '../../support/until.ts'
 import { serve } from '../kit.ts'
 import { openProxiedBroker } from '../outage-kit.ts'
 

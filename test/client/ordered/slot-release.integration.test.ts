@@ -13,7 +13,7 @@ import { Brokers } from '../../support/brokers.ts'
 import { openClient } from '../../broker/kit.ts'
 import { createTopic } from '../../broker/requests.ts'
 import { runHere } from '../../cli/in-process.ts'
-import { until } from '../../until.ts'
+import { until } from '../../support/until.ts'
 import { openProxiedBroker } from '../outage-kit.ts'
 import { recordsIn } from '../transaction-kit.ts'
 

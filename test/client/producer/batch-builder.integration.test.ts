@@ -1,5 +1,5 @@
 import { isDeepStrictEqual } from 'node:util'
-import fc from '../../properties.ts'
+import fc from '../../support/properties.ts'
 import t from 'tap'
 import { BatchBuilder } from '../../../src/client/producer/batch-builder.ts'
 import { HeaderBlock } from '../../../src/client/producer/header-block.ts'

@@ -5,7 +5,7 @@ import { ErrorCode } from '../../../src/domain/error-code.ts'
 import { seededRandom } from '../../../src/base/prng.ts'
 import { type ProducerOptions, RingMQ } from '../../../src/index.ts'
 import { baseSequenceOf, lastOffsetDeltaOf, producerEpochOf, producerIdOf } from '../../../src/record/record-batch.ts'
-import { testSeeds } from '../../seeds.ts'
+import { testSeeds } from '../../support/seeds.ts'
 import { leaderResponse, serveApis, valuesOf } from '../kit.ts'
 
 t.setTimeout(300_000)

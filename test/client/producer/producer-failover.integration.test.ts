@@ -2,7 +2,7 @@
 import t from 'tap'
 import { RingMQ } from '../../../src/index.ts'
 import { Brokers } from '../../support/brokers.ts'
-import { until } from '../../until.ts'
+import { until } from '../../support/until.ts'
 import { recordsIn } from '../transaction-kit.ts'
 
 t.setTimeout(300_000)

@@ -5,7 +5,7 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import t, { type Test } from 'tap'
 import { type Duration, RingMQ, type RingMQError, type TransactionListener } from '../../../src/index.ts'
-import { until } from '../../until.ts'
+import { until } from '../../support/until.ts'
 import { blockEventLoop, openProxiedBroker } from '../outage-kit.ts'
 import type { OutageProxy } from '../../support/outage-proxy.ts'
 

@@ -11,7 +11,7 @@ import {
 import { keyPartition } from '../../../src/base/encoding/murmur2.ts'
 import { openBroker, openClient } from '../../broker/kit.ts'
 import { createTopic } from '../../broker/requests.ts'
-import { until } from '../../until.ts'
+import { until } from '../../support/until.ts'
 import { codecsIn, recordsIn, valuesIn } from '../transaction-kit.ts'
 
 t.setTimeout(300_000)

@@ -13,7 +13,7 @@ import { Connection } from '../../../src/client/cluster/connection.ts'
 import { ConnectionError } from '../../../src/client/errors/connection-error.ts'
 import { openBroker, openClient } from '../../broker/kit.ts'
 import { createTopic } from '../../broker/requests.ts'
-import { until } from '../../until.ts'
+import { until } from '../../support/until.ts'
 import { leaderResponse, serveApis } from '../kit.ts'
 import { offerVersion1, valuesIn } from '../transaction-kit.ts'
 

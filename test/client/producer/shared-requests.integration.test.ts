@@ -12,8 +12,8 @@ import { ProducerSession } from '../../../src/client/producer/producer-session.t
 import { type ProducerOptions, RingMQ } from '../../../src/index.ts'
 import { baseSequenceOf, lastOffsetDeltaOf, producerEpochOf, producerIdOf } from '../../../src/record/record-batch.ts'
 import { openBroker } from '../../broker/kit.ts'
-import { testSeeds } from '../../seeds.ts'
-import { until } from '../../until.ts'
+import { testSeeds } from '../../support/seeds.ts'
+import { until } from '../../support/until.ts'
 import { leaderResponse, serveApis, topicId, valuesOf } from '../kit.ts'
 
 t.setTimeout(300_000)

@@ -5,7 +5,7 @@ import { deleteRecords } from '../../../src/protocol/apis/delete-records.ts'
 import type { ConsumedMessage, Reader } from '../../../src/index.ts'
 import { buildBatch } from '../../../src/record/records.ts'
 import { append, whenLed } from '../../broker/requests.ts'
-import { until } from '../../until.ts'
+import { until } from '../../support/until.ts'
 import { numbers, openNumbers, put, valuesOf } from '../consumer-kit.ts'
 
 t.setTimeout(600_000)

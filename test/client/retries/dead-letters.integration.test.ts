@@ -7,7 +7,7 @@ import { endTxn } from '../../../src/protocol/apis/end-txn.ts'
 import { listOffsets } from '../../../src/protocol/apis/list-offsets.ts'
 import { openBroker, openClient } from '../../broker/kit.ts'
 import { createTopic } from '../../broker/requests.ts'
-import { until } from '../../until.ts'
+import { until } from '../../support/until.ts'
 import { valuesIn } from '../transaction-kit.ts'
 import { billing, connect, deadLettersOf, order, run } from './kit.ts'
 

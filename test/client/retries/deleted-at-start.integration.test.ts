@@ -1,6 +1,6 @@
 import t from 'tap'
 import { Cluster } from '../../../src/client/cluster/cluster.ts'
-import { until } from '../../until.ts'
+import { until } from '../../support/until.ts'
 import { connect, group, openNumbers } from '../consumer-kit.ts'
 
 for (const kind of ['retryingConsumer', 'shareConsumer'] as const) {

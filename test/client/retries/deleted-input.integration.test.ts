@@ -1,6 +1,6 @@
 import t from 'tap'
 import type { RingMQError } from '../../../src/index.ts'
-import { until } from '../../until.ts'
+import { until } from '../../support/until.ts'
 import { group, openNumbers, put } from '../consumer-kit.ts'
 import { deadLettersOf } from './kit.ts'
 

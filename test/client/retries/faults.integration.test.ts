@@ -8,7 +8,7 @@ import { RingMQ } from '../../../src/index.ts'
 import { findCoordinator } from '../../../src/protocol/apis/find-coordinator.ts'
 import { offsetCommit } from '../../../src/protocol/apis/offset-commit.ts'
 import { openBroker, openClient } from '../../broker/kit.ts'
-import { until } from '../../until.ts'
+import { until } from '../../support/until.ts'
 import { valuesIn } from '../transaction-kit.ts'
 import { billing, connect, deadLettersOf, order, run } from './kit.ts'
 

@@ -10,7 +10,7 @@ import { cryptoRandom } from '../../../src/base/prng.ts'
 import { waitMsAfter } from '../../../src/client/attempts/retry-rules.ts'
 import { checkedPolicy } from '../../../src/client/retries/retry-policy.ts'
 import { noteHeader, SettledLetters, SettledNote } from '../../../src/client/retries/settled-letters.ts'
-import fc from '../../properties.ts'
+import fc from '../../support/properties.ts'
 
 t.test('a group gets topics of its own, whatever its name', t => {
   t.match(retryNames('orders', 'billing'), { retries: 'orders.billing.retry', deadLetters: 'orders.billing.dlq' })

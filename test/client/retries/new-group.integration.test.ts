@@ -1,7 +1,7 @@
 /** What a retrying consumer reads of a retry topic that a deleted group of the same name has left. */
 import t from 'tap'
 import { openBroker } from '../../broker/kit.ts'
-import { until } from '../../until.ts'
+import { until } from '../../support/until.ts'
 import { connect, deadLettersOf, run } from './kit.ts'
 
 t.setTimeout(600_000)

@@ -6,7 +6,7 @@ import { Cluster } from '../../../src/client/cluster/cluster.ts'
 import { keyPartition } from '../../../src/base/encoding/murmur2.ts'
 import { openBroker, openClient } from '../../broker/kit.ts'
 import { createTopic, deleteTopic } from '../../broker/requests.ts'
-import { until } from '../../until.ts'
+import { until } from '../../support/until.ts'
 import { offerVersion1, valuesIn } from '../transaction-kit.ts'
 import { billing, connect, deadLettersOf, order, run } from './kit.ts'
 

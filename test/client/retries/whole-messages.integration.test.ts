@@ -2,7 +2,7 @@
 import t from 'tap'
 import type { RetriedMessage } from '../../../src/index.ts'
 import { openBroker } from '../../broker/kit.ts'
-import { until } from '../../until.ts'
+import { until } from '../../support/until.ts'
 import { billing, connect, deadLettersOf, run } from './kit.ts'
 
 t.setTimeout(600_000)

@@ -7,7 +7,7 @@ import { RingMQ } from '../../../src/client/index.ts'
 import { initProducerId } from '../../../src/protocol/apis/init-producer-id.ts'
 import { makeVerifier } from '../../../src/sasl/scram-keys.ts'
 import { ScramServer } from '../../../src/sasl/scram-server.ts'
-import { until } from '../../until.ts'
+import { until } from '../../support/until.ts'
 import { leaderResponse, serve, serveApis } from '../kit.ts'
 
 const ok = { errorCode: 0, errorMessage: null, authBytes: new Uint8Array(), mechanisms: [] }

@@ -8,7 +8,7 @@ import { BrokerStorage, JobQueue, Task } from '../../../src/jobs/index.ts'
 import { temporaryFolder } from '../../broker/kit.ts'
 import { openSecuredBroker, securityFolder } from '../../security/kit.ts'
 import { TokenIssuer } from '../../security/token-issuer.ts'
-import { until } from '../../until.ts'
+import { until } from '../../support/until.ts'
 import { denial, Stage } from './stage.ts'
 import { adminCases, loginCases, roleCases, sessionMs, tokenCases } from './standard-cases.ts'
 

@@ -4,7 +4,7 @@ import type { Test } from 'tap'
 import { aclsOfRole, type Role, type RoleResources } from '../../../src/cli/acl/roles.ts'
 import { type Acl, type Admin, type ConnectionEvent, RingMQ, type RingMQOptions } from '../../../src/index.ts'
 import type { SecurityFolder } from '../../security/kit.ts'
-import { until } from '../../until.ts'
+import { until } from '../../support/until.ts'
 
 export const passwordOf = (user: string): string => `${user}'s pässword`
 

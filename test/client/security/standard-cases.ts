@@ -2,7 +2,7 @@
 import type { Test } from 'tap'
 import type { Acl, Admin, Credential } from '../../../src/index.ts'
 import { securityFolder } from '../../security/kit.ts'
-import { until } from '../../until.ts'
+import { until } from '../../support/until.ts'
 import { denial, passwordOf, type Stage, watchConnections } from './stage.ts'
 
 /** The session lifetime that the broker must be started with. */

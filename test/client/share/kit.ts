@@ -8,7 +8,7 @@ import {
   type ShareConsumerOptions,
   type ShareHandler
 } from '../../../src/index.ts'
-import { until } from '../../until.ts'
+import { until } from '../../support/until.ts'
 
 let stages = 0
 

@@ -3,7 +3,7 @@ import t, { type Test } from 'tap'
 import { letterFenceHeader } from '../../../src/domain/share-skip.ts'
 import { RingMQ, startBroker } from '../../../src/index.ts'
 import { OutageProxy } from '../../support/outage-proxy.ts'
-import { until } from '../../until.ts'
+import { until } from '../../support/until.ts'
 import { failing, Stage } from './kit.ts'
 
 t.setTimeout(120_000)

@@ -10,7 +10,7 @@ import { shareGroupHeartbeat } from '../../../src/protocol/apis/share-group-hear
 import { AcknowledgeType } from '../../../src/protocol/group-fields.ts'
 import { openBroker, openClient } from '../../broker/kit.ts'
 import { ringmq } from '../../cli/kit.ts'
-import { until } from '../../until.ts'
+import { until } from '../../support/until.ts'
 import { serveApis } from '../kit.ts'
 import { openProxiedBroker } from '../outage-kit.ts'
 import { failing, hourMs, Stage } from './kit.ts'

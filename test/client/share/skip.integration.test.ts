@@ -5,7 +5,7 @@ import { RingMQ } from '../../../src/index.ts'
 import { Brokers } from '../../support/brokers.ts'
 import { blockGroup } from '../../monitor/blocked-group.ts'
 import { openSecuredBroker, securityFolder } from '../../security/kit.ts'
-import { until } from '../../until.ts'
+import { until } from '../../support/until.ts'
 import { failing, hourMs, Stage } from './kit.ts'
 
 t.setTimeout(600_000)

@@ -2,7 +2,7 @@ import t from 'tap'
 import { systemClock } from '../../../src/base/clock.ts'
 import { ShareWork } from '../../../src/client/share/share-work.ts'
 import { openBroker } from '../../broker/kit.ts'
-import { until } from '../../until.ts'
+import { until } from '../../support/until.ts'
 import { Stage } from './kit.ts'
 
 t.test('a message whose lock ended while the machine was suspended does not start', async t => {

@@ -7,7 +7,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import t, { type Test } from 'tap'
 import { RetryAllowance } from '../../../src/client/share/retry-allowance.ts'
 import { Brokers } from '../../support/brokers.ts'
-import { until } from '../../until.ts'
+import { until } from '../../support/until.ts'
 import { Stage } from './kit.ts'
 
 t.setTimeout(600_000)

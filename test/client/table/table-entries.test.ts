@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import t from 'tap'
 import { TableEntries } from '../../../src/client/table/table-entries.ts'
-import fc from '../../properties.ts'
+import fc from '../../support/properties.ts'
 
 const messages = fc.array(
   fc.record({

@@ -16,7 +16,7 @@ import {
   type SendEvent
 } from '../../../src/index.ts'
 import { openBroker } from '../../broker/kit.ts'
-import { until } from '../../until.ts'
+import { until } from '../../support/until.ts'
 import { group, openNumbers, put, valuesOf } from '../consumer-kit.ts'
 import { closedAddresses } from '../kit.ts'
 import { run } from '../retries/kit.ts'

@@ -12,7 +12,7 @@ import {
   trace,
   type TracerProvider
 } from '@opentelemetry/api'
-import { until } from '../../until.ts'
+import { until } from '../../support/until.ts'
 
 export interface EndedSpan {
   readonly name: string

@@ -5,7 +5,7 @@ import { systemClock } from '../../../src/base/clock.ts'
 import { Cluster } from '../../../src/client/cluster/cluster.ts'
 import { TransactionAdmin } from '../../../src/client/admin/transaction-admin.ts'
 import type { Broker, Producer } from '../../../src/index.ts'
-import { until } from '../../until.ts'
+import { until } from '../../support/until.ts'
 import { connect, openNumbers } from '../consumer-kit.ts'
 import { valuesIn } from '../transaction-kit.ts'
 

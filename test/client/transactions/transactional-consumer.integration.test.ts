@@ -15,7 +15,7 @@ import { retrying } from '../../../src/client/deadlines.ts'
 import { openBroker, openClient } from '../../broker/kit.ts'
 import { Brokers } from '../../support/brokers.ts'
 import { createTopic } from '../../broker/requests.ts'
-import { until } from '../../until.ts'
+import { until } from '../../support/until.ts'
 import { blockEventLoop } from '../outage-kit.ts'
 import { offerVersion1, valuesIn } from '../transaction-kit.ts'
 

@@ -6,7 +6,7 @@ import { recordsOf, saltOf, ticketsOf } from '../../../src/log/journal/journal-f
 import { apis } from '../../../src/protocol/apis.ts'
 import type { RawClient } from '../../support/raw-client.ts'
 import { batchOf, createTopic, fetchFrom, partitionsOf, readAll } from '../../broker/requests.ts'
-import { until } from '../../until.ts'
+import { until } from '../../support/until.ts'
 
 export const mib = 2 ** 20
 const partitions = [...Array(20).keys()]

@@ -8,8 +8,8 @@
 import { globSync } from 'node:fs'
 import type { Test } from 'tap'
 import { sleep } from '../../support/cluster-client.ts'
-import { until } from '../../until.ts'
-import { setDate } from '../shifted-date.ts'
+import { until } from '../../support/until.ts'
+import { setDate } from './shifted-date.ts'
 import { type Clients, importPackage, type Installation } from './installation.ts'
 import { longSilence, type Threshold, withThresholds } from './thresholds.ts'
 

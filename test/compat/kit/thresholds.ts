@@ -18,7 +18,7 @@ export const withThresholds = (thresholds: readonly Threshold[]): Record<string,
   ({ [variable]: JSON.stringify(thresholds), NODE_OPTIONS: `--import ${import.meta.url}` })
 
 if (process.env[variable] !== undefined) {
-  await import('../../from-sources.ts')
+  await import('../../support/from-sources.ts')
   const thresholds = JSON.parse(process.env[variable]) as Threshold[]
   registerHooks({
     load (url, context, nextLoad) {

@@ -3,7 +3,7 @@ import { execFile } from 'node:child_process'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
 import ts from 'typescript'
-import { projectRoot } from '../../../bench/harness.ts'
+import { projectRoot } from '../../support/folders.ts'
 
 /** Maps the name that a program imports to its declaration file. */
 export type EntryPoints = Readonly<Record<string, string>>

@@ -4,7 +4,7 @@ import { RingMQ } from '../../../src/client/index.ts'
 import { countLimits } from '../../../src/console/api/survey/counts.ts'
 import { blockGroup } from '../../monitor/blocked-group.ts'
 import { Brokers } from '../../support/brokers.ts'
-import { until } from '../../until.ts'
+import { until } from '../../support/until.ts'
 import { apiOf, okOf } from './kit.ts'
 
 t.setTimeout(600_000)

@@ -6,7 +6,7 @@ import { RingMQ } from '../../../src/client/index.ts'
 import { JobClient } from '../../../src/client/jobs/job-client.ts'
 import { segmentOf } from '../../../src/console/api/schemas/endpoint.ts'
 import { openBroker, temporaryFolder } from '../../broker/kit.ts'
-import { until } from '../../until.ts'
+import { until } from '../../support/until.ts'
 import { open, send } from '../http-kit.ts'
 import { apiOf, okOf } from './kit.ts'
 

@@ -1,7 +1,7 @@
 /** The routes of /api/v1 on three brokers with security on: rights, moves, and a broker that is down. */
 import t from 'tap'
 import { openSecuredCluster, securityFolder } from '../../security/kit.ts'
-import { until } from '../../until.ts'
+import { until } from '../../support/until.ts'
 import { open } from '../http-kit.ts'
 import { apiOf, okOf } from './kit.ts'
 

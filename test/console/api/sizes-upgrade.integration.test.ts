@@ -1,10 +1,10 @@
 /** A broker of 2ec2ec71 knows no archive, and its partitions still have their sizes and counts. */
 import { join } from 'node:path'
 import t from 'tap'
-import { checkOut } from '../../../bench/earlier-commit.ts'
+import { checkOut } from '../../support/earlier-commit.ts'
 import * as sdk from '../../../src/index.ts'
 import { Brokers } from '../../support/brokers.ts'
-import { until } from '../../until.ts'
+import { until } from '../../support/until.ts'
 import { apiOf } from './kit.ts'
 
 t.setTimeout(600_000)

@@ -8,7 +8,7 @@ import { temporaryFolder } from '../../broker/kit.ts'
 import { runHere } from '../../cli/in-process.ts'
 import { Receiver } from '../../monitor/receiver.ts'
 import { Brokers } from '../../support/brokers.ts'
-import { until } from '../../until.ts'
+import { until } from '../../support/until.ts'
 import { apiOf, okOf } from './kit.ts'
 
 t.setTimeout(600_000)

@@ -6,7 +6,7 @@ import { placeEvenly, placeMissing, placeOn, type Plan } from '../../../src/doma
 import { Racks } from '../../../src/domain/placement/racks.ts'
 import { placementRisks } from '../../../src/domain/placement/risks.ts'
 import assert from 'node:assert/strict'
-import fc from '../../properties.ts'
+import fc from '../../support/properties.ts'
 
 t.setTimeout(600_000)
 

@@ -1,7 +1,7 @@
 /** Cancelling, debounce, pauses, searches, stack traces and trace context. */
 import { JobQueue } from '../../../src/jobs/job-queue.ts'
 import type { JobState, JobInfo } from '../../../src/jobs/storage/storage.ts'
-import { until } from '../../until.ts'
+import { until } from '../../support/until.ts'
 import { newJob } from '../kit.ts'
 import {
   bodiesOf,

@@ -1,7 +1,7 @@
 /** What the conformance tests of the optional features share. */
 import type { Test } from 'tap'
 import type { JobStorage, NewJob, Outcome, StoredJob } from '../../../src/jobs/storage/storage.ts'
-import { until } from '../../until.ts'
+import { until } from '../../support/until.ts'
 import type { Subject } from '../conformance.ts'
 import { claim } from '../kit.ts'
 

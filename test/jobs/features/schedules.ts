@@ -2,7 +2,7 @@
 import type { Timing } from '../../../src/base/timing/timing.ts'
 import { type JobScheduleTiming, timingOf } from '../../../src/client/schedule-timing.ts'
 import type { NewSchedule, JobScheduleInfo } from '../../../src/jobs/storage/storage-features.ts'
-import { until } from '../../until.ts'
+import { until } from '../../support/until.ts'
 import { newJob } from '../kit.ts'
 import {
   bodiesOf,

@@ -4,7 +4,7 @@
  */
 import { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promises'
 import type { JobQueue, RingMQError } from '../../../src/jobs/index.ts'
-import { until } from '../../until.ts'
+import { until } from '../../support/until.ts'
 import { check, type Violation } from './checker.ts'
 import { Client, type Process, type Program } from './client.ts'
 import { cancel, cancelByKey, deleteById, kick, pause, put, putBatch, putFlow, setLimits } from './controlling.ts'

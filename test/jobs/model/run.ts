@@ -52,7 +52,7 @@
  * cluster's fault tests cover these.
  */
 import { parseArgs } from 'node:util'
-import { checkOut } from '../../../bench/earlier-commit.ts'
+import { checkOut } from '../../support/earlier-commit.ts'
 import { sites } from './sites.ts'
 import { reportOf, runTrial, type StorageName } from './trial.ts'
 

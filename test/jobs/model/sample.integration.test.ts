@@ -1,6 +1,6 @@
 /** A sample of `npm run trial job-model`. */
 import t from 'tap'
-import { testSeeds } from '../../seeds.ts'
+import { testSeeds } from '../../support/seeds.ts'
 import { withoutMySQL } from '../mysql-server.ts'
 import { withoutRedis } from '../redis-server.ts'
 import { reportOf, runTrial, type StorageName } from './trial.ts'

@@ -1,7 +1,7 @@
 /** Runs many programs against one storage. They share its servers, and those that need it full run last. */
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
-import { projectRoot } from '../../../bench/harness.ts'
+import { projectRoot } from '../../support/folders.ts'
 import type { Violation } from './checker.ts'
 import { Dice } from './dice.ts'
 import { isFullSeed, runProgram } from './program.ts'

@@ -3,7 +3,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import t, { type Test } from 'tap'
 import { JobQueue, type JobStorage, MySQLStorage, RedisStorage } from '../../../src/jobs/index.ts'
 import { OutageProxy } from '../../support/outage-proxy.ts'
-import { until } from '../../until.ts'
+import { until } from '../../support/until.ts'
 import { Detour, MySQLServer, withoutMySQL } from '../mysql-server.ts'
 import { RedisServer, withoutRedis } from '../redis-server.ts'
 

@@ -4,7 +4,7 @@ import t, { type Test } from 'tap'
 import { BrokerStorage, JobQueue, type JobStorage, MySQLStorage, RedisStorage } from '../../../src/jobs/index.ts'
 import { openBroker } from '../../broker/kit.ts'
 import { serve } from '../../client/kit.ts'
-import { until } from '../../until.ts'
+import { until } from '../../support/until.ts'
 import { Detour, MySQLServer, withoutMySQL } from '../mysql-server.ts'
 import { RedisServer, withoutRedis } from '../redis-server.ts'
 

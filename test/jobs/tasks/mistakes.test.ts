@@ -1,7 +1,7 @@
 /** What a task does with faulty callbacks, invalid options, unusual endings and values that JSON changes. */
 import t, { type Test } from 'tap'
 import { JobQueue, MemoryStorage, Task, type TaskContext, type TaskDefinition } from '../../../src/jobs/index.ts'
-import { until } from '../../until.ts'
+import { until } from '../../support/until.ts'
 import { VirtualClock } from '../virtual-clock.ts'
 
 const keep = '1h'

@@ -4,7 +4,7 @@ import t, { type Test } from 'tap'
 import { JobQueue, Task } from '../../../src/jobs/index.ts'
 import { coreOf } from '../../../src/jobs/job-queue.ts'
 import { handlerNames, Handlers, policy } from '../../client/attempts/handlers.ts'
-import { until } from '../../until.ts'
+import { until } from '../../support/until.ts'
 import { storageKinds } from '../matrix-places.ts'
 
 const onError = (): void => {}

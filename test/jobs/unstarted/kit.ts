@@ -1,5 +1,5 @@
 import { type JobQueue, Task } from '../../../src/jobs/index.ts'
-import { until } from '../../until.ts'
+import { until } from '../../support/until.ts'
 
 export const concurrency = 8
 const rate = 100

@@ -3,7 +3,7 @@ import t, { type Test } from 'tap'
 import { systemClock } from '../../../src/base/clock.ts'
 import { JobQueue, type JobStorage, MemoryStorage, RingMQError, Task } from '../../../src/jobs/index.ts'
 import { blockEventLoop } from '../../client/outage-kit.ts'
-import { until } from '../../until.ts'
+import { until } from '../../support/until.ts'
 import { storageKinds } from '../matrix-places.ts'
 import { recoverFromKill } from './kit.ts'
 

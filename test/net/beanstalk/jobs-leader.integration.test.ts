@@ -5,7 +5,7 @@
 import t, { type Test } from 'tap'
 import type { JobRequest } from '../../../src/actors/partition/jobs/messages.ts'
 import type { TopicImage } from '../../../src/actors/controller/messages.ts'
-import { plainJobsListener } from '../../listeners.ts'
+import { plainJobsListener } from '../../support/listeners.ts'
 import { ErrorCode } from '../../../src/domain/error-code.ts'
 import type { NodeId, TopicId } from '../../../src/base/ids.ts'
 import { jobsTopic } from '../../../src/domain/internal-topics.ts'
@@ -29,7 +29,7 @@ import {
   type AnyMessage,
   type React
 } from '../network-kit.ts'
-import { until } from '../../until.ts'
+import { until } from '../../support/until.ts'
 
 const jobsImage = (leader: number = ownNode): TopicImage => ({
   name: jobsTopic.name,

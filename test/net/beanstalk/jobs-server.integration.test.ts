@@ -6,7 +6,7 @@ import net from 'node:net'
 import t, { type Test } from 'tap'
 import { ErrorCode } from '../../../src/domain/error-code.ts'
 import { seededRandom } from '../../../src/base/prng.ts'
-import { until } from '../../until.ts'
+import { until } from '../../support/until.ts'
 import { startServer, type TestServer } from './kit.ts'
 import { play } from './play.ts'
 

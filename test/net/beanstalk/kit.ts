@@ -1,5 +1,5 @@
 /** A server of beanstalkd's protocol in front of jobs in memory, and a real beanstalkd beside it. */
-import { plainJobsListener } from '../../listeners.ts'
+import { plainJobsListener } from '../../support/listeners.ts'
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import net from 'node:net'
@@ -15,8 +15,8 @@ import type { Flushable } from '../../../src/net/gateway/gateway.ts'
 import { Listener } from '../../../src/net/listener.ts'
 import { isValidRemoteMessage } from '../../../src/net/peers/partition-frames.ts'
 import type { Message, Reply } from '../../../src/runtime/actor.ts'
-import { freePort } from '../../ports.ts'
-import { until } from '../../until.ts'
+import { freePort } from '../../support/ports.ts'
+import { until } from '../../support/until.ts'
 import { MemoryLeader } from './memory-leader.ts'
 import type { Time } from './play.ts'
 

@@ -5,7 +5,7 @@ import type { ActorId, TopicId } from '../../../src/base/ids.ts'
 import { internalConfig, transactionsTopic } from '../../../src/domain/internal-topics.ts'
 import type { AskLeader, Place } from '../../../src/replica/link-messages.ts'
 import type { Message, Reply } from '../../../src/runtime/actor.ts'
-import { until } from '../../until.ts'
+import { until } from '../../support/until.ts'
 import {
   type AnyMessage,
   brokerImage,

@@ -7,8 +7,8 @@ import { FramePool } from '../../../src/net/frame-pool.ts'
 import { HttpServer, type HttpLimits, type HttpPages, type OpenConsole } from '../../../src/net/http/http-server.ts'
 import { WriteJoiner } from '../../../src/net/write-joiner.ts'
 import { Listener } from '../../../src/net/listener.ts'
-import { plainListener } from '../../listeners.ts'
-import { until } from '../../until.ts'
+import { plainListener } from '../../support/listeners.ts'
+import { until } from '../../support/until.ts'
 
 export const patient: HttpLimits = { requestMsMax: 60_000, loadMsMax: 60_000, unsentBytesMax: 1 << 20 }
 /** Less than a large request, so that it comes in several reads. */

@@ -12,7 +12,7 @@ import { produce } from '../../../src/protocol/apis/produce.ts'
 import { ActorState } from '../../../src/runtime/actors/placement.ts'
 import { append, fetchFrom, partitionsOf } from '../../broker/requests.ts'
 import { requestFrame } from '../../support/raw-client.ts'
-import { until } from '../../until.ts'
+import { until } from '../../support/until.ts'
 import { type AnyMessage, appended, fetched, networkId, NetworkKit, partitionId, topic } from '../network-kit.ts'
 
 t.setTimeout(600_000)

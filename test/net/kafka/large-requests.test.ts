@@ -4,7 +4,7 @@ import { ErrorCode } from '../../../src/domain/error-code.ts'
 import { metrics } from '../../../src/base/metrics/metrics.ts'
 import { apis } from '../../../src/protocol/apis.ts'
 import { weightLimits } from '../../../src/broker/reactor/thread-budgets.ts'
-import { until } from '../../until.ts'
+import { until } from '../../support/until.ts'
 import { type AnyMessage, groupsId, NetworkKit } from '../network-kit.ts'
 
 const mib = 2 ** 20

@@ -3,7 +3,7 @@ import { join } from 'node:path'
 import t from 'tap'
 import { RingMQ } from '../../../src/index.ts'
 import { temporaryFolder } from '../../broker/kit.ts'
-import { SlowDisk } from '../../cluster/disks.ts'
+import { SlowDisk } from '../../system/cluster/disks.ts'
 import { BrokerProcess } from '../../support/broker-process.ts'
 
 t.setTimeout(300_000)

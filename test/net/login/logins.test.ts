@@ -14,7 +14,7 @@ import { noAudit } from '../../../src/security/audit.ts'
 import { callerOf, hostOf } from '../../../src/security/caller.ts'
 import type { SecurityRecord } from '../../../src/security/records.ts'
 import { SecurityFiles } from '../../../src/security/security-files.ts'
-import { plainListener } from '../../listeners.ts'
+import { plainListener } from '../../support/listeners.ts'
 import { signingKey, TokenIssuer } from '../../security/token-issuer.ts'
 
 const sha256 = 'SCRAM-SHA-256'

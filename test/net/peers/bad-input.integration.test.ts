@@ -11,7 +11,7 @@ import type { RaftMessage } from '../../../src/raft/messages.ts'
 import { memoryOf } from '../../../src/runtime/rings/ring.ts'
 import { seededRandom } from '../../../src/base/prng.ts'
 import { oneOfEachKind } from '../../raft/messages.ts'
-import { until } from '../../until.ts'
+import { until } from '../../support/until.ts'
 import { Broker, groupIds, groups, openPair } from './peer-kit.ts'
 import { frameOf, hello, RawPeer } from './raw-peer.ts'
 

@@ -3,7 +3,7 @@ import { once } from 'node:events'
 import type net from 'node:net'
 import tls from 'node:tls'
 import t, { type Test } from 'tap'
-import { until } from '../../until.ts'
+import { until } from '../../support/until.ts'
 import { selfSigned } from '../tls/self-signed.ts'
 import { frame, type LinkMode, Recorder, secretOf, transportOf } from './transport-kit.ts'
 

@@ -11,7 +11,7 @@ import { nodeScheduler } from '../../../src/runtime/actors/scheduler.ts'
 import { VirtualScheduler } from '../../runtime/virtual-scheduler.ts'
 import { FakeBroker } from './fake-broker.ts'
 import { MemoryNetwork } from './memory-network.ts'
-import { until } from '../../until.ts'
+import { until } from '../../support/until.ts'
 import { type AnyMessage, Broker, type BrokerOptions } from './peer-kit.ts'
 import { frameOf, hello, RawPeer } from './raw-peer.ts'
 

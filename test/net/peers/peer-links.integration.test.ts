@@ -7,7 +7,7 @@ import { beatFrame, Purpose, unpairedAcceptor, welcomeFrame } from '../../../src
 import type { RaftMessage } from '../../../src/raft/messages.ts'
 import { oneOfEachKind } from '../../raft/messages.ts'
 import { FakeBroker, type FakeConnection } from './fake-broker.ts'
-import { until } from '../../until.ts'
+import { until } from '../../support/until.ts'
 import { Broker, controllerId, groupIds, groups, openPair } from './peer-kit.ts'
 
 // A busy machine is no failure.

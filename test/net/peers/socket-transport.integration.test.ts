@@ -5,8 +5,8 @@ import tls from 'node:tls'
 import t, { type Test } from 'tap'
 import type { SocketTransport } from '../../../src/net/peers/socket-transport.ts'
 import type { FrameConnection } from '../../../src/net/peers/transport.ts'
-import { freePort } from '../../ports.ts'
-import { until } from '../../until.ts'
+import { freePort } from '../../support/ports.ts'
+import { until } from '../../support/until.ts'
 import { frame, type LinkMode, Recorder, secretOf, transportOf } from './transport-kit.ts'
 
 // A busy machine is no failure.

@@ -19,7 +19,7 @@ import { readingMax } from '../../../src/net/tls/handshake-queue.ts'
 import { commonNameOf, subjectOf } from '../../../src/net/tls/subject.ts'
 import { noAudit } from '../../../src/security/audit.ts'
 import { SecurityFiles, type TlsFiles } from '../../../src/security/security-files.ts'
-import { until } from '../../until.ts'
+import { until } from '../../support/until.ts'
 import { tlsParts } from './parts.ts'
 import { selfSigned } from './self-signed.ts'
 

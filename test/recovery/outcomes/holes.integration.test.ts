@@ -10,7 +10,7 @@ import { decideOutcomes } from '../../../src/recovery/outcomes/decide-outcomes.t
 import { parseMessageId } from '../../../src/client/delayed/message-id.ts'
 import { TransactionState } from '../../../src/index.ts'
 import { intercepted } from '../../backup/copy/kit.ts'
-import { until } from '../../until.ts'
+import { until } from '../../support/until.ts'
 import { type Running, Site } from '../salvage/kit.ts'
 import { Teller } from './teller.ts'
 

@@ -8,7 +8,7 @@ import { findCoordinator } from '../../../src/protocol/apis/find-coordinator.ts'
 import { initProducerId } from '../../../src/protocol/apis/init-producer-id.ts'
 import { produce } from '../../../src/protocol/apis/produce.ts'
 import { txnOffsetCommit } from '../../../src/protocol/apis/txn-offset-commit.ts'
-import { until } from '../../until.ts'
+import { until } from '../../support/until.ts'
 import { RawClient } from '../../support/raw-client.ts'
 import { batchOf } from '../../broker/requests.ts'
 

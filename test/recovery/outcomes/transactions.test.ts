@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import t from 'tap'
 import { OutcomeSearch, outcomesMax } from '../../../src/recovery/outcomes/outcome-search.ts'
-import fc from '../../properties.ts'
+import fc from '../../support/properties.ts'
 import { type Damage, History } from './history.ts'
 
 /** Returns the committed values, and then each loss of a transaction as `PARTITION@OFFSET?`. */

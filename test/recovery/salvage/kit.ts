@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import type { Test } from 'tap'
 import { type Broker, type BrokerOptions, RingMQ } from '../../../src/index.ts'
 import { type Output, runHere } from '../../cli/in-process.ts'
-import { readTopic } from '../../compat/50de253/contents.ts'
+import { readTopic } from '../../compat/0.1.0-second/contents.ts'
 import { openBroker, temporaryFolder } from '../../broker/kit.ts'
 
 export interface Running extends AsyncDisposable {

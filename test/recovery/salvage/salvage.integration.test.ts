@@ -7,7 +7,7 @@ import { exitCode } from '../../../src/cli/failure.ts'
 import { RealDisk } from '../../../src/disk/real-disk.ts'
 import { Checkpoint, type LogPoint, readCheckpoint } from '../../../src/log/recovery/checkpoint.ts'
 import { runHere } from '../../cli/in-process.ts'
-import { until } from '../../until.ts'
+import { until } from '../../support/until.ts'
 import { Site } from './kit.ts'
 
 t.setTimeout(600_000)

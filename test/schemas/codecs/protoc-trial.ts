@@ -24,7 +24,7 @@ import type { SchemaSource } from '../../../src/schemas/codec.ts'
 import { builtInFile } from '../../../src/schemas/protobuf/built-in-files.ts'
 import { link } from '../../../src/schemas/protobuf/link.ts'
 import { protobufSchema } from '../../../src/schemas/protobuf/protobuf-schema.ts'
-import { firstSeed } from '../../seeds.ts'
+import { firstSeed } from '../../support/seeds.ts'
 import { Chance } from './chance.ts'
 
 const installed = join(import.meta.dirname, '../../../.peers/protoc')

@@ -17,7 +17,7 @@
  */
 import { resolve } from 'node:path'
 import { parseArgs } from 'node:util'
-import { testSeeds } from '../../seeds.ts'
+import { testSeeds } from '../../support/seeds.ts'
 import { compareWithAvsc } from './avro-trial.ts'
 import { damageMessages, damageSchemas, formats } from './damage-trial.ts'
 import { compareWithProtoc, protoFolders } from './protoc-trial.ts'

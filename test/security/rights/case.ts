@@ -2,8 +2,8 @@
 import { ErrorCode } from '../../../src/domain/error-code.ts'
 import type { RequestToWrite, ResponseToRead } from '../../../src/protocol/api.ts'
 import { type ApiName, type Apis, apis } from '../../../src/protocol/apis.ts'
-import { flatten } from '../../clients/answers/flatten.ts'
-import { unknownId } from '../../clients/answers/probe.ts'
+import { flatten } from '../../system/kafka-clients/answers/flatten.ts'
+import { unknownId } from '../../system/kafka-clients/answers/probe.ts'
 import { commonGrants, type Grant, only, type Right } from './grants.ts'
 import type { Producer, Scene, Target } from './scene.ts'
 

@@ -5,7 +5,7 @@
 import { Operation, PatternType, Permission, ResourceType } from '../../../src/domain/acl.ts'
 import { apis } from '../../../src/protocol/apis.ts'
 import { batchOf } from '../../broker/requests.ts'
-import { nowhere, timeoutMs, unknownId } from '../../clients/answers/probe.ts'
+import { nowhere, timeoutMs, unknownId } from '../../system/kafka-clients/answers/probe.ts'
 import { type Case, casesOf, type Facts } from './case.ts'
 import type { Scene, Target } from './scene.ts'
 

@@ -2,7 +2,7 @@
 import { Operation, ResourceType } from '../../../src/domain/acl.ts'
 import { timingOf } from '../../../src/client/schedule-timing.ts'
 import { batchOf } from '../../broker/requests.ts'
-import { timeoutMs } from '../../clients/answers/probe.ts'
+import { timeoutMs } from '../../system/kafka-clients/answers/probe.ts'
 import { type Case, casesOf, type Facts } from './case.ts'
 import { topicsWith } from './kafka-cases.ts'
 import type { Scene, Target } from './scene.ts'

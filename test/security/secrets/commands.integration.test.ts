@@ -4,7 +4,7 @@ import type { Command } from 'commander'
 import t from 'tap'
 import { buildProgram } from '../../../src/cli/program.ts'
 import { runHere } from '../../cli/in-process.ts'
-import { freePort } from '../../ports.ts'
+import { freePort } from '../../support/ports.ts'
 import { addressesWith, jaasWith, passwords, Search, valuesAt } from './planted.ts'
 
 t.setTimeout(600_000)

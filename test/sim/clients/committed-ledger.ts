@@ -3,8 +3,8 @@
  * readers is: there a transaction's batches count as refused if it was aborted, and as acknowledged if it was
  * committed.
  */
-import { check } from '../../cluster/checker.ts'
-import { type History, nameOf, type Poll, producerOf, type Send, valueOf } from '../../cluster/history.ts'
+import { check } from '../../system/cluster/checker.ts'
+import { type History, nameOf, type Poll, producerOf, type Send, valueOf } from '../../system/cluster/history.ts'
 import type { Invariant } from '../invariant.ts'
 import type { Transaction } from '../transaction-observations.ts'
 import type { World } from '../world.ts'

@@ -17,7 +17,7 @@ import {
 } from '../../../src/record/record-batch.ts'
 import { readRecords } from '../../../src/record/records.ts'
 import { isMarker, markerOf } from '../../../src/record/transaction-marker.ts'
-import { valueIn } from '../../cluster/history.ts'
+import { valueIn } from '../../system/cluster/history.ts'
 import type { SimClient } from './sim-client.ts'
 
 /** Told of each batch that a client was given. */

@@ -1,5 +1,5 @@
 /** What all clients of a run write down: the history that is checked at the end, and how many operations there were. */
-import { History, type Assign, type End, type Poll, type Send } from '../../cluster/history.ts'
+import { History, type Assign, type End, type Poll, type Send } from '../../system/cluster/history.ts'
 import type { Acknowledged } from '../invariant.ts'
 import type { World } from '../world.ts'
 

@@ -14,7 +14,7 @@ import { addOffsetsToTxn } from '../../../src/protocol/apis/add-offsets-to-txn.t
 import { addPartitionsToTxn } from '../../../src/protocol/apis/add-partitions-to-txn.ts'
 import { endTxn } from '../../../src/protocol/apis/end-txn.ts'
 import { initProducerId } from '../../../src/protocol/apis/init-producer-id.ts'
-import { valueOf } from '../../cluster/history.ts'
+import { valueOf } from '../../system/cluster/history.ts'
 import type { Invariant } from '../invariant.ts'
 import type { ProducerStopped, Transaction } from '../transaction-observations.ts'
 import type { ChainInput, Input } from './chain-input.ts'

@@ -1,5 +1,5 @@
 import t from 'tap'
-import fc from '../../../properties.ts'
+import fc from '../../../support/properties.ts'
 import type { GroupEntry, SavedMember, SavedOffset } from '../../../../src/actors/coordinator/groups/group-entry.ts'
 import { GroupTable } from '../../../../src/actors/coordinator/groups/group-table.ts'
 import type { TopicId } from '../../../../src/base/ids.ts'

@@ -3,7 +3,7 @@
  * generations only grow, a generation has one leader and one assignment, acknowledged commits stay, and nothing leaks.
  */
 import t from 'tap'
-import fc from '../../../properties.ts'
+import fc from '../../../support/properties.ts'
 import type { GroupReply, Joined, Synced } from '../../../../src/actors/coordinator/groups/messages.ts'
 import type { TopicId } from '../../../../src/base/ids.ts'
 import { bytes, GroupKit, text } from './group-kit.ts'

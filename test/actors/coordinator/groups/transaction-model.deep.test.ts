@@ -4,7 +4,7 @@
  * transaction must not, and a fetch that requires stable offsets must never return older ones.
  */
 import t from 'tap'
-import fc from '../../../properties.ts'
+import fc from '../../../support/properties.ts'
 import type { GroupReply } from '../../../../src/actors/coordinator/groups/messages.ts'
 import { ErrorCode } from '../../../../src/domain/error-code.ts'
 import type { TopicId } from '../../../../src/base/ids.ts'

@@ -3,7 +3,7 @@ import t from 'tap'
 import { seededRandom } from '../../../../src/base/prng.ts'
 import { ErrorCode } from '../../../../src/domain/error-code.ts'
 import type { Reply } from '../../../../src/runtime/actor.ts'
-import { testSeeds } from '../../../seeds.ts'
+import { testSeeds } from '../../../support/seeds.ts'
 import { parts, TransactionKit, written } from './transaction-kit.ts'
 
 const rejection = (...errorCodes: number[]): Omit<Reply, 'correlation'> =>

@@ -8,7 +8,7 @@ import { replayLimits } from '../../../../src/actors/partition/pending/log-repla
 import { type RandomSource, seededRandom } from '../../../../src/base/prng.ts'
 import { EntryWriter } from '../../../../src/pending/entries.ts'
 import { Rows, shrinkLimits } from '../../../../src/pending/rows.ts'
-import { testSeeds } from '../../../seeds.ts'
+import { testSeeds } from '../../../support/seeds.ts'
 import { override } from '../../../support/override.ts'
 import { type Jobs, setUp } from './kit.ts'
 import { childrenOf, countsOf, flowRequest, hourMs, statuses, take, type Tree } from './results-kit.ts'

@@ -3,7 +3,7 @@ import t from 'tap'
 import { Limiter } from '../../../../src/actors/partition/jobs/limits/limiter.ts'
 import { Tubes } from '../../../../src/actors/partition/jobs/queue/tubes.ts'
 import { Rows, RowState, shrinkLimits } from '../../../../src/pending/rows.ts'
-import fc from '../../../properties.ts'
+import fc from '../../../support/properties.ts'
 import { override } from '../../../support/override.ts'
 
 const noLimits = { concurrency: 0, keyConcurrency: 0, rate: 0, perMs: 0, burst: 0, attemptsMax: 0 }

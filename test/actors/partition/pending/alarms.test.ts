@@ -5,7 +5,7 @@ import { TimingWheelActor } from '../../../../src/actors/timing-wheel/timing-whe
 import type { ActorId } from '../../../../src/base/ids.ts'
 import { Rows, RowState } from '../../../../src/pending/rows.ts'
 import type { Outbox } from '../../../../src/runtime/actor.ts'
-import fc from '../../../properties.ts'
+import fc from '../../../support/properties.ts'
 
 const hourMs = 3_600_000
 const place = { segment: 0, position: 0, bytes: 10 }

@@ -13,7 +13,7 @@ import { buildBatch, encodeRecords, frameBatch, readRecords } from '../../../../
 import { openBroker, openClient, temporaryFolder } from '../../../broker/kit.ts'
 import { append, batchOf, createTopic, whenLed } from '../../../broker/requests.ts'
 import { splitBatches } from '../../../log/kit.ts'
-import { until } from '../../../until.ts'
+import { until } from '../../../support/until.ts'
 import { offsetsOf } from './kit.ts'
 
 t.setTimeout(600_000)

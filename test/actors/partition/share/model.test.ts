@@ -5,7 +5,7 @@ import { seededRandom } from '../../../../src/base/prng.ts'
 import { batchHeaderBytes, recordCountOf, validateStoredBatch } from '../../../../src/record/record-batch.ts'
 import { readRecords } from '../../../../src/record/records.ts'
 import { splitBatches } from '../../../log/kit.ts'
-import { testSeeds } from '../../../seeds.ts'
+import { testSeeds } from '../../../support/seeds.ts'
 import { batchesOf, Leader, lowerLimits, offsetsOf } from './kit.ts'
 
 interface Plain {

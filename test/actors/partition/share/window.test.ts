@@ -7,7 +7,7 @@ import { lowerBound, noRow, RowSet } from '../../../../src/actors/partition/shar
 import { decodeState, encodeState, windowOf } from '../../../../src/actors/partition/share/saved-state.ts'
 import { Window } from '../../../../src/actors/partition/share/window.ts'
 import { seededRandom } from '../../../../src/base/prng.ts'
-import { firstSeed, testSeeds } from '../../../seeds.ts'
+import { firstSeed, testSeeds } from '../../../support/seeds.ts'
 import { range } from './kit.ts'
 
 interface Plain {

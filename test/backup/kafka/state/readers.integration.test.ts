@@ -9,7 +9,7 @@ import { groupPartition } from '../../../../src/domain/group-partition.ts'
 import { RingMQ } from '../../../../src/index.ts'
 import { apis } from '../../../../src/protocol/apis.ts'
 import { openBroker, openClient } from '../../../broker/kit.ts'
-import { until } from '../../../until.ts'
+import { until } from '../../../support/until.ts'
 
 t.setTimeout(600_000)
 

@@ -9,7 +9,7 @@ import { dirname, join } from 'node:path'
 import { promisify } from 'node:util'
 import { initSecurity } from '../../../../src/cli/security/security-folder.ts'
 import { RingMQ, startBroker } from '../../../../src/index.ts'
-import { pythonEnvironment } from '../../../clients/python/environments.ts'
+import { pythonEnvironment } from '../../../system/kafka-clients/python/environments.ts'
 import { SecurityFolder } from '../../../security/kit.ts'
 import { apiOf, okOf } from '../kit.ts'
 

@@ -14,7 +14,7 @@ import { type RawClient, requestFrame } from '../../../support/raw-client.ts'
 import { append, fetchFrom } from '../../../broker/requests.ts'
 import { aclOf } from '../../../security/acls.ts'
 import { logIn } from '../../../security/raw-login.ts'
-import { until } from '../../../until.ts'
+import { until } from '../../../support/until.ts'
 import { topic, topicId } from '../../network-kit.ts'
 import { TwoThreads, type TwoThreadsOptions } from './two-threads.ts'
 

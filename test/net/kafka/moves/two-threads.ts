@@ -19,8 +19,8 @@ import { createSharedSlots } from '../../../../src/runtime/threads/shared-slots.
 import { noAudit } from '../../../../src/security/audit.ts'
 import type { SecurityRecord } from '../../../../src/security/records.ts'
 import { SecurityFiles } from '../../../../src/security/security-files.ts'
-import { plainListener } from '../../../listeners.ts'
-import { until } from '../../../until.ts'
+import { plainListener } from '../../../support/listeners.ts'
+import { until } from '../../../support/until.ts'
 import { appended, fetched, NetworkKit, type React } from '../../network-kit.ts'
 
 export interface TwoThreadsOptions {

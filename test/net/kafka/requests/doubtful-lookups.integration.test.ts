@@ -7,7 +7,7 @@ import { apiVersions } from '../../../../src/protocol/apis/api-versions.ts'
 import { findCoordinator } from '../../../../src/protocol/apis/find-coordinator.ts'
 import { metadata } from '../../../../src/protocol/apis/metadata.ts'
 import type { Outage } from '../../../../src/replica/link-messages.ts'
-import { until } from '../../../until.ts'
+import { until } from '../../../support/until.ts'
 import { brokerImage, clusterImage, NetworkKit } from '../../network-kit.ts'
 
 t.setTimeout(600_000)

@@ -1,7 +1,7 @@
 /** The requests that fetch sessions send to partitions, and when they end. */
 import t, { type Test } from 'tap'
 import { batchOf, fetchFrom, openFetchSession } from '../../../broker/requests.ts'
-import { until } from '../../../until.ts'
+import { until } from '../../../support/until.ts'
 import { type AnyMessage, fetched, NetworkKit, partitionId, topic } from '../../network-kit.ts'
 
 const forLong = { maxWaitMs: 300_000 }

@@ -5,7 +5,7 @@ import { ErrorCode } from '../../../../src/domain/error-code.ts'
 import type { TopicId } from '../../../../src/base/ids.ts'
 import { internalConfig, jobsTopic } from '../../../../src/domain/internal-topics.ts'
 import { jobReserve } from '../../../../src/protocol/apis/jobs.ts'
-import { until } from '../../../until.ts'
+import { until } from '../../../support/until.ts'
 import { type AnyMessage, NetworkKit, partitionId, partitionImage } from '../../network-kit.ts'
 
 const jobs = {

@@ -7,7 +7,7 @@ import { LeaderHints } from '../../../../src/net/kafka/requests/records/leader-h
 import { ThreadAddresses } from '../../../../src/net/kafka/thread-addresses.ts'
 import { MetadataCache } from '../../../../src/net/gateway/metadata-cache.ts'
 import { Placement, threadOf } from '../../../../src/runtime/actors/placement.ts'
-import { plainListener } from '../../../listeners.ts'
+import { plainListener } from '../../../support/listeners.ts'
 import { brokerImage, clusterImage, partitionImage } from '../../network-kit.ts'
 
 t.test('a partition that has left this broker, while the image still names it as the leader, gets no hint', async t => {

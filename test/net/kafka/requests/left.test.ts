@@ -4,7 +4,7 @@ import { createTopics } from '../../../../src/protocol/apis/create-topics.ts'
 import { joinGroup } from '../../../../src/protocol/apis/join-group.ts'
 import { listOffsets } from '../../../../src/protocol/apis/list-offsets.ts'
 import { syncGroup } from '../../../../src/protocol/apis/sync-group.ts'
-import { until } from '../../../until.ts'
+import { until } from '../../../support/until.ts'
 import { type AnyMessage, NetworkKit, topic } from '../../network-kit.ts'
 
 t.setTimeout(600_000)

@@ -6,7 +6,7 @@ import { ErrorCode } from '../../../../src/domain/error-code.ts'
 import { ThreadAddresses } from '../../../../src/net/kafka/thread-addresses.ts'
 import { shareAcknowledge } from '../../../../src/protocol/apis/share-acknowledge.ts'
 import { AcknowledgeType } from '../../../../src/protocol/group-fields.ts'
-import { until } from '../../../until.ts'
+import { until } from '../../../support/until.ts'
 import { brokerImage, clusterImage, partitionId, partitionImage, topicId } from '../../network-kit.ts'
 import { acknowledging, countsOf, member, rowsOf, ShareKit } from './share-kit.ts'
 

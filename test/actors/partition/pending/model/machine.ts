@@ -1,5 +1,5 @@
 /** The classes of pending messages, with small changes to their text. */
-import { type Change, makeVariant } from '../../../../variants.ts'
+import { type Change, makeVariant } from '../../../../support/variants.ts'
 import type { PendingClass } from './site.ts'
 
 /** Bounds that a short way can reach. */

@@ -1,6 +1,6 @@
 /** Every way that a few pending messages can go: see model.ts. `npm run trial pending-model` goes further. */
 import t from 'tap'
-import { sampleOf } from '../../../../mutant-sample.ts'
+import { sampleOf } from '../../../../support/mutant-sample.ts'
 import { mutants } from './mutants.ts'
 import { loadPending } from './machine.ts'
 import { explore, type Outcome } from './model.ts'

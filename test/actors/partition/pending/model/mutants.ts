@@ -2,7 +2,7 @@
  * Mutants that the model checker must detect. Each is a small change to the source text, with the scenario that exposes
  * it.
  */
-import type { Change } from '../../../../variants.ts'
+import type { Change } from '../../../../support/variants.ts'
 import type { Budget } from './model.ts'
 
 export interface Mutant {

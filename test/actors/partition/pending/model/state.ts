@@ -1,6 +1,6 @@
 /**
  * Serializes everything that a site's future behaviour depends on. It traverses the real classes' fields, so a new
- * field automatically becomes part of the state. `test/variants.ts` makes private fields visible.
+ * field automatically becomes part of the state. `test/support/variants.ts` makes private fields visible.
  */
 import type { EntryWriter } from '../../../../../src/pending/entries.ts'
 import type { Outcomes } from '../../../../../src/pending/outcomes.ts'

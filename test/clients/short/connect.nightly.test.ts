@@ -1,6 +1,0 @@
-/** Kafka Connect copies a file through kills. */
-import t from 'tap'
-import { runTrials } from '../../ecosystem/trials.ts'
-import { shortSize, TapResults } from './kit.ts'
-
-await runTrials(['connect'], shortSize, new TapResults(t))

@@ -1,6 +1,0 @@
-/** MirrorMaker copies from and to Apache Kafka through kills. */
-import t from 'tap'
-import { runTrials } from '../../ecosystem/trials.ts'
-import { shortSize, TapResults } from './kit.ts'
-
-await runTrials(['mirror'], shortSize, new TapResults(t))

@@ -1,6 +1,0 @@
-/** Kafka Streams counts words through a freeze and kills. */
-import t from 'tap'
-import { runTrials } from '../../ecosystem/trials.ts'
-import { shortSize, TapResults } from './kit.ts'
-
-await runTrials(['streams'], shortSize, new TapResults(t))

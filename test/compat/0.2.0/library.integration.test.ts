@@ -1,0 +1,52 @@
+/** What the job library of 0727fdaa stored (`write.ts`), opened by today's. */
+import t, { type Test } from 'tap'
+import { MySQLServer, withoutMySQL } from '../../jobs/mysql-server.ts'
+import { RedisServer, withoutRedis } from '../../jobs/redis-server.ts'
+import { checkJobs, dayMs, type JobIds, work } from '../0.1.0-second/jobs.ts'
+import { Archive } from '../kit/archive.ts'
+import { type LibraryHolds, type Load, loadingMySQL, loadingRedis, loadingSQLite, openAged } from '../kit/databases.ts'
+import { withoutRelease } from './release.ts'
+import { checkSharing } from './sharing.ts'
+import { shiftMySQL, shiftRedis } from './stored-times.ts'
+import { checkDueWorkflows, checkLimits, checkWorkflows, type WorkflowIds } from './workflows.ts'
+
+t.setTimeout(600_000)
+
+const archive = new Archive(import.meta.dirname)
+const { writtenAtMs, ids } = archive.readJson<LibraryHolds<{ jobs: JobIds, workflows: WorkflowIds }>>('library')
+const prefix = 'Größe'
+
+async function check (t: Test, name: string, load: Load): Promise<void> {
+  const { jobs, workflows } = ids[name]!
+  await t.test('a minute later', async t => {
+    const storage = await openAged(t, load, writtenAtMs, 60_000)
+    await checkJobs(t, storage, 'mail', jobs)
+    await checkWorkflows(t, storage, prefix, workflows)
+    if (name === 'sqlite') await checkLimits(t, storage, prefix)
+  })
+  await t.test('two days later', async t => {
+    const storage = await openAged(t, load, writtenAtMs, 2 * dayMs)
+    await storage.sweep(['mail'])
+    t.same(await work(storage, 'mail', 10), [jobs.urgent, jobs.reserved, jobs.delayed, jobs.ready, jobs.released])
+    await checkDueWorkflows(t, storage, prefix, workflows)
+  })
+}
+
+t.test('SQLite', async t => await check(t, 'sqlite', loadingSQLite(t, archive)))
+
+t.test('MySQL', { skip: withoutMySQL ?? false }, async t => {
+  const server = await MySQLServer.start(t)
+  await check(t, 'mysql', loadingMySQL(server, archive, shiftMySQL))
+  const leftovers = async (): Promise<number> => (await server.database.rows('SELECT 1 FROM shared_debounces')).length
+  await t.test('beside the release', { skip: withoutRelease }, t =>
+    checkSharing(t, 'MySQLStorage', server.url, leftovers))
+})
+
+t.test('Redis', { skip: withoutRedis ?? false }, async t => {
+  const server = await RedisServer.start(t)
+  await check(t, 'redis', loadingRedis(server, archive, shiftRedis))
+  const keys = ['debounced', 'successors', 'expiring', 'stacks', 'stackBytes'].map(name => `shared:{topic:a}:${name}`)
+  const leftovers = async (): Promise<number> => Number((await server.call('EXISTS', ...keys)).slice(1))
+  await t.test('beside the release', { skip: withoutRelease }, t =>
+    checkSharing(t, 'RedisStorage', server.url, leftovers))
+})

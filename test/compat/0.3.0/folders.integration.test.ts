@@ -1,0 +1,61 @@
+/** Folders and backups that be458845 wrote (`write.ts`), opened by today's brokers. */
+import t, { type Test } from 'tap'
+import { until } from '../../support/until.ts'
+import { accessAtOnce } from '../0.2.0/access.ts'
+import { readContents } from '../0.2.0/contents.ts'
+import { journalsAtOnce } from '../0.2.0/journals.ts'
+import { Archive } from '../kit/archive.ts'
+import { checkCopies, type Holds, lasting, prefixes, runChecks } from '../kit/copies.ts'
+import { type Clients, install } from '../kit/installation.ts'
+import { Stores } from '../kit/stores.ts'
+import { allAtOnce, allTwoDaysLater, atOnce, restored, twoDaysLater } from './checks.ts'
+import type { Handles } from './contents.ts'
+import { openRelease, withoutRelease } from './release.ts'
+
+t.setTimeout(600_000)
+
+const archive = new Archive(import.meta.dirname)
+const three = archive.readJson<Holds<Handles> & { readonly busyCount: number }>('three')
+const stores = await Stores.open(t, archive)
+
+const restore = async (t: Test, id: string): Promise<Clients> =>
+  await stores.restore(t, await stores.unpack(t, 'backups'), id, three.writtenAtMs)
+
+t.test('what one broker stored', async t => {
+  const brokers = await install(t, 1)
+  archive.unpack('one', brokers.folder)
+  await checkCopies<Handles>(t, brokers, {
+    holds: archive.readJson('one'),
+    readContents,
+    atOnce: allAtOnce,
+    twoDaysLater: allTwoDaysLater
+  })
+})
+
+t.test('two of three secured brokers are upgraded; one of them goes back', { skip: withoutRelease }, async t => {
+  const { root } = openRelease()
+  const brokers = await install(t, 3, stores.security)
+  archive.unpack('three', brokers.folder)
+  await checkCopies<Handles>(t, brokers, {
+    holds: three,
+    readContents,
+    first: async (t, clients) => await stores.extend(t, clients),
+    atOnce: { ...atOnce, ...accessAtOnce, ...journalsAtOnce(three.busyCount) },
+    twoDaysLater,
+    roots: [[root], [root, root]]
+  })
+})
+
+t.test('the first backup restores the early copy', async t => {
+  const clients = await restore(t, stores.ids.early)
+  t.same((await clients.sdk.admin().listTopics()).filter(({ name }) => name.startsWith('late')), [])
+  runChecks(t, restored, [{ ...clients, prefix: 'early', handles: three.handles.early }])
+})
+
+t.test('the second backup, which extends the first, restores both copies', async t => {
+  const clients = await restore(t, stores.ids.late)
+  const groupCount = Object.keys(three.contents.groups).length
+  await until(async () => (await clients.sdk.admin().listGroups()).length >= groupCount, 'all groups are listed')
+  t.strictSame(lasting(await readContents(clients, three.handles)), lasting(three.contents))
+  runChecks(t, restored, prefixes.map(prefix => ({ ...clients, prefix, handles: three.handles[prefix] })))
+})

@@ -1,0 +1,112 @@
+/** A real Prometheus scrapes three brokers, evaluates the rules of deploy/ and runs the dashboard's queries. */
+import { readFileSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import t from 'tap'
+import { parse, stringify } from 'yaml'
+import { Server } from '../../support/process-stats.ts'
+import { RingMQ } from '../../../src/client/index.ts'
+import { BrokerStorage, JobQueue } from '../../../src/jobs/index.ts'
+import { Brokers } from '../../support/brokers.ts'
+import { freePort } from '../../support/ports.ts'
+import { blockGroup } from '../../monitor/blocked-group.ts'
+import { until } from '../../support/until.ts'
+import { deployRoot, needs, run } from './tools.ts'
+
+t.setTimeout(600_000)
+
+const configPath = join(deployRoot, 'prometheus/prometheus.yaml')
+const read = (path: string): any => parse(readFileSync(join(deployRoot, path), 'utf8'))
+
+t.test('Prometheus', needs('prometheus', 'promtool'), async t => {
+  t.match((await run('promtool', 'check', 'config', configPath)).stdout, /SUCCESS: \d+ rules found/)
+
+  const brokers = await Brokers.three(t, {
+    defaultReplicationFactor: 3,
+    monitorIntervalMs: 500,
+    alertsKeyBlockedMs: 100
+  })
+  const targets = [...brokers.running.values()].map(({ address }) => address)
+  const folder = t.testdir()
+  writeFileSync(
+    join(folder, 'prometheus.yaml'),
+    stringify({
+      global: { scrape_interval: '1s', evaluation_interval: '1s' },
+      rule_files: [join(deployRoot, 'prometheus/rules.yaml')],
+      scrape_configs: [{ ...read('prometheus/prometheus.yaml').scrape_configs[0], static_configs: [{ targets }] }]
+    })
+  )
+  const address = `127.0.0.1:${await freePort()}`
+  const get = async (path: string): Promise<any> =>
+    (await (await fetch(`http://${address}/api/v1/${path}`)).json() as any).data
+  const query = async (query: string): Promise<any[]> => (await get(`query?${new URLSearchParams({ query })}`)).result
+  const prometheus = await Server.start({
+    name: 'prometheus',
+    command: 'prometheus',
+    args: [
+      `--config.file=${folder}/prometheus.yaml`,
+      `--storage.tsdb.path=${folder}`,
+      `--web.listen-address=${address}`
+    ],
+    logFile: join(folder, 'log')
+  }, async () => await get('rules') !== undefined)
+  t.teardown(async () => await prometheus.stop())
+
+  await using client = new RingMQ({ brokers: targets })
+  await using queue = await new JobQueue({ storage: new BrokerStorage({ brokers: targets }) }).start()
+  await client.admin().createTopic({ name: 'orders', partitions: 3 })
+  await client.admin().createTopic({ name: 'billing.dlq', config: { 'ringmq.retry.of': 'orders' } })
+  const producer = client.producer()
+  const consumer = client.consumer({ group: 'billing', topics: ['orders'] })
+  await queue.put('mail', 'fails')
+  await queue.bury((await queue.reserve('mail'))!)
+  await queue.put('mail', 'waits')
+  await queue.setLimits('mail', { keyConcurrency: 1 })
+  await client.orderedProducer().sendOrderedMessages('orders', [{ messageGroup: 'anna', value: 'in order' }])
+  const stopBlocked = await blockGroup(t, client, 'anna')
+  /** Rates need traffic between two scrapes. */
+  const work = async (): Promise<void> => {
+    await producer.send({ topic: 'orders', value: 'later', delay: 10 })
+    for (const { partition, offset } of await consumer.poll(500)) {
+      await consumer.commitOffset('orders', partition, offset + 1)
+    }
+    await new Promise(resolve => setTimeout(resolve, 500))
+  }
+  /** Returns the queries that still have no data after a generous number of scrapes. */
+  const withoutData = async (queries: string[]): Promise<string[]> => {
+    for (let round = 0; round < 100 && queries.length > 0; round++) {
+      await work()
+      const results = await Promise.all(queries.map(query))
+      queries = queries.filter((_, i) => !results[i]!.some(({ value }) => value[1] !== 'NaN'))
+    }
+    return queries
+  }
+
+  t.same(await withoutData(['count(up == 1) == 3']), [], 'it scrapes all brokers')
+  const plotted = read('grafana/dashboard.json').panels.flatMap(({ targets = [] }) => targets)
+    .map(({ expr }: any) => expr.replaceAll('$job', 'ringmq').replaceAll('$__rate_interval', '1m'))
+  t.ok(plotted.length > 30)
+  t.same(await withoutData(plotted), [], 'every query of the dashboard returns data')
+
+  const rules = async (): Promise<any[]> => (await get('rules')).groups[0].rules
+  const selectors = (await rules()).flatMap(({ query }) => query.match(/ringmq_\w+(\{[^}]*\})?/g))
+    // These series exist only while something depends on one rack.
+    .filter(selector => !selector.includes('_rack_exposed'))
+  t.same(await withoutData([...new Set<string>(selectors)]), [], 'the brokers have every series that a rule reads')
+  const active = async () => (await rules()).filter(({ state }) => state !== 'inactive').map(({ name }) => name)
+  await until(async () => (await active()).includes('RingMQJobsBuried'))
+  t.same((await rules()).filter(({ health }) => health !== 'ok'), [])
+
+  await until(async () => (await active()).includes('RingMQKeyBlocked'))
+  t.match((await rules()).find(({ name }) => name === 'RingMQKeyBlocked').alerts, [{
+    labels: { consumergroup: 'accounts', topic: 'transfers', partition: '0' },
+    annotations: { summary: /at offset 1$/ }
+  }])
+  await stopBlocked()
+
+  await brokers.stop(2)
+  await until(async () => {
+    const names = await active()
+    return names.includes('RingMQScrapeFails') && names.includes('RingMQBrokerDown')
+  })
+  t.pass('a stopped broker and a buried job raise their alerts')
+})

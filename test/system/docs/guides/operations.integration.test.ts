@@ -1,0 +1,132 @@
+/**
+ * Follows the guides on security and the console, and the pages for operators. The commands of
+ * docs/operations/deploy.md need root, Docker or Kubernetes, so test/system/deploy checks their files instead.
+ * The pages that begin with an accident are in runbooks.integration.test.ts.
+ */
+import { join } from 'node:path'
+import t from 'tap'
+import { lightJavaFlags } from '../../../support/programs/jvm.ts'
+import { kafkaClasspath, kafkaTool } from '../../../support/programs/kafka.ts'
+import { EtcdServer, withoutEtcd } from '../../../discovery/kit.ts'
+import { freePorts } from '../../../support/ports.ts'
+import { followGuide, needs, noJobsPort, ownBrokers } from './follow.ts'
+import { saveSettings } from './practice-cluster.ts'
+
+const kafkaConfigs = async (): Promise<Record<string, string>> => ({
+  'kafka-configs.sh': `java ${lightJavaFlags.join(' ')} -cp '${await kafkaClasspath()}' ${kafkaTool.configs}`
+})
+
+t.setTimeout(1_200_000)
+
+t.test('the security guides', needs('openssl', 'kcat'), async t => {
+  await followGuide(t, 'docs/security/quick-start.md', {
+    continuedBy: ['docs/security/clients.md', 'docs/security/rights.md', 'docs/guides/quotas.md'],
+    broker: false,
+    before: noJobsPort,
+    repeat: /^node /
+  })
+})
+
+t.test('the console', async t => await followGuide(t, 'docs/guides/console.md'))
+
+t.test('making backups', async t => await followGuide(t, 'docs/operations/backup.md'))
+
+t.test('one broker', needs('openssl', 'jq'), async t => {
+  // test/system/package packs and installs the package.
+  const replace = { 'npm ': ': npm ', 'docker ': ': docker ' }
+  await followGuide(t, 'docs/operations/install.md', { ...ownBrokers, replace })
+  await followGuide(t, 'docs/operations/alerts.md', ownBrokers)
+  await followGuide(t, 'docs/operations/thread-addresses.md', ownBrokers)
+})
+
+t.test('tiered storage', async t => {
+  const isReadable = '$ ringmq consume orders\nlamp'
+  await followGuide(t, 'docs/operations/tiered-storage.md', {
+    ...ownBrokers,
+    replace: { 'ringmq topic describe': 'sleep 3; ringmq topic describe' },
+    repeat: /topic describe|find /,
+    given: { 'An object is missing': '$ rm history/*/*/0/*.log' },
+    outcomes: {
+      // Only the metadata log still has its first segment.
+      'Try it on one broker': "$ sleep 1; find data/topics -name '*000000.log' | wc -l\n1",
+      'An object is missing': isReadable,
+      'Pause the uploads': isReadable,
+      'Turn it off': "$ sleep 1; find history -name '*.log' | wc -l\n0"
+    }
+  })
+})
+
+t.test('a restore', needs('jq'), async t => {
+  await followGuide(t, 'docs/operations/restore.md', { ...ownBrokers, before: `${noJobsPort}\n${saveSettings}` })
+})
+
+t.test('monitoring', needs('java', 'mvn'), async t => {
+  await followGuide(t, 'docs/operations/monitoring.md', {
+    isRepeatable: false,
+    replace: await kafkaConfigs(),
+    repeat: /^curl /
+  })
+})
+
+t.test('short benchmarks, with RingMQ in the place of Kafka', async t => {
+  const short = 'scaling --duration 1s --warm-up 0s --disk-space 256MiB'
+  const replace = {
+    'scaling\n': 'scaling --threads 1,2\n',
+    '--compare': '--threads 1 --compare',
+    scaling: short
+  }
+  await followGuide(t, 'docs/operations/cores.md', { isRepeatable: false, replace })
+})
+
+t.test('certificates and secrets', needs('openssl'), async t => {
+  await followGuide(t, 'docs/security/logins.md', { ...ownBrokers, before: noJobsPort })
+  await followGuide(t, 'docs/security/certificates.md', {
+    ...ownBrokers,
+    before: `${noJobsPort}; bash '${join(import.meta.dirname, 'company-certificates.sh')}'`
+  })
+  const migration = 'Turning security on in a running cluster'
+  await followGuide(t, 'docs/security/brokers.md', {
+    ...ownBrokers,
+    continuedBy: ['docs/security/rotation.md', 'docs/security/migrate.md'],
+    before: `${noJobsPort}; export RINGMQ_PROFILE=security/profile.yaml
+      ringmq security init security localhost:9092
+      ringmq broker --security on --security-dir security/broker &`,
+    given: {
+      [migration]: `
+        $ kill %1; mkdir open; cd open; unset RINGMQ_PROFILE
+        $ ringmq broker &
+        $ ringmq produce orders paid
+        …`
+    },
+    outcomes: { [migration]: '$ ringmq consume orders --profile security/profile.yaml\npaid' }
+  })
+})
+
+t.test('a cluster that changes', needs('jq', 'java', 'mvn'), async t => {
+  const port = await freePorts(2)
+  await followGuide(t, 'docs/operations/cluster.md', {
+    ...ownBrokers,
+    continuedBy: ['docs/operations/rebalance.md', 'docs/operations/cluster-changes.md'],
+    before: noJobsPort,
+    replace: { 'port 9095': `port ${port}`, ':7004': `:${port + 1}`, ...await kafkaConfigs() },
+    repeat: /cluster (status|remove)/
+  })
+})
+
+t.test('a secured cluster', needs('openssl'), async t => {
+  await followGuide(t, 'docs/security/cluster.md', {
+    ...ownBrokers,
+    before: noJobsPort,
+    repeat: / status|send.mjs paid/
+  })
+})
+
+t.test('racks', async t => {
+  const before = `${noJobsPort}\n${saveSettings}`
+  await followGuide(t, 'docs/operations/racks.md', { broker: false, before, repeat: /topic create/ })
+})
+
+t.test('etcd', { skip: withoutEtcd ?? false }, async t => {
+  const { endpoint } = await EtcdServer.start(t)
+  await followGuide(t, 'docs/operations/etcd.md', { ...ownBrokers, replace: { '127.0.0.1:2379': endpoint } })
+})

@@ -1,0 +1,24 @@
+/** The SDK of a checkout as a member of a group, in this process. */
+import { importPackage } from '../../../compat/kit/installation.ts'
+import { Member } from '../client.ts'
+import type { GroupClient } from './group.ts'
+
+export const sdkOf = (name: string, root: string): GroupClient => ({
+  name,
+
+  async join ({ broker, topic }, group, reading) {
+    const { RingMQ } = (await importPackage(root)).client
+    const client = new RingMQ({ brokers: broker.split(','), timeoutMs: 120_000 })
+    const member = new Member(async () => await client.close())
+    client.consumer({
+      group,
+      topics: [topic],
+      start: 'latest',
+      isolation: reading?.isolation === 'read_committed' ? 'read-committed' : 'read-uncommitted',
+      onAssigned: topics => member.assign(topics[0]?.partitions ?? []),
+      // It reports the outages that it waits through.
+      onError: () => {}
+    }).forEach(({ partition, offset }) => member.take(partition, offset)).catch((error: Error) => member.fail(error))
+    return member
+  }
+})

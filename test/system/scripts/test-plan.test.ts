@@ -1,0 +1,48 @@
+import t from 'tap'
+import { filesOfShard, planTests } from '../../../scripts/test/plan.ts'
+import { testFiles, tierOf } from '../../../scripts/test/tiers.ts'
+
+t.test('files of one folder and tier share a process, unless they change it; long ones start first', async t => {
+  const texts: Readonly<Record<string, string>> = {
+    'test/log/a.test.ts': 'a process ends',
+    'test/log/b.test.ts': "process.chdir('..')",
+    'test/log/c.test.ts': 'mock.timers.enable()',
+    'test/log/files/d.test.ts': '',
+    'test/log/e.integration.test.ts': '',
+    'test/log/f.deep.test.ts': '',
+    'test/raft/g.test.ts': ''
+  }
+  t.same(planTests(Object.keys(texts), new Map([['test/raft/g.test.ts', 30]]), file => texts[file]!), [
+    'test/log/f.deep.test.ts',
+    ['test/raft/g.test.ts'],
+    ['test/log/e.integration.test.ts'],
+    ['test/log/a.test.ts', 'test/log/files/d.test.ts'],
+    'test/log/b.test.ts',
+    'test/log/c.test.ts'
+  ])
+})
+
+t.test('a large folder takes several processes, and no file is left out', async t => {
+  const files = Array.from({ length: 100 }, (_, index) => `test/log/${index}.test.ts`)
+  const units = planTests(files, new Map(), () => '')
+  t.equal(units.length, 3)
+  t.same(units.flat(), files)
+})
+
+t.test('four shards together run every file once, in the processes that a whole run has', async t => {
+  const files = testFiles().filter(file => tierOf(file) !== 'nightly')
+  const shards = [1, 2, 3, 4].map(number => filesOfShard(files, `${number}/4`))
+  t.same(shards.flat().sort(), files)
+  const processesOf = (files: readonly string[]): string[] => planTests(files, new Map()).map(String)
+  t.same(shards.flatMap(processesOf).sort(), processesOf(files).sort())
+  t.same(filesOfShard(files, '1/1'), files)
+})
+
+t.test('shards get equal work, and a shard that does not exist is refused', async t => {
+  const files = [
+    'test/a.deep.test.ts',
+    ...Array.from({ length: 10 }, (_, index) => `test/${index}/b.integration.test.ts`)
+  ]
+  t.same(['1/2', '2/2'].map(shard => filesOfShard(files, shard, () => '')), [files.slice(0, 1), files.slice(1)])
+  for (const shard of ['0/4', '5/4', '1/0', '2', '']) t.throws(() => filesOfShard(files, shard), /--shard takes I\/N/)
+})

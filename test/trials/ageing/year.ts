@@ -1,0 +1,103 @@
+/** Takes brokers through a year, and measures what they hold at the end of each week. */
+import { getHeapSpaceStatistics, setFlagsFromString } from 'node:v8'
+import { runInNewContext } from 'node:vm'
+import type { BrokerConfig } from '../../../src/config/config.ts'
+import type { Trace } from '../../sim/trace.ts'
+import { Machines, type StartCost } from './machines.ts'
+import { weekMs, Workload } from './workload.ts'
+
+export const weekCount = 52
+/** Batches for each feature in a round; a week has two rounds. */
+const batchesOf = { idle: 0, usual: 3, burst: 40 } as const
+
+/** The highest figures among the brokers. */
+export interface Week {
+  readonly number: number
+  readonly load: keyof typeof batchesOf
+  readonly aliveBytes: number
+  readonly files: number
+  /** With deleted files that are still open. */
+  readonly diskBytes: number
+  readonly descriptors: number
+  /** Heap and buffers of the whole process, without compiled code and the simulated disks. */
+  readonly memoryBytes: number
+  readonly start: StartCost
+  /** Messages that were stored and have not reached the consumer. */
+  readonly missing: number
+}
+
+export interface YearOptions {
+  readonly brokers: number
+  readonly config?: Partial<BrokerConfig>
+  readonly trace?: Trace | undefined
+  readonly onWeek?: (week: Week, machines: Machines) => void
+}
+
+export interface Year {
+  readonly weeks: readonly Week[]
+  /** The messages and jobs that waited all year, and those of them that consumers and workers got at its end. */
+  readonly waiting: { readonly stored: readonly string[], readonly found: readonly string[] }
+  /** The batches that coordinators appended while the members of idle groups polled. */
+  readonly idleWrites: number
+}
+
+/** Each quarter has a burst, a single idle week, and ends with three idle weeks. */
+function loadOf (week: number): Week['load'] {
+  const inQuarter = (week - 1) % 13
+  return inQuarter === 3 ? 'burst' : inQuarter === 6 || inQuarter >= 10 ? 'idle' : 'usual'
+}
+
+/** Call it from the event loop: see `fromLoop`. */
+export function liveYear ({ brokers, config = {}, trace, onWeek }: YearOptions): Year {
+  const machines = new Machines(brokers, config, trace)
+  const workload = new Workload(machines)
+  const collect = workload.leaveWaiting((weekCount + 0.25) * weekMs)
+  const weeks: Week[] = []
+  for (let number = 1; number <= weekCount; number++) {
+    const load = loadOf(number)
+    let missing = 0
+    for (let half = 0; half < 2; half++) {
+      if (load !== 'idle') workload.round(batchesOf[load])
+      machines.skip(weekMs / 2)
+      missing = workload.catchUp()
+    }
+    const held = measure(machines)
+    // The halves of the year are compared, so they have their kills in the same weeks, one of them after a burst.
+    const start = machines.restart(number % (weekCount / 2) % 5 === 4 ? 'SIGKILL' : 'SIGTERM')
+    weeks.push({ number, load, aliveBytes: workload.aliveBytes, ...held, start, missing })
+    onWeek?.(weeks.at(-1)!, machines)
+  }
+  machines.skip(weekMs / 2)
+  return { weeks, waiting: collect(), idleWrites: workload.pollIdly() }
+}
+
+setFlagsFromString('--expose-gc')
+const collectGarbage = runInNewContext('gc') as () => void
+const sum = (numbers: Iterable<number>): number => Iterator.from(numbers).reduce((total, number) => total + number, 0)
+
+function measure ({ brokers }: Machines): Pick<Week, 'files' | 'diskBytes' | 'descriptors' | 'memoryBytes'> {
+  const disks = brokers.map(({ disk: { sizes, descriptors } }) => ({ sizes, open: [...descriptors] }))
+  const highest = (of: (disk: typeof disks[number]) => number): number => Math.max(...disks.map(of))
+  // A simulated disk would keep removed files in memory, because a power loss could bring them back.
+  for (const { disk } of brokers) disk.commitNames()
+  // The second collection finishes freeing the buffers that the first one found.
+  collectGarbage()
+  collectGarbage()
+  const { heapUsed, arrayBuffers } = process.memoryUsage()
+  // The compiler's output grows by 10 MiB in the first months, at a pace that depends on how busy the machine is.
+  const codeBytes = sum(
+    getHeapSpaceStatistics().filter(space => /code|trusted/.test(space.space_name)).map(space => space.space_used_size)
+  )
+  // A simulated disk has each file twice, as cached and as synced, in pages of 4 KiB.
+  const diskMemoryBytes = sum(
+    disks.flatMap(({ sizes }) => [...sizes.values()]).map(bytes => 2 * 4096 * Math.ceil(bytes / 4096))
+  )
+  return {
+    files: highest(({ sizes }) => sizes.size),
+    diskBytes: highest(({ sizes, open }) =>
+      sum(sizes.values()) + sum(open.map(({ path, bytes }) => sizes.has(path) ? 0 : bytes))
+    ),
+    descriptors: highest(({ open }) => open.length),
+    memoryBytes: heapUsed + arrayBuffers - codeBytes - diskMemoryBytes
+  }
+}

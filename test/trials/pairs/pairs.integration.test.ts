@@ -1,0 +1,7 @@
+import t from 'tap'
+import { firstSeed } from '../../support/seeds.ts'
+import { failuresOf } from './kit.ts'
+
+t.test('programs that combine features do what the manual says', async t => {
+  t.strictSame(await failuresOf('--from', String(firstSeed), '--count', '40'), [])
+})
