@@ -4,7 +4,7 @@
  */
 import { existsSync, mkdirSync, writeFileSync } from 'node:fs'
 import { connect } from 'node:net'
-import { join } from 'node:path'
+import { join, resolve } from 'node:path'
 import { groupsTopic } from '../../../src/domain/internal-topics.ts'
 import { freePort } from '../ports.ts'
 import { type Finished, runProgram, Server } from '../process-stats.ts'
@@ -131,11 +131,11 @@ const startScriptFlags = [
 ]
 
 /**
- * Starts one node on the loopback; the first start in `dataDir` formats it.
+ * Starts one node on the loopback; the first start in `folder` formats it.
  * Kafka leaves syncing to the kernel unless a topic has `flush.messages=1`.
  */
 export async function startKafka (
-  dataDir: string,
+  folder: string,
   {
     answers = accepts,
     heapMegabytes = 1024,
@@ -148,6 +148,7 @@ export async function startKafka (
     zooKeeperPort
   }: KafkaOptions = {}
 ): Promise<KafkaNode> {
+  const dataDir = resolve(folder)
   const classpath = [isOlder ? await olderKafkaClasspath() : await kafkaClasspath(), ...plugins].join(':')
   const { id, port, controllerPort } = member ?? { id: 1, port: await freePort(), controllerPort: await freePort() }
   const isKraft = zooKeeperPort === undefined
@@ -199,7 +200,7 @@ export async function startKafka (
       'cmluZ21xLWJlbmNoLXBlZQ',
       '-c',
       properties
-    ], { withinMs: startsWithinMs })
+    ], { withinMs: startsWithinMs, cwd: dataDir })
   }
   const server = await Server.start(
     {
@@ -214,6 +215,8 @@ export async function startKafka (
         kafkaTool.broker,
         properties
       ],
+      // The test plugin for tiered storage writes a log below the working folder.
+      cwd: dataDir,
       logFile: join(dataDir, 'server.log')
     },
     async () => await answers(port),
