@@ -7,8 +7,12 @@ const hooks = require('node:async_hooks')
 const { createHook } = hooks
 hooks.createHook = callbacks => createHook(new Error().stack.includes('async-hook-domain') ? {} : callbacks)
 
+// Worker threads and forked processes inherit this preload, but run no tests.
+const runsTests = require('node:worker_threads').isMainThread && process.channel === undefined
+if (runsTests) require('./strict-matchers.mjs')
+
 // An uncaught error goes only to stderr, which all files share. A comment passes it to the runner for its summary.
-if (process.env.TEST_RUNNER_PID === String(process.ppid) && require('node:worker_threads').isMainThread) {
+if (runsTests && process.env.TEST_RUNNER_PID === String(process.ppid)) {
   let uncaught
   process.on('uncaughtExceptionMonitor', error => {
     uncaught = require('node:util').inspect(error).slice(0, 4000)
