@@ -18,7 +18,7 @@ export const protocolRange = { min: 1, max: 2 } as const
 export const levelFeature = 'ringmq.version'
 
 /** The feature levels that this program supports, both inclusive. */
-export const featureRange = { min: 1, max: 16 } as const
+export const featureRange = { min: 1, max: 17 } as const
 
 /**
  * From this feature level on, topics can have `ringmq.dedup`. Earlier versions cannot read what the replicas of such
@@ -193,6 +193,9 @@ export const anonymousQuotasLevel = 16
 /** From this level on, topics can be tiered: their logs and snapshots list the segments that are in the archive. */
 export const tieredLevel = 16
 
+/** From this level on, brokers register their defaults of retention, of which the longest applies to tiered topics. */
+export const agreedRetentionLevel = 17
+
 /** The feature level of a cluster whose metadata log records none. */
 export const firstFeatureLevel = 1
 
@@ -234,5 +237,6 @@ export const featureLevels: Readonly<Record<number, string>> = {
     'leadership transfers that take no offset; ' +
     'defaults of topics that change at run time; ' +
     'quotas without security; ' +
-    'restores that follow racks; one replica by default in new clusters of two brokers'
+    'restores that follow racks; one replica by default in new clusters of two brokers',
+  17: 'the longest default retention of any broker applies to tiered topics'
 }
