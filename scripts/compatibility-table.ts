@@ -1,5 +1,5 @@
 /**
- * Writes the tables of docs/reference/compatibility.md, between their marks, from what `npm run trial clients-record`
+ * Writes the tables of docs/reference/compatibility.md, between their marks, from what `npm run record clients`
  * has seen.
  */
 import { readFileSync, writeFileSync } from 'node:fs'

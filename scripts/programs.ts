@@ -1,4 +1,4 @@
-/** The programs that `npm run trial NAME`, `npm run bench NAME` and `npm run docs NAME` start through run.ts. */
+/** The programs that run.ts starts for `npm run trial NAME`, and likewise for `bench`, `docs` and `record`. */
 
 export interface Program {
   readonly about: string
@@ -33,11 +33,6 @@ const trial: Choices = {
     about: "tests clients, Kafka's tools, Streams and Connect with TLS, logins and ACLs",
     command: 'test/system/kafka-clients/secured/run.ts'
   },
-  'clients-record': {
-    about: 'records the requests of each client for `npm run docs compatibility`',
-    command: 'test/system/kafka-clients/compatibility/record.ts',
-    release: []
-  },
   codecs: {
     about: 'compares the Avro and Protobuf codecs with avsc and protoc, and feeds them damaged messages',
     command: '--max-old-space-size=96 --max-semi-space-size=8 test/schemas/codecs/run.ts'
@@ -65,11 +60,6 @@ const trial: Choices = {
   ecosystem: {
     about: 'runs stream processors and connectors through kills and changes of leader',
     command: 'test/system/stream-processors/run.ts'
-  },
-  streams: {
-    about: 'does the same with Kafka Streams alone',
-    command: 'test/system/stream-processors/run.ts --trial streams',
-    release: []
   },
   registry: {
     about: "runs the guide's consumer while its schema registry is unreachable for a minute",
@@ -160,19 +150,9 @@ const trial: Choices = {
     about: 'tiers a topic to S3 through a replaced broker, 200 kills, and a store that is down or lies',
     command: 'test/trials/archive/run.ts'
   },
-  'import-speed': {
-    about: 'measures an import from Apache Kafka and its restore, beside a backup of the restored broker',
-    command: 'test/backup/import/speed.ts',
-    release: []
-  },
   'tiered-clients': {
     about: 'compares what five kinds of consumer read from 2 GB of archive with a topic without tiering',
     command: 'test/system/kafka-clients/tiered/run.ts'
-  },
-  'tiered-kafka': {
-    about: "records what Kafka's tools print for a tiered topic of Apache Kafka, which a test then expects of RingMQ",
-    command: 'test/system/kafka-clients/tiered/record-kafka.ts',
-    release: []
   },
   'tiered-import': {
     about: 'imports Apache Kafka into a broker with half the disk space, backs that up, and compares both restores',
@@ -194,7 +174,7 @@ const trial: Choices = {
     about: 'kills a broker under transactions, and compares each salvage with a restart',
     command: 'test/recovery/outcomes/run.ts'
   },
-  deployments: {
+  redeploys: {
     about: 'redeploys the example services while they handle orders',
     command: 'test/trials/redeploys/run.ts'
   },
@@ -258,7 +238,6 @@ const trial: Choices = {
     command: 'test/trials/random-mutants/run.ts',
     release: []
   },
-  ageing: { about: 'simulates a year of work', command: `${largeYoungHeap} test/trials/ageing/run.ts` },
   cron: {
     about: 'compares a year of schedules in 20 time zones with an independent calculation',
     command: 'test/trials/cron/run-year.ts'
@@ -319,13 +298,17 @@ const bench: Choices = {
   'archive-growth': { about: 'what the rows of a tiered partition cost', command: 'bench/archive/growth.ts' },
   startup: { about: "a broker's time to start, and its idle memory", command: 'bench/startup.ts' },
   backup: { about: 'a backup beside cp, and its restore', command: 'bench/backup.ts' },
+  'import-speed': {
+    about: 'an import from Apache Kafka and its restore, beside a backup of the restored broker',
+    command: 'test/backup/import/speed.ts'
+  },
   'slow-disk': { about: 'what other partitions notice of one slow disk', command: 'bench/slow-disk.ts' },
   console: { about: "the console's speed, and what it costs a broker", command: 'bench/console.ts' }
 }
 
 const docs: Choices = {
   all: {
-    about: 'regenerates everything but the site, pictures and transcripts',
+    about: 'regenerates everything but the site and the pictures',
     steps: ['reference', 'tables', 'configuration', 'protocol', 'http-api', 'compatibility', 'monitoring']
   },
   check: { about: 'fails if anything that `all` writes is out of date', command: 'scripts/docs-check.ts' },
@@ -352,7 +335,11 @@ const docs: Choices = {
   pictures: {
     about: "retakes the console's screenshots in two minutes; use a quiet machine",
     command: 'test/system/browser/pictures.ts'
-  },
+  }
+}
+
+/** These rewrite what tests expect. */
+const record: Choices = {
   transcripts: {
     about: "records Raft's behaviour in the transcripts that its tests expect; review the diff",
     command: 'test/raft/transcripts.test.ts --rewrite'
@@ -360,7 +347,15 @@ const docs: Choices = {
   'log-transcripts': {
     about: "records the log's use of its disk in the transcripts that its tests expect; review the diff",
     command: 'test/log/transcripts.test.ts --rewrite'
+  },
+  clients: {
+    about: 'records the requests of each client for `npm run docs compatibility`',
+    command: 'test/system/kafka-clients/compatibility/record.ts'
+  },
+  'tiered-kafka': {
+    about: "records what Kafka's tools print for a tiered topic of Apache Kafka, which a test then expects of RingMQ",
+    command: 'test/system/kafka-clients/tiered/record-kafka.ts'
   }
 }
 
-export const programs: Readonly<Record<string, Choices>> = { trial, bench, docs }
+export const programs: Readonly<Record<string, Choices>> = { trial, bench, docs, record }

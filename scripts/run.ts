@@ -1,4 +1,4 @@
-/** Runs a program of programs.ts for `npm run trial`, `bench` or `docs`. Without a name, it lists the programs. */
+/** Runs a program of programs.ts for `npm run trial`, `bench`, `docs` or `record`. Without a name, it lists them. */
 import { spawnSync } from 'node:child_process'
 import { type Program, programs } from './programs.ts'
 

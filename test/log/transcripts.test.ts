@@ -1,5 +1,5 @@
 /**
- * Compares what a log does to its disk with readable transcripts; see transcript.ts. `npm run docs log-transcripts`
+ * Compares what a log does to its disk with readable transcripts; see transcript.ts. `npm run record log-transcripts`
  * records the current behaviour, to be reviewed as a diff.
  */
 import { readFileSync, writeFileSync } from 'node:fs'

@@ -1,6 +1,6 @@
 /**
  * Compares Raft's behaviour with readable transcripts; see transcript.ts and timelines.ts.
- * `npm run docs transcripts` records the current behaviour, to be reviewed as a diff.
+ * `npm run record transcripts` records the current behaviour, to be reviewed as a diff.
  */
 import { globSync, readFileSync, writeFileSync } from 'node:fs'
 import { basename, join } from 'node:path'

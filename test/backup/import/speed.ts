@@ -1,5 +1,5 @@
 /**
- * `npm run trial import-speed`: fills a real Kafka, imports it, writes 100 MB more, and makes a final import. It then
+ * `npm run bench import-speed`: fills a real Kafka, imports it, writes 100 MB more, and makes a final import. It then
  * restores that, and backs up the restored broker. It needs free disk space of twice the size. It fails if the import
  * has less than half the backup's speed or takes over 400 MiB, or if the final import copies over 200 MB.
  *

@@ -19,7 +19,7 @@ export class Stage extends Machines {
   readonly admin = this.connect('admin')
 
   constructor (numPartitions: number, config: Partial<BrokerConfig> = {}) {
-    super(3, config, undefined, diskMs)
+    super(3, config, diskMs)
     const { admin } = this
     const partitions = this.partitions = [...Array(numPartitions).keys()]
     this.world.complete('the topic has leaders', 30_000, async () => {

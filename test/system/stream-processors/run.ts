@@ -1,6 +1,5 @@
 /**
  * `npm run trial ecosystem`: Kafka's stream processors and connectors on three real brokers.
- * `npm run trial streams` runs only the trial of Kafka Streams.
  *
  *   --trial A,B    only these trials: streams, connect, mirror, quix, faust, debezium, flink, flink-pooling,
  *                  spark-structured, spark-dstream, kafka-go, kafka-python-2, streams-restore

@@ -10,7 +10,7 @@ const MiB = 1024 * KiB
 const lagWeeks = 8
 
 export async function checkYear (t: Test, brokers: number): Promise<void> {
-  const { weeks, waiting, idleWrites } = await fromLoop(() => liveYear({ brokers }))
+  const { weeks, waiting, idleWrites } = await fromLoop(() => liveYear(brokers))
   t.strictSame(waiting.found.toSorted(), waiting.stored.toSorted(), 'what has waited all year arrives once')
   t.equal(idleWrites, 0, 'idle groups write nothing while their members poll')
 

@@ -6,7 +6,6 @@ import type { BrokerConfig } from '../../../src/config/config.ts'
 import { ClientNetwork } from '../../sim/client-network.ts'
 import { PeerNetwork } from '../../sim/peer-network.ts'
 import { SimBroker } from '../../sim/sim-broker.ts'
-import type { Trace } from '../../sim/trace.ts'
 import { World } from '../../sim/world.ts'
 
 const waitMsMax = 120_000
@@ -27,8 +26,8 @@ export class Machines {
   readonly peers: PeerNetwork
   readonly brokers: readonly SimBroker[]
 
-  constructor (count: number, config: Partial<BrokerConfig>, trace?: Trace, diskMs = 0.1) {
-    const world = this.world = new World(1, trace)
+  constructor (count: number, config: Partial<BrokerConfig>, diskMs = 0.1) {
+    const world = this.world = new World(1)
     const clients = this.network = new ClientNetwork(world, 0.2)
     const peers = this.peers = new PeerNetwork(world, { latencyMs: 0.2, loses: 0, doubles: 0, delays: 0 })
     const numbers = Array.from({ length: count }, (_, i) => i + 1)

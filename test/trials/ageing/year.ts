@@ -1,8 +1,6 @@
 /** Takes brokers through a year, and measures what they hold at the end of each week. */
 import { getHeapSpaceStatistics, setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
-import type { BrokerConfig } from '../../../src/config/config.ts'
-import type { Trace } from '../../sim/trace.ts'
 import { Machines, type StartCost } from './machines.ts'
 import { weekMs, Workload } from './workload.ts'
 
@@ -13,7 +11,6 @@ const batchesOf = { idle: 0, usual: 3, burst: 40 } as const
 /** The highest figures among the brokers. */
 export interface Week {
   readonly number: number
-  readonly load: keyof typeof batchesOf
   readonly aliveBytes: number
   readonly files: number
   /** With deleted files that are still open. */
@@ -26,13 +23,6 @@ export interface Week {
   readonly missing: number
 }
 
-export interface YearOptions {
-  readonly brokers: number
-  readonly config?: Partial<BrokerConfig>
-  readonly trace?: Trace | undefined
-  readonly onWeek?: (week: Week, machines: Machines) => void
-}
-
 export interface Year {
   readonly weeks: readonly Week[]
   /** The messages and jobs that waited all year, and those of them that consumers and workers got at its end. */
@@ -42,14 +32,14 @@ export interface Year {
 }
 
 /** Each quarter has a burst, a single idle week, and ends with three idle weeks. */
-function loadOf (week: number): Week['load'] {
+function loadOf (week: number): keyof typeof batchesOf {
   const inQuarter = (week - 1) % 13
   return inQuarter === 3 ? 'burst' : inQuarter === 6 || inQuarter >= 10 ? 'idle' : 'usual'
 }
 
 /** Call it from the event loop: see `fromLoop`. */
-export function liveYear ({ brokers, config = {}, trace, onWeek }: YearOptions): Year {
-  const machines = new Machines(brokers, config, trace)
+export function liveYear (brokers: number): Year {
+  const machines = new Machines(brokers, {})
   const workload = new Workload(machines)
   const collect = workload.leaveWaiting((weekCount + 0.25) * weekMs)
   const weeks: Week[] = []
@@ -64,8 +54,7 @@ export function liveYear ({ brokers, config = {}, trace, onWeek }: YearOptions):
     const held = measure(machines)
     // The halves of the year are compared, so they have their kills in the same weeks, one of them after a burst.
     const start = machines.restart(number % (weekCount / 2) % 5 === 4 ? 'SIGKILL' : 'SIGTERM')
-    weeks.push({ number, load, aliveBytes: workload.aliveBytes, ...held, start, missing })
-    onWeek?.(weeks.at(-1)!, machines)
+    weeks.push({ number, aliveBytes: workload.aliveBytes, ...held, start, missing })
   }
   machines.skip(weekMs / 2)
   return { weeks, waiting: collect(), idleWrites: workload.pollIdly() }

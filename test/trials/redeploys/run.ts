@@ -1,4 +1,4 @@
-/** `npm run trial deployments -- [--deployments 100] [--work-ms 50000] [--seed 1]`: see trial.ts. */
+/** `npm run trial redeploys -- [--deployments 100] [--work-ms 50000] [--seed 1]`: see trial.ts. */
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'

@@ -1,5 +1,5 @@
 /**
- * `npm run trial clients-record`: lets every client work through a proxy that notes its requests, and writes what it
+ * `npm run record clients`: lets every client work through a proxy that notes its requests, and writes what it
  * did and how it went to `recorded.json`, which docs/reference/compatibility.md is made from.
  *
  *   --client A,B   only these clients; the others stay as they were recorded before

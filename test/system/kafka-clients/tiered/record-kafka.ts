@@ -1,4 +1,4 @@
-/** `npm run trial tiered-kafka`: records what Kafka's tools print for Apache Kafka with its `LocalTieredStorage`. */
+/** `npm run record tiered-kafka`: records what Kafka's tools print for Apache Kafka with its `LocalTieredStorage`. */
 import { mkdtempDisposable, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'

@@ -1,4 +1,4 @@
-/** Kafka's tools print for a tiered topic what they have printed with Apache Kafka in `npm run trial tiered-kafka`. */
+/** Kafka's tools print for a tiered topic what they have printed with Apache Kafka in `npm run record tiered-kafka`. */
 import { readFileSync } from 'node:fs'
 import t from 'tap'
 import { temporaryFolder } from '../../../broker/kit.ts'

@@ -1,4 +1,4 @@
-/** A short round of `npm run trial deployments`. */
+/** A short round of `npm run trial redeploys`. */
 import t from 'tap'
 import { temporaryFolder } from '../../broker/kit.ts'
 import { runTrial } from './trial.ts'
