@@ -119,7 +119,9 @@ async function soak (): Promise<void> {
   console.log(journalLine([total(10), total(11), total(12), total(13), total(14)]))
   for (const line of namedCountLines(rows)) console.log(line)
   if (isWorkerLost) console.error('A worker ended before the soak did.')
-  if (failures > 0 || isWorkerLost) process.exitCode = 1
+  // A second run continues after a failed seed, and must not pass for that reason.
+  if (all > failures) console.error(`${path} has earlier violations. Once they are corrected, remove their lines.`)
+  if (all > 0 || isWorkerLost) process.exitCode = 1
 }
 
 /** Returns for each `NAME=COUNT` its total, and the number of seeds in which it is above 0. */

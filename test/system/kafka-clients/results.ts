@@ -28,7 +28,7 @@ export class Results {
   /** Prints the last line, `N passed, N failed`, and sets the exit code. */
   finish (): void {
     console.log(`${this.passed} passed, ${this.failed} failed`)
-    process.exitCode = this.failed === 0 ? 0 : 1
+    process.exitCode = this.failed === 0 && this.passed > 0 ? 0 : 1
   }
 }
 
