@@ -3,7 +3,7 @@
  * from its start or by a jump. Then all three jump together, are down for a month, and run beside an earlier release.
  * Deletions wait only ten seconds after a jump here, so that a clock that stays wrong outlasts every wait.
  *
- * `npm run trial clocks -- [--seconds N] [--at-once N] [--only TEXT]`
+ * `npm run trial clocks -- [--seconds N] [--at-once N] [--only PATTERN]`
  */
 import assert from 'node:assert/strict'
 import { mkdtemp, rm } from 'node:fs/promises'
@@ -12,7 +12,7 @@ import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { parseArgs } from 'node:util'
 import { ringmq } from '../../cli/kit.ts'
-import { openRelease } from '../../compat/0.4.0/release.ts'
+import { openRelease } from '../last-release.ts'
 import { monthMs, Site } from './site.ts'
 
 const { values } = parseArgs({
@@ -120,7 +120,8 @@ for (const aheadMs of [monthMs, -monthMs]) {
   }
 }
 
-const left = cases.filter(([name]) => name.includes(values.only))
+const left = cases.filter(([name]) => new RegExp(values.only).test(name))
+assert.ok(left.length > 0, `--only ${values.only} matches no case`)
 await Promise.all(Array.from({ length: Number(values['at-once']) }, async () => {
   for (let next = left.shift(); next !== undefined; next = left.shift()) {
     const folder = await mkdtemp(join(tmpdir(), 'ringmq-clocks-'))

@@ -12,7 +12,7 @@ import { featureRange } from '../../../src/base/versions.ts'
 import type { ClusterStatus } from '../../../src/net/gateway/cluster-status.ts'
 import { sleep } from '../../support/cluster-client.ts'
 import { prepareCluster, startAll, untilHealthy } from '../security/stage.ts'
-import { openRelease } from '../../compat/0.4.0/release.ts'
+import { openRelease } from '../last-release.ts'
 import { importPackage } from '../../compat/kit/installation.ts'
 import { Load } from './load.ts'
 

@@ -1,6 +1,6 @@
 /** A short round of `npm run trial swings -- --forced`, which asserts nothing about time. */
 import t from 'tap'
-import { openRelease, withoutRelease } from '../../compat/0.4.0/release.ts'
+import { openRelease, withoutRelease } from '../last-release.ts'
 import { runTrial } from './trial.ts'
 
 t.setTimeout(600_000)

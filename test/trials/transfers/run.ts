@@ -8,7 +8,7 @@ import { parseArgs } from 'node:util'
 import tap from 'tap'
 import { projectRoot } from '../../support/folders.ts'
 import { featureRange } from '../../../src/base/versions.ts'
-import { openRelease } from '../../compat/0.4.0/release.ts'
+import { openRelease } from '../last-release.ts'
 import { playRound } from './round.ts'
 
 const { values } = parseArgs({
@@ -29,11 +29,7 @@ await tap.test('the release', { timeout }, async t => {
 })
 
 await tap.test('beside a broker of the release', { timeout }, async t => {
-  const { transfers } = await playRound(t, {
-    transfers: 18,
-    restarts: 1,
-    roots: [projectRoot, projectRoot, root],
-    level
-  })
-  t.ok(transfers.takenOffsets >= 18, 'each transfer takes an offset, as it does in the release')
+  const outcomes = await playRound(t, { transfers: 18, restarts: 1, roots: [projectRoot, projectRoot, root], level })
+  t.equal(outcomes.transfers.takenOffsets, 0, 'no transfer takes an offset')
+  t.equal(outcomes.restarts.takenOffsets, 0, 'no restart takes an offset')
 })

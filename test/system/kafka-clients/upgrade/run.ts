@@ -2,30 +2,30 @@
  * The rolling upgrade with consumers of Java, librdkafka, franz-go, kafkajs and both SDKs. Four rounds cover all
  * variants.
  *
- * `npm run trial upgrade -- [--from 2ec2ec71|be458845|0727fdaa] [--rounds 0,1,2,3] [--short]`
+ * `npm run trial upgrade -- [--from VERSION] [--rounds 0,1,2,3] [--short]`
  *
  * It upgrades three brokers of the last release under 24 groups of six clients, which must neither skip nor repeat a
- * message. With `--from 0727fdaa`, as in CI, end offsets fall too. The trial reports, but allows, a repeat by a member
+ * message. With `--from 0.2.0`, as in CI, end offsets fall too. The trial reports, but allows, a repeat by a member
  * that had to rejoin its group before it could commit, which happens on an overloaded machine.
  */
 import { parseArgs } from 'node:util'
 import t from 'tap'
-import * as version2 from '../../../compat/0.2.0/release.ts'
-import * as version4 from '../../../compat/0.4.0/release.ts'
-import * as version3 from '../../../compat/0.3.0/release.ts'
+import * as lastRelease from '../../../trials/last-release.ts'
 import { clients } from '../clients.ts'
 import { upgradeTrial } from './trial.ts'
 
 const { values } = parseArgs({
   options: {
-    from: { type: 'string', default: '2ec2ec71' },
+    from: { type: 'string' },
     rounds: { type: 'string', default: '0,1,2,3' },
     short: { type: 'boolean', default: false }
   }
 })
 if (!/^\d+(,\d+)*$/.test(values.rounds)) throw new Error(`--rounds ${values.rounds}: it must be a list such as 0,1`)
-const release = { '2ec2ec71': version4, be458845: version3, '0727fdaa': version2 }[values.from]?.openRelease()
-if (release === undefined) throw new Error(`--from ${values.from}: it must be 2ec2ec71, be458845 or 0727fdaa`)
+const { openRelease }: typeof lastRelease = values.from === undefined
+  ? lastRelease
+  : await import(`../../../compat/${values.from}/release.ts`)
+const release = openRelease()
 const rounds = values.rounds.split(',').map(Number)
 const chosen = clients.filter(({ name }) => ['java', 'confluent-kafka', 'franz-go', 'kafkajs'].includes(name))
 
