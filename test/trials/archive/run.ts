@@ -4,7 +4,7 @@
  * - `--part replace` archives `--megabytes` (2048), keeps 64 MiB of them local, and replaces a broker's disk.
  * - `--part kills` kills a broker `--kills` times (200) under a light load, if possible during an upload.
  * - `--part outages` takes the store down for `--minutes` (10), and then lets it fail in other ways. Alerts have their
- *   default settings.
+ *   default settings. `--outages N` tries only the first N ways.
  *
  * Without `--part`, all three run.
  */
@@ -24,7 +24,8 @@ const { values: flags } = parseArgs({
     part: { type: 'string' },
     megabytes: { type: 'string', default: '2048' },
     kills: { type: 'string', default: '200' },
-    minutes: { type: 'string', default: '10' }
+    minutes: { type: 'string', default: '10' },
+    outages: { type: 'string', default: 'Infinity' }
   }
 })
 const topic = 'history'
@@ -97,7 +98,7 @@ async function suffer ({ cluster, client, proxy, dataDirs }: Site): Promise<void
   const ledger = new Ledger(client, topic, 500)
   const stopLoad = ledger.keepSending()
   await untilCold(dataDirs, id, 100)
-  for (const [name, { fault, rule }] of Object.entries(outages)) {
+  for (const [name, { fault, rule }] of Object.entries(outages).slice(0, Number(flags.outages))) {
     proxy.fault = fault
     const startMs = performance.now()
     await ledger.send(1)

@@ -1,8 +1,11 @@
-/** `npm run trial cron` runs a year of cron in 20 time zones, hour by hour in virtual time. */
+/** `npm run trial cron -- [--zones 20] [--days 366]` runs schedules in many time zones, hour by hour in virtual time. */
+import { parseArgs } from 'node:util'
 import { expressions } from './calendar.ts'
-import { runYear, zones } from './year.ts'
+import { runYear, zones as allZones } from './year.ts'
 
-const { ticks, problems } = await runYear({ zones, from: [1, 1], days: 366, stepMs: 3_600_000 })
+const { values } = parseArgs({ options: { zones: { type: 'string' }, days: { type: 'string', default: '366' } } })
+const zones = allZones.slice(0, Number(values.zones ?? Infinity))
+const { ticks, problems } = await runYear({ zones, from: [1, 1], days: Number(values.days), stepMs: 3_600_000 })
 for (const problem of problems.slice(0, 50)) console.log(problem)
 console.log(
   `${expressions.length} expressions in ${zones.length} zones (tzdata ${process.versions.tz}): ` +

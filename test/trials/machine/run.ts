@@ -1,6 +1,6 @@
 /**
  * `npm run trial machine -- [--folder DIR] [PART...]` boots Debian 13 in QEMU, and runs the deployment files under its
- * systemd and Docker. The machine has no network and needs no hardware acceleration. Run `npm run build` first.
+ * systemd and Docker. The machine has no network and needs no hardware acceleration.
  *
  * A part is a function in systemd.sh, containers.sh or compose.sh, and all run by default. With `--folder`, the next
  * run reuses the installed systems. It needs root, and Debian's packages mmdebstrap, qemu-system-x86 and e2fsprogs.
@@ -10,6 +10,7 @@ import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
 import { parseArgs } from 'node:util'
+import { useCurrentBuild } from '../../../scripts/build/current.mjs'
 import { projectRoot } from '../../support/folders.ts'
 
 const { values, positionals } = parseArgs({ options: { folder: { type: 'string' } }, allowPositionals: true })
@@ -21,6 +22,7 @@ if (unknown !== undefined) {
   process.exit(2)
 }
 
+useCurrentBuild()
 const folder = resolve(values.folder ?? mkdtempSync(join(tmpdir(), 'ringmq-machine-')))
 const args = [join(import.meta.dirname, 'boot.sh'), folder, ...positionals.length > 0 ? positionals : parts]
 process.exitCode = spawnSync('bash', args, { cwd: projectRoot, stdio: 'inherit' }).status ?? 1

@@ -1,7 +1,8 @@
 /**
  * Runs the storages' tests with MySQL 8 in place of MariaDB, and then the faults of MySQL 8 and Redis Cluster at length.
  *
- *   --rounds N   how often each fault happens; 10 by default
+ *   --rounds N      how often each fault happens; 10 by default
+ *   --only-faults   leaves out the storages' tests
  *
  * The conformance tests run on MariaDB, on Redis and on a Redis Cluster of three nodes. `test/trials/storages` makes every
  * kind of call while MySQL 8.4 is restarted and killed, and while the slots of a Redis Cluster with three replicas
@@ -11,7 +12,9 @@
 import { spawnSync } from 'node:child_process'
 import { parseArgs } from 'node:util'
 
-const { rounds } = parseArgs({ options: { rounds: { type: 'string', default: '10' } } }).values
+const { rounds, 'only-faults': onlyFaults } = parseArgs({
+  options: { rounds: { type: 'string', default: '10' }, 'only-faults': { type: 'boolean', default: false } }
+}).values
 const tests = [
   'mysql-storage',
   'redis-storage',
@@ -19,12 +22,10 @@ const tests = [
   'matrix',
   'network/databases',
   'network/slow-links'
-]
-const pathOf = (name: string): string => `test/jobs/${name}.integration.test.ts`
+].map(name => `test/jobs/${name}.integration.test.ts`)
 const env = { ...process.env, TEST_MYSQL: '8', FAULT_ROUNDS: rounds }
 // The faults run without the runner, which would cut them short and hide their figures.
-for (
-  const args of [['scripts/test.ts', ...tests.map(pathOf)], [pathOf('faults/mysql')], [pathOf('faults/redis-cluster')]]
-) {
+const faults = ['mysql', 'redis-cluster'].map(name => [`test/trials/storages/${name}.integration.test.ts`])
+for (const args of onlyFaults ? faults : [['scripts/test.ts', ...tests], ...faults]) {
   if (spawnSync(process.execPath, args, { env, stdio: 'inherit' }).status !== 0) process.exitCode = 1
 }

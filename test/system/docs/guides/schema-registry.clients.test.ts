@@ -1,6 +1,6 @@
 /**
  * Runs the guide's programs against Apicurio Registry, which serves Confluent's API. For the outage, a proxy in front of
- * it resets all connections. An argument gives the least length of the outage in seconds.
+ * it resets all connections. The last argument gives the least length of the outage in seconds.
  * The console and the CLI are tested with the same registry, because it is dear to start.
  */
 import { spawn } from 'node:child_process'
@@ -22,7 +22,7 @@ import { readersProject } from './project.ts'
 import { followRegistryGuides, shownUrl } from './registry-guides.ts'
 
 const page = 'docs/guides/schema-registry.md'
-const outageMs = 1000 * Number(process.argv[2] ?? 3)
+const outageMs = 1000 * Number(process.argv.slice(2).at(-1) ?? 3)
 t.setTimeout(1_200_000)
 
 function start (t: Test, cwd: string, command: string, ...args: string[]) {

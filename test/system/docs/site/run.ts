@@ -4,7 +4,8 @@
  * another host, sideways scrolling, or a serious finding of axe-core in either theme fails the trial. The screenshots
  * go to `site/dist/screenshots`.
  *
- * `--built` checks the last build instead of a new one, and `--base PATH` is the site's path on its host.
+ * `--built` checks the last build instead of a new one, and `--base PATH` is the site's path on its host. `--pages N`
+ * shows only the last N of those pages.
  */
 import { existsSync, globSync, readFileSync } from 'node:fs'
 import { parseArgs } from 'node:util'
@@ -19,8 +20,8 @@ import { questions } from './questions.ts'
 const answeredMin = 17
 const picturesMin = 5
 
-const { built, base } = parseArgs({
-  options: { built: { type: 'boolean' }, base: { type: 'string', default: '/manual/' } }
+const { built, base, pages: pagesMax = Infinity } = parseArgs({
+  options: { built: { type: 'boolean' }, base: { type: 'string', default: '/manual/' }, pages: { type: 'string' } }
 }).values
 t.setTimeout(0)
 if (!built) buildSite(base)
@@ -32,6 +33,7 @@ const browser = await launchBrowser(t)
 const picturesIn = (page: string): number => readFileSync(page, 'utf8').split('```mermaid').length - 1
 const illustrated = globSync('docs/**/*.md').filter(page => picturesIn(page) > 0)
 const sample = ['README.md', 'docs/reference/commands.md', 'docs/reference/sdk/tables.md', ...illustrated]
+  .slice(-Number(pagesMax))
 const screenshot = (name: string) => ({ path: `site/dist/screenshots/${name.replaceAll('/', '-')}.png` })
 
 async function visit ({ page }: Tab, file: string): Promise<void> {
