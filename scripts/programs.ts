@@ -1,4 +1,5 @@
 /** The programs that run.ts starts for `npm run trial NAME`, and likewise for `bench`, `docs` and `record`. */
+import type { Need } from './trial/needs.ts'
 
 export interface Program {
   readonly about: string
@@ -6,6 +7,10 @@ export interface Program {
   readonly command: string
   /** The flags of each run that a release needs. By default, a trial runs once without flags. */
   readonly release?: readonly string[]
+  /** The flags that follow those in a short round, which should take well under a minute of CPU time. */
+  readonly short?: string
+  /** What a trial cannot install by itself. */
+  readonly needs?: readonly Need[]
 }
 
 /** Programs of the same list that run one after the other. */
@@ -19,10 +24,20 @@ type Choices = Readonly<Record<string, Program | Series>>
 /** Simulations make many short-lived objects, which a larger young generation collects less often. */
 const largeYoungHeap = '--max-semi-space-size=64'
 
-const trial: Choices = {
+const java: readonly Need[] = ['Java', 'Maven']
+const clients: readonly Need[] = [...java, 'Go', 'Python', 'kcat']
+
+export const trials: Readonly<Record<string, Program>> = {
+  all: {
+    about: 'runs every trial of a release, records the results, and continues where it last stopped',
+    command: 'scripts/trial/all.ts',
+    release: []
+  },
   clients: {
-    about: 'tests third-party clients; needs Java, Maven, Go, Python and kcat',
-    command: 'test/system/kafka-clients/run.ts'
+    about: 'tests third-party clients',
+    command: 'test/system/kafka-clients/run.ts',
+    short: '--check quick,jobs --megabytes 1',
+    needs: clients
   },
   'clients-ci': {
     about: 'runs the short rounds of third-party clients that every change must pass',
@@ -31,185 +46,270 @@ const trial: Choices = {
   },
   'clients-secured': {
     about: "tests clients, Kafka's tools, Streams and Connect with TLS, logins and ACLs",
-    command: 'test/system/kafka-clients/secured/run.ts'
+    command: 'test/system/kafka-clients/secured/run.ts',
+    short: '--short --part clients',
+    needs: clients
   },
   codecs: {
     about: 'compares the Avro and Protobuf codecs with avsc and protoc, and feeds them damaged messages',
-    command: '--max-old-space-size=96 --max-semi-space-size=8 test/schemas/codecs/run.ts'
+    command: '--max-old-space-size=96 --max-semi-space-size=8 test/schemas/codecs/run.ts',
+    short: '--schemas 500 --damaged 3000 --values 1',
+    needs: ['protoc']
   },
   groups: {
     about: "redeploys four clients' consumers with the protocol of KIP-848 while brokers are killed",
-    command: 'test/system/kafka-clients/groups/run.ts'
+    command: 'test/system/kafka-clients/groups/run.ts',
+    short: '--deployments 1 --kills 1 --session-ms 30000',
+    needs: clients
   },
   'mixed-groups': {
     about: 'moves six members of a group to KIP-848 one at a time and back, while the coordinator is killed',
-    command: 'test/system/kafka-clients/groups/run-mixed.ts'
+    command: 'test/system/kafka-clients/groups/run-mixed.ts',
+    short: '--variant released-sdk',
+    needs: [...clients, "Git's history"]
   },
   crowd: {
     about: 'starts 100 consumers of librdkafka at once, and measures when all have work',
-    command: 'test/system/kafka-clients/groups/run-crowd.ts'
+    command: 'test/system/kafka-clients/groups/run-crowd.ts',
+    short: '--consumers 12',
+    needs: ['Python']
   },
   rebalances: {
     about: "redeploys the SDK's consumers beside a slow handler, and measures how long partitions pause",
-    command: 'test/system/kafka-clients/rebalances/run.ts'
+    command: 'test/system/kafka-clients/rebalances/run.ts',
+    short: '--deployments 1'
   },
   share: {
     about: "tests share consumers and Kafka's share tools, and order by key through kills",
-    command: 'test/system/kafka-clients/share/run.ts'
+    command: 'test/system/kafka-clients/share/run.ts',
+    short: '--part franz-go,kills --jvms 1 --keys 200 --kills 2',
+    needs: clients
   },
   ecosystem: {
     about: 'runs stream processors and connectors through kills and changes of leader',
-    command: 'test/system/stream-processors/run.ts'
+    command: 'test/system/stream-processors/run.ts',
+    short: '--trial streams,kafka-go --kills 2 --changes 1',
+    needs: [...clients, 'MariaDB']
   },
   registry: {
     about: "runs the guide's consumer while its schema registry is unreachable for a minute",
-    command: 'test/system/docs/guides/schema-registry.clients.test.ts 60'
+    command: 'test/system/docs/guides/schema-registry.clients.test.ts 60',
+    short: '3',
+    needs: [...java, 'Python', 'Chromium']
   },
   answers: {
     about: "compares responses with Apache Kafka's, without and with ACLs",
-    command: 'test/system/kafka-clients/answers/run.ts'
+    command: 'test/system/kafka-clients/answers/run.ts',
+    short: '--api Metadata,ListOffsets',
+    needs: java
   },
   differential: {
     about: 'takes random steps in Apache Kafka and RingMQ, and compares what clients see',
-    command: 'test/system/kafka-clients/differential/run.ts'
+    command: 'test/system/kafka-clients/differential/run.ts',
+    short: '--steps 16 --topics 4 --restarts 0',
+    needs: clients
   },
   'secured-kafka': {
     about: 'runs the SDK and the CLI against a secured Apache Kafka',
-    command: 'test/system/kafka-clients/secured-kafka.ts'
+    command: 'test/system/kafka-clients/secured-kafka.ts',
+    needs: java
   },
   api: {
     about: 'checks the HTTP API against its OpenAPI document with Schemathesis',
-    command: 'test/console/api/contract/run.ts'
+    command: 'test/console/api/contract/run.ts',
+    release: ['--examples 30 --seed 7'],
+    short: '--examples 1',
+    needs: ['Python']
   },
   site: {
     about: "checks the links, search and accessibility of the manual's site in Chromium",
-    command: 'test/system/docs/site/run.ts'
+    command: 'test/system/docs/site/run.ts',
+    short: '--pages 1',
+    needs: ['Chromium']
   },
   platforms: {
     about: 'runs the packed package on other runtimes and systems, and under test runners and bundlers',
-    command: 'test/system/platforms/run.ts'
+    command: 'test/system/platforms/run.ts',
+    short: 'busybox esbuild',
+    needs: ['root', 'loop devices', 'Redis', 'MariaDB']
   },
   newest: {
     about: 'runs secured brokers on the newest release of each Node.js line, and the job library on the newest drivers',
     command: 'test/system/platforms/newest.ts',
-    release: ['--oldest']
+    release: ['--oldest'],
+    short: '24 drivers',
+    needs: ['Redis', 'MySQL 8']
   },
 
-  crash: { about: 'kills, floods and fills a broker under load', command: 'test/system/crash/run.ts' },
+  crash: {
+    about: 'kills, floods and fills a broker under load',
+    command: 'test/system/crash/run.ts',
+    short: '--kills 2 --connections 200 --frames 2000 --threads 3 --starts 1 --mib 64',
+    needs: ['the right to mount']
+  },
   cluster: {
     about: 'breaks a cluster of real processes while clients work on it',
     command: 'test/system/cluster/run.ts',
-    release: ['--minutes 30']
+    release: ['--minutes 30'],
+    short: '--minutes 0 --cases kill-leader,partition-one,jobs-kills --messages 1000',
+    needs: ['the right to mount', 'network namespaces']
   },
   'half-failures': {
     about: 'stalls, freezes or cuts off one broker for good, and measures when four clients resume',
-    command: 'test/system/kafka-clients/half-failures/run.ts'
+    command: 'test/system/kafka-clients/half-failures/run.ts',
+    short: '--fault stalled-disk --role all --client sdk,franz-go --rate 30',
+    needs: clients
   },
   'late-network': {
     about: 'compares the SDK with earlier ones on slow and dead links, and runs 200 spells of such trouble',
-    command: 'test/trials/late-network/run.ts'
+    command: 'test/trials/late-network/run.ts',
+    short: '--timeouts 10 --spells 3',
+    needs: ["Git's history"]
   },
   clocks: {
     about: 'gives one or all of three brokers a clock that is wrong by a month',
-    command: 'test/trials/clocks/run.ts'
+    command: 'test/trials/clocks/run.ts',
+    short: '--only leader.jumps.ahead|down --seconds 60',
+    needs: ["Git's history"]
   },
   racks: {
     about: 'grows a cluster to nine brokers in three racks, rebalances it, and kills each rack',
-    command: 'test/trials/racks/run.ts'
+    command: 'test/trials/racks/run.ts',
+    short: '--rounds 1'
   },
   'rolling-restart': {
     about: 'restarts three brokers by their readiness probes under load, with a gigabyte to catch up',
-    command: 'test/trials/rolling-restart/run.ts'
+    command: 'test/trials/rolling-restart/run.ts',
+    short: '--limits throttle --megabytes 40 --rate 4 --load 30 --partitions 6 --restarts 1'
   },
   transfers: {
     about: 'counts the offsets that 100 transfers and ten rolling restarts take, beside the last version',
-    command: 'test/trials/transfers/run.ts'
+    command: 'test/trials/transfers/run.ts',
+    short: '--transfers 6 --restarts 1',
+    needs: ["Git's history"]
   },
   disks: {
-    about: "cuts a file system's power, fails its writes and fills it; needs root",
-    command: 'test/trials/disks/run.ts'
+    about: "cuts a file system's power, fails its writes and fills it",
+    command: 'test/trials/disks/run.ts',
+    short: '--losses 2 --bursts 1 --full 1 --disks 1 --modes always,os',
+    needs: ['root', 'the right to mount', 'loop devices']
   },
   'full-disk': {
-    about: 'fills the disk of one broker, while a second is replaced and a third is drained; needs root',
-    command: 'test/trials/full-disk/run.ts'
+    about: 'fills the disk of one broker, while a second is replaced and a third is drained',
+    command: 'test/trials/full-disk/run.ts',
+    short: '--partitions 10',
+    needs: ['kcat', 'the right to mount']
   },
   'rolling-upgrade': {
     about: 'upgrades three brokers of the last version under load, with a way back before the last one',
-    command: 'test/trials/rolling-upgrade/run.ts'
+    command: 'test/trials/rolling-upgrade/run.ts',
+    short: '--pause-ms 200',
+    needs: ["Git's history"]
   },
   upgrade: {
     about: 'upgrades three brokers of the last version while consumers of six clients wait',
-    command: 'test/system/kafka-clients/upgrade/run.ts'
+    command: 'test/system/kafka-clients/upgrade/run.ts',
+    short: '--short --rounds 0',
+    needs: [...clients, "Git's history"]
   },
   backup: {
     about: 'backs up a cluster under load and faults, and restores and checks every backup',
     command: 'test/trials/backup/run.ts',
-    release: ['', '--backups 10 --s3']
+    release: ['', '--backups 10 --s3'],
+    short: '--backups 2',
+    needs: ['SeaweedFS']
   },
   archive: {
     about: 'tiers a topic to S3 through a replaced broker, 200 kills, and a store that is down or lies',
-    command: 'test/trials/archive/run.ts'
+    command: 'test/trials/archive/run.ts',
+    short: '--megabytes 256 --kills 3 --minutes 0 --outages 1',
+    needs: ['SeaweedFS']
   },
   'tiered-clients': {
     about: 'compares what five kinds of consumer read from 2 GB of archive with a topic without tiering',
-    command: 'test/system/kafka-clients/tiered/run.ts'
+    command: 'test/system/kafka-clients/tiered/run.ts',
+    short: '--archived 8MiB --local 2MiB',
+    needs: clients
   },
   'tiered-import': {
     about: 'imports Apache Kafka into a broker with half the disk space, backs that up, and compares both restores',
-    command: 'test/backup/history/run.ts'
+    command: 'test/backup/history/run.ts',
+    short: '--size 300MB',
+    needs: [...java, 'the right to mount']
   },
   'backup-chain': {
     about: 'compares the uploads of 30 backups of a compacted topic with those of an earlier release',
-    command: 'test/trials/backup-chain/run.ts'
+    command: 'test/trials/backup-chain/run.ts',
+    short: '--backups 3',
+    needs: ["Git's history"]
   },
   'from-kafka': {
     about: 'imports Apache Kafka under load and kills, and moves Kafka Streams and Spark to RingMQ',
-    command: 'test/trials/from-kafka/run.ts'
+    command: 'test/trials/from-kafka/run.ts',
+    short: '--trial kafka-3 --runs 1',
+    needs: [...java, 'kcat']
   },
   damage: {
     about: 'damages each file of a store and two survivors, and compares each recovery with a model',
-    command: 'test/trials/damage/run.ts'
+    command: 'test/trials/damage/run.ts',
+    short: '--pairs 40 --only ^\\w+.\\d*0\\b'
   },
   salvage: {
     about: 'kills a broker under transactions, and compares each salvage with a restart',
-    command: 'test/recovery/outcomes/run.ts'
+    command: 'test/recovery/outcomes/run.ts',
+    short: '--kills 3'
   },
   redeploys: {
     about: 'redeploys the example services while they handle orders',
-    command: 'test/trials/redeploys/run.ts'
+    command: 'test/trials/redeploys/run.ts',
+    short: '--deployments 2 --work-ms 4000'
   },
   kubernetes: {
     about: "installs the Helm chart in Kubernetes' API server, and runs its pods as processes",
-    command: 'test/trials/kubernetes/run.ts'
+    command: 'test/trials/kubernetes/run.ts',
+    short: 'claim',
+    needs: ['Kubernetes', 'Helm', 'SeaweedFS', 'network namespaces']
   },
   machine: {
-    about: 'runs the systemd units, the image and the Compose file in a virtual machine; needs root',
-    command: 'test/trials/machine/run.ts'
+    about: 'runs the systemd units, the image and the Compose file in a virtual machine',
+    command: 'test/trials/machine/run.ts',
+    short: 'systemd',
+    needs: ['root', 'QEMU', 'mmdebstrap']
   },
   security: {
     about: "replaces a cluster's CA, fuzzes and floods its ports, sends the largest requests, and seeks leaks",
-    command: 'test/trials/security/run.ts'
+    command: 'test/trials/security/run.ts',
+    short: '--short --trial fuzz,flood,secrets --inputs 3000 --connections 100 --seconds 1',
+    needs: [...java, 'Python', 'etcd', "Git's history"]
   },
   threads: {
     about: 'runs all kinds of work on many threads, and checks results and memory',
-    command: 'test/trials/threads/run.ts'
+    command: 'test/trials/threads/run.ts',
+    short: '--threads 4 --rounds 2'
   },
   moves: {
     about: 'forces 100,000 moves of connections between threads, under five clients',
-    command: 'test/system/kafka-clients/moves/run.ts'
+    command: 'test/system/kafka-clients/moves/run.ts',
+    short: '--moves 200',
+    needs: clients
   },
   balance: {
-    about: 'overloads one of four threads, with and without a free core; its CPU quota needs root',
-    command: 'test/trials/balance/run.ts'
+    about: 'overloads one of four threads, with and without a free core',
+    command: 'test/trials/balance/run.ts',
+    short: '--client sdk --machine free --steady 5',
+    needs: [...java, 'root']
   },
   swings: {
     about: 'lets three brokers spread and pack 100 replicated partitions again and again, under Java clients',
-    command: 'test/trials/swings/run.ts'
+    command: 'test/trials/swings/run.ts',
+    short: '--forced --minutes 0.5 --swing-seconds 30 --threads 2',
+    needs: java
   },
 
   pairs: {
     about: "runs 2,000 programs that combine the SDK's features in virtual time, and judges them by a model",
-    command: `${largeYoungHeap} test/trials/pairs/run.ts`
+    command: `${largeYoungHeap} test/trials/pairs/run.ts`,
+    short: '--from 1000 --count 20'
   },
   soak: {
     about: 'runs the simulator on seed after seed, and continues where it last stopped',
@@ -227,11 +327,13 @@ const trial: Choices = {
       '--moves',
       '--threads',
       '--archive'
-    ]
+    ],
+    short: '--seeds 1'
   },
   mutations: {
     about: 'checks that the simulator finds each planted bug',
-    command: `${largeYoungHeap} test/sim/mutations/run.ts`
+    command: `${largeYoungHeap} test/sim/mutations/run.ts`,
+    short: '--only acknowledge-before-sync,answer-duplicate-early,trust-uploads'
   },
   'random-mutants': {
     about: 'measures how many random changes of one operator the fast tests find',
@@ -240,26 +342,42 @@ const trial: Choices = {
   },
   cron: {
     about: 'compares a year of schedules in 20 time zones with an independent calculation',
-    command: 'test/trials/cron/run-year.ts'
+    command: 'test/trials/cron/run-year.ts',
+    short: '--zones 2 --days 100'
   },
-  'raft-model': { about: 'explores the states of Raft', command: 'test/raft/explore.ts' },
+  'raft-model': {
+    about: 'explores the states of Raft',
+    command: 'test/raft/explore.ts',
+    short: '--states 5000'
+  },
   'pending-model': {
     about: 'explores the states of pending messages',
-    command: 'test/actors/partition/pending/model/explore.ts'
+    command: 'test/actors/partition/pending/model/explore.ts',
+    short: '--states 500'
   },
   'balance-model': {
     about: 'checks on 2,000 seeds that moves between threads settle',
-    command: 'test/balance/run-model.ts'
+    command: 'test/balance/run-model.ts',
+    short: '--seeds 100'
   },
   'job-model': {
     about: 'compares each storage of the job library with a model, in random programs',
-    command: `${largeYoungHeap} --disable-warning=RingMQWarning test/jobs/model/run.ts`
+    command: `${largeYoungHeap} --disable-warning=RingMQWarning test/jobs/model/run.ts`,
+    short: '--programs 10',
+    needs: ['Redis', 'MariaDB', 'the right to mount']
   },
   storages: {
     about: "runs the job library's tests on MySQL 8, and restarts, reshards and fails over its servers under load",
-    command: 'test/trials/storages/run.ts'
+    command: 'test/trials/storages/run.ts',
+    short: '--rounds 1 --only-faults',
+    needs: ['Redis', 'MySQL 8']
   },
-  fresh: { about: 'runs the random tests with a new seed; TEST_SEED=N replays one', command: 'scripts/test/fresh.ts' }
+  fresh: {
+    about: 'runs the random tests with a new seed; TEST_SEED=N replays one',
+    command: 'scripts/test/fresh.ts',
+    short: '--tier fast',
+    needs: ['Redis', 'MariaDB', 'protoc', 'the right to mount', 'loop devices', "Git's history"]
+  }
 }
 
 const bench: Choices = {
@@ -358,4 +476,4 @@ const record: Choices = {
   }
 }
 
-export const programs: Readonly<Record<string, Choices>> = { trial, bench, docs, record }
+export const programs: Readonly<Record<string, Choices>> = { trial: trials, bench, docs, record }

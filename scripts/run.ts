@@ -1,5 +1,7 @@
 /** Runs a program of programs.ts for `npm run trial`, `bench`, `docs` or `record`. Without a name, it lists them. */
 import { spawnSync } from 'node:child_process'
+import { globSync } from 'node:fs'
+import { delimiter, resolve } from 'node:path'
 import { type Program, programs } from './programs.ts'
 
 const [script, name, ...args] = process.argv.slice(2)
@@ -12,6 +14,10 @@ function usage (): string {
   return `Usage: npm run ${script} NAME [-- FLAGS]\n\n${lines.join('\n')}\n\n` +
     "scripts/programs.ts names each program's file, whose first comment describes its flags."
 }
+
+// `.ci/run programs` installs these where the machine's own are missing or too old.
+const tools = globSync('.peers/tools/{go,javac,mvn,python3}/bin').map(folder => resolve(folder))
+process.env.PATH = [...tools, process.env.PATH].join(delimiter)
 
 const chosen = choices.get(name ?? '')
 if (name === undefined || name === '--help') console.log(usage())

@@ -45,13 +45,6 @@ function caseTable (): string {
 const releaseRuns = (name: string): string[] =>
   ((programs.trial![name] as Program).release ?? ['']).map(flags => `npm run trial ${name}${flags && ` -- ${flags}`}`)
 
-function releaseTable (): string {
-  const rows = Object.entries(programs.trial!).flatMap(([name, { about }]) =>
-    releaseRuns(name).map((run, index) => [`\`${run}\``, index === 0 ? about : 'the same, with these flags'])
-  )
-  return markdownTable(['command', 'what it does'], rows)
-}
-
 const decisionList = (): string =>
   globSync('docs/internals/decisions/0*.md').sort()
     .map(path => readFileSync(path, 'utf8').replace(/^# (\d+\.) (.*)[^]*/, `$1 [$2](${basename(path)})`)).join('\n')
@@ -59,7 +52,6 @@ const decisionList = (): string =>
 export const tablesByPage: Readonly<Record<string, Tables>> = {
   'CONTRIBUTING.md': { soaks: () => ['```sh', ...releaseRuns('soak'), '```'].join('\n') },
   'README.md': { figures: readmeFigures },
-  'RELEASING.md': { trials: releaseTable },
   'docs/security/quick-start.md': { roles: roleTable },
   'docs/operations/upgrade.md': { levels: () => markdownTable(['level', 'adds'], Object.entries(featureLevels)) },
   'docs/reference/commands.md': { commands: commandTable, 'exit codes': exitCodeTable },

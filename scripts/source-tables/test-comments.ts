@@ -2,7 +2,7 @@
 import { globSync, readFileSync } from 'node:fs'
 import { posix } from 'node:path'
 import { markdownTable } from '../marked-tables.ts'
-import { type Program, programs } from '../programs.ts'
+import { trials } from '../programs.ts'
 
 const shapeFiles = {
   'The general shape': 'swarm',
@@ -35,16 +35,13 @@ function descriptionOf (path: string): string {
   }`
 }
 
-export function trialSections (): string {
-  const described = new Set<string>()
-  return Object.entries(programs.trial!).map(([name, program]) => {
-    const path = /(?<!\S)test\/\S+\.ts/.exec((program as Program).command)?.[0]
-    const summary = `## ${name}\n\nThis trial ${program.about}.`
-    if (path === undefined || described.has(path)) return summary
-    described.add(path)
-    return `${summary}\n\n${descriptionOf(path)}`
+export const trialSections = (): string =>
+  Object.entries(trials).map(([name, { about, command, needs }]) => {
+    const path = /(?<!\S)(test|scripts\/trial)\/\S+\.ts/.exec(command)?.[0]
+    const needed = needs === undefined ? '' : ` It needs ${new Intl.ListFormat('en-GB').format(needs)}.`
+    const summary = `## ${name}\n\nThis trial ${about}.${needed}`
+    return path === undefined ? summary : `${summary}\n\n${descriptionOf(path)}`
   }).join('\n\n')
-}
 
 export const shapeSections = (): string =>
   Object.entries(shapeFiles).map(([title, file]) => `### ${title}\n\n${descriptionOf(`test/sim/${file}.ts`)}`)
