@@ -1,4 +1,4 @@
-/** The image and the workflow name exact versions, so that a new release cannot change them untested. */
+/** The image and the workflows name exact versions, so that a new release cannot change them untested. */
 import { readFileSync } from 'node:fs'
 import t from 'tap'
 import lock from '../../../package-lock.json' with { type: 'json' }
@@ -11,10 +11,10 @@ t.test('the image has the Node.js and the S3 client that CI runs', async t => {
   t.equal(/client-s3@(\S+)/.exec(dockerfile)![1], lock.packages['node_modules/@aws-sdk/client-s3'].version)
 })
 
-t.test('the tests and the workflow run on exact versions of Node.js', async t => {
-  const workflow = readFileSync('.github/workflows/ci.yml', 'utf8')
+t.test('the tests and the workflows run on exact versions of Node.js', async t => {
+  const workflow = ['ci', 'trials'].map(name => readFileSync(`.github/workflows/${name}.yml`, 'utf8')).join('')
   const named = Array.from(workflow.matchAll(/(?:image: node:|node-version: )([^\s-]+)/g), ([, version]) => version!)
-  t.equal(named.length, 5)
+  t.equal(named.length, 6)
   for (const version of [manifest.devDependencies.node, ...named]) t.match(version, /^\d+\.\d+\.\d+$/)
   t.notMatch(workflow, /latest/)
 })
