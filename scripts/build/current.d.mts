@@ -1,3 +1,4 @@
 export const root: string
+export function sourcesDigest (): string
 export function isCurrent (): boolean
 export function useCurrentBuild (): void
