@@ -2,8 +2,9 @@
  * Builds `dist`: the library's modules and types, the bundles, and the console's page. It runs on Node.js 20 too,
  * because npm calls it with the user's own when it installs the package from git. `npm run check` checks the types.
  *
- *   --update  keeps the files of earlier builds, which a running broker may still load
- *   --page    builds only the page
+ *   --update       keeps the files of earlier builds, which a running broker may still load
+ *   --page         builds only the page
+ *   --maps FOLDER  writes the same code with source maps to another folder, for measuring coverage
  */
 import { execFileSync } from 'node:child_process'
 import { chmodSync, existsSync, mkdirSync, mkdtempSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs'
@@ -18,17 +19,16 @@ const [{ bundlePage }, { bundlePrograms }] = await Promise.all([
 ])
 
 const mode = process.argv[2]
+if (mode === '--maps') {
+  await buildCode(process.argv[3], { hasMaps: true })
+  process.exit()
+}
 const digest = sourcesDigest()
 mkdirSync(dist, { recursive: true })
 const folder = mkdtempSync(join(dist, '.new-'))
 try {
   await bundlePage(root, folder)
-  if (mode !== '--page') {
-    await bundlePrograms(root, folder)
-    chmodSync(join(folder, 'cli/main.js'), 0o755)
-    const compiler = ['node_modules/typescript-native/bin/tsc', '-p', 'tsconfig.build.json', '--noCheck']
-    execFileSync(process.execPath, [...compiler, '--outDir', folder], { cwd: root, stdio: 'inherit' })
-  }
+  if (mode !== '--page') await buildCode(folder, { hasMaps: false })
   install(filesIn(folder))
   if (mode !== '--page' && sourcesDigest() === digest) writeFileSync(digestFile, digest)
 } catch (error) {
@@ -36,6 +36,14 @@ try {
   process.exitCode = 1
 } finally {
   rmSync(folder, { recursive: true, force: true })
+}
+
+async function buildCode (folder, { hasMaps }) {
+  await bundlePrograms(root, folder, { hasMaps })
+  chmodSync(join(folder, 'cli/main.js'), 0o755)
+  const compiler = ['node_modules/typescript-native/bin/tsc', '-p', 'tsconfig.build.json', '--noCheck']
+  const flags = ['--outDir', folder, ...hasMaps ? ['--sourceMap'] : []]
+  execFileSync(process.execPath, [...compiler, ...flags], { cwd: root, stdio: 'inherit' })
 }
 
 /** Renames the changed files into place, so that no running broker or second build sees half of a file. */

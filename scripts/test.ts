@@ -1,55 +1,77 @@
 /**
- * Runs the files given as arguments, or else the tiers named by `--tier` (default: fast), and closes with one line:
- * `N passed, N failed` (assertions). Exits with 1 when something failed or was cut, and when nothing ran at all.
- * `--shard I/N` runs one of N parts of the tiers, and `--jobs N` sets how many processes run at the same time.
+ * Runs test files, and closes with one line: `N passed, N failed` (assertions). Exits with 1 when something failed or
+ * was cut, and when there was no test.
  */
 import { availableParallelism } from 'node:os'
-import { parseArgs } from 'node:util'
 import { useCurrentBuild } from './build/current.mjs'
-import { costTable } from './test/costs.ts'
+import { costTable, saveCosts } from './test/costs.ts'
 import { failureSummary } from './test/failures.ts'
-import { filesOfShard, planTests, readDurations, saveDurations } from './test/plan.ts'
+import { readFlags } from './test/flags.ts'
+import { Inputs, readTree } from './test/inputs.ts'
+import { filesOfShard, planTests } from './test/plan.ts'
+import type { TestProcess } from './test/process.ts'
+import { repeatAlone } from './test/repeats.ts'
+import { changedPaths, keepResults, priorities, readResults, stillPasses } from './test/results.ts'
 import { runTests } from './test/run.ts'
 import { maySkip } from './test/skips.ts'
-import { isTier, testFiles, tierOf, tiers } from './test/tiers.ts'
+import { isSecondStage, testFiles, tierOf } from './test/tiers.ts'
 
-// Three times what a slow, busy machine needs: only what hangs meets them.
-const minutesMax = { file: 20, run: 70 }
-const minuteMs = 60_000
+// A slow, busy machine stays within the first two: only what hangs meets them.
+const minutesMax = { file: 20, run: 70, repeats: 3 }
 
-const { values, positionals } = parseArgs({
-  allowPositionals: true,
-  options: {
-    tier: { type: 'string', default: 'fast' },
-    shard: { type: 'string' },
-    jobs: { type: 'string' }
-  }
-})
-const chosenTiers = values.tier.split(',')
-// One more than there are cores, as many files wait for timers.
-const jobs = Number(values.jobs ?? availableParallelism() + 1)
-if (!chosenTiers.every(isTier)) throw new Error(`--tier takes one or more of ${tiers.join(',')}`)
-if (!Number.isInteger(jobs) || jobs < 1) throw new Error('--jobs takes the number of files that run at the same time')
-if (values.shard !== undefined && positionals.length > 0) throw new Error('--shard divides tiers, and takes no files')
+const kept = readResults()
+const { named, tier, shard, ...flags } = readFlags(kept)
+const runsTiers = named.length === 0
+const chosen = runsTiers
+  ? filesOfShard(testFiles().filter(file => tier.split(',').includes(tierOf(file))), shard)
+  : named
+if (runsTiers) keepResults({ tier, shard })
 
-const durations = readDurations()
-const tierFiles = (): string[] => testFiles().filter(path => chosenTiers.includes(tierOf(path)))
-const units = positionals.length > 0
-  ? positionals
-  : planTests(filesOfShard(tierFiles(), values.shard ?? '1/1'), durations)
+const inputs = new Inputs(readTree())
+const files = chosen.filter(file => !flags.again || !stillPasses(kept.files[file], inputs.digestOf(file)))
+const keptCount = chosen.length - files.length
+if (flags.again) console.log(`${keptCount} of ${chosen.length} files have passed, and their inputs have not changed.`)
 
 useCurrentBuild()
-const { passed, failed, failures, seconds, cpuSeconds } = await runTests(units, {
-  jobs,
-  jobsMax: values.jobs === undefined ? 2 * jobs : jobs,
-  maySkip,
-  fileMsMax: minutesMax.file * minuteMs,
+const coverage = flags.coverage ? new (await import('./coverage/collector.ts')).Collector() : undefined
+// Coverage does without the compile cache, which makes every process much slower.
+const minuteMs = flags.coverage ? 180_000 : 60_000
+// One more than there are cores, as many files wait for timers.
+const jobs = flags.jobs ?? availableParallelism() + 1
+const options = { jobs, maySkip, fileMsMax: minutesMax.file * minuteMs, print: (line: string) => console.log(line) }
+
+const failedFiles: string[] = []
+const firstStageLeft = new Set(files.some(isSecondStage) ? files.filter(file => !isSecondStage(file)) : [])
+
+function onEnd (ended: TestProcess): void {
+  const resultOf = (file: string) => ({
+    isOk: ended.hasPassed(file),
+    digest: inputs.digestOf(file),
+    cpuSeconds: ended.cpuSeconds.get(file)
+  })
+  if (coverage !== undefined) coverage.collect()
+  else keepResults({ files: Object.fromEntries(ended.files.map(file => [file, resultOf(file)])) })
+  failedFiles.push(...new Set(ended.failures.map(({ file }) => file)))
+  for (const file of ended.files) {
+    if (runsTiers && firstStageLeft.delete(file) && firstStageLeft.size === 0) {
+      const verdict = failedFiles.length === 0 ? 'no file has failed' : `these have failed: ${failedFiles.join(' ')}`
+      console.log(`The first stage has ended after ${Math.round(process.uptime())} s, and ${verdict}`)
+    }
+  }
+}
+
+const units = runsTiers ? planTests(files, { priorityOf: priorities(kept, changedPaths()) }) : files
+const { passed, failed, failures, ...times } = await runTests(units, {
+  ...options,
+  jobsMax: flags.jobs ?? 2 * jobs,
   runMsMax: minutesMax.run * minuteMs,
-  print: line => console.log(line)
+  onEnd
 })
-saveDurations(new Map([...durations, ...seconds]))
-if (positionals.length === 0) console.log(costTable({ seconds, cpuSeconds }).join('\n'))
+if (runsTiers && !flags.again) console.log(costTable(times).join('\n'))
+if (flags.saveCosts) saveCosts(readResults())
+if (coverage !== undefined) console.log(coverage.finish().join('\n'))
 for (const line of failureSummary(failures)) console.log(line)
+if (runsTiers && !flags.again) await repeatAlone(failedFiles, { ...options, runMsMax: minutesMax.repeats * minuteMs })
 if (passed + failed === 0) console.log('No test ran.')
-process.exitCode = failed === 0 && passed > 0 ? 0 : 1
+process.exitCode = failed === 0 && passed + keptCount > 0 ? 0 : 1
 console.log(`${passed} passed, ${failed} failed`)

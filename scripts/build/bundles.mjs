@@ -37,7 +37,7 @@ const startPackages = /^(@msgpack\/msgpack|commander|pino|valibot)(\/|$)/
 const isPackage = name => !name.startsWith('.') && !isAbsolute(name)
 
 /** Every file lies two folders below the package's root, which src/base/package-files.ts relies on. */
-export async function bundlePrograms (root, folder) {
+export async function bundlePrograms (root, folder, { hasMaps }) {
   const source = name => join(root, 'src', `${name}.ts`)
   const staysOutside = (name, importer) =>
     isBuiltin(name) || (isPackage(name) && !startPackages.test(name) && importer.startsWith(join(root, 'src')))
@@ -54,6 +54,7 @@ export async function bundlePrograms (root, folder) {
       checks: { ineffectiveDynamicImport: false, pluginTimings: false },
       output: {
         dir: folder,
+        sourcemap: hasMaps && 'hidden',
         minify: false,
         minifyInternalExports: false,
         comments: false,
@@ -73,7 +74,7 @@ export async function bundlePrograms (root, folder) {
         codeSplitting: { groups: [{ name: chunkNamer(sets, source), includeDependenciesRecursively: false }] }
       }
     )
-    bundled.push(...output.flatMap(chunk => chunk.moduleIds))
+    bundled.push(...output.flatMap(file => file.moduleIds ?? []))
   }
   writeLicenses(root, bundled, join(folder, 'bundles'))
   // Jest cannot load ES modules without a flag. Node.js itself never uses these files.

@@ -57,6 +57,10 @@ export class TestProcess {
     return this.files.find(file => !this.seconds.has(file)) ?? this.files.at(-1)!
   }
 
+  hasPassed (file: string): boolean {
+    return this.seconds.has(file) && !this.failures.some(failure => failure.file === file)
+  }
+
   /** Resolves when the process has ended and everything that it wrote was read. */
   async run (): Promise<void> {
     const startMs = Date.now()

@@ -16,6 +16,7 @@ export interface RunOptions {
   readonly fileMsMax: number
   readonly runMsMax: number
   readonly print: (line: string) => void
+  readonly onEnd?: (ended: TestProcess) => void
 }
 
 export interface RunResult {
@@ -33,7 +34,7 @@ export interface RunResult {
  */
 export async function runTests (
   units: readonly Unit[],
-  { jobs, jobsMax = jobs, maySkip = () => true, fileMsMax, runMsMax, print }: RunOptions
+  { jobs, jobsMax = jobs, maySkip = () => true, fileMsMax, runMsMax, print, onEnd }: RunOptions
 ): Promise<RunResult> {
   const files = units.map(unit => new TestProcess(unit, print, maySkip))
   const waiting = [...files]
@@ -58,6 +59,7 @@ export async function runTests (
       await file.run()
       clearTimeout(fileLimit)
       running.delete(file)
+      onEnd?.(file)
       if (running.size >= jobs) return
     }
   }

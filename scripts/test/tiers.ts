@@ -9,4 +9,11 @@ export const isTier = (name: string): name is Tier => (tiers as readonly string[
 /** A file such as `NAME.integration.test.ts` names its tier. Every other test file is fast. */
 export const tierOf = (path: string): Tier => tiers.find(tier => path.endsWith(`.${tier}.test.ts`)) ?? 'fast'
 
+/**
+ * Guides, packages, browsers, third-party clients, trials and mutants run after everything else, so that a run gives a
+ * first verdict early. Stored data, clusters and crashes belong to the first stage.
+ */
+export const isSecondStage = (path: string): boolean =>
+  tierOf(path) !== 'fast' && /^test\/(trials|system(?!\/(cluster|crash)\/))\/|\.clients\.test|\/mutations\./.test(path)
+
 export const testFiles = (): string[] => globSync('test/**/*.test.ts').map(path => path.replaceAll('\\', '/')).sort()

@@ -1,3 +1,4 @@
+// own process: it replaces the environment
 /** Tests the S3 store against SeaweedFS, directly and through a proxy that disturbs its requests. */
 import { execFile } from 'node:child_process'
 import { randomBytes } from 'node:crypto'

@@ -1,3 +1,4 @@
+// own process: it sets environment variables
 /**
  * Every example of every `--help` works as it stands, in a folder and with a broker that have what it names. The
  * others: bench-command.integration.test.ts, broker-examples.integration.test.ts, cluster-examples.integration.test.ts,

@@ -1,3 +1,4 @@
+// own process: it changes the working folder
 /** The examples of the commands for security work in the order of `--help`, beginning with an empty folder. */
 import { join } from 'node:path'
 import t from 'tap'

@@ -1,3 +1,4 @@
+// own process: it expects warnings, some of which a process gives only once
 /** Plausible mistakes in calls, and endings that are no failures: what the program is told about them. */
 import { setTimeout as sleep } from 'node:timers/promises'
 import t, { type Test } from 'tap'

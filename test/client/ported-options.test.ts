@@ -1,3 +1,4 @@
+// own process: it expects warnings, some of which a process gives only once
 /** Options that programs bring along from Go-Queue: none is unknown, and none is ignored in silence. */
 import { readFileSync } from 'node:fs'
 import t from 'tap'

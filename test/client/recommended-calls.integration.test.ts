@@ -1,3 +1,4 @@
+// own process: it expects warnings, some of which a process gives only once
 /** The calls that the manual recommends, where other tests reach the same code through its other names. */
 import t from 'tap'
 import { type DelayedOutcome, RingMQ, startBroker } from '../../src/index.ts'

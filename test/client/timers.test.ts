@@ -1,3 +1,4 @@
+// own process: it fakes the timers
 import { getEventListeners } from 'node:events'
 import { mock } from 'node:test'
 import t from 'tap'

@@ -1,3 +1,4 @@
+// own process: it listens to the diagnostics of all clients
 /** The queue of `client.jobs()` shares its client's connections and its life. */
 import { subscribe, unsubscribe } from 'node:diagnostics_channel'
 import { once } from 'node:events'

@@ -1,3 +1,4 @@
+// own process: it expects warnings, some of which a process gives only once
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { join } from 'node:path'

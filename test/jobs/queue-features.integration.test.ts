@@ -1,3 +1,4 @@
+// own process: it expects warnings, some of which a process gives only once
 /** Results, flows, limits and schedules as programs use them, on the storage in memory. */
 import t from 'tap'
 import { newSchedule } from '../../src/jobs/queue/feature-arguments.ts'

@@ -1,3 +1,4 @@
+// own process: it expects warnings, some of which a process gives only once
 /** Handlers on the storage in memory. Whatever takes time here ends by an event. */
 import { once } from 'node:events'
 import { join } from 'node:path'

@@ -1,3 +1,4 @@
+// own process: it installs a tracer
 /** The spans of jobs, with OpenTelemetry's own SDK. Every storage's conformance tests cover the stored context. */
 import { context, propagation, SpanKind, SpanStatusCode, trace } from '@opentelemetry/api'
 import t from 'tap'

@@ -1,3 +1,4 @@
+// own process: it watches how the process uses its files and sockets
 /** However a connection with unsent responses ends, a client sees the same with both settings of `io`. */
 import { once } from 'node:events'
 import { readdirSync, readFileSync } from 'node:fs'

@@ -1,3 +1,4 @@
+// own process: it watches how the process uses its files and sockets
 /** Reads of real segment files that go to real sockets, copied and with `sendfile`. */
 import fs from 'node:fs'
 import type net from 'node:net'

@@ -1,4 +1,4 @@
-/** This test needs a process of its own, in which no codec has been loaded yet. */
+// own process: it needs one in which no codec has been loaded yet
 import { registerHooks } from 'node:module'
 import t from 'tap'
 import { Codec } from '../../src/record/compression.ts'

@@ -1,3 +1,4 @@
+// own process: it measures the memory of the process
 /** The columns, tubes and idempotency keys of jobs agree with plain maps, and use no heap memory per job. */
 import { setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'

@@ -1,3 +1,4 @@
+// own process: it measures the memory of the process
 /** A mutated frame must decode to a request or throw a ProtocolError, with memory bounded by its length. */
 import t from 'tap'
 import { seededRandom } from '../../src/base/prng.ts'

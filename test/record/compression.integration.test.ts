@@ -1,3 +1,4 @@
+// own process: it measures the memory of the process
 import fc from '../support/properties.ts'
 import { createRequire } from 'node:module'
 import t from 'tap'

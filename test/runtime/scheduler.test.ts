@@ -1,3 +1,4 @@
+// own process: it expects warnings, some of which a process gives only once
 /** The scheduler keeps its delays within the range of Node.js's timers. */
 import t from 'tap'
 import { nodeScheduler } from '../../src/runtime/actors/scheduler.ts'

@@ -1,3 +1,4 @@
+// own process: it measures the memory of the process
 import t from 'tap'
 import { getHeapStatistics } from 'node:v8'
 import { collectStartGarbage, FirstRest } from '../../src/runtime/threads/start-garbage.ts'

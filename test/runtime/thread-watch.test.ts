@@ -1,3 +1,4 @@
+// own process: it fakes the timers
 /** The watchdog tells a thread that hangs from one that waits for a core. */
 import { existsSync } from 'node:fs'
 import { mock } from 'node:test'

@@ -1,3 +1,4 @@
+// own process: it changes the modules that the process loads
 /** Each invariant, shown what must not be. Most of them are also shown it by planted bugs, see mutations. */
 import t from 'tap'
 import type { Log } from '../../src/log/log.ts'

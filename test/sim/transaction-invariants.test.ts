@@ -1,3 +1,4 @@
+// own process: it changes the modules that the process loads
 /** The invariants about transactions, each shown what must not be. */
 import t from 'tap'
 import { PartitionState } from '../../src/actors/partition/partition-state.ts'

@@ -1,3 +1,4 @@
+// own process: it changes the modules that the process loads
 /** The commands with a folder store that fills up, wears out, or is shared with other programs and clusters. */
 import { spawnSync } from 'node:child_process'
 import { existsSync, globSync, promises, utimesSync, writeFileSync } from 'node:fs'

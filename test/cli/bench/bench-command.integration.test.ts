@@ -1,3 +1,4 @@
+// own process: it sets environment variables
 /** Tests the examples, the measurements and the cleanup of `ringmq bench`. */
 import t from 'tap'
 import { openBroker, openClient, temporaryFolder } from '../../broker/kit.ts'

@@ -1,3 +1,4 @@
+// own process: it sets environment variables
 /** Tests the output of `ringmq config` for files as users save them. */
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'

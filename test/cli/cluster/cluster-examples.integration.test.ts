@@ -1,3 +1,4 @@
+// own process: it sets environment variables
 /** The examples of the cluster commands work as they stand, in a cluster of four brokers. */
 import { join } from 'node:path'
 import t from 'tap'

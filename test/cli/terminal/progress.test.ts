@@ -1,3 +1,4 @@
+// own process: it counts resources of the process
 import t from 'tap'
 import { showProgress } from '../../../src/cli/terminal/progress.ts'
 

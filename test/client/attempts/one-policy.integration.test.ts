@@ -1,3 +1,4 @@
+// own process: it expects warnings, some of which a process gives only once
 /** Both kinds of consumer follow the failure policy. test/jobs/tasks/storages runs the same handlers in tasks. */
 import { once } from 'node:events'
 import { setTimeout as sleep } from 'node:timers/promises'

@@ -1,3 +1,4 @@
+// own process: it expects warnings, some of which a process gives only once
 /** The options of the failure policy, and the waits that follow from them. */
 import t from 'tap'
 import { checkedBackOff, waitMsAfter } from '../../../src/client/attempts/retry-rules.ts'

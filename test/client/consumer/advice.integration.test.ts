@@ -1,3 +1,4 @@
+// own process: it expects warnings, some of which a process gives only once
 /** What a program is told about plausible mistakes with consumers, and whether that advice works. */
 import t from 'tap'
 import { openBroker } from '../../broker/kit.ts'

@@ -1,3 +1,4 @@
+// own process: it expects warnings, some of which a process gives only once
 /** Deserializers that return promises or ask to be called again, in every kind of consumer and reader. */
 import t from 'tap'
 import {

@@ -1,3 +1,4 @@
+// own process: it expects warnings, some of which a process gives only once
 /** With a pattern and `start: 'latest'`, a group skips only the topics that are older than itself. */
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'

@@ -1,3 +1,4 @@
+// own process: it expects warnings, some of which a process gives only once
 /** The SDK shares a group with kafkajs, whichever of them leads it. */
 import { once } from 'node:events'
 import t, { type Test } from 'tap'

@@ -1,3 +1,4 @@
+// own process: it expects warnings, some of which a process gives only once
 /** A key that holds up its partition is named in a warning. */
 import t from 'tap'
 import type { TrackedMessage } from '../../../src/client/consumer/offset-progress.ts'

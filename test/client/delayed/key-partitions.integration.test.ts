@@ -1,3 +1,4 @@
+// own process: it expects warnings, some of which a process gives only once
 /** Idempotency keys reach their waiting messages after a topic has got more partitions. */
 import t from 'tap'
 import { keyPartitionsSetting } from '../../../src/domain/key-partitions.ts'

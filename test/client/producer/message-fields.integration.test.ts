@@ -1,3 +1,4 @@
+// own process: it expects warnings, some of which a process gives only once
 /** Tests the fields of a message in each send method, and producers with serializers. */
 import t, { type Test } from 'tap'
 import { Cluster } from '../../../src/client/cluster/cluster.ts'

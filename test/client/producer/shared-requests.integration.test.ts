@@ -1,3 +1,4 @@
+// own process: it listens to the diagnostics of all clients
 /** Tests that batches share requests, and that each partition keeps its guarantees when they do. */
 import { channel } from 'node:diagnostics_channel'
 import t, { type Test } from 'tap'

@@ -1,3 +1,4 @@
+// own process: it expects warnings, some of which a process gives only once
 /** Every part of the SDK and the job library against a secured broker, each with only the rights of its role. */
 import t from 'tap'
 import { GroupAdmin } from '../../../src/client/admin/group-admin.ts'

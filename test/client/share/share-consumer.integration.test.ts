@@ -1,3 +1,4 @@
+// own process: it listens to the diagnostics of all clients
 /** The share consumer with one broker. The lifecycle matrix tests how it stops, and how it waits out outages. */
 import { subscribe, unsubscribe } from 'node:diagnostics_channel'
 import { once } from 'node:events'

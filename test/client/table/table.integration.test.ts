@@ -1,3 +1,4 @@
+// own process: it expects warnings, some of which a process gives only once
 /** Tests what a table contains, reports and writes, against an embedded broker. */
 import { setTimeout as sleep } from 'node:timers/promises'
 import t from 'tap'

@@ -1,3 +1,4 @@
+// own process: it changes the modules that the process loads
 /** Tests the events on the SDK's diagnostics channels, in a process without OpenTelemetry. */
 import { execFile } from 'node:child_process'
 import { channel, tracingChannel } from 'node:diagnostics_channel'

@@ -1,3 +1,4 @@
+// own process: it installs a tracer
 /** Spans of a real OpenTelemetry SDK, and traces that go through a real broker. */
 import { context, propagation, ROOT_CONTEXT, SpanKind, SpanStatusCode, trace } from '@opentelemetry/api'
 import t from 'tap'

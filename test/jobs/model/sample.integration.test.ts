@@ -1,3 +1,4 @@
+// own process: it removes the listeners for warnings
 /** A sample of `npm run trial job-model`. */
 import t from 'tap'
 import { testSeeds } from '../../support/seeds.ts'

@@ -1,3 +1,4 @@
+// own process: it expects warnings, some of which a process gives only once
 /** What a task does with faulty callbacks, invalid options, unusual endings and values that JSON changes. */
 import t, { type Test } from 'tap'
 import { JobQueue, MemoryStorage, Task, type TaskContext, type TaskDefinition } from '../../../src/jobs/index.ts'

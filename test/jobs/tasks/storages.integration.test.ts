@@ -1,3 +1,4 @@
+// own process: it measures the memory of the process
 /** Events, default options, batches, back-off functions, dates, results and emptying behave alike on every storage. */
 import { deserialize, serialize } from 'node:v8'
 import t, { type Test } from 'tap'

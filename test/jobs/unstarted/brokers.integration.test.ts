@@ -1,3 +1,4 @@
+// own process: it removes the listeners for warnings
 /** Workers that are frozen or killed, beside a broker of this version and one that refunds no rate. */
 import { spawn } from 'node:child_process'
 import { join } from 'node:path'

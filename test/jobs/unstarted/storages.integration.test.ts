@@ -1,3 +1,4 @@
+// own process: it removes the listeners for warnings
 /** A reservation is not a start: what workers do with jobs that reach them late, or that they cannot run. */
 import t, { type Test } from 'tap'
 import { systemClock } from '../../../src/base/clock.ts'

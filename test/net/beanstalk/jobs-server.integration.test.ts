@@ -1,3 +1,4 @@
+// own process: it measures the memory of the process
 /**
  * Cases that scripts for a real beanstalkd cannot cover: failing leaders, exhausted memory, flooding and slow clients.
  */

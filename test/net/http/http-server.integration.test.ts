@@ -1,3 +1,4 @@
+// own process: it counts resources of the process
 import t from 'tap'
 import type { HttpLimits, OpenConsole } from '../../../src/net/http/http-server.ts'
 import { bodyOf, everything, patient, readBytes, request, Server, statusOf } from './kit.ts'

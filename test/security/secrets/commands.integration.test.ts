@@ -1,3 +1,4 @@
+// own process: it replaces the environment
 /** A password in any flag or argument appears in no error. The places come from the commands' definitions. */
 import { writeFileSync } from 'node:fs'
 import type { Command } from 'commander'

@@ -1,3 +1,4 @@
+// own process: it replaces the environment
 /** Passwords that are really used, and that servers refuse, appear in no log, response, error or backup. */
 import { once } from 'node:events'
 import { readdirSync, readFileSync } from 'node:fs'

@@ -4,6 +4,7 @@ import { mock } from 'node:test'
 import t, { type Test } from 'tap'
 import { costTable } from '../../../scripts/test/costs.ts'
 import { failureSummary } from '../../../scripts/test/failures.ts'
+import { repeatAlone } from '../../../scripts/test/repeats.ts'
 import { maySkip } from '../../../scripts/test/skips.ts'
 import { runTests, type RunResult } from '../../../scripts/test/run.ts'
 
@@ -110,7 +111,8 @@ t.test('the summary gives the reason of each kind of failure in its first lines'
     /^not ok {2}timer.ts > a > test unfinished/,
     'not ok  exits.ts  ended with 3',
     ...new Array<RegExp>(3).fill(/^not ok {2}many.ts > is empty\n {4}--- expected\n(.*\n){11} {4}at .*many.ts:3\S+$/),
-    'and 2 more in many.ts'
+    'and 2 more in many.ts',
+    ''
   ])
   t.same(failureSummary([]), [])
 })
@@ -130,7 +132,14 @@ t.test('files that share a process are reported one by one, and each has a root 
   const print = (text: string): number => lines.push(text.replaceAll(folder + '/', '').replace(/ {2}[\d.]+ s/, ''))
   const paths = Object.keys(files).map(name => join(folder, name))
   const units = [paths.slice(0, 4), paths.slice(4)]
-  const { passed, failed, cpuSeconds } = await runTests(units, { jobs: 1, print, ...limits })
+  const passedFiles: string[] = []
+  const { passed, failed, cpuSeconds } = await runTests(units, {
+    ...limits,
+    jobs: 1,
+    print,
+    onEnd: ended => passedFiles.push(...ended.files.filter(file => ended.hasPassed(file)))
+  })
+  t.same(passedFiles, [join(folder, 'first.ts')], 'a file that never ran has not passed')
   t.match({ passed, failed }, { passed: 2, failed: 4 })
   t.match(lines, [
     'ok      first.ts',
@@ -143,6 +152,14 @@ t.test('files that share a process are reported one by one, and each has a root 
     'not finished  last.ts'
   ])
   t.ok(cpuSeconds.get(paths[0]!)! > 0)
+})
+
+t.test('a failed file is called flaky if it passes alone, and broken if not', async t => {
+  const folder = t.testdir({ 'a.ts': passes, 'b.ts': 'process.exit(3)' })
+  const lines: string[] = []
+  const print = (text: string): number => lines.push(text.replace(`${folder}/`, ''))
+  await repeatAlone([join(folder, 'a.ts'), join(folder, 'b.ts')], { ...limits, jobs: 1, print })
+  t.same(lines, ['flaky   a.ts passes alone', 'broken  b.ts also fails alone'])
 })
 
 t.test('a file that reaches its limit is cut, with the test under way, and the next one runs', async t => {

@@ -71,7 +71,7 @@ export class Judge {
     const folder = mkdtempSync(join(tmpdir(), 'coverage-'))
     const path = join(folder, 'coverage.json')
     try {
-      for (const unit of planTests(tests.filter(test => !this.#coverages.has(test)), new Map())) {
+      for (const unit of planTests(tests.filter(test => !this.#coverages.has(test)))) {
         // V8 counts no blocks in functions that come from the compile cache.
         const failure = await run(unit, recordingCpuSecondsMax, {
           MUTANT_COVERAGE: path,
@@ -106,7 +106,7 @@ export class Judge {
   async find (mutant: Mutant, tests: readonly string[]): Promise<string | undefined> {
     const env = { MUTANT: JSON.stringify(mutant), NODE_COMPILE_CACHE: join(tmpdir(), 'node-compile-cache') }
     const rank = (unit: Unit): number => tests.indexOf([unit].flat()[0]!)
-    for (const unit of planTests(tests, new Map()).sort((a, b) => rank(a) - rank(b))) {
+    for (const unit of planTests(tests).sort((a, b) => rank(a) - rank(b))) {
       const failure = await run(unit, 4 + 2 * this.#cpuSeconds(unit), env)
       if (failure !== undefined && !noVerdict.test(failure)) return failure
     }
