@@ -24,6 +24,7 @@ import { readConfigFile } from '../client-session.ts'
 import { CliError, exitCode } from '../failure.ts'
 import { onStopSignal } from '../terminal/stop-signal.ts'
 import { banner } from './banner.ts'
+import { exitProcess, killProcess } from './end-process.ts'
 
 /** The process exits if a shutdown makes no progress for this long. */
 const closeMs = 10_000
@@ -82,13 +83,8 @@ export async function runBroker (flags: BrokerFlags): Promise<void> {
   )
   for (const warning of warnings) console.error(`ringmq: ${warning}`)
   // Handle stop signals during startup too, because PID 1 in a container ignores signals that have no handler.
-  const allowSignals = onStopSignal(code => process.exit(code))
+  const allowSignals = onStopSignal(exitProcess)
   const { startBroker } = await import('../../broker/broker.ts')
-  // A thread that cannot be terminated would keep its partitions offline. Kill the process, so that a service manager
-  // restarts it.
-  const onStuck = (): void => {
-    process.kill(process.pid, 'SIGKILL')
-  }
   // Startup progress is printed only if the log goes to a file. Otherwise the log lines already show it.
   const logsToFile = config.logDir !== '' || config.loggingFile !== ''
   const onStartNews = (text: string): void => console.error(`ringmq: ${text}`)
@@ -100,11 +96,11 @@ export async function runBroker (flags: BrokerFlags): Promise<void> {
         resolve(config.dataDir)
       } was removed or replaced; messages acknowledged since then are lost`
     )
-    process.exit(exitCode.folderLost)
+    exitProcess(exitCode.folderLost)
   }
   const onRemoved = (reason: string): void => {
     console.error(`ringmq: ${reason}`)
-    process.exit(exitCode.rejected)
+    exitProcess(exitCode.rejected)
   }
   const stopping = new AbortController()
   let stopped: Promise<void> | undefined
@@ -117,7 +113,7 @@ export async function runBroker (flags: BrokerFlags): Promise<void> {
             closeMs / 1000
           } s, so the process ends; acknowledged messages are safe, and the next start checks the logs`
         )
-        process.exit(1)
+        exitProcess(1)
       }, closeMs)
       stopping.abort()
       await (await starting).close().finally(() => clearTimeout(late))
@@ -130,7 +126,8 @@ export async function runBroker (flags: BrokerFlags): Promise<void> {
       mayMissJobs: !given.has('jobsPort'),
       sources: given,
       ownsProcess: true,
-      onStuck,
+      // A thread that cannot be terminated would keep its partitions offline until a restart.
+      onStuck: killProcess,
       onFolderLost,
       onUncleanStop: () => {
         isClean = false
@@ -167,7 +164,7 @@ function closeOnSignal (close: () => Promise<void>): Promise<void> {
     const onSignal = (signal: NodeJS.Signals): void => {
       const nowMs = systemClock.monotonicMs()
       if (stoppingSinceMs !== undefined) {
-        if (signal !== 'SIGHUP' && nowMs - stoppingSinceMs > sameSignalMs) process.exit(signal === 'SIGINT' ? 130 : 143)
+        if (signal !== 'SIGHUP' && nowMs - stoppingSinceMs > sameSignalMs) exitProcess(signal === 'SIGINT' ? 130 : 143)
         return
       }
       stoppingSinceMs = nowMs

@@ -1,0 +1,35 @@
+/** A process ends although one of its threads hangs in a system call, as on a dead volume. */
+import { execFileSync, spawnSync } from 'node:child_process'
+import { join } from 'node:path'
+import t, { type Test } from 'tap'
+import { ffiProblem } from '../../../src/linux/ffi.ts'
+
+t.setTimeout(600_000)
+
+const asProcess1 = [[], ['--user', '--map-root-user']].map(flags => [...flags, '--pid', '--fork', '--kill-child'])
+  .find(flags => spawnSync('unshare', [...flags, 'true']).status === 0)
+
+/** Makes the call while a thread of libuv's pool opens a pipe that has no writer. */
+function runHanging (t: Test, call: string, wrapper: readonly string[] = []) {
+  const pipe = join(t.testdir(), 'pipe')
+  execFileSync('mkfifo', [pipe])
+  const program = `
+    import { open, stat } from 'node:fs/promises'
+    import { exitProcess, killProcess } from '${import.meta.resolve('../../../src/cli/broker/end-process.ts')}'
+    process.on('exit', () => console.log('flushed'))
+    open(process.argv[1])
+    await stat('.')
+    ${call}`
+  const [command, ...args] = [...wrapper, process.execPath, '--input-type=module', '--eval', program, pipe]
+  return spawnSync(command!, args, { encoding: 'utf8', timeout: 60_000, killSignal: 'SIGKILL' })
+}
+
+t.test('process 1 ends as if it were killed', { skip: !asProcess1 && 'namespaces are not permitted here' }, async t => {
+  t.equal(runHanging(t, 'killProcess()', ['unshare', ...asProcess1!]).status, 137)
+})
+
+t.test('an exit keeps its code, and runs its listeners first', { skip: ffiProblem() ?? false }, async t => {
+  const { status, stdout } = runHanging(t, 'exitProcess(3)')
+  t.equal(status, 3)
+  t.equal(stdout, 'flushed\n')
+})
