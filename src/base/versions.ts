@@ -193,6 +193,9 @@ export const anonymousQuotasLevel = 16
 /** From this level on, topics can be tiered: their logs and snapshots list the segments that are in the archive. */
 export const tieredLevel = 16
 
+/** From this level on, brokers tell each other the dates by which they delete. */
+export const sharedExpiryLevel = 17
+
 /** From this level on, brokers register their defaults of retention, of which the longest applies to tiered topics. */
 export const agreedRetentionLevel = 17
 
@@ -238,5 +241,6 @@ export const featureLevels: Readonly<Record<number, string>> = {
     'defaults of topics that change at run time; ' +
     'quotas without security; ' +
     'restores that follow racks; one replica by default in new clusters of two brokers',
-  17: 'the longest default retention of any broker applies to tiered topics'
+  17: 'the longest default retention of any broker applies to tiered topics; ' +
+    'a returning broker deletes by the date of the majority'
 }

@@ -50,6 +50,8 @@ export class ClockKeeper implements ComparedClock {
   #confirmed: number | undefined
   /** The date by which the last run deleted, in milliseconds since 1970. */
   readonly #passedMs: number
+  /** The date by which a majority has deleted. It outlasts that majority, so one peer can tell a returning broker. */
+  #majorityExpiry = -Infinity
   #wall: number
   #due: number
   /** The monotonic time at which deliveries follow a forward jump, or Infinity if there is none. */
@@ -108,6 +110,10 @@ export class ClockKeeper implements ComparedClock {
     return !this.#hasMajority || this.#isCorrected || !this.read().isConfirmed
   }
 
+  get #expiry (): number {
+    return Math.min(this.#due - this.#waits.lagMs, this.#agreement?.dispute?.forDeletions ?? Infinity)
+  }
+
   get #hasMajority (): boolean {
     return this.#agreement !== undefined && this.#agreement.dispute === undefined
   }
@@ -116,6 +122,11 @@ export class ClockKeeper implements ComparedClock {
     const wallMs = this.#machine.wallMs()
     const own = wallMs - this.#machine.monotonicMs()
     return { wallMs, isConfirmed: agrees(own, this.#confirmed ?? Infinity) && agrees(own, this.#due) }
+  }
+
+  readExpiry (): Pick<ClockResponse, 'expiryMs' | 'majorityExpiryMs'> {
+    const now = this.#machine.monotonicMs()
+    return { expiryMs: now + this.#expiry, majorityExpiryMs: Math.max(0, now + this.#majorityExpiry) }
   }
 
   compareWith (peers: readonly MemberId[]): void {
@@ -144,6 +155,7 @@ export class ClockKeeper implements ComparedClock {
   checkInvariants (): void {
     const [wall, due, expiry] = this.#words.subarray(ClockWord.wallOffset, ClockWord.expiryOffset + 1)
     assert(expiry! <= due! && due! <= wall!, 'deletions follow deliveries, and those follow timestamps')
+    assert(this.#majorityExpiry <= expiry!, 'a broker vouches only for a date by which it deletes itself')
     const mayWait = this.#jumpEndsAt !== Infinity || this.#agreement?.dispute !== undefined
     assert(wall === due || mayWait, 'deliveries wait only for a jump, or while clocks disagree')
   }
@@ -174,6 +186,7 @@ export class ClockKeeper implements ComparedClock {
     // They need not wait for a date that the peers deliver by. A successor would find this broker's due times overdue.
     const alike = peers.filter(({ offsetMs }) => agrees(offsetMs, target))
     this.#moveDue(target, now, isDowntime || (alike.length > 0 && alike.every(({ isConfirmed }) => isConfirmed)))
+    this.#followDeletions(brokers)
     this.#share(isTrusted, brokers)
   }
 
@@ -203,12 +216,16 @@ export class ClockKeeper implements ComparedClock {
     this.#waits.moved(ms)
   }
 
+  /** A wait saves nothing that a majority has deleted, and would fill the disk of a broker that catches up. */
+  #followDeletions (brokers: number): void {
+    const date = Math.max(this.#majorityExpiry, this.#peerClocks.majorityExpiry(this.#expiry, brokers))
+    this.#waits.limit(this.#due - date)
+    this.#majorityExpiry = Math.min(date, this.#expiry)
+  }
+
   #share (isTrusted: boolean, brokers: number): void {
     const words = this.#words
-    words[ClockWord.expiryOffset] = Math.min(
-      this.#due - this.#waits.lagMs,
-      this.#agreement?.dispute?.forDeletions ?? Infinity
-    )
+    words[ClockWord.expiryOffset] = this.#expiry
     const dispute = this.#agreement?.dispute
     // A dispute can end at any moment, so a new delay must count from the later date.
     words[ClockWord.jumpEndsAt] = dispute === undefined ? this.#jumpEndsAt : -Infinity

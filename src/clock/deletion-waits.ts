@@ -46,6 +46,16 @@ export class DeletionWaits {
     }
   }
 
+  /** Ends or shrinks the oldest jumps, until deletions are only about `lagMs` behind. */
+  limit (lagMs: number): void {
+    const waits = this.#waits
+    for (let excessMs = this.lagMs - lagMs; excessMs > clockToleranceMs && waits.length > 0;) {
+      const { jumpMs, leftMs } = waits.shift()!
+      excessMs -= jumpMs
+      if (excessMs < -clockToleranceMs) waits.unshift({ jumpMs: -excessMs, leftMs })
+    }
+  }
+
   pass (ms: number): void {
     this.#waits = this.#waits.map(wait => ({ ...wait, leftMs: wait.leftMs - ms })).filter(({ leftMs }) => leftMs > 0)
   }

@@ -2,7 +2,7 @@
 import { ClockExchange, type ClockMessage } from '../../src/actors/controller/fitness/clock-exchange.ts'
 import type { MetadataState } from '../../src/actors/controller/metadata/state.ts'
 import type { MemberId } from '../../src/base/ids.ts'
-import { clockLevel } from '../../src/base/versions.ts'
+import { sharedExpiryLevel } from '../../src/base/versions.ts'
 import type { LastRun } from '../../src/clock/clock-file.ts'
 import { ClockKeeper } from '../../src/clock/clock-keeper.ts'
 import { createClockWords, GuardedClock } from '../../src/clock/guarded-clock.ts'
@@ -19,6 +19,8 @@ export class Machine {
   isRunning = false
   isPaused = false
   isCut = false
+  /** The classes that its next start uses, which may be those of a release. */
+  program = { ClockKeeper, ClockExchange }
   lastRun: LastRun | undefined
   clock!: GuardedClock
   keeper!: ClockKeeper
@@ -50,6 +52,7 @@ export class Machine {
 
   start (waitMs = deletionWaitMs): void {
     const all = this.#all
+    const { ClockKeeper, ClockExchange } = this.program
     const [words, isClustered] = [createClockWords(), all.list.length > 1]
     this.keeper = new ClockKeeper({ machine: this, words, deletionWaitMs: waitMs, isClustered, lastRun: this.lastRun })
     this.clock = new GuardedClock(this, words)
@@ -89,7 +92,7 @@ export class Machines {
   readonly state: MetadataState
   #inFlight: Array<{ atMs: number, from: Machine, to: Machine, message: ClockMessage }> = []
 
-  constructor (count: number, featureLevel = clockLevel) {
+  constructor (count: number, featureLevel = sharedExpiryLevel) {
     this.list = Array.from({ length: count }, (_, index) => new Machine(this, index + 1))
     this.state = { featureLevel, brokers: { size: count }, topics: { size: 1 } } as MetadataState
   }

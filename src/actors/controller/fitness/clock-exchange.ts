@@ -4,7 +4,7 @@
  */
 import type { Message } from '../../../base/effect.ts'
 import type { MemberId } from '../../../base/ids.ts'
-import { clockLevel } from '../../../base/versions.ts'
+import { clockLevel, sharedExpiryLevel } from '../../../base/versions.ts'
 import type { MetadataState } from '../metadata/state.ts'
 
 /** While a majority agrees with this broker's clock, it asks only with every so many beats. */
@@ -25,6 +25,10 @@ export interface ClockResponse extends Message {
   readonly wallMs: number
   /** Whether a majority has agreed with the sender's clock, it has not jumped since, and deliveries follow it. */
   readonly isConfirmed: boolean
+  /** The date by which the sender deletes. Since feature level 17, like the next field. */
+  readonly expiryMs?: number
+  /** The date by which the sender has seen a majority delete, plus the time since then, or 0 if it has seen none. */
+  readonly majorityExpiryMs?: number
 }
 
 export type ClockMessage = ClockRequest | ClockResponse
@@ -38,6 +42,7 @@ export interface ComparedClock {
   readonly isInDoubt: boolean
   /** Returns what the machine's own clock shows. */
   read(): Pick<ClockResponse, 'wallMs' | 'isConfirmed'>
+  readExpiry(): Pick<ClockResponse, 'expiryMs' | 'majorityExpiryMs'>
   compareWith(peers: readonly MemberId[]): void
   heard(member: MemberId, response: ClockResponse): void
 }
@@ -82,10 +87,14 @@ export class ClockExchange {
   }
 
   receive (from: MemberId, message: ClockMessage): void {
-    const { clock, send } = this.#parts
+    const { clock, state, send } = this.#parts
     const { askedAt } = message
-    if (message.kind === 'clock-request') send(from, { kind: 'clock-response', askedAt, ...clock.read() })
-    else if (Number.isFinite(message.wallMs + askedAt)) clock.heard(from, message)
+    if (message.kind === 'clock-request') {
+      const expiry = state.featureLevel >= sharedExpiryLevel && clock.readExpiry()
+      return send(from, { kind: 'clock-response', askedAt, ...clock.read(), ...expiry })
+    }
+    const { wallMs, expiryMs = 0, majorityExpiryMs = 0 } = message
+    if (Number.isFinite(askedAt + wallMs + expiryMs + majorityExpiryMs)) clock.heard(from, message)
   }
 
   #askAll (now: number): void {
