@@ -57,7 +57,7 @@ export function openShard (
   { config, random, clock, network, catalog }: ShardParts
 ): Shard {
   const { controller, partition, replica, topicId } = options
-  const dates = { wallMs: () => clock.wallMs(), expiryMs: clock.expiryMs }
+  const dates = { wallMs: () => clock.wallMs(), dueMs: clock.dueMs, expiryMs: clock.expiryMs }
   if (isOfGroups(entries)) {
     return new CoordinatorShard({
       ...options,

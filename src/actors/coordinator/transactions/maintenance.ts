@@ -3,7 +3,7 @@
  * transactional ids.
  */
 import { assert } from '../../../base/assert.ts'
-import { type Dates, expiryMsOf } from '../../../base/timing/dates.ts'
+import { type Dates, dueMsOf, expiryMsOf } from '../../../base/timing/dates.ts'
 import type { BusyKeys } from '../../../replica/busy-keys.ts'
 import type { Decisions } from '../../../replica/state-machine.ts'
 import type { Outbox } from '../../../runtime/actor.ts'
@@ -82,7 +82,7 @@ export class Maintenance {
       undefined
     )
     // Never evict a recently used id: its producer is likely to use it again, and would then get a fatal error.
-    if (oldest === undefined || expiryMsOf(this.#options, now) - oldest.at <= evictableAfterMs) return false
+    if (oldest === undefined || dueMsOf(this.#options, now) - oldest.at <= evictableAfterMs) return false
     this.#remove(oldest, out, now)
     return true
   }

@@ -12,7 +12,7 @@
  *
  * Each term of leadership gets a new coordinator, so that no in-memory state carries over from an earlier term.
  */
-import { type Dates, expiryMsOf } from '../../../base/timing/dates.ts'
+import { type Dates, dueMsOf } from '../../../base/timing/dates.ts'
 import { assert, unreachable } from '../../../base/assert.ts'
 import { ErrorCode } from '../../../domain/error-code.ts'
 import type { ActorId } from '../../../base/ids.ts'
@@ -110,7 +110,7 @@ export class TransactionCoordinator {
   #followedMs = -1
 
   constructor (options: TransactionCoordinatorOptions) {
-    const { controller, decisions, limits, network, table, term, wallMs, expiryMs } = options
+    const { controller, decisions, limits, network, table, term, wallMs, dueMs, expiryMs } = options
     this.#options = options
     this.#table = table
     this.#config = { ...transactionConfigDefaults, ...options.config }
@@ -138,6 +138,7 @@ export class TransactionCoordinator {
       deadlines: this.#deadlines,
       config: this.#config,
       wallMs,
+      dueMs,
       expiryMs
     })
   }
@@ -146,7 +147,7 @@ export class TransactionCoordinator {
   led (out: Outbox, now: number): void {
     for (const row of this.#table.rows.values()) {
       if (row.phase === 'ending') this.#endings.begin(row, out)
-      this.#timeouts.follow(row.id, now, Math.max(0, expiryMsOf(this.#options, now) - row.startedAt))
+      this.#timeouts.follow(row.id, now, Math.max(0, dueMsOf(this.#options, now) - row.startedAt))
     }
     this.#producerIds.fill(out)
     this.settle(out, now)

@@ -196,9 +196,22 @@ export class JobQueue {
       { replica, busy, access, tables, time, responses, entries, expiryMs, changes, receipts, statuses }
     )
     const respond = this.#respondToPut.bind(this)
-    const newJobs = this.#newJobs = new NewJobs(
-      { replica, busy, jobLimits, tables, time, responses, entries, bodies, state, limits, results, receipts, respond }
-    )
+    const newJobs = this.#newJobs = new NewJobs({
+      replica,
+      busy,
+      jobLimits,
+      tables,
+      time,
+      responses,
+      entries,
+      bodies,
+      state,
+      limits,
+      results,
+      flowCancels,
+      receipts,
+      respond
+    })
     this.runs = new JobRuns({ replica, access, tables, time, bodies, state, newJobs })
     const pauses = this.#pauses = new Pauses(
       { replica, busy, jobLimits, tables, time, responses, entries, newJobs, receipts }

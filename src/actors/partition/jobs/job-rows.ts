@@ -5,6 +5,8 @@ import type { OptionalColumns } from '../../../pending/optional-columns.ts'
 import { type Rows, RowState } from '../../../pending/rows.ts'
 import type { JobOutcome, NewJob } from './messages.ts'
 
+/** The due time of a job without a delay. Using 0 means that setting the clock back cannot delay the job. */
+export const atOnce = 0
 /** The values of the column `outcome`, which are stored in the log. */
 export const StoredOutcome = { completed: 1, failed: 2, cancelled: 3, resultDropped: 4 } as const
 /** How the log encodes a job's `onChildFailure` setting. Every job of a flow has one of these values. */

@@ -158,3 +158,17 @@ t.test('a new instance comes while the coordinator changes at each step', t => {
   }
   t.end()
 })
+
+t.test('a downtime counts toward timeouts and evictions, although the expiry of ids waits', async t => {
+  let downMs = 0
+  const expiryMs = (now: number): number => 1e12 + now
+  const kit = new TransactionKit({ config: { idsMax: 2 }, expiryMs, dueMs: now => expiryMs(now) + downMs })
+  kit.begin('idle')
+  kit.join(kit.begin())
+  downMs = 86_400_000
+  kit.takeOver()
+  kit.advance(1)
+  t.equal(kit.state(), 'CompleteAbort')
+  kit.init({ transactionalId: 'new' })
+  t.ok(kit.log.table.rows.has('new'), 'the full table accepts a new id')
+})

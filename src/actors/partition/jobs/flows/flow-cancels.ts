@@ -66,10 +66,24 @@ export class FlowCancels {
 
   /** Updates when a changed job expires: `keepFailedMs` after it was buried (stored in `due`), or else never. */
   placed (row: number): void {
-    const rows = this.#options.tables.rows
-    const keepFailedMs = rows.state(row) === RowState.buried ? rows.optional.number(row, 'keepFailedMs') : 0
-    if (keepFailedMs === 0) this.expiring.delete(row)
-    else this.expiring.set(row, rows.due(row) + keepFailedMs)
+    const endMs = this.#endMsOf(row)
+    if (endMs === Infinity) this.expiring.delete(row)
+    else this.expiring.set(row, endMs)
+  }
+
+  /**
+   * Cancels a job if it, or a job of its flow, has been buried for too long, even while deletions wait after a jump of
+   * the date. Returns the busy job that the caller must then wait for, or undefined if nothing has expired.
+   */
+  cancelIfOver (row: number, out: Outbox): number | undefined {
+    const { tables, time } = this.#options
+    if (this.expiring.nextDue > time.dateMs) return undefined
+    const buried = tables.flows.reachOf(row).find(job => this.#endMsOf(job) <= time.dateMs)
+    if (buried === undefined) return undefined
+    const reach = this.#reachOf(buried)
+    if (typeof reach === 'number') return reach
+    this.#cancel(reach, out)
+    return buried
   }
 
   /** Cancels the jobs that have been buried for too long. */
@@ -87,6 +101,12 @@ export class FlowCancels {
   stop (): void {
     this.expiring = new DueRows()
     this.#origins.clear()
+  }
+
+  #endMsOf (row: number): number {
+    const { rows } = this.#options.tables
+    const keepFailedMs = rows.state(row) === RowState.buried ? rows.optional.number(row, 'keepFailedMs') : 0
+    return keepFailedMs === 0 ? Infinity : rows.due(row) + keepFailedMs
   }
 
   /**

@@ -22,9 +22,9 @@ import {
 } from '../../pending/schedules/runs.ts'
 import type { JobAccess } from '../job-access.ts'
 import type { JobParts } from '../job-parts.ts'
-import { optionalColumnsOf, StoredPolicy } from '../job-rows.ts'
+import { atOnce, optionalColumnsOf, StoredPolicy } from '../job-rows.ts'
 import { type NewJob, ttrMsMax } from '../messages.ts'
-import { atOnce, type NewJobs } from './new-jobs.ts'
+import type { NewJobs } from './new-jobs.ts'
 
 const { tubeBytesMax, priorityMax, bodyBytesMax } = jobBounds
 /** The longest delay of a job equals the longest time to run (TTR), as in beanstalkd. */

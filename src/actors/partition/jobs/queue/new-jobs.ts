@@ -14,13 +14,12 @@ import type { Outbox } from '../../../../runtime/actor.ts'
 import { putBytesMax } from './job-entries.ts'
 import { type JobNumbers, numberJobs, scopedKey } from './job-numbers.ts'
 import type { JobParts } from '../job-parts.ts'
-import { optionalColumnsOf, StoredOutcome } from '../job-rows.ts'
+import { atOnce, optionalColumnsOf, StoredOutcome } from '../job-rows.ts'
 import type { NewJob, PauseTube, PutJobs, RetryToken, SetLimits } from '../messages.ts'
 import { type Receipts, wasDone } from './receipts.ts'
+import type { FlowCancels } from '../flows/flow-cancels.ts'
 import type { Results } from '../flows/results.ts'
 
-/** The due time of a job without a delay. Using 0 means that setting the clock back cannot delay the job. */
-export const atOnce = 0
 /** The approximate size of a job in the log, not counting its body, tube name and idempotency key. */
 const entryBytes = 64
 /** The most bytes of trace context per put. Traces and job bodies must fit into one message between brokers. */
@@ -59,6 +58,7 @@ export interface NewJobsOptions extends Parts {
   readonly state: { highestJob: number, pendingFrom: Offset | undefined }
   readonly limits: () => { readonly pendingRowsMax: number }
   readonly results: Results
+  readonly flowCancels: FlowCancels
   readonly receipts: Receipts
   readonly respond: (put: Put, out: Outbox) => void
 }
@@ -298,7 +298,8 @@ export class NewJobs {
    * function that registers a callback for when that write is applied. Otherwise returns undefined.
    */
   #waitingFor (jobs: readonly NewJob[], out: Outbox): ((again: () => void) => void) | undefined {
-    const { busy, tables, results } = this.#options
+    const { busy, tables } = this.#options
+    let awaited: number | undefined
     // Start with the last job. Writes are applied in order, so waiting for the last also covers the earlier ones.
     for (let i = jobs.length - 1; i >= 0; i--) {
       const { tube, ownId } = jobs[i]!
@@ -310,14 +311,21 @@ export class NewJobs {
         }
       }
       const row = tables.rows.jobs!.findByKey(tube, ownId)
-      // If a finished job with this idempotency key has expired, remove it now, so that the key can be reused.
-      if (row !== -1 && !busy.has(row) && results.isOver(row)) {
-        results.remove(row)
-        out.turnEnd()
-      }
-      if (busy.has(row)) return again => busy.wait(row, again)
+      if (row === -1) continue
+      // The loop goes on, so that one commit frees all expired keys of the put.
+      const changing = busy.has(row) ? row : this.#freeKey(row, out)
+      awaited ??= changing
     }
-    return undefined
+    return awaited === undefined ? undefined : again => busy.wait(awaited, again)
+  }
+
+  /** Ends a job that has expired, so that its idempotency key can be reused. Returns the job to wait for, if any. */
+  #freeKey (row: number, out: Outbox): number | undefined {
+    const { results, flowCancels } = this.#options
+    if (!results.isOver(row)) return flowCancels.cancelIfOver(row, out)
+    results.remove(row)
+    out.turnEnd()
+    return row
   }
 
   /** Appends the new jobs to the log. It is called at the end of the event loop turn, or when the batch is full. */
