@@ -517,6 +517,8 @@ class Reactor {
     import('./reactor/open-quotas.ts').then(({ openQuotas }) => {
       if (gateway !== this.#gateway || gateway.quotas !== undefined || this.#draining) return
       openQuotas(this.#context, gateway, this.#ports.clock, this.#metrics)
+      if (this.#context.thread !== 0) return
+      this.#logger.warn({}, 'stored quotas apply although security is off; ringmq quota list shows them')
     }, (error: unknown) => this.#logger.error({ error }, 'quotas do not apply, because their code cannot be loaded'))
   }
 

@@ -1,4 +1,5 @@
 /** Quotas on brokers without security, which load their code only with the first one. */
+import { readFileSync } from 'node:fs'
 import { connect } from 'node:net'
 import { join } from 'node:path'
 import t, { type Test } from 'tap'
@@ -62,6 +63,20 @@ t.test('a limit on connections counts those of both ports, and the HTTP API can 
   })
   t.ok(response.ok, await response.text())
   t.ok(await isServed())
+})
+
+t.test('a start logs once that stored quotas apply, and only if there are some', async t => {
+  const folder = await temporaryFolder(t)
+  const warningsOfRun = async (name: string, command: string): Promise<number> => {
+    const loggingFile = join(folder, `${name}.log`)
+    const broker = await openBroker(t, { dataDir: join(folder, 'data'), threads: 2, loggingLevel: 'info', loggingFile })
+    await cli(t, broker, command)
+    await broker.close()
+    return readFileSync(loggingFile, 'utf8').split('\n').filter(line => line.includes('stored quotas apply')).length
+  }
+  await warningsOfRun('first', 'quota set --client-id batch --produce-rate 1000')
+  t.equal(await warningsOfRun('with', 'quota remove --client-id batch'), 1)
+  t.equal(await warningsOfRun('without', 'quota list'), 0)
 })
 
 t.test('an imported quota applies, and compares as equal', async t => {
