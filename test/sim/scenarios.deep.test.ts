@@ -60,8 +60,3 @@ t.test('a seed with backups violates nothing, and gives the same run each time',
   t.ok(outcome?.counts.get('backups-checked'))
   t.equal((await run()).outcome?.digest, outcome?.digest)
 })
-
-t.test("a share group advances although its partitions evict each other's archived chunks", async t => {
-  const { error } = await runSeed(1536, { archive: true })
-  t.same(error === undefined ? [] : failureLines(1536, error, ' --archive'), [])
-})

@@ -13,6 +13,7 @@ import { sizeOf } from '../../../src/backup/objects.ts'
 import { compactedTimeoutMs } from '../clients/compacted.ts'
 import { transactional } from '../clients/transaction-batches.ts'
 import { entryAt, indexAt, type ReplicaView } from '../group-view.ts'
+import { ShareTeam } from '../groups/share-team.ts'
 import { visibleEndOf, visibleIn } from '../offset-view.ts'
 import { dataDir, type SimBroker } from '../sim-broker.ts'
 import { cacheSlots, secondClearingMs } from './archive-pace.ts'
@@ -467,4 +468,26 @@ export async function coldBesideLive (topic: TieredTopic): Promise<void> {
   for (let left = 100; left > 0 && behind().length > 0; left--) await poll()
   expect(topic, behind().length === 0, `the partitions ${behind().join(', ')} advance`)
   await topic.enable()
+}
+
+export async function sharedEvictions (topic: TieredTopic): Promise<void> {
+  const { stage, judge: { bucket } } = topic
+  const { partitions, leader } = stage
+  for (const index of partitions) await topic.write(5, index)
+  for (const index of partitions) await topic.untilCold(index)
+  const team = new ShareTeam(stage)
+  await team.prepare()
+  const hold = bucket.hold(method => method === 'get')
+  const waiting = new Set(partitions)
+  const reads = partitions.map(async index => {
+    const consumer = await team.join()
+    while ((await consumer.fetch(leader, [index])).length === 0);
+    waiting.delete(index)
+    await consumer.close()
+  })
+  // Meanwhile, the pause between a partition's attempts grows beyond the time that an unread chunk stays in the cache.
+  await stage.sleep(4000)
+  hold.release()
+  await topic.until('every partition has delivered a record', () => waiting.size === 0)
+  await Promise.all(reads)
 }

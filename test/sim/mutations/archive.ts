@@ -4,6 +4,7 @@ import { Archiver } from '../../../src/actors/partition/archive/archiver.ts'
 import { ColdReads } from '../../../src/actors/partition/archive/cold-reads.ts'
 import { Tiering } from '../../../src/actors/partition/archive/tiering.ts'
 import { Deletions } from '../../../src/actors/partition/cleanup/deletions.ts'
+import { ShareGroups } from '../../../src/actors/partition/share/share-groups.ts'
 import { Transactions } from '../../../src/actors/partition/transactions/transactions.ts'
 import { ArchiveService } from '../../../src/archive/archive-service.ts'
 import { GuardedStore, storeLimits } from '../../../src/archive/guarded-store.ts'
@@ -220,5 +221,11 @@ export const archive: readonly Mutation[] = [
       Object.defineProperty(storeLimits, 'requestMs', { get: () => 1e9, set: () => {} })
       return () => Object.defineProperty(storeLimits, 'requestMs', truth)
     }
+  },
+  {
+    name: 'share-group-misses-download',
+    bug: 'a share group reads a downloaded chunk only after its pause, when the chunk may be evicted',
+    scenario: 'share-group-evicts-chunks',
+    inject: () => override(ShareGroups.prototype, 'thawed', () => () => {})
   }
 ]

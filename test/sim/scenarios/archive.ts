@@ -2,7 +2,7 @@
 import { archiveConfig, type ArchiveShape } from '../archive/archive-shape.ts'
 import * as drills from '../archive/drills.ts'
 import type { Settings } from '../archive/tiered-topic.ts'
-import { plainLoad } from '../groups/group-shape.ts'
+import { plainLoad, plainShare } from '../groups/group-shape.ts'
 import type { Shape } from '../swarm.ts'
 import { alone } from './clients.ts'
 import type { Scenario } from './scenario.ts'
@@ -25,7 +25,7 @@ function tiered (
     drill
   }
   const config = { ...archiveConfig, raftCheckQuorum: false, ...more.config }
-  return { script: [], shape: { isBrief: true, ...more, config, groupProtocols: plainLoad, archive } }
+  return { script: [], shape: { isBrief: true, groupProtocols: plainLoad, ...more, config, archive } }
 }
 
 export const archive = {
@@ -138,5 +138,9 @@ export const archive = {
   'cold-beside-live': {
     story: 'one consumer reads a live partition and eight archived ones, with two cache slots and a stalled store',
     ...tiered(drills.coldBesideLive, { ...alone, partitions: 9 })
+  },
+  'share-group-evicts-chunks': {
+    story: "a share group reads six archived partitions, which evict each other's chunks from two cache slots",
+    ...tiered(drills.sharedEvictions, { ...alone, partitions: 6, groupProtocols: { ...plainLoad, share: plainShare } })
   }
 } as const satisfies Record<string, Scenario>
