@@ -75,6 +75,7 @@ import { SharedSlots } from '../runtime/threads/shared-slots.ts'
 import { Scans } from '../maintenance/scans.ts'
 import { burstFactor, creditRequests, keptOpenMax, requestMemoryBytes, weightLimits } from './reactor/thread-budgets.ts'
 import { noAudit } from '../security/audit.ts'
+import { withOthersRetention } from '../config/agreed-retention.ts'
 import { withInherited } from '../config/cluster-defaults.ts'
 
 /** The bytes that one thread's connections may have in flight to one partition. Distant replicas need this many. */
@@ -382,7 +383,9 @@ class Reactor {
             if (isStopped()) throw new Error(stoppedBeforeStart)
             const metadata = this.#gateway?.metadata
             const own = metadata?.byId(spec.topicId)?.config
-            return await this.#partitions.make(context, spec, own && withInherited(own, metadata!.cluster))
+            const cluster = metadata?.cluster
+            const config = own && withOthersRetention(withInherited(own, cluster!), cluster!.othersRetention)
+            return await this.#partitions.make(context, spec, config)
           }).catch((error: unknown) => {
             // The next measurement would come too late, because a broker that has been ready once stays ready.
             if (isDiskFull(error) && !wasPostponed) this.#partitions.countPostponed(1)

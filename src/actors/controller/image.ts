@@ -13,6 +13,7 @@ import {
   type PartitionImage,
   type TopicImage
 } from './messages.ts'
+import { othersRetention } from './metadata/others-retention.ts'
 import type { Members } from './metadata/record.ts'
 import type { Assignment, BrokerState, MetadataState, TopicState } from './metadata/state.ts'
 import type { PlacementImage } from './rebalance-messages.ts'
@@ -154,6 +155,7 @@ export function clusterImage (
     controller: nodeOf(controller, state),
     self: self.nodeId,
     featureLevel: state.featureLevel,
+    othersRetention: othersRetention(state, self.member),
     placement: placementImage(state, self.replica.configuration.voters),
     ...self.lag?.isBehind === true && { isBehind: true },
     ...Object.keys(state.brokerConfigs).length === 0 ? {} : { brokerConfigs: state.brokerConfigs },

@@ -34,10 +34,12 @@ import type { LeadersTable } from './leaders-table.ts'
 import { noActor } from './messages.ts'
 import type { PartitionsPlaced, PartitionsRemoved, PartitionsStopped, PlacementFailed } from './placement-messages.ts'
 import type { PartitionSpec } from './partition-spec.ts'
+import { othersRetention } from './metadata/others-retention.ts'
 import type { Held } from './metadata/snapshot.ts'
 import { targetOf, type Assignment, type MetadataState, type TopicState } from './metadata/state.ts'
 import type { Placer } from './options.ts'
 import type { PartitionConfigured } from '../partition/messages.ts'
+import { withOthersRetention } from '../../config/agreed-retention.ts'
 import { withInherited } from '../../config/cluster-defaults.ts'
 
 const placementRetryMs = 1000
@@ -358,7 +360,7 @@ export class LocalReplicas {
   }
 
   #specOf (topic: TopicState, partition: PartitionIndex): PartitionSpec {
-    const { id: topicId, name, config, partitions } = topic
+    const { id: topicId, name, partitions } = topic
     const assignment = partitions[partition]!
     const { self, state: { producerIdEndAtDeletion: returningIdEnd, featureLevel } } = this.#options
     const [initial, voters] = [initialFor(self, assignment), targetOf(assignment)]
@@ -366,7 +368,7 @@ export class LocalReplicas {
       topicId,
       topic: name,
       partition,
-      config: withInherited(config, this.#options.state),
+      config: this.#configOf(topic),
       initial,
       voters,
       returningIdEnd,
@@ -375,8 +377,13 @@ export class LocalReplicas {
     }
   }
 
+  #configOf ({ config }: TopicState): TopicState['config'] {
+    const { state, self } = this.#options
+    return withOthersRetention(withInherited(config, state), othersRetention(state, self))
+  }
+
   #tellConfig (topic: TopicState, actor: ActorId, out: Outbox): void {
-    const config = withInherited(topic.config, this.#options.state)
+    const config = this.#configOf(topic)
     const { featureLevel } = this.#options.state
     out.tell<PartitionConfigured>(actor, { kind: 'partition-configured', config, featureLevel })
   }

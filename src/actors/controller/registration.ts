@@ -3,10 +3,11 @@
  * node.
  */
 import { hostPattern } from '../../base/address.ts'
+import type { BrokerRetention } from '../../config/agreed-retention.ts'
 import { listenersMax } from '../../config/listener-names.ts'
 import { ErrorCode } from '../../domain/error-code.ts'
 import type { MemberId, NodeId } from '../../base/ids.ts'
-import { offsetsRetentionLevel, securityLevel } from '../../base/versions.ts'
+import { agreedRetentionLevel, offsetsRetentionLevel, securityLevel } from '../../base/versions.ts'
 import { noNode, type AdvertisedListener, type BrokerRegistration, type FeatureRange } from './messages.ts'
 import type { BrokerRegistered, MetadataRecord } from './metadata/record.ts'
 import type { BrokerState, MetadataState } from './metadata/state.ts'
@@ -64,9 +65,9 @@ export function decideJoin (
       )
     }
     // A join request lacks these settings, so keep the stored ones until the broker sends new ones.
-    const { listeners, offsetsRetentionMs } = state.brokers.get(nodeId) ?? {}
+    const { listeners, offsetsRetentionMs, retention } = state.brokers.get(nodeId) ?? {}
     return decideRegistration(
-      { kind: 'register-broker', nodeId, member, body: { ...body, listeners, offsetsRetentionMs } },
+      { kind: 'register-broker', nodeId, member, body: { ...body, listeners, offsetsRetentionMs, retention } },
       { state, isReachable }
     )
   }
@@ -117,17 +118,19 @@ function removalText ({ name }: BrokerRegistration, nodeId: NodeId, { brokers }:
 
 /** Returns the part of a registration that brokers at this feature level can store. */
 export function atLevel (body: BrokerRegistration, level: number): BrokerRegistration {
-  const { offsetsRetentionMs: _retention, ...older } = body
-  const { listeners: _listeners, ...oldest } = older
-  return level >= offsetsRetentionLevel ? body : level >= securityLevel ? older : oldest
+  const { listeners, offsetsRetentionMs, retention, ...oldest } = body
+  return {
+    ...oldest,
+    ...level >= securityLevel && listeners && { listeners },
+    ...level >= offsetsRetentionLevel && offsetsRetentionMs !== undefined && { offsetsRetentionMs },
+    ...level >= agreedRetentionLevel && retention && { retention }
+  }
 }
 
 /** Whether a registration is well formed. It comes from the network, so it is validated before use. */
-function isWellFormed (
-  { name, directoryId, host, port, raftHost, raftPort, rack, features, listeners = [], offsetsRetentionMs = 0 }: {
-    readonly [Field in keyof BrokerRegistration]: unknown
-  }
-): boolean {
+function isWellFormed (body: { readonly [Field in keyof BrokerRegistration]: unknown }): boolean {
+  const { name, directoryId, host, port, raftHost, raftPort, rack, features } = body
+  const { listeners = [], offsetsRetentionMs = 0, retention } = body
   const isText = (value: unknown, pattern: RegExp): boolean => typeof value === 'string' && pattern.test(value)
   const isPort = (value: unknown): boolean =>
     Number.isInteger(value) && (value as number) >= 0 && (value as number) <= 65535
@@ -138,8 +141,12 @@ function isWellFormed (
   return isText(name, namePattern) && isText(directoryId, /^[\w-]{1,64}$/) && isText(host, hostPattern) &&
     isPort(port) && isText(raftHost, hostPattern) && isPort(raftPort) &&
     (rack === null || isText(rack, /^.{1,255}$/)) && Number.isInteger(min) && Number.isInteger(max) &&
-    isList(listeners, listenersMax, isListener) && Number.isSafeInteger(offsetsRetentionMs)
+    isList(listeners, listenersMax, isListener) && Number.isSafeInteger(offsetsRetentionMs) &&
+    (retention === undefined || isRetention(retention ?? {}))
 }
+
+const isRetention = ({ retentionMs, retentionBytes, isSuspended }: Partial<BrokerRetention>): boolean =>
+  Number.isFinite(retentionMs) && Number.isFinite(retentionBytes) && typeof isSuspended === 'boolean'
 
 const isList = (value: unknown, countMax: number, isItem: (item: never) => boolean): boolean =>
   Array.isArray(value) && value.length <= countMax && (value as never[]).every(isItem)
@@ -191,13 +198,13 @@ function registered (
   member: MemberId,
   broker: BrokerState | undefined
 ): RegistrationDecided {
-  const { name, directoryId, host, port, raftHost, raftPort, rack, features, offsetsRetentionMs } = body
+  const { name, directoryId, host, port, raftHost, raftPort, rack, features, offsetsRetentionMs, retention } = body
   const listeners = body.listeners?.map(({ name, host, port, threadPorts }) => ({ name, host, port, threadPorts }))
   const same = broker !== undefined && broker.name === name && broker.host === host && broker.port === port &&
     broker.raftHost === raftHost && broker.raftPort === raftPort &&
     broker.rack === rack && broker.features.min === features.min && broker.features.max === features.max &&
     broker.directoryId === directoryId && JSON.stringify(broker.listeners) === JSON.stringify(listeners) &&
-    broker.offsetsRetentionMs === offsetsRetentionMs
+    broker.offsetsRetentionMs === offsetsRetentionMs && JSON.stringify(broker.retention) === JSON.stringify(retention)
   const record: BrokerRegistered | undefined = same
     ? undefined
     : {
@@ -214,6 +221,7 @@ function registered (
       features: { min: features.min, max: features.max },
       ...listeners === undefined ? {} : { listeners },
       ...offsetsRetentionMs !== undefined && { offsetsRetentionMs },
+      ...retention && { retention },
       // A new broker runs nothing yet, so it starts out of service (fenced), until a heartbeat reports it as ready.
       fenced: broker?.fenced ?? true
     }

@@ -1,5 +1,6 @@
 /** Works out the configuration of a partition and its log from the broker's configuration and the topic's settings. */
 import { letterFenceLevel } from '../../base/versions.ts'
+import { agreedRetention } from '../../config/agreed-retention.ts'
 import type { BrokerConfig } from '../../config/config.ts'
 import { holdsDeadLetters } from '../../domain/dead-letters.ts'
 import { heldBy, isInternal, jobsTopic } from '../../domain/internal-topics.ts'
@@ -121,6 +122,7 @@ export function partitionConfig (config: BrokerConfig, topic: TopicConfig, featu
   const log = logConfig(config, topic)
   return {
     ...log,
+    ...agreedRetention(log, topic),
     archive: archiveConfig(config, topic, log),
     compaction: compactionConfig(config, topic),
     batchBytesMax: number(config, topic, 'max.message.bytes'),

@@ -16,6 +16,7 @@ import { GroupsInMemory } from '../../actors/coordinator/groups/groups-in-memory
 import type { RunArchiveJob } from '../../archive/requests.ts'
 import type { ActorId } from '../../base/ids.ts'
 import { featureRange } from '../../base/versions.ts'
+import { suspendsExpiry } from '../../config/suspended-expiry.ts'
 import { archiveUrlOf } from '../../config/tiering.ts'
 import { type CameBack, comeBack } from '../../discovery/rejoin.ts'
 import type { Disk } from '../../disk/disk.ts'
@@ -82,7 +83,7 @@ export async function openController (
   const { config, membership, broker, raftAddress, directoryId } = init
   const ofThreads = <Id>(idOf: (thread: number) => Id): Id[] =>
     Array.from({ length: threads }, (_, index) => idOf(index))
-  const { offsetsRetentionMs } = config
+  const { offsetsRetentionMs, logRetentionMs: retentionMs, logRetentionBytes: retentionBytes } = config
   const registration: BrokerRegistration = {
     name: config.nodeId,
     directoryId,
@@ -93,7 +94,8 @@ export async function openController (
     rack: config.rack === '' ? null : config.rack,
     features: featureRange,
     ...init.listeners.length === 0 ? {} : { listeners: init.listeners },
-    ...offsetsRetentionMs !== groupConfigDefaults.offsetsRetentionMs && { offsetsRetentionMs }
+    ...offsetsRetentionMs !== groupConfigDefaults.offsetsRetentionMs && { offsetsRetentionMs },
+    ...raftAddress && { retention: { retentionMs, retentionBytes, isSuspended: suspendsExpiry(config) } }
   }
   const reportRejection = (reason: string, isServing: boolean): void => {
     context.askMain?.({ kind: 'report-removal', reason, isServing } satisfies MainRequest).catch(() => {})

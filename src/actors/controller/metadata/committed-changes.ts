@@ -16,6 +16,7 @@ import type { SecurityFeed } from '../security-feed.ts'
 import type { MetadataRecord } from './record.ts'
 import type { Change, MetadataState, TopicState } from './state.ts'
 import { allBrokers } from '../../../config/replication-rates.ts'
+import { isTiered } from '../../../config/tiering.ts'
 
 export interface ChangedParts {
   readonly options: ControllerOptions
@@ -57,6 +58,9 @@ export class CommittedChanges {
     const changesDefaults = record.kind === 'broker-config-changed' && record.broker === allBrokers
     if (changesDefaults || record.kind === 'feature-finalized') {
       for (const topic of this.#state.topics.values()) replicas.configured(topic, out)
+    } else if (record.kind === 'broker-registered' || record.kind === 'broker-struck-off') {
+      // The retention of a tiered topic depends on the settings of all brokers.
+      for (const topic of this.#state.topics.values()) if (isTiered(topic.config)) replicas.configured(topic, out)
     }
     if (change.brokers === true) this.#brokersChanged(record, out)
     if (change.security !== undefined) security.applied(change.security, out)

@@ -1,5 +1,6 @@
 /** The image of the cluster's metadata that every thread holds, and the messages that keep it current. */
 import type { ActorId, MemberId, NodeId, Term, TopicId } from '../../../base/ids.ts'
+import type { BrokerRetention } from '../../../config/agreed-retention.ts'
 import type { BrokerConfigs } from '../../../config/replication-rates.ts'
 import type { Silence } from '../../../domain/alert.ts'
 import type { BackupNote } from '../../../domain/backup-note.ts'
@@ -42,9 +43,11 @@ export interface BrokerRegistration {
   readonly listeners?: readonly AdvertisedListener[] | undefined
   /** Its `offsets.retention_minutes`, unless that is the default. It is stored from `offsetsRetentionLevel` on. */
   readonly offsetsRetentionMs?: number | undefined
+  /** It is stored from `agreedRetentionLevel` on. A broker that others cannot join omits it. */
+  readonly retention?: BrokerRetention | undefined
 }
 
-export interface BrokerImage extends Omit<BrokerRegistration, 'directoryId' | 'features'> {
+export interface BrokerImage extends Omit<BrokerRegistration, 'directoryId' | 'features' | 'retention'> {
   readonly nodeId: NodeId
   /** The member id of the broker's current data folder. */
   readonly member: MemberId
@@ -72,6 +75,8 @@ export interface ClusterImage {
   readonly featureLevel: number
   /** The broker settings that the metadata stores. Omitted if there are none. */
   readonly brokerConfigs?: BrokerConfigs
+  /** The longest retention of the other brokers. */
+  readonly othersRetention?: BrokerRetention
   /** The silences, each of which mutes alerts for a time. Some may have expired. Omitted if there are none. */
   readonly silences?: readonly Silence[]
   /** Set while any client quota exists. A broker without security loads their code only then. */

@@ -571,6 +571,7 @@ export class MetadataState {
       features,
       ...record.listeners === undefined ? {} : { listeners: record.listeners },
       ...record.offsetsRetentionMs !== undefined && { offsetsRetentionMs: record.offsetsRetentionMs },
+      ...record.retention && { retention: record.retention },
       fenced,
       epoch: (before?.epoch ?? 0) + 1,
       // A draining broker keeps draining when it returns with a new data folder.

@@ -1,0 +1,55 @@
+/**
+ * The retention of tiered topics. What their leader expires is gone for all replicas, so one broker's own settings must
+ * not decide it. Each broker registers them, and keeps a message for as long as any broker would.
+ */
+import { isTiered } from './tiering.ts'
+
+type Config = Readonly<Record<string, string>>
+
+/** -1 means no limit. */
+interface Limits {
+  readonly retentionMs: number
+  readonly retentionBytes: number
+}
+
+/** A broker's `log.retention_ms` and `log.retention_bytes`. */
+export interface BrokerRetention extends Limits {
+  /** Whether nothing expires by age, as after a restore. That overrides a topic's own setting too. */
+  readonly isSuspended: boolean
+}
+
+const unknownRetention: BrokerRetention = { retentionMs: -1, retentionBytes: -1, isSuspended: false }
+
+/** These reach a replica among its topic's settings, so they are as current as those. They are never stored. */
+const [othersMsKey, othersBytesKey] = ['ringmq.others.retention.ms', 'ringmq.others.retention.bytes']
+
+const longer = (a: number, b: number): number => a < 0 || b < 0 ? -1 : Math.max(a, b)
+
+/** @param brokers  has undefined for a broker whose settings are not known, and which may thus keep everything */
+export function longestRetention (brokers: ReadonlyArray<BrokerRetention | undefined>): BrokerRetention {
+  const all = brokers.map(retention => retention ?? unknownRetention)
+  return {
+    retentionMs: all.map(({ retentionMs }) => retentionMs).reduce(longer, 0),
+    retentionBytes: all.map(({ retentionBytes }) => retentionBytes).reduce(longer, 0),
+    isSuspended: all.some(({ isSuspended }) => isSuspended)
+  }
+}
+
+/** Adds what the other brokers would keep of a tiered topic to its own and inherited settings. */
+export function withOthersRetention (topic: Config, others = unknownRetention): Config {
+  if (!isTiered(topic)) return topic
+  return {
+    ...topic,
+    [othersMsKey]: others.isSuspended ? '-1' : topic['retention.ms'] ?? String(others.retentionMs),
+    [othersBytesKey]: topic['retention.bytes'] ?? String(others.retentionBytes)
+  }
+}
+
+/** Raises this broker's limits to those that {@link withOthersRetention} has added to the topic's settings. */
+export function agreedRetention (own: Limits, topic: Config): Limits {
+  const others = (key: string): number => Math.min(Number(topic[key] ?? 0), Number.MAX_SAFE_INTEGER)
+  return {
+    retentionMs: longer(own.retentionMs, others(othersMsKey)),
+    retentionBytes: longer(own.retentionBytes, others(othersBytesKey))
+  }
+}

@@ -1,0 +1,50 @@
+/** The brokers' default retention of a tiered topic, before and after the last broker of version 0.5.0 is upgraded. */
+import { join } from 'node:path'
+import t from 'tap'
+import { retentionPace } from '../../src/actors/partition/maintenance.ts'
+import type * as sdk from '../../src/index.ts'
+import { temporaryFolder } from '../broker/kit.ts'
+import { runHere } from '../cli/in-process.ts'
+import { openRelease, withoutRelease } from '../compat/0.5.0/release.ts'
+import { Brokers } from '../support/brokers.ts'
+import { override } from '../support/override.ts'
+import { until } from '../support/until.ts'
+import { connect, createTiered, fill, objectsIn, untilCold } from './kit.ts'
+
+t.setTimeout(600_000)
+
+t.test(
+  'only a broker of 0.5.0 keeps everything, until it gets a low default too',
+  { skip: withoutRelease },
+  async t => {
+    override(t, retentionPace, { checkMs: 200 })
+    const released: typeof sdk = await import(join(openRelease().root, 'src/index.ts'))
+    const archiveStore = await temporaryFolder(t)
+    const brokers = await Brokers.stopped(t, { runsHere: true, archiveStore, logRetentionBytes: 1 })
+    const discoveryEndpoints = brokers.listed.map(port => `127.0.0.1:${port}`)
+    const place = { nodeId: 'b0', dataDir: brokers.dataDir(0), raftAddr: discoveryEndpoints[0]!, discoveryEndpoints }
+    const [older] = await Promise.all([
+      released.startBroker({ ...place, archiveStore, port: 0, threads: 1, raftElectionRtt: 40, loggingLevel: 'fatal' }),
+      brokers.start(1),
+      brokers.start(2)
+    ])
+    t.teardown(async () => await older.close())
+    await brokers.live()
+    const { address } = brokers.running.get(1)!
+    const client = connect(t, address)
+    const id = await createTiered(client, 'history', 3)
+    const transfer = ['cluster', 'transfer-leader', 'history', '0', '--to', 'b1', '--broker', address]
+    await until(async () => (await runHere(t, transfer)).code === 0)
+
+    // The check of retention that frees the first files would also expire their rows, before the second upload.
+    for (let round = 0; round < 2; round++) {
+      await untilCold([brokers.dataDir(1)], id, (await fill(client, 'history', 200))[100]!)
+    }
+    t.equal((await client.admin().getTopicInfo('history')).partitions[0]!.start, 0)
+
+    const [oldest] = objectsIn(archiveStore)
+    await older.close()
+    await brokers.start(0)
+    await until(() => !objectsIn(archiveStore).includes(oldest!), 'the default that all brokers have applies')
+  }
+)
