@@ -121,8 +121,8 @@ groups:
           severity: critical
         annotations:
           summary: The archive's store is down, too slow or full, or denies a broker's requests
-          description: The broker's log has the error. Check the store, archive.store and the credentials. Uploads and reads
-            resume by themselves.
+          description: The broker's log has the error. Check the store, its mount, archive.store and the credentials. Uploads and
+            reads resume by themselves.
       - alert: RingMQArchiveUnverified
         expr: ringmq_archive_problems{problem="unverified"} > 0
         labels:

@@ -1,4 +1,5 @@
 /** Runs all requests of one broker to the archive. It uses only its ports, so the simulator runs it too. */
+import { FolderNote } from './folder-note.ts'
 import { GuardedStore, type GuardedStoreOptions } from './guarded-store.ts'
 import { readIndex } from './indexes.ts'
 import { ArchiveError, failureOf, type JobPorts } from './job-ports.ts'
@@ -23,7 +24,7 @@ export const serviceLimits = {
 export interface ArchiveCall<Job extends ArchiveJob = ArchiveJob> {
   readonly job: Job
   readonly request: ArchiveRequests[Job]
-  /** Undefined if the store need not have markers, as the default folder of a single broker. */
+  /** Undefined if the store need not have markers, because this broker has seen no tiered topic. */
   readonly sharers: Sharers | undefined
 }
 
@@ -34,7 +35,10 @@ export interface ArchiveHelper {
   close(): Promise<void>
 }
 
-export type ArchiveServiceOptions = GuardedStoreOptions & Omit<JobPorts, 'store'>
+export interface ArchiveServiceOptions extends GuardedStoreOptions, Omit<JobPorts, 'store'> {
+  /** The path of the {@link FolderNote}, if `archive.store` names a folder. */
+  readonly notePath?: string | undefined
+}
 
 type Jobs = { [Job in ArchiveJob]: (ports: JobPorts, request: ArchiveRequests[Job]) => Promise<ArchiveResults[Job]> }
 const jobs: Jobs = { upload, thaw, index: readIndex, remove, announce: async () => null }
@@ -53,14 +57,19 @@ export class ArchiveService implements ArchiveHelper {
     this.#markers = new Markers(
       store,
       this.#isFolder,
-      delayMs => new Promise(resolve => options.later(delayMs, resolve))
+      delayMs => new Promise(resolve => options.later(delayMs, resolve)),
+      options.notePath === undefined ? undefined : new FolderNote(options.disk, options.notePath)
     )
   }
 
   async run<Job extends ArchiveJob> ({ job, request, sharers }: ArchiveCall<Job>): Promise<ArchiveOutcome<Job>> {
     try {
-      if (sharers !== undefined && job === 'upload') await this.#markers.check(sharers)
-      const result = await this.#inSlot(job, () => jobs[job](this.#ports, request))
+      const needsCheck = sharers !== undefined && job === 'upload'
+      if (needsCheck) await this.#markers.check(sharers)
+      const result = await this.#inSlot(job, async () => {
+        if (needsCheck && this.#isFolder) await this.#markers.checkAgain(sharers)
+        return await jobs[job](this.#ports, request)
+      })
       if (job === 'index') {
         const { folder, row } = request as ArchiveRequests['index']
         this.#markers.witness = folder + row.index

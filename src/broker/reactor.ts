@@ -294,6 +294,7 @@ class Reactor {
       logger: this.#logger,
       every: ports.every,
       metadata: () => this.#gateway?.metadata,
+      total: this.#total,
       decompress: () => this.#loadDecompress()
     }, ports.openArchive)
     this.#partitions = new PartitionFactory({
@@ -354,7 +355,7 @@ class Reactor {
       this.#metrics.set(metrics.crashingActors, crashes.check())
       this.#keeping?.tick(this.#featureLevel())
       this.#partitions.measure()
-      if (this.#context.thread === 0) this.#archive.announce()
+      this.#archive.tick()
       this.#metrics.set(metrics.wheelEntries, this.#wheel?.entries ?? 0)
       this.#metrics.set(metrics.groupMembers, (this.#groups?.memberCount ?? 0) + this.#partitions.groupMembers)
       this.#leaders.writeLost()

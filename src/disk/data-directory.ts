@@ -6,6 +6,7 @@
  * data_dir/meta/lock         an empty file that the same process has locked
  * data_dir/meta/identity     cluster id, directory UUID, node, member, founders: a checked file of MessagePack
  * data_dir/meta/running      boot id of the present run; removed by a clean stop
+ * data_dir/meta/archive      the archive's folder that last had this broker's marker
  * data_dir/meta/clock        the date, and the jumps that deletions wait for
  * data_dir/meta/cold/        chunks that were downloaded from the archive; removed at each start
  * data_dir/meta/disk-probe   one byte, rewritten to test the disk
@@ -44,6 +45,7 @@ const clusterFormatVersion = 2
  */
 const journalFormatVersion = 3
 
+export const archiveNoteOf = (dataDir: string): string => join(dataDir, 'meta', 'archive')
 export const coldFolderOf = (dataDir: string): string => join(dataDir, 'meta', 'cold')
 
 export interface DirectoryIdentity {

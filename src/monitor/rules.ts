@@ -204,8 +204,8 @@ export function alertRules (config: MonitorConfig): Readonly<Record<RuleName, Ru
     ArchiveUnavailable: {
       ...ofArchive('unavailable'),
       condition: "The archive's store is down, too slow or full, or denies a broker's requests",
-      remedy: "The broker's log has the error. Check the store, archive.store and the credentials. Uploads and " +
-        'reads resume by themselves.',
+      remedy: "The broker's log has the error. Check the store, its mount, archive.store and the credentials. " +
+        'Uploads and reads resume by themselves.',
       summary: (broker, count) => `The archive is unavailable to broker ${broker} for ${counted(count, 'partition')}`
     },
     ArchiveUnverified: {

@@ -1,6 +1,6 @@
 /** The slots, deadlines and markers of the archive's service, in virtual time. */
 import { setImmediate as nextTurn } from 'node:timers/promises'
-import t from 'tap'
+import t, { type Test } from 'tap'
 import {
   type ArchiveCall,
   ArchiveService,
@@ -23,9 +23,15 @@ const requests = {
   remove: { folder: 't/' }
 }
 
+interface Options extends Partial<ArchiveServiceOptions> {
+  readonly self?: number
+  readonly members?: number[]
+  readonly mayHaveHistory?: boolean
+}
+
 function open (
   store: Store,
-  { self = 1, members = [1], ...options }: Partial<ArchiveServiceOptions> & { self?: number, members?: number[] } = {}
+  { self = 1, members = [1], mayHaveHistory = false, ...options }: Options = {}
 ) {
   const timers = new Set<{ at: number, callback: () => void }>()
   const row = new MetricRow(createMetrics(1), 0)
@@ -45,7 +51,7 @@ function open (
     clock: systemClock,
     ...options
   })
-  const sharers = { self, brokers: members.map(member => ({ member, name: `b${member}` })) }
+  const sharers = { self, mayHaveHistory, brokers: members.map(member => ({ member, name: `b${member}` })) }
   /** Returns `ok` or the failure, without letting time pass. */
   const start = async (job: keyof typeof requests, request: unknown = requests[job]): Promise<string> => {
     const { failure } = await service.run({ job, request, sharers } as ArchiveCall)
@@ -125,6 +131,70 @@ t.test('uploads go on after a tidy-up has removed the markers', async t => {
   store.objects.delete('c/brokers/1')
   t.equal(await restarted.run('announce'), 'ok')
   t.equal(await open(store, { members, self: 2 }).run('upload'), 'ok', 'a broker without rows finds the new marker')
+})
+
+const refusal = /^unavailable: the store has neither the marker memory\/c\/brokers\/1 nor/
+
+t.test('a mount vanishes between two uploads, and the second does not begin', async t => {
+  const store = new MemoryStore()
+  const { run, start } = open(store, { folderRequestsMax: 4 })
+  await run('upload')
+  store.objects.clear()
+  // An upload that began would fail on this segment, which has no file.
+  const segments = [{ base: 0, end: 1, size: 100, aborted: [] }]
+  t.match(await start('upload', { ...requests.upload, directory: '/log', segments }), refusal)
+})
+
+for (const [kind, folderRequestsMax] of [['folder', 4], ['bucket', undefined]] as const) {
+  t.test(`a broker with history starts on an empty ${kind}, and the operator then creates its marker`, async t => {
+    const store = new MemoryStore()
+    const { run } = open(store, { folderRequestsMax, mayHaveHistory: true })
+    for (const job of ['announce', 'upload', 'remove'] as const) t.match(await run(job), refusal, job)
+    t.same([...store.objects.keys()], [])
+    await store.put('c/brokers/1', [])
+    t.equal(await run('upload'), 'ok')
+  })
+}
+
+t.test('brokers without history have marked a wrong store, which also holds an uncommitted upload', async t => {
+  const store = new MemoryStore()
+  for (const name of ['c/brokers/2', 'c/brokers/3', 'c/t/0/left.json']) await store.put(name, [])
+  t.match(await open(store, { members, mayHaveHistory: true }).run('upload'), /^unshared: the store has neither/)
+})
+
+t.test('a restored cluster has history but no markers, and announces itself before it reads an index', async t => {
+  const store = new MemoryStore()
+  const row = { index: 'row.json' }
+  await putDocument(store, 'c/row.json', { row, chunks: [] })
+  const { start, settle } = open(store, { members, mayHaveHistory: true })
+  const announcement = start('announce')
+  await nextTurn()
+  await start('index', { folder: '', row })
+  await settle()
+  t.equal(await announcement, 'ok')
+})
+
+/** Returns the options of a broker without history that has made its first upload to a folder. */
+async function afterFirstUpload (t: Test): Promise<Options> {
+  const options = { folderRequestsMax: 4, disk: new MemoryDisk(systemClock), notePath: '/meta/archive' }
+  await options.disk.makeFolder('/meta')
+  t.equal(await open(new MemoryStore(), options).start('upload'), 'ok', 'the first upload ever does not wait')
+  return options
+}
+
+t.test('a broker whose history has all expired starts without its mount', async t => {
+  t.match(await open(new MemoryStore(), await afterFirstUpload(t)).run('upload'), refusal)
+})
+
+t.test('a broker without history is given another folder', async t => {
+  const other = Object.assign(new MemoryStore(), { url: 'other' })
+  t.equal(await open(other, await afterFirstUpload(t)).run('upload'), 'ok')
+})
+
+t.test('a broker without history starts after only its own marker was removed', async t => {
+  const store = new MemoryStore()
+  await store.put('c/brokers/2', [])
+  t.equal(await open(store, { ...await afterFirstUpload(t), members }).run('upload'), 'ok')
 })
 
 t.test('a marker that the store has dropped is written again', async t => {

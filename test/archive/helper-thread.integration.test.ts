@@ -1,6 +1,6 @@
 /** The life of the archive's helper thread in a broker's process. */
 import { execFileSync } from 'node:child_process'
-import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { existsSync, globSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { getPriority } from 'node:os'
 import { join } from 'node:path'
 import t from 'tap'
@@ -19,9 +19,11 @@ t.test('the helper thread', { skip: process.platform !== 'linux' && 'only Linux 
   const client = connect(t, broker.address)
   const lowThreads = () => readdirSync(`/proc/${broker.pid}/task`).filter(id => getPriority(Number(id)) >= 10).length
 
-  const id = await createTiered(client, 'history')
   const before = lowThreads()
-  for (const fault of ['unstartable', 'crash']) writeFileSync(join(folder, fault), '')
+  writeFileSync(join(folder, 'unstartable'), '')
+  const id = await createTiered(client, 'history')
+  await until(() => globSync('archive/*/brokers/1', { cwd: dataDir }).length > 0, 'the broker has written its marker')
+  writeFileSync(join(folder, 'crash'), '')
   await untilCold([dataDir], id, (await fill(client, 'history', 300))[100]!)
   t.match(broker.errors, /the archive's thread has failed: too many open files/, 'may fail to start')
   t.equal(await metric(broker.address, 'archive_failures_total'), 2, 'is replaced then, and when it dies')

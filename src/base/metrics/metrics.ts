@@ -232,6 +232,7 @@ export const metrics = {
   compactionSeconds: counter('compaction_seconds_total', 'Duration of the completed compaction rounds'),
   compactionRemovedBytes: counter('compaction_removed_bytes_total', 'Bytes of log removed by compaction'),
   archiveBytes: gauge('archive_bytes', 'Size of the archived history of the partitions that this broker leads'),
+  archiveReplicas: gauge('archive_replicas', 'Replicas on this broker whose partitions have archived history'),
   archiveBacklogBytes: gauge('archive_backlog_bytes', 'Size of the closed segments that wait for their upload'),
   archiveBacklogSeconds: gauge('archive_backlog_seconds', 'Longest time that a partition has waited for an upload', {
     isMax: true

@@ -15,6 +15,8 @@ import { lowerThreadPriority } from '../../runtime/threads/low-priority.ts'
 export interface HelperSetup {
   readonly version: string
   readonly url: string
+  /** Undefined for the default folder, which comes and goes with the data folder. */
+  readonly notePath: string | undefined
   readonly clusterId: string
   readonly poolSize: number
   readonly isPrivate: boolean
@@ -32,13 +34,16 @@ export async function run (
   return await (service ??= openService(setup)).run(call)
 }
 
-function openService ({ version, url, clusterId, poolSize, isPrivate, metrics }: HelperSetup): ArchiveService {
+function openService (
+  { version, url, notePath, clusterId, poolSize, isPrivate, metrics }: HelperSetup
+): ArchiveService {
   checkVersion(version)
   lowerThreadPriority()
   return new ArchiveService({
     openStore: signal => openStore(url, { create: true, retries, signal }),
     clusterId,
     folderRequestsMax: isBucketUrl(url) ? undefined : Math.max(1, Math.floor(poolSize / 4)),
+    notePath: isBucketUrl(url) ? undefined : notePath,
     later: nodeScheduler.later,
     // The main thread never writes the store's counters, so each word of its row still has one writer.
     metrics: new MetricRow(metrics, 0),

@@ -1,20 +1,29 @@
 /** Loads a thread's support for tiered topics when it is first needed. */
 import type { RunArchiveJob } from '../../archive/requests.ts'
+import { type Metric, metrics } from '../../base/metrics/metrics.ts'
+import { archiveUrlOf } from '../../config/tiering.ts'
 import { RateLimitedLogger } from '../../net/rate-limited-logger.ts'
 import type { ArchiveSupport, ArchiveSupportOptions } from './archive-support.ts'
 import type { OpenArchive } from './open-archive.ts'
 
 const unloadable = 'cannot load the code that serves tiered topics'
 
+export interface ArchiveLoaderOptions extends Omit<ArchiveSupportOptions, 'mayHaveHistory'> {
+  /** Sums a metric over the broker's threads. */
+  readonly total: (metric: Metric) => number
+}
+
 export class ArchiveLoader {
-  readonly #options: ArchiveSupportOptions
+  readonly #options: ArchiveLoaderOptions & ArchiveSupportOptions
   readonly #open: () => Promise<OpenArchive>
   readonly #warnings: RateLimitedLogger
   #loading: Promise<ArchiveSupport | undefined> | undefined
+  #hasStarted = false
   support: ArchiveSupport | undefined
 
-  constructor (options: ArchiveSupportOptions, open: () => Promise<OpenArchive>) {
-    this.#options = options
+  constructor (options: ArchiveLoaderOptions, open: () => Promise<OpenArchive>) {
+    const mayHaveHistory = (): boolean => !this.#checkStarted() || options.total(metrics.archiveReplicas) > 0
+    this.#options = { ...options, mayHaveHistory }
     this.#open = open
     this.#warnings = new RateLimitedLogger(options.logger)
   }
@@ -32,10 +41,17 @@ export class ArchiveLoader {
   readonly run: RunArchiveJob = async (job, request) =>
     await (await this.load())?.run(job, request) ?? { failure: { problem: 'local', message: unloadable } }
 
-  /** Call it once a second on one thread. The other brokers need this one's marker even if it has no tiered replica. */
-  announce (): void {
-    const { init: { config }, metadata } = this.#options
-    if (config.archiveStore !== '' && metadata()?.hasSeenTiering) this.load().then(support => support?.announce())
+  /** Call it once a second. The other brokers need this one's marker even if it has no tiered replica. */
+  tick (): void {
+    const { init: { config }, metadata, thread } = this.#options
+    if (!this.#checkStarted() || thread !== 0 || !metadata()?.hasSeenTiering) return
+    if (archiveUrlOf(config) !== undefined) this.load().then(support => support?.announce())
+  }
+
+  /** Returns whether all threads have opened the partitions that the broker had at its start. */
+  #checkStarted (): boolean {
+    const { metadata, total } = this.#options
+    return this.#hasStarted ||= metadata()?.hasSeenController === true && total(metrics.openingPartitions) === 0
   }
 
   async close (): Promise<void> {

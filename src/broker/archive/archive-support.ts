@@ -28,6 +28,7 @@ export interface ArchiveSupportOptions extends Pick<ColdFilesOptions, 'thread' |
   readonly metrics: MetricRow
   readonly decompress: () => Promise<Decompress>
   readonly metadata: () => MetadataCache | undefined
+  readonly mayHaveHistory: () => boolean
 }
 
 const failureTexts: Record<ArchiveJob, string> = {
@@ -111,15 +112,15 @@ export class ArchiveSupport {
   }
 
   async #call<Job extends ArchiveJob> (job: Job, request: ArchiveRequests[Job]): Promise<ArchiveOutcome<Job>> {
-    const { init: { config, membership }, metadata } = this.#options
+    const { init: { config, membership }, metadata, mayHaveHistory } = this.#options
     const unavailable = (message: string): ArchiveOutcome<Job> => ({ failure: { problem: 'unavailable', message } })
     if (this.#isClosed) return unavailable('the broker is stopping')
     if (archiveUrlOf(config) === undefined) return unavailable('this broker lacks the setting archive.store')
     // Brokers write their markers only once they have seen a tiered topic.
-    const needsMarkers = config.archiveStore !== '' && (job === 'upload' || metadata()?.hasSeenTiering)
+    const needsMarkers = job === 'upload' || metadata()?.hasSeenTiering
     const brokers = metadata()?.cluster.brokers.map(({ member, name }) => ({ member, name })) ?? []
     if (needsMarkers && brokers.length === 0) return unavailable("the cluster's brokers are not known yet")
-    const sharers = needsMarkers ? { self: membership.member, brokers } : undefined
+    const sharers = needsMarkers ? { self: membership.member, brokers, mayHaveHistory: mayHaveHistory() } : undefined
     return await this.#helper.run({ job, request, sharers })
       .catch((error: Error) => unavailable(`the archive's thread has failed: ${error.message}`))
   }

@@ -6,6 +6,7 @@ import { type NodeFlags, threadFlags } from '../../base/node-flags.ts'
 import { entryUrl } from '../../base/package-files.ts'
 import { version } from '../../base/package-version.ts'
 import { archiveUrlOf } from '../../config/tiering.ts'
+import { archiveNoteOf } from '../../disk/data-directory.ts'
 import { Offload } from '../../runtime/threads/offload.ts'
 import type { ReactorInit } from '../actor-specs.ts'
 import type { HelperSetup } from './archive-job.ts'
@@ -25,7 +26,8 @@ export class ArchiveThread implements ArchiveHelper {
   /** The broker must have a store. */
   constructor ({ config, broker: { clusterId }, poolSize, metrics }: ReactorInit, flags: NodeFlags = threadFlags()) {
     const isPrivate = config.securityMode !== 'off'
-    this.#setup = { version, url: archiveUrlOf(config)!, clusterId, poolSize, isPrivate, metrics }
+    const notePath = config.archiveStore === '' ? undefined : archiveNoteOf(config.dataDir)
+    this.#setup = { version, url: archiveUrlOf(config)!, notePath, clusterId, poolSize, isPrivate, metrics }
     this.#flags = flags
     this.#pool = this.#openPool()
   }

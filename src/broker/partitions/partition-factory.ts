@@ -214,6 +214,7 @@ export class PartitionFactory {
     this.#measureSchedules(dateMs)
     this.#measureTransactions()
     this.#shareGroups.measure(this.#open.values().map(({ actor }) => actor))
+    row.set(metrics.archiveReplicas, this.#open.values().filter(({ actor }) => hasHistory(actor)).toArray().length)
     this.#options.archive.support?.gauges.measure(this.#open)
     measureCompaction(row, this.#open.values().map(({ actor }) => actor))
   }
@@ -436,6 +437,8 @@ export class PartitionFactory {
     scans.add(`${topic}-${partition}`, opened.log, handover?.scrub)
     const counts = topics.of(topicId)
     this.#open.set(replica, { topic, counts, actor })
+    // The check of the archive's store relies on this gauge as soon as the partition is open.
+    if (hasHistory(actor)) row.add(metrics.archiveReplicas)
     const endWatch = isInternal(spec) ? this.#stalls.add(serviceOf(spec, actor, replica)) : undefined
     const close = actor.close.bind(actor)
     actor.close = async () => {
@@ -608,6 +611,8 @@ export class PartitionFactory {
     this.#options.metrics.set(metrics.partitions, this.#count)
   }
 }
+
+const hasHistory = (actor: Actor): boolean => actor instanceof Partition && actor.hasArchivedRows
 
 /** Wraps a partition of the job queue or of a coordinator for the watchdog that detects stuck leaders. */
 function serviceOf ({ topic, partition }: PartitionSpec, actor: Partition | Shard, replica: Replica): Service {
