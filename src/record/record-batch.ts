@@ -12,7 +12,7 @@
  * The functions here take (bytes, position) and allocate nothing, except one view where they compute the checksum. An
  * int64 outside the safe integers reads as NaN, which fails every comparison.
  */
-import { crc32c } from '../base/encoding/crc32c.ts'
+import { crc32c, crc32cOfRange } from '../base/encoding/crc32c.ts'
 
 export const batchHeaderBytes = 61
 /** The number of bytes before the part that `batchLength` counts. */
@@ -180,12 +180,13 @@ export function validateBatch (bytes: Uint8Array, at: number, end: number): Batc
  * Like {@link validateBatch}, for a batch in a log: other batches may follow it, and its base offset must not be
  * negative. The record count is not compared with the offset range, because a compacted batch may have fewer records
  * than offsets.
+ * @param view  a view of exactly `bytes`, which makes the check of small batches cheaper
  */
-export function validateStoredBatch (bytes: Uint8Array, at: number, end: number): BatchFault {
+export function validateStoredBatch (bytes: Uint8Array, at: number, end: number, view?: DataView): BatchFault {
   if (end - at < batchHeaderBytes) return BatchFault.short
   if (magicOf(bytes, at) !== batchMagic) return BatchFault.magic
   const size = batchBytesOf(bytes, at)
   if (size < batchHeaderBytes || size > end - at) return BatchFault.length
   if (lastOffsetDeltaOf(bytes, at) < 0 || !(baseOffsetOf(bytes, at) >= 0)) return BatchFault.count
-  return crc32c(bytes.subarray(at + 21, at + size)) === crcOf(bytes, at) ? BatchFault.none : BatchFault.crc
+  return crc32cOfRange(bytes, at + 21, at + size, view) === crcOf(bytes, at) ? BatchFault.none : BatchFault.crc
 }

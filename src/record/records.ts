@@ -28,21 +28,33 @@ export class RecordError extends Error {
 const utf8Encoder = new TextEncoder()
 const utf8Decoder = new TextDecoder()
 
-class RecordReader {
+/** Reads the records in `bytes[at, end)`. A varint may run beyond the end, but its record is then rejected. */
+export class RecordReader {
   readonly #bytes: Uint8Array
+  readonly #end: number
   at: number
 
-  constructor (bytes: Uint8Array, at: number) {
+  constructor (bytes: Uint8Array, at: number, end = bytes.length) {
+    this.#end = end
     this.#bytes = bytes
     this.at = at
   }
 
   get left (): number {
-    return this.#bytes.length - this.at
+    return this.#end - this.at
   }
 
   /** Reads a zigzag varint of up to 10 bytes, and rejects a value outside the safe integers unless it may be NaN. */
   varint (mayBeNaN = false): number {
+    // Nearly all varints have one or two bytes, for which integer arithmetic suffices.
+    const first = this.#bytes[this.at] ?? 0x80
+    const second = first < 0x80 ? 0 : this.#bytes[this.at + 1] ?? 0x80
+    if (second >= 0x80) return this.#longVarint(mayBeNaN)
+    this.at += first < 0x80 ? 1 : 2
+    return ((first & 0x7f) >> 1 | second << 6) ^ -(first & 1)
+  }
+
+  #longVarint (mayBeNaN: boolean): number {
     let value = 0
     let scale = 1
     for (let i = 0; i < 10; i++) {
@@ -67,6 +79,35 @@ class RecordReader {
     return this.#bytes.subarray(this.at - length, this.at)
   }
 
+  /** Reads the next record; see {@link readRecords}. */
+  record (headersMax?: number): Record {
+    const length = this.varint()
+    if (length < 0 || length > this.left) throw new RecordError('record longer than its batch')
+    const end = this.at + length
+    this.skip(1)
+    const timeAt = this.at
+    const timestampDelta = this.varint(true)
+    const offsetDelta = this.varint()
+    const key = this.bytes()
+    const value = this.bytes()
+    const headerCount = this.varint()
+    if (headerCount < 0 || headerCount > end - this.at) throw new RecordError('more headers than bytes')
+    const headers: RecordHeader[] = []
+    for (let h = 0, nameBytes = 0; h < headerCount; h++) {
+      const name = this.bytes()
+      if (name === null) throw new RecordError('header without a key')
+      if (headersMax !== undefined && (h === headersMax || (nameBytes += name.length) > headerNamesBytesMax)) {
+        headers.unshift({ key: omittedHeaders, value: utf8Encoder.encode(String(headerCount - h)) })
+        this.at = end
+        break
+      }
+      headers.push({ key: utf8Decoder.decode(name), value: this.bytes() })
+    }
+    if (this.at !== end) throw new RecordError('record length does not match its fields')
+    const record = { offsetDelta, timestampDelta, key, value, headers }
+    return Number.isNaN(timestampDelta) ? { ...record, wideDelta: wideVarint(this.#bytes, timeAt) } : record
+  }
+
   skip (count: number): void {
     if (count > this.left) throw new RecordError('record cut short')
     this.at += count
@@ -88,33 +129,7 @@ const headerNamesBytesMax = 4 * 2 ** 20
  */
 export function* readRecords (payload: Uint8Array, count: number, headersMax?: number): Generator<Record> {
   const reader = new RecordReader(payload, 0)
-  for (let i = 0; i < count; i++) {
-    const length = reader.varint()
-    if (length < 0 || length > reader.left) throw new RecordError('record longer than its batch')
-    const end = reader.at + length
-    reader.skip(1)
-    const timeAt = reader.at
-    const timestampDelta = reader.varint(true)
-    const offsetDelta = reader.varint()
-    const key = reader.bytes()
-    const value = reader.bytes()
-    const headerCount = reader.varint()
-    if (headerCount < 0 || headerCount > end - reader.at) throw new RecordError('more headers than bytes')
-    const headers: RecordHeader[] = []
-    for (let h = 0, nameBytes = 0; h < headerCount; h++) {
-      const name = reader.bytes()
-      if (name === null) throw new RecordError('header without a key')
-      if (headersMax !== undefined && (h === headersMax || (nameBytes += name.length) > headerNamesBytesMax)) {
-        headers.unshift({ key: omittedHeaders, value: utf8Encoder.encode(String(headerCount - h)) })
-        reader.at = end
-        break
-      }
-      headers.push({ key: utf8Decoder.decode(name), value: reader.bytes() })
-    }
-    if (reader.at !== end) throw new RecordError('record length does not match its fields')
-    const record = { offsetDelta, timestampDelta, key, value, headers }
-    yield Number.isNaN(timestampDelta) ? { ...record, wideDelta: wideVarint(payload, timeAt) } : record
-  }
+  for (let i = 0; i < count; i++) yield reader.record(headersMax)
 }
 
 /**

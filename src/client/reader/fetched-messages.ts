@@ -1,5 +1,5 @@
-/** Decodes messages from the record batches of fetch responses. */
-import { CompressionError, decompress } from '../../record/compression.ts'
+/** Decodes messages from the record batches of fetch responses, which `intact-batches.ts` must have checked. */
+import { Codec, CompressionError, decompress } from '../../record/compression.ts'
 import {
   baseOffsetOf,
   baseTimestampOf,
@@ -12,7 +12,7 @@ import {
   nextOffsetOf,
   recordCountOf
 } from '../../record/record-batch.ts'
-import { omittedHeaders, readRecords, RecordError, type RecordHeader, timestampOf } from '../../record/records.ts'
+import { omittedHeaders, RecordError, type RecordHeader, RecordReader, timestampOf } from '../../record/records.ts'
 
 export interface FetchedBatches {
   readonly partition: number
@@ -48,12 +48,13 @@ export const lacksHeaders = (headers: object): boolean => headersMax !== undefin
 
 /** Yields the position of each complete batch. A truncated batch at the end is left for the next fetch. */
 export function* batchesIn (bytes: Uint8Array): Generator<number> {
-  for (let at = 0; bytes.length - at >= batchHeaderBytes;) {
-    const size = batchBytesOf(bytes, at)
-    if (size < batchHeaderBytes || size > bytes.length - at) return
-    yield at
-    at += size
-  }
+  for (let at = 0; isComplete(bytes, at); at += batchBytesOf(bytes, at)) yield at
+}
+
+function isComplete (bytes: Uint8Array, at: number): boolean {
+  if (bytes.length - at < batchHeaderBytes) return false
+  const size = batchBytesOf(bytes, at)
+  return size >= batchHeaderBytes && size <= bytes.length - at
 }
 
 /** Returns the offset after the last complete batch, or `offset` if there is none. */
@@ -62,7 +63,7 @@ export function endOf (bytes: Uint8Array, offset: number): number {
   return offset
 }
 
-/** A batch whose records cannot be decoded. The broker stored it as the producer sent it. */
+/** A batch that has changed since it was written, or whose records cannot be decoded. */
 export interface DamagedBatch {
   /** The batch's first and last offset, both inclusive. */
   readonly first: number
@@ -84,20 +85,18 @@ export function* messagesIn (
   isWanted?: (records: Uint8Array) => boolean,
   onFailure?: (error: unknown) => void
 ): Generator<ReceivedMessage> {
-  for (const at of batchesIn(bytes)) {
+  // Nested generators would cost about as much as the checksums.
+  for (let at = 0; isComplete(bytes, at); at += batchBytesOf(bytes, at)) {
     if (isControl(bytes, at)) continue
     const base = baseOffsetOf(bytes, at)
     if (base >= end) return
     try {
-      const payload = decompress(
-        codecOf(bytes, at),
-        bytes.subarray(at + batchHeaderBytes, at + batchBytesOf(bytes, at)),
-        unpackedBytesMax
-      )
-      if (isWanted?.(payload) === false) continue
+      const reader = openRecords(bytes, at, isWanted)
+      if (reader === undefined) continue
       const appendTime = isLogAppendTime(bytes, at) ? maxTimestampOf(bytes, at) : undefined
       const baseTimestamp = baseTimestampOf(bytes, at)
-      for (const record of readRecords(payload, recordCountOf(bytes, at), headersMax)) {
+      for (let left = recordCountOf(bytes, at); left > 0; left--) {
+        const record = reader.record(headersMax)
         const { offsetDelta, timestampDelta, key, value, headers } = record
         const offset = base + offsetDelta
         if (offset < start) continue
@@ -112,4 +111,20 @@ export function* messagesIn (
       onDamage({ first: base, last: nextOffsetOf(bytes, at) - 1, reason: error.message })
     }
   }
+}
+
+function openRecords (
+  bytes: Uint8Array,
+  at: number,
+  isWanted?: (records: Uint8Array) => boolean
+): RecordReader | undefined {
+  const start = at + batchHeaderBytes
+  const end = at + batchBytesOf(bytes, at)
+  const codec = codecOf(bytes, at)
+  // For a small batch, a view of its records would be a large part of the cost.
+  if (codec === Codec.none && isWanted === undefined && end - start <= unpackedBytesMax) {
+    return new RecordReader(bytes, start, end)
+  }
+  const payload = decompress(codec, bytes.subarray(start, end), unpackedBytesMax)
+  return isWanted?.(payload) === false ? undefined : new RecordReader(payload, 0)
 }
