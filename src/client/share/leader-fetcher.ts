@@ -164,6 +164,7 @@ export class LeaderFetcher {
         const partition = partitions.get(topic.topicId, result.index)
         if (partition === undefined) continue
         if (result.lostCount > 0) this.#options.onError(lossError(partition, result.lostCount))
+        if (result.unreadableOffset >= 0) this.#options.onError(damageError(partition, result.unreadableOffset))
         if (result.errorCode !== ErrorCode.NONE) {
           const error = topicError(partition.topic, result.errorCode, result.errorMessage, 'Read', user)
           if (error.canRetry) partitions.suspend([partition], error)
@@ -176,6 +177,12 @@ export class LeaderFetcher {
     }
     if (refusal !== undefined) throw refusal
   }
+}
+
+function damageError ({ topic, partition }: SharePartition, offset: number): BrokerError {
+  const message = `partition ${partition} of ${topic} has a corrupt or unreadable batch at offset ${offset}, ` +
+    "at which the group waits; see the leader's log"
+  return new BrokerError(ErrorCode.CORRUPT_MESSAGE, message, false)
 }
 
 function lossError ({ topic, partition }: SharePartition, count: number): BrokerError {

@@ -66,7 +66,9 @@ export const shareFetch = defineApi({
         /** RingMQ's own, sent only after `handlers`: the limit on the group if the records are suspects, or else 0. */
         maxSuspects: int32().or(-1).tagged(10000),
         /** RingMQ's own, sent only after `acknowledgesElsewhere`: how many unfinished offsets were deleted. */
-        lostCount: int64().tagged(10001)
+        lostCount: int64().tagged(10001),
+        /** RingMQ's own, sent only after `acknowledgesElsewhere`: where the leader cannot read its log. */
+        unreadableOffset: int64().or(-1).tagged(10002)
       })
     }).or([]),
     nodeEndpoints,

@@ -9,6 +9,8 @@ import { Chunk } from './chunk.ts'
 import type { SharePorts } from './ports.ts'
 
 const retry = { firstMs: 10, msMax: 1000 }
+/** How often a member is told that the log cannot be read. */
+const reportMs = 5000
 /** Reads from the page cache end at once, so a long scan would block the thread without this limit. */
 const readsPerTurnMax = 32
 
@@ -33,6 +35,8 @@ export class ChunkReader {
   retryAt = 0
   /** When to continue after the reads of one event loop turn are used up. */
   resumeAt = 0
+  /** The offset at which a read has failed, until a member has been told. */
+  unreadableOffset: number | undefined
   hashesKeys: boolean
   readonly #hasWideHashes: boolean
   readonly #ports: SharePorts
@@ -40,6 +44,7 @@ export class ChunkReader {
   /** Ascending by offset. */
   readonly #chunks: Chunk[] = []
   #failures = 0
+  #reportAt = 0
   #awaitsDownload = false
   #turnAt = 0
   #turnReads = 0
@@ -105,7 +110,7 @@ export class ChunkReader {
     const chunk = batches && this.#open(offset, end, batches)
     if (chunk === undefined || chunk.end <= offset) {
       this.retryAt = now + backOffMs(retry, ++this.#failures)
-      if (!isStale) this.#ports.replica.cannotRead(offset as Offset, out, `record ${offset}`)
+      if (!isStale) this.#report(offset, out, now)
       return undefined
     }
     this.#failures = 0
@@ -141,6 +146,13 @@ export class ChunkReader {
       assert(start < end && previousEnd < end, 'the cached chunks cover offsets, and ascend')
       previousEnd = end
     }
+  }
+
+  #report (offset: number, out: Outbox, now: number): void {
+    this.#ports.replica.cannotRead(offset as Offset, out, `record ${offset}`)
+    if (now < this.#reportAt) return
+    this.#reportAt = now + reportMs
+    this.unreadableOffset = offset
   }
 
   #fitsTurn (now: number): boolean {

@@ -53,6 +53,7 @@ export const shareCodecs = [
     suspectsMax: optional(int32),
     retryCount: optional(int32),
     lostCount: float64,
+    unreadableOffset: optional(float64),
     records: bytes
   })
 ]

@@ -107,6 +107,8 @@ export interface ShareAcquired extends Reply {
   readonly retryCount?: number | undefined
   /** How many unfinished offsets were deleted since the last such reply to any member. */
   readonly lostCount: number
+  /** Where the leader cannot read its log. One member is told every few seconds. */
+  readonly unreadableOffset?: number | undefined
   /** Whole record batches. The bytes are borrowed, and valid only inside `receive`. */
   readonly records: Uint8Array
 }

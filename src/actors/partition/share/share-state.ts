@@ -292,7 +292,7 @@ export class ShareState {
     dispatcher.countFree(now)
     this.#held.sendSaved(this.store.savedSequence, memory.buffers, out)
     if (this.#acquiring.length > 0 || !this.#canAcquire) return
-    if (this.#lostCount > 0) this.watchers.wakeOldest(out)
+    if (this.#lostCount > 0 || dispatcher.reader.unreadableOffset !== undefined) this.watchers.wakeOldest(out)
     this.watchers.wake(dispatcher, out, now)
   }
 
@@ -350,6 +350,7 @@ export class ShareState {
       errorCode: ErrorCode.NONE,
       lockMs,
       lostCount: this.#lostCount,
+      unreadableOffset: dispatcher.reader.unreadableOffset,
       records: selection.toBatches(this.#ports.memory.buffers),
       ranges,
       lapses,
@@ -358,6 +359,7 @@ export class ShareState {
       retryCount: dispatcher.retryCount(memberId)
     }
     this.#lostCount = 0
+    dispatcher.reader.unreadableOffset = undefined
     // An empty reply waits only for the first save, which fixes where a new group starts.
     if (selection.rows.length === 0 && savedSequence > 0) out.tell(request.replyTo, reply)
     else {

@@ -39,7 +39,7 @@ export class Watchers {
     }
   }
 
-  /** Makes a fetch acquire even if there are no records, so that it learns of a loss. */
+  /** Makes a fetch acquire even if there are no records, so that it learns of a loss or of damage. */
   wakeOldest (out: Outbox): void {
     if (this.count > 0) this.#reply(0, 1, out)
   }

@@ -278,6 +278,10 @@ export class SharePoll implements Requester, TimeWaiter, Flushable, Work {
       result.lostCount = (result.lostCount ?? 0) + reply.lostCount
       this.#waitAtMost(0)
     }
+    if (reply.unreadableOffset !== undefined && this.#request.acknowledgesElsewhere) {
+      result.unreadableOffset = reply.unreadableOffset
+      this.#waitAtMost(0)
+    }
     // A partition whose records do not fit keeps its place, and so is first in a later fetch.
     if (count > 0 && !this.#acquired.add(result, reply)) {
       known.expected ||= count
@@ -348,7 +352,7 @@ export class SharePoll implements Requester, TimeWaiter, Flushable, Work {
     const delivered: DeliveredRecords[] = []
     for (const { known, result } of this.#parts) {
       const records = this.#acquired.deliver(result, this.#request.acknowledgesElsewhere)
-      const isEmpty = records === undefined && result.lostCount === undefined
+      const isEmpty = records === undefined && result.lostCount === undefined && result.unreadableOffset === undefined
       if (isEmpty && result.errorCode === ErrorCode.NONE && known.sentErrorCode === ErrorCode.NONE) {
         continue
       }

@@ -37,6 +37,7 @@ export interface PartitionResult {
   errorMessage: string | null
   currentLeader: Leader | undefined
   lostCount?: number
+  unreadableOffset?: number
 }
 
 export const invalid = (errorMessage: string): Failure => ({ errorCode: ErrorCode.INVALID_REQUEST, errorMessage })
