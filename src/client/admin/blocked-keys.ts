@@ -15,6 +15,7 @@ import { fetchBatches } from '../cluster/wire.ts'
 import { check, checkTopic } from '../errors/broker-error.ts'
 import { ConnectionError } from '../errors/connection-error.ts'
 import { messagesIn, type ReceivedMessage } from '../reader/topic-reader.ts'
+import { requireIntact } from '../reader/intact-batches.ts'
 import { byPartition, GroupAdmin } from './group-admin.ts'
 
 /** A key whose first unfinished message has failed, or has others waiting for it. See `admin.listBlockedKeys`. */
@@ -164,6 +165,7 @@ export async function readMessage (
   // An empty response proves no deletion: the client may be throttled, or the leader may be new.
   const errorCode = fetched?.errorCode || (fetched?.records.length ? ErrorCode.NONE : ErrorCode.OFFSET_NOT_AVAILABLE)
   checkTopic(topic.name, errorCode, null, 'Read')
-  const [message] = messagesIn({ partition, offset, end: offset + 1, bytes: fetched!.records })
+  const { bytes } = requireIntact({ topic: topic.name, partition }, fetched!.records, offset)
+  const [message] = messagesIn({ partition, offset, end: offset + 1, bytes })
   return message
 }

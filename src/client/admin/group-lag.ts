@@ -5,7 +5,8 @@ import { askEach } from '../cluster/shared-lookups.ts'
 import { retrying } from '../deadlines.ts'
 import { ConnectionError } from '../errors/connection-error.ts'
 import { byPartition, type Group, type GroupOffset } from './group-admin.ts'
-import { endOf, messagesIn } from '../reader/topic-reader.ts'
+import { messagesIn } from '../reader/topic-reader.ts'
+import { intactBatches } from '../reader/intact-batches.ts'
 import { fetchBatches } from '../cluster/wire.ts'
 
 export interface Position {
@@ -137,10 +138,12 @@ export async function ageOfNext (
       [{ partition, offset }],
       limits
     )
-    if (fetched === undefined || fetched.errorCode !== 0 || fetched.records.length === 0) return null
-    const [message] = messagesIn({ partition, offset, end, bytes: fetched.records }, () => {})
+    if (fetched === undefined || fetched.errorCode !== 0) return null
+    const intact = intactBatches(fetched.records, offset)
+    if (intact.end === offset) return null
+    const [message] = messagesIn({ partition, offset, end, bytes: intact.bytes }, () => {})
     if (message !== undefined) return message.timestamp < 0 ? null : Math.max(0, nowMs - message.timestamp) / 1000
-    offset = endOf(fetched.records, offset)
+    offset = intact.end
   }
   return undefined
 }

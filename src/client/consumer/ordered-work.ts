@@ -193,16 +193,20 @@ export class OrderedWork implements ReadingWork {
     for (const sequence of this.#sequences.values()) if (!isKept(sequence)) this.#sequences.delete(sequence.name)
   }
 
-  async finish (): Promise<void> {
-    realTimers.clearInterval(this.#stallChecks)
+  async drain (until: AbortSignal): Promise<void> {
     if (this.#workers > 0) {
       await untilAborted(
         new Promise<void>(resolve => {
           this.#whenIdle = resolve
         }),
-        this.#reading.expired
+        until
       )
     }
+  }
+
+  async finish (): Promise<void> {
+    realTimers.clearInterval(this.#stallChecks)
+    await this.drain(this.#reading.expired)
     await this.#progress.finish()
     if (this.#finalFailure !== undefined) throw this.#finalFailure
   }

@@ -12,9 +12,10 @@
  */
 import { setMaxListeners } from 'node:events'
 import type { Cluster } from '../cluster/cluster.ts'
+import { BrokerError } from '../errors/broker-error.ts'
 import { MessageFeed } from '../reader/message-feed.ts'
 import { fetchTimeoutMs, type Source } from '../reader/partition-fetcher.ts'
-import { sleep, untilAborted } from '../timers.ts'
+import { sleep, startTimer, untilAborted } from '../timers.ts'
 import type { AssignedPartition } from './assignment.ts'
 import type { BeginWork, Reading, ReadingWork } from './reading.ts'
 import type { ConsumerLoopOptions } from './consumer-options.ts'
@@ -86,6 +87,7 @@ export class ReadingPass {
     try {
       await this.#processBatches()
     } catch (error) {
+      if (error instanceof BrokerError && error.code === 'CORRUPT_MESSAGE') await this.#drain()
       const isExcused = this.#inBatch.some(isPaused) && !this.#parts.until.aborted && !isGenerationError(error)
       this.#failed.abort()
       throw isExcused ? afterPause(error) : error
@@ -116,6 +118,13 @@ export class ReadingPass {
       this.#inBatch = []
       onBatchDone()
     }
+  }
+
+  /** Lets handlers finish the messages before a damaged batch. Otherwise each new pass would interrupt them again. */
+  async #drain (): Promise<void> {
+    const cancel = startTimer(this.#cluster.timeoutMs, () => this.#failed.abort())
+    await this.#work.drain?.(this.#reading.over)
+    cancel()
   }
 
   /** Continues while the last handlers finish, because they must still learn that their partitions are revoked. */

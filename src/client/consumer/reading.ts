@@ -54,6 +54,8 @@ export interface ReadingWork {
   readonly messagesMax?: number
   /** Processes or queues a batch, and resolves when the caller may pass the next one. */
   process(batch: MessageBatch): Promise<void>
+  /** Resolves when the handlers have run for the queued messages, or the signal is aborted. */
+  drain?(until: AbortSignal): Promise<void>
   /** Resolves when no handler is running and the offsets of all finished messages are committed. */
   finish?(): Promise<void>
   /** Like `finish`, for partitions that the feed no longer delivers. The handlers of the others continue. */

@@ -1,6 +1,7 @@
 /** Converts the key, value and headers of a pending message between the forms of the protocol and of the SDK. */
 import { errorName } from '../../domain/error-code.ts'
 import { messagesIn, type ReceivedMessage } from '../reader/fetched-messages.ts'
+import { damageIn } from '../reader/intact-batches.ts'
 import { messageOf } from '../reader/message-feed.ts'
 import type { DelayedContent } from './delayed-message.ts'
 
@@ -13,6 +14,7 @@ export interface RowContent {
 export function contentOf ({ content, contentError }: RowContent): DelayedContent {
   // An older broker ignores the request for the content, so it returns neither content nor an error.
   if (!content) return { contentError: contentError ? errorName(contentError) : 'UNSUPPORTED_VERSION' }
+  if (damageIn(content) !== undefined) return { contentError: 'CORRUPT_MESSAGE' }
   const [record] = messagesIn({ partition: 0, offset: 0, end: Infinity, bytes: Buffer.from(content) })
   // Drop the last header, `ringmq-created-at`, because the broker added it and the producer did not send it.
   const sent = { ...record!, headers: record!.headers.slice(0, -1) }

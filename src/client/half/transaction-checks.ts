@@ -27,6 +27,7 @@ import { messageIdPrefix } from '../delayed/message-id.ts'
 import type { Handlers } from '../runs.ts'
 import { requestExtension } from '../cluster/extension-apis.ts'
 import { messagesIn } from '../reader/topic-reader.ts'
+import { corruptBatch, damageIn } from '../reader/intact-batches.ts'
 import type { CheckedMessage, Decision, TransactionState } from './transaction-state.ts'
 
 export interface CheckOptions {
@@ -158,6 +159,11 @@ export class TransactionChecks {
   async #decideAll (topic: TopicInfo, { index: partition, messages, records }: CheckResult): Promise<void> {
     if (records === null) return
     const { check, decide } = this.#options
+    const damage = damageIn(records)
+    if (damage !== undefined) {
+      const offsets = { first: messages[0]!.offset, last: messages.at(-1)!.offset }
+      return this.#report(corruptBatch({ topic: topic.name, partition }, { ...damage, ...offsets }))
+    }
     const received = [...messagesIn({ partition, offset: 0, end: Infinity, bytes: records })]
     // The commits and rollbacks are awaited together after the loop, so that they can be batched into one request.
     const decisions: Array<Promise<void>> = []

@@ -9,6 +9,9 @@
  *
  * A paused partition is left out of requests, and does not block the others. If the client has a rack configured, it
  * may fetch from a follower instead of the leader; see `follower-reads.ts`.
+ *
+ * A damaged batch ends the fetching of its partition. The error waits for the messages before it, and for the other
+ * partitions to catch up: a caller that starts again after the error would otherwise never get to them.
  */
 import { systemClock } from '../../base/clock.ts'
 import { realDelay } from '../../base/host/real-timers.ts'
@@ -20,7 +23,8 @@ import { retryDelayMs, retrying } from '../deadlines.ts'
 import { ConnectionError } from '../errors/connection-error.ts'
 import { RingMQError } from '../errors/error.ts'
 import type { Isolation } from '../cluster/isolation.ts'
-import { type DamagedBatch, endOf, messagesIn, type ReceivedMessage } from './fetched-messages.ts'
+import { type DamagedBatch, messagesIn, type ReceivedMessage } from './fetched-messages.ts'
+import { corruptBatch, intactBatches } from './intact-batches.ts'
 import { FetchSession } from './fetch-session.ts'
 import { FollowerReads } from './follower-reads.ts'
 import { isOutage } from '../consumer/failure-policy.ts'
@@ -54,6 +58,8 @@ export interface Source extends AssignedPartition {
    * when fetching began. It uses the wall clock, which keeps running while the machine sleeps.
    */
   atEndMs: number
+  /** Whether the last fetch reached the partition's end. */
+  isAtEnd: boolean
 }
 
 /** A broker that partitions are fetched from. */
@@ -139,6 +145,8 @@ export class PartitionFetcher {
   /** The partitions whose leader must be looked up. */
   readonly #leaderless = new Set<Source>()
   readonly #absent = new Set<string>()
+  /** The partitions that have reached a damaged batch, and until when each error may wait for other partitions. */
+  readonly #damaged = new Map<Source, { readonly error: BrokerError, readonly dueMs: number }>()
   readonly #followers: FollowerReads | undefined
   #isFinding = false
   #reportedAtMs = -Infinity
@@ -177,6 +185,7 @@ export class PartitionFetcher {
     for (const source of removed) {
       this.#release(source)
       this.#leaderless.delete(source)
+      this.#damaged.delete(source)
       this.#followers?.forget(source)
       this.#sources.delete(nameOf(source))
     }
@@ -191,6 +200,7 @@ export class PartitionFetcher {
       broker.session = new FetchSession(this.#topicIds)
       this.#readFrom(broker)
     }
+    if (this.#damaged.size > 0) this.#wake()
     return removed
   }
 
@@ -207,7 +217,8 @@ export class PartitionFetcher {
       broker: undefined,
       failingSinceMs: undefined,
       failures: 0,
-      atEndMs: systemClock.wallMs()
+      atEndMs: systemClock.wallMs(),
+      isAtEnd: false
     }
     this.#sources.set(nameOf(start), source)
     this.#leaderless.add(source)
@@ -218,6 +229,7 @@ export class PartitionFetcher {
     const source = this.#sources.get(nameOf(partition))
     if (source === undefined) return
     source.isPaused = true
+    if (this.#damaged.size > 0) this.#wake()
     // A paused partition's chunks no longer count against the read-ahead limit, so others may now be fetched.
     if (source.broker !== undefined) this.#readFrom(source.broker)
   }
@@ -232,12 +244,22 @@ export class PartitionFetcher {
 
   /**
    * Returns the oldest chunk of an unpaused partition, if any. The chunk stays buffered until it is dropped.
-   * @throws the error that ended fetching
+   * @throws the error that ended fetching, or that of a damaged batch
    */
   first (): Chunk | undefined {
     if (this.#failure !== undefined) throw this.#failure.error
-    const [chunk] = this.#chunks
-    return chunk?.source.isPaused === true ? this.#chunks.find(({ source }) => !source.isPaused) : chunk
+    const oldest = this.#chunks[0]
+    const chunk = oldest?.source.isPaused === true ? this.#chunks.find(({ source }) => !source.isPaused) : oldest
+    if (this.#damaged.size > 0) this.#throwDueDamage(chunk === undefined)
+    return chunk
+  }
+
+  #throwDueDamage (isDrained: boolean): void {
+    const hasCaughtUp = isDrained &&
+      this.sources.every(source => source.isAtEnd || source.failingSinceMs !== undefined || !this.#isWanted(source))
+    for (const [{ isPaused, bytes }, { error, dueMs }] of this.#damaged) {
+      if (!isPaused && bytes === 0 && (hasCaughtUp || systemClock.monotonicMs() >= dueMs)) throw error
+    }
   }
 
   drop (chunk: Chunk): void {
@@ -397,6 +419,7 @@ export class PartitionFetcher {
     source.failingSinceMs ??= nowMs
     if (nowMs - source.failingSinceMs > this.#cluster.timeoutMs) this.#reportOutage(error)
     source.failures++
+    if (this.#damaged.size > 0) this.#wake()
     this.#cluster.distrustLeaders(source.topic)
     this.#release(source)
   }
@@ -414,6 +437,7 @@ export class PartitionFetcher {
       for (let wanted = this.#fetchableOf(broker); wanted.length > 0; wanted = this.#fetchableOf(broker)) {
         if (wanted.some(({ next }) => next === undefined)) wanted = await this.#locate(broker, wanted)
         if (wanted.length > 0) await this.#fetch(broker, wanted)
+        if (this.#damaged.size > 0) this.#wake()
         if (this.#followers !== undefined) { for (const other of this.#brokers.values()) this.#readFrom(other) }
         if (this.#leaderless.size > 0) realDelay(this.#backOffMs()).then(async () => await this.#findLeaders())
       }
@@ -428,8 +452,13 @@ export class PartitionFetcher {
 
   #fetchableOf ({ sources }: Broker): Source[] {
     if (this.#isClosed || this.#failure !== undefined) return []
-    const wanted = [...sources].filter(({ isPaused, next, end }) => !isPaused && (next === undefined || next < end))
+    const wanted = [...sources].filter(source => this.#isWanted(source))
     return wanted.reduce((sum, { bytes }) => sum + bytes, 0) < (this.#options.bytesMax ?? aheadBytesMax) ? wanted : []
+  }
+
+  #isWanted (source: Source): boolean {
+    const { isPaused, next, end } = source
+    return !isPaused && (next === undefined || next < end) && !this.#damaged.has(source)
   }
 
   async #fetch (broker: Broker, wanted: readonly Source[]): Promise<void> {
@@ -506,21 +535,28 @@ export class PartitionFetcher {
     const offset = source.next!
     if (errorCode === ErrorCode.OFFSET_OUT_OF_RANGE) return this.#skipGap(source, offset)
     if (errorCode !== ErrorCode.NONE) {
-      const reason = errorCode === ErrorCode.KAFKA_STORAGE_ERROR ? unreadable(source, offset) : null
+      const reason = errorCode === ErrorCode.KAFKA_STORAGE_ERROR
+        ? unreadable(source, offset, source.broker?.node)
+        : null
       const error = brokerError(errorCode, reason, { topic: ['Read', source.topic], user: this.#cluster.username })
       if (!error.canRetry) throw error
       return this.#detach(source, error)
     }
-    const end = hasEnded ? source.end : records.length === 0 ? offset : endOf(records, offset)
+    const { bytes: intact, end: intactEnd, damage } = intactBatches(records, offset)
+    const end = hasEnded ? source.end : intactEnd
+    if (damage !== undefined && end < source.end) {
+      const dueMs = systemClock.monotonicMs() + this.#cluster.timeoutMs
+      this.#damaged.set(source, { error: corruptBatch(source, damage), dueMs })
+    }
     const { atEndMs } = source
-    const isAtEnd = end >= readableEnd
+    const isAtEnd = source.isAtEnd = end >= readableEnd
     // A broker sends empty responses between its attempts to read the archive, so those do not end an outage.
     if (isAtEnd || end > offset) source.failingSinceMs = undefined
     source.failures = 0
     if (isAtEnd) source.atEndMs = sentAtMs
     if (end === offset) return
     // If the records are a small part of the response, copy them, so a paused partition does not retain all of it.
-    const bytes = records.length < records.buffer.byteLength / 4 ? Buffer.from(records) : records
+    const bytes = intact.length < intact.buffer.byteLength / 4 ? Buffer.from(intact) : intact
     source.next = end
     source.bytes += bytes.length
     source.broker?.sources.delete(source)
@@ -542,13 +578,9 @@ export class PartitionFetcher {
     this.#wake()
   }
 
-  /** Stops fetching at a damaged batch, because skipping it would silently lose messages. */
-  #reportDamage ({ topic, partition }: Source, { first, last, reason }: DamagedBatch): never {
-    const error = new BrokerError(
-      ErrorCode.CORRUPT_MESSAGE,
-      `partition ${partition} of ${topic} has a corrupt batch at offsets ${first} to ${last}: ${reason}`,
-      false
-    )
+  /** Stops fetching at a batch that cannot be decoded, because skipping it would silently lose messages. */
+  #reportDamage (source: Source, damage: DamagedBatch): never {
+    const error = corruptBatch(source, damage)
     this.fail(error)
     throw error
   }
@@ -586,8 +618,8 @@ export const offsetGone = ({ topic, partition }: AssignedPartition, offset: numb
     false
   )
 
-const unreadable = ({ topic, partition, broker }: Source, offset: number): string =>
+export const unreadable = ({ topic, partition }: AssignedPartition, offset: number, node: number | undefined): string =>
   `the broker cannot read offset ${offset} in partition ${partition} of ${topic} from its disk or archive; ` +
-  `see the log of broker ${broker?.node}`
+  `see the log of broker ${node}`
 
 const nameOf = ({ topic, partition }: AssignedPartition): string => `${topic}/${partition}`

@@ -8,12 +8,13 @@ import { idsOf } from '../cluster/topic-ids.ts'
 import { invalidArgument } from '../errors/error.ts'
 import type { Deferred } from '../consumer/deserializers.ts'
 import { EventLoopTurns } from '../consumer/event-loop-turns.ts'
-import { endOf, messagesIn } from './fetched-messages.ts'
+import { messagesIn } from './fetched-messages.ts'
+import { requireIntact } from './intact-batches.ts'
 import { findOffsets, type Place } from './find-offsets.ts'
 import type { Isolation } from '../cluster/isolation.ts'
 import { MessageFeed, messageOf } from './message-feed.ts'
 import type { ConsumedMessage } from '../consumer/consumed-message.ts'
-import { fetchTimeoutMs, offsetGone } from './partition-fetcher.ts'
+import { fetchTimeoutMs, offsetGone, unreadable } from './partition-fetcher.ts'
 import { addedPartitions } from './topic-reader.ts'
 import type { TopicRouter } from '../cluster/topic-router.ts'
 import { fetchPartition } from '../cluster/wire.ts'
@@ -202,7 +203,7 @@ export class TopicReading {
     if (partition >= partitions.length) throw invalidArgument('partition', partition, `0 to ${partitions.length - 1}`)
     this.#admission.enter(0)
     try {
-      const bytes = await this.#router.requestLeader(topic, partition, true, async connection => {
+      const fetched = await this.#router.requestLeader(topic, partition, true, async connection => {
         const { errorCode, records, readableEnd } = await fetchPartition(
           connection,
           topic,
@@ -210,18 +211,26 @@ export class TopicReading {
           limits
         )
         if (errorCode === ErrorCode.OFFSET_OUT_OF_RANGE) throw offsetGone({ topic, partition }, offset)
-        check(errorCode, null, { topic: ['Read', topic], user: this.#router.cluster.username })
+        const reason = errorCode === ErrorCode.KAFKA_STORAGE_ERROR
+          ? unreadable(
+            { topic, partition },
+            offset,
+            (this.#router.get(topic)?.partitions ?? partitions)[partition]?.leader
+          )
+          : null
+        check(errorCode, reason, { topic: ['Read', topic], user: this.#router.cluster.username })
         // Callers take an empty result for the end, but the broker may still be downloading archived messages.
         if (records.length === 0 && offset < readableEnd) {
           throw new BrokerError(ErrorCode.OFFSET_NOT_AVAILABLE, `the leader has not read offset ${offset} yet`)
         }
         return records
       })
+      const { bytes, end } = requireIntact({ topic, partition }, fetched, offset)
       const messages = Array.from(
         messagesIn({ partition, offset, end: Infinity, bytes }),
         message => messageOf({ topic, partition }, message)
       )
-      return { messages, nextOffset: endOf(bytes, offset) }
+      return { messages, nextOffset: end }
     } finally {
       this.#admission.leave(0)
     }

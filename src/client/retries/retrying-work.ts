@@ -149,6 +149,10 @@ export class RetryingWork implements ReadingWork {
     await this.#commits.finish()
   }
 
+  async drain (until: AbortSignal): Promise<void> {
+    await this.#until(() => this.#workers === 0 && this.#ready.size === 0, until)
+  }
+
   get #wantsMore (): boolean {
     if (this.#ready.size > 0 || this.#isIsolating) return false
     return this.#workers === 0 ? !this.#commits.isRunning : this.#workers < this.#options.concurrency

@@ -9,12 +9,11 @@
  * docs/internals/client.md lists the sequences of events that these steps guard against.
  */
 import { realTimers } from '../../base/host/real-timers.ts'
-import { ErrorCode } from '../../domain/error-code.ts'
 import { suspectLapses } from '../../domain/share-suspects.ts'
 import { AcknowledgeType } from '../../protocol/group-fields.ts'
 import { EventLoopTurns } from '../consumer/event-loop-turns.ts'
-import { BrokerError } from '../errors/broker-error.ts'
-import { messagesIn, type ReceivedMessage } from '../reader/fetched-messages.ts'
+import { type DamagedBatch, messagesIn, type ReceivedMessage } from '../reader/fetched-messages.ts'
+import { corruptBatch, damageIn } from '../reader/intact-batches.ts'
 import { messageOf } from '../reader/message-feed.ts'
 import { endsWithin, untilAborted } from '../timers.ts'
 import type { Lease } from './acknowledger.ts'
@@ -119,11 +118,13 @@ export class ShareWork {
 
   /** Stops the consumer at a batch that it cannot decode, because skipping it would silently lose messages. */
   #decode ({ topic, partition }: SharePartition, bytes: Uint8Array): Map<number, ReceivedMessage> | undefined {
-    const records = messagesIn({ partition, offset: 0, end: Infinity, bytes }, ({ first, last, reason }) => {
-      const message = `partition ${partition} of ${topic} has a corrupt batch at offsets ${first} to ${last}: ${reason}`
-      throw new BrokerError(ErrorCode.CORRUPT_MESSAGE, message, false)
-    })
+    const reject = (damage: DamagedBatch): never => {
+      throw corruptBatch({ topic, partition }, damage)
+    }
     try {
+      const damage = damageIn(bytes)
+      if (damage !== undefined) reject(damage)
+      const records = messagesIn({ partition, offset: 0, end: Infinity, bytes }, reject)
       return new Map(records.map(record => [record.offset, record]))
     } catch (error) {
       this.#options.fail(error)

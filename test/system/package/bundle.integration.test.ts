@@ -63,6 +63,18 @@ async function main () {
 main()
 `
 
+const readDamage = `
+import { RingMQ } from './src/client/index.ts'
+import { runSteps } from './test/system/platforms/workload/steps.mjs'
+runSteps(RingMQ, undefined, { brokers: '${broker.address}' }, { steps: ['none', 'damage'] }).then(console.log)
+`
+
+t.test('a bundle tells intact batches from damaged ones without the native package', async t => {
+  const file = join(await temporaryFolder(t), 'damage.mjs')
+  await bundle(readDamage, 'esm', file)
+  t.equal(await run(file), 'passed: none\npassed: damage\n')
+})
+
 for (const [format, ending] of [['cjs', 'cjs'], ['esm', 'mjs']] as const) {
   t.test(`ringmq/client bundles as ${format}, and needs a package only for a native codec`, async t => {
     const folder = await temporaryFolder(t)

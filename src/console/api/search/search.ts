@@ -6,7 +6,7 @@ import type { TopicInfo } from '../../../client/cluster/cluster.ts'
 import type { Isolation } from '../../../client/cluster/isolation.ts'
 import { fetchPartition } from '../../../client/cluster/wire.ts'
 import { BrokerError, checkTopic, isDenial, lookupFailure } from '../../../client/errors/broker-error.ts'
-import { endOf } from '../../../client/reader/topic-reader.ts'
+import { requireIntact } from '../../../client/reader/intact-batches.ts'
 import type { RouteContext } from '../../route-context.ts'
 import { messageMemory, unpackedBytesMax } from '../../memory-pool.ts'
 import { pageBytesMax, type Showing, sizeOf } from '../bytes.ts'
@@ -226,9 +226,10 @@ export class Search {
             { partition, offset },
             limits
           )
-          const isUnreadable = this.#survey.readsArchive && errorCode === ErrorCode.KAFKA_STORAGE_ERROR
-          checkTopic(name, errorCode, isUnreadable ? unreadable : null, 'Read')
-          if (endOf(records, offset) > offset) return records
+          const isUnreadable = errorCode === ErrorCode.KAFKA_STORAGE_ERROR
+          checkTopic(name, errorCode, isUnreadable ? `${unreadable} (offset ${offset} of ${name})` : null, 'Read')
+          const { bytes, end } = requireIntact({ topic: name, partition }, records, offset)
+          if (end > offset) return bytes
         }
         throw new BrokerError(ErrorCode.OFFSET_NOT_AVAILABLE, `the leader returned nothing from offset ${offset} on`)
       } catch (error) {

@@ -10,7 +10,8 @@ import { crc32c } from '../../../base/encoding/crc32c.ts'
 import type { Cluster, TopicInfo } from '../../../client/cluster/cluster.ts'
 import type { Isolation } from '../../../client/cluster/isolation.ts'
 import { fetchBatches } from '../../../client/cluster/wire.ts'
-import { batchesIn, endOf, messagesIn } from '../../../client/reader/fetched-messages.ts'
+import { batchesIn, messagesIn } from '../../../client/reader/fetched-messages.ts'
+import { intactBatches } from '../../../client/reader/intact-batches.ts'
 import { baseOffsetOf, batchBytesOf, isControl, nextOffsetOf, recordCountOf } from '../../../record/record-batch.ts'
 import { chunksOf } from '../paging.ts'
 import type { MessageCount } from '../schemas/common.ts'
@@ -153,8 +154,10 @@ class Counter {
       // An empty response before the readable end proves nothing: the caller may be throttled.
       if (records.length === 0 && next < readableEnd) break
       this.bytes += records.length
-      count += countIn(records, next, end)
-      next = Math.min(end, endOf(records, next))
+      const intact = intactBatches(records, next)
+      count += countIn(intact.bytes, next, end)
+      next = Math.min(end, intact.end)
+      if (intact.damage !== undefined) break
     }
     return { count, next }
   }

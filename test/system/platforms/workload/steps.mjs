@@ -1,6 +1,7 @@
 // What an ordinary program does with RingMQ, as named steps. The caller imports RingMQ, so any loader can use them.
 import assert from 'node:assert'
 import { mkdtempSync, rmSync } from 'node:fs'
+import { Socket } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 
@@ -85,6 +86,27 @@ export const steps = {
     await assert.rejects(aborted, /declined/)
     await producer.transaction(tx => tx.send({ topic, value: 'committed' }))
     same(await read(client, topic, 1), ['committed'])
+  },
+
+  // The step has no access to the broker's disk, so it changes a bit where its own sockets receive it.
+  async damage (client) {
+    const [topic, value] = [unique('damaged'), unique('pay 100')]
+    await client.admin().ensureTopic({ name: topic, partitions: 1 })
+    // Short and long batches are checked by different code.
+    for (const count of [2, 1000]) await client.producer().send({ topic, value: value.repeat(count) })
+    const { emit } = Socket.prototype
+    Socket.prototype.emit = function (name, ...values) {
+      if (name === 'data' && values[0].includes(value)) values[0][values[0].indexOf(value) + 4] ^= 8
+      return emit.call(this, name, ...values)
+    }
+    try {
+      for (const offset of [0, 1]) {
+        const message = new RegExp(`partition 0 of ${topic} has a corrupt batch at offsets ${offset} to ${offset}`)
+        await assert.rejects(client.reader({ topic }).fetch({ partition: 0, offset }), { message })
+      }
+    } finally {
+      Socket.prototype.emit = emit
+    }
   },
 
   brokerJobs: (client, jobs) => runJobs(jobs, client.jobs()),
