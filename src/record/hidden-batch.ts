@@ -20,6 +20,7 @@ import {
   maxTimestampOf,
   producerEpochOf,
   producerIdOf,
+  recordCountOf,
   stamp
 } from './record-batch.ts'
 import { varintLength, writeVarint } from './varint.ts'
@@ -110,7 +111,19 @@ export const hiddenTypeOf = (bytes: Uint8Array, at: number): number =>
 
 /** Returns the type of any control batch at `at`, including transaction markers, or -1 for other batches. */
 export function controlTypeOf (bytes: Uint8Array, at: number): number {
-  if (!isControl(bytes, at)) return -1
+  return isControl(bytes, at) ? typeInKey(bytes, at) : -1
+}
+
+const controlTypes: ReadonlySet<number> = new Set(Object.values(ControlType))
+
+/**
+ * Whether the batch has a control batch's record, whatever its attributes say. If the two disagree, its checksum must
+ * decide. This reads only the first {@link hiddenValueStart} bytes of a control batch.
+ */
+export const looksLikeControl = (bytes: Uint8Array, at: number): boolean =>
+  recordCountOf(bytes, at) === 1 && controlTypes.has(typeInKey(bytes, at))
+
+function typeInKey (bytes: Uint8Array, at: number): number {
   // Skips the record's length, attributes, timestamp delta and offset delta.
   let next = skipVarint(bytes, skipVarint(bytes, skipVarint(bytes, at + batchHeaderBytes) + 1))
   if (bytes[next++] !== 2 * keyBytes) return -1

@@ -27,7 +27,7 @@ import type { DiskDone } from '../../disk/disk.ts'
 import { AbortedBatches } from '../aborted-range.ts'
 import type { ReadBuffers, ReadLease } from './read-buffers.ts'
 import type { ReadPlan } from './read-plan.ts'
-import type { OpenFile } from './segment-reading.ts'
+import { contradictsIndex, type OpenFile } from './segment-reading.ts'
 
 /** The minimum size for `sendfile`. For a smaller range, the extra system calls cost more than copying it. */
 const rangeBytesMin = 64 * 1024
@@ -105,6 +105,8 @@ export class SegmentRanges {
     let at = position
     let countMax = Infinity
     let peekedAt = position
+    /** The base offset that the next header must have, or -1 if that is unknown. */
+    let expected = -1
     for (let count = 0; count < countMax && end - at >= batchHeaderBytes && last.nextOffset < plan.endOffset; count++) {
       if (count > smallBatchesMax + (at - position) / averageBatchBytesMin) return undefined
       const header = this.parts.cache.peek(fd, at, batchHeaderBytes)
@@ -112,13 +114,15 @@ export class SegmentRanges {
       peekedAt = at
       const size = batchBytesOf(header, 0)
       if (size < batchHeaderBytes || at + size > end) return undefined
-      const nextOffset = nextOffsetOf(header, 0)
+      const base = baseOffsetOf(header, 0)
+      if (expected !== -1 && base !== expected) return undefined
+      const nextOffset = expected = nextOffsetOf(header, 0)
       if (at === start && nextOffset <= plan.offset) {
         start = at += size
         continue
       }
-      if (at === start && baseOffsetOf(header, 0) > plan.offset) return undefined
-      if (baseOffsetOf(header, 0) >= plan.endOffset) break
+      if (at === start && (base > plan.offset || contradictsIndex(open, plan, base))) return undefined
+      if (base >= plan.endOffset) break
       if (at + size - start > maxBytes && !(at === start && minOneBatch)) break
       if ((isHidden(header, 0) && plan.visibleOnly) || aborted?.has(header, 0) === true) return undefined
       last.position = at
@@ -126,7 +130,9 @@ export class SegmentRanges {
       last.term = leaderEpochOf(header, 0)
       last.crc = crcOf(header, 0)
       at += size
-      if (at < landmark && landmark - start < maxBytes) {
+      // The next header must confirm the offsets of a batch that begins before the wanted one.
+      if (base >= plan.offset && at < landmark && landmark - start < maxBytes) {
+        expected = -1
         at = landmark
         countMax = count + 1 + endBatchesMax
       }

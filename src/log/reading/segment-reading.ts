@@ -1,13 +1,17 @@
 /** One read of a {@link SegmentReader}, which finds the requested whole batches in an open segment file. */
+import type { Offset } from '../../base/ids.ts'
 import type { DiskFile } from '../../disk/disk.ts'
+import { hiddenValueStart, looksLikeControl } from '../../record/hidden-batch.ts'
 import {
   baseOffsetOf,
   batchBytesOf,
+  BatchFault,
   batchHeaderBytes,
   batchMagic,
   isHidden,
   magicOf,
-  nextOffsetOf
+  nextOffsetOf,
+  validateStoredBatch
 } from '../../record/record-batch.ts'
 import { AbortedBatches } from '../aborted-range.ts'
 import { PassedBatches } from './passed-batches.ts'
@@ -64,6 +68,10 @@ export interface OpenFile extends Paced {
   closing: boolean
 }
 
+/** Whether the index of a closed segment denies that one batch has both `base` and the plan's offset. */
+export const contradictsIndex = ({ index }: OpenFile, { indexed, offset }: ReadPlan, base: number): boolean =>
+  !indexed && (base < index!.base || index!.floorPosition(base as Offset) !== index!.floorPosition(offset))
+
 /** The part of the {@link SegmentReader} to which a read reports its end. */
 interface Reader {
   finished(open: OpenFile, plan: ReadPlan, nextOffset: number, nextPosition: number): void
@@ -93,6 +101,8 @@ export class Reading {
   /** The number of bytes that this read has fetched so far while skipping batches that the client must not see. */
   #searchedBytes = 0
   #startMs = 0
+  /** The end of the last batch that was skipped, or -1. */
+  #previousEnd = -1
   /** The broker-only and aborted batches that were skipped before the first batch for the client, if any. */
   #passed: PassedBatches | undefined
 
@@ -167,7 +177,7 @@ export class Reading {
     for (;; at += size) {
       if (count - at < batchHeaderBytes) {
         const left = this.#end - this.#position - at
-        if (at === 0 || count < this.#wanted || left < batchHeaderBytes) return this.#finish(undefined)
+        if (at === 0 || count < this.#wanted || left < batchHeaderBytes) return this.#finishEarly()
         if (this.#passed !== undefined) this.#searchedBytes += count
         // Continue at the next header. When skipping large batches, only their headers matter, so read just a little.
         return this.#again(
@@ -177,17 +187,22 @@ export class Reading {
         )
       }
       if (magicOf(bytes, at) !== batchMagic || batchBytesOf(bytes, at) < batchHeaderBytes) {
-        return this.#finish(undefined)
+        return this.#finishEarly()
       }
       size = batchBytesOf(bytes, at)
-      if (nextOffsetOf(bytes, at) <= offset) continue
+      if (this.#passed !== undefined && baseOffsetOf(bytes, at) !== this.#passed.end) return this.#finishEarly()
+      if (nextOffsetOf(bytes, at) <= offset) {
+        this.#previousEnd = nextOffsetOf(bytes, at)
+        continue
+      }
       // The read started past the wanted offset. File ids can be reused, so the start position may have come from a
       // file that has since been replaced. Continuing would skip records.
       if (this.#passed === undefined && baseOffsetOf(bytes, at) > offset) {
         return this.#finish(replacedError(this.#open.key))
       }
       if (baseOffsetOf(bytes, at) >= endOffset) return this.#finish(undefined)
-      if (!this.#isLeftOut(bytes, at)) break
+      if (this.#passed === undefined && this.#beginsTooEarly(bytes, at, count)) return this.#finishEarly()
+      if (!this.#isLeftOut(bytes, at, count)) break
       this.#passed ??= new PassedBatches(offset)
       this.#passed.add(bytes, at, this.#position + at)
       if (this.#passed.bytes >= passedBytesMax) return this.#finish(undefined)
@@ -195,7 +210,7 @@ export class Reading {
     if (this.#plan.forReplica !== undefined && this.#keptBytes === 0 && this.#completeLast(at, count)) return
     if (size > this.#maxBytes && !this.#minOneBatch) return this.#finish(undefined)
     if (at + size > count) {
-      if (this.#position + at + size > this.#end) return this.#finish(undefined)
+      if (this.#position + at + size > this.#end) return this.#finishEarly()
       const wanted = this.#buffer!.sizeClass < 0 ? size : Math.max(size, this.#maxBytes)
       return this.#again(at, Math.min(wanted, this.#end - this.#position - at), true)
     }
@@ -207,8 +222,10 @@ export class Reading {
      */
     let last = at
     let lastEnd = at
+    let isInSequence = true
     do {
-      if (!this.#isLeftOut(bytes, at)) {
+      const nextOffset = nextOffsetOf(bytes, at)
+      if (!this.#isLeftOut(bytes, at, count)) {
         if (end < at) bytes.copyWithin(end, at, at + size)
         last = end
         end += size
@@ -217,11 +234,18 @@ export class Reading {
       at += size
       if (count - at < batchHeaderBytes || magicOf(bytes, at) !== batchMagic) break
       size = batchBytesOf(bytes, at)
+      isInSequence = !this.#plan.visibleOnly || baseOffsetOf(bytes, at) === nextOffset
     } while (
-      size >= batchHeaderBytes && at + size <= count && end + size - start <= this.#maxBytes &&
+      isInSequence && size >= batchHeaderBytes && at + size <= count && end + size - start <= this.#maxBytes &&
       baseOffsetOf(bytes, at) < endOffset
     )
-    this.#reader.finished(this.#open, this.#plan, nextOffsetOf(bytes, last), this.#position + lastEnd)
+    // After a break in the offsets, the next read must start from the index, so that it sees that break too.
+    this.#reader.finished(
+      this.#open,
+      this.#plan,
+      isInSequence ? nextOffsetOf(bytes, last) : -1,
+      this.#position + lastEnd
+    )
     this.#done(undefined, this.#buffers.lease(this.#buffer!, start, end), this.#position + start)
   }
 
@@ -251,10 +275,34 @@ export class Reading {
     return true
   }
 
-  /** Whether the batch must be omitted for a client, because it is a broker-only control batch or was aborted. */
-  #isLeftOut (bytes: Uint8Array, at: number): boolean {
-    return this.#plan.visibleOnly &&
-      (isHidden(bytes, at) || (this.#aborted !== undefined && this.#aborted.has(bytes, at)))
+  /**
+   * Whether damage has lowered the base offset of the first wanted batch. No checksum covers it, and a client would
+   * drop the messages that seem to lie before its position.
+   */
+  #beginsTooEarly (bytes: Uint8Array, at: number, count: number): boolean {
+    const { visibleOnly, offset, indexed } = this.#plan
+    const base = baseOffsetOf(bytes, at)
+    if (!visibleOnly || base === offset) return false
+    if (this.#previousEnd >= 0) return base !== this.#previousEnd
+    if (!indexed) return contradictsIndex(this.#open, this.#plan, base)
+    const nextAt = at + batchBytesOf(bytes, at)
+    return count - nextAt >= batchHeaderBytes && magicOf(bytes, nextAt) === batchMagic &&
+      baseOffsetOf(bytes, nextAt) > nextOffsetOf(bytes, at)
+  }
+
+  /**
+   * Whether the batch must be omitted for a client, because it is a broker-only control batch or was aborted. One
+   * changed bit can make messages look like either, so a damaged batch is sent, and fails the client's check.
+   * @returns false also if too little of the batch was read to tell. It is then read whole, and judged again.
+   */
+  #isLeftOut (bytes: Uint8Array, at: number, count: number): boolean {
+    const { visibleOnly, endOffset } = this.#plan
+    if (!visibleOnly) return false
+    if (isHidden(bytes, at)) {
+      const hasKey = count - at >= hiddenValueStart
+      if (hasKey && looksLikeControl(bytes, at) && nextOffsetOf(bytes, at) <= endOffset) return true
+    } else if (this.#aborted?.has(bytes, at) !== true) return false
+    return validateStoredBatch(bytes, at, count) === BatchFault.none
   }
 
   #again (at: number, wanted: number, exactly: boolean): void {
@@ -262,6 +310,11 @@ export class Reading {
     this.#buffer = undefined
     this.#position += at
     this.start(wanted, exactly)
+  }
+
+  /** Ends a read at bytes that are not the next batch. Without progress or an error, a client would ask for ever. */
+  #finishEarly (): void {
+    this.#finish(this.#plan.visibleOnly && this.#passed === undefined ? replacedError(this.#open.key) : undefined)
   }
 
   /** Ends a read that failed or found no batch to return. */

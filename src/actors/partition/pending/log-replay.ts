@@ -25,6 +25,7 @@ import {
   nextOffsetOf,
   validateStoredBatch
 } from '../../../record/record-batch.ts'
+import { looksLikeControl } from '../../../record/hidden-batch.ts'
 import type { PendingReplica } from './ports.ts'
 import type { Outbox } from '../../../runtime/actor.ts'
 import type { PendingReads } from './reads.ts'
@@ -348,7 +349,8 @@ function areIntact (batches: Uint8Array): boolean {
   for (let at = 0; at < batches.length; at += batchBytesOf(batches, at)) {
     if (
       baseOffsetOf(batches, at) !== next ||
-      (isControl(batches, at) && validateStoredBatch(batches, at, batches.length) !== BatchFault.none)
+      ((isControl(batches, at) || looksLikeControl(batches, at)) &&
+        validateStoredBatch(batches, at, batches.length) !== BatchFault.none)
     ) return false
     next = nextOffsetOf(batches, at)
   }
