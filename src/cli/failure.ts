@@ -186,6 +186,8 @@ function describeRejection (error: BrokerError, place: FailurePlace): string {
     case 'MESSAGE_TOO_LARGE':
     case 'RECORD_LIST_TOO_LARGE':
       return 'a message is larger than the broker accepts; see message_max_bytes in its configuration'
+    case 'CORRUPT_MESSAGE':
+      return `${error.message} (${error.code})`
     case 'COORDINATOR_LOAD_IN_PROGRESS':
     case 'COORDINATOR_NOT_AVAILABLE':
     case 'NOT_COORDINATOR':
