@@ -71,3 +71,18 @@ for (
     t.same(wrong, [])
   })
 }
+
+t.test('a damaged batch of an aborted transaction is not sent, because a client may check nothing', async t => {
+  const disk = new FaultyDisk()
+  const host = await LogHost.open({ directory, disk })
+  for (const producerId of [2, 3, 2]) host.append(buildBatch({ records, attributes: 0x10, producerId }), 1)
+  await host.flush()
+  disk.flip(segmentPath(directory, 0 as Offset, 'log'), buildBatch({ records }).length + batchHeaderBytes)
+  const reader = new SegmentReader({ disk })
+  const basesFrom = async (offset: number): Promise<number[]> => {
+    const plan = host.log.read(offset as Offset, 1 << 20, 9 as Offset, aborted)!
+    return (await readOnce(reader, directory, plan)).batches.map(({ base }) => base)
+  }
+  t.same(await basesFrom(0), [0])
+  t.same(await basesFrom(3), [])
+})

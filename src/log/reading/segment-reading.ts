@@ -214,6 +214,7 @@ export class Reading {
       const wanted = this.#buffer!.sizeClass < 0 ? size : Math.max(size, this.#maxBytes)
       return this.#again(at, Math.min(wanted, this.#end - this.#position - at), true)
     }
+    if (this.#isAborted(bytes, at)) return this.#finishEarly()
     const start = at
     let end = at
     /**
@@ -226,6 +227,7 @@ export class Reading {
     do {
       const nextOffset = nextOffsetOf(bytes, at)
       if (!this.#isLeftOut(bytes, at, count)) {
+        if (this.#isAborted(bytes, at)) break
         if (end < at) bytes.copyWithin(end, at, at + size)
         last = end
         end += size
@@ -292,7 +294,8 @@ export class Reading {
 
   /**
    * Whether the batch must be omitted for a client, because it is a broker-only control batch or was aborted. One
-   * changed bit can make messages look like either, so a damaged batch is sent, and fails the client's check.
+   * changed bit can make messages look like either, so a damaged batch is not omitted. If it seems hidden, it is sent,
+   * and fails the client's check. If it seems aborted, it ends the read, because some clients check nothing.
    * @returns false also if too little of the batch was read to tell. It is then read whole, and judged again.
    */
   #isLeftOut (bytes: Uint8Array, at: number, count: number): boolean {
@@ -301,8 +304,12 @@ export class Reading {
     if (isHidden(bytes, at)) {
       const hasKey = count - at >= hiddenValueStart
       if (hasKey && looksLikeControl(bytes, at) && nextOffsetOf(bytes, at) <= endOffset) return true
-    } else if (this.#aborted?.has(bytes, at) !== true) return false
+    } else if (!this.#isAborted(bytes, at)) return false
     return validateStoredBatch(bytes, at, count) === BatchFault.none
+  }
+
+  #isAborted (bytes: Uint8Array, at: number): boolean {
+    return this.#plan.visibleOnly && this.#aborted?.has(bytes, at) === true
   }
 
   #again (at: number, wanted: number, exactly: boolean): void {
