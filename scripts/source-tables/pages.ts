@@ -50,7 +50,7 @@ const decisionList = (): string =>
     .map(path => readFileSync(path, 'utf8').replace(/^# (\d+\.) (.*)[^]*/, `$1 [$2](${basename(path)})`)).join('\n')
 
 export const tablesByPage: Readonly<Record<string, Tables>> = {
-  'CONTRIBUTING.md': { soaks: () => ['```sh', ...releaseRuns('soak'), '```'].join('\n') },
+  'docs/internals/writing-tests.md': { soaks: () => ['```sh', ...releaseRuns('soak'), '```'].join('\n') },
   'README.md': { figures: readmeFigures },
   'docs/security/quick-start.md': { roles: roleTable },
   'docs/operations/upgrade.md': { levels: () => markdownTable(['level', 'adds'], Object.entries(featureLevels)) },
