@@ -226,7 +226,7 @@ export function mysqlFeatures (t: Test, server: MySQLServer): void {
     const warnings = t.capture(process, 'emitWarning', () => {})
     const limited = await open(t, rootUrl.replace('root', 'limited'), 'own')
     const refusal = { code: 'STORAGE_FAILED', message: /pauses, debounceId, .* the rights CREATE and ALTER/ }
-    t.match(warnings(), [{ args: [refusal.message] }])
+    t.match(warnings(), [{ args: [refusal.message, 'RingMQWarning'] }])
     await t.rejects(limited.setPaused('a', true), refusal)
     for (const more of [{ debounceId: 'd' }, { keepFailedMs: 1 }]) {
       await t.rejects(limited.put([newJob('a', more)]), refusal)
@@ -255,7 +255,7 @@ export function mysqlFeatures (t: Test, server: MySQLServer): void {
     const rootUrl = server.url.replace('/test?', '/older?')
     const warnings = t.capture(process, 'emitWarning', () => {})
     const limited = await open(t, rootUrl.replace('root', 'worker'), 'old')
-    t.match(warnings(), [{ args: [/last errors, .* are not stored until this statement has run/] }])
+    t.match(warnings(), [{ args: [/last errors, .* are not stored until this statement has run/, 'RingMQWarning'] }])
     await t.rejects(limited.putFlow(pair, 'fail'), { code: 'STORAGE_FAILED', message: /ALTER TABLE .* denied/ })
     const [plain] = await limited.put([newJob('c')])
     await end(limited, (await take(limited, 'c'))[0], { ...kicked, error: 'ignored' } as typeof kicked)

@@ -103,7 +103,7 @@ t.test(usualProduct, options, async t => {
     const detour = await Detour.open(t, server)
     const warnings = t.capture(process, 'emitWarning', () => {})
     const storage = await open(t, detour.url.replace('root', 'limited_lost').replace('/test', '/strict'), 'lost')
-    t.match(warnings(), [{ args: [/until this user can write the table `lost_receipts`/] }])
+    t.match(warnings(), [{ args: [/until this user can write the table `lost_receipts`/, 'RingMQWarning'] }])
     const unknown = { code: 'UNAVAILABLE', canRetry: true }
 
     let lost = detour.loseResponseTo('INSERT INTO `lost_jobs`')
@@ -147,7 +147,7 @@ t.test(usualProduct, options, async t => {
     const warnings = t.capture(process, 'emitWarning', () => {})
     await using queue = await new JobQueue({ storage: new MySQLStorage({ url: detour.url, prefix: 'single' }) }).start()
     await everyCall(queue, 'a')
-    t.match(warnings(), [{ args: [/several statements/] }])
+    t.match(warnings(), [{ args: [/several statements/, 'RingMQWarning'] }])
   })
 
   t.test('workers go on when there is no room for receipts', async t => {
@@ -305,7 +305,10 @@ t.test(usualProduct, options, async t => {
     await server.database.run('ALTER TABLE shop.own_jobs DROP KEY by_unique_id, DROP unique_id, DROP crashes')
     const warnings = t.capture(process, 'emitWarning', () => {})
     const limited = await open(t, appUrl, 'own')
-    t.match(warnings(), [{ args: [/ALTER TABLE `own_jobs` ADD crashes/] }, { args: [/ADD unique_id/] }])
+    t.match(warnings(), [
+      { args: [/ALTER TABLE `own_jobs` ADD crashes/, 'RingMQWarning'] },
+      { args: [/ADD unique_id/, 'RingMQWarning'] }
+    ])
     const [job] = await claim(limited, ['a'])
     t.equal(job!.crashes, undefined)
     t.equal(await limited.finish(job!, 'token', { to: 'ready', delayMs: 0, postpone: true }), true)
@@ -340,7 +343,7 @@ t.test(usualProduct, options, async t => {
       await backup.rows('SELECT COUNT(*) FROM backup_jobs')
       t.strictSame(await (await open(t, server.url, 'backup')).put([newJob('a')]), [1])
     })
-    t.match(warnings(), [{ args: [/Lock wait timeout/] }])
+    t.match(warnings(), [{ args: [/Lock wait timeout/, 'RingMQWarning'] }])
   })
 
   t.test('after a silent drop, one call fails and not one for each idle connection', async t => {

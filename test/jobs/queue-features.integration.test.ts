@@ -192,10 +192,10 @@ t.test('missed ticks and a clock that is set back cause one warning each', async
   const warnings = t.capture(process, 'emitWarning')
   clock.advance(3_600_000)
   await queue.stats('a')
-  t.match(warnings(), { length: 1, 0: { args: [/"first" of "a": 58 of its ticks did not run/] } })
+  t.match(warnings(), [{ args: [/"first" of "a": 58 of its ticks did not run/, 'RingMQWarning'] }])
   clock.putBack(7_200_000)
   await queue.stats('a')
-  t.match(warnings(), { length: 1, 0: { args: [/the clock was set back/] } })
+  t.match(warnings(), [{ args: [/the clock was set back/, 'RingMQWarning'] }])
 })
 
 t.test('schedules keep ticking while all workers are busy', async t => {
@@ -216,7 +216,7 @@ t.test('a sweep that fails while claims succeed causes a warning', async t => {
   const warnings = t.capture(process, 'emitWarning')
   await using queue = await new JobQueue({ storage }).start()
   for (let round = 0; round < 2; round++) await queue.reserve('a', { timeout: 0 })
-  t.match(warnings(), { length: 1, 0: { args: [/SELECT command denied/] } })
+  t.match(warnings(), [{ args: [/SELECT command denied/, 'RingMQWarning'] }])
 })
 
 t.test('a blocked job fits the types of programs that know no flows', async t => {

@@ -123,7 +123,7 @@ t.test(
     proxy.targetPort = after.port
     await before.kill()
     await t.rejects(storage.put([newJob('a')]), { code: 'STORAGE_FAILED', message: /it is allkeys-lru/ })
-    t.match(warnings(), [{ args: [/it is allkeys-lru/] }])
+    t.match(warnings(), [{ args: [/it is allkeys-lru/, 'RingMQWarning'] }])
   }
 )
 

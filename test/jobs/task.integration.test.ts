@@ -176,7 +176,7 @@ t.test('a handler that returns at its timeout completes its job with a warning, 
   task.start()
   t.match(await task.waitFor(await task.put(true, { keep: '1m' })), { state: 'buried', error: /took longer/ })
   t.match(await task.waitFor(await task.put(false, { keep: '1m' })), { state: 'done' })
-  t.match(warnings(), [{ args: [/returned after its timeout/] }])
+  t.match(warnings(), [{ args: [/returned after its timeout/, 'RingMQWarning'] }])
 })
 
 t.test('handlers that return at the timeout of a stop have their jobs released', async t => {

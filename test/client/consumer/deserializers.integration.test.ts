@@ -202,6 +202,6 @@ t.test('a table returns a promise as it is, and warns', async t => {
   await table.ready()
   const warnings = t.capture(process, 'emitWarning')
   t.equal(await table.get('key')!.then(value => value + 1), 5)
-  t.match(warnings(), [{ args: [/the deserializer of the value returned a promise/] }])
+  t.match(warnings(), [{ args: [/the deserializer of the value returned a promise/, 'RingMQWarning'] }])
   t.throws(() => client.table({ topic, deserializers: { value: async () => 1 } }), /cannot be async/)
 })

@@ -38,7 +38,7 @@ t.test('duplicates, replace, release and cancel find their messages, whoever add
   const warning = /partitions=2 .* ignore this setting.* ringmq topic alter orders --set ringmq.delay.key.partitions=$/m
   const warnings = t.capture(process, 'emitWarning')
   await admin.addPartitions(topic, 4)
-  t.match(warnings(), [{ args: [warning] }], 'the pin stays after AlterConfigs and further growth')
+  t.match(warnings(), [{ args: [warning, 'RingMQWarning'] }], 'the pin stays after AlterConfigs and further growth')
   t.match(await runHere(t, ['topic', 'add-partitions', topic, '--partitions', '5', '--broker', broker.address]), {
     stderr: warning
   })

@@ -145,7 +145,7 @@ export function control (check: Check): void {
     await buryBoth()
     await debounced(storage, '2')
     await end(storage, (await takeSoon(storage, 'a'))[0], deleted)
-    const warning = { length: 1, 0: { args: [/^a debounced job of tube "a" was kicked/] } }
+    const warning = [{ args: [/^a debounced job of tube "a" was kicked/, 'RingMQWarning'] }]
     t.equal(await queue.kickBuried('a', 9), 2)
     t.match(warnings(), warning)
     await buryBoth()

@@ -111,7 +111,7 @@ export function schedules (check: Check): void {
     for (const topic of ['a', 'b', 'c', 'b']) {
       await storage.setSchedule(scheduleOf(name, timing, { topic, ...bodyOf(topic) }))
     }
-    t.match(warnings(), { length: 1, 0: { args: [/of "b" is new, and the one of "a" keeps running/] } })
+    t.match(warnings(), [{ args: [/of "b" is new, and the one of "a" keeps running/, 'RingMQWarning'] }])
     const ambiguous = { code: 'INVALID_ARGUMENT', message: /the option topic/ }
     await t.rejects(storage.deleteSchedule(name), ambiguous)
     await t.rejects(storage.findSchedule(name), ambiguous)

@@ -251,6 +251,7 @@ t.test('malformed handshakes and peers that leave are forgotten', async t => {
   })
   await until(() => peers.every(({ closed }) => closed) && acceptor.count === 0)
   t.same([channels, timers.size], [[], 0])
-  t.match(lines, [/the TLS handshake failed: ERR_SSL_/])
+  t.not(lines.length, 0)
+  for (const line of lines) t.match(line, /the TLS handshake failed: ERR_SSL_/)
   t.equal(await echo(secure()), 'ping')
 })

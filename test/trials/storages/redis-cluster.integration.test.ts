@@ -150,7 +150,7 @@ t.test('a cluster with one replica', options, async t => {
     await until(async () => (await first.client.cluster('SLOTS')).flat(2).includes(replica.server.port))
     const queue = await open(t, cluster.url)
     await until(() => warnings.calls.length > 0)
-    t.match(warnings(), [{ args: [`after a failover, ${evicts(replica).message}`] }])
+    t.match(warnings(), [{ args: [`after a failover, ${evicts(replica).message}`, 'RingMQWarning'] }])
     const added = await cluster.add()
     await setPolicy(added, 'volatile-ttl')
     await cluster.settle()

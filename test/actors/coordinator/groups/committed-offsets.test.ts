@@ -341,7 +341,7 @@ t.test('all offsets are listed, with the topics that members read', t => {
   }
   t.match(list(), { groups: [g, alone] })
   kit.leave({ memberId, instanceId: null })
-  t.match(list(), { groups: [{ ...g, members: 0, subscribed: null }] }, 'whoever comes next may read all of them')
+  t.match(list(), { groups: [{ ...g, members: 0, subscribed: null }, alone] }, 'a later member may read all of them')
   t.end()
 })
 

@@ -35,10 +35,11 @@ t.test('jobs in every state, flows, keys, limits and receipts follow their rows'
     state: 'ready',
     search: { text: '', inAnyState: true, cursor: '' }
   }
-  t.match((await jobs.call(search)).jobs, [{ id: ids[8] }])
+  const keyed = ids.slice(5, 9).map((id: number) => ({ id }))
+  t.match((await jobs.call(search)).jobs, keyed.toReversed())
   const before = await statuses(jobs, ...ids)
   await jobs.cluster.run(61_000)
-  t.match((await jobs.call(search)).jobs, [{ id: ids[5] }], 'a search passes the rows in their new order')
+  t.match((await jobs.call(search)).jobs, keyed, 'a search passes the rows in their new order')
   t.same(await statuses(jobs, ...ids), before)
   t.same(await childrenOf(jobs, ids[3]), ['completed a!', 'buried (oops)', 'ready'])
   t.same((await jobs.call(put)).ids, ids)

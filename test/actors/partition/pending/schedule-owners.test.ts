@@ -88,7 +88,7 @@ t.test('a leader that does not know the ACLs neither runs nor drops the tick of 
   state.isCurrent = true
   await jobs.cluster.run(1500)
   t.ok(await runs('owned') >= 4)
-  t.has(await list(), [{ droppedTicks: 0 }])
+  t.has(await list(), [{ name: 'owned', droppedTicks: 0 }, { name: 'unowned', droppedTicks: 0 }])
   await jobs.done()
 })
 

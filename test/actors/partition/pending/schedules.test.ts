@@ -86,7 +86,7 @@ t.test('a deployment waits for the tick in flight, and a deposed leader rejects 
   t.same([deployed!(), repeated!(), leader.log.logEndOffset], [undefined, undefined, end + 1])
   await commit()
   await cluster.until(() => deployed!() !== undefined, 'the response')
-  t.match(deployed!().schedules, [{ lastRun: 1, nextTicks: [nextTicks[1]], droppedTicks: 0 }])
+  t.match(deployed!().schedules, [{ lastRun: 1, nextTicks: [...nextTicks.slice(1), Object], droppedTicks: 0 }])
   t.match(repeated!(), { ids: [1], known: [0] }, "a put with the run's idempotency key finds the run")
 
   await jobs.failOver()

@@ -250,7 +250,8 @@ t.test('a fetch by name does not get the offsets of a topic that has lost its na
     (await client.call(offsetFetch, 8, {
       groups: [{ groupId: 'g', topics: [{ name: topic, partitionIndexes: [0] }] }]
     })).groups[0]
-  t.match(await fetch(), { errorCode: NOT_COORDINATOR, topics: [] })
+  const withoutOffset = { committedOffset: -1, errorCode: ErrorCode.UNSTABLE_OFFSET_COMMIT }
+  t.match(await fetch(), { errorCode: NOT_COORDINATOR, topics: [{ partitions: [withoutOffset] }] })
   t.match(await fetch(), { errorCode: NONE, topics: [{ partitions: [{ committedOffset: -1 }] }] })
 })
 

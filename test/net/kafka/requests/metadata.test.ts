@@ -204,7 +204,7 @@ t.test('ApiVersions: the level that all brokers understand, and what this one co
   const supported = { minVersion: featureRange.min, maxVersion: featureRange.max }
   const early = await NetworkKit.open(t, { cluster: clusterImage(brokers, { featureLevel: 0 }) })
   t.match(await (await early.connect(t)).call(apiVersions, 3, {}), {
-    supportedFeatures: [{ name: 'ringmq.version', ...supported }],
+    supportedFeatures: [{ name: 'ringmq.version', ...supported }, { name: 'transaction.version' }],
     finalizedFeaturesEpoch: -1,
     finalizedFeatures: []
   })
