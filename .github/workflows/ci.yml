@@ -61,6 +61,8 @@ jobs:
         include:
           - name: the nightly tier
             command: .ci/run nightly
+          - name: coverage
+            command: .ci/run coverage
           - name: random tests on a new seed
             command: npm run trial fresh
           - name: soaks on new seeds
