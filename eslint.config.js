@@ -4,6 +4,17 @@ const fakeable = 'A test may have faked this: use src/base/host/real-timers.ts o
 const timers = ['Timeout', 'Interval', 'Immediate'].flatMap(kind => [`set${kind}`, `clear${kind}`])
 const builtIns =
   '(Aggregate|Range|Reference|Syntax|Type)?Error|DOMException|.*Array(Buffer)?|Date|Promise|Map|Set|RegExp|Object'
+const expectsError = 'CallExpression[callee.property.name=/^(throws|rejects)$/]'
+/** A string in the place of the error is taken as the assertion's title. */
+const anyError = [
+  '[arguments.length<2]',
+  '[arguments.1.type=Literal]:not([arguments.1.regex])',
+  '[arguments.1.type=/^(TemplateLiteral|BinaryExpression)$/]',
+  '[arguments.1.callee.name=String]',
+  '[arguments.1.callee.property.name=/^(stringify|join|toString)$/]',
+  '[arguments.1.properties.length=0]',
+  '[arguments.1.name=/^(Error|undefined)$/]'
+]
 
 export default [
   // dprint decides the layout.
@@ -41,6 +52,15 @@ export default [
       'no-restricted-syntax': ['error', {
         selector: `BinaryExpression[operator=/^(instanceof|===|!==)$/][right.name=/^(${builtIns})$/]`,
         message: 'This fails for a value of another realm: use src/base/host/realms.ts.'
+      }]
+    }
+  },
+  {
+    files: ['test/**/*.{ts,js,mjs,cjs}'],
+    rules: {
+      'no-restricted-syntax': ['error', {
+        selector: `${expectsError}:matches(${anyError.join(', ')})`,
+        message: 'This accepts any error: name the expected one by its code, its class or a pattern for its message.'
       }]
     }
   }

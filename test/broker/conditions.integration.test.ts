@@ -91,7 +91,10 @@ t.test('a replacement is not overtaken when another message has its batch reject
   const replace = async (value: string): Promise<unknown> =>
     await delayed.produceDelayedAfter({ topic, value }, '1m', { ownId: 'a', replace: true })
   await replace('oldest')
-  const sends = [replace('older'), t.rejects(delayed.produceDelayedAfter({ topic, value: 'bad' }, '41d'))]
+  const sends = [
+    replace('older'),
+    t.rejects(delayed.produceDelayedAfter({ topic, value: 'bad' }, '41d'), { code: 'INVALID_RECORD' })
+  ]
   // The first batch is sent in this turn, so the next message starts another.
   await new Promise(setImmediate)
   await Promise.all([...sends, replace('newest')])

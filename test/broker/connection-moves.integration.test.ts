@@ -74,5 +74,5 @@ t.test('one thread may serve all of max_connections', async t => {
     return await client.call(apiVersions, 0, {})
   }
   for (let count = 0; count < options.maxConnections; count++) await t.resolves(greet(1))
-  await t.rejects(greet(0), 'the other thread then takes none')
+  await t.rejects(greet(0), /closed the connection|connection is closed/, 'the other thread then takes none')
 })

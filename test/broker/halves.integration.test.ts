@@ -118,7 +118,7 @@ t.test('the next check goes to another producer, and none to one that left', asy
   await broker.clock.advance('1h')
   const leaving = await RawClient.connect(broker.address)
   t.same(await check(leaving, 'shop'), [['shop/1', 'shop/1', 1]])
-  const given = t.rejects(check(leaving, 'shop'))
+  const given = t.rejects(check(leaving, 'shop'), /the broker closed the connection/)
   leaving.socket.end()
   const staying = await openClient(t, broker)
   // The broker has seen the other one leave: it closes its end then.

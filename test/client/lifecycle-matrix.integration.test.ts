@@ -343,7 +343,11 @@ t.test('tables', async t => {
         proxy[outage]()
         const late = watch(scene.connect({ timeoutMs: 1000 }), scene.name)
         const ready = late.table.ready()
-        await Promise.all([early.table.catchUp(), early.table.set('a', 'a')].map(call => t.rejects(call)))
+        await Promise.all([
+          t.rejects(early.table.catchUp(), { name: 'ConnectionError' }),
+          // The outcome is known if the write got no connection.
+          t.rejects(early.table.set('a', 'a'), { code: /^(OUTCOME_UNKNOWN|TIMEOUT|ENDED|ECONNRESET|EPIPE)$/ })
+        ])
         await until(() => early.errors.length > 0 && late.errors.length > 0, 'both have reported it')
         t.equal(early.table.get('a'), 'a')
         proxy.recover()

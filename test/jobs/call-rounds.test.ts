@@ -69,7 +69,10 @@ t.test('their error names the failure of the earlier calls', async t => {
     blockEventLoop(310)
     throw new Error('connect ECONNREFUSED')
   })
-  await Promise.all([t.rejects(first), t.rejects(rounds.run('put', async () => {}), /behind earlier.*ECONNREFUSED/)])
+  await Promise.all([
+    t.rejects(first, /^connect ECONNREFUSED/),
+    t.rejects(rounds.run('put', async () => {}), /behind earlier.*ECONNREFUSED/)
+  ])
 })
 
 t.test('a call is not refused because the program has blocked its event loop after making it', async t => {

@@ -96,7 +96,7 @@ export function redisFeatures (t: Test, server: Pick<RedisServer, 'url' | 'call'
     await storage.sweep(['a'])
     await subject.advance(24 * hourMs)
     const { restore } = t.capture(RedisTopics.prototype, 'runAt', async () => await Promise.reject(new Error('down')))
-    await t.rejects(storage.sweep(['a']))
+    await t.rejects(storage.sweep(['a']), /down/)
     restore()
     await end(storage, (await take(storage, 'a'))[0], { to: 'deleted' })
     t.equal((await take(storage, 'a')).length, 1)

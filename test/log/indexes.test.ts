@@ -83,7 +83,7 @@ t.test('leader epochs: starts, ends, cuts', async t => {
   t.equal(epochs.termAt(29 as Offset), 4)
   t.same(epochs.endOf(7 as Term, 44 as Offset), { term: 7, endOffset: 44 })
   t.same(epochs.endOf(5 as Term, 44 as Offset), { term: 4, endOffset: 30 })
-  t.throws(() => epochs.assign(6 as Term, 50 as Offset))
+  t.throws(() => epochs.assign(6 as Term, 50 as Offset), /terms and offsets only grow/)
   t.same(LeaderEpochs.decode(epochs.encode()).entries, epochs.entries)
   epochs.advanceStart(10 as Offset)
   t.equal(epochs.termAt(9 as Offset), 1, 'the entry before the start is covered')

@@ -119,7 +119,7 @@ for (const flush of ['interval', 'os'] as const) {
     await machine.write(5)
     machine.disk.fault = () => 'EIO'
     await machine.wait(31)
-    await t.rejects(machine.host.log.close())
+    await t.rejects(machine.host.log.close(), /EIO/)
     machine.disk.fault = undefined
     await machine.open()
     t.equal(await machine.reboot(), 5)

@@ -173,7 +173,7 @@ t.test('leases beyond the bound are small and never wait', async t => {
   t.ok(reader.bufferBytes <= 300_000)
   t.ok(leases.at(-1)!.bytes.length >= 2000 && leases.at(-1)!.bytes.length < 20_000)
   for (const lease of leases) lease.release()
-  t.throws(() => leases[0]!.release())
+  t.throws(() => leases[0]!.release(), /a lease is released once/)
   t.ok((await readPlan(reader, directory, plan, 100_000)).length > 90_000)
 })
 

@@ -249,7 +249,7 @@ t.test('certificates, failed logins, and who may see a series', async t => {
     t.teardown(async () => await client.close())
     return client
   }
-  await t.rejects(connect('admin', 'wrong').admin().listTopics())
+  await t.rejects(connect('admin', 'wrong').admin().listTopics(), { code: 'SASL_AUTHENTICATION_FAILED' })
   await receiver.sees('resolved', 'FailedLogins')
 
   const [cert, key] = [await readFile(folder.paths.brokerCert, 'utf8'), await readFile(folder.paths.brokerKey, 'utf8')]

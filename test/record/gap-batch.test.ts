@@ -10,6 +10,6 @@ t.test('a gap is a valid hidden batch, and trimming keeps its end, term and valu
     t.ok(isHidden(bytes, 3) && isGap(bytes, 3))
     t.equal(forgottenMaxOf(bytes, 3), forgottenMax)
     t.same(trimGap(bytes, 3, 20), gapBatch({ ...gap, offset: 20 }))
-    t.throws(() => trimGap(bytes, 3, 10))
+    t.throws(() => trimGap(bytes, 3, 10), /it never grows/)
   }
 })

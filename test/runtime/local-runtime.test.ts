@@ -57,7 +57,7 @@ t.test('a whole program on one thread under virtual time', async t => {
   runtime.system.tell(id, { kind: 'hello' })
   await runtime.close()
   t.same(order, ['open x 1', 'a minute', 'c hello', 'drain', 'network closes', 'close'])
-  await t.rejects(runtime.place('z', { type: 'nothing' }))
+  await t.rejects(runtime.place('z', { type: 'nothing' }), /unknown actor type: nothing/)
 })
 
 /** Actors that have so many rounds to do each when the date is moved, under virtual time. */

@@ -153,7 +153,7 @@ t.test('a placement word holds thread, state and version', async t => {
     t.same([threadOf(place), stateOf(place), versionOf(place)], [255, ActorState.dead, i])
   }
   t.equal(stateOf(placement.lookup(id(4))), ActorState.free)
-  t.throws(() => placement.set(id(4), 0 as never, ActorState.dead))
+  t.throws(() => placement.set(id(4), 0 as never, ActorState.dead), /actor id out of range/)
   t.ok(isOlderVersion(1, 2))
   t.notOk(isOlderVersion(2, 2))
   t.ok(isOlderVersion(2 ** 20 - 1, 0), 'versions run through')
@@ -168,5 +168,5 @@ t.test('names keep their ids, and retired ids are given away last', async t => {
   names.retire('b')
   t.equal(names.idOf('d'), 3)
   t.equal(names.find('b'), undefined)
-  t.throws(() => names.idOf('b'))
+  t.throws(() => names.idOf('b'), /no actor id/)
 })

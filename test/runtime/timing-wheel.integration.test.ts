@@ -177,9 +177,9 @@ t.test('memory grows with the entries, and is given back with the last one', asy
 
 t.test('times are whole milliseconds, owners are small', async t => {
   const wheel = new TimingWheel(start)
-  for (const due of [start + 0.5, NaN, Infinity, 2 ** 53]) t.throws(() => wheel.insert(0, 0, due))
-  for (const owner of [-1, 65_536]) t.throws(() => wheel.insert(owner, 0, start))
-  t.throws(() => wheel.advance(start + 0.5, () => {}, 1))
+  for (const due of [start + 0.5, NaN, Infinity, 2 ** 53]) t.throws(() => wheel.insert(0, 0, due), /whole milliseconds/)
+  for (const owner of [-1, 65_536]) t.throws(() => wheel.insert(owner, 0, start), /owner out of range/)
+  t.throws(() => wheel.advance(start + 0.5, () => {}, 1), /whole milliseconds/)
   t.equal(wheel.count, 0)
 })
 

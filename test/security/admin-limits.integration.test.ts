@@ -47,7 +47,11 @@ for (const [name, value] of [['ringmq.connections', 1], ['connection_creation_ra
         t.equal((await asShop('POST /login', { user: 'shop', password })).status, 503)
         const client = await RawClient.connectTls(address, { ca: folder.ca })
         client.clientId = 'ringmq'
-        await t.rejects(logIn(client, 'SCRAM-SHA-256', 'shop', password), 'a guess gets no answer')
+        await t.rejects(
+          logIn(client, 'SCRAM-SHA-256', 'shop', password),
+          /closed the connection|connection is closed/,
+          'a guess gets no answer'
+        )
         client.close()
       }
       t.match(JSON.stringify(await asAdmin('GET /audit?search=User:shop')), 'too many connections')

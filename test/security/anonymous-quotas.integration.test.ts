@@ -54,7 +54,10 @@ t.test('a limit on connections counts those of both ports, and the HTTP API can 
   await isServed(worker)
   await cli(t, broker, 'quota set --ip 127.0.0.1 --connections 1')
   await until(async () => !await isServed())
-  await t.rejects((await openClient(t, broker)).call(apis.metadata, 1, { topics: [] }))
+  await t.rejects(
+    (await openClient(t, broker)).call(apis.metadata, 1, { topics: [] }),
+    /closed the connection|connection is closed/
+  )
   t.ok(await isServed(worker))
   const response = await fetch(`http://${broker.address}/api/v1/quotas`, {
     method: 'PATCH',

@@ -29,9 +29,9 @@ function copyFolder (world: World): () => void {
 async function leaveDraft (world: World): Promise<void> {
   const store = intercepted(
     world.store,
-    (operation, what) => what.startsWith('put backups') ? assert.fail() : operation()
+    (operation, what) => what.startsWith('put backups') ? assert.fail('no manifest') : operation()
   )
-  await assert.rejects(world.backUp({ store }))
+  await assert.rejects(world.backUp({ store }), /no manifest/)
 }
 
 async function uploadedBatches (world: World, store: Store = world.store): Promise<number> {

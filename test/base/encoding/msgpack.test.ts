@@ -8,7 +8,7 @@ t.test('what goes in comes out', async t => {
   t.doesNotThrow(() =>
     fc.assert(fc.property(allowed, value => JSON.stringify(decode(encode(value))) === JSON.stringify(value)))
   )
-  t.throws(() => decode(encode(JSON.parse('{"__proto__":1}'))))
+  t.throws(() => decode(encode(JSON.parse('{"__proto__":1}'))), /__proto__ is not allowed/)
   t.same(decode(encode({ a: 1, b: undefined, bytes: Uint8Array.of(1, 2) })), { a: 1, bytes: Uint8Array.of(1, 2) })
 })
 
@@ -24,7 +24,8 @@ t.test('binary fields are copies', async t => {
 })
 
 t.test('malformed bytes throw', async t => {
-  for (const bytes of [[], [0xc1], [0x92, 1], [0xdb, 0xff, 0xff, 0xff, 0xff]]) {
-    t.throws(() => decode(Uint8Array.from(bytes)))
+  t.throws(() => decode(Uint8Array.of(0xc1)), /Unrecognized type byte/)
+  for (const bytes of [[], [0x92, 1], [0xdb, 0xff, 0xff, 0xff, 0xff]]) {
+    t.throws(() => decode(Uint8Array.from(bytes)), RangeError)
   }
 })

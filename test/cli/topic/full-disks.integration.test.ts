@@ -59,7 +59,14 @@ async function fillAndFree (t: Test, replicas: number): Promise<void> {
 
   // The partition has no leader for a moment, because full replicas campaign last.
   await until(async () => (await run('topic describe logs')).partitions[0].endOffset >= 31, 'a full leader responds')
-  await t.rejects(hasty.admin().deleteRecords('logs', { 0: 1_000_000 }), 'an offset beyond the end deletes nothing')
+  // A full leader with followers rejects the request before it looks at the offset, and may be deposed at any time.
+  await t.rejects(
+    hasty.admin().deleteRecords('logs', { 0: 1_000_000 }),
+    {
+      code: /^(OFFSET_OUT_OF_RANGE|KAFKA_STORAGE_ERROR|NOT_LEADER_OR_FOLLOWER|(LEADER|OFFSET)_NOT_AVAILABLE|TIMEOUT)$/
+    },
+    'an offset beyond the end deletes nothing'
+  )
   t.match(await run(`topic delete-records logs --before ${new Date(firstMs + 26).toISOString()}`), {
     partitions: [{ firstOffset: 0, newFirstOffset: sent[25]!.offset + 1 }]
   })

@@ -154,7 +154,7 @@ t.test('a connection that seems dead still serves a call that cannot be repeated
 t.test('close() ends the second connection too', async t => {
   const { client, link, send, delaySends } = await open(t)
   delaySends()
-  const failed = t.rejects(send('a'))
+  const failed = t.rejects(send('a'), { code: 'OUTCOME_UNKNOWN' })
   await until(() => link.count > 1)
   await client.close({ timeout: 0 })
   await failed

@@ -146,7 +146,7 @@ t.test('wrong values are refused in words', async t => {
   const rejected = async (message: object, options?: object): Promise<void> => {
     await t.rejects(
       producer.sendTransactional({ topic: 'orders', value: 'x', ...message }, options),
-      new RingMQError('INVALID_ARGUMENT', '').constructor
+      { code: 'INVALID_ARGUMENT' }
     )
   }
   await rejected({ topic: 'others' })

@@ -48,7 +48,7 @@ t.test('the jobs of a claim that ends in an outage are given back', async t => {
   const ids = await queue.putBatch(['a', 'b'].map(topic => ({ topic, body: '', ttr: '1h' })))
   proxy.dropResponses()
   await Promise.all([
-    t.rejects(queue.reserve('a', { signal: AbortSignal.timeout(500) })),
+    t.rejects(queue.reserve('a', { signal: AbortSignal.timeout(500) }), { name: 'TimeoutError' }),
     t.rejects(queue.reserve('b', { timeout: 0 }), { code: 'UNAVAILABLE' }),
     sleep(500).then(() => proxy.goAway())
   ])

@@ -258,9 +258,9 @@ t.test('wrong options are refused by name', async t => {
     t.throws(() => client.producer(options), { code: 'INVALID_ARGUMENT', message })
   }
   // @ts-expect-error  a misspelt option does not compile
-  t.throws(() => client.producer({ acknowledgements: 'all' }))
+  t.throws(() => client.producer({ acknowledgements: 'all' }), { code: 'INVALID_ARGUMENT' })
   // @ts-expect-error  nor does a wrong value
-  t.throws(() => client.producer({ compression: 'zip' }))
+  t.throws(() => client.producer({ compression: 'zip' }), { code: 'INVALID_ARGUMENT' })
   t.equal(client.producer(), client.producer({}))
   t.equal(client.producer({ acks: 'leader' }), client.producer({ acks: 'leader' }))
   t.not(client.producer({ acks: 'leader' }), client.producer())

@@ -165,7 +165,9 @@ test('the name of a consumer group is refused', async (t, stage) => {
     await t.rejects(stage.start(options).ended, { message: /is a consumer group/ })
   }
   t.same(await stage.client.admin().getGroupConfig(stage.name), {})
-  await t.rejects(stage.client.admin().getTopicInfo(`${stage.name}.${stage.name}.retry`))
+  await t.rejects(stage.client.admin().getTopicInfo(`${stage.name}.${stage.name}.retry`), {
+    code: 'UNKNOWN_TOPIC_OR_PARTITION'
+  })
 })
 
 test('the session is shortened unless somebody has configured it', async (t, stage) => {
@@ -193,7 +195,8 @@ test('start and isolation select the messages', async (t, stage) => {
     stage.client.producer().transaction(async tx => {
       await tx.send({ topic: stage.name, value: 'aborted' })
       throw new Error('abort')
-    })
+    }),
+    /^abort$/
   )
   await stage.send(['old'])
   const first = (options: object) => new Promise(resolve => stage.start(options, ({ value }) => resolve(`${value}`)))

@@ -217,7 +217,7 @@ t.test('offsets that an ended process left in an open transaction hold up nobody
   }, { signal: stop.signal })
   t.same(seen, ['0'])
   reject(new Error('too late'))
-  await t.rejects(open)
+  await t.rejects(open, /^too late$/)
   await ended.close()
 })
 

@@ -96,7 +96,7 @@ t.test("the release shares its SQLite file until a feature is used that it would
       await queue.release(reserved, { error: 'no connection', postpone: true })
       await queue.setLimits('plain', {})
       await Promise.all([queue.status(id), queue.children(id), queue.listSchedules(), queue.deleteSchedule('report')])
-      await t.rejects(queue.setSchedule('report', job, { cron: 'never' }))
+      await t.rejects(queue.setSchedule('report', job, { cron: 'never' }), { code: 'INVALID_ARGUMENT' })
       t.same(await work(old, 'plain', 1), [id], 'errors, progress, reads and rejected calls change nothing for it')
       t.match(await beside.find(ids['sqlite']!['mail']!.ready), { state: 'ready' })
 

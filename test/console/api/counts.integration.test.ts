@@ -36,7 +36,8 @@ t.test('markers, aborted and delayed messages are not counted, also by a new lea
     await producer.transaction(tx => {
       for (let i = 0; i < 10; i++) tx.send(message)
     })
-    await t.rejects(producer.transaction(async tx => await tx.send(message).then(() => Promise.reject(new Error()))))
+    const aborted = producer.transaction(tx => tx.send(message).then(() => Promise.reject(new Error('abort'))))
+    await t.rejects(aborted, /^abort$/)
     await producer.send({ ...message, delay: '1h' })
   }
   const { leader, replicas } = (await topicOf(topic)).partitions[0]

@@ -34,7 +34,7 @@ t.test('in an outage, the timeouts of related calls do not add up', async t => {
     await new Promise(resolve => setTimeout(resolve, 100))
     throw new RingMQError('UNAVAILABLE', 'no response')
   }
-  await Promise.all(Array.from({ length: 20 }, () => t.rejects(order.run(changes.job(1), fail))))
+  await Promise.all(Array.from({ length: 20 }, () => t.rejects(order.run(changes.job(1), fail), /no response/)))
   t.ok(sent < 5)
   t.equal(await order.run(changes.job(1), async () => 'sent'), 'sent')
 })

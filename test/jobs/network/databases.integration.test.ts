@@ -108,14 +108,14 @@ t.test('MySQL: a lost claim is given back, and a forgotten connection fails no p
   }
   await Promise.all([
     detour.loseResponseTo('COMMIT').then(() => proxy.goAway()),
-    t.rejects(storage.claim(['a'], 2, 'token'))
+    t.rejects(storage.claim(['a'], 2, 'token'), { code: 'UNAVAILABLE' })
   ])
   proxy.recover()
   await until(async () => (await direct.stats('a')).ready === 2)
   t.match(await direct.peekBatch('a', 'ready', 9), [{ attempts: 0 }, { attempts: 0 }])
 
   const holding = detour.hold('COMMIT').finally(() => [proxy.forget('drop'), proxy.goSilent()])
-  const [commit] = await Promise.all([holding, t.rejects(storage.claim(['a'], 2, 'late'))])
+  const [commit] = await Promise.all([holding, t.rejects(storage.claim(['a'], 2, 'late'), { code: 'UNAVAILABLE' })])
   proxy.recover({ keepLost: true })
   await sleep(1000)
   await queue.put('b', '')

@@ -161,7 +161,7 @@ t.test('a thread that dies again and again is given up, and its actors are dead'
   await supervisor.place('flood', { ...flood(far, 0, 10), retry: false } as FloodSpec, thread(0))
   await reached(board, 2, 8)
   t.equal(board[0], 0)
-  await t.rejects(supervisor.place('late', { type: 'echo' }, thread(1)))
+  await t.rejects(supervisor.place('late', { type: 'echo' }, thread(1)), /thread 1 is down permanently/)
 })
 
 t.test('a program that cannot be opened fails the start', async t => {

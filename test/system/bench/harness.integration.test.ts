@@ -31,7 +31,7 @@ t.test('options', async t => {
     out: undefined
   })
   t.throws(() => benchOptions(['--rounds', '0']), /--rounds 0/)
-  t.throws(() => benchOptions(['--nonsense']))
+  t.throws(() => benchOptions(['--nonsense']), { code: 'ERR_PARSE_ARGS_UNKNOWN_OPTION' })
 })
 
 t.test('a checksum depends on values and order', async t => {
@@ -97,7 +97,7 @@ t.test('servers are started, waited for and ended', async t => {
   }, async () => ++requested > 2)
   t.ok(server.memory.rssBytes > 0)
   await server.stop()
-  t.throws(() => process.kill(server.pid, 0), 'it is gone')
+  t.throws(() => process.kill(server.pid, 0), { code: 'ESRCH' }, 'it is gone')
   await server.stop()
   await t.rejects(
     Server.start({

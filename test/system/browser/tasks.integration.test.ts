@@ -239,7 +239,7 @@ const tasks: Record<string, Task> = {
     await tab.control(`Cancel job ${id}`, drawer).click()
     await tab.submit('Cancel job')
     t.equal((await queue.status(id)).state, 'cancelled')
-    await t.rejects(queue.touch(running))
+    await t.rejects(queue.touch(running), { code: 'NOT_RESERVED' })
 
     for (const verb of ['Pause', 'Resume']) {
       await tab.control(verb).click()

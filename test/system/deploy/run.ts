@@ -141,7 +141,7 @@ async function systemd (): Promise<void> {
 
   const [id] = /\d{8}-\d{6}-\w+/.exec(globSync('backups/*/*', { cwd: store })[0]!)!
   const { blocks } = sectionsOf('docs/operations/deploy.md').find(({ heading }) => heading === 'Restore a backup')!
-  await assert.rejects(runPasted(`ID=unknown\n${relocate(blocks[0]!.code)}`))
+  await assert.rejects(runPasted(`ID=unknown\n${relocate(blocks[0]!.code)}`), /holds no backup "unknown"/)
   await runPasted(`ID=${id}\n${relocate(blocks[0]!.code)}`)
   assert.equal(globSync(relocate('/var/lib/ringmq-*/meta/identity')).length, 1, 'the old data is kept')
   const restored = await start()

@@ -24,15 +24,15 @@ t.test('a new API stands in its place and can be loaded', async t => {
   t.strictSame(apis['renewDelegationToken']!.versions, [0, 1])
   const before = readFileSync(join(root, 'src/protocol/apis.ts'), 'utf8')
   for (
-    const api of [
-      { name: 'renewDelegationToken', key: 145, versions: [0, 1] },
-      { name: 'other', key: 39, versions: [0, 1] },
-      { name: 'other', key: apis['jobPut']!.key, versions: [0, 1] },
-      { name: 'jobPut', key: 145, versions: [0, 1] },
-      { name: 'Other', key: 145, versions: [0, 1] },
-      { name: 'other', key: 145, versions: [1, 0] },
-      { name: 'other', key: NaN, versions: [0, 0] }
+    const [api, error] of [
+      [{ name: 'renewDelegationToken', key: 145, versions: [0, 1] }, /is there already/],
+      [{ name: 'other', key: 39, versions: [0, 1] }, /key 39 belongs to/],
+      [{ name: 'other', key: apis['jobPut']!.key, versions: [0, 1] }, /belongs to/],
+      [{ name: 'jobPut', key: 145, versions: [0, 1] }, /is there already/],
+      [{ name: 'Other', key: 145, versions: [0, 1] }, /camel case/],
+      [{ name: 'other', key: 145, versions: [1, 0] }, /in order/],
+      [{ name: 'other', key: NaN, versions: [0, 0] }, /are numbers/]
     ] as const
-  ) t.throws(() => createApi(root, api), JSON.stringify(api))
+  ) t.throws(() => createApi(root, api), error, JSON.stringify(api))
   t.equal(readFileSync(join(root, 'src/protocol/apis.ts'), 'utf8'), before, 'a refusal changes nothing')
 })

@@ -64,7 +64,7 @@ export class Release {
     const claims = async () =>
       new Set((await list('pvc --selector=app.kubernetes.io/instance=mq')).map(({ metadata }) => metadata.uid))
     const oldClaims = await claims()
-    await assert.rejects(runPasted(`ID=\n${install}`))
+    await assert.rejects(runPasted(`ID=\n${install}`), /ID: parameter null or not set/)
     assert.equal((await list('statefulsets')).length, 1, 'without an id, nothing is removed')
     for (const commands of [install, upgrade]) {
       await this.#stop()

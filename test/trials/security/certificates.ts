@@ -209,7 +209,7 @@ export async function certificates (t: Test, { isShort }: { readonly isShort: bo
     await areRefused(next.revoked, 'CERT_REVOKED')
   }
   await using outdated = new RingMQ({ ...sdkOptions(old.valid.sdk!), timeoutMs: 1000 })
-  await t.rejects(outdated.admin().listTopics(), 'a certificate of the old CA is refused')
+  await t.rejects(outdated.admin().listTopics(), { name: 'ConnectionError' }, 'a certificate of the old CA is refused')
   t.comment(await ringmq('security', 'status', '--profile', paths.profile))
   for (const [name, program] of running) await program.stop(name)
   await shop.check(t, sdkOptions(next.valid.sdk!))

@@ -29,7 +29,10 @@ t.test('the wait ends, and a job that comes all the same stays reserved: a repea
     }
   })
   const client = await kit.connect(t)
-  const rejected = t.rejects(client.call(jobReserve, 0, { tubes: ['a'], limit: 1, token: 7, maxWaitMs: 60_000 }))
+  const rejected = t.rejects(
+    client.call(jobReserve, 0, { tubes: ['a'], limit: 1, token: 7, maxWaitMs: 60_000 }),
+    /closed the connection/
+  )
   await until(() => told.length > 0)
   client.close()
   await rejected

@@ -289,6 +289,6 @@ t.test('tools see the transactions of a broker', async t => {
 
 t.test('a request that comes over a connection that its producer has left ends it', async t => {
   const { client } = await open(t, () => ({ kind: 'answer', errorCode: ErrorCode.NETWORK_EXCEPTION, missing: [] }))
-  await t.rejects(client.call(endTxn, 4, { ...producer, committed: true }))
+  await t.rejects(client.call(endTxn, 4, { ...producer, committed: true }), /the broker closed the connection/)
   await client.closed
 })

@@ -144,7 +144,7 @@ t.test('requests that no coordinator is asked about', async t => {
 
 t.test('a late one ends its connection', async t => {
   const { client } = await open(t, () => ErrorCode.NETWORK_EXCEPTION)
-  await t.rejects(codesOf(client, 3))
+  await t.rejects(codesOf(client, 3), /the broker closed the connection/)
   await client.closed
 })
 

@@ -1,6 +1,7 @@
 /** What each client's producer does with transactions, and what its readers of committed messages get of them. */
 import assert from 'node:assert/strict'
 import { randomUUID } from 'node:crypto'
+import { inspect } from 'node:util'
 import { describeTransactions } from '../../../../src/protocol/apis/describe-transactions.ts'
 import { RawClient } from '../../../support/raw-client.ts'
 import { until } from '../../../support/until.ts'
@@ -12,6 +13,14 @@ import type { Results } from '../results.ts'
 const minuteMs = 60_000
 /** Long enough for a first message on a busy machine. */
 const shortMs = 5000
+
+// Each client has its own words for an error, and Platformatic nests it in another.
+const says = (words: RegExp) => (error: unknown): boolean => words.test(inspect(error))
+const isFenced = says(/fenced|newer producer/i)
+/** KafkaJS and aiokafka report only the state that the fencing has left them in. */
+const staysFenced = says(/fenced|newer producer|transaction once ended|FATAL_ERROR/i)
+/** Older versions of EndTxn report a timeout as fencing. */
+const isAborted = says(/can abort the transaction|fenced|newer producer/i)
 
 interface Stage {
   readonly client: Client
@@ -84,12 +93,16 @@ async function secondInstance ({ broker, open }: Stage): Promise<void> {
   await first.send(target.topic, ['open'])
   const second = await open()
   await second.begin()
-  await assert.rejects(first.commit(), 'the first one does not commit')
+  await assert.rejects(first.commit(), isFenced, 'the first one does not commit')
   await second.send(target.topic, ['second'])
-  await assert.rejects(async () => {
-    await first.abort()
-    await transact(first, target, 'fenced')
-  }, 'the first one begins nothing')
+  await assert.rejects(
+    async () => {
+      await first.abort()
+      await transact(first, target, 'fenced')
+    },
+    staysFenced,
+    'the first one begins nothing'
+  )
   await second.commit()
   await transact(second, target, 'last')
   await reads(target, ['first', 'second', 'last'])
@@ -105,7 +118,7 @@ async function timeOut ({ broker, id, open }: Stage): Promise<void> {
   await producer.begin()
   await producer.send(target.topic, ['too late'])
   await until(async () => await stateOf(broker, id) === 'CompleteAbort')
-  await assert.rejects(producer.commit(), 'it does not commit')
+  await assert.rejects(producer.commit(), isAborted, 'it does not commit')
   try {
     await producer.abort()
     await transact(producer, target, 'after')
