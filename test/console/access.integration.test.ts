@@ -26,6 +26,7 @@ t.test('a secured cluster', async t => {
   const { ca } = folder
   const issuer = await TokenIssuer.start(t, folder)
   const brokers = await openSecuredCluster(t, folder, {
+    runsHere: true,
     httpConsole: 'auto',
     logDir: await temporaryFolder(t),
     ...issuer.brokerOptions()

@@ -13,6 +13,7 @@ t.setTimeout(600_000)
 t.test('three brokers', async t => {
   const receiver = await Receiver.open(t)
   const brokers = await Brokers.three(t, {
+    runsHere: true,
     ...receiver.options,
     monitorIntervalMs: 250,
     alertsBrokerForMs: 0,

@@ -170,6 +170,7 @@ t.test('with security off, there are no users, and none can be planted', async t
 
 t.test('a broker that was away gets megabytes of ACLs by snapshot, and serves no revoked right meanwhile', async t => {
   const brokers = await Brokers.stopped(t, {
+    runsHere: true,
     ...folder.brokerOptions(),
     ...options,
     // Without a folder, the audit log would flood stderr.

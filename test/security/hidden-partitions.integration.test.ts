@@ -14,7 +14,7 @@ t.setTimeout(300_000)
 
 const folder = await securityFolder(t)
 const logDir = await temporaryFolder(t)
-const brokers = await openSecuredCluster(t, folder, { httpConsole: 'auto', logFlush: 'os', logDir })
+const brokers = await openSecuredCluster(t, folder, { runsHere: true, httpConsole: 'auto', logFlush: 'os', logDir })
 const { address } = brokers.running.get(0)!
 const stage = new Stage(t, address, folder)
 const run = await commandsOf(t, address, folder)

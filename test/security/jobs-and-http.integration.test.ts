@@ -263,7 +263,7 @@ t.test('migrate serves everybody, and the status lists what all threads have tol
 })
 
 t.test('the status lists the links to a broker whose security is off, for as long as they are open', async t => {
-  const brokers = await Brokers.stopped(t, { jobsPort: 0 })
+  const brokers = await Brokers.stopped(t, { runsHere: true, jobsPort: 0 })
   const migrate = { ...folder.brokerOptions('migrate'), logDir: await temporaryFolder(t) }
   await Promise.all([brokers.start(0, 'b0', migrate), brokers.start(1, 'b1', migrate), brokers.start(2)])
   const client = await connectTo(t, brokers.running.get(0)!.port)
@@ -277,6 +277,7 @@ t.test('the status lists the links to a broker whose security is off, for as lon
 
 t.test('three brokers with security on', async t => {
   const brokers = await openSecuredCluster(t, folder, {
+    runsHere: true,
     logDir: await temporaryFolder(t),
     securitySuperUsers,
     listeners: [rootListener, fixedListener('jobs', 'jobs', 'worker')]

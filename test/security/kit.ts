@@ -7,7 +7,7 @@ import { Authority, dayMs, type Identity } from '../../src/cli/security/authorit
 import { replaceFiles } from '../../src/cli/secret-files.ts'
 import { initSecurity, securityPaths } from '../../src/cli/security/security-folder.ts'
 import type { Broker, BrokerOptions } from '../../src/index.ts'
-import { Brokers } from '../support/brokers.ts'
+import { Brokers, type ClusterOptions } from '../support/brokers.ts'
 import { openBroker, type Teardowns, temporaryFolder } from '../broker/kit.ts'
 
 export class SecurityFolder {
@@ -81,6 +81,6 @@ export async function openSecuredBroker (t: Test, folder: SecurityFolder, option
 }
 
 /** Three such brokers, which see each other. */
-export async function openSecuredCluster (t: Test, folder: SecurityFolder, options?: BrokerOptions): Promise<Brokers> {
+export async function openSecuredCluster (t: Test, folder: SecurityFolder, options?: ClusterOptions): Promise<Brokers> {
   return await Brokers.three(t, { jobsPort: 0, ...folder.brokerOptions(), ...options }, folder.getJson.bind(folder))
 }

@@ -20,6 +20,7 @@ t.setTimeout(600_000)
 const folder = await securityFolder(t)
 const certificate = await folder.clientCertificate('service')
 const brokers = await openSecuredCluster(t, folder, {
+  runsHere: true,
   logDir: await temporaryFolder(t),
   listeners: [{ name: 'default', auth: ['certificate', 'scram-sha-256'] }]
 })

@@ -19,7 +19,7 @@ interface Status {
  */
 const raftElectionRtt = 40
 
-interface ClusterOptions extends BrokerOptions {
+export interface ClusterOptions extends BrokerOptions {
   /**
    * Whether the brokers run on the test's thread, where they share their compiled code. That takes a third less CPU.
    * It is for tests of clients: such brokers have one thread, and neither a reserve on their disk nor a worker pool.

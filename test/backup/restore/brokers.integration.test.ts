@@ -113,7 +113,7 @@ t.test('a backup goes from one broker to three, and back to one', async t => {
     return await backUp(original, store)
   })
 
-  const three = await Brokers.three(t, { ...first, monitorIntervalMs: 500 })
+  const three = await Brokers.three(t, { runsHere: true, ...first, monitorIntervalMs: 500 })
   const middle = connect(t, three.running.get(0)!)
   t.not(three.running.get(0)!.clusterId, original.clusterId)
   await until(async () => (await middle.admin().listAlerts()).firing.some(({ rule }) => rule === 'ExpirySuspended'))
@@ -147,7 +147,7 @@ t.test('a backup goes from one broker to three, and back to one', async t => {
 t.test("a restore spreads each partition over the founders' racks", async t => {
   const restoreFrom = join(await temporaryFolder(t), 'store')
   await writeSample(await openStore(restoreFrom, { create: true }))
-  const brokers = await Brokers.stopped(t, { restoreFrom, restoreBackup: sampleId, logFlush: 'os' })
+  const brokers = await Brokers.stopped(t, { runsHere: true, restoreFrom, restoreBackup: sampleId, logFlush: 'os' })
   brokers.listed.push(await freePort())
   brokers.raftPorts.splice(0, 3, ...brokers.listed.sort())
   const racks = ['a', 'a', 'b', 'c']
@@ -191,7 +191,7 @@ t.test('two founders serve while the third finds damage, and it catches up after
   const store = await openStore(bad, { create: true })
   const { name, bytes } = (await writeSample(store)).partitions[0]!.chunks[1]!
   await store.put(name, [new Uint8Array(bytes)])
-  const brokers = await Brokers.stopped(t, { restoreFrom: good, restoreBackup: sampleId })
+  const brokers = await Brokers.stopped(t, { runsHere: true, restoreFrom: good, restoreBackup: sampleId })
   // The broker with the first address founds the cluster, so the others would wait for it if it were the one to fail.
   brokers.raftPorts.sort()
   await Promise.all([

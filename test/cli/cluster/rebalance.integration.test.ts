@@ -12,7 +12,7 @@ t.setTimeout(600_000)
 
 t.test('a plan is shown, throttled, cancelled and run', async t => {
   const options = { logFlush: 'os', monitorIntervalMs: 1000, alertsForMs: 0, brokerSessionMs: 30_000 } as const
-  const brokers = await Brokers.stopped(t, options)
+  const brokers = await Brokers.stopped(t, { runsHere: true, ...options })
   await Promise.all(['a', 'a', 'b'].map(async (rack, index) => await brokers.start(index, undefined, { rack })))
   const first = brokers.running.get(0)!
   const run = async (line: string) =>

@@ -15,7 +15,12 @@ import { runHere } from '../in-process.ts'
 
 t.setTimeout(600_000)
 
-const brokers = await Brokers.three(t, { monitorIntervalMs: 200, alertsKeyBlockedMs: 100, httpConsole: 'auto' })
+const brokers = await Brokers.three(t, {
+  runsHere: true,
+  monitorIntervalMs: 200,
+  alertsKeyBlockedMs: 100,
+  httpConsole: 'auto'
+})
 const addresses = [...brokers.running.values()].map(({ address }) => address)
 const client = new RingMQ({ brokers: addresses, timeoutMs: '1m' })
 t.teardown(async () => await client.close())

@@ -9,7 +9,7 @@ import { apiOf, okOf } from './kit.ts'
 
 t.setTimeout(600_000)
 
-const brokers = await Brokers.three(t, { httpConsole: 'auto', threads: 1 })
+const brokers = await Brokers.three(t, { runsHere: true, httpConsole: 'auto' })
 const { address } = brokers.running.get(0)!
 const api = apiOf(address)
 const ok = okOf(api)

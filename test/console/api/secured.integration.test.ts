@@ -6,7 +6,7 @@ import { open } from '../http-kit.ts'
 import { apiOf, okOf } from './kit.ts'
 
 const folder = await securityFolder(t)
-const brokers = await openSecuredCluster(t, folder, { httpConsole: 'auto' })
+const brokers = await openSecuredCluster(t, folder, { runsHere: true, httpConsole: 'auto' })
 const { address } = brokers.running.get(0)!
 const admin = { ca: folder.ca, auth: `admin:${folder.adminPassword}` }
 const api = apiOf(address, admin)

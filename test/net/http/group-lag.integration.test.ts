@@ -139,7 +139,7 @@ t.test('groups beyond the limit have only their sums, and are counted', async t 
 })
 
 t.test('three brokers: each group is on the page of its coordinator, wherever its partitions are led', async t => {
-  const brokers = await Brokers.three(t, { defaultReplicationFactor: 1 })
+  const brokers = await Brokers.three(t, { runsHere: true, defaultReplicationFactor: 1 })
   const all = [...brokers.running.values()]
   const [client, admin] = [await openClient(t, all[0]!), adminOf(t, all[0]!)]
   const topics = ['a', 'b', 'c']
