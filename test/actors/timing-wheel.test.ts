@@ -67,7 +67,7 @@ t.test('each owner is told what is due, when it is due', async t => {
   t.equal(thread.timers.length, 0, 'an empty wheel sleeps')
 })
 
-t.test('who has forgotten its times is told nothing, and its entries go', async t => {
+t.test('an owner that has dropped its timers is not notified, and its entries are removed', async t => {
   const thread = new Thread()
   thread.add(7, Array.from({ length: 50_000 }, (_, i) => 1000 + i % 100))
   thread.add(8, [1000])
@@ -79,7 +79,7 @@ t.test('who has forgotten its times is told nothing, and its entries go', async 
   t.same(thread.told, [[8, [0]], [7, [0]]])
 })
 
-t.test('the entries of many who left at once go together', async t => {
+t.test('the entries of owners that leave at the same time are removed together', async t => {
   const thread = new Thread()
   const owners = Array.from({ length: 100 }, (_, i) => 10 + i)
   for (const owner of owners) thread.add(owner, Array.from({ length: 200 }, () => 1_000_000))

@@ -175,7 +175,7 @@ t.test('a log of groups without the snapshot that it begins with is damaged', as
   }
 })
 
-t.test('who came later and is not whole yet counts for nobody: its log is given up', async t => {
+t.test('a replica that was added later and has not caught up gives up its log', async t => {
   const { disk, logs } = await damagedLog([])
   await logs.notes('a', 0).write('surely')
   t.match(await made(t, disk, logs, { initial: [], voters: members(1, 2) }), [/fetching it again/, 'made'])

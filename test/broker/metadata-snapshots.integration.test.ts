@@ -17,7 +17,7 @@ const files = async (brokers: Brokers, index: number, ending: string): Promise<s
 const folders = async (brokers: Brokers, index: number): Promise<string[]> =>
   await readdir(join(brokers.dataDir(index), 'topics'))
 
-t.test("who was away meanwhile begins with the leader's snapshot, and all start with theirs", async t => {
+t.test("a returning broker installs the leader's snapshot, and each restarts from its own", async t => {
   const brokers = await Brokers.three(t, {
     raftControllerSnapshotFreq: 5,
     raftCompactionOverhead: 0,

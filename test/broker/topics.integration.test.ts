@@ -179,7 +179,7 @@ t.test('names that are longer or stranger than an answer can say', async t => {
   t.match(await client.call(describeCluster, 1, {}), { errorCode: 0 })
 })
 
-t.test('what nobody speaks', async t => {
+t.test('unsupported requests', async t => {
   const broker = await openBroker(t)
   const other = await openClient(t, broker)
   const response = await other.call(apiVersions, 0, {})

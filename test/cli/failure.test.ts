@@ -51,7 +51,7 @@ t.test('a dead broker of a cluster that has responded is named alone', async t =
   })
 })
 
-t.test("who asks at the port for beanstalkd's clients is told so", async t => {
+t.test('a client that connects to the beanstalkd port is told so', async t => {
   const { text } = describeFailure(new ConnectionError({ host: 'a', port: 11300 }, 'TIMEOUT'), {
     ...place,
     brokers: ['a:11300']

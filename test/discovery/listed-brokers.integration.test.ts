@@ -163,7 +163,7 @@ t.test('an erased broker never founds again, not even while it sees only fresh o
   )
 })
 
-t.test('a founder asks everybody twice: who was fresh may be a member by the time the last one has answered', async t => {
+t.test('a founder asks each broker twice, because one may join a cluster during the first round', async t => {
   const world = new World()
   const machines = listedMachines(world, 3)
   const [a, b, c] = machines as [Machine, Machine, Machine]
@@ -278,7 +278,7 @@ for (const [name, change, message] of rejections) {
   })
 }
 
-t.test('refused: two others of one name are seen by who would found', async t => {
+t.test('refused: the founder sees two other brokers with the same name', async t => {
   const world = new World()
   const machines = listedMachines(world, 3)
   machines[2]!.config = { ...machines[2]!.config, nodeId: 'b' }

@@ -142,7 +142,7 @@ t.test('memory for a frame that does not go on is given back with its connection
   t.equal(reader.pool.lentBytes, 0)
 })
 
-t.test('a stranger gets memory for what has come, not for what it says will', async t => {
+t.test('an unauthenticated client gets memory for the bytes received, not for the announced length', async t => {
   const reader = new Reader({ frameBytesMax: openingBytesMax, claimBytesMax: 0 })
   const whole = frame(openingBytesMax, 5)
   for (const [at, lentBytes] of [[5, 0], [4095, 4096], [5000, 8192], [40_000, 65_536]] as const) {

@@ -21,7 +21,7 @@ t.test('at its bound nothing is lent, but a request larger than the bound when n
   t.equal(pool.acquire(1), undefined)
 })
 
-t.test('who waits is called in turn, as far as there is room', async t => {
+t.test('waiters are called in order while there is capacity', async t => {
   const pool = new FramePool(64 * 1024)
   const order: string[] = []
   const lent: Uint8Array[] = []
@@ -56,7 +56,7 @@ t.test('one waiter may keep more than the bound, and others wait beside it', asy
   t.ok(pool.wait(next, 200_000, 100_000))
 })
 
-t.test('who has left is not called, and what those who wait keep is bounded', async t => {
+t.test('a waiter that has left is not called, and the memory that waiters hold is bounded', async t => {
   const pool = new FramePool(64 * 1024)
   const held = pool.acquire(60_000)!
   const called: string[] = []
@@ -101,7 +101,7 @@ t.test('a request larger than the bound gets its turn, however many small ones c
   t.ok(large !== undefined, `after ${small} small ones`)
 })
 
-t.test('whom the first in line holds up is called once it has its turn, or has gone, and not before', async t => {
+t.test('waiters behind the first are called only once it is served or has left', async t => {
   for (const leaves of [false, true]) {
     const pool = new FramePool(64 * 1024)
     const [half, other] = [pool.acquire(32_000)!, pool.acquire(16_000)!]

@@ -36,7 +36,7 @@ function isIn ({ raft }: Member, voters: readonly MemberId[]): boolean {
   return !isJoint(current) && voters.every(voter => current.voters.includes(voter))
 }
 
-t.test('who alone has the last step of a change is led by it, though it may have forgotten something', async t => {
+t.test('the only replica with the last step of a membership change is elected, despite its amnesia', async t => {
   const group = new Group([1, 2, 3])
   const leader = group.elect(1)
   leader.propose('a')
@@ -74,7 +74,7 @@ function moveThatIsForgotten (arrives: (message: RaftMessage) => boolean): Group
   return group
 }
 
-t.test('a move that is forgotten: who is needed by its present members votes, though those of before are gone', async t => {
+t.test('after a forgotten move, a replica that the current members need votes although the former ones are gone', async t => {
   const group = moveThatIsForgotten(() => true)
   for (const id of [1, 2, 5]) group.at(id).crash()
   t.ok(ticksToLeader(group, 5_000) < 5_000)
@@ -92,7 +92,7 @@ t.test('a move that is forgotten: those of before do not lead again while a pres
   t.ok(textsOf(group.leader!).includes('acknowledged'))
 })
 
-t.test('who may have forgotten something asks also those whom the controller means, and who do not know it', async t => {
+t.test('a voter with amnesia also asks the members of the target that do not know it', async t => {
   const group = new Group([1, 3])
   group.elect(3).propose('a')
   group.settle()

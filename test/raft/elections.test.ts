@@ -272,7 +272,7 @@ t.test('an older save that completes does not stand for a newer one', async t =>
   )
 })
 
-t.test('thesis 9.6, pre-vote: who was cut off does not raise the term of the others', async t => {
+t.test('thesis 9.6, pre-vote: a partitioned voter does not raise the term of the others', async t => {
   const group = new Group([1, 2, 3])
   group.elect(1)
   group.at(1).propose('a')
@@ -313,7 +313,7 @@ t.test('thesis 9.6, pre-vote: asking and answering changes nothing', async t => 
   t.match(group.at(2).sent, [{ kind: 'pre-voted', term: 5, granted: true }])
 })
 
-t.test('thesis 9.6, pre-vote: who lags behind in term learns of it, and can then win', async t => {
+t.test('thesis 9.6, pre-vote: a voter with an old term learns the current one, and can then win', async t => {
   const group = new Group([1, 2, 3], clockless)
   group.at(1).fill('1 1', { term: 1 })
   group.at(2).fill('1', { term: 7 })
@@ -326,7 +326,7 @@ t.test('thesis 9.6, pre-vote: who lags behind in term learns of it, and can then
   t.equal(group.at(1).raft.term, 8)
 })
 
-t.test('a lease: who hears from a leader lets nobody else be elected', async t => {
+t.test('a lease: a follower that hears from its leader votes for no other candidate', async t => {
   const group = new Group([1, 2, 3])
   group.elect(1)
   group.bag = []
@@ -408,7 +408,7 @@ t.test('a candidate whose disk failed is none any more: it was chosen for a log 
   t.equal(group.at(3).raft.role, 'follower')
 })
 
-t.test('who has no room on its disk does not stand for election, and wakes those who believe in it', async t => {
+t.test('a voter with a full disk does not campaign, and wakes the followers that take it for the leader', async t => {
   const group = new Group([1, 2, 3])
   group.elect(1)
   group.at(1).propose('a')

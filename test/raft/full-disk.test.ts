@@ -26,7 +26,7 @@ function allFull (): { readonly group: Group, readonly leader: Member } {
   return { group, leader: group.leader! }
 }
 
-t.test('who has a full disk leaves it to the others to stand for election', async t => {
+t.test('a voter with a full disk lets the others campaign', async t => {
   const group = led()
   group.at(2).fillDisk()
   group.at(1).crash()
@@ -70,7 +70,7 @@ t.test('room at the leader: it commits in its term', async t => {
   t.ok(leader.raft.quiescent)
 })
 
-t.test('room elsewhere: it hands over, not to who has none either', async t => {
+t.test('a leader with a full disk hands over only to a follower with free space', async t => {
   const { group, leader } = allFull()
   const [one, other] = [...group.members.values()].filter(member => member !== leader) as [Member, Member]
   const { term } = leader.raft
@@ -99,7 +99,7 @@ t.test('room at all others: the leader does not sleep over it that all is said a
   t.ok(group.leader!.raft.canAppend)
 })
 
-t.test('only who has a full disk has it all: it leads, gives it to the others, and hands over', async t => {
+t.test('if only a voter with a full disk has all entries, it leads, replicates them and hands over', async t => {
   const group = led()
   group.at(3).crash()
   const [old, other] = [group.at(1), group.at(2)]
@@ -114,7 +114,7 @@ t.test('only who has a full disk has it all: it leads, gives it to the others, a
   t.same([textsOf(old), textsOf(other)], [['a', 'b'], ['a', 'b']])
 })
 
-t.test('leadership is not handed to who has lagged behind for long: that would only stop the appends', async t => {
+t.test('leadership is not transferred to a follower that has lagged for long, as that would only stop appends', async t => {
   const group = led()
   group.at(3).fillDisk()
   group.at(1).propose('b')

@@ -30,7 +30,7 @@ const sleepers = (group: Group): number[] =>
 
 // ---- transfer
 
-t.test('3.10: leadership goes to who is asked, at once when it has everything', async t => {
+t.test('3.10: leadership goes to the chosen follower, at once if it has caught up', async t => {
   const group = led()
   t.ok(group.at(1).raft.leading!.transfer(id(2)))
   group.settle()
@@ -76,7 +76,7 @@ t.test('3.10: another may be asked instead', async t => {
   t.equal(group.at(3).raft.role, 'leader')
 })
 
-t.test('3.10: not to oneself, to a stranger, to a learner', async t => {
+t.test('3.10: leadership is not transferred to the leader, a non-member or a learner', async t => {
   const group = new Group([1, 2, 3], { configuration: { voters: [id(1), id(2)], outgoing: [], learners: [id(3)] } })
   group.elect(1)
   for (const to of [1, 3, 9]) t.notOk(group.at(1).raft.leading!.transfer(id(to)))
@@ -212,7 +212,7 @@ t.test('a follower that lacks something does not sleep, whatever it is told', as
   t.match(group.at(2).sent, [{ kind: 'heartbeat-response', endOffset: 1, sentEnd: 2 }])
 })
 
-t.test('the word to sleep gets lost: who stays awake wakes the leader, and all is well', async t => {
+t.test('a follower that misses the message to sleep wakes the leader', async t => {
   const group = led()
   group.run(12, message => message.kind !== 'heartbeat' || message.to !== 3 || !message.quiesce)
   t.same(sleepers(group), [1, 2])
@@ -421,7 +421,7 @@ t.test('an idle group: it may vote again when the leader says that all is commit
   t.same(sleepers(group), [1, 2, 3])
 })
 
-t.test('of a majority that has forgotten nothing, and cannot decide by itself, who holds the most gets the vote of one that may have', async t => {
+t.test('if a majority without amnesia cannot decide, a voter with amnesia votes for the longest log in it', async t => {
   const group = ledWithout3()
   for (const one of [1, 2, 3]) group.at(one).crash()
   group.at(1).restart()
@@ -457,7 +457,7 @@ t.test('a majority needs the vote of one that may have forgotten, by a change th
   t.notOk(group.at(3).raft.amnesia)
 })
 
-t.test('who may have forgotten and is cut off learns nothing by waiting', async t => {
+t.test('waiting does not end the amnesia of a partitioned voter', async t => {
   const group = ledWithout3()
   group.at(2).crash()
   group.at(1).crash()
@@ -472,7 +472,7 @@ t.test('who may have forgotten and is cut off learns nothing by waiting', async 
   t.equal(group.at(1).raft.role, 'leader')
 })
 
-t.test('all may have forgotten at once: after some timeouts they go on with what they have; who surely has does not', async t => {
+t.test('if all voters have amnesia, they continue after some timeouts, except one that has certainly lost entries', async t => {
   const group = led()
   for (const one of [1, 2, 3]) group.at(one).restart({ amnesia: 'maybe' })
   group.run(60)
@@ -498,7 +498,7 @@ t.test('3.10: asked again and again it ends all the same, and batches are taken 
   t.equal(group.at(1).raft.role, 'leader')
 })
 
-t.test('whose doubt ended by time alone does not lead while somebody with more wants to', async t => {
+t.test('a voter whose amnesia only timed out does not lead while one with a longer log campaigns', async t => {
   const group = new Group([1, 2, 3])
   group.elect(1)
   for (const text of ['a', 'b']) group.at(1).propose(text)
@@ -519,7 +519,7 @@ t.test('whose doubt ended by time alone does not lead while somebody with more w
   t.equal(group.at(2).log.endOffset, group.at(1).log.endOffset)
 })
 
-t.test('if who has more is heard no more, it leads in the end', async t => {
+t.test('it leads in the end if the voter with the longer log falls silent', async t => {
   const group = new Group([1, 2, 3])
   group.elect(1)
   for (const text of ['a', 'b']) group.at(1).propose(text)

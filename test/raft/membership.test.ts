@@ -279,7 +279,7 @@ t.test('a leader whose disk fails under a configuration change forgets it, and n
   for (const id of [1, 2, 3]) t.equal(currentOf(group, id), 'voters 1,2,3')
 })
 
-t.test('thesis 4.2.2: who is removed by what is not committed may be the only one with the longest log, and leads once more', async t => {
+t.test('thesis 4.2.2: a voter whose removal is uncommitted may have the longest log, and leads again', async t => {
   const group = groupOf([1, 2], 2)
   group.at(1).propose('a')
   group.settle()
@@ -305,7 +305,7 @@ t.test('thesis 4.2.2: who is removed by what is not committed may be the only on
   t.equal(textsOf(group.at(1)).at(-1), 'after it')
 })
 
-t.test('who is removed by what is not committed votes: the others may not have that entry, and need it', async t => {
+t.test('a voter whose removal is uncommitted still votes, because the others may lack that entry', async t => {
   const group = new Group([1, 2, 3], {
     configuration: { voters: ids(1), outgoing: ids(1, 2, 3), learners: [] },
     timing: { checkQuorum: false }
@@ -322,7 +322,7 @@ t.test('who is removed by what is not committed votes: the others may not have t
   t.equal(group.at(1).raft.role, 'leader')
 })
 
-t.test('nobody becomes a voter before it holds on its disk that it is a member: else its vote would be missing', async t => {
+t.test('a learner is promoted only once its membership is on its disk, or its vote would be missing', async t => {
   const group = groupOf([1], 2)
   group.leader!.raft.leading!.setTarget({ voters: ids(1, 2), learners: [] })
   for (let tick = 0; tick < 20; tick++) {
@@ -338,7 +338,7 @@ t.test('nobody becomes a voter before it holds on its disk that it is a member: 
   t.equal(currentOf(group, 1), 'voters 1,2')
 })
 
-t.test('who gave up its log, and is no member by what it has now, votes for nobody', async t => {
+t.test('a replica that has reset its log, and is no member according to the new one, does not vote', async t => {
   const group = new Group([1, 2, 3], { timing: { checkQuorum: false } })
   group.members.delete(3 as MemberId)
   group.add(3, votersOnly(ids(1, 2)))
@@ -442,7 +442,7 @@ function tickUnderLoad (group: Group): void {
 
 const isJointNow = (group: Group): boolean => group.at(1).raft.configurations.current.outgoing.length > 0
 
-t.test('nobody becomes a voter who may not vote yet: a group must not wait for that vote', async t => {
+t.test('a learner that may not vote yet is not promoted, because the group would wait for its vote', async t => {
   for (const target of [[2], [1, 2]]) {
     for (const accident of ['link', 'restart']) {
       const group = newcomer(target)
@@ -469,7 +469,7 @@ t.test('nobody becomes a voter who may not vote yet: a group must not wait for t
   }
 })
 
-t.test('who has not noted durably that it is whole again becomes no voter', async t => {
+t.test('a learner is not promoted before the end of its amnesia is durable', async t => {
   const group = newcomer([1, 2])
   const two = group.at(2)
   two.isAmnesiaNoted = () => true
@@ -481,7 +481,7 @@ t.test('who has not noted durably that it is whole again becomes no voter', asyn
   t.equal(currentOf(group, 1), 'voters 1,2', 'though nothing is written: the leader asks')
 })
 
-t.test('who came later, lost its log and knows nobody calls out to whom the controller means', async t => {
+t.test('an added replica that has lost its log and knows no member contacts those of the target', async t => {
   for (const leads of [1, 4]) {
     const group = groupOf([1, 2], 2)
     group.at(1).propose('a')
@@ -512,7 +512,7 @@ t.test('the same voters in another order, or a move that has arrived, need no en
   t.same(group.at(1).log.batches, [])
 })
 
-t.test('who leaves the group with its own word, and is far behind, is sent nothing more', async t => {
+t.test('a lagging follower whose acknowledgement commits its own removal is sent nothing more', async t => {
   const group = groupOf([1, 3], 3, { limits: { messageBytesMax: 1, inflightMessagesMax: 1 } })
   const leader = group.at(1)
   const isJoint = (): boolean => leader.raft.configurations.current.outgoing.length > 0

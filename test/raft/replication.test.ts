@@ -365,7 +365,7 @@ t.test('7: a follower that was reset is established only when it has caught up',
   t.same([raft.highWatermark, raft.established], [6, true])
 })
 
-t.test('7: who lacks too much begins where the owner has a snapshot; one that is newer meanwhile does not send it there again', async t => {
+t.test('7: a follower that is too far behind starts from a snapshot, and a newer one does not reset it again', async t => {
   const group = new Group([1, 2, 3], clockless)
   const leader = group.elect(1)
   for (const text of ['a', 'b', 'c', 'd', 'e']) {

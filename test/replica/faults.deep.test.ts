@@ -279,7 +279,7 @@ t.test('a sync that fails behind `interval` takes back what was acknowledged: su
   await cluster.close()
 })
 
-t.test('a majority lost what was committed: who still holds it goes on with what they have', async t => {
+t.test("if a majority has lost committed entries, the replica that still has them adopts the majority's log", async t => {
   const cluster = new ValuesCluster({
     config: { flush: 'os' as const },
     amnesia: ({ starts }: { readonly starts: number }) => starts > 1 ? 'maybe' as const : undefined
@@ -311,7 +311,7 @@ t.test('a majority lost what was committed: who still holds it goes on with what
   await cluster.close()
 })
 
-t.test('who lost its log does not lead by the group that it was made with', async t => {
+t.test('a replica that has lost its log does not lead by its initial configuration', async t => {
   const cluster = new ValuesCluster({
     initial: [1],
     amnesia: ({ member, starts }) => member === 1 && starts > 1 ? 'surely' : undefined
@@ -343,7 +343,7 @@ t.test('who lost its log does not lead by the group that it was made with', asyn
   await cluster.close()
 })
 
-t.test('who may have lost the word that others are in its group waits for them, and leads alone only when nobody comes', async t => {
+t.test('a replica that may have lost a membership change waits, and leads alone only if no other member appears', async t => {
   const options = {
     initial: [1],
     config: { flush: 'os' as const },
@@ -381,7 +381,7 @@ t.test('who may have lost the word that others are in its group waits for them, 
   await only.append(3)
   only.at(1).crash(false)
   only.at(1).start()
-  await only.until(() => only.leader !== undefined, 'who has no others waits for nobody', 100)
+  await only.until(() => only.leader !== undefined, 'a sole replica does not wait', 100)
   await only.close()
 })
 

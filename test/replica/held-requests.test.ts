@@ -37,7 +37,7 @@ t.test('a hand-over holds them for a second, however often it begins', async t =
   t.ok(held.isOver(1001))
 })
 
-t.test('who is alone holds them for ten seconds from the first on', async t => {
+t.test('a sole replica holds requests for ten seconds from the first one', async t => {
   const held = new HeldRequests(true)
   t.ok(held.holds)
   t.notOk(held.isOver(60_000))

@@ -7,7 +7,7 @@ import { stamp } from '../../src/record/record-batch.ts'
 import { buildBatch } from '../../src/record/records.ts'
 import { type Decided, LogEntries } from '../../src/replica/log-entries.ts'
 
-t.test('who was told of a commit does not wait any more', t => {
+t.test('a caller that was notified of a commit no longer waits', t => {
   const entries = new LogEntries<number, any>({ form: 'none', apply: () => {}, snapshot: () => [], restore: () => {} })
   const waiting: Decided[] = [1, 2, 3].map(() => () => {})
   for (const [index, decided] of waiting.entries()) {

@@ -211,7 +211,7 @@ function restartAll (cluster: ValuesCluster): void {
   }
 }
 
-t.test('who is in the group is remembered when the batches that said it are gone', async t => {
+t.test('the membership outlasts the batches that recorded it', async t => {
   const cluster = new ValuesCluster(small)
   await cluster.append(3)
   for (const member of [4, 5]) cluster.add(member).start()

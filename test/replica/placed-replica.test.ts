@@ -131,7 +131,7 @@ t.test('it says that it is there and who leads, and goes where it is assigned', 
   t.same(cluster.crashes, [])
 })
 
-t.test('who asks while it hands over is answered when the next leader is known', async t => {
+t.test('a request during a leadership transfer is answered when the next leader is known', async t => {
   const { cluster, actors, leader, next } = await setUp()
   leader.tell({ kind: 'transfer-leader', to: next.member })
   say(leader, 'a', 'b')

@@ -120,7 +120,7 @@ t.test('what a log that begins in the middle is told: nothing of what it gets it
   )
 })
 
-t.test('batches that alone say who is in the group are needed, those that a snapshot speaks for are not', async t => {
+t.test('membership batches are needed until a snapshot covers them', async t => {
   const state = new ReplicaState(group([1]), new Notes())
   t.equal(state.neededFrom(0 as Offset), Infinity, 'it was made with it')
   state.apply(at(5, configurationBatch(group([1], [], [2]))))
@@ -138,7 +138,7 @@ async function opened (disk: FaultyDisk, initial: Configuration): Promise<Replic
   return state
 }
 
-t.test('who is in a group when its log is made holds, whatever a later start is told', async t => {
+t.test('a log keeps its initial membership, whatever a later start is given', async t => {
   const disk = new FaultyDisk()
   await opened(disk, group([]))
   t.same((await opened(disk, group([1]))).configurations.current, group([]))

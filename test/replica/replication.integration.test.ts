@@ -219,7 +219,7 @@ t.test('a former leader is reset to an offset below the end of its uncommitted e
   await cluster.close()
 })
 
-t.test('who begins anew is told of nothing that is not committed', async t => {
+t.test('a follower that resets its log gets no uncommitted state', async t => {
   const cluster = new ValuesCluster(small)
   await cluster.append(3)
   const [leader, behind] = [cluster.leader!, cluster.at(3)]
@@ -315,7 +315,7 @@ t.test('the links wake a sleeping group when its leader is gone, and its leader 
   await cluster.close()
 })
 
-t.test('who starts in a sleeping group finds its leader without any word of the links', async t => {
+t.test('a replica that starts in a sleeping group finds its leader without a report from the links', async t => {
   const cluster = new ValuesCluster()
   await cluster.append(5)
   await cluster.run(5000)

@@ -134,7 +134,7 @@ t.test('what is decided is the same everywhere, and told once', async t => {
   await sum.cluster.close()
 })
 
-t.test('a leader that is cut off tells who waits that nobody knows, and its reads give nothing old', async t => {
+t.test('a partitioned leader reports unknown outcomes to waiting callers, and serves no stale reads', async t => {
   const sum = new Sum()
   const { cluster } = sum
   const first = await sum.deciding()

@@ -9,7 +9,7 @@ t.setTimeout(600_000)
 
 const small = { config: { segmentBytesMax: 4000, indexIntervalBytes: 500 }, poolBytes: 16 << 10 }
 
-t.test('who was away for long gets so many bytes a second from the files, while the others go on', async t => {
+t.test('a follower that catches up from the files is throttled, while the others continue', async t => {
   const cluster = new ValuesCluster({ ...small, throttle: 10_000 })
   await cluster.append(2)
   const behind = cluster.at(3)
@@ -41,7 +41,7 @@ t.test('who was away for long gets so many bytes a second from the files, while 
   await cluster.close()
 })
 
-t.test('who is in sync is not slowed, though what it lacks comes from the files', async t => {
+t.test('an in-sync follower is not throttled, even if its entries come from the files', async t => {
   const cluster = new ValuesCluster({ ...small, throttle: 1000 })
   await cluster.append(2)
   await cluster.run(500)

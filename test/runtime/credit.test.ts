@@ -42,7 +42,7 @@ t.test('several targets: all or nothing', async t => {
   t.ok(credits.take(a, 100), 'nothing was taken of the first')
 })
 
-t.test('who waits is resumed in order, can take in the callback, and is not overtaken', async t => {
+t.test('waiters are resumed in order, can take credit in the callback, and are not overtaken', async t => {
   const credits = new Credits({ countMax: 10, bytesMax: 100 })
   const order: string[] = []
   credits.take(a, 100)

@@ -127,7 +127,7 @@ t.test('a request that is sent behind a login waits for its result', async t => 
   }
 })
 
-t.test('a stranger gets nothing but versions and SASL, in their order', async t => {
+t.test('an unauthenticated client gets only ApiVersions and SASL, in their order', async t => {
   await t.rejects(whoIs(await dial(t)), /closed/)
   const halfway = await dial(t)
   await halfway.call(apis.saslHandshake, 1, { mechanism: 'SCRAM-SHA-256' })

@@ -111,6 +111,6 @@ export class Brokers {
           state === 'live' && raftPort === this.raftPorts[Number(name.at(-1))]
         )
       )
-    }, 'all are there, for everybody')
+    }, 'every running broker sees a controller and three live brokers')
   }
 }

@@ -123,7 +123,7 @@ t.test('an answer waits until the broker that was asked knows what it tells of',
   t.match(created(cluster, node, create('orders', 1)), { results: [{ errorCode: 0 }] })
 })
 
-t.test('what an active controller had decided and nobody else has is refused when another one takes over', async t => {
+t.test('a decision that was not replicated is refused when another controller takes over', async t => {
   const cluster = Cluster.ready()
   cluster.replicates = false
   const first = cluster.node(1).ask(create('lost', 3))
@@ -145,7 +145,7 @@ t.test('what an active controller had decided and nobody else has is refused whe
   t.match(created(cluster, cluster.node(1), create('lost', 3)), { results: [{ errorCode: 0 }] }, 'its name is free')
 })
 
-t.test('whoever waits is told at once when the controller that decided leads no more, also if it leads again, and what it decided may be done', async t => {
+t.test('waiting requests fail at once when the controller is deposed, even if it leads again, and may still take effect', async t => {
   const cluster = Cluster.ready()
   cluster.replicates = false
   const correlation = cluster.node(1).ask(create('kept', 3))
@@ -320,7 +320,7 @@ t.test('while one of three brokers is away topics get three replicas all the sam
   })
 })
 
-t.test('who leads is said again: a word that was lost is not missed for long', async t => {
+t.test('leaders are announced again, which soon makes up for a lost message', async t => {
   const cluster = Cluster.ready()
   cluster.carries = (_from, to, { kind }) => !(kind === 'leaders-told' && to.id === 3)
   created(cluster, cluster.node(1), create('orders', 3))
@@ -396,7 +396,7 @@ t.test('a coordinator of groups learns the names of topics that this broker know
   t.same(node.replies.at(-1), { kind: 'topics-named', names: [[id, 'orders']] })
 })
 
-t.test('who reads the metadata finds everything in its own image that was committed before; many ask once', async t => {
+t.test('after a metadata read the local image has all earlier commits; concurrent reads share a request', async t => {
   const cluster = Cluster.ready()
   const node = cluster.node(3)
   const others = cluster.nodes.filter(other => other !== node)
@@ -438,7 +438,7 @@ t.test('reads of the metadata that wait when the active controller is deposed ar
   t.ok(replies.every(({ errorCode }) => errorCode === ErrorCode.NOT_CONTROLLER))
 })
 
-t.test('a topic that was made again is another one, also to who was away so long that it is told the state alone', async t => {
+t.test('a recreated topic is a new one, also for a broker that catches up by snapshot', async t => {
   const cluster = Cluster.ready({ compaction: { changesMax: 3, overhead: 0 } })
   const { results: [{ id }] } = created(cluster, cluster.node(1), create('orders', 3))
   const others = cluster.nodes.filter(({ id }) => id !== 3)

@@ -56,7 +56,7 @@ t.test('a link that is silent for a moment gives nobody the place of a broker th
   t.match(join(cluster, 3, { directoryId: 'other' }, 1), { errorCode: 0, nodeId: 3, member: 4 })
 })
 
-t.test('what a replaced folder led is led by nobody, and it is in sync with nothing', async t => {
+t.test('a replaced folder leaves its partitions without a leader, and is in no in-sync set', async t => {
   const cluster = Cluster.ready()
   const ids = [create(cluster, 'alone', 3), create(cluster, 'shared', 1, 3)]
   cluster.advance(1000)

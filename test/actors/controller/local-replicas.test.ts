@@ -123,7 +123,7 @@ t.test('a start does what the log asks for, and again what earlier starts may no
     ['topic-1', 2, [3, 1], [3, 1]],
     ['topic-3', 0, [1], [1]],
     ['topic-3', 1, [], [1, 2]]
-  ], 'who was away begins as a stranger')
+  ], 'a replica that was removed and added again starts without initial voters')
 })
 
 t.test('before the metadata log is known as far as it is committed, nothing is removed and no log is begun', async t => {

@@ -77,7 +77,7 @@ t.test('of brokers that hold as many partitions, the one with fewer bytes gets t
   t.same(['a', 'b', 'c', 'd'].map(name => imageOf(cluster, 1, create(cluster, name, 1, 1))[0]![1][0]), [2, 3, 1, 2])
 })
 
-t.test('what a stranger says is looked at first', async t => {
+t.test('input from another broker is validated first', async t => {
   const cluster = Cluster.ready()
   for (const body of [
     {},
@@ -646,7 +646,7 @@ t.test('a broker that moves to another address is found there', async t => {
   t.match(cluster.node(3).image!.brokers[2], { host: 'elsewhere' })
 })
 
-t.test('nobody registers for another one', async t => {
+t.test('a broker cannot register for another one', async t => {
   const cluster = Cluster.ready()
   const register = { kind: 'register-broker', nodeId: 2, member: 2, body: registration(2, { host: 'evil' }) }
   cluster.node(1).feed({

@@ -62,7 +62,7 @@ t.test('leaders of topics that nobody has heard of are kept, as many as fit', as
   t.equal(table.get(topicId(1), 0), undefined)
 })
 
-t.test('gossip: news at the end of a turn, everything to who comes up, and all of it again in rounds', async t => {
+t.test('gossip sends changes after each turn, and the whole table to a returning broker and periodically', async t => {
   const leaders = new LeadersTable({ partitionsMax: 2000, isKnown: () => true })
   const gossip = new Gossip({ self: member(1), leaders, links: 9 as ActorId, others: () => members(2, 3) })
   for (let partition = 0; partition < 1200; partition++) {

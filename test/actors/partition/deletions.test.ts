@@ -149,7 +149,7 @@ t.test('all restart: what was deleted stays so', async t => {
   await done(cluster)
 })
 
-t.test('who comes when one alone had deleted learns of it, also when it begins in the middle of a batch', async t => {
+t.test('a replica added after a sole replica deleted records learns the log start, even inside a batch', async t => {
   const cluster = new PartitionCluster({ initial: [1] })
   await cluster.fill(4, 3)
   const first = cluster.leader!
@@ -170,7 +170,7 @@ t.test('who comes when one alone had deleted learns of it, also when it begins i
   await done(cluster)
 })
 
-t.test('who is behind begins anew with a start in the middle of a batch, and hides what is before it', async t => {
+t.test('a lagging follower resets its log to a start inside a batch, and hides the records before it', async t => {
   const { cluster, leader, other } = await setUp({
     config: { segmentBytesMax: 1500, indexIntervalBytes: 300 },
     poolBytes: 8 << 10
@@ -198,7 +198,7 @@ t.test('who is behind begins anew with a start in the middle of a batch, and hid
   await done(cluster)
 })
 
-t.test('a deletion spares what alone says who is in the group until a snapshot says it', async t => {
+t.test('a deletion keeps the only record of the membership until a snapshot covers it', async t => {
   const cluster = new PartitionCluster({ config: { segmentBytesMax: 600, indexIntervalBytes: 300 } })
   await cluster.fill(3)
   cluster.add(4).start()

@@ -31,7 +31,7 @@ async function done (cluster: PartitionCluster, problems: string[] = []): Promis
   await cluster.close()
 }
 
-t.test('acks: all waits for a majority, the leader alone for its own disk, nobody for nothing', async t => {
+t.test("acks=all waits for a majority, acks=1 for the leader's disk, and acks=0 does not wait", async t => {
   const { cluster, leader, one, other } = await setUp()
   cutOff(cluster, one, other)
   const [none, own, all] = [0, 1, -1].map(acks => cluster.produce(leader, ['x'], { acks })) as [number, number, number]
@@ -70,7 +70,7 @@ t.test('a search by time finds a message that the followers committed before the
   await done(cluster)
 })
 
-t.test('who does not lead takes nothing', async t => {
+t.test('a follower rejects requests', async t => {
   const { cluster, one } = await setUp()
   t.equal(cluster.respond(one, cluster.produce(one, ['x'])).errorCode, ErrorCode.NOT_LEADER_OR_FOLLOWER)
   for (const message of [
@@ -120,7 +120,7 @@ t.test('min.insync.replicas above the majority: with too few in sync acks=all is
   await done(cluster)
 })
 
-t.test('a setting that asks for fewer lets go those who wait', async t => {
+t.test('a setting that requires fewer replicas completes the waiting appends', async t => {
   const { cluster, leader, other } = await setUp({ minInsyncReplicas: 3 })
   cutOff(cluster, other)
   const waits = cluster.produce(leader, ['x'])
@@ -326,7 +326,7 @@ t.test('readers wait for what they can see: a batch that only brokers read wakes
   await done(cluster)
 })
 
-t.test('who believes in another leader epoch is told so', async t => {
+t.test('a request with another leader epoch is rejected', async t => {
   const { cluster, leader, one } = await setUp()
   const { term } = leader.replica
   for (
@@ -505,7 +505,7 @@ t.test('a leader announces itself: once in its term, and again when the group ch
   await done(cluster)
 })
 
-t.test('who shall hold the partition: a leader goes there, and says how far it is by what is committed', async t => {
+t.test('a leader moves to the target membership, and reports only committed progress', async t => {
   const { cluster, leader } = await setUp()
   cluster.add(4).start()
   await cluster.run(50)
@@ -669,7 +669,7 @@ t.test('a producer goes on with the successor: the deposed leader, which misses 
   await done(cluster)
 })
 
-t.test('while it hands over nobody is sent away before it is known who leads next', async t => {
+t.test('during a leadership transfer no client is redirected before the next leader is known', async t => {
   const { cluster, leader, one } = await setUp()
   const responded: Array<{ correlation: number, leaderKnown: boolean }> = []
   const { length } = leader.replies
@@ -745,7 +745,7 @@ t.test('a partition alone whose vote cannot be written answers all the same', as
   await done(cluster)
 })
 
-t.test('who hands over and finds no successor does not hold its clients for long', async t => {
+t.test('a leadership transfer without a successor does not hold up clients for long', async t => {
   const { cluster, leader, one, other } = await setUp()
   leader.tell({ kind: 'transfer-leader', to: one.member })
   const waits = cluster.produce(leader, ['x'])
@@ -870,7 +870,7 @@ t.test('two replicas: the one that starts without its log does not help a former
   await done(cluster)
 })
 
-t.test('a voter whose log was removed does not help to elect who lacks what was acknowledged', async t => {
+t.test('a voter whose log was removed elects no candidate that lacks acknowledged records', async t => {
   const { cluster, leader, one, other } = await setUp()
   await other.stop()
   const sent = ['a', 'b', 'c', 'd'].map(value => cluster.produce(leader, [value]))

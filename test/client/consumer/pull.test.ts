@@ -50,7 +50,7 @@ t.test('a value that nobody takes is withdrawn, and one that was taken is not do
   t.equal(await pull.take(), undefined)
 })
 
-t.test('whoever asks hears what the loop failed with', async t => {
+t.test('the caller gets the error that ended the loop', async t => {
   const pull = new Pull<number>(async offer => {
     await offer(1, never)
     throw new Error('broken')

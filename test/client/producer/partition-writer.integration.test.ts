@@ -177,7 +177,7 @@ t.test('a partition that has forgotten the producer gets the batch in the next e
   t.same([...partition.epochs], [0, 1])
 })
 
-t.test('without an answer in time nobody knows, and what comes later goes on', async t => {
+t.test('after a timeout the outcome is unknown, and later batches are still sent', async t => {
   let isSilent = true
   const { partition, send } = await open(t, () => isSilent ? 'unanswered' : undefined, {}, 500)
   await t.rejects(send('a'), {

@@ -23,7 +23,7 @@ const parentOf = (span: EndedSpan | undefined): string | undefined => span?.pare
 const linksOf = (span: EndedSpan | undefined): string[] => span!.links.map(({ context }) => context.spanId)
 const traceparent = (span: EndedSpan): string => `00-${span.spanContext().traceId}-${span.spanContext().spanId}-01`
 
-t.test('a message carries the trace of who sent it to the work for it, and on', async t => {
+t.test("a message carries its producer's trace to its handler and beyond", async t => {
   const { client, broker } = await openNumbers(t)
   const producer = client.producer()
   await within(
@@ -80,7 +80,7 @@ t.test('a message carries the trace of who sent it to the work for it, and on', 
   t.same(linksOf(processed), [idOf(sent)])
 })
 
-t.test('a portion is linked to all who sent its messages', async t => {
+t.test('a batch is linked to the spans that sent its messages', async t => {
   const { client } = await openNumbers(t)
   const producer = client.producer()
   await producer.sendBatch(['1', '2', '3'].map(value => ({ topic: 'numbers', value })))

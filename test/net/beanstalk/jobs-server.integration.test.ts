@@ -121,7 +121,7 @@ t.test('a server that stops takes no jobs, and its clients can finish theirs', a
   t.equal(leader.reserved + leader.waiting, 0, 'the other job is given back')
 })
 
-t.test('memory for bodies is shared: who finds none waits', async t => {
+t.test('memory for bodies is shared, and a connection waits if none is free', async t => {
   const { port, server } = await start(t, { isFar: true, memoryBytes: 256 * 1024 })
   const put = (bytes: number): string => `put 0 0 60 ${bytes}\r\n${'x'.repeat(bytes)}\r\n`
   const responses = await Promise.all(

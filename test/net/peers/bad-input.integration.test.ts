@@ -279,7 +279,7 @@ t.test('beats are answered with who this is, and nothing but beats', async t => 
   t.equal(broker.got('raft-in').length, 0)
 })
 
-t.test('who never reads the answers to beats is dropped', async t => {
+t.test('a peer that never reads the responses to beats is disconnected', async t => {
   const broker = await Broker.open(t, { member: 1 })
   const peer = await (await RawPeer.connect(t, broker)).greet(broker, { purpose: Purpose.beat })
   peer.socket.pause()

@@ -50,7 +50,7 @@ t.test('up with the first answer, down after half a second without one, up with 
   t.same(told, ['1 up', '2 up', '1 down', '1 up'])
 })
 
-t.test('who never answers is down', async t => {
+t.test('a peer that never responds is down', async t => {
   const { told, ticks } = setUp()
   ticks(6, [two])
   t.same(told, ['2 up', '1 down'])
@@ -88,7 +88,7 @@ t.test('a thread that stood still does not judge: its peers get another round', 
   t.same(told, ['1 up', '2 up', '1 down', '2 down'], 'but silence after it counts')
 })
 
-t.test('who is not a peer (any more) is not judged', async t => {
+t.test('the liveness of a broker that is not a current peer is not tracked', async t => {
   const { liveness, told, ticks } = setUp()
   liveness.heard(3 as MemberId, 1)
   liveness.gone(3 as MemberId)

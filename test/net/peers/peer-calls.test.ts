@@ -157,7 +157,7 @@ t.test('answers that are none', async t => {
   await t.rejects(calls.discover(fake.address, longMs), /closed by the other side|ECONNRESET/)
 })
 
-t.test('time runs out: for an answer, and for who is connected and says nothing', async t => {
+t.test('a call times out without a response, and so does a silent connection', async t => {
   const scheduler = new VirtualScheduler()
   const network = new MemoryNetwork(scheduler)
   const virtual = new PeerCalls({ transport: network.transport(3), scheduler, logger: silentLogger })

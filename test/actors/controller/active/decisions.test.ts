@@ -414,7 +414,7 @@ t.test('listeners are registered from their feature level on', async t => {
   t.equal(state.brokers.get(node(2))!.listeners, undefined)
 })
 
-t.test('who votes for the metadata', async t => {
+t.test('the choice of the metadata voters', async t => {
   const state = cluster(5, id => ({ rack: `rack-${id % 2}` }))
   const away = new Set<number>()
   const group = (voters: number[], outgoing: number[] = []) => metadataGroup({

@@ -145,7 +145,7 @@ t.test('another folder of a node retires the one before, and what it says of its
   t.equal(state.nodeByName('renamed'), 1)
 })
 
-t.test('who has left a partition is remembered: it comes back as a stranger', async t => {
+t.test('a broker that has left a partition is remembered, and does not return as an initial voter', async t => {
   const state = new MetadataState(founders(3))
   state.apply(created(1, [[1, 2, 3]]))
   const reassign = (replicas: number[], removing: number[] = []): void => {

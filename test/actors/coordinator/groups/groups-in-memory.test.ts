@@ -61,7 +61,7 @@ const join = (memberId: string): Message =>
     canSkipAssignment: false
   }) as Message
 
-t.test("each group's offsets are committed in its partition; who waits, or comes later, is sent on", async t => {
+t.test("each group's offsets are committed in its partition; waiting and later requests are redirected", async t => {
   const kit = new ActorKit(new GroupsInMemory(options))
   const partitions = new Map(to.map(id => [id, new ActorKit<any>(groupsInMemory(options))]))
   const groups = Array.from({ length: 150 }, (_, index) => `group-${index}`)

@@ -286,7 +286,7 @@ t.test('a join that its client gave up is answered when the next one comes', t =
   t.end()
 })
 
-t.test('a new rebalance frees who waits for an assignment', t => {
+t.test('a new rebalance answers the members that wait for an assignment', t => {
   const kit = new GroupKit()
   const a = kit.enter()
   const b = kit.enter()

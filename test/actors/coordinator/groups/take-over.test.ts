@@ -110,7 +110,7 @@ t.test('commits do not wait for one another', t => {
   t.end()
 })
 
-t.test("time that the log takes is nobody's fault", t => {
+t.test('time spent waiting for the log does not count against the members', t => {
   const { kit, a, b } = pair()
   kit.commits = false
   const joins = [a, b].map(({ memberId }) => kit.sendJoin({ memberId }))

@@ -28,7 +28,7 @@ t.test('an identity counts until the next one, and the previous one is known', t
   t.end()
 })
 
-t.test('who asks for an identity', t => {
+t.test('a producer asks for its id and epoch', t => {
   t.same(initialize('new', owners, epochMax), { next: identity(5), previous: null })
   t.same(initialize('present', owners, epochMax), { next: identity(5), previous: identity(4) })
   t.same(initialize('previous', owners, epochMax), { next: identity(4), previous: identity(3) })
@@ -40,7 +40,7 @@ t.test('who asks for an identity', t => {
   t.end()
 })
 
-t.test('who goes on after a transaction', t => {
+t.test('a producer continues after a transaction', t => {
   t.same(end('same', identity(4), previous, epochMax), { markerEpoch: 4, next: identity(4), previous: identity(3) })
   t.same(end('raised', identity(4), previous, epochMax), { markerEpoch: 5, next: identity(5), previous: identity(4) })
   t.same(end('never', identity(4), previous, epochMax), { markerEpoch: 5, next: identity(5), previous: null })

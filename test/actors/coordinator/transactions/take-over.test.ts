@@ -129,7 +129,7 @@ t.test('the timeout counts from the start of a transaction, however often its co
   t.end()
 })
 
-t.test('who waits for another step, for markers or for a producer id is sent on', t => {
+t.test('requests that wait for another step, for markers or for a producer id are redirected', t => {
   const kit = new TransactionKit({ config: { epochMax: 0 } })
   const producer = kit.begin()
   kit.join(producer)

@@ -188,7 +188,7 @@ t.test('the next transaction, and the next identity, wait until all participants
   t.end()
 })
 
-t.test('whoever waits too long is told so, and the next one has its turn', t => {
+t.test('a request that waits too long fails, and the next one is served', t => {
   const kit = new TransactionKit()
   const first = kit.begin()
   kit.join(first)

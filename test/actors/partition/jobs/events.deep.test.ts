@@ -117,7 +117,7 @@ t.test('something waits to be confirmed while the lead is handed over', async t 
   await jobs.done()
 })
 
-t.test('who is deposed, and does not know who leads now, reads that a job has ended', async t => {
+t.test('a deposed leader that does not know its successor applies the end of a job', async t => {
   const jobs = await setUp()
   const { cluster, leader } = jobs
   const id = await jobs.put('x')
@@ -205,7 +205,7 @@ t.test('a follower whose disk is full says that it does not lead', async t => {
   await jobs.done()
 })
 
-t.test('who leads again still sees what becomes due', async t => {
+t.test('a re-elected leader still sees the jobs that become due', async t => {
   const jobs = await setUp()
   const { cluster } = jobs
   await jobs.put('soon', { delayMs: 3000 })
@@ -458,7 +458,7 @@ t.test('attempts stop at the highest number that the log has room for', async t 
   t.equal(cursor.attempts, 65_535)
 })
 
-t.test('who begins to lead many jobs says what makes others ask again', async t => {
+t.test('a new leader of many jobs responds with a retriable error', async t => {
   const jobs = await setUp()
   const { cluster } = jobs
   const job = { tube: 'default', priority: 0, delayMs: 0, ttrMs: 60_000, ownId: '', body: Buffer.from('x') }

@@ -28,7 +28,7 @@ t.test('the smallest priority of all tubes goes first, then the smallest id', as
   await jobs.done()
 })
 
-t.test('who waits gets the next job; others of the tube go on waiting', async t => {
+t.test('a waiting worker gets the next job, and the other workers of the tube keep waiting', async t => {
   const jobs = await setUp({ initial: [1] })
   const waiting = [1, 2].map(() => {
     const request = jobs.claimRequest({ waitMs: 30_000 })

@@ -87,7 +87,7 @@ t.test('the number of checks goes on with the next leader, until a message is in
   await done(cluster)
 })
 
-t.test('who waits is told to go on waiting somewhere else', async t => {
+t.test('a poll can be ended, and is rejected by a follower or when too many wait', async t => {
   const { cluster, leader } = await setUp()
   const request = cluster.ask(leader, poll)
   await cluster.run(100)

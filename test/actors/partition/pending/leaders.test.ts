@@ -24,7 +24,7 @@ t.test('a leader that does not know yet what was committed before refuses questi
   await done(cluster)
 })
 
-t.test('who waits while the lead is handed over is told when that is over', async t => {
+t.test('a request that waits during a leadership transfer is answered when the transfer ends', async t => {
   const { cluster, leader } = await setUp()
   const [offset] = await put(cluster, leader, later('x', 60_000))
   await cluster.even()

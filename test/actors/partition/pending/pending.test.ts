@@ -55,7 +55,7 @@ t.test('a clock that was ahead for a moment makes nothing early later on', async
   await done(cluster)
 })
 
-t.test('who wants a message that somebody else changes gets it after that', async t => {
+t.test('a request for a message that is being changed waits for that change', async t => {
   const { cluster, leader } = await setUp()
   const [offset] = await put(cluster, leader, later('x', 10_000))
   const dueMs = cluster.scheduler.clock.wallMs() + 20_000

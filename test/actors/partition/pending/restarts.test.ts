@@ -45,7 +45,7 @@ t.test('a message that its leader cannot read is delivered by another', async t 
   await done(cluster)
 })
 
-t.test('who cannot read all that its log says of pending messages lets another lead', async t => {
+t.test('a leader that cannot replay its pending messages gives up its leadership', async t => {
   const { cluster, leader } = await setUp()
   await put(cluster, leader, later('x', 5000))
   await cluster.even()

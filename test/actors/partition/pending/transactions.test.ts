@@ -46,7 +46,7 @@ t.test('those of a transaction that is aborted never come', async t => {
   await done(cluster)
 })
 
-t.test('who leads by the time of the marker delivers them', async t => {
+t.test('the leader at the time of the marker delivers the messages', async t => {
   const { cluster, leader } = await setUp()
   await cluster.begin(leader, 1, { records: [later('a', 100)] })
   await cluster.begin(leader, 1, { producerId: 8, records: [later('b', 100), { value: 'c' }] })

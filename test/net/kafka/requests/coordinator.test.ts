@@ -163,7 +163,7 @@ t.test('nothing is committed only if the group has no offsets in a topic that is
   t.same(await fetch(), [NONE, 'news=5'])
 })
 
-t.test('who cannot be told the offsets finds an error where it looks for it: at the group, and at each partition', async t => {
+t.test('a failed OffsetFetch has its error at the group and at each partition', async t => {
   const { client } = await open(t, clusterImage([brokerImage(ownNode), brokerImage(ownNode - 1 as never)]))
   const topics = [{ name: topic, partitionIndexes: [0, 1] }]
   for (

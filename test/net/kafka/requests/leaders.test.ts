@@ -136,7 +136,7 @@ t.test('Fetch: the same, and it does not wait', async t => {
   t.strictSame(rows(await fetchAll(client, 11)), plainRows)
 })
 
-t.test('who may not be able to read tagged fields gets none', async t => {
+t.test('a client that may not be able to read tagged fields gets none', async t => {
   const kit = await openKit(t)
   for (const client of [
     await kit.connect(t),

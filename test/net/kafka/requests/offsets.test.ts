@@ -40,7 +40,7 @@ t.test('clients that do not know of offsets that are not available yet are told 
   ])
 })
 
-t.test('who reads committed messages only asks for their end', async t => {
+t.test('a read-committed consumer asks for the last stable offset', async t => {
   const requested: boolean[] = []
   const kit = await NetworkKit.open(t, {
     react: ({ replyTo, correlation, committedOnly }: AnyMessage, out) => {
