@@ -18,7 +18,7 @@ import { Results } from '../results.ts'
 import { ringmq } from '../ringmq.ts'
 import { runSuite } from '../suite.ts'
 import { type Recorded, readRecorded, writeRecorded } from './recorded.ts'
-import { RequestProxy, type SeenRequest } from './request-proxy.ts'
+import { type SeenRequest, startRequestProxy } from './request-proxy.ts'
 import { software } from './software.ts'
 
 const checks = [
@@ -83,10 +83,10 @@ for (const name of names ?? []) {
 
 const results = new RecordedResults()
 const directory = await mkdtemp(join(tmpdir(), 'ringmq-compatibility-'))
-const proxy = await RequestProxy.start(request => results.see(request))
+const proxy = await startRequestProxy(request => results.see(request))
 const broker = await startOwnBroker(directory, ['--advertised-port', String(proxy.port)])
 try {
-  proxy.brokerPort = Number(broker.address.split(':')[1])
+  proxy.targetPort = Number(broker.address.split(':')[1])
   await runSuite(
     { broker: `127.0.0.1:${proxy.port}`, clients: clients.filter(isChosen), checks, fileBytes: 0 },
     results

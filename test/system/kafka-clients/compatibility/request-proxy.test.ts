@@ -4,14 +4,14 @@ import { connect } from 'node:net'
 import t from 'tap'
 import { startBroker } from '../../../../src/index.ts'
 import { quietKafka } from '../checks.ts'
-import { RequestProxy, type SeenRequest } from './request-proxy.ts'
+import { type SeenRequest, startRequestProxy } from './request-proxy.ts'
 
 t.test('a client works through it', async t => {
   const seen: SeenRequest[] = []
-  const proxy = await RequestProxy.start(request => seen.push(request))
+  const proxy = await startRequestProxy(request => seen.push(request))
   t.teardown(() => proxy.close())
   await using broker = await startBroker({ dataDir: 'memory', port: 0, advertisedPort: proxy.port })
-  proxy.brokerPort = broker.port
+  proxy.targetPort = broker.port
   const producer = quietKafka(`127.0.0.1:${proxy.port}`).producer()
   await producer.connect()
   const [stored] = await producer.send({
@@ -30,10 +30,10 @@ t.test('a client works through it', async t => {
 
 t.test('requests arrive byte by byte, and together', async t => {
   const seen: SeenRequest[] = []
-  const proxy = await RequestProxy.start(request => seen.push(request))
+  const proxy = await startRequestProxy(request => seen.push(request))
   t.teardown(() => proxy.close())
   await using broker = await startBroker({ dataDir: 'memory', port: 0 })
-  proxy.brokerPort = broker.port
+  proxy.targetPort = broker.port
   // ApiVersions 0, correlation id 7, client id `me`; it has no fields.
   const request = Buffer.from([0, 0, 0, 12, 0, 18, 0, 0, 0, 0, 0, 7, 0, 2, 109, 101])
   const socket = connect(proxy.port, '127.0.0.1').setNoDelay()

@@ -2,9 +2,8 @@
  * Stands between Kafka clients and a broker, passes all bytes on, and tells of each request which API it asks in which
  * version.
  */
-import { once } from 'node:events'
-import { type AddressInfo, connect, createServer, type Server, type Socket } from 'node:net'
-import { pipeline } from 'node:stream'
+import type { Socket } from 'node:net'
+import { OutageProxy } from '../../../support/outage-proxy.ts'
 
 export interface SeenRequest {
   readonly apiKey: number
@@ -12,39 +11,16 @@ export interface SeenRequest {
   readonly clientId: string
 }
 
-export class RequestProxy {
-  readonly #server: Server
-  readonly #sockets = new Set<Socket>()
-  /** Of the broker on this machine. It has to advertise the proxy's own port: clients go where it sends them. */
-  brokerPort = 0
-
-  private constructor (onRequest: (request: SeenRequest) => void) {
-    this.#server = createServer(client => {
-      const broker = connect(this.brokerPort, '127.0.0.1')
-      for (const socket of [client, broker]) this.#sockets.add(socket.setNoDelay())
-      const headers = new RequestHeaders(onRequest)
-      client.on('data', chunk => headers.read(chunk as Buffer))
-      // Either side may end or break the connection; the other one then sees the same.
-      pipeline(client, broker, client, () => {
-        for (const socket of [client, broker]) this.#sockets.delete(socket.destroy())
-      })
-    })
+/** Set its `targetPort` to a broker that advertises the proxy's port, because clients go where the broker sends them. */
+export async function startRequestProxy (onRequest: (request: SeenRequest) => void): Promise<OutageProxy> {
+  const proxy = new OutageProxy(0)
+  const headers = new WeakMap<Socket, RequestHeaders>()
+  proxy.onRequest = (bytes, client) => {
+    if (!headers.has(client)) headers.set(client, new RequestHeaders(onRequest))
+    headers.get(client)!.read(bytes)
   }
-
-  static async start (onRequest: (request: SeenRequest) => void): Promise<RequestProxy> {
-    const proxy = new RequestProxy(onRequest)
-    await once(proxy.#server.listen(0, '127.0.0.1'), 'listening')
-    return proxy
-  }
-
-  get port (): number {
-    return (this.#server.address() as AddressInfo).port
-  }
-
-  close (): void {
-    this.#server.close()
-    for (const socket of this.#sockets) socket.destroy()
-  }
+  await proxy.listen()
+  return proxy
 }
 
 /**
