@@ -232,7 +232,7 @@ t.test('without security, brokers are reached although their advertised addresse
   }
   const { items } = (await send(address, '/api/v1/topics/spread/messages')).json
   t.ok(items.map(({ value }: { value: { text: string } }) => value.text).sort().join() === values.join())
-  t.match((await send(address, '/api/v1/audit')).json, { incomplete: [{ code: 'SECURITY_DISABLED' }] })
+  t.match((await send(address, '/api/v1/audit')).json, { incomplete: Array(3).fill({ code: 'SECURITY_DISABLED' }) })
 })
 
 t.test('an embedded broker has no console unless it is asked to', async t => {

@@ -126,7 +126,7 @@ t.test('the command and the HTTP API skip a message, or say why not', async t =>
   await until(async () => (await json('group keys invoices').catch(() => {}))?.keys[49]?.lastError != null)
   const { stdout } = await run('group keys invoices')
   t.match(stdout, /and 10 more keys\nlast error at offset 0 of invoices\/0 and 49 more: "Error: anna\\u001b/)
-  t.match(await complete('GET /groups/invoices'), { omittedKeys: 50, blockedKeys: [{ lastError: key }] })
+  t.match(await complete('GET /groups/invoices'), { omittedKeys: 50, blockedKeys: Array(10).fill({ lastError: key }) })
   const skip = 'group skip invoices --topic invoices --partition 0 --offset'
   t.match(await run(`${skip} 61`), { code: exitCode.rejected, stderr: /not the first .* at offset 1\b/ })
   t.match(await run(`${skip} 1x`), { code: exitCode.usage })
