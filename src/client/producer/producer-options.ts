@@ -8,12 +8,12 @@ import {
   durationMs,
   type HeaderValue,
   optionsProblem,
-  type ProduceMessage,
   requireObject,
   type Size,
   sizeBytes
 } from '../arguments.ts'
 import { invalidArgument, RingMQError } from '../errors/error.ts'
+import type { PartitionByParts } from './partition-by.ts'
 import type { SerializerOptions } from './serializers.ts'
 
 /** The allowed values of each option. The first one is the default. */
@@ -47,6 +47,14 @@ export interface MessageToPartition {
   readonly value: Bytes | null
   readonly headers: Readonly<Record<string, HeaderValue>>
 }
+
+/**
+ * A function `(message: ProduceMessage<Key, Value, HeaderValue>) => string`. Options that are declared with one type of
+ * key and value also fit a producer of another, so a shared function must handle the messages of both.
+ *
+ * @opaque
+ */
+type PartitionBy<Key, Value> = PartitionByParts<Key, Value>['whole']
 
 /** Options of producers and consumers that run transactions. */
 export interface TransactionIdOptions {
@@ -84,7 +92,7 @@ export interface ProducerOptions<Key = Bytes, Value = Bytes>
    * before the serializers do. Its result is also the default `partitionBy` of a delayed message with an
    * `idempotencyKey`, `cancel` or `release`. It cannot be combined with a `partitioner`.
    */
-  readonly partitionBy?: ((message: ProduceMessage<Key, Value, HeaderValue>) => string) | undefined
+  readonly partitionBy?: PartitionBy<Key, Value> | undefined
   /**
    * How long a message may wait for others to fill its batch; 0 by default. Messages that are sent in the same turn of
    * the event loop are batched even with 0.
