@@ -2,15 +2,15 @@
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
-import ts from 'typescript'
 import { projectRoot } from '../../support/folders.ts'
 import { useCurrentBuild } from '../../../scripts/build/current.mjs'
-import * as last from '../0.4.0/release.ts'
-import * as version3 from '../0.3.0/release.ts'
+import * as version4 from '../0.4.0/release.ts'
+import * as version5 from '../0.5.0/release.ts'
 import { cases } from './cases.ts'
 import { compareExports } from './compare.ts'
-import { compile, emitDeclarations, entryPointsIn } from './declarations.ts'
-import { programOf } from './uses.ts'
+import { compile, emitDeclarations, type EntryPoints, entryPointsIn, errorsIn } from './declarations.ts'
+import { optionUses } from './options.ts'
+import { methodUses, partitionByUses, programOf, sharedOptionUses } from './uses.ts'
 
 t.setTimeout(300_000)
 
@@ -27,58 +27,35 @@ t.test('planted changes', async t => {
   }
 })
 
-t.test('releases', { skip: last.withoutRelease || version3.withoutRelease, timeout: 300_000 }, async t => {
+const skip = version5.withoutRelease || version4.withoutRelease
+
+t.test('releases', { skip, timeout: 300_000 }, async t => {
   useCurrentBuild()
   const folder = t.testdir()
-  const [earlier, released, today] = [
-    await emitDeclarations(version3.openRelease().root, join(folder, 'earlier')),
-    await emitDeclarations(last.openRelease().root, join(folder, 'last')),
-    entryPointsIn(join(projectRoot, 'dist'))
-  ]
-  const uses = { released: join(folder, 'released.mts'), today: join(folder, 'today.mts') }
-  writeFileSync(uses.released, programOf(released.ringmq!))
-  writeFileSync(uses.today, programOf(today.ringmq!))
-  const program = compile([earlier, released, today, uses])
-  for (const [version, path] of Object.entries(uses)) {
-    const source = program.getSourceFile(path)!
-    const errors = [...program.getSyntacticDiagnostics(source), ...program.getSemanticDiagnostics(source)]
-      .map(({ start, messageText }) => source.text.split('\n')[source.getLineAndCharacterOfPosition(start!).line]! +
-        ` // ${ts.flattenDiagnosticMessageText(messageText, '\n').split('\n')[0]}`)
-    t.strictSame(errors, [], `unions, stand-ins and wrappers of methods compile with the types: ${version}`)
+  const types4 = await emitDeclarations(version4.openRelease().root)
+  const types5 = await emitDeclarations(version5.openRelease().root)
+  const today = entryPointsIn(join(projectRoot, 'dist'))
+  const program = compile([types4, types5, today])
+  const errorsOf = (version: EntryPoints, uses: readonly string[]): Map<string, string> => {
+    const path = join(folder, 'uses.mts')
+    writeFileSync(path, programOf(version, [...new Set(uses)]))
+    return errorsIn(compile([{ path }], program), path)
   }
-  t.strictSame(compareExports(program, released, today), [], "today's exports keep the types of the last release")
-  t.strictSame(compareExports(program, earlier, released), [
-    'BlockedKey.lastError: is new and required',
-    'BlockedKey.runningMs: is new and required',
-    'ConsumerOptions.deserializers: has gained PromiseLike<Key>',
-    'ConsumerOptions.deserializers: has gained PromiseLike<Value>',
-    'ConsumerOptions.topics[]: has gained RegExp',
-    'DeserializerOptions.deserializers: has gained PromiseLike<Key>',
-    'DeserializerOptions.deserializers: has gained PromiseLike<Value>',
-    'Flow.delay: has gained Date',
-    'FlowChild.delay: has gained Date',
-    'GroupOptions.deserializers: has gained PromiseLike<Key>',
-    'GroupOptions.deserializers: has gained PromiseLike<Value>',
-    'GroupOptions.topics[]: has gained RegExp',
-    'JobScheduleTiming.overlap: has gained "wait"',
-    'JobToPut.delay: has gained Date',
-    'ProducerOptions.partitioner: has gained PartitionFunction',
-    'PutOptions.delay: has gained Date',
-    'ReaderOptions.deserializers: has gained PromiseLike<Key>',
-    'ReaderOptions.deserializers: has gained PromiseLike<Value>',
-    'ReleaseOptions.delay: has gained Date',
-    'RetryingConsumerOptions.deserializers: has gained PromiseLike<Key>',
-    'RetryingConsumerOptions.deserializers: has gained PromiseLike<Value>',
-    'RetryingConsumerOptions.topics[]: has gained RegExp',
-    'ShareConsumerOptions.deserializers: has gained PromiseLike<Key>',
-    'ShareConsumerOptions.deserializers: has gained PromiseLike<Value>',
-    'TaskContext.postpone(delay): has gained Date',
-    'TaskContext.results: has a new signature',
-    'TaskDefinition.backOff: has gained BackOffFunction',
-    'TaskOptions.backOff: has gained BackOffFunction',
-    'Timing.overlap: has gained "wait"',
-    'TransactionalConsumerOptions.deserializers: has gained PromiseLike<Key>',
-    'TransactionalConsumerOptions.deserializers: has gained PromiseLike<Value>',
-    'TransactionalConsumerOptions.topics[]: has gained RegExp'
-  ], 'the comparison finds what version 0.4.0 has changed')
+
+  const generated = [...optionUses(program, types4), ...optionUses(program, types5)]
+  const errors = errorsOf(today, [...methodUses, ...sharedOptionUses, ...partitionByUses, ...generated.flatMap(([, uses]) => uses)])
+  t.strictSame(generated.filter(([, uses]) => uses.every(use => errors.has(use))), [], 'each options type has a valid use')
+  for (const [version, types, written] of [['0.4.0', types4, sharedOptionUses], ['0.5.0', types5, partitionByUses]] as const) {
+    // To save time, a release compiles only those generated uses that fail today.
+    const released = errorsOf(types, [...written, ...errors.keys()])
+    t.strictSame([...methodUses, ...written].filter(use => released.has(use)), [], `the written uses are valid in ${version}`)
+    t.strictSame([...errors].filter(([use]) => !released.has(use)), [], `what compiles with ${version} compiles today`)
+  }
+
+  t.strictSame(compareExports(program, types4, today), [], "today's exports keep the types of version 0.4.0")
+  t.strictSame(compareExports(program, types5, today), [
+    // Programs of version 0.4.0 need it, and `partitionByUses` shows that those of 0.5.0 do not notice.
+    'ProducerOptions.partitionBy: has a new signature',
+    'StrictRingMQ.producer(options).partitionBy: has a new signature'
+  ], "today's exports keep the types of version 0.5.0")
 })

@@ -2,6 +2,7 @@
  * Uses of methods other than a plain call. They compile with the last release, and must go on compiling, although the
  * comparison of members would find their parameters and results unchanged. Most fail if a method gains an overload.
  */
+import type { EntryPoints } from './declarations.ts'
 
 const readers = ['consumer', 'retryingConsumer', 'shareConsumer', 'transactionalConsumer', 'reader', 'table']
 const groups = readers.slice(0, 4)
@@ -57,7 +58,7 @@ const handlerUses = (type: string, method: string, context: string): string[] =>
   `(either: mq.${type}<string, Order> | mq.${type}<string, Date>) => either.${method}(({ key }) => console.log(key?.length))`
 ]
 
-const uses = [
+export const methodUses = [
   ...readers.flatMap(method => factoryUses(method, `{ ...${optionsOf(method)}, deserializers }`, 'Buffer')),
   ...writers.flatMap(method => factoryUses(method, '{ serializers }', 'mq.Bytes')),
   ...pairsOf(readers).map(([one, other]) => `(kind: '${one}' | '${other}') => ` +
@@ -93,17 +94,61 @@ const uses = [
   "(either: mq.Producer<string, Order> | mq.Producer<string, Date>) => either.sendBatch([{ topic: 't', value: null }])"
 ]
 
-/** Returns a program with one use on each line. @param entry  the declaration file of `ringmq` */
-export const programOf = (entry: string): string => `
+/** Version 0.4.0 takes a producer's types from its serializers or its context, whatever options it shares. */
+export const sharedOptionUses = [
+  'is<mq.Producer<mq.Bytes, Order>>()(client.producer({ ...common, serializers }))',
+  'is<mq.Producer<mq.Bytes, any>>()(client.producer({ ...common, serializers: { value: JSON.stringify } }))',
+  '(): mq.Producer<string, Order> => client.producer({ ...common, serializers: { value: ({ id }) => id.toFixed() } })',
+  "<T,>(rest: Omit<mq.ProducerOptions, 'serializers'>) => " +
+  'client.producer<string, T>({ ...rest, serializers: { value: value => JSON.stringify(value) } })',
+  '<K, V>({ serializers, ...rest }: mq.ProducerOptions<K, V>): mq.ProducerOptions => rest'
+]
+
+const [ofOrders, order] = ['mq.ProducerOptions<string, Order>', 'mq.ProduceMessage<string, Order, mq.HeaderValue>']
+
+/** In version 0.5.0, a producer's `partitionBy` has a plain function type. */
+export const partitionByUses = [
+  ...['client', '(client as mq.StrictRingMQ)'].map(owner =>
+    `${owner}.producer({ serializers, partitionBy: ({ value }) => String(is<Order | null>()(value)) })`),
+  '(): mq.ProducerOptions => ({ partitionBy: ({ value }) => String(is<mq.Bytes | null>()(value)) })',
+  `(): ${ofOrders} => ({ partitionBy (given) { return String(is<${order}>()(given)) } })`,
+  `(): ${ofOrders} => ({ partitionBy: traced(({ value }) => value!.id.toFixed()) })`,
+  `(): ${ofOrders} => ({ partitionBy: mock.fn(({ value }: ${order}) => value!.id.toFixed()) })`,
+  '<T,>(textOf: (value: T) => string) => client.producer<string, T>({ partitionBy: ({ value }) => textOf(value!) })',
+  `is<mq.Producer<string, Order>>()(client.producer({ partitionBy: (given: ${order}) => given.key! }))`,
+  'is<mq.Producer<mq.Bytes, Order>>()(client.producer({ serializers, partitionBy: (_: { value: unknown }) => "" }))',
+  'is<mq.Producer<mq.Bytes, Order>>()(client.producer({ serializers: { value: (value: unknown) => String(value) }, ' +
+  'partitionBy: (_: { value: Order | null }) => "" }))',
+  ...['Order', 'T', 'any', 'unknown', 'string', 'Order | Date', "'a' | 'b'"].map(type =>
+    `<T,>(partitionBy: mq.ProducerOptions<string, ${type}>['partitionBy']) => is<mq.Producer<string, ${type}>>()` +
+    '(client.producer({ partitionBy, serializers: { value: value => JSON.stringify(value) } }))'),
+  `({ partitionBy }: ${ofOrders}) => is<string | undefined>()(partitionBy?.({ topic: 't', value: { id: 1 } }))`,
+  `({ partitionBy }: ${ofOrders}, all: ${order}[]) => [all.map(partitionBy!), partitionBy!.call(null, all[0]!)]`,
+  `({ partitionBy = ({ topic }) => topic }: ${ofOrders}, given: ${order}) => partitionBy(given)`,
+  `({ partitionBy }: ${ofOrders}, given: ${order}) => (partitionBy ?? ((other: ${order}) => other.topic))(given)`,
+  `is<${order}>()(null! as Parameters<NonNullable<${ofOrders}['partitionBy']>>[0])`,
+  ...['(given: { value: Date }) => string', '() => number'].map(wrong =>
+    `is<false>()(null! as (${wrong}) extends ${ofOrders}['partitionBy'] ? true : false)`)
+]
+
+const importOf = (file: string | undefined): string => JSON.stringify(file!.replace(/\.d\.ts$/, '.js'))
+
+/** Returns a program with one use on each line. */
+export const programOf = (version: EntryPoints, uses: readonly string[]): string => `
 import { mock } from 'node:test'
-import * as mq from ${JSON.stringify(entry.replace(/\.d\.ts$/, '.js'))}
+import * as mq from ${importOf(version.ringmq)}
+import * as sdk from ${importOf(version['ringmq/client'])}
+import * as jobs from ${importOf(version['ringmq/jobs'])}
 interface Order { id: number }
 declare const client: mq.RingMQ, producer: mq.Producer, delayed: mq.DelayedProducer, anything: any, signal: AbortSignal
 declare const serializers: { value: (order: Order) => string }, deserializers: { value: (bytes: Buffer) => Order }
+declare const common: mq.ProducerOptions
+declare function take<Wanted> (value: Wanted): void
 declare function traced<All extends unknown[], Result> (call: (...all: All) => Result): (...all: All) => Result
 declare function logged<M, C> (work: (message: M, context: C) => void): (message: M, context: C) => void
 type Same<A, B> = (<T>() => T extends A ? 1 : 2) extends <T>() => T extends B ? 1 : 2 ? true : false
 declare function is<Wanted> (): <Found>(value: Found, ...same: Same<Found, Wanted> extends true ? [] : [never]) => void
+declare function like<Wanted> (model: Wanted): ReturnType<typeof is<Wanted>>
 const [ofGroup, ofTopic, message] = [{ group: 'g', topics: ['t'] }, { topic: 't' }, { topic: 't', value: 'v' }]
 ${uses.map(use => `;(${use})`).join('\n')}
 `
