@@ -449,6 +449,10 @@ const docs: Choices = {
     about: 'writes the Prometheus rules and the Grafana dashboard in deploy/',
     command: 'scripts/monitoring/files.ts'
   },
+  promises: {
+    about: "lists what the last release's manual and tests said that has since been removed or changed",
+    command: 'scripts/promises/run.ts'
+  },
   site: { about: "builds the manual's site, and serves it on 127.0.0.1", command: 'scripts/site/run.ts' },
   pictures: {
     about: "retakes the console's screenshots in two minutes; use a quiet machine",
