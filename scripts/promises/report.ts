@@ -20,7 +20,7 @@ const git = (root: string, args: string[], input?: string): Buffer =>
 export const lastRelease = (root: string): string =>
   readFileSync(join(root, 'docs/operations/upgrade.md'), 'utf8').match(/(?<=\| )[\da-f]{7,40}(?= \|)/g)!.at(-1)!
 
-/** Returns the text of each file, which is empty if the version lacks it. Without a commit, it reads the working tree. */
+/** Returns the text of each file, which is empty if the version lacks it. No commit means the working tree. */
 function read (root: string, commit: string | undefined, paths: readonly string[]): string[] {
   if (commit === undefined) {
     return paths.map(path => existsSync(join(root, path)) ? readFileSync(join(root, path), 'utf8') : '')
