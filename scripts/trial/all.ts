@@ -12,27 +12,16 @@
  * if none has failed, but one could not run for lack of a program or right, which the table names.
  */
 import { execFileSync } from 'node:child_process'
-import { createHash } from 'node:crypto'
-import { readFileSync, statSync } from 'node:fs'
+import { hash } from 'node:crypto'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { parseArgs } from 'node:util'
 import { useCurrentBuild } from '../build/current.mjs'
+import { readTree } from '../test/inputs.ts'
 import { isLacking } from './needs.ts'
 import { releaseTrials, type Run, runsOf } from './plan.ts'
 import { exitCodeOf, tableOf } from './results.ts'
 import { runSeries } from './series.ts'
-
-const git = (...args: string[]): string => execFileSync('git', args, { encoding: 'utf8', maxBuffer: 2 ** 26 })
-
-/** Trials also read pages, examples and charts, so every file counts that Git does not ignore. */
-function checkoutDigest (): string {
-  const hash = createHash('sha1')
-  for (const path of git('ls-files', '-z', '--cached', '--others', '--exclude-standard').split('\0').sort()) {
-    if (statSync(path, { throwIfNoEntry: false })?.isFile()) hash.update(`\0${path}\0`).update(readFileSync(path))
-  }
-  return hash.digest('hex')
-}
 
 function readArguments (): { runs: Run[], afresh: boolean } {
   try {
@@ -65,8 +54,9 @@ const stopping = new AbortController()
 for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) process.on(signal, () => stopping.abort())
 const results = await runSeries(runs, {
   folder: '.trials',
-  commit: git('rev-parse', 'HEAD').trim(),
-  digest: checkoutDigest(),
+  commit: execFileSync('git', ['rev-parse', 'HEAD'], { encoding: 'utf8' }).trim(),
+  // Trials also read pages, examples and charts, so every file counts that Git does not ignore.
+  digest: hash('sha1', [...readTree()].flat().join('\0')),
   afresh,
   isLacking,
   stop: stopping.signal,
