@@ -2,6 +2,7 @@
 import t from 'tap'
 import { isWideHash } from '../../../src/actors/partition/share/key-hashes.ts'
 import { decode } from '../../../src/base/encoding/msgpack.ts'
+import { featureRange } from '../../../src/base/versions.ts'
 import { jobsTopic } from '../../../src/domain/internal-topics.ts'
 import { letterFenceHeader } from '../../../src/domain/share-skip.ts'
 import { BlockedGroup } from '../../system/cluster/share/blocked-group.ts'
@@ -81,7 +82,7 @@ t.test('one of three brokers has the release', { skip: withoutRelease, timeout: 
 
   await cluster.stop(0)
   await start({})
-  await untilLevel(level + 1)
+  await untilLevel(featureRange.max)
   await checkParking('risen')
   t.ok(await checkJobs('pages'))
   const offset = await sendLetter(2)
