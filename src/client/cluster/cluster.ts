@@ -307,7 +307,8 @@ export class Cluster {
       node,
       clientId: this.clientId,
       security: this.#security,
-      watch: this.#watch
+      watch: this.#watch,
+      slowRequests: this.#list.slowRequests
     })
     this.#dialed.add(connection)
     return connection

@@ -28,6 +28,7 @@ import { startDeadline } from '../deadlines.ts'
 import type { ClientSecurity } from '../security/client-security.ts'
 import type { LoginSession } from '../security/login-session.ts'
 import { connectionClosed, connectionOpened } from '../tracing/diagnostics.ts'
+import { allowanceFactor, type SlowRequests } from './slow-requests.ts'
 import { type SentRequest, standInFor } from './stand-ins.ts'
 import { earlyShare, Suspicion } from './suspicion.ts'
 
@@ -82,6 +83,7 @@ export interface ConnectionOptions extends TimeLimits {
   readonly security?: ClientSecurity | undefined
   readonly reads?: SocketReads | undefined
   readonly watch?: SilenceWatch | undefined
+  readonly slowRequests?: SlowRequests | undefined
 }
 
 /** A request that has not been sent yet. */
@@ -96,6 +98,9 @@ interface Waiting extends SentRequest {
   readonly correlationId: number
   /** The bytes that the connection has sent up to the end of this request. */
   readonly sentBytes: number
+  readonly sentMs: number
+  /** The silence that it is allowed because one of its kind was cut off, or 0. */
+  readonly allowedMs: number
   readonly resolve: (response: any) => void
   readonly reject: (error: Error) => void
   /**
@@ -115,6 +120,8 @@ export class Connection {
   readonly #timeoutMs: number
   readonly #security: ClientSecurity | undefined
   readonly #watch: SilenceWatch | undefined
+  readonly #slowRequests: SlowRequests | undefined
+  readonly #dialedAtMs = systemClock.monotonicMs()
   readonly #addressText: string
   readonly #session: LoginSession | undefined
   /** The socket. It is undefined while a custom `security.dial` is still connecting; nothing is sent until then. */
@@ -164,6 +171,7 @@ export class Connection {
     this.#opened.promise.catch(() => {}) // callers of opened() get the error
     this.#security = security
     this.#watch = options.watch
+    this.#slowRequests = options.slowRequests
     this.#addressText = formatAddress(address)
     this.#session = security?.session(
       address,
@@ -347,9 +355,20 @@ export class Connection {
   ): void {
     if (this.#failure !== undefined) return reject(this.#failure)
     const correlationId = this.#send(api, version, request)
-    const deadlineMs = this.#beginToWait()
-    const sentBytes = this.#sentBytes
-    this.#waiting.push({ api, version, request, canRepeat, correlationId, sentBytes, resolve, reject, deadlineMs })
+    const sentMs = this.#beginToWait()
+    this.#waiting.push({
+      api,
+      version,
+      request,
+      canRepeat,
+      correlationId,
+      sentBytes: this.#sentBytes,
+      sentMs,
+      allowedMs: this.#slowRequests?.allowedMs(this.#addressText, api, this.#dialedAtMs) ?? 0,
+      resolve,
+      reject,
+      deadlineMs: sentMs + this.#timeoutMs
+    })
   }
 
   get #isOpening (): boolean {
@@ -378,14 +397,14 @@ export class Connection {
     return this.#waiting.length > 0 || this.#unwritten > 0 || this.#state === 'connecting'
   }
 
-  /** Starts the timeouts for a request that is being sent now, and returns its deadline. */
+  /** Starts the timeouts for a request that is being sent now, and returns the time. */
   #beginToWait (): number {
     const nowMs = systemClock.monotonicMs()
     if (!this.#isWaiting) this.#silentSinceMs = nowMs
     // A check for a time that has already been dealt with would displace the one that is due.
     const quietEndMs = this.#suspicion === undefined ? this.#silentSinceMs + this.#quietMs : Infinity
     this.#checkAt(Math.min(quietEndMs, nowMs + this.#timeoutMs, this.#watchAtMs))
-    return nowMs + this.#timeoutMs
+    return nowMs
   }
 
   /**
@@ -444,6 +463,7 @@ export class Connection {
     return new Suspicion({
       sinceMs,
       silenceMs,
+      allowedMs: oldest?.allowedMs ?? 0,
       standIn: oldest && standInFor(oldest),
       uploadBytes: Math.min(unconfirmedBytes, (this.#socket?.writableLength ?? 0) + hiddenBytesMax),
       redial: () => this.redial({ silenceMs }),
@@ -455,10 +475,20 @@ export class Connection {
   /** Fails the requests that their callers retry. For the others, a late response is the only chance. */
   #giveUp (): void {
     const repeatable = this.#waiting.filter(waiting => waiting.canRepeat && standInFor(waiting) !== undefined)
+    for (const { api, allowedMs } of repeatable) {
+      const nextMs = allowanceFactor * Math.max(allowedMs, this.#silenceMs)
+      this.#slowRequests?.allow(this.#addressText, api, Math.min(nextMs, this.#patienceMs))
+    }
     if (this.#isOpening || (repeatable.length === this.#waiting.length && this.#unwritten === 0)) return this.#timeOut()
     this.#watch?.timedOut()
     this.#abandonment = new ConnectionError(this.address, 'TIMEOUT', { node: this.#node })
     for (const { reject } of [...repeatable, ...this.#held.splice(0)]) reject(this.#abandonment)
+  }
+
+  /** The latest response decides whether its kind of request still needs more time. */
+  #reviewAllowance ({ api, sentMs, allowedMs }: Waiting): void {
+    if (this.#silentSinceMs - sentMs < this.#silenceMs) this.#slowRequests!.forget(this.#addressText, api)
+    else this.#slowRequests!.allow(this.#addressText, api, allowedMs, this.#dialedAtMs)
   }
 
   #timeOut (): void {
@@ -509,6 +539,7 @@ export class Connection {
         if (correlationId !== waiting.correlationId) throw new Error('the response has the wrong correlation id')
         this.#hasResponded = true
         this.#arrivedBytes = waiting.sentBytes
+        if (waiting.allowedMs > 0) this.#reviewAllowance(waiting)
         const { throttleTimeMs = 0 } = response as { throttleTimeMs?: number }
         if (throttleTimeMs > 0) this.#throttle(throttleTimeMs)
         waiting.resolve(response)

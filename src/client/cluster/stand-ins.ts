@@ -4,8 +4,8 @@
  * or lock and touches no session, so it may arrive at any time. It needs no right that its original does not need.
  *
  * A retry would write offsets or the start of a transactional producer anew, so a coordinator responds to the stand-ins
- * for those requests only after its earlier writes. Apache Kafka and brokers before 0.5.0 respond at once, so they must
- * store the original before the client gives up its connection, at 40% of `timeout`.
+ * for those requests only after its earlier writes. Apache Kafka and brokers before 0.5.0 respond at once, so a slow
+ * original is cut off there, and its retry gets more time (slow-requests.ts).
  */
 import type { AnyApi, RequestToWrite } from '../../protocol/api.ts'
 import { ShareSessionEpoch } from '../../protocol/group-fields.ts'

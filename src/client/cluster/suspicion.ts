@@ -6,6 +6,7 @@
  * | what the second connection finds | what happens to the first |
  * |---|---|
  * | the request's stand-in gets a response, and the link is fast enough for the upload | it is given up |
+ * | the same, but a request of this kind was cut off before | it waits longer than that one did |
  * | the upload may still be on its way, in buffers that hide its progress | it waits, and the test is repeated later |
  * | the link, the broker or this kind of request is slow, or nothing responds | it waits, and the test is repeated |
  * | nothing responds, and other brokers lead the partitions of this one | it is given up |
@@ -41,6 +42,8 @@ export interface Suspect {
   readonly sinceMs: number
   /** The connection is kept for at least this long. */
   readonly silenceMs: number
+  /** A quick stand-in does not end the connection before this much silence; see slow-requests.ts. */
+  readonly allowedMs: number
   /** Takes the place of the oldest request in flight. */
   readonly standIn: SentRequest | undefined
   /** The bytes that the broker must receive before it can respond. */
@@ -106,12 +109,12 @@ export class Suspicion {
 
   /** It never rejects. */
   async #test (connection: TestConnection): Promise<void> {
-    const { sinceMs, standIn, uploadBytes } = this.#suspect
+    const { sinceMs, allowedMs, standIn, uploadBytes } = this.#suspect
     this.#tests.add(connection)
     try {
       await connection.opened()
       const neededMs = await uploadMs(connection, uploadBytes) + await responseMs(connection, standIn)
-      const [dueMs, nowMs] = [sinceMs + margin * neededMs, systemClock.monotonicMs()]
+      const [dueMs, nowMs] = [sinceMs + Math.max(margin * neededMs, allowedMs), systemClock.monotonicMs()]
       if (dueMs <= Math.max(nowMs, this.#limitMs)) this.#confirm()
       // A single measurement may be far too high, so the next follows when the silence has doubled at the latest.
       else this.#repeatAt(Math.min(dueMs, nowMs + nowMs - sinceMs))
