@@ -14,6 +14,7 @@ import type { TransactionRunner } from '../transactions/transaction-runner.ts'
 import type { TransactionSessionOptions } from '../transactions/transaction-session.ts'
 import { skipEarlierRetries } from './earlier-retries.ts'
 import { FailureStore } from './failure-store.ts'
+import { PausedThrows } from './paused-throws.ts'
 import { type RetryNames, retryNames } from './retry-names.ts'
 import type { CheckedPolicy } from './retry-policy.ts'
 import { failureSettings, openRetryTopics, reopenRetryTopics } from './retry-topics.ts'
@@ -69,6 +70,7 @@ export async function consumeRetrying (
     control: loop.control,
     names: new Map<string, RetryNames>(),
     marks: new StartMarks(loop.messagesMax),
+    pausedThrows: new PausedThrows(loop.group, policy),
     store: new FailureStore(router, writer, loop.onError)
   }
   const prepare = (matched: readonly string[]): Promise<void> => open(matched, false)

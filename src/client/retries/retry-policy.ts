@@ -33,6 +33,11 @@ export interface RetryPolicy {
    * resets the attempt count.
    */
   readonly mode?: RetryMode | undefined
+  /**
+   * Whether a throw uses up a retry even while the message's partition is paused; false by default. Set it if the
+   * program pauses after every error, because a bad message otherwise never becomes a dead letter.
+   */
+  readonly countWhilePaused?: boolean | undefined
   /** The same count, and the only way to give it to `client.deadLetters()`. @prefer RetryingConsumerOptions.retries */
   readonly maxRetries?: number | undefined
   /** The delay before the first retry; `'2s'` by default. @prefer RetryingConsumerOptions.backOff */
@@ -53,6 +58,7 @@ export type RetryMode = typeof modes[number]
 
 export interface CheckedPolicy extends RetryRules<ConsumedMessage> {
   readonly mode: RetryMode
+  readonly countWhilePaused: boolean
   readonly topicSuffix: string
 }
 
@@ -64,7 +70,13 @@ interface SharedOptions {
 
 const modes = ['later', 'wait'] as const
 const waitNames = ['initialDelay', 'backoffFactor', 'maxDelay'] as const
-const optionNames = ['mode', 'maxRetries', ...waitNames, 'topicSuffix'] as const satisfies ReadonlyArray<
+const optionNames = [
+  'mode',
+  'countWhilePaused',
+  'maxRetries',
+  ...waitNames,
+  'topicSuffix'
+] as const satisfies ReadonlyArray<
   keyof RetryPolicy
 >
 export const defaultDeadSuffix = '.dlq'
@@ -78,8 +90,11 @@ export function checkedPolicy (policy: RetryPolicy = {}, { retries, backOff }: S
   }
   const problem = optionsProblem(policy, optionNames)
   if (problem !== undefined) throw problem
-  const { mode = 'later', maxRetries, topicSuffix = defaultDeadSuffix } = policy
+  const { mode = 'later', countWhilePaused = false, maxRetries, topicSuffix = defaultDeadSuffix } = policy
   if (!modes.includes(mode)) throw invalidArgument('mode', mode, modes.join(' or '))
+  if (typeof countWhilePaused !== 'boolean') {
+    throw invalidArgument('countWhilePaused', countWhilePaused, 'true or false')
+  }
   const count = maxRetries === undefined
     ? checkedRetries('retries', retries ?? defaultRetryCount)
     : checkedRetries('maxRetries', maxRetries)
@@ -93,10 +108,10 @@ export function checkedPolicy (policy: RetryPolicy = {}, { retries, backOff }: S
       `a dot and up to 50 letters, digits, "_" or "-", but not ${retrySuffix}, the suffix of retry topics`
     )
   }
-  if (backOff === undefined) return { mode, retries: count, waits: checkedWaits(policy), topicSuffix }
+  if (backOff === undefined) return { mode, countWhilePaused, retries: count, waits: checkedWaits(policy), topicSuffix }
   const other = waitNames.find(name => policy[name] !== undefined)
   if (other !== undefined) throw twoNames('backOff', `retry.${other}`)
-  return { mode, retries: count, waits: checkedBackOff(backOff, consumerWaitDaysMax), topicSuffix }
+  return { mode, countWhilePaused, retries: count, waits: checkedBackOff(backOff, consumerWaitDaysMax), topicSuffix }
 }
 
 function checkedWaits ({ initialDelay, backoffFactor: factor = 2, maxDelay }: RetryPolicy): Waits<ConsumedMessage> {

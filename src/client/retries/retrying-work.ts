@@ -43,6 +43,7 @@ import { AttemptContext } from './attempt-context.ts'
 import { BacklogCommits, type BacklogCommitsOptions } from './backlog-commits.ts'
 import { type Failure, ifStorable, originalOf, type RetriedMessage, publishFailure } from './failed-message.ts'
 import { PartitionBacklog, type TakenMessage } from './partition-backlog.ts'
+import type { PausedThrows } from './paused-throws.ts'
 import type { RetryNames } from './retry-names.ts'
 import type { CheckedPolicy } from './retry-policy.ts'
 
@@ -52,6 +53,7 @@ export interface RetryingWorkOptions extends BacklogCommitsOptions {
   readonly policy: CheckedPolicy
   readonly work: RetriedWork
   readonly control: PartitionControl
+  readonly pausedThrows: PausedThrows
   /** The maximum number of messages that are processed concurrently. */
   readonly concurrency: number
   /** The maximum number of messages in one batch. */
@@ -255,9 +257,9 @@ export class RetryingWork implements ReadingWork {
   }
 
   async #workOn (sequence: Sequence): Promise<void> {
-    const { turns, waiting, isPaused } = this.#reading
+    const { turns, waiting } = this.#reading
     const { handlers } = sequence.first.backlog
-    const { marks, control } = this.#options
+    const { marks, pausedThrows } = this.#options
     do {
       while (turns.isDue()) await turns.next()
       const { first: taken } = sequence
@@ -268,10 +270,10 @@ export class RetryingWork implements ReadingWork {
       if (isMarked && !this.#isOver) await (this.#marking = marks.mark(message, this.#reading))
       if (this.#isOver || handlers.isReleased) return
       const original = taken.retry ?? this.#original(message)
-      // A retry may lie in another partition than its original, which the program has paused.
-      if (original.topic !== message.topic && !isGivenUp && isPaused(original)) {
+      const turn = original.topic === message.topic || isGivenUp ? undefined : this.#turnOf(original, handlers.over)
+      if (turn !== undefined) {
         if (isMarked) await (this.#marking = marks.unmark(message, this.#reading))
-        return this.#setAside(sequence, control.untilResumed(original, handlers.over))
+        return this.#setAside(sequence, turn)
       }
       const failure = isGivenUp ? this.#giveUp(message) : await this.#attempt(taken, original)
       if (failure === interrupted) return
@@ -282,6 +284,7 @@ export class RetryingWork implements ReadingWork {
         if (this.#isTriedInPlace(failure)) return this.#waitFor(sequence, this.#remember(message, failure))
       }
       waiting.end(message)
+      if (failure?.waitMs === undefined) pausedThrows.end(original)
       taken.isDone = true
       taken.failure = failure
       this.#commits.note(taken.backlog)
@@ -292,6 +295,14 @@ export class RetryingWork implements ReadingWork {
       sequence.first = taken.nextInSequence
     } while (!this.#isIsolating && !marks.isOneAtATime && !sequence.first.backlog.isHeld)
     this.#ready.add(sequence)
+  }
+
+  /** Returns what a message from the retry topic must wait for, if anything. */
+  #turnOf (original: RetriedMessage, over: AbortSignal): Promise<void> | undefined {
+    const { control, pausedThrows } = this.#options
+    // A retry may lie in another partition than its original, which the program has paused.
+    if (this.#reading.isPaused(original)) return control.untilResumed(original, over)
+    return pausedThrows.grantsHeadStart(original) ? programSleep(pausedMs, over) : undefined
   }
 
   async #attempt (taken: TakenMessage, original: RetriedMessage): Promise<Failure | typeof interrupted | undefined> {
@@ -312,12 +323,13 @@ export class RetryingWork implements ReadingWork {
     original: RetriedMessage,
     error: unknown
   ): Promise<Failure | typeof interrupted> {
-    const { policy, onError } = this.#options
+    const { policy, pausedThrows, onError } = this.#options
     const { isPaused } = this.#reading
     if (signal.aborted || error instanceof WaitEnded) return interrupted
-    if (!isPermanent(error) && (isPaused(message) || isPaused(original))) {
+    if (!policy.countWhilePaused && !isPermanent(error) && (isPaused(message) || isPaused(original))) {
       onError(error)
-      return over.aborted && isPaused(message) ? interrupted : this.#postponed(message, original, pausedMs)
+      const givesWay = pausedThrows.add(original)
+      return !givesWay && over.aborted && isPaused(message) ? interrupted : this.#postponed(message, original, pausedMs)
     }
     const failure = this.#failure(message, original, error)
     const worker = `group ${failure.names.group}`

@@ -24,7 +24,7 @@ function start (
   const { client, name } = stage
   const options = { group: name, topics: [name], onError: (error: unknown) => stage.errors.push(error), ...more }
   const consumer = way === 'later' || way === 'wait'
-    ? client.retryingConsumer({ ...options, retry: { mode: way } })
+    ? client.retryingConsumer({ ...options, retry: { mode: way, ...more.retry } })
     : way === 'transactional'
     ? client.transactionalConsumer(options)
     : client.consumer(options)
@@ -42,7 +42,8 @@ function test (name: string, body: (t: Test, stage: Stage) => Promise<void>): vo
 for (const way of ways) {
   test(`a throw after a pause uses up no retry (${way})`, async (t, stage) => {
     await stage.send(['a1', 'a2'])
-    const [consumer, ended] = start(stage, way, { retries: 0 }, ({ value, topic, partition, attempt = 1 }) => {
+    const retries = way === 'later' ? 4 : 0 // with fewer, the message would give way
+    const [consumer, ended] = start(stage, way, { retries }, ({ value, topic, partition, attempt = 1 }) => {
       if (stage.seen.push(`${value}/${attempt}`) > 3) return
       consumer.pause(topic, partition)
       setImmediate(() => consumer.resume(topic, partition))
@@ -50,6 +51,50 @@ for (const way of ways) {
     })
     await Promise.race([ended, stage.saw('a2/1')])
     t.same([stage.seen, stage.errors.length], [['a1/1', 'a1/1', 'a1/1', 'a1/1', 'a2/1'], 3])
+  })
+}
+
+/** Starts a consumer that pauses after every error, and for which `a1` always fails. @returns its warnings */
+async function startBreaker (
+  t: Test,
+  stage: Stage,
+  way: 'later' | 'wait',
+  more: Partial<RetryingConsumerOptions>
+): Promise<string[]> {
+  const warnings: string[] = []
+  const note = ({ message }: Error): unknown => message.startsWith(`group ${stage.name}:`) && warnings.push(message)
+  process.on('warning', note)
+  t.teardown(() => process.off('warning', note))
+  await stage.send(['a1', 'a2'])
+  const [consumer] = start(stage, way, { retries: 2, backOff: 0, ...more }, ({ value, topic, attempt }) => {
+    stage.seen.push(`${value}/${attempt}`)
+    if (String(value) !== 'a1') return
+    consumer.pause(topic)
+    setTimeout(() => consumer.resume(topic), 50)
+    throw new Error('no price')
+  })
+  return warnings
+}
+
+for (const [way, third] of [['later', 'a2/1'], ['wait', 'a1/1']] as const) {
+  test(
+    `after \`retries\` such throws a message is named, and gives way unless order matters (${way})`,
+    async (t, stage) => {
+      const warnings = await startBreaker(t, stage, way, {})
+      await until(() => stage.seen.length >= 4)
+      t.same(stage.seen.slice(0, 4), ['a1/1', 'a1/1', third, 'a1/1'])
+      t.equal(warnings.length, 1)
+      t.match(warnings[0], `offset 0 in partition 0 of ${stage.name}`)
+      t.same(await stage.deadLetters(), [])
+    }
+  )
+
+  test(`with countWhilePaused, such throws lead to a dead letter (${way})`, async (t, stage) => {
+    const warnings = await startBreaker(t, stage, way, { retry: { countWhilePaused: true } })
+    await stage.saw('a1/3', 'a2/1')
+    await until(async () => (await stage.deadLetters()).length > 0)
+    t.same(stage.seen.toSorted(), ['a1/1', 'a1/2', 'a1/3', 'a2/1'])
+    t.same(warnings, [])
   })
 }
 

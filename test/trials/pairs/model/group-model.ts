@@ -38,6 +38,8 @@ export class GroupModel {
   readonly #taken: Array<{ readonly call: Handling, readonly turn: Turn }> = []
   #turns: Turn[] = []
   #letters: Array<{ readonly id: number, readonly attempts: number, readonly isOptional: boolean }> = []
+  /** How often each member's handler has thrown for an unfinished message during a pause. */
+  readonly #pausedThrows = new Map<string, number>()
 
   constructor (all: History, history: GroupHistory) {
     this.#all = all
@@ -212,7 +214,11 @@ export class GroupModel {
     const { group } = this.#history
     const { stored, attempt } = turn
     const { outcome, member, beganMs } = call
-    if (outcome === 'done') return
+    const pausedThrows = `${this.#history.members.indexOf(member)}/${stored.id}`
+    if (outcome === 'done') {
+      this.#pausedThrows.delete(pausedThrows)
+      return
+    }
     // What a consumer has not stored when the topic is deleted goes with the topic.
     const isOptional = turn.isAside ? turn.isOptional : stored.topic.endedMs < this.#storedMs(call)
     const isAside = turn.isAside || (group.kind === 'retrying' && group.mode !== 'wait')
@@ -224,11 +230,17 @@ export class GroupModel {
     )
     const isExcused = wasPaused && (group.kind === 'each' || isPaused(member, stored, call.endedMs + 0.5))
     if (outcome === 'undone' || (outcome === 'failed' && isExcused)) {
-      this.#turns.push({ ...turn, after: { call, minMs: 0, maxMs: Infinity } })
+      const count = (this.#pausedThrows.get(pausedThrows) ?? 0) + Number(outcome === 'failed')
+      this.#pausedThrows.set(pausedThrows, count)
+      const givesWay = outcome === 'failed' && isAside && count >= retries
+      this.#turns.push({ ...turn, ...givesWay && { isAside, isOptional }, after: { call, minMs: 0, maxMs: Infinity } })
     } else if (outcome === 'postponed') again(attempt, [postponeMs, postponeMs])
     else if (attempt <= retries && (outcome === 'failed' || retries === Infinity)) {
       again(attempt + 1, waitAfter(group, attempt))
-    } else this.#letters.push({ id: stored.id, attempts: attempt, isOptional })
+    } else {
+      this.#pausedThrows.delete(pausedThrows)
+      this.#letters.push({ id: stored.id, attempts: attempt, isOptional })
+    }
     if (outcome === 'permanent' && retries === Infinity && !names(this.#all.warnings, 'PermanentError')) {
       this.#find('IgnoredIsNamed', stored.id, 'is retried despite its PermanentError, without a warning')
     }
