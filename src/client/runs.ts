@@ -13,6 +13,7 @@ import { isPlainObject } from '../base/host/realms.ts'
 import { allowedDuration, type Duration, durationMs, optionsProblem } from './arguments.ts'
 import { invalidArgument, RingMQError } from './errors/error.ts'
 import { Lifecycle, type LifecycleSteps } from './lifecycle.ts'
+import { type Caller, currentJob, endCaller, LoopStop } from './loop-stop.ts'
 import { endsWithin, startTimer, untilAborted } from './timers.ts'
 import { warnOnce } from './warnings.ts'
 
@@ -41,19 +42,25 @@ export interface PulledRun {
   readonly graceMs: number
   /** Stops waiting for the program to ask for the next message, so that the consumer can close. */
   readonly end: () => void
+  /** Identifies the iteration that the program is in. It returns undefined while the program waits for messages. */
+  readonly iteration: () => unknown
 }
 
 export interface RunOptions {
   readonly signal?: AbortSignal | undefined
   readonly pulled?: PulledRun | undefined
+  /** Takes the place of the client's `draining`. */
+  readonly closing?: AbortSignal | undefined
+  /** The job queue whose handlers this call waits for. */
+  readonly queue?: object | undefined
 }
 
 /** The part of {@link Runs} that a component needs to run a program's handlers. */
 export type Handlers = Pick<Runs, 'draining' | 'track'>
 
-interface Run {
+interface Run extends Caller, Pick<RunOptions, 'pulled' | 'queue'> {
   readonly ended: Promise<void>
-  readonly pulled?: PulledRun | undefined
+  readonly stop: AbortSignal
   /** Whether this call ends soon after `close` times out, even if the program's handlers keep running. */
   readonly expires: boolean
 }
@@ -79,12 +86,17 @@ const ownLoopMs = 10_000
 /** Tracks which calls, such as `consumer.run`, enclose the running code. A transaction in a handler adds a second. */
 const callers = new AsyncLocalStorage<readonly Run[]>()
 
+/** Returns the running calls of any client, and the job's handler, that enclose the running code. */
+const allCallers = (): Caller[] =>
+  [callers.getStore() ?? [], currentJob.getStore() ?? []].flat().filter(one => one.isRunning)
+
 export class Runs {
   readonly #name: string
   readonly #parent: Runs | undefined
   readonly #lifecycle: Lifecycle
   readonly #runs = new Set<Run>()
   #takesHandlers = true
+  #firstClose: { readonly closers: readonly Caller[], readonly timeoutMs: number } | undefined
 
   /**
    * @param parent  the client's instance of this class; closing it also closes this instance
@@ -115,28 +127,58 @@ export class Runs {
     return this.#lifecycle.state !== 'running' && this.#runs.size === 0
   }
 
-  /** True if the caller is a handler that `close` waits for. */
+  /** True if the caller is a handler that `close` waits for, other than that of a job. */
   get isWithinHandler (): boolean {
     return this.#callers().length > 0
   }
 
+  /** Returns the stop for a reader, a consumer's `for await` or `poll`, or its `run`, that the caller begins now. */
+  stopOf (kind: 'reader' | 'pull' | 'run'): LoopStop {
+    const [runs, job] = [callers.getStore() ?? [], currentJob.getStore()]
+    // The body of a `for await` has no context. A reader that begins and is stopped in one iteration may be inside it.
+    const bodies = (kind === 'reader' ? [...this.#runs] : []).map(run => ({ run, iteration: run.pulled?.iteration() }))
+      .filter(({ iteration }) => iteration !== undefined)
+    if (allCallers().length === 0 && bodies.length === 0) return new LoopStop(this.draining, undefined)
+    return new LoopStop(this.draining, () => {
+      const { closers, timeoutMs } = this.#firstClose!
+      const own: Caller[] = runs.filter(run => this.#runs.has(run))
+      for (const { run, iteration } of bodies) if (run.pulled!.iteration() === iteration) own.push(run)
+      // While another client's consumer is not stopping, the handler that began the loop may have ended long ago.
+      const guests: Caller[] = runs.filter(run => !this.#runs.has(run) && run.stop.aborted)
+      // A job may await a `run` that only this close ends, so that wait needs a guest's limit.
+      if (kind !== 'run' && this.#runs.values().some(({ queue }) => queue && job?.owners.includes(queue))) {
+        own.push(job!)
+      } else if (job !== undefined) guests.push(job)
+      // A guest that closes the client itself wants its loops to end.
+      const guestMsMax = timeoutMs === Infinity ? ownLoopMs : timeoutMs
+      return { own, guests: guests.filter(guest => !closers.includes(guest)), guestMsMax }
+    })
+  }
+
   /** Runs a consumer until it is told to stop. @throws RingMQError  CLOSED, or the error that `consume` throws */
-  async run (consume: (signals: RunSignals) => Promise<void>, { signal, pulled }: RunOptions): Promise<void> {
+  async run (consume: (signals: RunSignals) => Promise<void>, options: RunOptions): Promise<void> {
+    const { signal, pulled, closing = this.draining, queue } = options
     const owners = this.#parent === undefined ? [this] : [this, this.#parent]
     const closed = owners.find(owner => owner.#lifecycle.state !== 'running')
     if (closed !== undefined) throw new RingMQError('CLOSED', `the ${closed.#name} was closed`)
-    const stop = AbortSignal.any([...owners.map(owner => owner.#lifecycle.draining), ...signal ? [signal] : []])
+    const byClient = this.#parent?.stopOf(pulled === undefined ? 'run' : 'pull')
+    const stop = AbortSignal.any([closing, signal, byClient?.signal].filter(one => one !== undefined))
     const expired = AbortSignal.any(owners.map(owner => owner.#lifecycle.expired))
     const { promise: ended, resolve: end } = Promise.withResolvers<void>()
-    const run = { ended, pulled, expires: true }
+    const run = { ended, stop, pulled, queue, expires: true, isRunning: true }
     for (const owner of owners) owner.#runs.add(run)
     try {
       const consuming = callers.run([...this.#callers(), run], consume, { stop, expired })
       await untilAborted(consuming, expired)
-      if (!expired.aborted) return
-      pulled?.end()
-      await endsWithin(consuming.catch(() => {}), lastRequestsMs)
+      if (expired.aborted) {
+        byClient?.end()
+        pulled?.end()
+        await endsWithin(consuming.catch(() => {}), lastRequestsMs)
+      }
+      if (!closing.aborted && signal?.aborted !== true) byClient?.throwIfCutShort()
     } finally {
+      byClient?.end()
+      endCaller(run)
       for (const owner of owners) owner.#runs.delete(run)
       end()
     }
@@ -150,11 +192,12 @@ export class Runs {
     const outer = this.#callers()
     if (!this.#takesHandlers && outer.length === 0) throw new RingMQError('CLOSED', `the ${this.#name} was closed`)
     const { promise: ended, resolve: end } = Promise.withResolvers<void>()
-    const run = { ended, expires: false }
+    const run = { ended, stop: this.draining, expires: false, isRunning: true }
     this.#runs.add(run)
     try {
       return await callers.run([...outer, run], handler)
     } finally {
+      endCaller(run)
       this.#runs.delete(run)
       end()
     }
@@ -173,15 +216,17 @@ export class Runs {
   async close (options?: CloseOptions): Promise<void> {
     const timeoutMs = timeoutOf(options)
     const own = this.#callers()
+    this.#firstClose ??= { closers: allCallers(), timeoutMs }
     const closed = this.#lifecycle.close(timeoutMs)
-    const waitsForCaller = [...this.#runs].flatMap(run => {
+    const graceMsMin = this.#parent === undefined ? clientGraceMsMin : 0
+    const waitsForCaller = [...this.#runs].map(async run => {
       const pulled = timeoutMs === Infinity ? run.pulled : undefined
-      const graceMsMin = this.#parent === undefined ? clientGraceMsMin : 0
-      if (pulled !== undefined) run.ended.then(startTimer(Math.max(pulled.graceMs, graceMsMin), pulled.end))
-      if (pulled === undefined && !own.includes(run)) return []
-      return endsWithin(run.ended, own.includes(run) ? ownHandlerMs : ownLoopMs).then(async hasEnded =>
-        hasEnded && await closed
-      )
+      if (pulled !== undefined) {
+        // A loop inside a handler is stopped later, and its time limits begin then.
+        if (!run.stop.aborted) await untilAborted(run.ended, run.stop)
+        run.ended.then(startTimer(Math.max(pulled.graceMs, graceMsMin), pulled.end))
+      } else if (!own.includes(run)) return await closed
+      if (await endsWithin(run.ended, own.includes(run) ? ownHandlerMs : ownLoopMs)) await closed
     })
     await Promise.race([closed, ...waitsForCaller])
   }

@@ -26,7 +26,7 @@ export class ClientQueue {
       await untilAborted(core.isStopped ? this.stop() : core.stopWorkers(), expired)
       if (expired.aborted) await this.stop(0)
       // `runs.run` rejects if the client is already closing. The workers must stop in that case too.
-    }, {}).catch(async () => await core.stopWorkers())
+    }, { queue: core }).catch(async () => await core.stopWorkers())
   }
 
   get isStopped (): boolean {

@@ -1,7 +1,7 @@
 /** Helpers that queues and tasks share for stopping. */
-import { AsyncLocalStorage } from 'node:async_hooks'
+import type { AsyncLocalStorage } from 'node:async_hooks'
 import { nextTurn } from '../base/host/real-timers.ts'
-import { sharedByCopies } from '../base/host/copies.ts'
+import { currentJob, type JobCaller } from '../client/loop-stop.ts'
 import { startProgramTimer } from '../client/timers.ts'
 import type { Job } from './job.ts'
 import type { Outcome } from './storage/storage.ts'
@@ -16,16 +16,13 @@ export const givenBack = { to: 'ready', delayMs: 0, postpone: true, isUnstarted:
 /** Makes a job ready again whose handler was stopped. It uses no attempt, but its start counts for a rate limit. */
 export const interrupted: Outcome = { to: 'ready', delayMs: 0, postpone: true }
 
-export interface RunningHandler {
-  /** The handler's task and queue. Closing either of them waits for this handler. */
-  readonly owners: readonly object[]
+export interface RunningHandler extends JobCaller {
   readonly job: Job
   /** Called when the handler looks up or reserves a job. It may be waiting for that job, so other jobs must run too. */
   readonly awaits: (id?: number) => void
-  isRunning: boolean
 }
 
-export const currentHandler = sharedByCopies('currentHandler', new AsyncLocalStorage<RunningHandler>())
+export const currentHandler = currentJob as AsyncLocalStorage<RunningHandler>
 
 /**
  * Waits until `owner` has stopped. Stopping waits for the owner's job handlers, so a call from one would deadlock. Such

@@ -111,7 +111,8 @@ export class Consumer<Key = Buffer, Value = Buffer> extends GroupConsumer
     const pull = this.#pull<LoopBatch>(
       this.options.rebalanceMs,
       ({ batch }) => batch.messages,
-      offer => reading => new LoopWork(reading, offer)
+      offer => reading => new LoopWork(reading, offer),
+      (): unknown => loop.current
     )
     const loop = new MessageLoop(pull)
     const steps: Steps<ConsumedMessage> = {
@@ -188,12 +189,14 @@ export class Consumer<Key = Buffer, Value = Buffer> extends GroupConsumer
   #pull<T> (
     graceMs: number,
     messagesOf: (value: T) => readonly ConsumedMessage[],
-    begin: (offer: Offer<T>, client: OpenClient) => BeginWork
+    begin: (offer: Offer<T>, client: OpenClient) => BeginWork,
+    iterationOf = (pull: Pull<T>): unknown => pull.iteration
   ): Pull<T> {
     let cluster: Cluster | undefined
     const pull: Pull<T> = new Pull(
       async (offer, signal) => {
-        await this.consume({ signal, pulled: { graceMs, end: () => pull.end() } }, async (client, signals) => {
+        const pulled = { graceMs, end: () => pull.end(), iteration: () => iterationOf(pull) }
+        await this.consume({ signal, pulled }, async (client, signals) => {
           cluster = client.router.cluster
           await client.consume(this.options, begin(offer, client), signals)
         })

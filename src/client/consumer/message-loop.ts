@@ -58,6 +58,11 @@ export class MessageLoop {
     this.#pull = pull
   }
 
+  /** The message that the program is processing, if any. */
+  get current (): TrackedMessage | undefined {
+    return this.#batch?.messages[this.#at]
+  }
+
   /** Returns the next buffered message, if any. It is synchronous because a promise per message would be too slow. */
   ready (): ConsumedMessage | undefined {
     return this.#batch === undefined || this.#batch.work.turns.isDue() ? undefined : this.#advance()

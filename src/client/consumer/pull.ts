@@ -44,6 +44,11 @@ export class Pull<T> {
     return this.#hasEnded
   }
 
+  /** Identifies the program's work on its current value. It is undefined while the program has none. */
+  get iteration (): unknown {
+    return this.#settleCurrent
+  }
+
   /**
    * Returns the next value, or undefined if the signal is aborted or the loop has ended.
    * @throws the error that ended the loop

@@ -6,6 +6,7 @@ import { Deserializer, type DeserializerOptions } from '../consumer/deserializer
 import { invalidArgument, RingMQError } from '../errors/error.ts'
 import type { Isolation } from '../cluster/isolation.ts'
 import type { ConsumedMessage } from '../consumer/consumed-message.ts'
+import type { LoopStop } from '../loop-stop.ts'
 import type { OpenClient } from '../open-client.ts'
 import type { Place } from './find-offsets.ts'
 import { iterate } from './iterate.ts'
@@ -121,7 +122,8 @@ export class Reader<Key = Buffer, Value = Buffer> implements AsyncIterable<Consu
 
   /**
    * Yields messages as they arrive, in order within each partition, until the loop exits or the client or this reader
-   * is closed. A later loop continues after the last message.
+   * is closed. Inside a running handler, the loop goes on while the client closes. A later loop continues after the
+   * last message.
    *
    * @example
    * for await (const { offset, value } of client.reader({ topic: 'orders', from: 'latest' })) {
@@ -134,15 +136,24 @@ export class Reader<Key = Buffer, Value = Buffer> implements AsyncIterable<Consu
     /** Caches `stop.aborted`, because reading the signal costs more than delivering a message. */
     let isStopped = false
     let reading: TopicReading | undefined
+    let current: ConsumedMessage | undefined
+    let byClient: LoopStop | undefined
     let endRun: (() => void) | undefined
     const next = async (): Promise<ConsumedMessage | undefined> => {
       // The client's `close` lets running message handlers finish. So a `for await` loop inside such a handler must
       // keep going after `close` was called, while any other loop ends.
       const { draining, isWithinHandler } = this.#clientRuns
-      if (!isWithinHandler && !draining.aborted) endRun ??= this.#beginRun()
+      current = undefined
+      if (!isWithinHandler) byClient ??= this.#clientRuns.stopOf('reader')
+      if (!isWithinHandler && !draining.aborted) endRun ??= this.#beginRun(byClient!.signal, () => current)
       if (stop === undefined) {
         const { admission } = await this.#open()
-        stop = AbortSignal.any([left.signal, this.#closed.signal, isWithinHandler ? admission.closing : draining])
+        stop = AbortSignal.any([
+          left.signal,
+          this.#closed.signal,
+          admission.closing,
+          ...byClient ? [byClient.signal] : []
+        ])
         stop.addEventListener('abort', () => {
           isStopped = true
         }, { once: true })
@@ -156,7 +167,11 @@ export class Reader<Key = Buffer, Value = Buffer> implements AsyncIterable<Consu
       next: async () => {
         let message: ConsumedMessage | undefined
         try {
-          return (message = await next())
+          message = await next()
+          if (message !== undefined) return message
+          byClient?.end()
+          if (!left.signal.aborted && !this.#closed.signal.aborted) byClient?.throwIfCutShort()
+          return undefined
         } finally {
           if (message === undefined) endRun?.()
         }
@@ -164,18 +179,20 @@ export class Reader<Key = Buffer, Value = Buffer> implements AsyncIterable<Consu
       hold: async (message, deferred) => await reading!.hold(message, deferred, stop!),
       leave: async () => {
         left.abort()
+        byClient?.end()
         endRun?.()
       }
-    }, message => this.#deserializer.one(message))
+    }, message => this.#deserializer.one(current = message))
   }
 
   /**
    * Makes the client's `close` wait for the body of the program's `for await` loop.
    * @returns a function that ends this wait
    */
-  #beginRun (): () => void {
+  #beginRun (closing: AbortSignal, iteration: () => unknown): () => void {
     const { promise: ended, resolve: end } = Promise.withResolvers<void>()
-    this.#clientRuns.run(async () => await untilAborted(ended, this.#closed.signal), { pulled: { graceMs: 0, end } })
+    const pulled = { graceMs: 0, end, iteration }
+    this.#clientRuns.run(async () => await untilAborted(ended, this.#closed.signal), { closing, pulled })
     return end
   }
 
@@ -191,10 +208,10 @@ export class Reader<Key = Buffer, Value = Buffer> implements AsyncIterable<Consu
     requireWhole('partition', partition, 0)
     requireWhole('offset', offset, 0)
     requireWhole('maxBytes', maxBytes, 1)
-    const closing = [this.#closed.signal, ...this.#clientRuns.isWithinHandler ? [] : [this.#clientRuns.draining]]
+    const byClient = this.#clientRuns.stopOf('reader')
     return await this.#call(async reading =>
-      await this.#deserialize(await reading.fetch(partition, offset, maxBytes), closing)
-    )
+      await this.#deserialize(await reading.fetch(partition, offset, maxBytes), [this.#closed.signal, byClient.signal])
+    ).finally(() => byClient.end())
   }
 
   /** Converts as many fetched messages as the deserializers allow within the client's timeout, and at least one. */

@@ -9,6 +9,7 @@ import { guarded } from '../../client/callbacks.ts'
 import { RingMQError } from '../../client/errors/error.ts'
 import { EventLoopTurns } from '../../client/consumer/event-loop-turns.ts'
 import { Lifecycle } from '../../client/lifecycle.ts'
+import { endCaller } from '../../client/loop-stop.ts'
 import { programSleep, untilAborted } from '../../client/timers.ts'
 import { hasTracer, runJobInSpan, runOutsideSpans } from '../../client/tracing/spans.ts'
 import { warnOnce } from '../../client/warnings.ts'
@@ -241,7 +242,7 @@ export class TaskWorkers {
       if (reservation.hasHung) this.#report(neverFinished(job.id, job.attempts), job)
       return { to: 'buried', ...failure }
     } finally {
-      handler.isRunning = false
+      endCaller(handler)
     }
   }
 

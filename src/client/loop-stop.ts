@@ -1,0 +1,77 @@
+/**
+ * Decides when a closing client stops a reader's loop or a consumer. One that a handler has started must go on while
+ * that handler runs, or the handler would take a part of the messages for all of them, and succeed.
+ *
+ * The client waits for its own handlers anyway. For a *guest*, such as the handler of a job in Redis, it waits only for
+ * a limited time. The loop then fails, so that the guest does not succeed.
+ */
+import { AsyncLocalStorage } from 'node:async_hooks'
+import { sharedByCopies } from '../base/host/copies.ts'
+import { RingMQError } from './errors/error.ts'
+import { sleep } from './timers.ts'
+
+/** A handler, or a call that runs handlers. */
+export interface Caller {
+  isRunning: boolean
+  /** Is created by the first loop that waits for the caller. */
+  whenEnded?: PromiseWithResolvers<void>
+}
+
+export interface JobCaller extends Caller {
+  /** The handler's task and queue. Closing either of them waits for this handler. */
+  readonly owners: readonly object[]
+}
+
+/** The job's handler that encloses the running code. */
+export const currentJob = sharedByCopies('currentHandler', new AsyncLocalStorage<JobCaller>())
+
+export function endCaller (caller: Caller): void {
+  caller.isRunning = false
+  caller.whenEnded?.resolve()
+}
+
+const untilEnded = (callers: readonly Caller[]): Promise<unknown> =>
+  Promise.all(callers.filter(one => one.isRunning).map(one => (one.whenEnded ??= Promise.withResolvers()).promise))
+
+export interface LoopCallers {
+  readonly own: readonly Caller[]
+  readonly guests: readonly Caller[]
+  readonly guestMsMax: number
+}
+
+export class LoopStop {
+  /** Aborted when the loop must end. */
+  readonly signal: AbortSignal
+  readonly #ended = new AbortController()
+  #callers: LoopCallers | undefined
+
+  /**
+   * Must be followed by {@link end}.
+   * @param callersOf  is called when the client has begun to close; it is undefined for a loop outside all handlers
+   */
+  constructor (draining: AbortSignal, callersOf: (() => LoopCallers) | undefined) {
+    this.signal = callersOf === undefined ? draining : this.#ended.signal
+    if (callersOf !== undefined) this.#follow(draining, callersOf)
+  }
+
+  end (): void {
+    this.#ended.abort()
+  }
+
+  /** Call it when the client's close has ended the loop. @throws RingMQError  CLOSED, if a guest is still running */
+  throwIfCutShort (): void {
+    if (this.#callers?.guests.some(({ isRunning }) => isRunning) === true) {
+      throw new RingMQError('CLOSED', 'the client was closed while a handler was still reading from it')
+    }
+  }
+
+  async #follow (draining: AbortSignal, callersOf: () => LoopCallers): Promise<void> {
+    // This also lets the program close its other clients first, if it closes them together.
+    if (!draining.aborted) await sleep(Infinity, AbortSignal.any([draining, this.signal]))
+    if (this.signal.aborted) return
+    const { own, guests, guestMsMax } = this.#callers = callersOf()
+    if (guests.length > 0) await Promise.race([untilEnded(guests), sleep(guestMsMax, this.signal)])
+    await untilEnded(own)
+    this.end()
+  }
+}
