@@ -1,4 +1,5 @@
 /** Puts that wait for their turn keep their order and their promises, and are refused before the heap is full. */
+import { once } from 'node:events'
 import { setImmediate as turn, setTimeout as sleep } from 'node:timers/promises'
 import t from 'tap'
 import { RingMQError } from '../../src/client/errors/error.ts'
@@ -107,6 +108,33 @@ t.test('a task completes a job after the puts of its handler, and renewals pass 
   t.equal(await completed.promise, 7)
   await queue.delete(other)
 })
+
+for (const worker of ['reserve', 'a handler that has timed out'] as const) {
+  t.test(`a job is renewed while its outcome waits for a put (${worker})`, async t => {
+    const storage = Object.assign(new GatedStorage(), { putsInSteps: true })
+    await using queue = await new JobQueue({ storage }).start()
+    await queue.put('a', '0', { ttr: '900ms' })
+    const renewed = Promise.withResolvers<void>()
+    const extend = storage.extend.bind(storage)
+    storage.extend = (...parts) => extend(...parts).finally(renewed.resolve)
+    storage.gate = renewed.promise
+    let isStored = false
+    queue.put('b', '').then(() => (isStored = true))
+    if (worker === 'reserve') await queue.bury((await queue.reserve('a'))!)
+    else {
+      const task = new Task(queue, {
+        topic: 'a',
+        timeout: '1ms',
+        retries: 0,
+        onError: () => {},
+        handler: (_, { signal }) => once(signal, 'abort').then(() => signal.throwIfAborted())
+      })
+      await new Promise(resolve => task.on('failed', resolve).start())
+    }
+    t.ok(isStored, 'the put, which has waited for a renewal, came first')
+    t.equal((await queue.stats('a')).buried, 1)
+  })
+}
 
 t.test('a completion passes waiting puts if its storage would let it pass those in flight', async t => {
   const storage = Object.assign(new GatedStorage(), { overtakesPuts: true })

@@ -87,12 +87,9 @@ export class MySQLStorage implements JobStorage {
   readonly #tables: MySQLTables
   readonly #receipts: MySQLReceipts
   readonly #jobs: string
-  readonly #rounds: CallRounds<'put' | 'lonePut' | 'change' | 'read' | 'status' | 'alone'>
-  /** A reservation expires while its call waits. So completions overtake puts, and renewals all other calls. */
-  readonly #completions: CallRounds<'change'>
+  readonly #rounds: CallRounds<'put' | 'change' | 'read' | 'status' | 'alone'>
+  /** A reservation expires while its call waits. So renewals overtake all other calls. */
   readonly #renewals: CallRounds<'change'>
-  /** The unfinished puts with a key or `debounceId`. A completion that overtook one could change its result. */
-  #keyedPuts = 0
   readonly #puts: MySQLPuts
   readonly #flows: MySQLFlows
   readonly #statuses: MySQLStatuses
@@ -147,9 +144,8 @@ export class MySQLStorage implements JobStorage {
     const free = new Semaphore(connectionLimit)
     // Reads may be large, so they leave a connection for renewals.
     const [change, read] = [connectionLimit, Math.max(1, connectionLimit - 1)]
-    const roundCallsMax = { put: putCallsMax, lonePut: 1, change, read, status: statusCallsMax, alone: 1 }
+    const roundCallsMax = { put: putCallsMax, change, read, status: statusCallsMax, alone: 1 }
     this.#rounds = new CallRounds(roundCallsMax, timeoutMs, { free, sharedBy: ['put', 'status'] })
-    this.#completions = new CallRounds({ change }, timeoutMs, { free, sharedBy: [] })
     this.#renewals = new CallRounds({ change }, timeoutMs, { free, sharedBy: [] })
   }
 
@@ -174,20 +170,13 @@ export class MySQLStorage implements JobStorage {
 
   async add (jobs: readonly NewJob[]): Promise<AddedJob[]> {
     const canStore = this.#tables.canStore(jobs)
-    return await this.#runPut(canStore ? 'put' : 'lonePut', jobs, async () => {
+    return await this.#rounds.run(canStore ? 'put' : 'alone', async () => {
       if (!canStore) await this.#tables.prepareFor(jobs)
       // Workers of older versions never unblock a debounced job, so this producer does it periodically. One repair
       // serves all topics, so the topic name is left empty.
       if (jobs.some(({ debounceId }) => debounceId !== undefined)) this.#successors.add('')
       return await this.#puts.put(jobs)
     })
-  }
-
-  #runPut<T> (kind: 'put' | 'lonePut', jobs: readonly NewJob[], put: () => Promise<T>): Promise<T> {
-    const putting = this.#rounds.run(kind, put)
-    if (jobs.every(({ uniqueId, debounceId }) => (uniqueId ?? debounceId) === undefined)) return putting
-    this.#keyedPuts++
-    return putting.finally(() => this.#keyedPuts--)
   }
 
   async claim (topics: readonly string[], count: number, token: string): Promise<StoredJob[]> {
@@ -208,9 +197,7 @@ export class MySQLStorage implements JobStorage {
     const id = idOf(job)
     const finish = (outcome: Outcome): Promise<boolean> =>
       this.#flows.finish(id, { condition: conditionOf(token, outcome), token, outcome, onCancelled })
-    const hasPuts = this.#rounds.countOf('put') + this.#rounds.countOf('lonePut') > 0
-    const rounds = token !== undefined && hasPuts && this.#keyedPuts === 0 ? this.#completions : this.#rounds
-    return await rounds.run('change', async () => {
+    return await this.#rounds.run('change', async () => {
       const extra = outcome.to === 'deleted' ? outcome.result : outcome.stack
       if (extra === undefined) return await finish(outcome)
       const lean = outcome.to === 'deleted'
@@ -266,7 +253,7 @@ export class MySQLStorage implements JobStorage {
   }
 
   async addFlow (jobs: readonly NewFlowJob[], onChildFailure: ChildFailurePolicy): Promise<AddedJob> {
-    return await this.#runPut('lonePut', jobs, async () => await this.#flows.put(jobs, onChildFailure))
+    return await this.#rounds.run('alone', async () => await this.#flows.put(jobs, onChildFailure))
   }
 
   async cancel (id: number): Promise<Cancellation> {

@@ -59,6 +59,11 @@ export class Backlog {
     return this.#waves.length === 0
   }
 
+  /** Whether any put waits or is in flight. */
+  get hasPuts (): boolean {
+    return this.#inFlightCost > 0 || !this.isEmpty
+  }
+
   /** Starts a put now or later, or rejects with TOO_MANY_WAITING. `start` must end with {@link leave}. */
   enter<T> (jobs: readonly NewJob[], start: () => Promise<T>): Promise<T> {
     const { cost, bytes } = loadOf(jobs)

@@ -21,7 +21,7 @@ export interface Relations {
   readonly whileWaiting?: readonly Label[]
   /** Whether the call is related to puts, and so must not overtake those that wait in the backlog. */
   readonly followsPuts?: boolean
-  /** Whether the call may end a job. It then follows the backlog too, unless its storage would reorder it anyway. */
+  /** Whether the call may end a job. It then follows all earlier puts, unless its storage would reorder it anyway. */
   readonly mayEnd?: boolean
 }
 

@@ -15,7 +15,7 @@ import { hasTracer, putInSpan } from '../../client/tracing/spans.ts'
 import { warnOnce } from '../../client/warnings.ts'
 import { Backlog } from './backlog.ts'
 import { CallOrder, type Relations } from './call-order.ts'
-import { putting } from './relations.ts'
+import { behindPuts, putting } from './relations.ts'
 import { HeldJobs } from './held-jobs.ts'
 import type { Job } from '../job.ts'
 import { ReleaseCounts } from '../tasks/release-counts.ts'
@@ -26,6 +26,7 @@ import type { JobStorage, NewJob, Outcome } from '../storage/storage.ts'
 import { StorageCalls } from './storage-calls.ts'
 import { checkSupport, type Features, withFeature } from './support.ts'
 import { BusySweeps } from './sweeps.ts'
+import { renewUntil } from './waiting-outcomes.ts'
 import { WaitingWorkers, type WaitOptions } from './waiting-workers.ts'
 
 /** Queues cannot share a storage: stopping one queue would close the connection or file for the others. */
@@ -92,6 +93,11 @@ export class QueueCore {
     return this.startsOnDemand && !this.#isStarted
   }
 
+  /** Whether a job's outcome would now have to wait for puts. */
+  get delaysOutcomes (): boolean {
+    return this.#backlog.hasPuts && this.storage.overtakesPuts !== true
+  }
+
   start (): Promise<void> {
     this.#checkNotStopped()
     return (this.#started ??= this.#open().catch(error => {
@@ -117,7 +123,16 @@ export class QueueCore {
    */
   async call<T> (request: (storage: JobStorage) => Promise<T>, relations?: Relations, bytes = 0): Promise<T> {
     this.checkAccepting()
-    return await this.#send(request, relations, bytes)
+    if (relations?.mayEnd !== true || !this.delaysOutcomes) return await this.#send(request, relations, bytes)
+    const stored = this.#send(request, behindPuts(relations, this.storage), bytes)
+    for (const label of relations.after) {
+      const hold = typeof label === 'number' ? this.held.byId(label) : undefined
+      // A task renews its jobs itself.
+      if (hold?.hasHandler === false) {
+        renewUntil(stored, hold, async job => this.held.of(job) === hold && await this.#renew(job))
+      }
+    }
+    return await stored
   }
 
   #send<T> (request: (storage: JobStorage) => Promise<T>, relations: Relations | undefined, bytes: number): Promise<T> {
@@ -133,13 +148,14 @@ export class QueueCore {
 
   /** Resolves when the related puts have reached the storage, and the other related calls have settled. */
   endOf (relations: Relations): Promise<unknown> | undefined {
+    if (relations.mayEnd === true && this.delaysOutcomes) relations = behindPuts(relations, this.storage)
     if (!this.#followsBacklog(relations)) return this.#order.endOf(relations)
     return this.#backlog.follow([], async () => await this.#order.endOf(relations))
   }
 
-  #followsBacklog ({ after, followsPuts = false, mayEnd = false }: Relations): boolean {
+  #followsBacklog ({ after, followsPuts = false }: Relations): boolean {
     if (this.#backlog.isEmpty) return false
-    return followsPuts || (mayEnd && this.storage.overtakesPuts !== true) || this.#backlog.hasCallAbout(after)
+    return followsPuts || this.#backlog.hasCallAbout(after)
   }
 
   /** Makes a request that needs an optional feature. @throws RingMQError  NOT_SUPPORTED */
@@ -301,10 +317,10 @@ export class QueueCore {
   }
 
   /** Releases a job that has no worker any more. It retries in an outage, as an expired TTR would count as a crash. */
-  async #releaseJob (job: Job, outcome: Outcome = givenBack): Promise<void> {
+  async #releaseJob (job: Job, outcome: Outcome = givenBack, relations?: Relations): Promise<void> {
     const endMs = this.held.of(job)?.deadlineMs ?? 0
     for (let failures = 1;; failures++) {
-      const mayRetry = await this.finish(job, outcome).then(() => false, isRetriable)
+      const mayRetry = await this.finish(job, outcome, relations).then(() => false, isRetriable)
       if (!mayRetry || this.draining.aborted || programClock.monotonicMs() >= endMs) return this.held.lapse(job)
       await programSleep(retryDelayMs(failures), this.draining)
     }
@@ -359,7 +375,8 @@ export class QueueCore {
       await within(reactMsMax, this.held.idle())
       // Do not release jobs taken with `reserve`. The program may still finish them, even from another process.
       for (const { job, hasHandler, outcome } of this.held.all()) {
-        if (hasHandler || outcome !== undefined) this.#releaseJob(job, outcome ?? interrupted)
+        if (outcome !== undefined) this.#releaseJob(job, outcome, { after: [], mayEnd: true })
+        else if (hasHandler) this.#releaseJob(job, interrupted)
       }
     }
     // A request for jobs may still be in flight. Wait briefly, so that the jobs that it reserves are released too.

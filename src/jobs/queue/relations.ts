@@ -1,13 +1,16 @@
 /**
  * Which of a queue's calls wait for which earlier ones (call-order.ts). Puts do not wait for each other, because every
- * storage keeps them in order. No call about a job's id waits for a put in flight, and no call waits for a read.
+ * storage keeps them in order. No renewal waits for a put, and no call waits for a read.
  */
-import type { JobKey, NewJob } from '../storage/storage.ts'
+import type { JobKey, JobStorage, NewJob } from '../storage/storage.ts'
 import type { Label, Relations } from './call-order.ts'
 
 const anyChange = 'change'
+const anyPut = 'put'
 /** A put that the storage does not have yet as a whole. Later puts must not overtake it. */
 const heldPut = 'held put'
+/** A call that may end a job, and that the storage does not have yet. It may make a job ready. */
+const heldEnding = 'held ending'
 /** A call that may free a key or debounce id, in a tube that is not known. */
 const anyEnding = 'ending'
 const ending = (topic: string): Label => `ending ${topic}`
@@ -47,15 +50,26 @@ export const reads = {
   setting: (topic: string): Relations => ({ after: [setting(topic)] }),
   schedule: (name: string): Relations => ({ after: [`schedule ${name}`] }),
   /** The next jobs, for a `reserve` that does not wait for any. */
-  ready: (topics: readonly string[]): Relations => ({ after: [heldPut, ...topics.map(setting)], followsPuts: true }),
+  ready: (topics: readonly string[]): Relations => ({
+    after: [heldPut, heldEnding, ...topics.map(setting)],
+    followsPuts: true
+  }),
   all: { after: [anyChange], followsPuts: true } as Relations
 }
+
+/** Makes a call that may end a job follow the earlier puts, because a crash must not lose the job's follow-ups. */
+export const behindPuts = (relations: Relations, { putsInSteps = false }: JobStorage): Relations => ({
+  ...relations,
+  after: [...relations.after, putsInSteps ? anyPut : heldPut],
+  whileWaiting: [heldEnding],
+  followsPuts: true
+})
 
 const whileWaiting = [heldPut]
 
 export function putting (jobs: ReadonlyArray<Omit<NewJob, 'delayMs'>>, bytes: number): Relations {
   const after: Label[] = [heldPut]
-  const labels: Label[] = bytes > atomicBytesMax ? [anyChange, heldPut] : [anyChange]
+  const labels: Label[] = bytes > atomicBytesMax ? [anyChange, anyPut, heldPut] : [anyChange, anyPut]
   let lastTopic: string | undefined
   for (const { topic, uniqueId, debounceId } of jobs) {
     if (topic !== lastTopic) after.push(setting(lastTopic = topic))

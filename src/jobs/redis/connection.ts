@@ -9,7 +9,7 @@ import { startTimer } from '../../client/timers.ts'
 import { RedisCluster } from './cluster.ts'
 import { type LinkOptions, loadIORedis, type RedisClass } from './link.ts'
 import { RedisNode } from './node.ts'
-import { type Argument, closedError, type Commands, type Kind, replyOf, type Request, Urgency } from './request.ts'
+import { type Argument, closedError, type Commands, type Kind, replyOf, type Request } from './request.ts'
 
 export type RedisConnectionOptions = Omit<LinkOptions, 'Redis' | 'warn'>
 
@@ -76,7 +76,7 @@ export class RedisConnection {
     key: string,
     command: (client: Commands) => Promise<T>,
     words: readonly Argument[] = [],
-    urgency: Urgency = Urgency.none
+    isUrgent = false
   ): Promise<T> {
     if (this.#isClosed) return Promise.reject(closedError())
     const { promise, resolve, reject } = Promise.withResolvers<T>()
@@ -86,7 +86,7 @@ export class RedisConnection {
     }
     const request: Request = {
       kind,
-      urgency,
+      isUrgent,
       key,
       command,
       words,
@@ -107,7 +107,7 @@ export class RedisConnection {
     }
     const cancel = startDeadline(systemClock.monotonicMs() + this.timeoutMs, () => this.#timeOut(request))
     const held = kind === 'read' ? undefined : this.#held.get(key)
-    if (held === undefined) this.#nodeOf(key).laneFor(urgency).add(request)
+    if (held === undefined) this.#nodeOf(key).laneFor(isUrgent).add(request)
     else request.among = held.requests.add(request)
     return promise
   }
@@ -163,7 +163,7 @@ export class RedisConnection {
         this.#held.delete(key)
         for (const request of held.requests) {
           request.isAsking = askAt !== undefined
-          this.#nodeOf(key, askAt).laneFor(request.urgency).add(request)
+          this.#nodeOf(key, askAt).laneFor(request.isUrgent).add(request)
         }
       })
     }

@@ -53,16 +53,15 @@ export class RedisNode {
     this.#events = events
   }
 
-  /** This node, and those that have taken its urgent requests. */
+  /** This node, and the one that has taken its urgent requests. */
   get lanes (): RedisNode[] {
     return [this, ...this.#nextLane?.lanes ?? []]
   }
 
-  /** Returns the lane for a request of this `Urgency`. */
-  laneFor (urgency: number): RedisNode {
-    if (urgency === 0 || this.requests.size === 0) return this
+  laneFor (isUrgent: boolean): RedisNode {
+    if (!isUrgent || this.requests.size === 0) return this
     const lane = this.#nextLane ??= new RedisNode(this.#options, this.address, this.#events, this)
-    return systemClock.monotonicMs() < lane.#restsUntilMs ? this : lane.laneFor(urgency - 1)
+    return systemClock.monotonicMs() < lane.#restsUntilMs ? this : lane
   }
 
   /** Connects, with a single attempt. @throws RingMQError  UNAVAILABLE, STORAGE_FAILED */
@@ -179,9 +178,8 @@ export class RedisNode {
 
   /** Moves the requests of a lane that cannot connect to a healthy one. The server may only refuse new clients. */
   #handBack (): void {
-    let parent = this.#parent
-    while (parent?.problem !== undefined) parent = parent.#parent
-    if (parent === undefined) return
+    const parent = this.#parent
+    if (parent === undefined || parent.problem !== undefined) return
     this.#restsUntilMs = systemClock.monotonicMs() + silenceMsMax
     this.#failures = 0
     for (const request of this.requests) parent.add(request)

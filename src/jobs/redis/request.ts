@@ -20,16 +20,10 @@ export interface Commands {
 /** The changes of one key keep their order, and may wait for replicas. A put is a change that adds jobs. */
 export type Kind = 'read' | 'change' | 'put'
 
-/**
- * How many busy connections a request may pass over. A completion passes those of puts, and a renewal those of
- * completions too, so a program has at most three to a server.
- */
-export const Urgency = { none: 0, completion: 1, renewal: 2 } as const
-export type Urgency = typeof Urgency[keyof typeof Urgency]
-
 export interface Request {
   readonly kind: Kind
-  readonly urgency: Urgency
+  /** Whether it takes a second connection while the first is busy. */
+  readonly isUrgent: boolean
   /** Chooses the node of a cluster. */
   readonly key: string
   /** Sends the request. It may be called several times, so each change must be safe to repeat (receipts.ts). */

@@ -82,7 +82,7 @@ type Counted = readonly [
 export class RedisStorage implements JobStorage {
   readonly isShared = true
   /** @internal */
-  readonly overtakesPuts = true
+  readonly putsInSteps = true
   readonly #options: RedisConnectionOptions
   readonly #prefix: string
   readonly #successors = new SuccessorWatch(async topic => await this.#topics.run('settleSuccessors', topic, []) === 1)

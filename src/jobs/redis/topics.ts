@@ -4,7 +4,7 @@ import type { RedisConnection } from './connection.ts'
 import { keyNamesOf } from './lua.ts'
 import { RedisRegistry } from './registry.ts'
 import { Attempt, type Call, kindOf, Receipts } from './receipts.ts'
-import { type Argument, type Commands, type Kind, Urgency } from './request.ts'
+import type { Argument, Commands, Kind } from './request.ts'
 import type { scripts } from './scripts.ts'
 
 export type ScriptName = keyof typeof scripts
@@ -22,7 +22,6 @@ export class RedisTopics {
   readonly #receipts: Receipts
   /** The keys of the last script, which the next one usually needs too. */
   #last = { base: '', keys: [] as readonly string[] }
-  #putsInFlight = 0
 
   constructor (connection: RedisConnection, prefix: string) {
     this.#connection = connection
@@ -59,9 +58,7 @@ export class RedisTopics {
     const kind = kindOf(name)
     if (kind === 'read') return this.#connection.run(kind, base, client => this.#send(client, name, base, words))
     const call = this.#receipts.begin()
-    if (kind === 'put') this.#putsInFlight++
     const end = (isLost: boolean): void => {
-      if (kind === 'put') this.#putsInFlight--
       if (onLost === undefined || !isLost) return this.#receipts.end(call)
       let found: unknown
       onLost(async () => {
@@ -88,14 +85,8 @@ export class RedisTopics {
         return this.#send(client, name, base, [...words, `${call.text} ${attempt}`])
       },
       words,
-      this.#urgencyOf(name, words)
+      name === 'extend' // a reservation would expire while its renewal waits
     )
-  }
-
-  /** A reservation expires while its request waits. The second word of `finish` is the token, if there is one. */
-  #urgencyOf (name: ScriptName, words: readonly Argument[]): Urgency {
-    if (name === 'extend') return Urgency.renewal
-    return name === 'finish' && words[1] !== '' && this.#putsInFlight > 0 ? Urgency.completion : Urgency.none
   }
 
   #send (client: Commands, name: ScriptName, base: string, words: readonly Argument[]): Promise<unknown> {

@@ -54,11 +54,6 @@ export class CallRounds<Kind extends string> {
     this.#connections = connections
   }
 
-  /** Returns how many calls of this kind wait or run. */
-  countOf (kind: Kind): number {
-    return this.#counts.get(kind) ?? 0
-  }
-
   /** Whether a new call of this kind would wait only for a few calls of the same kind. */
   hasRoomFor (kind: Kind): boolean {
     return this.#counts.entries().every(([other, count]) =>
@@ -89,11 +84,11 @@ export class CallRounds<Kind extends string> {
       // Start later, so that the calls made in this event loop turn can run together.
       realTimers.setImmediate(async () => await this.#runAll())
     }
-    this.#counts.set(kind, this.countOf(kind) + 1)
+    this.#counts.set(kind, (this.#counts.get(kind) ?? 0) + 1)
     try {
       return await promise
     } finally {
-      this.#counts.set(kind, this.countOf(kind) - 1)
+      this.#counts.set(kind, this.#counts.get(kind)! - 1)
     }
   }
 

@@ -105,6 +105,8 @@ export interface JobStorage
   readonly canWait?: boolean | undefined
   /** Whether `finish` may overtake any earlier put, and so need not wait for the queue's backlog. @internal */
   readonly overtakesPuts?: boolean
+  /** Whether a put takes several requests or servers, so that `finish` must wait until it has settled. @internal */
+  readonly putsInSteps?: boolean
 
   /**
    * Prepares the storage for use.

@@ -10,14 +10,13 @@ import type { Hold } from '../queue/held-jobs.ts'
 import type { Job } from '../job.ts'
 import type { QueueCore } from '../queue/queue-core.ts'
 import { reads } from '../queue/relations.ts'
+import { touchFraction } from '../queue/waiting-outcomes.ts'
 import type { StatusWatcher } from '../storage/status-polls.ts'
 import { reactMsMax } from '../stopping.ts'
 import type { Outcome } from '../storage/storage.ts'
 import type { StoredStatus } from '../storage/storage-features.ts'
 import type { Ending } from './task-events.ts'
 
-/** A job's TTR is renewed after a third of it has passed, which leaves time to retry an unanswered renewal. */
-const touchFraction = 1 / 3
 /** Progress is sent at most this often, however often the handler reports it. */
 const progressMsMin = 100
 const nothing = (): void => {}
@@ -45,6 +44,8 @@ export class Reservation implements StatusWatcher {
   #isCut = false
   #isCancelled = false
   #hasHung = false
+  /** Whether the outcome waits behind puts. The job is then renewed even after the handler's timeout. */
+  #followsPuts = false
   /** The earliest and the latest time at which the reservation may expire, given the latency of the request. */
   #certainUntilMs = 0
   #deadlineMs = 0
@@ -169,6 +170,11 @@ export class Reservation implements StatusWatcher {
    * @throws RingMQError  NOT_RESERVED; any error of the storage
    */
   async finish (outcome: Outcome): Promise<void> {
+    if (this.#queue.delaysOutcomes && !this.#isOver && !this.#isCut) {
+      this.#followsPuts = true
+      this.#cancelTimeout()
+      if (this.signal.aborted) this.#touchIn(0, 0)
+    }
     // The handler need not have awaited its own calls about the job, or its puts. Their errors are the handler's.
     const ownCalls = this.#queue.endOf(reads.handler(this.id))
     if (ownCalls !== undefined) await ownCalls.catch(nothing)
@@ -261,12 +267,13 @@ export class Reservation implements StatusWatcher {
   #touchSoon (): void {
     const pauseMs = Math.min(progressMsMin, this.job.ttrMs * touchFraction)
     this.#isTouchNear = true
-    this.#cancelTouch()
     this.#touchIn(Math.max(0, Math.floor(this.#touchedMs + pauseMs - programClock.monotonicMs())), 0)
   }
 
   #touchIn (ms: number, failures: number): void {
-    if (!this.signal.aborted) this.#cancelTouch = startProgramTimer(ms, async () => await this.#touch(failures))
+    this.#cancelTouch()
+    if (this.signal.aborted && !this.#followsPuts) return
+    this.#cancelTouch = startProgramTimer(ms, async () => await this.#touch(failures))
   }
 
   async #touch (failures: number): Promise<void> {

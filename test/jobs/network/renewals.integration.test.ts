@@ -1,4 +1,4 @@
-/** A reservation is renewed and completed while an earlier upload of its queue is stuck, or no connection can be made. */
+/** A reservation is renewed while an earlier upload of its queue is stuck, or no connection can be made. */
 import { connect } from 'node:net'
 import t, { type Test } from 'tap'
 import { BrokerStorage, JobQueue, type JobStorage, MySQLStorage, RedisStorage } from '../../../src/jobs/index.ts'
@@ -6,6 +6,8 @@ import { openBroker } from '../../broker/kit.ts'
 import { serve } from '../../client/kit.ts'
 import { until } from '../../support/until.ts'
 import { Detour, MySQLServer, withoutMySQL } from '../mysql-server.ts'
+import { checkOutcomeOrder } from '../outcome-order.ts'
+import { RedisCluster } from '../redis-cluster.ts'
 import { RedisServer, withoutRedis } from '../redis-server.ts'
 
 t.setTimeout(300_000)
@@ -48,16 +50,24 @@ async function check (
 ): Promise<void> {
   const { port, stall, limit } = await stallingProxy(t, () => target)
   const target: number = await startServer(port)
-  await using queue = await new JobQueue({ storage: storageAt(port) }).start()
+  const usual = storageAt(port)
+  await using queue = await new JobQueue({ storage: usual }).start()
   await queue.putBatch(Array(3).fill({ topic: 'a', body: '', ttr: '1h', keep: '1h' }))
   const [running, small, large] = await queue.reserveBatch('a', 3)
   const endPut = await stall(() => queue.put('b', Buffer.alloc(500_000)))
   await t.resolves(queue.touch(running!), 'a renewal overtakes a put')
-  await t.resolves(queue.complete(small!), 'a completion overtakes a put')
+  const completing = queue.complete(small!)
+  if (usual instanceof BrokerStorage) await t.resolves(completing, 'a completion overtakes a put')
+  else {
+    const renewed = queue.touch(running!).then(() => queue.touch(running!)).then(() => 'waits')
+    t.equal(await Promise.race([completing, renewed]), 'waits', 'a completion waits for a put')
+    await Promise.all([endPut(), completing])
+  }
   const endCompletion = await stall(() => queue.complete(large!, Buffer.alloc(60_000)))
   await t.resolves(queue.touch(running!), 'a renewal overtakes a completion')
-  await Promise.all([endPut(), endCompletion(), queue.delete(running!)])
+  await Promise.all([usual instanceof BrokerStorage && endPut(), endCompletion(), queue.delete(running!)])
   t.same([...await queue.allStats()], [['b', { delayed: 0, ready: 1, reserved: 0, buried: 0 }]])
+  if (!(usual instanceof BrokerStorage)) await checkOutcomeOrder(t, queue)
 
   const [storage, upload] = [storageAt(port), Buffer.alloc(60_000)]
   await using limited = await new JobQueue({ storage }).start()
@@ -91,6 +101,12 @@ async function check (
 t.test('Redis', { skip: withoutRedis ?? false }, async t => {
   const start = async (): Promise<number> => (await RedisServer.start(t)).port
   await check(t, start, port => new RedisStorage({ url: `redis://127.0.0.1:${port}`, timeout }))
+})
+
+t.test('Redis Cluster', { skip: withoutRedis ?? false }, async t => {
+  const { url } = await RedisCluster.start(t)
+  await using queue = await new JobQueue({ storage: new RedisStorage({ url, isCluster: true, timeout }) }).start()
+  await checkOutcomeOrder(t, queue)
 })
 
 t.test('MySQL', { skip: withoutMySQL ?? false }, async t => {
