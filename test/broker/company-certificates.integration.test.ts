@@ -132,7 +132,7 @@ t.test("an intermediate alone admits only its own clients without Node's TLS con
   const { admits, lines } = await setUp(t, { 'crl.pem': ours.list([ben]) })
   const others = [ben, cousin, anna.issue('admin', 'client'), ours.issue('host', 'server')]
   t.same(await admits(anna, ...others), [true, false, false, false, false])
-  t.match(lines, [/long certificate chain can stall this thread, because the test avoids it/])
+  t.match(lines[0], /long certificate chain can stall this thread, because the test avoids it/)
 })
 
 t.test('a CA without a list, or with an expired one, locks nobody out and is reported', async t => {

@@ -106,8 +106,8 @@ t.test('ensureTopic warns if the existing topic has less than the program asks f
   t.same(warnings.args(), [])
   await admin.ensureTopic({ name: 'early', partitions: 3, replicas: 3, config: { 'ringmq.dedup': 'id' } })
   t.match(warnings.args(), [
-    [/fewer than 3 partitions/],
-    [/fewer than 3 replicas/],
-    [/without the setting ringmq.dedup/]
+    [/fewer than 3 partitions/, 'RingMQWarning'],
+    [/fewer than 3 replicas/, 'RingMQWarning'],
+    [/without the setting ringmq.dedup/, 'RingMQWarning']
   ])
 })

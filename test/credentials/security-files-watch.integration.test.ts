@@ -54,9 +54,9 @@ t.test('files from a Windows editor are read, and bundles are split', async t =>
   )
   const { tls, clusterSecrets, adminVerifiers } = (await start()).files.current
   t.same([tls!.cert, tls!.ca.length, tls!.crl.length], [valid['cert.pem'], 2, 2])
-  t.match(tls!.certificates, [{ file: 'cert.pem' }, { file: 'ca.pem' }, { file: 'ca.pem', subject: 'CN=CA,O=Other' }])
+  const authorities = [{ file: 'ca.pem' }, { file: 'ca.pem', subject: 'CN=CA,O=Other' }]
   const list = { file: 'crl.pem', expiresAtMs: folder.authority.expiresMs }
-  t.match(tls!.certificates.slice(3), [list, list])
+  t.match(tls!.certificates, [{ file: 'cert.pem' }, ...authorities, list, list])
   t.same(clusterSecrets, [1, 2].map(fill => new Uint8Array(32).fill(fill)))
   t.same(adminVerifiers, valid['admin.scram']!.trim().split('\n'))
 })
@@ -175,7 +175,7 @@ t.test('a certificate that clients may reject, and secrets that everybody can re
   }
   t.same(await replace(folder, 'mq.test'), [])
   t.match(await replace(folder, 'other.test'), [/does not cover.* keeps using the previous/])
-  t.match(await replace(await securityFolder(t), 'mq.test'), [/another issuer/])
+  t.match(await replace(await securityFolder(t), 'mq.test'), [/another issuer/, /lacks its issuer/])
   for (const name of ['key.pem', 'admin.scram', 'cert.pem']) chmodSync(join(dir, name), 0o644)
   await watch.reload()
   await watch.reload()

@@ -255,7 +255,11 @@ export function mysqlFeatures (t: Test, server: MySQLServer): void {
     const rootUrl = server.url.replace('/test?', '/older?')
     const warnings = t.capture(process, 'emitWarning', () => {})
     const limited = await open(t, rootUrl.replace('root', 'worker'), 'old')
-    t.match(warnings(), [{ args: [/last errors, .* are not stored until this statement has run/, 'RingMQWarning'] }])
+    t.match(warnings(), [
+      { args: [/last errors, .* are not stored until this statement has run/, 'RingMQWarning'] },
+      { args: [/pauses, debounceId, .* the rights CREATE and ALTER/, 'RingMQWarning'] },
+      { args: [/until this user can write the table `old_receipts`/, 'RingMQWarning'] }
+    ])
     await t.rejects(limited.putFlow(pair, 'fail'), { code: 'STORAGE_FAILED', message: /ALTER TABLE .* denied/ })
     const [plain] = await limited.put([newJob('c')])
     await end(limited, (await take(limited, 'c'))[0], { ...kicked, error: 'ignored' } as typeof kicked)

@@ -176,7 +176,7 @@ t.test('an object that arrives late or is repaired is used again', async t => {
   t.equal((await world.backUp()).uploadedBytes, metadataBytes)
 
   await world.store.put(name, [bytes.toReversed()])
-  t.match(await world.problems(), [/is damaged/])
+  t.match(await world.problems(), [/is damaged/, /is damaged/], 'both backups use the object')
   await world.store.put(name, [bytes])
   t.same(await world.problems(), [])
   t.equal((await world.backUp()).uploadedBytes, metadataBytes)

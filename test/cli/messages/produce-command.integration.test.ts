@@ -52,7 +52,7 @@ t.test('delayed and ordered messages', async t => {
   t.match(await run('produce --topic later --message x --delay 1h --header a=b'), { code: 0 })
   t.same(await stored('later'), [])
   await broker.clock.advance('1h')
-  t.match(await stored('later'), [{ value: 'x', headers: [{ name: 'a' }] }])
+  t.match(await stored('later'), [{ value: 'x', headers: [{ name: 'a' }, { name: 'ringmq-created-at' }] }])
 
   const lines = Array.from({ length: 6000 }, (_, i) => `${i}\n`).join('')
   await run('produce --topic ordered --message-group anna --file', join(t.testdir({ lines }), 'lines'))

@@ -202,7 +202,7 @@ t.test('worker: puts and runs jobs of its tube, and reports a revoked right unti
   t.match(errors[0], denied('Read', 'images'))
   const warnings = t.capture(process, 'emitWarning')
   t.same(await task.waitFor(await task.put(2)), { state: 'unknown' })
-  t.match(warnings.args(), [[/lacks the right Read on the tube "images"/]])
+  t.match(warnings.args(), [[/lacks the right Read on the tube "images"/, 'RingMQWarning']])
   await stage.allow(revoked)
   await until(() => done.length === 2)
   t.same(done, [1, 2])

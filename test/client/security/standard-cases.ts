@@ -282,7 +282,7 @@ export function roleCases (t: Test, stage: Stage): void {
     const admin = client.admin()
     t.match(await admin.getTopicInfo('sales'), { partitions: [{ end: 2 }] })
     t.match(await admin.getGroupInfo('billing'), { offsets: [{ topic: 'sales', offset: 2 }] })
-    t.match((await admin.listGroups()).map(({ id }) => id), ['billing'])
+    t.same((await admin.listGroups()).map(({ id }) => id), ['billing', 'group-mails', 'topic-mails'])
     await t.rejects(stage.read('sales', 1, client), denial('Read', 'topic', 'sales'))
   })
 }

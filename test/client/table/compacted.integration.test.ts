@@ -144,7 +144,9 @@ t.test('after an outage longer than delete.retention.ms, a table reloads if it m
     t.strictSame(Object.fromEntries(table), { same: '1', changed: '2' })
     t.strictSame(changes.slice(3).sort(), ['changed: 1 > 2', 'gone: 1 > -'])
   }
-  t.match(purged.errors, [{ code: 'TABLE_STALE' }])
+  // A reload that takes longer than delete.retention.ms is repeated.
+  t.ok(purged.errors.length > 0)
+  for (const error of purged.errors) t.match(error, { code: 'TABLE_STALE' })
   t.strictSame(complete.errors, [], 'without missing offsets there is no reload')
 })
 

@@ -60,7 +60,7 @@ t.test('schedules are set, listed and deleted', async t => {
   t.match(await ok(`PUT ${ofTube}`, { cron: '@yearly', timeZone: 'Asia/Tokyo', body: 'go' }), {
     topic: null,
     overlap: 'skip',
-    nextRuns: [{ localTime: /-01-01 00:00:00\+09:00$/ }],
+    nextRuns: Array(3).fill({ localTime: /-01-01 00:00:00\+09:00$/ }),
     bytes: 2
   })
   t.match((await api(`PUT ${ofTube}`, { cron: '0 0 30 2 *' })).json, { status: 400, detail: /no next tick/ })

@@ -85,8 +85,9 @@ t.test('partitions move, and a broker that is down leaves lists that say so', as
   await brokers.stop(2)
   await until(async () => (await ok('GET /brokers')).items.some(({ state }: any) => state === 'down'))
   await until(async () => (await partitions())[partition].leader === null)
-  t.match(await ok('GET /topics'), { total: 2, incomplete: [{ detail: /secret\/\d.* no leader/ }] })
-  t.match(await ok('GET /topics/secret/messages'), { done: false, incomplete: [{ code: 'LEADER_NOT_AVAILABLE' }] })
+  // Further gaps follow while the other partitions of that broker change their leaders.
+  t.match(await ok('GET /topics'), { total: 2, incomplete: { 0: { detail: /secret\/\d.* no leader/ } } })
+  t.match(await ok('GET /topics/secret/messages'), { done: false, incomplete: { 0: { code: 'LEADER_NOT_AVAILABLE' } } })
   t.equal((await api('GET /topics/secret/messages/export')).status, 503)
   const tail = await open(address, '/api/v1/topics/secret/messages/tail', admin)
   t.equal(tail.destroy().statusCode, 503, 'a tail does not leave out a partition')

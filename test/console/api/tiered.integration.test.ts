@@ -66,7 +66,7 @@ t.test('one broker shows the sizes of all leaders', async t => {
 t.test('the screens that refresh themselves download nothing', async t => {
   await admin.resetOffsets('billing', { topic, to: 'earliest' })
   t.has(await ok('GET /topics/orders?count=true'), { stored: { accuracy: 'at-most' } })
-  t.match((await ok('GET /groups/billing?count=true')).findings, [{ code: 'archived' }])
+  t.match((await ok('GET /groups/billing?count=true')).findings, [{ code: 'archived' }, { code: 'no-members' }])
   t.same(globSync(join(brokers.dataDir(0), '../**/cold/*')), [])
 })
 

@@ -153,7 +153,7 @@ t.test('an added broker gets a share of each topic, and no other broker gets any
     placeOn(4, inputOf(brokersIn(racks), create(brokersIn('---'), [size, size, size], 3)))
       .map(topic => [held(topic, 4), held(leadersOf(topic), 4)])
   t.same(shares('----', 12), [[9, 3], [9, 3], [9, 3]])
-  t.match(shares('-----', 20), [[12], [12], [12]], 'the share of a fifth broker is not copied twice')
+  t.same(shares('-----', 20).map(([count]) => count), [12, 12, 12], 'the share of a fifth broker is not copied twice')
 })
 
 t.test('bytes break ties', async t => {

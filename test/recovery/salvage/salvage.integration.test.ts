@@ -208,7 +208,8 @@ t.test('a survivor runs, a flag is wrong, or the store holds an earlier salvage 
   await upload('other')
   t.match(await site.attempt('backup salvage --finish'), { code: exitCode.usage, stderr: /different clusters/ })
   const finished = JSON.parse((await site.run(`backup salvage --finish --json --cluster=${clusterId}`)).stdout)
-  t.match(finished, { clusterId, sources: { length: 1 }, partitions: [{ topic: 'orders', end: 40 }] })
+  t.match(finished, { clusterId, sources: { length: 1 } })
+  t.match(finished.partitions.filter(({ topic }: { topic: string }) => topic === 'orders'), [{ end: 40 }])
   t.notMatch((await site.salvage()).stdout, clusterId, 'a finished salvage does not get in the way of the next')
 })
 
