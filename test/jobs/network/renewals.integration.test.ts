@@ -1,9 +1,9 @@
 /** A reservation is renewed while an earlier upload of its queue is stuck, or no connection can be made. */
-import { connect } from 'node:net'
 import t, { type Test } from 'tap'
 import { BrokerStorage, JobQueue, type JobStorage, MySQLStorage, RedisStorage } from '../../../src/jobs/index.ts'
 import { openBroker } from '../../broker/kit.ts'
 import { serve } from '../../client/kit.ts'
+import { OutageProxy } from '../../support/outage-proxy.ts'
 import { until } from '../../support/until.ts'
 import { Detour, MySQLServer, withoutMySQL } from '../mysql-server.ts'
 import { checkOutcomeOrder } from '../outcome-order.ts'
@@ -15,23 +15,21 @@ t.setTimeout(300_000)
 const timeout = '10m'
 
 /** A proxy that stops a connection at its next large upload, and that can refuse new ones. */
-async function stallingProxy (t: Test, target: () => number) {
+async function stallingProxy (t: Test) {
   let stalled: PromiseWithResolvers<() => void> | undefined
   const limit = { isReached: false, refusals: 0 }
-  const { port } = await serve(t, near => {
-    if (limit.isReached) {
-      limit.refusals++
-      near.destroy()
-      return
-    }
-    const far = connect(target(), '127.0.0.1').on('error', () => {})
-    far.pipe(near)
-    near.on('close', () => far.destroy()).on('data', (bytes: Buffer) => {
-      if (stalled === undefined || bytes.length < 30_000) return far.write(bytes)
-      near.pause()
-      stalled.resolve(() => [far.write(bytes), near.resume()])
-      stalled = undefined
-    })
+  const proxy = new OutageProxy(0)
+  proxy.onRequest = bytes => {
+    if (stalled === undefined || bytes.length < 30_000) return
+    const held = Promise.withResolvers<void>()
+    stalled.resolve(held.resolve)
+    stalled = undefined
+    return held.promise
+  }
+  const { port } = await serve(t, client => {
+    if (!limit.isReached) return proxy.accept(client)
+    limit.refusals++
+    client.destroy()
   })
   /** Starts a call, and returns a function that lets it end. */
   const stall = async (call: () => Promise<unknown>): Promise<() => Promise<unknown>> => {
@@ -40,7 +38,7 @@ async function stallingProxy (t: Test, target: () => number) {
     const resume = await stalled.promise
     return async () => await Promise.all([resume(), calling])
   }
-  return { port, stall, limit }
+  return { proxy, port, stall, limit }
 }
 
 async function check (
@@ -48,8 +46,8 @@ async function check (
   startServer: (proxyPort: number) => Promise<number>,
   storageAt: (port: number) => JobStorage
 ): Promise<void> {
-  const { port, stall, limit } = await stallingProxy(t, () => target)
-  const target: number = await startServer(port)
+  const { proxy, port, stall, limit } = await stallingProxy(t)
+  proxy.targetPort = await startServer(port)
   const usual = storageAt(port)
   await using queue = await new JobQueue({ storage: usual }).start()
   await queue.putBatch(Array(3).fill({ topic: 'a', body: '', ttr: '1h', keep: '1h' }))
