@@ -275,7 +275,11 @@ t.test('the status fails while a renewal is half copied', async t => {
 })
 
 t.test('the status of a migrating cluster lists what on would reject, and the brokers that are down', async t => {
-  const brokers = await openSecuredCluster(t, folder, { securityMode: 'migrate', logDir: join(dir, 'logs') })
+  const brokers = await openSecuredCluster(t, folder, {
+    runsHere: true,
+    securityMode: 'migrate',
+    logDir: join(dir, 'logs')
+  })
   const flag = `--broker ${brokers.running.get(0)!.address}`
   t.match(await run(`security status ${flag}`), { code: 0, stdout: /b0 .* migrate.*b2 .* migrate.*seen nothing/s })
   await succeed(`create-topic --topic legacy --profile= ${flag}`)

@@ -11,7 +11,7 @@ t.setTimeout(600_000)
 
 t.test('the SDK and the API describe a topic that old and new brokers lead', async t => {
   const released: typeof sdk = await import(join(checkOut('2ec2ec71'), 'src/index.ts'))
-  const brokers = await Brokers.stopped(t)
+  const brokers = await Brokers.stopped(t, { runsHere: true })
   const discoveryEndpoints = brokers.listed.map(port => `127.0.0.1:${port}`)
   const place = { nodeId: 'b0', dataDir: brokers.dataDir(0), raftAddr: discoveryEndpoints[0]!, discoveryEndpoints }
   const starting = Promise.all([brokers.start(1, 'b1', { httpConsole: 'auto' }), brokers.start(2)])
