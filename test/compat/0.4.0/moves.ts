@@ -6,7 +6,7 @@ import { type Prefix, prefixes } from '../kit/copies.ts'
 import type { Clients } from '../kit/installation.ts'
 
 /** They are too large for the one request that the throttle lets through, and take little room when they are packed. */
-const values = Array.from({ length: 8 }, (_, index) => String(index).padEnd(500_000, '.'))
+export const values = Array.from({ length: 8 }, (_, index) => String(index).padEnd(500_000, '.'))
 const throttle = 100
 
 export async function storeMoves ({ sdk }: Clients, prefix: Prefix): Promise<void> {

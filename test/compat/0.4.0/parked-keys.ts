@@ -14,7 +14,7 @@ import type { Clients } from '../kit/installation.ts'
 import type { Threshold } from '../kit/thresholds.ts'
 
 /** A window this small lets a few records stand for the ten thousand that fill the usual one. */
-export const smallWindow: Threshold = ['/src/actors/share/limits.ts', 'windowMax: 10_000', 'windowMax: 10']
+export const smallWindow: Threshold = ['/share/limits.ts', 'windowMax: 10_000', 'windowMax: 10']
 
 const chainOf = (key: string): string[] => Array.from({ length: 8 }, (_, index) => `${key}${index}`)
 const accepting = (count: number): Array<'accept'> => Array(count).fill('accept')

@@ -93,6 +93,8 @@ export interface Reading<Handles> {
   readonly atOnce: Checks<Handles>
   readonly twoDaysLater: Checks<Handles>
   readonly roots?: Roots | undefined
+  /** Further settings of the brokers. */
+  readonly env?: Readonly<Record<string, string>>
 }
 
 /** A restore into one broker changes the number of replicas, empties the groups and ends the transactions. */
@@ -113,12 +115,12 @@ export function runChecks<Handles> (t: Test, checks: Checks<Handles>, copies: Re
 
 /** Runs brokers whose folders hold both copies, at both dates. */
 export async function checkCopies<Handles> (
-  t: Test, brokers: Installation, { holds, readContents, first, atOnce, twoDaysLater, roots }: Reading<Handles>
+  t: Test, brokers: Installation, { holds, readContents, first, atOnce, twoDaysLater, roots, env }: Reading<Handles>
 ): Promise<void> {
   const start = async (t: Test, ageMs: number, roots: string[] | undefined): Promise<Clients> => {
     // With the usual timeout, a busy machine spends most of the test in elections.
     const settings = { RINGMQ_RAFT_ELECTION_RTT: '30', RINGMQ_LOG_CLOCK_JUMP_WAIT: '0' }
-    await brokers.start({ env: { ...setDate(holds.writtenAtMs + ageMs), ...settings }, roots })
+    await brokers.start({ env: { ...setDate(holds.writtenAtMs + ageMs), ...settings, ...env }, roots })
     const clients = await brokers.connect()
     t.teardown(clients[Symbol.asyncDispose])
     return clients

@@ -13,7 +13,7 @@ import { quickRetention, type Threshold } from './thresholds.ts'
 /** With these, brokers write snapshots, files of rows and files of aborted transactions at once. */
 export const earlyFiles: readonly Threshold[] = [
   ['/src/replica/log-trimming.ts', 'Math.max(this.#bytesMin, 4 * stateBytes)', '1'],
-  ['/src/actors/pending/log-replay.ts', 'unsavedBytesMax: 1 << 20', 'unsavedBytesMax: 1'],
+  ['/pending/log-replay.ts', 'unsavedBytesMax: 1 << 20', 'unsavedBytesMax: 1'],
   ['/src/actors/partition/transactions/aborted-filing.ts', 'rangesMax: 10_000', 'rangesMax: 1'],
   quickRetention
 ]
