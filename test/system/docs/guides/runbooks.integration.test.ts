@@ -1,6 +1,7 @@
 /** Causes the accident of each runbook, follows the page as written, and checks which messages are there afterwards. */
 import t from 'tap'
-import { openRelease, withoutRelease } from '../../../compat/0.4.0/release.ts'
+import { openRelease, withoutRelease } from '../../../compat/0.5.0/release.ts'
+import { builtCommand } from '../../../support/start-command.ts'
 import { followGuide, needs, noJobsPort, ownBrokers } from './follow.ts'
 import { saveSettings, startCluster, startThird } from './practice-cluster.ts'
 
@@ -154,7 +155,7 @@ t.test('a blocked key, and deleted messages', needs('jq'), async t => {
 })
 
 t.test('upgrades', { skip: withoutRelease }, async t => {
-  const script = `#!/bin/sh\\nexec node "${openRelease().root}/src/cli/main.ts" "$@"`
+  const script = `#!/bin/sh\\nexec node "${builtCommand(openRelease().root)}" "$@"`
   const installRelease = `$ printf '${script}' > ~/bin/ringmq; chmod +x ~/bin/ringmq; hash -r`
   const produce = '$ ringmq topic create orders --replicas $replicas && ringmq produce orders paid\n…'
   await followGuide(t, 'docs/operations/upgrade.md', {
@@ -165,7 +166,7 @@ t.test('upgrades', { skip: withoutRelease }, async t => {
       'Upgrading a single broker': `
         ${installRelease}; replicas=1
         $ ringmq --version
-        0.4.0
+        0.5.0
         ${startSingle}
         ${produce}`,
       'Upgrading a cluster': `$ kill %1\n${installRelease}; replicas=3\n${startCluster}\n${produce}`
