@@ -86,3 +86,18 @@ t.test('a damaged batch of an aborted transaction is not sent, because a client 
   t.same(await basesFrom(0), [0])
   t.same(await basesFrom(3), [])
 })
+
+t.test('a read fails if the file has been cut off within its batch', async t => {
+  const disk = new FaultyDisk()
+  const host = await LogHost.open({ directory, disk })
+  host.append(buildBatch({ records }), 1)
+  await host.flush()
+  const file = await disk.open(segmentPath(directory, 0 as Offset, 'log'), 'write')
+  await file.truncate(batchHeaderBytes + 1)
+  let nowMs = 0
+  const reader = new SegmentReader({ disk, clock: { ...systemClock, monotonicMs: () => nowMs } })
+  const plan = host.log.read(0 as Offset, 1 << 20, 3 as Offset, aborted)!
+  t.same((await readOnce(reader, directory, plan)).batches, [], 'at first, the plan may only be stale')
+  nowMs += 60_000
+  await t.rejects(readOnce(reader, directory, plan), { code: 'ESTALE' })
+})

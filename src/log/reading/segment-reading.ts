@@ -210,7 +210,7 @@ export class Reading {
     if (this.#plan.forReplica !== undefined && this.#keptBytes === 0 && this.#completeLast(at, count)) return
     if (size > this.#maxBytes && !this.#minOneBatch) return this.#finish(undefined)
     if (at + size > count) {
-      if (this.#position + at + size > this.#end) return this.#finishEarly()
+      if (count < this.#wanted || this.#position + at + size > this.#end) return this.#finishEarly()
       const wanted = this.#buffer!.sizeClass < 0 ? size : Math.max(size, this.#maxBytes)
       return this.#again(at, Math.min(wanted, this.#end - this.#position - at), true)
     }
