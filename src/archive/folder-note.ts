@@ -10,6 +10,7 @@ const formatVersion = 1
 export class FolderNote {
   readonly #disk: Disk
   readonly #path: string
+  #hasTriedWrite = false
 
   constructor (disk: Disk, path: string) {
     this.#disk = disk
@@ -20,8 +21,10 @@ export class FolderNote {
     return new TextDecoder().decode(await readChecked(this.#disk, this.#path, formatVersion)) === folder
   }
 
-  /** A full disk does without the note, because only uploads can free it. */
+  /** Only the first call writes, as checks may overlap. A full disk does without the note, since uploads free it. */
   async write (folder: string): Promise<void> {
+    if (this.#hasTriedWrite) return
+    this.#hasTriedWrite = true
     if (await this.names(folder)) return
     await writeChecked(this.#disk, this.#path, formatVersion, Buffer.from(folder)).catch(ignoreDiskFull)
   }

@@ -4,6 +4,7 @@
  * broker with a wrong setting does not stop the others. A broker with archived history marks only a store that has it.
  */
 import type { Store } from '../backup/stores/store.ts'
+import { archiveNoteLevel } from '../base/versions.ts'
 import type { FolderNote } from './folder-note.ts'
 import { ArchiveError } from './job-ports.ts'
 
@@ -13,6 +14,7 @@ export interface Sharers {
   readonly brokers: ReadonlyArray<{ readonly member: number, readonly name: string }>
   /** Whether any replica on this broker has rows, or its start has yet to open them all. */
   readonly mayHaveHistory: boolean
+  readonly featureLevel: number
 }
 
 /** All brokers learn of the first tiered topic at once, so the first check waits for the others. Tests lower this. */
@@ -57,7 +59,7 @@ export class Markers {
     await this.#checkOwn(sharers)
     while (!this.#hasPassed) {
       const absent = await this.#absent(sharers)
-      if (2 * absent.length < sharers.brokers.length || await this.#hasWitness()) await this.#pass()
+      if (2 * absent.length < sharers.brokers.length || await this.#hasWitness()) this.#hasPassed = true
       else if (!await this.#pause()) {
         throw new ArchiveError(
           'unshared',
@@ -66,13 +68,7 @@ export class Markers {
         )
       }
     }
-  }
-
-  /** Checks may overlap, and only the first writes the note. */
-  async #pass (): Promise<void> {
-    if (this.#hasPassed) return
-    this.#hasPassed = true
-    await this.#note?.write(this.#store.url)
+    if (sharers.featureLevel >= archiveNoteLevel) await this.#note?.write(this.#store.url)
   }
 
   /** Returns false if the time for waiting is over. */

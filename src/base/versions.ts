@@ -199,6 +199,9 @@ export const sharedExpiryLevel = 17
 /** From this level on, brokers register their defaults of retention, of which the longest applies to tiered topics. */
 export const agreedRetentionLevel = 17
 
+/** From this level on, a broker notes in `meta/archive` which folder has its marker. */
+export const archiveNoteLevel = 17
+
 /** The feature level of a cluster whose metadata log records none. */
 export const firstFeatureLevel = 1
 
@@ -242,5 +245,5 @@ export const featureLevels: Readonly<Record<number, string>> = {
     'quotas without security; ' +
     'restores that follow racks; one replica by default in new clusters of two brokers',
   17: 'the longest default retention of any broker applies to tiered topics; ' +
-    'a returning broker deletes by the date of the majority'
+    'a returning broker deletes by the date of the majority; brokers remember the folder of their archive'
 }

@@ -13,6 +13,8 @@ import type { Store } from '../../src/backup/stores/store.ts'
 import { systemClock } from '../../src/base/clock.ts'
 import { createMetrics, MetricRow, metrics } from '../../src/base/metrics/metrics.ts'
 import { seededRandom } from '../../src/base/prng.ts'
+import { archiveNoteLevel } from '../../src/base/versions.ts'
+import { replaceWhole } from '../../src/disk/checked-file.ts'
 import { MemoryDisk } from '../../src/disk/memory-disk.ts'
 import { MemoryStore } from '../backup/memory-store.ts'
 
@@ -51,7 +53,8 @@ function open (
     clock: systemClock,
     ...options
   })
-  const sharers = { self, mayHaveHistory, brokers: members.map(member => ({ member, name: `b${member}` })) }
+  const brokers = members.map(member => ({ member, name: `b${member}` }))
+  const sharers = { self, mayHaveHistory, brokers, featureLevel: archiveNoteLevel }
   /** Returns `ok` or the failure, without letting time pass. */
   const start = async (job: keyof typeof requests, request: unknown = requests[job]): Promise<string> => {
     const { failure } = await service.run({ job, request, sharers } as ArchiveCall)
@@ -184,6 +187,13 @@ async function afterFirstUpload (t: Test): Promise<Options> {
 
 t.test('a broker whose history has all expired starts without its mount', async t => {
   t.match(await open(new MemoryStore(), await afterFirstUpload(t)).run('upload'), refusal)
+})
+
+t.test('a damaged note stops no upload, and is written again', async t => {
+  const options = await afterFirstUpload(t)
+  await replaceWhole(options.disk!, options.notePath!, [Buffer.alloc(100)])
+  t.equal(await open(new MemoryStore(), options).run('upload'), 'ok')
+  t.match(await open(new MemoryStore(), options).run('upload'), refusal)
 })
 
 t.test('a broker without history is given another folder', async t => {

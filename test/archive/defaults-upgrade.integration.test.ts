@@ -1,7 +1,9 @@
 /** The brokers' default retention of a tiered topic, before and after the last broker of version 0.5.0 is upgraded. */
+import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
 import { retentionPace } from '../../src/actors/partition/maintenance.ts'
+import { archiveNoteOf } from '../../src/disk/data-directory.ts'
 import type * as sdk from '../../src/index.ts'
 import { temporaryFolder } from '../broker/kit.ts'
 import { runHere } from '../cli/in-process.ts'
@@ -41,10 +43,13 @@ t.test(
       await untilCold([brokers.dataDir(1)], id, (await fill(client, 'history', 200))[100]!)
     }
     t.equal((await client.admin().getTopicInfo('history')).partitions[0]!.start, 0)
+    const hasNote = (index: number): boolean => existsSync(archiveNoteOf(brokers.dataDir(index)))
+    t.same([1, 2].filter(hasNote), [], 'no broker notes its folder while it may still be downgraded')
 
     const [oldest] = objectsIn(archiveStore)
     await older.close()
     await brokers.start(0)
     await until(() => !objectsIn(archiveStore).includes(oldest!), 'the default that all brokers have applies')
+    await until(() => [0, 1, 2].every(hasNote), 'each broker has noted its folder, without an upload or a restart')
   }
 )

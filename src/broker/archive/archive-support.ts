@@ -48,7 +48,7 @@ export class ArchiveSupport {
   readonly #warnings: RateLimitedLogger
   #announceAt = -Infinity
   #failedAnnouncements = 0
-  /** The live brokers at the last successful announcement. */
+  /** The feature level and the live brokers at the last successful announcement. */
   #announcedTo: string | undefined
   #isClosed = false
 
@@ -82,14 +82,15 @@ export class ArchiveSupport {
     return outcome
   }
 
-  /** Writes this broker's marker and looks for the others'. It does so again for each broker that joins or returns. */
+  /** Writes this broker's marker and looks for the others', again whenever the live brokers or the level change. */
   async announce (): Promise<void> {
     const { clock, metadata } = this.#options
-    const live = metadata()?.live.map(({ member }) => member).join()
-    if (live === this.#announcedTo || clock.monotonicMs() < this.#announceAt) return
+    const known = metadata()
+    const cluster = known && [known.cluster.featureLevel, ...known.live.map(({ member }) => member)].join()
+    if (cluster === this.#announcedTo || clock.monotonicMs() < this.#announceAt) return
     this.#announceAt = Infinity
     const { failure } = await this.run('announce', null)
-    this.#announcedTo = failure === undefined ? live : undefined
+    this.#announcedTo = failure === undefined ? cluster : undefined
     this.#failedAnnouncements = failure === undefined ? 0 : this.#failedAnnouncements + 1
     this.#announceAt = clock.monotonicMs() + backOffMs(announceBackOff, this.#failedAnnouncements)
   }
@@ -120,7 +121,10 @@ export class ArchiveSupport {
     const needsMarkers = job === 'upload' || metadata()?.hasSeenTiering
     const brokers = metadata()?.cluster.brokers.map(({ member, name }) => ({ member, name })) ?? []
     if (needsMarkers && brokers.length === 0) return unavailable("the cluster's brokers are not known yet")
-    const sharers = needsMarkers ? { self: membership.member, brokers, mayHaveHistory: mayHaveHistory() } : undefined
+    const featureLevel = metadata()?.cluster.featureLevel ?? 0
+    const sharers = needsMarkers
+      ? { self: membership.member, brokers, mayHaveHistory: mayHaveHistory(), featureLevel }
+      : undefined
     return await this.#helper.run({ job, request, sharers })
       .catch((error: Error) => unavailable(`the archive's thread has failed: ${error.message}`))
   }
