@@ -9,7 +9,7 @@ export const deliveryWaitMs = 60_000
 export interface Dates {
   /** Returns the date for timestamps at the monotonic time `now`. */
   readonly wallMs: (now: number) => number
-  /** Returns the date for deliveries and the ends of windows. It counts a downtime at once. Default: `wallMs`. */
+  /** Returns the date for deliveries and timeouts. It counts a downtime at once. Default: `wallMs`. */
   readonly dueMs?: ((now: number) => number) | undefined
   /** Returns the date from which expiry counts back. It is earlier while the clock is in doubt. Default: `wallMs`. */
   readonly expiryMs?: ((now: number) => number) | undefined

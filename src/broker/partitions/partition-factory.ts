@@ -376,7 +376,6 @@ export class PartitionFactory {
       controller: controllerId(context.threads),
       metrics: this.#metricsOf(spec, () => closes),
       wallMs: () => clock.wallMs(),
-      dueMs: clock.dueMs,
       expiryMs: clock.expiryMs
     }
     const restartedAtMs = fresh ? 0 : clock.monotonicMs()

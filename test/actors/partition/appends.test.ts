@@ -1,6 +1,5 @@
 /** What the leader does with a client's batch: its limits, the topic's settings, metrics, and returning producers. */
 import t from 'tap'
-import { deliveryWaitMs } from '../../../src/base/timing/dates.ts'
 import { AppendProblem } from '../../../src/domain/append-problem.ts'
 import { ErrorCode } from '../../../src/domain/error-code.ts'
 import { Codec, compress } from '../../../src/record/compression.ts'
@@ -55,19 +54,6 @@ t.test('the metrics get the totals of each turn, without the records that dedupl
   t.same(cluster.appended, [[2, 4, batches[0]!.length + batches[1]!.length]])
   t.has(await append(batchOf({ records: ['a', 'e', 'f'].map(value => ({ value })) })), { duplicateCount: 1 })
   t.same(cluster.appended.slice(1), [[1, 2, leader.batches().at(-1)!.bytes.length]])
-  await done(cluster)
-})
-
-t.test('a deduplication window ends with deliveries after a jump of the date, although deletions wait', async t => {
-  const dedup = { by: 'content', ttlMs: 3_600_000, messagesMax: 100 } as const
-  const { cluster, append } = await start({ initial: [1], doubtsJumps: true, dedup })
-  const input = { timestamp: Math.floor(cluster.scheduler.clock.wallMs()) }
-  const { baseOffset } = await append(batchOf(input))
-  cluster.aheadMs = 2 * dedup.ttlMs
-  await cluster.run(1000)
-  t.equal((await append(batchOf(input))).baseOffset, baseOffset, 'a duplicate while the jump is in doubt')
-  await cluster.run(2 * deliveryWaitMs)
-  t.equal((await append(batchOf(input))).baseOffset, baseOffset + 1)
   await done(cluster)
 })
 

@@ -239,7 +239,6 @@ export class PartitionCluster extends Cluster<PartitionState> {
             },
             wheel: wheelId,
             clockJump: guarded(clock.unconfirmedJump, () => undefined),
-            dueMs: guarded(clock.dueMs, wallMs),
             expiryMs: guarded(clock.expiryMs, wallMs),
             schedules: {
               loaded: () => this.loadsNeeded > 0 ? undefined : Schedules,

@@ -9,7 +9,7 @@
  * ```
  */
 import { assert } from '../../../base/assert.ts'
-import { type Dates, dueMsOf } from '../../../base/timing/dates.ts'
+import { type Dates, expiryMsOf } from '../../../base/timing/dates.ts'
 import { AppendProblem, type AppendRejection, appendRejection } from '../../../domain/append-problem.ts'
 import { ErrorCode } from '../../../domain/error-code.ts'
 import type { ActorId, Offset } from '../../../base/ids.ts'
@@ -207,7 +207,7 @@ export class Appends {
   }
 
   #deduplicate (records: Uint8Array, baseOffset: Offset, now: number): Repeated | undefined {
-    const repeated = this.#state.dedup?.take(records, baseOffset, dueMsOf(this.#options, now))
+    const repeated = this.#state.dedup?.take(records, baseOffset, expiryMsOf(this.#options, now))
     if (repeated !== undefined && repeated.count > 0) this.#options.metrics.repeated(repeated.count)
     return repeated
   }
