@@ -180,7 +180,9 @@ export async function movePartition (
   if (flags.dryRun === true) return
   await admin.place(now, to)
   if (moves.length === 0 && !now.isMoving) return
-  const { waitsFor } = (await admin.moving()).find(move => move.topic === topic && move.partition === partition) ?? {}
+  // The move has begun, so a broker that stops now must not fail the command for the sake of a note.
+  const moving = await admin.moving().catch(() => [])
+  const { waitsFor } = moving.find(move => move.topic === topic && move.partition === partition) ?? {}
   if (waitsFor !== undefined) {
     const cancel = commandLine(`cluster move ${topic} ${partition} --cancel`, session.config)
     printNote(`note: the move waits for ${reasonText(waitsFor, status)}; to take it back, run: ${cancel}`)
