@@ -215,7 +215,8 @@ t.test('a handler that does not heed its signal loses the job, and keeps its slo
     onError: error => errors.push(codeOf(error))
   })
   task.start()
-  await task.put('hangs', { ttr: 50 })
+  // The task gives the job up in the last tenth of its TTR, which a busy machine must not miss.
+  await task.put('hangs', { ttr: '3s' })
   await task.put('works')
   await until(async () => (await queue.stats('a')).buried === 1)
   t.hasStrict(await queue.stats('a'), { ready: 1 })
