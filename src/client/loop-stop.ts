@@ -4,15 +4,24 @@
  *
  * The client waits for its own handlers anyway. For a *guest*, such as the handler of a job in Redis, it waits only for
  * a limited time. The loop then fails, so that the guest does not succeed.
+ *
+ * A handler may also follow a topic until the client closes. So a `close` without a timeout ends a loop that has waited
+ * long for messages. That loop does not fail, because the program may not be awaiting it, but its job runs again.
  */
 import { AsyncLocalStorage } from 'node:async_hooks'
 import { sharedByCopies } from '../base/host/copies.ts'
 import { RingMQError } from './errors/error.ts'
-import { sleep } from './timers.ts'
+import { sleep, untilAborted } from './timers.ts'
+import { warnOnce } from './warnings.ts'
+
+/** How long a loop may wait for messages in all. It is sampled, so that a message costs nothing. */
+export const idleLoop = { msMax: 10_000, sampleMs: 100 }
 
 /** A handler, or a call that runs handlers. */
 export interface Caller {
   isRunning: boolean
+  /** Whether one of its loops was ended before it, so that it may have missed messages. */
+  isCutShort?: boolean
   /** Is created by the first loop that waits for the caller. */
   whenEnded?: PromiseWithResolvers<void>
 }
@@ -37,6 +46,9 @@ export interface LoopCallers {
   readonly own: readonly Caller[]
   readonly guests: readonly Caller[]
   readonly guestMsMax: number
+  readonly closers: readonly Caller[]
+  /** Whether the loop is waiting for messages while no timeout bounds that wait. */
+  readonly isIdle: () => boolean
 }
 
 export class LoopStop {
@@ -67,11 +79,21 @@ export class LoopStop {
 
   async #follow (draining: AbortSignal, callersOf: () => LoopCallers): Promise<void> {
     // This also lets the program close its other clients first, if it closes them together.
-    if (!draining.aborted) await sleep(Infinity, AbortSignal.any([draining, this.signal]))
+    if (!draining.aborted) await untilAborted(new Promise(() => {}), AbortSignal.any([draining, this.signal]))
     if (this.signal.aborted) return
     const { own, guests, guestMsMax } = this.#callers = callersOf()
     if (guests.length > 0) await Promise.race([untilEnded(guests), sleep(guestMsMax, this.signal)])
-    await untilEnded(own)
+    await Promise.race([untilEnded(own), this.#cutWhenIdle(this.#callers)])
     this.end()
+  }
+
+  async #cutWhenIdle ({ own, closers, isIdle }: LoopCallers): Promise<void> {
+    for (let idleMs = 0; idleMs < idleLoop.msMax;) {
+      await sleep(idleLoop.sampleMs, this.signal)
+      if (this.signal.aborted) return
+      if (isIdle()) idleMs += idleLoop.sampleMs
+    }
+    for (const caller of own) if (!closers.includes(caller)) caller.isCutShort = true
+    warnOnce('close has ended a reader or consumer inside a running handler; to wait longer, give close a timeout')
   }
 }

@@ -132,8 +132,11 @@ export class Runs {
     return this.#callers().length > 0
   }
 
-  /** Returns the stop for a reader, a consumer's `for await` or `poll`, or its `run`, that the caller begins now. */
-  stopOf (kind: 'reader' | 'pull' | 'run'): LoopStop {
+  /**
+   * Returns the stop for a reader, a consumer's `for await` or `poll`, or its `run`, that the caller begins now.
+   * @param ownIteration  that of the new loop. Without it, the loop always counts as waiting for messages.
+   */
+  stopOf (kind: 'reader' | 'pull' | 'run', ownIteration?: PulledRun['iteration']): LoopStop {
     const [runs, job] = [callers.getStore() ?? [], currentJob.getStore()]
     // The body of a `for await` has no context. A reader that begins and is stopped in one iteration may be inside it.
     const bodies = (kind === 'reader' ? [...this.#runs] : []).map(run => ({ run, iteration: run.pulled?.iteration() }))
@@ -151,7 +154,8 @@ export class Runs {
       } else if (job !== undefined) guests.push(job)
       // A guest that closes the client itself wants its loops to end.
       const guestMsMax = timeoutMs === Infinity ? ownLoopMs : timeoutMs
-      return { own, guests: guests.filter(guest => !closers.includes(guest)), guestMsMax }
+      const isIdle = (): boolean => timeoutMs === Infinity && ownIteration?.() === undefined
+      return { own, guests: guests.filter(guest => !closers.includes(guest)), guestMsMax, closers, isIdle }
     })
   }
 
@@ -161,7 +165,7 @@ export class Runs {
     const owners = this.#parent === undefined ? [this] : [this, this.#parent]
     const closed = owners.find(owner => owner.#lifecycle.state !== 'running')
     if (closed !== undefined) throw new RingMQError('CLOSED', `the ${closed.#name} was closed`)
-    const byClient = this.#parent?.stopOf(pulled === undefined ? 'run' : 'pull')
+    const byClient = this.#parent?.stopOf(pulled === undefined ? 'run' : 'pull', pulled?.iteration)
     const stop = AbortSignal.any([closing, signal, byClient?.signal].filter(one => one !== undefined))
     const expired = AbortSignal.any(owners.map(owner => owner.#lifecycle.expired))
     const { promise: ended, resolve: end } = Promise.withResolvers<void>()

@@ -1,9 +1,11 @@
 /** A graceful stop does not silently end the reading that a running handler depends on. */
 import { setImmediate as turn } from 'node:timers/promises'
 import t, { type Test } from 'tap'
+import { idleLoop } from '../../src/client/loop-stop.ts'
 import { RingMQ } from '../../src/index.ts'
 import { JobQueue, Task } from '../../src/jobs/index.ts'
 import { openBroker } from '../broker/kit.ts'
+import { override } from '../support/override.ts'
 import { type WayName, ways } from './lifecycle-kit.ts'
 
 t.setTimeout(300_000)
@@ -97,3 +99,22 @@ for (const inner of ['reader', 'loop'] as const) {
     })
   }
 }
+
+t.test('a close without a timeout ends a handler that follows a topic', async t => {
+  override(t, idleLoop, { msMax: 1, sampleMs: 1 })
+  t.capture(process, 'emitWarning', () => {})
+  for (const [outer, inner] of [['job', 'reader'], ['job', 'loop'], ['forEach', 'forEach']] as const) {
+    const [client, begun] = [connect(t), Promise.withResolvers<void>()]
+    let reading: Promise<void> | undefined
+    const handler = () => (reading = consume(client, inner, 'starts', async () => begun.resolve()).ended)
+    const topic = `follow-${inner}`
+    if (outer === 'job') {
+      await client.jobs().put(topic, 'null')
+      new Task(client.jobs(), { topic, handler, retries: 0 }).start()
+    } else consume(client, outer, 'starts', handler)
+    await begun.promise
+    await client.close()
+    await t.resolves(reading!, `the reading (${inner}) ends without an error`)
+    if (outer === 'job') t.equal((await connect(t).jobs().stats(topic)).ready, 1, 'the job runs again')
+  }
+})

@@ -144,7 +144,7 @@ export class Reader<Key = Buffer, Value = Buffer> implements AsyncIterable<Consu
       // keep going after `close` was called, while any other loop ends.
       const { draining, isWithinHandler } = this.#clientRuns
       current = undefined
-      if (!isWithinHandler) byClient ??= this.#clientRuns.stopOf('reader')
+      if (!isWithinHandler) byClient ??= this.#clientRuns.stopOf('reader', () => current)
       if (!isWithinHandler && !draining.aborted) endRun ??= this.#beginRun(byClient!.signal, () => current)
       if (stop === undefined) {
         const { admission } = await this.#open()
@@ -156,6 +156,7 @@ export class Reader<Key = Buffer, Value = Buffer> implements AsyncIterable<Consu
         ])
         stop.addEventListener('abort', () => {
           isStopped = true
+          byClient?.end()
         }, { once: true })
       }
       if (stop.aborted) return undefined
@@ -172,6 +173,12 @@ export class Reader<Key = Buffer, Value = Buffer> implements AsyncIterable<Consu
           byClient?.end()
           if (!left.signal.aborted && !this.#closed.signal.aborted) byClient?.throwIfCutShort()
           return undefined
+        } catch (error) {
+          // `for await` does not call `leave` after an error, but a program that calls `next` itself may go on.
+          byClient?.end()
+          byClient = stop = undefined
+          isStopped = false
+          throw error
         } finally {
           if (message === undefined) endRun?.()
         }
@@ -208,7 +215,7 @@ export class Reader<Key = Buffer, Value = Buffer> implements AsyncIterable<Consu
     requireWhole('partition', partition, 0)
     requireWhole('offset', offset, 0)
     requireWhole('maxBytes', maxBytes, 1)
-    const byClient = this.#clientRuns.stopOf('reader')
+    const byClient = this.#clientRuns.stopOf('reader', () => offset) // a fetch never waits for messages
     return await this.#call(async reading =>
       await this.#deserialize(await reading.fetch(partition, offset, maxBytes), [this.#closed.signal, byClient.signal])
     ).finally(() => byClient.end())

@@ -207,11 +207,11 @@ export class TaskWorkers {
     const awaits = (id?: number): void => {
       if (id !== job.id) isolation.leave(worker)
     }
-    const handler = { owners: [this, this.#core], job, awaits, isRunning: true }
+    const handler = { owners: [this, this.#core], job, awaits, isRunning: true, isCutShort: false }
     const call = (): unknown => currentHandler.run(handler, this.#settings.handler!, this.#valueOf(job), run)
     try {
       const result = await reservation.run(hasTracer() ? () => runJobInSpan(job, call) : call, this.#settings.timeoutMs)
-      if (reservation.isCancelled) return interrupted
+      if (reservation.isCancelled || (handler.isCutShort && !reservation.hasOutcome)) return interrupted
       reservation.ending = { job, result }
       children.check()
       if (signal.aborted && !reservation.hasOutcome) {
