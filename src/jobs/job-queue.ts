@@ -354,7 +354,7 @@ export class JobQueue {
     const copies = jobs.map(checkedJob)
     const areDone = await this.#core.call(
       () => Promise.all(copies.map(job => this.#core.store(job, deleted))),
-      changes.jobs(copies)
+      changes.jobs(copies, this.#core.storage)
     )
     return jobs.filter((_, index) => areDone[index] === false)
   }
@@ -676,7 +676,7 @@ export class JobQueue {
 
   async #finish (job: Job, outcome: Outcome): Promise<void> {
     job = checkedJob(job)
-    await this.#core.finish(job, outcome, changes.jobs([job]))
+    await this.#core.finish(job, outcome, changes.jobs([job], this.#core.storage))
   }
 }
 recogniseCopies(JobQueue, 'JobQueue')

@@ -21,7 +21,7 @@ import type { Job } from '../job.ts'
 import { ReleaseCounts } from '../tasks/release-counts.ts'
 import { StatusPolls } from '../storage/status-polls.ts'
 import { StatusWaiters } from './status-waiters.ts'
-import { giveBackMsMax, givenBack, interrupted, reactMsMax, within } from '../stopping.ts'
+import { currentHandler, giveBackMsMax, givenBack, interrupted, reactMsMax, within } from '../stopping.ts'
 import type { JobStorage, NewJob, Outcome } from '../storage/storage.ts'
 import { StorageCalls } from './storage-calls.ts'
 import { checkSupport, type Features, withFeature } from './support.ts'
@@ -195,7 +195,7 @@ export class QueueCore {
   async #put<J extends NewJob, T> (jobs: readonly J[], request: PutRequest<J, T>): Promise<T> {
     const [bytes, startMs] = [bytesOf(jobs), systemClock.monotonicMs()]
     const send = (jobs: readonly J[]): Promise<T> =>
-      this.#send(storage => request(storage, jobs), putting(jobs, bytes), bytes)
+      this.#send(storage => request(storage, jobs), putting(jobs, bytes, currentHandler.getStore()?.job.id), bytes)
     let failure: unknown
     try {
       const response =

@@ -14,6 +14,11 @@ const heldEnding = 'held ending'
 /** A call that may free a key or debounce id, in a tube that is not known. */
 const anyEnding = 'ending'
 const ending = (topic: string): Label => `ending ${topic}`
+/** A call that may free this key. Without one, it may free any key of the tube. */
+const freeing = (topic: string, key?: string): Label =>
+  key === undefined ? `freeing ${topic}` : `free ${topic} ${key.toWellFormed()}`
+/** A put that the handler of this job has made. */
+const followUp = (id: Label): Label => `follow-up ${id}`
 const setting = (topic: string): Label => `setting ${topic}`
 const keyCall = (verb: 'put' | 'cancel', topic: string, key: string): Label => `${verb} ${topic} ${key}`
 
@@ -30,7 +35,12 @@ export const changes = {
   /** A job whose reservation goes on. */
   progress: (id: number) => changing([id]),
   job: (id: number) => changing([id], [anyEnding]),
-  jobs: (jobs: readonly JobKey[]) => changing(jobs.map(({ id }) => id), jobs.map(({ topic }) => ending(topic))),
+  /** Outcomes wait for puts. If every put with a key also waited for them, the two would run one at a time. */
+  jobs: (jobs: readonly JobKey[], { reservedKeys }: JobStorage) =>
+    changing(
+      jobs.map(({ id }) => id),
+      jobs.flatMap(({ id, topic }) => [ending(topic), freeing(topic, reservedKeys?.get(id))])
+    ),
   key: (topic: string, key: string): Relations => ({
     ...reads.key(topic, key),
     labels: [anyChange, keyCall('cancel', topic, key)]
@@ -57,25 +67,30 @@ export const reads = {
   all: { after: [anyChange], followsPuts: true } as Relations
 }
 
-/** Makes a call that may end a job follow the earlier puts, because a crash must not lose the job's follow-ups. */
-export const behindPuts = (relations: Relations, { putsInSteps = false }: JobStorage): Relations => ({
+/**
+ * Makes a call that may end a job follow the earlier puts, because a crash must not lose the job's follow-ups. While one
+ * of several servers is down, it follows only those of the job's handler, or that server would stop the others' jobs.
+ */
+export const behindPuts = (relations: Relations, { putsInSteps, isPartlyDown }: JobStorage): Relations => ({
   ...relations,
-  after: [...relations.after, putsInSteps ? anyPut : heldPut],
+  after: [...relations.after, ...isPartlyDown ? relations.after.map(followUp) : [putsInSteps ? anyPut : heldPut]],
   whileWaiting: [heldEnding],
   followsPuts: true
 })
 
 const whileWaiting = [heldPut]
 
-export function putting (jobs: ReadonlyArray<Omit<NewJob, 'delayMs'>>, bytes: number): Relations {
+/** @param handledId  the job whose handler makes the put */
+export function putting (jobs: ReadonlyArray<Omit<NewJob, 'delayMs'>>, bytes: number, handledId?: number): Relations {
   const after: Label[] = [heldPut]
   const labels: Label[] = bytes > atomicBytesMax ? [anyChange, anyPut, heldPut] : [anyChange, anyPut]
+  if (handledId !== undefined) labels.push(followUp(handledId))
   let lastTopic: string | undefined
   for (const { topic, uniqueId, debounceId } of jobs) {
     if (topic !== lastTopic) after.push(setting(lastTopic = topic))
-    if ((uniqueId ?? debounceId) !== undefined) after.push(ending(topic), anyEnding)
+    if (debounceId !== undefined) after.push(ending(topic), anyEnding)
     if (uniqueId === undefined) continue
-    after.push(keyCall('cancel', topic, uniqueId))
+    after.push(keyCall('cancel', topic, uniqueId), freeing(topic, uniqueId), freeing(topic), anyEnding)
     labels.push(keyCall('put', topic, uniqueId))
   }
   return { after, labels, whileWaiting }

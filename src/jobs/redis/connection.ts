@@ -60,6 +60,11 @@ export class RedisConnection {
     return connection
   }
 
+  get isPartlyDown (): boolean {
+    return this.#servers instanceof RedisCluster &&
+      this.#servers.nodes.values().some(({ problem, requests }) => problem !== undefined && requests.size > 0)
+  }
+
   close (): void {
     this.#isClosed = true
     this.#servers.close()

@@ -105,7 +105,8 @@ for i, id in ipairs(redis.call('ZRANGE', keys.ready, 0, ARGV[1] - 1)) do
   local job = load(keys, id)
   job.attempts = job.attempts + 1
   move(keys, id, job, 'reserved', job.ttr, ARGV[2])
-  found[i] = { ${storedWords} }
+  -- The last word is the key that the job's end frees. The end of a child may free that of its flow.
+  found[i] = { ${storedWords}, job.parent and 0 or job.unique or '' }
 end
 return found
 `

@@ -2,6 +2,7 @@
  * Stores jobs in Redis, for programs on any machine. Each change is one script (`scripts.ts`), so that no two
  * workers can get the same job.
  */
+import { BoundedMap } from '../../base/collections/bounded.ts'
 import { recogniseCopies } from '../../base/host/copies.ts'
 import type { Duration } from '../../client/arguments.ts'
 import { invalidArgument, RingMQError } from '../../client/errors/error.ts'
@@ -62,6 +63,7 @@ export interface RedisStorageOptions {
 
 /** Reserving from several topics may take retries, because other workers can take the jobs that were just found. */
 const claimTriesMax = 5
+const reservedKeysMax = 10_000
 const replicasMax = 100
 
 /** The response of the script `countJobs`. */
@@ -83,6 +85,8 @@ export class RedisStorage implements JobStorage {
   readonly isShared = true
   /** @internal */
   readonly putsInSteps = true
+  /** @internal */
+  readonly reservedKeys: Map<number, string> = new BoundedMap(reservedKeysMax)
   readonly #options: RedisConnectionOptions
   readonly #prefix: string
   readonly #successors = new SuccessorWatch(async topic => await this.#topics.run('settleSuccessors', topic, []) === 1)
@@ -111,6 +115,11 @@ export class RedisStorage implements JobStorage {
     if (minReplicas !== 0) checkedCount('minReplicas', minReplicas, replicasMax)
     this.#options = { url, isCluster, minReplicas, timeoutMs: checkedTimeout(options.timeout) }
     this.#prefix = prefix
+  }
+
+  /** @internal */
+  get isPartlyDown (): boolean {
+    return this.#connection?.isPartlyDown === true
   }
 
   async open (): Promise<void> {
@@ -215,6 +224,7 @@ export class RedisStorage implements JobStorage {
     }
     words.push(outcome.from ?? '')
     const done = await this.#topics.run('finish', topic, words)
+    this.reservedKeys.delete(id)
     if (done === 2) onCancelled?.()
     return done === 1 || done === 2
   }
@@ -367,7 +377,9 @@ export class RedisStorage implements JobStorage {
       this.#lostClaims.add(recall, async () => {
         await Promise.all(jobsOf(await recall()).map(job => this.finish(job, token, givenBack)))
       })
-    return jobsOf(await this.#topics.runAt('claim', this.#topics.baseOf(topic), [count, token], onLost))
+    const found = await this.#topics.runAt('claim', this.#topics.baseOf(topic), [count, token], onLost) as unknown[][]
+    for (const { 0: id, 9: key = 0 } of found) if (key !== 0) this.reservedKeys.set(Number(id), String(key))
+    return jobsOf(found)
   }
 
   /** Finds the next `count` ready jobs across the topics, and returns how many of them belong to each topic. */

@@ -107,6 +107,10 @@ export interface JobStorage
   readonly overtakesPuts?: boolean
   /** Whether a put takes several requests or servers, so that `finish` must wait until it has settled. @internal */
   readonly putsInSteps?: boolean
+  /** Whether calls wait for one of several servers that is silent or unreachable. @internal */
+  readonly isPartlyDown?: boolean
+  /** The only idempotency key that the end of a reserved job can free, or '', by the job's id, if known. @internal */
+  readonly reservedKeys?: ReadonlyMap<number, string>
 
   /**
    * Prepares the storage for use.

@@ -275,7 +275,11 @@ export class TaskWorkers {
   #postpone (job: Job, delay: Duration | Date): Promise<void> {
     const delayMs = checkedDelay(delay)
     warnIfSeconds('postpone', delay)
-    const postponing = this.#core.finish(job, { to: 'ready', delayMs, postpone: true }, changes.jobs([job]))
+    const postponing = this.#core.finish(
+      job,
+      { to: 'ready', delayMs, postpone: true },
+      changes.jobs([job], this.#core.storage)
+    )
     postponing.catch(() => {})
     return postponing
   }

@@ -1,6 +1,6 @@
 /** A reservation is renewed while an earlier upload of its queue is stuck, or no connection can be made. */
 import t, { type Test } from 'tap'
-import { BrokerStorage, JobQueue, type JobStorage, MySQLStorage, RedisStorage } from '../../../src/jobs/index.ts'
+import { BrokerStorage, JobQueue, type JobStorage, MySQLStorage, RedisStorage, Task } from '../../../src/jobs/index.ts'
 import { openBroker } from '../../broker/kit.ts'
 import { serve } from '../../client/kit.ts'
 import { OutageProxy } from '../../support/outage-proxy.ts'
@@ -102,9 +102,36 @@ t.test('Redis', { skip: withoutRedis ?? false }, async t => {
 })
 
 t.test('Redis Cluster', { skip: withoutRedis ?? false }, async t => {
-  const { url } = await RedisCluster.start(t)
-  await using queue = await new JobQueue({ storage: new RedisStorage({ url, isCluster: true, timeout }) }).start()
+  const cluster = await RedisCluster.start(t)
+  const storage = new RedisStorage({ url: cluster.url, isCluster: true, timeout })
+  const [healthy, , lost] = cluster.members
+  for (const key of ['ringmq:ids', 'ringmq:leases', 'ringmq:topics', '{topic:up}']) await cluster.migrate(key, healthy!)
+  await cluster.migrate('{topic:down}', lost!)
+  await using queue = await new JobQueue({ storage }).start()
   await checkOutcomeOrder(t, queue)
+
+  await queue.putBatch([{ topic: 'up', body: '1', idempotencyKey: 'own' }, { topic: 'up', body: '2' }])
+  const job = (await queue.reserve('up'))!
+  lost!.server.freeze()
+  const earlier = [queue.put('down', ''), queue.complete(job)]
+  await t.resolves(queue.put('up', '3', { idempotencyKey: 'other' }), 'a put with another key passes a waiting outcome')
+  const adding = queue.add('up', '4', { idempotencyKey: 'own', delay: '1h' })
+  lost!.server.goOn()
+  await Promise.all(earlier)
+  t.ok((await adding).isNew, "a put with the job's key follows its outcome")
+
+  await lost!.server.kill()
+  queue.put('down', '').catch(() => {})
+  await until(() => storage.isPartlyDown)
+  await t.resolves(queue.complete((await queue.reserve('up'))!), 'a dead node holds up no outcome on another')
+  let isStored = false
+  const handler = (): void => {
+    queue.put('up', '5', { delay: '1h' }).then(() => (isStored = true))
+  }
+  const task = new Task(queue, { topic: 'up', handler })
+  const wasStored = await new Promise(resolve => task.on('completed', () => resolve(isStored)).start())
+  t.ok(wasStored, "an outcome still follows its handler's put")
+  await queue.close({ timeout: 0 })
 })
 
 t.test('MySQL', { skip: withoutMySQL ?? false }, async t => {
