@@ -34,6 +34,15 @@ t.test('neighbours run at once, and others wait for them', async t => {
   t.equal(log.join(' '), '+a +b -a -b +c -c +d +e -d -e +f -f +g -g')
 })
 
+t.test('a call passes another kind to join a round, but never one of its own kind', async t => {
+  const rounds = new CallRounds({ put: 10, change: 10 }, 60_000)
+  const order: string[] = []
+  const put = (name: string, passes?: 'change') => rounds.run('put', async () => order.push(name), {}, passes)
+  const change = (name: string) => rounds.run('change', async () => order.push(name))
+  await Promise.all([put('a', 'change'), change('1'), put('b', 'change'), change('2'), put('c'), put('d', 'change')])
+  t.same(order, ['a', 'b', '1', '2', 'c', 'd'])
+})
+
 t.test('two lines of calls overtake each other, within their common number of connections', async t => {
   const connections = { free: new Semaphore(2), sharedBy: ['put' as const] }
   const [main, urgent] = [0, 1].map(() => new CallRounds({ put: 9, change: 9 }, 60_000, connections))

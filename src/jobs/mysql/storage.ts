@@ -170,13 +170,16 @@ export class MySQLStorage implements JobStorage {
 
   async add (jobs: readonly NewJob[]): Promise<AddedJob[]> {
     const canStore = this.#tables.canStore(jobs)
-    return await this.#rounds.run(canStore ? 'put' : 'alone', async () => {
+    const put = async (): Promise<AddedJob[]> => {
       if (!canStore) await this.#tables.prepareFor(jobs)
       // Workers of older versions never unblock a debounced job, so this producer does it periodically. One repair
       // serves all topics, so the topic name is left empty.
       if (jobs.some(({ debounceId }) => debounceId !== undefined)) this.#successors.add('')
       return await this.#puts.put(jobs)
-    })
+    }
+    // An earlier outcome can change the result of a put only through a key or `debounceId`.
+    const isPlain = jobs.every(({ uniqueId, debounceId }) => (uniqueId ?? debounceId) === undefined)
+    return await this.#rounds.run(canStore ? 'put' : 'alone', put, {}, isPlain ? 'change' : undefined)
   }
 
   async claim (topics: readonly string[], count: number, token: string): Promise<StoredJob[]> {

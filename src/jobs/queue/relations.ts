@@ -68,8 +68,8 @@ export const reads = {
 }
 
 /**
- * Makes a call that may end a job follow the earlier puts, because a crash must not lose the job's follow-ups. While one
- * of several servers is down, it follows only those of the job's handler, or that server would stop the others' jobs.
+ * Makes a call that may end a job follow the earlier puts, because a crash must not lose the job's follow-ups. While
+ * one of several servers is down, it follows only those of the job's handler, or that server would stop all jobs.
  */
 export const behindPuts = (relations: Relations, { putsInSteps, isPartlyDown }: JobStorage): Relations => ({
   ...relations,

@@ -15,6 +15,7 @@ import { RingMQError } from '../../client/errors/error.ts'
 interface Call<Kind> {
   readonly kind: Kind
   readonly key: unknown
+  readonly passes: Kind | undefined
   readonly requestedMs: number
   readonly run: () => Promise<void>
   readonly reject: (error: unknown) => void
@@ -64,8 +65,9 @@ export class CallRounds<Kind extends string> {
   /**
    * Runs a call after all earlier calls.
    * @param key  calls with the same key never run concurrently
+   * @param passes  the kind that it may overtake to join a round. Alternating kinds would otherwise run one at a time.
    */
-  async run<T> (kind: Kind, run: () => Promise<T>, key: unknown = {}): Promise<T> {
+  async run<T> (kind: Kind, run: () => Promise<T>, key: unknown = {}, passes?: Kind): Promise<T> {
     const { promise, resolve, reject } = Promise.withResolvers<T>()
     const respond = (result: T): void => {
       this.#respondedMs = systemClock.monotonicMs()
@@ -75,6 +77,7 @@ export class CallRounds<Kind extends string> {
     this.#calls.push({
       kind,
       key,
+      passes,
       requestedMs: systemClock.monotonicMs(),
       run: async () => await run().then(respond, (error: Error) => reject(this.#failure = error)),
       reject
@@ -112,12 +115,19 @@ export class CallRounds<Kind extends string> {
 
   #nextRound (kind: Kind): Array<Call<Kind>> {
     const keys = new Set<unknown>()
-    while (keys.size < this.#roundCallsMax[kind]) {
-      const call = this.#calls[keys.size]
-      if (call?.kind !== kind || keys.has(call.key)) break
-      keys.add(call.key)
+    const { passes } = this.#calls[0]!
+    const round: Array<Call<Kind>> = []
+    const passed: Array<Call<Kind>> = []
+    for (const call of this.#calls.values().take(this.#roundCallsMax[kind])) {
+      if (call.kind === passes) passed.push(call)
+      else if (call.kind !== kind || keys.has(call.key) || (passed.length > 0 && call.passes !== passes)) break
+      else {
+        keys.add(call.key)
+        round.push(call)
+      }
     }
-    return this.#calls.splice(0, keys.size)
+    this.#calls.splice(0, round.length + passed.length, ...passed)
+    return round
   }
 
   async #start ({ requestedMs, run, reject }: Call<Kind>): Promise<void> {
