@@ -9,7 +9,7 @@ import type { Clients } from '../kit/installation.ts'
 import { begunGroupContinues, type MixedGroup, mixedGroupContinues, storeBegunGroup, storeMixedGroup } from './groups.ts'
 import { historyContinues, historyTwoDaysLater, storeHistory, storeSecondArchive } from './history.ts'
 import { storeMoves } from './moves.ts'
-import { storeWaits, waitsContinue, waitsTwoDaysLater } from './share-waits.ts'
+import { storeWaits, waitsContinue, waitsRestored, waitsTwoDaysLater } from './share-waits.ts'
 
 export interface Handles extends earlier.Handles {
   readonly mixed: MixedGroup
@@ -57,10 +57,9 @@ export async function readContents (clients: Clients, handles: Holds<Handles>['h
 }
 
 /** The checks of what was new in the release. These hold both in its folders and after a restore. */
-export const restored: Checks<Handles> = {
+const kept: Checks<Handles> = {
   ...historyContinues,
   ...begunGroupContinues,
-  ...waitsContinue,
 
   async 'a topic inherits a default of the cluster' (t, { sdk, prefix }) {
     const message = { topic: `${prefix}-trips`, value: randomBytes(messageBytesMax + 1) }
@@ -72,5 +71,6 @@ export const restored: Checks<Handles> = {
   }
 }
 
-export const atOnce: Checks<Handles> = { ...restored, ...mixedGroupContinues }
+export const restored: Checks<Handles> = { ...kept, ...waitsRestored }
+export const atOnce: Checks<Handles> = { ...kept, ...waitsContinue, ...mixedGroupContinues }
 export const twoDaysLater: Checks<Handles> = { ...historyTwoDaysLater, ...waitsTwoDaysLater }

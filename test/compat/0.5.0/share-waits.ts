@@ -45,6 +45,14 @@ export const waitsContinue: Checks<unknown> = {
   }
 }
 
+export const waitsRestored: Checks<unknown> = {
+  async 'a restore ends the waits, and keeps the attempts' (t, copy) {
+    const { group, topic } = namesOf(copy.prefix)
+    const { take } = await joinShareGroup(copy, group, topic, 'next')
+    t.same(await take('accept', 'accept'), ['failed:2', 'postponed:1'])
+  }
+}
+
 export const waitsTwoDaysLater: Checks<unknown> = {
   async 'the waits have stood still while the brokers were down' (t, copy) {
     const { group, topic } = namesOf(copy.prefix)
