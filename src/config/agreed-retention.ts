@@ -23,7 +23,7 @@ const unknownRetention: BrokerRetention = { retentionMs: -1, retentionBytes: -1,
 /** These reach a replica among its topic's settings, so they are as current as those. They are never stored. */
 const [othersMsKey, othersBytesKey] = ['ringmq.others.retention.ms', 'ringmq.others.retention.bytes']
 
-const longer = (a: number, b: number): number => a < 0 || b < 0 ? -1 : Math.max(a, b)
+export const longer = (a: number, b: number): number => a < 0 || b < 0 ? -1 : Math.max(a, b)
 
 /** @param brokers  has undefined for a broker whose settings are not known, and which may thus keep everything */
 export function longestRetention (brokers: ReadonlyArray<BrokerRetention | undefined>): BrokerRetention {

@@ -96,12 +96,12 @@ function readDefault (
 /** Returns an error if a new topic, or one that is valid now, could not inherit these defaults. */
 function inheritanceProblem (
   defaults: Config,
-  { topics, featureLevel, brokerConfigs }: MetadataState,
+  { topics, featureLevel, brokers, brokerConfigs }: MetadataState,
   earlier: readonly MetadataRecord[],
   archive: TieringContext['archive']
 ): Problem | undefined {
   // At a level that has defaults, no setting depends on the number of replicas.
-  const before = { replicas: Infinity, featureLevel, brokerConfigs, archive }
+  const before = { replicas: Infinity, featureLevel, brokers, brokerConfigs, archive }
   const after = { ...before, brokerConfigs: { [allBrokers]: defaults } }
   const contradiction = configProblem(withInherited({}, after), after)
   if (contradiction !== undefined) return problem(ErrorCode.INVALID_CONFIG, `the default of ${contradiction}`)

@@ -1,4 +1,5 @@
 /** Validates the settings of tiered topics by the rules of Kafka's `LogConfig`. Other topics ignore these settings. */
+import { longer } from '../../../config/agreed-retention.ts'
 import { isTiered, tieringSetting } from '../../../config/tiering.ts'
 import type { MetadataState } from '../metadata/state.ts'
 import type { ControllerArchive } from '../options.ts'
@@ -6,7 +7,7 @@ import { clearingLimits } from './archive-clearing.ts'
 
 type Config = Readonly<Record<string, string>>
 
-export interface TieringContext extends Partial<Pick<MetadataState, 'endedArchives'>> {
+export interface TieringContext extends Partial<Pick<MetadataState, 'brokers' | 'endedArchives'>> {
   readonly archive?: Omit<ControllerArchive, 'run'> | undefined
 }
 
@@ -31,9 +32,9 @@ export function switchProblem (
 }
 
 /** @param config  includes the settings that the topic inherits from the cluster */
-export function localRetentionProblem (config: Config, { archive }: TieringContext): string | undefined {
+export function localRetentionProblem (config: Config, context: TieringContext): string | undefined {
   for (const name of ['retention.bytes', 'retention.ms'] as const) {
-    const [localText = '-2', totalText = archive?.defaults[name] ?? -1] = [config[`local.${name}`], config[name]]
+    const [localText = '-2', totalText = longestDefault(name, context)] = [config[`local.${name}`], config[name]]
     const [local, total] = [Number(localText), Number(totalText)]
     if (local === -2 || local === total) continue
     const ofTotal = `${name}, which is ${totalText}${name in config ? '' : ' by default'}`
@@ -46,4 +47,11 @@ export function localRetentionProblem (config: Config, { archive }: TieringConte
     }
   }
   return undefined
+}
+
+/** A tiered topic takes the longest default of any broker, so the controller's own must not cause a refusal. */
+function longestDefault (name: 'retention.bytes' | 'retention.ms', { archive, brokers }: TieringContext): number {
+  const field = name === 'retention.ms' ? 'retentionMs' : 'retentionBytes'
+  const registered = Array.from(brokers?.values() ?? [], ({ retention }) => retention?.[field] ?? 0)
+  return registered.reduce(longer, archive?.defaults[name] ?? -1)
 }

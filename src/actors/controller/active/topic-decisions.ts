@@ -86,8 +86,8 @@ function createTopic (topic: TopicRequest, context: TopicContext, draft: Draft):
   if ('errorCode' in assignments) return assignments
   const replicas = assignments[0]!.length
   const { config } = decided
-  const { featureLevel, brokerConfigs, endedArchives } = state
-  const facts = { replicas, featureLevel, brokerConfigs, endedArchives, archive: context.archive }
+  const { featureLevel, brokers, brokerConfigs, endedArchives } = state
+  const facts = { replicas, featureLevel, brokers, brokerConfigs, endedArchives, archive: context.archive }
   const wrong = configProblem(config, facts) ?? switchProblem({}, config, facts)
   if (wrong !== undefined) return problem(ErrorCode.INVALID_CONFIG, wrong)
   const shortage = draft.reserve(assignments)
@@ -228,8 +228,8 @@ export function decideAlterConfigs (
       request.changes.every(({ name }) => isThrottledReplicas(name))
     if (isInternal(topic) && !onlyThrottles) return { name: request.topic, ...internalProblem(topic.name) }
     const replicas = Math.min(...topic.partitions.map(partition => targetOf(partition).length))
-    const { featureLevel, brokerConfigs, endedArchives } = state
-    const facts = { replicas, featureLevel, brokerConfigs, endedArchives, archive }
+    const { featureLevel, brokers, brokerConfigs, endedArchives } = state
+    const facts = { replicas, featureLevel, brokers, brokerConfigs, endedArchives, archive }
     const altered = alteredConfig(topic.config, request, facts)
     if (altered.problem !== undefined) return rejection(ErrorCode.INVALID_CONFIG, altered.problem)
     if (altered.changed) records.push({ kind: 'topic-config-changed', id: topic.id, config: altered.config })

@@ -6,12 +6,13 @@ import { decideAlterConfigs } from '../../../../src/actors/controller/active/top
 import type { ConfigChange } from '../../../../src/actors/controller/messages.ts'
 import { MetadataState } from '../../../../src/actors/controller/metadata/state.ts'
 import type { TopicId } from '../../../../src/base/ids.ts'
-import { tieredLevel } from '../../../../src/base/versions.ts'
+import { agreedRetentionLevel, tieredLevel } from '../../../../src/base/versions.ts'
 import { partitionConfig } from '../../../../src/broker/partitions/partition-config.ts'
 import { withInherited } from '../../../../src/config/cluster-defaults.ts'
 import { brokerConfig } from '../../../../src/config/config.ts'
 import { generationKey } from '../../../../src/config/tiering.ts'
 import { groupsTopic, internalConfig } from '../../../../src/domain/internal-topics.ts'
+import { registered } from '../records.ts'
 
 type Values = Record<string, string | null>
 
@@ -31,6 +32,7 @@ function topicWith (config: Record<string, string>, level = tieredLevel, lacks?:
     return results[0]!.errorMessage
   }
   return {
+    state,
     alter: (values: Values, replace = false) =>
       apply(decideAlterConfigs([{ topic: 'a', replace, changes: changesOf(values) }], state, archive)),
     setDefaults: (values: Values) =>
@@ -73,6 +75,13 @@ t.test('local limits stay within the total ones, wherever those come from', asyn
   t.match(alter(paused), /local.retention.ms must be -2 or equal retention.ms/)
   t.equal(alter({ ...paused, 'local.retention.ms': '-2', 'retention.ms': '900' }), null)
   t.has(ofReplica().archive, { isPaused: true, local: { retentionMs: 900, retentionBytes: 70 } })
+})
+
+t.test("a local limit may exceed the controller's default if another broker's is longer", async t => {
+  const { state, alter } = topicWith(on, agreedRetentionLevel)
+  state.apply(registered(1, { retention: { retentionMs: 9000, retentionBytes: -1, isSuspended: false } }))
+  t.equal(alter({ 'local.retention.ms': '5000' }), null)
+  t.match(alter({ 'local.retention.ms': '9001' }), /which is 9000 by default$/)
 })
 
 t.test('values that had no effect in earlier releases matter only once the topic is tiered', async t => {
