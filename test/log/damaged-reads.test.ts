@@ -5,8 +5,10 @@ import type { Offset } from '../../src/base/ids.ts'
 import { intactBatches } from '../../src/client/reader/intact-batches.ts'
 import type { AbortedRange } from '../../src/log/aborted-range.ts'
 import { SegmentReader } from '../../src/log/reading/segment-reader.ts'
+import { scanFile } from '../../src/log/recovery/scan.ts'
+import { Scrubber } from '../../src/log/recovery/scrub.ts'
 import { segmentPath } from '../../src/log/segments/segment.ts'
-import { batchHeaderBytes } from '../../src/record/record-batch.ts'
+import { batchHeaderBytes, producerIdOf } from '../../src/record/record-batch.ts'
 import { buildBatch } from '../../src/record/records.ts'
 import { FaultyDisk } from '../disk/faulty-disk.ts'
 import { LogHost, readOnce } from './kit.ts'
@@ -71,6 +73,77 @@ for (
     t.same(wrong, [])
   })
 }
+
+/** Opens a log of a closed and an active segment. Each has three batches, whose producer ids tell their offsets. */
+async function twoSegments (indexIntervalBytes: number) {
+  const batchBytes = buildBatch({ records }).length
+  const disk = new FaultyDisk()
+  const input = { directory, disk, config: { segmentBytesMax: 3 * batchBytes, indexIntervalBytes } }
+  const host = await LogHost.open(input)
+  for (let base = 0; base < 18; base += 3) {
+    host.append(buildBatch({ records, producerId: 100 + base }), 1)
+    await host.flush()
+  }
+  await host.log.close()
+  const { log } = await LogHost.open(input)
+
+  async function flip (base: number, bit: number): Promise<void> {
+    const path = segmentPath(directory, base - base % 9 as Offset, 'log')
+    const at = base % 9 / 3 * batchBytes + (bit >> 3)
+    const file = await disk.open(path, 'write')
+    file.writeNow([Uint8Array.of(disk.peek(path)[at]! ^ 1 << bit % 8)], at)
+    await file.close()
+  }
+
+  /** Reads from every offset, and lists those that get nothing or any batch with wrong offsets. */
+  async function failures (): Promise<string> {
+    const reader = new SegmentReader({ disk, clock: { ...systemClock, monotonicMs: () => 0 } })
+    const found = []
+    for (let offset = 0; offset < 18; offset++) {
+      const { batches } = await readOnce(
+        reader,
+        directory,
+        log.read(offset as Offset, 1000, 18 as Offset, aborted)!,
+        1000
+      )
+      if (batches[0]?.base !== offset - offset % 3) found.push(offset)
+      if (batches.some(({ base, next, bytes }) => producerIdOf(bytes, 0) !== 100 + base || next > base + 3)) {
+        found.push(`wrong offsets from ${offset}`)
+      }
+    }
+    await reader.close()
+    return found.join()
+  }
+  return { disk, log, flip, failures }
+}
+
+for (const [index, intervalBytes] of [['no batch', 1000], ['every batch', 1]] as const) {
+  t.test(`damaged offsets fail the reads from that batch and no others, with ${index} in the index`, async t => {
+    const { flip, failures } = await twoSegments(intervalBytes)
+    const baseBits = Array(64).keys()
+    const raisingDeltaBits = [26 * 8, 26 * 8 + 6, 23 * 8]
+    const wrong: string[] = []
+    for (const bit of [...baseBits, ...raisingDeltaBits]) {
+      for (let base = 0; base < 18; base += 3) {
+        await flip(base, bit)
+        const failed = await failures()
+        if (failed !== [base, base + 1, base + 2].join()) wrong.push(`bit ${bit} of batch ${base}: ${failed}`)
+        await flip(base, bit)
+      }
+    }
+    t.same(wrong, [])
+  })
+}
+
+t.test('the scrub names the true offset of a batch whose base offset was raised', async t => {
+  const { disk, log, flip } = await twoSegments(1000)
+  for (const base of [6, 3, 0]) {
+    await flip(base, 6 * 8)
+    const scrubber = new Scrubber()
+    const request = scrubber.next(log)!
+    t.equal(scrubber.done(request, await scanFile(disk, request))?.offset, base)
+  }
+})
 
 t.test('a damaged batch of an aborted transaction is not sent, because a client may check nothing', async t => {
   const disk = new FaultyDisk()

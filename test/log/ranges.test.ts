@@ -125,3 +125,15 @@ t.test('a damaged header at the landmark leaves the read to a copy', async t => 
   t.equal(await lend(planned, 400_000), undefined)
   await close()
 })
+
+t.test('a raised base offset in the only batch of a range leaves the read to a copy', async t => {
+  const { append, plan, lend, pathOf, close } = await openLog(t, 1 << 30)
+  await append([batchOf(10, 10_000)])
+  const planned = plan(1, 400_000)
+  t.ok(await lend(planned, 400_000))
+  const file = fs.openSync(pathOf(planned), 'r+')
+  fs.writeSync(file, Uint8Array.of(1), 0, 1, 7)
+  fs.closeSync(file)
+  t.equal(await lend(planned, 400_000), undefined)
+  await close()
+})

@@ -6,7 +6,14 @@ import { setTimeout } from 'node:timers/promises'
 import type { Offset } from '../../base/ids.ts'
 import type { Disk } from '../../disk/disk.ts'
 import { scanFile, walkBatches } from '../../log/recovery/scan.ts'
-import { baseOffsetOf, batchBytesOf, BatchFault, nextOffsetOf, validateStoredBatch } from '../../record/record-batch.ts'
+import {
+  baseOffsetOf,
+  batchBytesOf,
+  BatchFault,
+  lastOffsetDeltaOf,
+  nextOffsetOf,
+  validateStoredBatch
+} from '../../record/record-batch.ts'
 
 export interface SegmentFile {
   readonly path: string
@@ -107,7 +114,6 @@ function faultOf (bytes: Uint8Array, at: number, expected: number | undefined): 
   if (fault !== BatchFault.none) return fault === BatchFault.crc ? 'the checksum is wrong' : 'the header is wrong'
   const base = baseOffsetOf(bytes, at)
   if (expected === undefined || base === expected) return undefined
-  return base < expected
-    ? `offset ${expected} is expected here`
-    : `offsets ${expected} to ${base - 1} are missing before it`
+  const last = expected + lastOffsetDeltaOf(bytes, at)
+  return `offsets ${expected} to ${last} are expected here, but the batch begins with ${base}`
 }

@@ -17,6 +17,8 @@ export interface ReadPlan {
    * reader must consult the segment's index file.
    */
   readonly position: number
+  /** The base offset of the batch at `position`, if `indexed` is set. It reveals damage to that batch's header. */
+  readonly baseAtPosition?: number | undefined
   readonly indexed: boolean
   /** The {@link Segment.version}, which tells the reader whether its cached index is still valid. */
   readonly version: number
@@ -83,6 +85,7 @@ export function planRead (
     segmentBase: segment.base,
     fileId: segment.fileId,
     position,
+    baseAtPosition: exact ? baseOffsetOf(memory, 0) : segment.index?.floorOffset(offset),
     indexed: exact || segment.index !== undefined,
     version: segment.version,
     bytes: segment.writtenSize - position,

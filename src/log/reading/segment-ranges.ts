@@ -27,7 +27,7 @@ import type { DiskDone } from '../../disk/disk.ts'
 import { AbortedBatches } from '../aborted-range.ts'
 import type { ReadBuffers, ReadLease } from './read-buffers.ts'
 import type { ReadPlan } from './read-plan.ts'
-import { contradictsIndex, type OpenFile } from './segment-reading.ts'
+import { baseAtStart, type OpenFile } from './segment-reading.ts'
 
 /** The minimum size for `sendfile`. For a smaller range, the extra system calls cost more than copying it. */
 const rangeBytesMin = 64 * 1024
@@ -106,7 +106,7 @@ export class SegmentRanges {
     let countMax = Infinity
     let peekedAt = position
     /** The base offset that the next header must have, or -1 if that is unknown. */
-    let expected = -1
+    let expected = baseAtStart(open, plan, position)
     for (let count = 0; count < countMax && end - at >= batchHeaderBytes && last.nextOffset < plan.endOffset; count++) {
       if (count > smallBatchesMax + (at - position) / averageBatchBytesMin) return undefined
       const header = this.parts.cache.peek(fd, at, batchHeaderBytes)
@@ -121,7 +121,7 @@ export class SegmentRanges {
         start = at += size
         continue
       }
-      if (at === start && (base > plan.offset || contradictsIndex(open, plan, base))) return undefined
+      if (at === start && base > plan.offset) return undefined
       if (base >= plan.endOffset) break
       if (at + size - start > maxBytes && !(at === start && minOneBatch)) break
       if ((isHidden(header, 0) && plan.visibleOnly) || aborted?.has(header, 0) === true) return undefined

@@ -1,5 +1,4 @@
 /** One read of a {@link SegmentReader}, which finds the requested whole batches in an open segment file. */
-import type { Offset } from '../../base/ids.ts'
 import type { DiskFile } from '../../disk/disk.ts'
 import { hiddenValueStart, looksLikeControl } from '../../record/hidden-batch.ts'
 import {
@@ -14,6 +13,7 @@ import {
   validateStoredBatch
 } from '../../record/record-batch.ts'
 import { AbortedBatches } from '../aborted-range.ts'
+import { endIfDamaged, hasDamagedEnd } from './damaged-offsets.ts'
 import { PassedBatches } from './passed-batches.ts'
 import { type ReadBuffer, type ReadBuffers, type ReadLease, unpooledLease } from './read-buffers.ts'
 import type { Paced, ReadPace } from './read-pace.ts'
@@ -68,9 +68,12 @@ export interface OpenFile extends Paced {
   closing: boolean
 }
 
-/** Whether the index of a closed segment denies that one batch has both `base` and the plan's offset. */
-export const contradictsIndex = ({ index }: OpenFile, { indexed, offset }: ReadPlan, base: number): boolean =>
-  !indexed && (base < index!.base || index!.floorPosition(base as Offset) !== index!.floorPosition(offset))
+/** Returns the base offset that the batch at a read's first position must have, or -1 if that is unknown. */
+export function baseAtStart ({ index }: OpenFile, plan: ReadPlan, position: number): number {
+  // A position that is not from the index is where an earlier read ended.
+  if (plan.indexed) return position === plan.position ? plan.baseAtPosition ?? -1 : plan.offset
+  return position === index!.floorPosition(plan.offset) ? index!.floorOffset(plan.offset) : plan.offset
+}
 
 /** The part of the {@link SegmentReader} to which a read reports its end. */
 interface Reader {
@@ -101,8 +104,8 @@ export class Reading {
   /** The number of bytes that this read has fetched so far while skipping batches that the client must not see. */
   #searchedBytes = 0
   #startMs = 0
-  /** The end of the last batch that was skipped, or -1. */
-  #previousEnd = -1
+  /** The base offset that the first batch after the skipped ones must have, or -1. */
+  #expected: number
   /** The broker-only and aborted batches that were skipped before the first batch for the client, if any. */
   #passed: PassedBatches | undefined
 
@@ -126,6 +129,7 @@ export class Reading {
     const aborted = plan.aborted!
     this.#aborted = aborted.length === 0 ? undefined : new AbortedBatches(aborted)
     this.#position = position
+    this.#expected = baseAtStart(open, plan, position)
     this.#end = end
     this.#maxBytes = maxBytes
     this.#minOneBatch = minOneBatch
@@ -170,7 +174,7 @@ export class Reading {
 
   /** Finds the requested whole batches in the bytes that were read. */
   #handle (count: number): void {
-    const { offset, endOffset } = this.#plan
+    const { offset, endOffset, visibleOnly } = this.#plan
     const bytes = this.#buffer!.bytes
     let at = 0
     let size = 0
@@ -191,18 +195,21 @@ export class Reading {
       }
       size = batchBytesOf(bytes, at)
       if (this.#passed !== undefined && baseOffsetOf(bytes, at) !== this.#passed.end) return this.#finishEarly()
-      if (nextOffsetOf(bytes, at) <= offset) {
-        this.#previousEnd = nextOffsetOf(bytes, at)
+      const damagedEnd = visibleOnly ? endIfDamaged(bytes, at, count, this.#expected) : undefined
+      const nextOffset = damagedEnd ?? nextOffsetOf(bytes, at)
+      if (nextOffset <= offset) {
+        this.#expected = nextOffset
         continue
       }
+      if (damagedEnd !== undefined) return this.#finishEarly()
       // The read started past the wanted offset. File ids can be reused, so the start position may have come from a
       // file that has since been replaced. Continuing would skip records.
       if (this.#passed === undefined && baseOffsetOf(bytes, at) > offset) {
         return this.#finish(replacedError(this.#open.key))
       }
       if (baseOffsetOf(bytes, at) >= endOffset) return this.#finish(undefined)
-      if (this.#passed === undefined && this.#beginsTooEarly(bytes, at, count)) return this.#finishEarly()
       if (!this.#isLeftOut(bytes, at, count)) break
+      this.#expected = nextOffset
       this.#passed ??= new PassedBatches(offset)
       this.#passed.add(bytes, at, this.#position + at)
       if (this.#passed.bytes >= passedBytesMax) return this.#finish(undefined)
@@ -225,6 +232,7 @@ export class Reading {
     let lastEnd = at
     let isInSequence = true
     do {
+      if (visibleOnly && at > start && hasDamagedEnd(bytes, at, count)) break
       const nextOffset = nextOffsetOf(bytes, at)
       if (!this.#isLeftOut(bytes, at, count)) {
         if (this.#isAborted(bytes, at)) break
@@ -236,7 +244,7 @@ export class Reading {
       at += size
       if (count - at < batchHeaderBytes || magicOf(bytes, at) !== batchMagic) break
       size = batchBytesOf(bytes, at)
-      isInSequence = !this.#plan.visibleOnly || baseOffsetOf(bytes, at) === nextOffset
+      isInSequence = !visibleOnly || baseOffsetOf(bytes, at) === nextOffset
     } while (
       isInSequence && size >= batchHeaderBytes && at + size <= count && end + size - start <= this.#maxBytes &&
       baseOffsetOf(bytes, at) < endOffset
@@ -275,21 +283,6 @@ export class Reading {
     this.#wanted = this.#maxBytes = end
     this.#fetch(count)
     return true
-  }
-
-  /**
-   * Whether damage has lowered the base offset of the first wanted batch. No checksum covers it, and a client would
-   * drop the messages that seem to lie before its position.
-   */
-  #beginsTooEarly (bytes: Uint8Array, at: number, count: number): boolean {
-    const { visibleOnly, offset, indexed } = this.#plan
-    const base = baseOffsetOf(bytes, at)
-    if (!visibleOnly || base === offset) return false
-    if (this.#previousEnd >= 0) return base !== this.#previousEnd
-    if (!indexed) return contradictsIndex(this.#open, this.#plan, base)
-    const nextAt = at + batchBytesOf(bytes, at)
-    return count - nextAt >= batchHeaderBytes && magicOf(bytes, nextAt) === batchMagic &&
-      baseOffsetOf(bytes, nextAt) > nextOffsetOf(bytes, at)
   }
 
   /**

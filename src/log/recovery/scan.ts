@@ -33,6 +33,8 @@ export interface ScanRequest {
   readonly fromPosition: number
   /** The lowest base offset that the first batch may have. */
   readonly fromOffset: Offset
+  /** Whether a batch is also invalid if its base offset is higher than expected. */
+  readonly refusesGaps?: boolean
   /** The exclusive end position of the scan. */
   readonly toPosition: number
   /** The scan stops at the first batch at or after this position. The default is `toPosition`. */
@@ -145,6 +147,8 @@ async function scanWindow (window: Window, request: ScanRequest): Promise<ScanRe
       break
     }
     const base = baseOffsetOf(bytes, at) as Offset
+    fault = request.refusesGaps === true && base > offset
+    if (fault) break
     if (position - indexed >= request.indexIntervalBytes) {
       index.push(base, position, maxTimestamp, maxTimestampOffset)
       indexed = position

@@ -71,6 +71,7 @@ export class Scrubber {
       path: segmentPath(log.directory, segment.base, 'log'),
       fromPosition: this.#position,
       fromOffset: this.#offset,
+      refusesGaps: true,
       toPosition: segment.size,
       stopPosition: this.#position + stepBytes,
       indexIntervalBytes: Infinity,

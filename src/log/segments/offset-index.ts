@@ -59,6 +59,12 @@ export class OffsetIndex {
     return index < 0 ? 0 : this.positionAt(index)
   }
 
+  /** Returns the base offset of the batch at {@link floorPosition}. */
+  floorOffset (offset: Offset): Offset {
+    const index = this.floor(offset)
+    return index < 0 ? this.base : this.offsetAt(index)
+  }
+
   /**
    * Returns the position of an indexed batch near the end of a read, so that the reader can jump there. The batch ends
    * at or before `positionEnd` and lies below `endOffset`. Returns 0 if the index has no such batch.

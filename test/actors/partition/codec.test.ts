@@ -38,7 +38,17 @@ const fetched = {
   plan: null,
   diverging: null
 }
-const place = { segmentBase: 1, fileId: 2, position: 3, bytes: 4, offset: 5, endOffset: 6, indexed: false, version: 8 }
+const place = {
+  segmentBase: 1,
+  fileId: 2,
+  position: 3,
+  baseAtPosition: 9,
+  bytes: 4,
+  offset: 5,
+  endOffset: 6,
+  indexed: false,
+  version: 8
+}
 const plan = {
   ...place,
   highWatermark: 7,

@@ -124,6 +124,7 @@ t.test('damage is found, wherever it is', async t => {
   > = [
     ['a record', path => change(path(1), 5000, [1, 2, 3]), /DAMAGED at 0: the checksum is wrong\n/, 1],
     ['a header', path => change(path(1), 16, [9]), /DAMAGED at 0: no batch begins here, but others follow\n/, 1],
+    ['an offset', path => change(path(1), 6, [1]), /DAMAGED at 0: offsets (\d+) to \1 are expected here, but/, 1],
     ['a missing end', path => truncateSync(path(-1), 100), /DAMAGED: the file has 100 bytes, but had \d+\n/, 2],
     ['a missing file', path => rmSync(path(1)), /DAMAGED: offsets \d+ to \d+ are missing before this file\n/, 1],
     ['a missing newest file', path => rmSync(path(-1)), /DAMAGED: the file that begins with offset \d+ is missing\n/, 1]

@@ -40,7 +40,7 @@ export type Page = Omit<SearchResult, 'items'> & { readonly items: readonly Foun
 
 /** `contendedMs` applies while other requests wait for the memory that a search holds. */
 const budget = { ms: 5000, contendedMs: 1000, bytes: 256 * 2 ** 20, heldBytes: 16 * 2 ** 20 }
-const unreadable = 'the leader cannot read the archive or its disk; its alerts and its log name the cause'
+const unreadable = 'the leader cannot read the archive or its disk; see its log for the cause'
 
 export class Search {
   readonly topic: TopicInfo
