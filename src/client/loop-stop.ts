@@ -3,10 +3,10 @@
  * that handler runs, or the handler would take a part of the messages for all of them, and succeed.
  *
  * The client waits for its own handlers anyway. For a *guest*, such as the handler of a job in Redis, it waits only for
- * a limited time. The loop then fails, so that the guest does not succeed.
+ * a limited time. A handler may also follow a topic until the client closes, so a `close` without a timeout ends a loop
+ * that has waited long for messages.
  *
- * A handler may also follow a topic until the client closes. So a `close` without a timeout ends a loop that has waited
- * long for messages. That loop does not fail, because the program may not be awaiting it, but its job runs again.
+ * A job's loop never fails for this, because the program may not be awaiting it. The job runs again instead.
  */
 import { AsyncLocalStorage } from 'node:async_hooks'
 import { sharedByCopies } from '../base/host/copies.ts'
@@ -20,8 +20,8 @@ export const idleLoop = { msMax: 10_000, sampleMs: 100 }
 /** A handler, or a call that runs handlers. */
 export interface Caller {
   isRunning: boolean
-  /** Whether one of its loops was ended before it, so that it may have missed messages. */
-  isCutShort?: boolean
+  /** Tells a job's handler that one of its loops was ended before it, so that it may have missed messages. */
+  readonly cutShort?: (reason: RingMQError) => void
   /** Is created by the first loop that waits for the caller. */
   whenEnded?: PromiseWithResolvers<void>
 }
@@ -70,11 +70,18 @@ export class LoopStop {
     this.#ended.abort()
   }
 
-  /** Call it when the client's close has ended the loop. @throws RingMQError  CLOSED, if a guest is still running */
-  throwIfCutShort (): void {
-    if (this.#callers?.guests.some(({ isRunning }) => isRunning) === true) {
-      throw new RingMQError('CLOSED', 'the client was closed while a handler was still reading from it')
+  /**
+   * Call it when the client's close has ended the loop, before the program sees that end.
+   * @throws RingMQError  CLOSED, if a guest is still running that cannot be told in another way
+   */
+  tellCallers (): void {
+    if (this.#callers === undefined) return
+    const { own, guests, closers } = this.#callers
+    const reason = new RingMQError('CLOSED', 'the client was closed while a handler was still reading from it')
+    for (const caller of [...own, ...guests]) {
+      if (caller.isRunning && !closers.includes(caller)) caller.cutShort?.(reason)
     }
+    if (guests.some(({ isRunning, cutShort }) => isRunning && cutShort === undefined)) throw reason
   }
 
   async #follow (draining: AbortSignal, callersOf: () => LoopCallers): Promise<void> {
@@ -87,13 +94,12 @@ export class LoopStop {
     this.end()
   }
 
-  async #cutWhenIdle ({ own, closers, isIdle }: LoopCallers): Promise<void> {
+  async #cutWhenIdle ({ isIdle }: LoopCallers): Promise<void> {
     for (let idleMs = 0; idleMs < idleLoop.msMax;) {
       await sleep(idleLoop.sampleMs, this.signal)
       if (this.signal.aborted) return
       if (isIdle()) idleMs += idleLoop.sampleMs
     }
-    for (const caller of own) if (!closers.includes(caller)) caller.isCutShort = true
     warnOnce('close has ended a reader or consumer inside a running handler; to wait longer, give close a timeout')
   }
 }

@@ -179,7 +179,7 @@ export class Runs {
         pulled?.end()
         await endsWithin(consuming.catch(() => {}), lastRequestsMs)
       }
-      if (!closing.aborted && signal?.aborted !== true) byClient?.throwIfCutShort()
+      if (!closing.aborted && signal?.aborted !== true) byClient?.tellCallers()
     } finally {
       byClient?.end()
       endCaller(run)

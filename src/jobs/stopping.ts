@@ -14,7 +14,7 @@ export const giveBackMsMax = 500
 /** Makes a job that no handler has got ready again, as if it had not been reserved. */
 export const givenBack = { to: 'ready', delayMs: 0, postpone: true, isUnstarted: true } as const satisfies Outcome
 /** Makes a job ready again whose handler was stopped. It uses no attempt, but its start counts for a rate limit. */
-export const interrupted: Outcome = { to: 'ready', delayMs: 0, postpone: true }
+export const interrupted = { to: 'ready', delayMs: 0, postpone: true } as const satisfies Outcome
 
 export interface RunningHandler extends JobCaller {
   readonly job: Job

@@ -6,6 +6,7 @@ import { RingMQ } from '../../src/index.ts'
 import { JobQueue, Task } from '../../src/jobs/index.ts'
 import { openBroker } from '../broker/kit.ts'
 import { override } from '../support/override.ts'
+import { until } from '../support/until.ts'
 import { type WayName, ways } from './lifecycle-kit.ts'
 
 t.setTimeout(300_000)
@@ -34,10 +35,13 @@ function consume (client: RingMQ, way: WayName, topic: string, handle: (message:
   )
 }
 
-async function runJob (queue: JobQueue, handler: () => unknown): Promise<void> {
-  const task = new Task<void>(queue, { topic: `tube-${++names}`, handler })
+/** Returns the job's tube. */
+async function runJob (queue: JobQueue, handler: (signal: AbortSignal) => unknown): Promise<string> {
+  const topic = `tube-${++names}`
+  const task = new Task<void>(queue, { topic, handler: (_, { signal }) => handler(signal), retries: 0, onError () {} })
   await task.put()
   task.start()
+  return topic
 }
 
 async function otherQueue (t: Test): Promise<JobQueue> {
@@ -83,21 +87,42 @@ for (const [outer, inner] of cases) {
   })
 }
 
-for (const inner of ['reader', 'loop'] as const) {
-  for (const closer of ['program', 'handler'] as const) {
-    t.test(`the ${closer} closes the client under the job of another queue (${inner})`, async t => {
+for (const inner of ['reader', 'loop', 'forEach'] as const) {
+  for (const [closer, owner] of [['program', 'its'], ['program', 'another'], ['handler', 'another']] as const) {
+    t.test(`the ${closer} closes the client under the job of ${owner} queue (${inner})`, async t => {
       const client = connect(t)
-      const [begun, result] = [Promise.withResolvers<void>(), Promise.withResolvers<string>()]
-      await runJob(await otherQueue(t), async () => {
+      const queue = owner === 'its' ? client.jobs() : await otherQueue(t)
+      const [begun, isAborted] = [Promise.withResolvers<void>(), Promise.withResolvers<boolean>()]
+      const topic = await runJob(queue, async signal => {
         const { ended } = consume(client, inner, 'starts', async () => begun.resolve())
         if (closer === 'handler') begun.promise.then(() => client.close({ timeout: '1h' }))
-        result.resolve(await ended.then(() => 'ended', error => error.code))
+        await ended.then(() => isAborted.resolve(signal.aborted), isAborted.reject)
+        if (owner === 'another') await queue.pause(topic)
       })
       await begun.promise
       if (closer === 'program') await client.close({ timeout: 10 })
-      t.equal(await result.promise, closer === 'program' ? 'CLOSED' : 'ended')
+      t.equal(await isAborted.promise, closer === 'program', 'the reading ends without an error, and the signal tells')
+      if (owner === 'its') return
+      await until(async () => (await queue.stats(topic)).reserved === 0)
+      const { ready, delayed } = await queue.stats(topic)
+      t.equal(ready + delayed, closer === 'program' ? 1 : 0, 'only a job that was cut short runs again')
     })
   }
+}
+
+for (const what of ['table', 'consumer'] as const) {
+  t.test(`a job keeps its retries if the closing client refuses its ${what}`, async t => {
+    const [client, begun] = [connect(t), Promise.withResolvers<void>()]
+    const topic = await runJob(client.jobs(), async () => {
+      begun.resolve()
+      if (what === 'table') return await client.table({ topic: 'sales' }).ready()
+      await turn()
+      await consume(client, 'forEach', 'sales', async () => {}).ended
+    })
+    await begun.promise
+    await client.close({ timeout: '1h' })
+    t.equal((await connect(t).jobs().stats(topic)).ready, 1)
+  })
 }
 
 t.test('a close without a timeout ends a handler that follows a topic', async t => {
@@ -110,7 +135,7 @@ t.test('a close without a timeout ends a handler that follows a topic', async t 
     const topic = `follow-${inner}`
     if (outer === 'job') {
       await client.jobs().put(topic, 'null')
-      new Task(client.jobs(), { topic, handler, retries: 0 }).start()
+      new Task(client.jobs(), { topic, handler, retries: 0, onError () {} }).start()
     } else consume(client, outer, 'starts', handler)
     await begun.promise
     await client.close()

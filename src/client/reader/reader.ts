@@ -171,7 +171,7 @@ export class Reader<Key = Buffer, Value = Buffer> implements AsyncIterable<Consu
           message = await next()
           if (message !== undefined) return message
           byClient?.end()
-          if (!left.signal.aborted && !this.#closed.signal.aborted) byClient?.throwIfCutShort()
+          if (!left.signal.aborted && !this.#closed.signal.aborted) byClient?.tellCallers()
           return undefined
         } catch (error) {
           // `for await` does not call `leave` after an error, but a program that calls `next` itself may go on.

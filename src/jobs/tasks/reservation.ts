@@ -42,6 +42,8 @@ export class Reservation implements StatusWatcher {
   #cancelTimeout = nothing
   #isOver = false
   #isCut = false
+  #isCutShort = false
+  #isRenewing = true
   #isCancelled = false
   #hasHung = false
   /** Whether the outcome waits behind puts. The job is then renewed even after the handler's timeout. */
@@ -83,7 +85,7 @@ export class Reservation implements StatusWatcher {
     return this.#isCancelled
   }
 
-  /** Tells the handler to stop: it timed out, `close` timed out, the job was cancelled or the reservation was lost. */
+  /** Tells the handler to stop: it timed out, `close` cut it off, the job was cancelled or the reservation was lost. */
   get signal (): AbortSignal {
     return this.#aborting.signal
   }
@@ -91,6 +93,11 @@ export class Reservation implements StatusWatcher {
   /** Whether the timeout of `close` has interrupted the handler. If so, its error does not count as a failure. */
   get isCut (): boolean {
     return this.#isCut
+  }
+
+  /** Whether a closing client has ended a reader or consumer of the handler. If so, the job must run again. */
+  get isCutShort (): boolean {
+    return this.#isCutShort && !this.hasOutcome && !this.#hasHung
   }
 
   /** Whether the handler was abandoned because it kept running after its timeout. */
@@ -161,6 +168,12 @@ export class Reservation implements StatusWatcher {
     this.#cancelTimeout()
     this.#cancelTimeout = startProgramTimer(reactMsMax, () => this.#abandoned.reject(reason))
     this.#end(reason)
+  }
+
+  /** Aborts the signal of a handler that may have missed messages. It keeps its job until it returns. */
+  cutShort (reason: unknown): void {
+    this.#isCutShort = true
+    this.#aborting.abort(reason)
   }
 
   /**
@@ -272,7 +285,7 @@ export class Reservation implements StatusWatcher {
 
   #touchIn (ms: number, failures: number): void {
     this.#cancelTouch()
-    if (this.signal.aborted && !this.#followsPuts) return
+    if (!this.#isRenewing && !this.#followsPuts) return
     this.#cancelTouch = startProgramTimer(ms, async () => await this.#touch(failures))
   }
 
@@ -303,6 +316,7 @@ export class Reservation implements StatusWatcher {
   }
 
   #end (reason: unknown): void {
+    this.#isRenewing = false
     this.#cancelTouch()
     this.#aborting.abort(reason)
   }

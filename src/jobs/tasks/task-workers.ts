@@ -31,6 +31,8 @@ import { json, type TaskContext, type TaskSettings } from './task-options.ts'
 const outageBackOff: BackOff = { firstMs: 500, msMax: 5000 }
 /** A job whose last worker died must run alone (see isolation.ts). If it cannot now, it is postponed this long. */
 const stalledDelayMs = 5000
+/** An interrupted job waits this long if its task still runs, which would otherwise retry it on the closed client. */
+const interruptedDelayMs = 1000
 /** This is only a warning: some handlers deliberately work until their timeout, and return to complete the job. */
 const returnedLate = "a task's handler has returned after its timeout, which completes its job; " +
   'to have the job retried, throw, for example with signal.throwIfAborted()'
@@ -207,17 +209,18 @@ export class TaskWorkers {
     const awaits = (id?: number): void => {
       if (id !== job.id) isolation.leave(worker)
     }
-    const handler = { owners: [this, this.#core], job, awaits, isRunning: true, isCutShort: false }
+    const cutShort = (reason: unknown): void => reservation.cutShort(reason)
+    const handler = { owners: [this, this.#core], job, awaits, isRunning: true, cutShort }
     const call = (): unknown => currentHandler.run(handler, this.#settings.handler!, this.#valueOf(job), run)
     try {
       const result = await reservation.run(hasTracer() ? () => runJobInSpan(job, call) : call, this.#settings.timeoutMs)
-      if (reservation.isCancelled || (handler.isCutShort && !reservation.hasOutcome)) return interrupted
+      if (reservation.isCancelled) return interrupted
       reservation.ending = { job, result }
       children.check()
       if (signal.aborted && !reservation.hasOutcome) {
         // `close` aborted the handler, so its work may be unfinished. Throwing makes the job run again, without using
         // up one of its retries.
-        if (reservation.isCut) throw signal.reason
+        if (reservation.isCut || reservation.isCutShort) throw signal.reason
         if ((signal.reason as RingMQError).code === 'TIMEOUT') warnOnce(returnedLate)
       }
       // Serialize a result only if it is kept, because other handlers may return anything, such as a connection.
@@ -226,9 +229,14 @@ export class TaskWorkers {
       reservation.ending = { job, error }
       // No outcome is stored for a cancelled job, so `interrupted` is only a placeholder here.
       if (reservation.isCancelled && !reservation.hasHung) return interrupted
-      if (reservation.isCut && this.#settings.onError === undefined) printCut(job)
+      // A closing client refuses some calls even to a running handler, such as loading a table.
+      const isRefused = this.#stopping.aborted && error instanceof RingMQError && error.code === 'CLOSED'
+      const isInterrupted = reservation.isCut || reservation.isCutShort || isRefused
+      if (isInterrupted && this.#settings.onError === undefined) printInterrupted(reservation)
       else this.#report(error, job)
-      if (reservation.isCut || reservation.isCancelled) return interrupted
+      if (isInterrupted || reservation.isCancelled) {
+        return this.#stopping.aborted ? interrupted : { ...interrupted, delayMs: interruptedDelayMs }
+      }
       const failures = stored.attempts - (stored.crashes ?? 0)
       const failure = failureOf(error ?? String(error))
       // After a handler's timeout, only a tenth of the TTR or two seconds may be left to store the outcome.
@@ -299,6 +307,6 @@ function print (error: unknown, job: Job | undefined): void {
   else console.error('jobs:', error instanceof RingMQError && error.canRetry ? `${error.message}; retrying` : error)
 }
 
-function printCut ({ id, topic }: Job): void {
-  console.error(`job ${id} of ${topic} was interrupted by the timeout of a stop, and will run again`)
+function printInterrupted ({ id, topic, isCut }: Reservation): void {
+  console.error(`job ${id} of ${topic} was interrupted by ${isCut ? 'the timeout of ' : ''}a stop, and will run again`)
 }
