@@ -21,6 +21,7 @@ import { idsOf, type Session } from './connection.ts'
 import { MySQLDatabase } from './database.ts'
 import { MySQLDebounces } from './debounces.ts'
 import { MySQLFlows } from './flows.ts'
+import { FreedKeys } from './freed-keys.ts'
 import { MySQLPauses } from './pauses.ts'
 import { MySQLPuts } from './puts.ts'
 import { MySQLReceipts } from './receipts.ts'
@@ -100,6 +101,9 @@ export class MySQLStorage implements JobStorage {
   readonly #stacks: StackBudget
   readonly #successors: SuccessorWatch
   readonly #lostClaims = new LostClaims()
+  readonly #freedKeys = new FreedKeys()
+  /** @internal */
+  readonly reservedKeys = this.#freedKeys.reserved
 
   /** @throws RingMQError  INVALID_ARGUMENT */
   constructor (options: MySQLStorageOptions) {
@@ -177,9 +181,8 @@ export class MySQLStorage implements JobStorage {
       if (jobs.some(({ debounceId }) => debounceId !== undefined)) this.#successors.add('')
       return await this.#puts.put(jobs)
     }
-    // An earlier outcome can change the result of a put only through a key or `debounceId`.
-    const isPlain = jobs.every(({ uniqueId, debounceId }) => (uniqueId ?? debounceId) === undefined)
-    return await this.#rounds.run(canStore ? 'put' : 'alone', put, {}, isPlain ? 'change' : undefined)
+    const passes = jobs.some(job => this.#freedKeys.affects(job)) ? undefined : 'change'
+    return await this.#rounds.run(canStore ? 'put' : 'alone', put, {}, passes)
   }
 
   async claim (topics: readonly string[], count: number, token: string): Promise<StoredJob[]> {
@@ -200,7 +203,7 @@ export class MySQLStorage implements JobStorage {
     const id = idOf(job)
     const finish = (outcome: Outcome): Promise<boolean> =>
       this.#flows.finish(id, { condition: conditionOf(token, outcome), token, outcome, onCancelled })
-    return await this.#rounds.run('change', async () => {
+    const finishing = this.#rounds.run('change', async () => {
       const extra = outcome.to === 'deleted' ? outcome.result : outcome.stack
       if (extra === undefined) return await finish(outcome)
       const lean = outcome.to === 'deleted'
@@ -212,6 +215,7 @@ export class MySQLStorage implements JobStorage {
         return await finish(lean)
       })
     }, id)
+    return await this.#freedKeys.during(id, finishing)
   }
 
   async extend (job: JobKey, token: string, progress?: Buffer): Promise<boolean> {
@@ -412,6 +416,7 @@ export class MySQLStorage implements JobStorage {
     `,
       [Buffer.from(token), rows.map(row => Number(row['id']))]
     )
+    for (const row of rows) this.#freedKeys.note(row)
     const jobs = (await this.#views.withRunKeys(session, rows)).map(storedJob)
     // The jobs are sorted here rather than in SQL, because MySQL would need sort memory for their bodies.
     return jobs.map(job => ({ ...job, attempts: job.attempts + 1 })).sort((a, b) =>

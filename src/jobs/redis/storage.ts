@@ -9,7 +9,7 @@ import { invalidArgument, RingMQError } from '../../client/errors/error.ts'
 import { LostClaims } from '../../client/jobs/lost-claims.ts'
 import { givenBack } from '../stopping.ts'
 import { checkedCount, checkedTimeout, checkOptions } from '../queue/arguments.ts'
-import { tooManyPauses } from '../storage/bounds.ts'
+import { tooManyPauses, reservedKeysMax } from '../storage/bounds.ts'
 import { parsedUrl } from '../storage/connection-problems.ts'
 import { RedisConnection, type RedisConnectionOptions } from './connection.ts'
 import { admittingPause } from './control.ts'
@@ -63,7 +63,6 @@ export interface RedisStorageOptions {
 
 /** Reserving from several topics may take retries, because other workers can take the jobs that were just found. */
 const claimTriesMax = 5
-const reservedKeysMax = 10_000
 const replicasMax = 100
 
 /** The response of the script `countJobs`. */

@@ -3,6 +3,7 @@ import { jobBounds } from '../../domain/job-bounds.ts'
 import { RingMQError } from '../../client/errors/error.ts'
 
 export const limitedTopicsMax = 10_000
+export const reservedKeysMax = 10_000
 /** The most finished jobs, and bytes of results, that a storage keeps. A small storage keeps fewer. */
 export const resultsMax = 1_000_000
 export const resultsBytesMax = 1024 ** 3

@@ -140,13 +140,24 @@ t.test('MySQL', { skip: withoutMySQL ?? false }, async t => {
   const port = Number(new URL((await Detour.open(t, await MySQLServer.start(t))).url).port)
   await check(t, async () => port, storageAt)
 
-  await using queue = await new JobQueue({ storage: storageAt(port) }).start()
+  const storage = storageAt(port)
+  await using queue = await new JobQueue({ storage }).start()
   const key = { idempotencyKey: 'key' }
   const id = await queue.put('e', '', key)
   const job = (await queue.reserve('e'))!
   const filling = queue.putBatch(Array(2000).fill({ topic: 'f', body: '' }))
   const [added] = await Promise.all([queue.add('e', '', key), queue.delete(job), filling])
   t.same(added, { id, isNew: false }, 'a completion does not overtake a put with its key')
+
+  await queue.put('e', '', key)
+  const [held] = await storage.claim(['e'], 1, 'token')
+  const add = (uniqueId: string) =>
+    storage.add!([{ topic: 'e', body: Buffer.alloc(0), priority: 0, delayMs: 0, ttrMs: 1000, uniqueId }])
+  const [first, finishing] = [add('first'), storage.finish(held!, 'token', { to: 'deleted' })]
+  const [other, same] = [add('other'), add('key')]
+  t.equal(await Promise.race([finishing, other.then(() => 'put')]), 'put', 'a put with another key passes an outcome')
+  t.ok((await same)[0]!.isNew, "a put with the job's key follows its outcome")
+  await first
 })
 
 t.test('brokers', async t => {
