@@ -51,7 +51,8 @@ export class ArchiveLoader {
   /** Returns whether all threads have opened the partitions that the broker had at its start. */
   #checkStarted (): boolean {
     const { metadata, total } = this.#options
-    return this.#hasStarted ||= metadata()?.hasSeenController === true && total(metrics.openingPartitions) === 0
+    this.#hasStarted ||= metadata()?.hasSeenController === true && total(metrics.openingPartitions) === 0
+    return this.#hasStarted
   }
 
   async close (): Promise<void> {

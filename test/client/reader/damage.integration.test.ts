@@ -55,7 +55,7 @@ const reads: Record<string, (see: See) => Promise<unknown>> = {
 for (const [name, read] of Object.entries(reads)) {
   t.test(`${name} gets the earlier messages and the other partition, and then fails`, async t => {
     const seen: string[] = []
-    await t.rejects(read(({ value }) => void seen.push(String(value))), damage)
+    await t.rejects(read(({ value }) => seen.push(String(value))), damage)
     t.same(seen.sort(), intact)
   })
 }
@@ -63,7 +63,8 @@ for (const [name, read] of Object.entries(reads)) {
 t.test('a group stays at the damage until its offset is reset', async t => {
   await t.rejects(reads['forEach']!(() => t.fail('a message came again')), damage)
   t.equal((await skip('each')).code, 0)
-  for await (const { value } of client.consumer(member('each'))) return void t.equal(String(value), 'later')
+  await using consumer = client.consumer(member('each'))
+  t.same((await consumer.poll('2m')).map(({ value }) => String(value)), ['later'])
 })
 
 type OnError = (error: unknown) => void

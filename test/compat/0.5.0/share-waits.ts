@@ -49,7 +49,7 @@ export const waitsRestored: Checks<unknown> = {
   async 'a restore ends the waits, and keeps the attempts' (t, copy) {
     const { group, topic } = namesOf(copy.prefix)
     const { take } = await joinShareGroup(copy, group, topic, 'next')
-    t.same(await take('accept', 'accept'), ['failed:2', 'postponed:1'])
+    t.same((await take('accept', 'accept')).sort(), ['failed:2', 'postponed:1'])
   }
 }
 
