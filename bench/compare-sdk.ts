@@ -3,6 +3,8 @@
  * program with this checkout's SDK, divided by its cost with an earlier commit's. The method is that of `compare.ts`. A
  * second process of the earlier commit is the control: it shows how much identical code differs.
  *
+ * `--bytes N` sets the size of a value, which is 100 by default.
+ *
  * Messages go to one broker of this checkout. In the rows `puts` (100 in flight) and `single-puts`, each program has a
  * broker of its own commit, whose CPU is measured too.
  */
@@ -21,11 +23,11 @@ type Work = SdkTurns['work']
 type Cost = TurnCost & { readonly broker: number }
 
 const givenTurns = takeCount('--turns') ?? 30
+const valueBytes = takeCount('--bytes') ?? 100
 const options = benchOptions()
 const [revision = 'HEAD'] = options.names
 const earlier = checkOut(revision)
 const roots = [earlier, earlier, projectRoot]
-const valueBytes = 100
 const [warmupTurns, turns] = options.smoke ? [0, 1] : [10, givenTurns]
 const written = { topic: 'written', messages: 20_000, turns }
 const read = { ...written, topic: 'read' }
