@@ -87,7 +87,9 @@ export class Inputs {
     for (const [, text, next] of code.matchAll(/(?:['"`]|\}[ /])([\w.][\w./-]*)(?=(['"`? $*{]))/g)) {
       // A template or a glob can name anything in the folder that it begins with.
       const name = '$*{'.includes(next!) ? text!.replace(/[^/]*$/, '') : text!
-      if (name !== '') places.push(name, posix.join(folder, name))
+      // These two words also name databases and clients.
+      const isWord = /^(test|bench)$/.test(name) && !code.includes(`join('${name}'`)
+      if (name !== '' && !isWord) places.push(name, posix.join(folder, name))
     }
     const pages = /\.md\b|['"`/]docs['"`/]/.test(code) ? this.#pagesDigest : ''
     const values = variables.filter(name => code.includes(`env.${name}`)).map(name => this.#env[name])

@@ -4,7 +4,7 @@ import { Inputs } from '../../../scripts/test/inputs.ts'
 import { stillPasses } from '../../../scripts/test/results.ts'
 
 const tests = {
-  imports: "import { kit } from './kit.ts'",
+  imports: "import { kit } from './kit.ts'\nkit({ database: 'test', clientId: 'bench' })",
   spawns: "spawn(node, ['scripts/tool.ts'])",
   computes: "spawn(node, [join('bench', name)])",
   neighbours: 'fork(join(import.meta.dirname, name))',
