@@ -38,7 +38,6 @@ const addressOf = ({ port }: Pick<Subject, 'port'>): string => `127.0.0.1:${port
 
 const mounted = SmallDisk.mount(dataFolder('disk'), diskBytes)
 const disk = typeof mounted === 'string' ? assert.fail(`cannot mount a small disk: ${mounted}`) : mounted
-process.prependOnceListener('exit', () => disk.unmount())
 const dataDir = join(disk.folder, 'data')
 const kafka = await startKafka(dataFolder('kafka'), { heapMegabytes: 512, javaFlags: lightJavaFlags })
 

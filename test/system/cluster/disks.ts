@@ -14,6 +14,8 @@ export class SmallDisk {
   private constructor (folder: string) {
     this.folder = folder
     this.#filler = join(folder, 'filler')
+    // A trial that is stopped runs no teardown. This comes before the listeners that remove folders.
+    process.prependOnceListener('exit', this.unmount)
   }
 
   /** @returns in words why none can be had, where mounting is not permitted */
@@ -47,7 +49,8 @@ export class SmallDisk {
     rmSync(this.#filler, { force: true })
   }
 
-  unmount (): void {
+  readonly unmount = (): void => {
+    process.off('exit', this.unmount)
     execFileSync('umount', ['--lazy', this.folder])
   }
 }
