@@ -7,7 +7,7 @@ export interface Program {
   readonly command: string
   /** The flags of each run that a release needs. By default, a trial runs once without flags. */
   readonly release?: readonly string[]
-  /** The flags that follow those in a short round, which should take well under a minute of CPU time. */
+  /** The flags that follow those in a short round, which should take a minute of CPU time or less. */
   readonly short?: string
   /** What a trial cannot install by itself. */
   readonly needs?: readonly Need[]
@@ -100,7 +100,7 @@ export const trials: Readonly<Record<string, Program>> = {
   answers: {
     about: "compares responses with Apache Kafka's, without and with ACLs",
     command: 'test/system/kafka-clients/answers/run.ts',
-    short: '--api Metadata,ListOffsets',
+    short: '--api metadata,listOffsets',
     needs: java
   },
   differential: {

@@ -18,6 +18,9 @@ const { values } = parseArgs({
 })
 const machine = await loadVariant(smallBounds)
 
+if (values.scenario !== undefined && !(values.scenario in scenarios)) {
+  throw new Error(`--scenario takes one of: ${Object.keys(scenarios).join('; ')}`)
+}
 for (const [name, make] of Object.entries(scenarios)) {
   if (values.scenario !== undefined && values.scenario !== name) continue
   const { states, transitions, depth, complete, violation } = explore({

@@ -50,6 +50,7 @@ const parts = { releaseWrites: values['release-writes'] || releaseRecovers, rele
 const pairs = Math.ceil(Number(values.pairs) / Object.keys(plans).length)
 
 console.log(`seed=${seed}`)
+let tried = 0
 for (const [index, [name, plan]] of Object.entries(plans).entries()) {
   if (name !== (values.scene ?? name)) continue
   const [trial, random] = [await Trial.open(plan, seed + index, parts), seededRandom(seed + index)]
@@ -60,6 +61,7 @@ for (const [index, [name, plan]] of Object.entries(plans).entries()) {
     for (const method of methodsFor(damages)) {
       const line = `${name} ${number} ${method}: ${trial.describe(damages)}`
       if (!only.test(line)) continue
+      tried++
       counts[method]++
       const found = await trial.faultsOf(method, damages)
       if (found.length === 0) continue
@@ -76,5 +78,6 @@ for (const [index, [name, plan]] of Object.entries(plans).entries()) {
       `${trial.restores} different backups restored, ${counts.failed} failed`
   )
 }
+if (tried === 0) throw new Error('--scene and --only select no case')
 const { user, system } = process.cpuUsage()
 console.log(`${Math.round((user + system) / 1e6)} s of CPU time`)

@@ -86,6 +86,7 @@ class Report {
   }
 }
 
+if (![...probes, ...kafkaCases].some(isChosen)) throw new Error(`--api ${values.api} selects no request`)
 const comparisons = Object.entries({ open: compareWithoutSecurity, rights: compareWithRights })
   .filter(([name]) => (values.only ?? name) === name)
 if (comparisons.length === 0) throw new Error('--only takes open or rights')

@@ -19,6 +19,9 @@ const { values } = parseArgs({
   }
 })
 
+if (values.scenario !== undefined && !(values.scenario in scenarios)) {
+  throw new Error(`--scenario takes one of: ${Object.keys(scenarios).join('; ')}`)
+}
 for (const [name, scenario] of Object.entries(scenarios)) {
   if (values.scenario !== undefined && values.scenario !== name) continue
   const budget = Object.fromEntries(
