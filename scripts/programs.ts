@@ -157,7 +157,7 @@ export const trials: Readonly<Record<string, Program>> = {
   'half-failures': {
     about: 'stalls, freezes or cuts off one broker for good, and measures when four clients resume',
     command: 'test/system/kafka-clients/half-failures/run.ts',
-    short: '--fault stalled-disk --role all --client sdk,franz-go --rate 30',
+    short: '--fault stalled-disk --role all --client sdk,franz-go --rate 150',
     needs: clients
   },
   'late-network': {
@@ -302,7 +302,7 @@ export const trials: Readonly<Record<string, Program>> = {
   swings: {
     about: 'lets three brokers spread and pack 100 replicated partitions again and again, under Java clients',
     command: 'test/trials/swings/run.ts',
-    short: '--forced --minutes 0.5 --swing-seconds 30 --threads 2',
+    short: '--forced --at-once 2 --minutes 0.2 --swing-seconds 12 --partitions 6 --rate 20 --threads 2',
     needs: java
   },
 

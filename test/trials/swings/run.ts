@@ -4,6 +4,7 @@
  *   --minutes N        the length of the run; 10 by default
  *   --swing-seconds N  how long appends stay expensive, and then cheap; 60
  *   --rate N           messages a second; 100
+ *   --partitions N     of the topic; 100
  *   --threads N        of each broker; 3
  *   --turn-ms N        how long each turn of an overloaded thread blocks; 2
  *   --no-backoff       packs in every calm swing, whereas the balancer learns to wait longer
@@ -24,6 +25,7 @@ const { values } = parseArgs({
     minutes: option(10),
     'swing-seconds': option(60),
     rate: option(100),
+    partitions: option(100),
     threads: option(3),
     'turn-ms': option(2),
     'at-once': option(movesAtOnceMax),
@@ -42,7 +44,7 @@ const outcome = await runTrial({
   swings: Math.max(1, Math.round(60 * numberOf('minutes') / numberOf('swing-seconds'))),
   swingMs: 1000 * numberOf('swing-seconds'),
   warmUpMs: 10_000,
-  partitions: 100,
+  partitions: numberOf('partitions'),
   perSecond: numberOf('rate'),
   threads: numberOf('threads'),
   turnMs: numberOf('turn-ms'),
