@@ -54,7 +54,7 @@ t.test('RINGMQ_PROFILE yields to flags, but not to a configuration file', async 
 
 t.test('the default profile applies unless other brokers are named', async t => {
   useProfiles(t, profiles.replace('prod:', 'default:'))
-  t.match(chooseTarget({}, named('default', 'a')), { brokers: ['prod.test:9093'], profile: { sasl: {} } })
+  t.match(chooseTarget({}, named('default', 'a')), { brokers: ['prod.test:9093', 'localhost'], profile: { sasl: {} } })
   t.ok(chooseTarget({}, named('flag', 'prod.test:9093')).profile)
   for (const other of [named('file', 'other.test'), named('flag', 'prod.test:1')]) {
     const { brokers, profile } = chooseTarget({}, other)
@@ -111,7 +111,7 @@ t.test('mistakes in a profile are named', async t => {
 t.test('profiles are added and removed, and the rest of the file stays', async t => {
   const path = join(useProfiles(t), 'profiles.yaml')
   t.match(await runHere(t, ['profile', 'add', 'ops', '--from', 'prod', '--username', 'ops']), { code: 0 })
-  t.match(findProfile('ops'), { brokers: ['prod.test:9093'], tls: {}, sasl: { username: 'ops', secret: undefined } })
+  t.match(findProfile('ops'), { brokers: ['prod.test:9093', 'localhost'], tls: {}, sasl: { username: 'ops', secret: undefined } })
   t.match(await runHere(t, ['profile', 'add', 'ops', '--broker', 'a']), { code: 1, stderr: /exists already/ })
   t.match(await runHere(t, ['profile', 'add', 'ops', '--broker', 'a', '--if-not-exists']), { code: 0 })
   t.match(await runHere(t, ['profile', 'remove', 'broken']), { code: 0 })

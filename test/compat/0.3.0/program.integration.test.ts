@@ -106,7 +106,9 @@ t.test('a share consumer keeps each key in order', async t => {
   t.same(seen, ['a1:1', 'b1:1', 'a1:2', 'a2:1'])
   t.match(await Array.fromAsync(client.deadLetters({ group, topic }).list()), [{ attempts: 2, error: /no paper/ }])
   t.hasStrict(await admin.getGroupConfig(group), { 'ringmq.share.order': 'key', 'share.record.lock.duration.ms': '600000' })
-  t.hasStrict(await admin.getGroupInfo(group), { type: 'share', offsets: { 0: { topic, unfinished: 0 } } })
+  const { type, offsets } = (await admin.getGroupInfo(group))!
+  // The offset of the retry topic may follow.
+  t.hasStrict({ type, offsets: offsets.slice(0, 1) }, { type: 'share', offsets: [{ topic, unfinished: 0 }] })
 })
 
 t.test('schedules are shown, paused, triggered and resumed', async t => {

@@ -34,9 +34,9 @@ t.test('0.1.0', async t => {
 
 t.teardown(resetDate)
 
-for (const release of ['50de253', '0727fdaa']) {
+for (const release of ['0.1.0-second', '0.2.0']) {
   t.test(`survivors among three brokers of ${release}`, async t => {
-    const isSecured = release === '0727fdaa'
+    const isSecured = release === '0.2.0'
     const [site, archive] = [await Site.open(t), new Archive(join(compat, release))]
     const holds = archive.readJson<Holds<Handles> & { readonly busyCount: number }>('three')
     archive.unpack('three', site.path())
