@@ -118,6 +118,7 @@ export type {
   Compression,
   MessageToPartition,
   Partitioner,
+  PartitionBy,
   PartitionFunction,
   ProducerOptions
 } from './producer/producer-options.ts'

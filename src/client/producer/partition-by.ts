@@ -11,7 +11,7 @@ export interface PartitionByParts<Key, Value> {
   /**
    * The first part reverses the order of the two signatures. `Parameters` then sees the real one, and a call infers
    * nothing from the signatures of declared options. It infers from the two fields, which never exist at run time.
-   * This is a member, and not an exported alias, because a call would infer from that alias's type arguments.
+   * This is a member, and not an alias, because a call would infer from that alias's type arguments.
    */
   whole: ((message: never) => string) & PartitionByParts<Key, Value>['call'] & {
     readonly keyType?: object | UnlessDefault<Key>

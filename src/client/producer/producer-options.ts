@@ -54,7 +54,7 @@ export interface MessageToPartition {
  *
  * @opaque
  */
-type PartitionBy<Key, Value> = PartitionByParts<Key, Value>['whole']
+export type PartitionBy<Key, Value> = PartitionByParts<Key, Value>['whole']
 
 /** Options of producers and consumers that run transactions. */
 export interface TransactionIdOptions {
