@@ -111,7 +111,11 @@ t.test('mistakes in a profile are named', async t => {
 t.test('profiles are added and removed, and the rest of the file stays', async t => {
   const path = join(useProfiles(t), 'profiles.yaml')
   t.match(await runHere(t, ['profile', 'add', 'ops', '--from', 'prod', '--username', 'ops']), { code: 0 })
-  t.match(findProfile('ops'), { brokers: ['prod.test:9093', 'localhost'], tls: {}, sasl: { username: 'ops', secret: undefined } })
+  t.match(findProfile('ops'), {
+    brokers: ['prod.test:9093', 'localhost'],
+    tls: {},
+    sasl: { username: 'ops', secret: undefined }
+  })
   t.match(await runHere(t, ['profile', 'add', 'ops', '--broker', 'a']), { code: 1, stderr: /exists already/ })
   t.match(await runHere(t, ['profile', 'add', 'ops', '--broker', 'a', '--if-not-exists']), { code: 0 })
   t.match(await runHere(t, ['profile', 'remove', 'broken']), { code: 0 })
