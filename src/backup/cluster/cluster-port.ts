@@ -33,7 +33,7 @@ export function clusterPort (cluster: Cluster): ClusterPort {
   return {
     brokers: async () => (await cluster.brokers().catch(fail('the cluster'))).map(({ id }) => id),
     request: (broker, api, request) =>
-      connections.get(`${broker}/${api.name}`, () => cluster.openTo(broker, silenceMs, buffers.reads))
+      connections.get(`${broker}/${api.name}`, () => cluster.openTo(broker, silenceMs, buffers.memory))
         .then(connection => requestExtension(connection, api, request, backups))
         .catch(fail(`broker ${broker}`)),
     recycle: bytes => buffers.recycle(bytes),

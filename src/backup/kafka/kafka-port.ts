@@ -6,7 +6,8 @@ import { assert } from '../../base/assert.ts'
 import { systemClock } from '../../base/clock.ts'
 import { realTimers } from '../../base/host/real-timers.ts'
 import type { Cluster } from '../../client/cluster/cluster.ts'
-import type { Connection, SocketReads } from '../../client/cluster/connection.ts'
+import type { Connection } from '../../client/cluster/connection.ts'
+import type { ResponseMemory } from '../../client/cluster/response-frames.ts'
 import type { Metadata } from '../../client/cluster/leader-epochs.ts'
 import { isRetriable } from '../../client/deadlines.ts'
 import { BrokerError } from '../../client/errors/broker-error.ts'
@@ -48,7 +49,7 @@ export interface RequestOptions {
   /** The first and last version that the caller can handle. The newest one that the broker serves is sent. */
   readonly versions?: readonly [number, number]
   /** Selects a separate connection, which may have its own memory for responses. */
-  readonly lane?: { readonly name: string, readonly reads?: SocketReads }
+  readonly lane?: { readonly name: string, readonly memory?: ResponseMemory }
 }
 
 /**
@@ -173,7 +174,7 @@ export class KafkaPort {
     if (node === undefined) return await this.cluster.any()
     if (node < 0) throw new BrokerError(ErrorCode.LEADER_NOT_AVAILABLE, 'it has no leader')
     const open = (): Promise<Connection> =>
-      this.cluster.openTo(node, kafkaWaits.silenceMs, lane?.reads).catch((error: unknown) => {
+      this.cluster.openTo(node, kafkaWaits.silenceMs, lane?.memory).catch((error: unknown) => {
         // The SDK's own text would advise on RingMQ's majorities.
         throw error instanceof BrokerError
           ? new BrokerError(ErrorCode.LEADER_NOT_AVAILABLE, `broker ${node} is down; start it`)

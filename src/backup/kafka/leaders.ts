@@ -120,7 +120,7 @@ export class Leaders {
   /** Fetches at least one batch, whatever its size. The caller should give the batches back to `buffers`. */
   async fetchAlone (position: Position, bytesMax: number, isolation: Isolation): Promise<Fetched> {
     // Kafka's send buffer of 100 KiB limits each connection on a distant network.
-    const lane = { name: String(this.#fetchCount++ % copyTuning.chunksMax), reads: this.buffers.reads }
+    const lane = { name: String(this.#fetchCount++ % copyTuning.chunksMax), memory: this.buffers.memory }
     const limits = { maxWaitMs: Math.min(remoteWaitMs, this.port.waitMs), isolationLevel: isolationLevels[isolation] }
     const [row] = await this.#fetch([position], bytesMax, limits, lane)
     return checked(position, row?.[1])

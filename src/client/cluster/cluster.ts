@@ -11,13 +11,8 @@ import { incrementalAlterConfigs } from '../../protocol/apis/incremental-alter-c
 import { initProducerId } from '../../protocol/apis/init-producer-id.ts'
 import { listOffsets } from '../../protocol/apis/list-offsets.ts'
 import { BrokerError, check, checkTopic, lacksController, topicError } from '../errors/broker-error.ts'
-import {
-  Connection,
-  defaultClientId,
-  type ConnectionOptions,
-  type SilenceWatch,
-  type SocketReads
-} from './connection.ts'
+import { Connection, defaultClientId, type ConnectionOptions, type SilenceWatch } from './connection.ts'
+import type { ResponseMemory } from './response-frames.ts'
 import { BrokerList, isSameAddress } from './broker-list.ts'
 import type { Metadata } from './leader-epochs.ts'
 import { Lookups, metadataRequest } from './lookups.ts'
@@ -254,10 +249,14 @@ export class Cluster {
    * Opens a dedicated connection to a broker, so that slow responses do not block the requests of other callers.
    * @param responseTimeoutMs  0 means no limit
    */
-  async openTo (node: number, responseTimeoutMs = this.responseTimeoutMs, reads?: SocketReads): Promise<Connection> {
+  async openTo (
+    node: number,
+    responseTimeoutMs = this.responseTimeoutMs,
+    memory?: ResponseMemory
+  ): Promise<Connection> {
     this.closed.throwIfAborted()
     const { address, namedAs } = this.#addressOf(node)
-    return await this.#openDedicated(address, namedAs, responseTimeoutMs, reads)
+    return await this.#openDedicated(address, namedAs, responseTimeoutMs, memory)
   }
 
   /** Like {@link openTo}, for any broker. */
@@ -292,10 +291,10 @@ export class Cluster {
     address: HostPort,
     node: number | undefined,
     silenceMs: number,
-    reads?: SocketReads
+    memory?: ResponseMemory
   ): Promise<Connection> {
     this.closed.throwIfAborted()
-    return await this.#dial(address, node, { silenceMs, openingMs: this.responseTimeoutMs, reads }).opened()
+    return await this.#dial(address, node, { silenceMs, openingMs: this.responseTimeoutMs, memory }).opened()
   }
 
   /** Creates a connection. All of the client's connections are created here, so that none lacks TLS or a login. */

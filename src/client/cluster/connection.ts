@@ -28,6 +28,7 @@ import { startDeadline } from '../deadlines.ts'
 import type { ClientSecurity } from '../security/client-security.ts'
 import type { LoginSession } from '../security/login-session.ts'
 import { connectionClosed, connectionOpened } from '../tracing/diagnostics.ts'
+import { ResponseFrames, type ResponseMemory } from './response-frames.ts'
 import { allowanceFactor, type SlowRequests } from './slow-requests.ts'
 import { type SentRequest, standInFor } from './stand-ins.ts'
 import { earlyShare, Suspicion } from './suspicion.ts'
@@ -60,12 +61,6 @@ export interface TimeLimits {
   readonly timeoutMs?: number | undefined
 }
 
-/**
- * Returns the option `onread` of a plaintext socket, for a caller that provides the memory for its responses. It calls
- * `onRead` after every read, and passes the received bytes on whenever it has filled a buffer.
- */
-export type SocketReads = (onRead: (bytes?: Buffer) => void) => { buffer(): Buffer, callback(bytes: number): boolean }
-
 export interface SilenceWatch {
   /** Whether other brokers consider the one at this address down. It never rejects. */
   isDown(address: HostPort): Promise<boolean>
@@ -81,7 +76,7 @@ export interface ConnectionOptions extends TimeLimits {
   readonly clientId?: string | undefined
   /** The TLS and login settings. Without them, the connection is plaintext and does not log in. */
   readonly security?: ClientSecurity | undefined
-  readonly reads?: SocketReads | undefined
+  readonly memory?: ResponseMemory | undefined
   readonly watch?: SilenceWatch | undefined
   readonly slowRequests?: SlowRequests | undefined
 }
@@ -135,9 +130,7 @@ export class Connection {
   #hasResponded = false
   #throttledUntilMs = 0
   #correlationId = 0
-  /** The chunks of a partially received response. */
-  #chunks: Buffer[] = []
-  #chunkBytes = 0
+  readonly #frames: ResponseFrames
   #failure: Error | undefined
   /** The number of one-way requests that have not been handed to the operating system yet. */
   #unwritten = 0
@@ -160,7 +153,7 @@ export class Connection {
 
   /** Starts to connect. The caller need not wait for the connection before sending requests. */
   constructor (address: HostPort, options: ConnectionOptions) {
-    const { silenceMs, openingMs, patienceMs = 0, timeoutMs = Infinity, node, clientId, security, reads } = options
+    const { silenceMs, openingMs, patienceMs = 0, timeoutMs = Infinity, node, clientId, security } = options
     this.address = address
     this.#node = node
     this.clientId = clientId ?? defaultClientId
@@ -173,6 +166,11 @@ export class Connection {
     this.#watch = options.watch
     this.#slowRequests = options.slowRequests
     this.#addressText = formatAddress(address)
+    this.#frames = new ResponseFrames({
+      onRead: () => this.#endSilence(),
+      accepts: length => this.#acceptsLength(length),
+      onFrame: frame => this.#onResponse(frame)
+    }, options.memory)
     this.#session = security?.session(
       address,
       async (api, version, request) =>
@@ -180,8 +178,7 @@ export class Connection {
     )
     if (security?.dial === undefined) {
       const tlsSocket = security?.connectTls(address)
-      const onread = reads?.(bytes => this.#onData(bytes))
-      this.#use(tlsSocket ?? connect({ host: address.host, port: address.port, onread }))
+      this.#use(tlsSocket ?? connect({ host: address.host, port: address.port, onread: this.#frames.socketReads() }))
         .once(tlsSocket === undefined ? 'connect' : 'secureConnect', () => this.#onConnected())
     } else {
       security.dial(address).then(socket => {
@@ -196,7 +193,7 @@ export class Connection {
   #use (socket: Socket): Socket {
     return (this.#socket = socket)
       .setNoDelay(true)
-      .on('data', chunk => this.#onData(chunk as Buffer))
+      .on('data', chunk => this.#frames.take(chunk as Buffer))
       .on('error', this.#onError)
       .on('close', () => this.#break('ENDED'))
   }
@@ -433,7 +430,7 @@ export class Connection {
     else if (this.isOpen) this.#suspicion ??= this.#suspect(sinceMs)
     if (this.#watchAtMs <= atMs) this.#endIfDown()
     // Do not time out a request whose response has begun to arrive, because a large response may take a while.
-    const arriving = this.#chunkBytes > 0 ? this.#waiting[0] : undefined
+    const arriving = this.#frames.isPartial ? this.#waiting[0] : undefined
     for (const waiting of this.#waiting) {
       if (waiting === arriving) continue
       if (waiting.deadlineMs <= atMs) {
@@ -520,56 +517,32 @@ export class Connection {
     return correlationId
   }
 
-  #onData (chunk: Buffer | undefined): void {
-    this.#endSilence()
-    if (chunk === undefined) return
-    this.#chunks.push(chunk)
-    this.#chunkBytes += chunk.length
-    while (this.#failure === undefined) {
-      const frameBytes = this.#frameBytes()
-      if (this.#chunkBytes < frameBytes) return
-      // A response that arrived in several chunks is copied once, into one buffer. Its byte strings are views of that
-      // buffer.
-      const bytes = this.#joined()
-      const waiting = this.#waiting.shift()
-      try {
-        if (waiting === undefined) throw new Error('received a response with no request in flight')
-        const reader = new Reader(bytes, lengthBytes, frameBytes, responseElementsMax)
-        const { correlationId, response } = readResponse(reader, waiting.api, waiting.version)
-        if (correlationId !== waiting.correlationId) throw new Error('the response has the wrong correlation id')
-        this.#hasResponded = true
-        this.#arrivedBytes = waiting.sentBytes
-        if (waiting.allowedMs > 0) this.#reviewAllowance(waiting)
-        const { throttleTimeMs = 0 } = response as { throttleTimeMs?: number }
-        if (throttleTimeMs > 0) this.#throttle(throttleTimeMs)
-        waiting.resolve(response)
-      } catch (error) {
-        this.#break('GARBLED', error)
-        waiting?.reject(this.#failure!)
-      }
-      this.#chunks = bytes.length === frameBytes ? [] : [bytes.subarray(frameBytes)]
-      this.#chunkBytes -= frameBytes
-    }
-  }
-
-  /**
-   * Returns the size of the next response including its length field, or the size of that field while the field is
-   * incomplete.
-   */
-  #frameBytes (): number {
-    if (this.#chunkBytes < lengthBytes) return lengthBytes
-    if (this.#chunks[0]!.length < lengthBytes) this.#joined()
-    const length = this.#chunks[0]!.readUInt32BE(0)
+  #acceptsLength (length: number): boolean {
     if (!this.#hasResponded && length >>> 16 === tlsAlert) {
       this.#fail(new AccessError(this.address, 'TLS_REQUIRED', 'the broker requires TLS; set the option tls'))
     } else if (length > responseBytesMax) this.#break('GARBLED')
-    else return lengthBytes + length
-    return Infinity
+    else return true
+    return false
   }
 
-  #joined (): Buffer {
-    if (this.#chunks.length > 1) this.#chunks = [Buffer.concat(this.#chunks, this.#chunkBytes)]
-    return this.#chunks[0]!
+  /** The byte strings of the response are views of its frame. */
+  #onResponse (frame: Buffer): void {
+    const waiting = this.#waiting.shift()
+    try {
+      if (waiting === undefined) throw new Error('received a response with no request in flight')
+      const reader = new Reader(frame, lengthBytes, frame.length, responseElementsMax)
+      const { correlationId, response } = readResponse(reader, waiting.api, waiting.version)
+      if (correlationId !== waiting.correlationId) throw new Error('the response has the wrong correlation id')
+      this.#hasResponded = true
+      this.#arrivedBytes = waiting.sentBytes
+      if (waiting.allowedMs > 0) this.#reviewAllowance(waiting)
+      const { throttleTimeMs = 0 } = response as { throttleTimeMs?: number }
+      if (throttleTimeMs > 0) this.#throttle(throttleTimeMs)
+      waiting.resolve(response)
+    } catch (error) {
+      this.#break('GARBLED', error)
+      waiting?.reject(this.#failure!)
+    }
   }
 
   #break (code: string, cause?: unknown): void {
@@ -613,7 +586,7 @@ export class Connection {
     this.#suspicion = undefined
     this.#socket?.destroy()
     this.#probe?.close()
-    this.#chunks = []
+    this.#frames.end()
     for (const { reject } of [...this.#waiting.splice(0), ...this.#held.splice(0)]) reject(failure)
     if (connectionClosed.hasSubscribers) {
       connectionClosed.publish({

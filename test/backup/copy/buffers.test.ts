@@ -1,38 +1,15 @@
 /** The buffers through which large reads arrive, and large files are written. */
-import assert from 'node:assert/strict'
 import { randomBytes } from 'node:crypto'
 import t from 'tap'
 import { ResponseBuffers } from '../../../src/backup/copy/response-buffers.ts'
 import { DirectWrites } from '../../../src/backup/stores/direct-writes.ts'
 import { openStore } from '../../../src/backup/stores/open-store.ts'
-import fc from '../../support/properties.ts'
 import { shrinkChunks } from './kit.ts'
 
-function response (bytes: number): Buffer {
-  const frame = randomBytes(4 + bytes)
-  frame.writeUInt32BE(bytes)
-  return frame
-}
-
-function receive (buffers: ResponseBuffers, stream: Buffer, readBytes = Infinity): Buffer[] {
-  const received: Buffer[] = []
-  const { buffer, callback } = buffers.reads(bytes => bytes && received.push(bytes))
-  for (let at = 0; at < stream.length;) {
-    const count = stream.subarray(at, at + readBytes).copy(buffer())
-    at += count
-    callback(count)
-  }
-  return received
-}
-
-t.test('responses of any size arrive unchanged, and only recycled buffers are used again', async t => {
+t.test('only recycled buffers are used again', async t => {
   t.teardown(shrinkChunks())
-  fc.assert(fc.property(fc.array(fc.nat(3000)), fc.integer({ min: 1, max: 2000 }), (sizes, readBytes) => {
-    const stream = Buffer.concat(sizes.map(response))
-    assert.deepEqual(Buffer.concat(receive(new ResponseBuffers(), stream, readBytes)), stream)
-  }))
   const buffers = new ResponseBuffers()
-  const next = (): Buffer => receive(buffers, response(1000))[0]!
+  const next = (): Buffer => buffers.memory(1000)!
   const first = next()
   for (const bytes of [first.subarray(50), first, Buffer.alloc(10)]) buffers.recycle(bytes)
   t.equal(next().buffer, first.buffer)
