@@ -2,7 +2,6 @@
  * Cuts a connection's bytes into responses, each in a buffer of its own. A plaintext socket reads the bulk of a large
  * response straight into that buffer. Its `data` events would cost an allocation and a copy for every 64 KiB.
  */
-import type { OnReadOpts } from 'node:net'
 import { lengthBytes } from '../../protocol/client-frame.ts'
 
 /** Returns exactly this many bytes for a response, for a caller that reuses them. Undefined asks for new memory. */
@@ -41,7 +40,7 @@ export class ResponseFrames {
   }
 
   /** Returns the option `onread` for a plaintext socket. A socket without it passes its chunks to {@link take}. */
-  socketReads (): OnReadOpts | undefined {
+  socketReads (): { buffer(): Buffer, callback(count: number, buffer: Uint8Array): boolean } | undefined {
     if (!canReadInPlace) return undefined
     const scratch = Buffer.allocUnsafeSlow(scratchBytes)
     return {

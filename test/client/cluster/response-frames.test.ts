@@ -17,7 +17,7 @@ function open (lengthMax = Infinity) {
     accepts: length => length <= lengthMax,
     onFrame: frame => received.push(frame)
   })
-  const { buffer, callback } = frames.socketReads() as any
+  const { buffer, callback } = frames.socketReads()!
   let next = buffer()
   // Like a socket, this asks for the next buffer before the bytes for it have arrived.
   const read = (bytes: Buffer): void => {
