@@ -40,12 +40,13 @@ const mayImport: Readonly<Record<string, readonly string[]>> = {
   credentials: ['base', 'config', 'disk', 'sasl', 'security'],
   client: ['base', 'domain', 'config', 'record', 'protocol', 'sasl'],
   jobs: ['base', 'domain', 'config', 'client'],
-  backup: ['base', 'domain', 'config', 'record', 'protocol', 'disk', 'client', 'security'],
-  archive: ['base', 'domain', 'record', 'disk', 'log', 'backup'],
+  store: ['base', 'domain', 'config', 'record', 'disk'],
+  backup: ['base', 'domain', 'config', 'record', 'protocol', 'store', 'client', 'security'],
+  archive: ['base', 'domain', 'record', 'disk', 'log', 'store'],
   // It works on the files of stopped brokers, so it knows the formats of everything that they store.
   recovery: [
     ...['base', 'domain', 'config', 'record', 'protocol', 'disk', 'log', 'raft', 'replica', 'pending', 'security'],
-    ...['actors', 'backup', 'archive', 'discovery']
+    ...['actors', 'store', 'backup', 'archive', 'discovery']
   ],
   schemas: ['base', 'config', 'record', 'client'],
   // The page runs in a browser. Of the rest it knows only `pageMayImport`.
@@ -71,8 +72,6 @@ const clientJobs = { path: 'src/client/ringmq.ts', imports: ['src/jobs/client-qu
 
 /** Files, or folders that end with a slash, which a folder may import although they lie outside its row above. */
 const mayAlsoImport: Readonly<Record<string, readonly string[]>> = {
-  // Recovery opens logs and state machines with the same settings as a running broker.
-  recovery: ['src/broker/partitions/coordinator-shards.ts', 'src/broker/partitions/partition-config.ts'],
   actors: ['src/archive/requests.ts'],
   clock: ['src/actors/controller/fitness/clock-exchange.ts'],
   health: [
@@ -102,6 +101,7 @@ const runtimeForProtocols = [
 ]
 
 const wiring = ['src/broker/', 'src/recovery/']
+const coordinatedEntries = 'src/actors/coordinator/coordinated-entries.ts'
 /** The partition's files, without the three parts that have folders of their own below. */
 const partitionCore = globSync('src/actors/partition/**/*.ts').map(path => path.replaceAll('\\', '/'))
   .filter(path => !/^src\/actors\/partition\/(jobs|pending|share)\//.test(path))
@@ -114,8 +114,8 @@ const visitors: Readonly<Record<string, readonly string[]>> = {
   'src/actors/partition/pending/': [...partitionCore, 'src/actors/partition/jobs/', ...wiring],
   'src/actors/partition/share/': [...partitionCore, ...wiring],
   'src/actors/partition/': wiring,
-  'src/actors/coordinator/groups/': wiring,
-  'src/actors/coordinator/transactions/': wiring,
+  'src/actors/coordinator/groups/': [coordinatedEntries, ...wiring],
+  'src/actors/coordinator/transactions/': [coordinatedEntries, ...wiring],
   'src/actors/coordinator/': wiring,
   // What all kinds of partitions that take part in transactions have in common.
   'src/actors/common/participants/': [...partitionCore, 'src/actors/coordinator/groups/'],
@@ -162,7 +162,7 @@ const homes: Readonly<Record<string, readonly string[]>> = {
   'cli-progress': ['src/cli/'],
   '@peculiar/x509': ['src/cli/security/authority.ts'],
   'reflect-metadata': ['src/cli/security/authority.ts'],
-  'node:zlib': ['src/record/compression.ts', 'src/base/logging/log-file.ts', 'src/backup/objects.ts'],
+  'node:zlib': ['src/record/compression.ts', 'src/base/logging/log-file.ts', 'src/store/objects.ts'],
   'node:fs': [
     'src/disk/real-disk.ts',
     'src/disk/real-file.ts',
@@ -183,7 +183,7 @@ const homes: Readonly<Record<string, readonly string[]>> = {
     'src/cli/'
   ],
   'node:fs/promises': [
-    'src/backup/stores/folder-store.ts',
+    'src/store/folder-store.ts',
     'src/console/ui-files.ts',
     'src/discovery/etcd-access.ts',
     'src/schemas/registry-client.ts',
@@ -193,7 +193,7 @@ const homes: Readonly<Record<string, readonly string[]>> = {
     'src/disk/private-folder.ts',
     'src/base/logging/log-file.ts'
   ],
-  '@aws-sdk/client-s3': ['src/backup/stores/s3-store.ts'],
+  '@aws-sdk/client-s3': ['src/store/s3-store.ts'],
   ioredis: ['src/jobs/redis/link.ts'],
   '@opentelemetry/api': ['src/client/tracing/spans.ts'],
   mysql2: ['src/jobs/mysql/connection.ts'],
@@ -210,8 +210,8 @@ const homes: Readonly<Record<string, readonly string[]>> = {
   ],
   'node:crypto': [
     'src/cli/security/',
-    'src/backup/objects.ts',
-    'src/backup/stores/s3-store.ts',
+    'src/store/objects.ts',
+    'src/store/s3-store.ts',
     'src/base/prng.ts',
     'src/base/timing/run-trace.ts',
     'src/net/tls/',
@@ -233,7 +233,7 @@ const homes: Readonly<Record<string, readonly string[]>> = {
   'node:worker_threads': ['src/runtime/', 'src/disk/busy-paths.ts'],
   'node:child_process': ['src/net/http/console/console-process.ts', 'src/cli/bench/scaling/'],
   'node:http': [
-    'src/backup/stores/s3-store.ts',
+    'src/store/s3-store.ts',
     'src/base/http-exchange.ts',
     'src/monitor/post.ts',
     'src/net/http/',
@@ -254,6 +254,7 @@ const words: ReadonlyArray<[pattern: RegExp, homes: readonly string[]]> = [
     'src/base/timing/cron.ts',
     'src/base/text/pattern.ts',
     'src/config/config-file.ts',
+    'src/store/',
     'src/backup/'
   ]],
   // Inside `AbortSignal.any`, Node.js 22.15 can collect such a signal before it fires. Use `timeoutSignal`.

@@ -1,5 +1,5 @@
 /** The cluster's folder in the archive's store. It opens the store on demand, and times and counts each request. */
-import type { ListedObject, Store } from '../backup/stores/store.ts'
+import type { ListedObject, Store } from '../store/store.ts'
 import { type MetricRow, metrics, storeOperations } from '../base/metrics/metrics.ts'
 import { ArchiveError } from './job-ports.ts'
 import { Slots } from './slots.ts'

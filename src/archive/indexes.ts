@@ -1,5 +1,5 @@
 /** Reads the index of a row. */
-import { getIndex } from '../backup/history.ts'
+import { getIndex } from '../store/archive-index.ts'
 import type { ArchiveChunk } from '../domain/archive.ts'
 import type { JobPorts } from './job-ports.ts'
 import type { ArchiveRequests } from './requests.ts'

@@ -1,6 +1,6 @@
 /** What all jobs on the archive have in common: their ports, their limits and their failures. */
-import { BackupError } from '../backup/backup-error.ts'
-import type { Store } from '../backup/stores/store.ts'
+import { BackupError } from '../store/backup-error.ts'
+import type { Store } from '../store/store.ts'
 import type { Clock } from '../base/clock.ts'
 import { isError } from '../base/host/realms.ts'
 import type { RandomSource } from '../base/prng.ts'

@@ -3,7 +3,7 @@
  * store that has the markers of a majority. Two stores cannot both have that, so the history never gets split, and one
  * broker with a wrong setting does not stop the others. A broker with archived history marks only a store that has it.
  */
-import type { Store } from '../backup/stores/store.ts'
+import type { Store } from '../store/store.ts'
 import { archiveNoteLevel } from '../base/versions.ts'
 import type { FolderNote } from './folder-note.ts'
 import { ArchiveError } from './job-ports.ts'

@@ -1,6 +1,6 @@
 /** Turns stored batches into the chunks and the index of one row, and reads each object back. */
-import { ifDamaged } from '../backup/backup-error.ts'
-import { putDocument, putObject, sizeOf } from '../backup/objects.ts'
+import { ifDamaged } from '../store/backup-error.ts'
+import { putDocument, putObject, sizeOf } from '../store/objects.ts'
 import { crc32c } from '../base/encoding/crc32c.ts'
 import type { Offset } from '../base/ids.ts'
 import { type ArchiveChunk, type ArchiveIndex, type ArchiveRow, objectName } from '../domain/archive.ts'

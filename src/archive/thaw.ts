@@ -1,6 +1,6 @@
 /** Downloads a chunk, checks it, and writes it to a file that readers can use like a segment. */
 import { dirname } from 'node:path'
-import { getByCrc } from '../backup/objects.ts'
+import { getByCrc } from '../store/objects.ts'
 import type { Offset } from '../base/ids.ts'
 import type { Disk } from '../disk/disk.ts'
 import type { ArchiveChunk } from '../domain/archive.ts'

@@ -1,6 +1,6 @@
 /** Copies closed segments of a log to the archive, as one row. It checks each batch, so that no damage is archived. */
-import { intactStart } from '../backup/batches.ts'
-import { sizeOf } from '../backup/objects.ts'
+import { intactStart } from '../store/batches.ts'
+import { sizeOf } from '../store/objects.ts'
 import type { Offset } from '../base/ids.ts'
 import { readAt } from '../disk/checked-file.ts'
 import type { DiskFile } from '../disk/disk.ts'

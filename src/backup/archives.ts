@@ -1,6 +1,6 @@
 /** The archives that one command uses. Each is opened at its first use, because most commands need none. */
-import { BackupError } from './backup-error.ts'
-import type { Store } from './stores/store.ts'
+import { BackupError } from '../store/backup-error.ts'
+import type { Store } from '../store/store.ts'
 
 export type OpenArchive = (url: string, options: { readonly create: boolean }) => Promise<Store>
 

@@ -6,11 +6,12 @@
 import { version } from '../base/package-version.ts'
 import type { RandomSource } from '../base/prng.ts'
 import { featureRange } from '../base/versions.ts'
-import { BackupError, ifDamaged, ifDenied, ObjectArchived } from './backup-error.ts'
+import { BackupError, ifDamaged, ifDenied, ObjectArchived } from '../store/backup-error.ts'
 import type { Manifest } from './manifest.ts'
 import { manifestName, manifestsFolder, newBackupId, spareOf, sparesFolder, timeInId } from './names.ts'
-import { formatFor, getDocument, putDocument } from './objects.ts'
-import type { Store } from './stores/store.ts'
+import { getDocument, putDocument } from '../store/objects.ts'
+import { formatFor } from './manifest-objects.ts'
+import type { Store } from '../store/store.ts'
 
 /** How many ids an error suggests. */
 const suggestionsMax = 5

@@ -3,12 +3,13 @@ import { type ArchiveChunk, type ArchiveIndex, partitionFolder } from '../domain
 import { baseOffsetOf, isTransactional, producerIdOf } from '../record/record-batch.ts'
 import { isMarker, markerOf } from '../record/transaction-marker.ts'
 import { overlap, without } from './assembly/holdings.ts'
-import { BackupError, ifDamaged } from './backup-error.ts'
-import { batchesOf, type Range } from './batches.ts'
+import { getIndex } from '../store/archive-index.ts'
+import { ifDamaged } from '../store/backup-error.ts'
+import { batchesOf, type Range } from '../store/batches.ts'
 import type { Loss } from './losses.ts'
 import type { PartitionCopy, PartitionName } from './manifest.ts'
-import { getDocument, getObject } from './objects.ts'
-import type { Store } from './stores/store.ts'
+import { getObject } from '../store/objects.ts'
+import type { Store } from '../store/store.ts'
 
 /** The offsets that one row supplies. */
 export type Span = ArchiveIndex & Range
@@ -36,14 +37,6 @@ export const topicsInArchive = (copies: readonly PartitionCopy[]): string[] =>
 
 export const historyFolder = (clusterId: string, { topicId, partition }: PartitionName, generation: number): string =>
   `${clusterId}/${partitionFolder(topicId, generation, partition)}`
-
-/** @throws BackupError  `damaged` if the index is missing or has changed */
-export async function getIndex (store: Store, folder: string, name: string): Promise<ArchiveIndex> {
-  const index = await getDocument<Partial<ArchiveIndex> | null>(store, folder + name)
-  if (index?.row?.index === name && index.chunks !== undefined) return index as ArchiveIndex
-  const problem = index === undefined ? 'is missing' : 'has the content of another object'
-  throw new BackupError('damaged', `${store.url}/${folder}${name} ${problem}`)
-}
 
 export interface HistorySources {
   readonly store: Store

@@ -3,33 +3,14 @@ import type { Offset, Term, TopicId } from '../base/ids.ts'
 import type { SecurityMode } from '../config/listeners.ts'
 import type { ArchiveChunk, ArchiveIndex } from '../domain/archive.ts'
 import type { Marker } from '../record/transaction-marker.ts'
+import type { Chunk, LogEnd } from '../store/batches.ts'
+import type { StoredObject } from '../store/objects.ts'
 import type { Loss } from './losses.ts'
-
-/** An object that is written once. Its name has a random part, so no other content ever takes that name. */
-export interface StoredObject {
-  readonly name: string
-  readonly bytes: number
-  /** In hexadecimal. */
-  readonly sha256: string
-}
-
-/** Committed batches of one partition as its log stores them. They cover exactly the offsets `[start, end)`. */
-export interface Chunk extends StoredObject {
-  readonly start: Offset
-  readonly end: Offset
-}
 
 export interface PartitionName {
   readonly topic: string
   readonly topicId: TopicId
   readonly partition: number
-}
-
-/** Where a log ends. Of two copies of a log, the newer one has the higher term, and then the higher end. */
-export interface LogEnd {
-  readonly end: Offset
-  /** The term of the entry before `end`. */
-  readonly lastTerm: Term
 }
 
 /** The offsets that describe a restored log. */

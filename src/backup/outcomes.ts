@@ -3,10 +3,10 @@ import { groupOf } from '../base/ids.ts'
 import { gapBatch } from '../record/gap-batch.ts'
 import { baseOffsetOf, leaderEpochOf, nextOffsetOf, producerIdOf, stamp } from '../record/record-batch.ts'
 import { markerBatch } from '../record/transaction-marker.ts'
-import { batchesOf, trimBatches } from './batches.ts'
+import { batchesOf, trimBatches } from '../store/batches.ts'
 import type { Manifest, Outcomes, PartitionCopy, PartitionName } from './manifest.ts'
-import { getObject } from './objects.ts'
-import type { Store } from './stores/store.ts'
+import { getObject } from '../store/objects.ts'
+import type { Store } from '../store/store.ts'
 
 /** Returns undefined for the backup of a running cluster, whose coordinators know all outcomes. */
 export function outcomesOf ({ outcomes }: Manifest, { topicId, partition }: PartitionName): Outcomes | undefined {

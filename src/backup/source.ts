@@ -4,7 +4,8 @@ import type { RandomSource } from '../base/prng.ts'
 import type { StoreNote } from '../domain/backup-note.ts'
 import type { ListedHistory } from '../domain/cut-steps.ts'
 import type { AnyApi, RequestToWrite, ResponseToRead } from '../protocol/api.ts'
-import type { LogBounds, LogEnd, Manifest, PartitionName, Pass } from './manifest.ts'
+import type { LogBounds, Manifest, PartitionName, Pass } from './manifest.ts'
+import type { LogEnd } from '../store/batches.ts'
 
 /** One replica's log at one moment. */
 export interface LogStatus {

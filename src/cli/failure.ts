@@ -1,5 +1,5 @@
 /** Turns any error into an exit code and one line that says what failed, where, and what to try. */
-import { BackupError, SeveralCauses } from '../backup/backup-error.ts'
+import { BackupError, SeveralCauses } from '../store/backup-error.ts'
 import { lostMajorityAdvice } from '../domain/lost-majority.ts'
 import { ConfigError } from '../config/config.ts'
 import { printable } from '../base/text/printable.ts'

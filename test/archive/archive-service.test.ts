@@ -8,8 +8,8 @@ import {
   serviceLimits
 } from '../../src/archive/archive-service.ts'
 import { storeLimits } from '../../src/archive/guarded-store.ts'
-import { putDocument } from '../../src/backup/objects.ts'
-import type { Store } from '../../src/backup/stores/store.ts'
+import { putDocument } from '../../src/store/objects.ts'
+import type { Store } from '../../src/store/store.ts'
 import { systemClock } from '../../src/base/clock.ts'
 import { createMetrics, MetricRow, metrics } from '../../src/base/metrics/metrics.ts'
 import { seededRandom } from '../../src/base/prng.ts'

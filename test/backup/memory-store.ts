@@ -1,5 +1,5 @@
 /** A store in memory, for tests that control its time or make its requests fail. */
-import type { ListedObject, Store } from '../../src/backup/stores/store.ts'
+import type { ListedObject, Store } from '../../src/store/store.ts'
 
 export class MemoryStore implements Store {
   readonly url = 'memory'

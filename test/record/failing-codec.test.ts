@@ -5,7 +5,7 @@ import { Deduplication } from '../../src/actors/partition/writing/deduplication.
 import { brokerConfig } from '../../src/config/config.ts'
 import { ErrorCode } from '../../src/domain/error-code.ts'
 import type { Offset } from '../../src/base/ids.ts'
-import { compactionConfig } from '../../src/broker/partitions/partition-config.ts'
+import { compactionConfig } from '../../src/actors/partition/partition-config.ts'
 import { batchCompressor } from '../../src/broker/reactor/topic-compression.ts'
 import { scanFile } from '../../src/log/recovery/scan.ts'
 import { segmentPath } from '../../src/log/segments/segment.ts'

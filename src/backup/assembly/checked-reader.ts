@@ -1,11 +1,11 @@
 /** Downloads and checks objects. It marks the damaged ones in the store, so that the next upload replaces them. */
-import { BackupError, ifDamaged, unlessUnreadable } from '../backup-error.ts'
-import { batchesOf, checkChunk, trimBatches } from '../batches.ts'
+import { BackupError, ifDamaged, unlessUnreadable } from '../../store/backup-error.ts'
+import { batchesOf, checkChunk, type Chunk, trimBatches } from '../../store/batches.ts'
 import { getManifest, listRecoverable } from '../catalog.ts'
-import type { Chunk, StoredObject } from '../manifest.ts'
+import { getObject, sha256Of, type StoredObject } from '../../store/objects.ts'
 import { damageSuffix } from '../names.ts'
-import { getObject, objectsOf, sha256Of } from '../objects.ts'
-import type { Store } from '../stores/store.ts'
+import { objectsOf } from '../manifest-objects.ts'
+import type { Store } from '../../store/store.ts'
 import { isCutCleanly, remainsOf, type Run } from './chunk-remains.ts'
 import { overlap, type Piece, rangeOf } from './holdings.ts'
 

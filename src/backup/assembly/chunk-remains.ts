@@ -17,9 +17,9 @@ import {
   stamp,
   validateStoredBatch
 } from '../../record/record-batch.ts'
-import { batchesOf, intactStart, type Range } from '../batches.ts'
-import type { Chunk, PartitionCopy } from '../manifest.ts'
-import { sha256Of } from '../objects.ts'
+import { batchesOf, type Chunk, intactStart, type Range } from '../../store/batches.ts'
+import type { PartitionCopy } from '../manifest.ts'
+import { sha256Of } from '../../store/objects.ts'
 
 /** Each run costs two objects in the store, and a line in the list of losses. */
 const runsMax = 64

@@ -11,7 +11,7 @@ import { controlRecordOf } from '../../record/control-record.ts'
 import { ControlType } from '../../record/control-types.ts'
 import { hiddenTypeOf } from '../../record/hidden-batch.ts'
 import { isControl, lastOffsetDeltaOf, recordCountOf } from '../../record/record-batch.ts'
-import { batchesOf } from '../batches.ts'
+import { batchesOf } from '../../store/batches.ts'
 import type { CheckedReader } from './checked-reader.ts'
 import { type HeldLog, holesIn, type Piece } from './holdings.ts'
 

@@ -1,9 +1,9 @@
 /** The copies of logs that backups and survivors hold, in one form. */
 import { groupOf, type TopicId } from '../../base/ids.ts'
 import { baseOffsetOf, nextOffsetOf } from '../../record/record-batch.ts'
-import type { Range } from '../batches.ts'
+import type { Chunk, Range } from '../../store/batches.ts'
 import { logOf, type Loss, metadataLog } from '../losses.ts'
-import { type Chunk, type Manifest, type PartitionCopy, type PartitionName, snapshotBounds } from '../manifest.ts'
+import { type Manifest, type PartitionCopy, type PartitionName, snapshotBounds } from '../manifest.ts'
 
 export interface Source {
   readonly kind: 'survivor' | 'backup'

@@ -8,7 +8,7 @@ import type { RequestToWrite, ResponseToRead } from '../../protocol/api.ts'
 import type { backupRead } from '../../protocol/apis/backup-read.ts'
 import { backupStep } from '../../protocol/apis/backup-step.ts'
 import { zeroUuid } from '../../protocol/schema.ts'
-import { BackupError } from '../backup-error.ts'
+import { BackupError } from '../../store/backup-error.ts'
 import type { LogBounds, PartitionName } from '../manifest.ts'
 import { type ClusterFacts, type ClusterPort, type DescribedCluster, TopicDeleted } from '../source.ts'
 

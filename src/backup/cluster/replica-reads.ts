@@ -6,8 +6,8 @@ import { noCut } from '../../domain/cut-steps.ts'
 import { ErrorCode } from '../../domain/error-code.ts'
 import type { RequestToWrite, ResponseToRead } from '../../protocol/api.ts'
 import { backupRead } from '../../protocol/apis/backup-read.ts'
-import { BackupError } from '../backup-error.ts'
-import { type CheckedBatches, intactStart } from '../batches.ts'
+import { BackupError } from '../../store/backup-error.ts'
+import { type CheckedBatches, intactStart } from '../../store/batches.ts'
 import { type Brokers, clusterWaits, type Located, nameOf, Unavailable } from './brokers.ts'
 
 export type ReadRange = Omit<RequestToWrite<typeof backupRead>, 'cutId' | 'topicId' | 'partition'>

@@ -18,7 +18,7 @@ import {
   recordCountOf
 } from '../../record/record-batch.ts'
 import { next, RecordParts, varint } from '../../record/record-parts.ts'
-import { BackupError } from '../backup-error.ts'
+import { BackupError } from '../../store/backup-error.ts'
 import { shortened } from './findings.ts'
 import type { ComparedLog } from './side.ts'
 

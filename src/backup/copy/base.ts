@@ -10,11 +10,11 @@
  * The client reads the notes from a snapshot of the metadata, which brokers of every version give to the role `backup`.
  * Brokers before version 0.4.0 report neither their time nor an incarnation, so the client then uses its own clock.
  */
-import { unlessUnusable } from '../backup-error.ts'
+import { unlessUnusable } from '../../store/backup-error.ts'
 import { backupsOf, getManifest } from '../catalog.ts'
 import { isOriginal, type PartitionCopy } from '../manifest.ts'
 import type { DescribedCluster } from '../source.ts'
-import type { Store } from '../stores/store.ts'
+import type { Store } from '../../store/store.ts'
 
 /** How many manifests a run reads in search of one that it can extend. */
 const candidatesMax = 8

@@ -8,7 +8,7 @@
  * one version is enough, because later ones add only uploads that their age protects.
  */
 import { cryptoRandom, type RandomSource, uuidHex } from '../../base/prng.ts'
-import { BackupError, ifArchived, ifDenied, ObjectLocked, StoreFull, unlessUnusable } from '../backup-error.ts'
+import { BackupError, ifArchived, ifDenied, ObjectLocked, StoreFull, unlessUnusable } from '../../store/backup-error.ts'
 import { backupsOf, getManifest, type ListedBackup, readManifest } from '../catalog.ts'
 import { isOriginal, type Manifest } from '../manifest.ts'
 import {
@@ -22,8 +22,9 @@ import {
   sparesFolder,
   withoutMark
 } from '../names.ts'
-import { checkPresent, getDocument, objectsOf, putDocument } from '../objects.ts'
-import type { ListedObject, Store } from '../stores/store.ts'
+import { getDocument, putDocument } from '../../store/objects.ts'
+import { checkPresent, objectsOf } from '../manifest-objects.ts'
+import type { ListedObject, Store } from '../../store/store.ts'
 import { isDocument, listVersions } from '../versions.ts'
 import { forEach } from './concurrency.ts'
 import { type DraftContent, namesIn } from './draft.ts'

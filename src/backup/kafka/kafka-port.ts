@@ -16,7 +16,7 @@ import { ErrorCode, errorName, isRetriable as isRetriableCode } from '../../doma
 import type { AnyApi, RequestToWrite, ResponseToRead } from '../../protocol/api.ts'
 import { apiVersions, ownSoftware } from '../../protocol/apis/api-versions.ts'
 import { metadata } from '../../protocol/apis/metadata.ts'
-import { BackupError } from '../backup-error.ts'
+import { BackupError } from '../../store/backup-error.ts'
 import { ConnectionCache } from '../connection-cache.ts'
 
 export const kafkaWaits = {

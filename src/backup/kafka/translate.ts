@@ -26,8 +26,8 @@ import {
   validateStoredBatch
 } from '../../record/record-batch.ts'
 import { markerBatch } from '../../record/transaction-marker.ts'
-import { BackupError } from '../backup-error.ts'
-import type { Range } from '../batches.ts'
+import { BackupError } from '../../store/backup-error.ts'
+import type { Range } from '../../store/batches.ts'
 import type { Fetched } from './leaders.ts'
 import { rebaseTimes } from './rebase-times.ts'
 

@@ -3,7 +3,7 @@ import { baseOffsetOf, isControl, isTransactional, producerIdOf } from '../../re
 import { isMarker, markerOf } from '../../record/transaction-marker.ts'
 import type { Outcomes, PartitionCopy } from '../manifest.ts'
 import { amender, storedBatches } from '../outcomes.ts'
-import type { Store } from '../stores/store.ts'
+import type { Store } from '../../store/store.ts'
 
 /**
  * Yields the batches in order. The first may begin below the log start. A transaction's outcome comes after its

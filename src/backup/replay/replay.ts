@@ -18,7 +18,7 @@ import {
   recordCountOf
 } from '../../record/record-batch.ts'
 import { readRecords, timestampOf } from '../../record/records.ts'
-import type { Range } from '../batches.ts'
+import type { Range } from '../../store/batches.ts'
 import { type HistorySources, lostHistory, outcomesFrom, readSpan, spansOf } from '../history.ts'
 import type { Loss } from '../losses.ts'
 import type { Outcomes, PartitionCopy } from '../manifest.ts'

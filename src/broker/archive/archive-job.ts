@@ -1,8 +1,8 @@
 /** The function that runtime/threads/offload.ts calls on the archive's helper thread, for many requests at a time. */
 import { type ArchiveCall, ArchiveService } from '../../archive/archive-service.ts'
 import type { ArchiveJob, ArchiveOutcome } from '../../archive/requests.ts'
-import { isBucketUrl, openStore } from '../../backup/stores/open-store.ts'
-import type { S3Retries } from '../../backup/stores/s3-store.ts'
+import { isBucketUrl, openStore } from '../../store/open-store.ts'
+import type { S3Retries } from '../../store/s3-store.ts'
 import { systemClock } from '../../base/clock.ts'
 import { MetricRow } from '../../base/metrics/metrics.ts'
 import { checkVersion } from '../load-late.ts'

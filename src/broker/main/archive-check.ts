@@ -4,7 +4,7 @@ import type { Logger } from '../../base/logging/logger.ts'
 import { type BrokerConfig, ConfigError } from '../../config/config.ts'
 import { defaultArchiveFolder } from '../../config/tiering.ts'
 import type { Disk } from '../../disk/disk.ts'
-import { folderOfStore } from '../../backup/stores/open-store.ts'
+import { folderOfStore } from '../../store/open-store.ts'
 
 /** @throws ConfigError  if the store is invalid, or if a single broker would lose its history by becoming a cluster */
 export async function checkArchive (

@@ -1,10 +1,11 @@
 /** Creates the actors that run the group and transaction coordinators, one per partition of their internal topics. */
 import type { TopicCatalog } from '../../actors/coordinator/groups/assigned/topic-index.ts'
-import { partitionBytesMax } from '../../actors/coordinator/groups/group-config.ts'
+import { groupConfig, partitionBytesMax } from '../../actors/coordinator/groups/group-config.ts'
 import { GroupCoordinator } from '../../actors/coordinator/groups/group-coordinator.ts'
 import type { GroupEntry } from '../../actors/coordinator/groups/group-entry.ts'
 import { GroupTable } from '../../actors/coordinator/groups/group-table.ts'
 import { isGroupMessage } from '../../actors/coordinator/groups/messages.ts'
+import type { CoordinatedEntries } from '../../actors/coordinator/coordinated-entries.ts'
 import { CoordinatorShard, type CoordinatorShardOptions } from '../../actors/coordinator/coordinator-shard.ts'
 import { countFinished } from '../../actors/partition/share/saved-state.ts'
 import { isTransactionMessage } from '../../actors/coordinator/transactions/messages.ts'
@@ -13,35 +14,19 @@ import {
   type TransactionCounts
 } from '../../actors/coordinator/transactions/transaction-coordinator.ts'
 import type { TransactionEntry } from '../../actors/coordinator/transactions/transaction-entry.ts'
-import { TransactionTable } from '../../actors/coordinator/transactions/transaction-table.ts'
+import type { TransactionTable } from '../../actors/coordinator/transactions/transaction-table.ts'
 import type { GuardedClock } from '../../clock/guarded-clock.ts'
 import type { BrokerConfig } from '../../config/config.ts'
 import type { ActorId } from '../../base/ids.ts'
-import { groupsTopic, transactionsTopic } from '../../domain/internal-topics.ts'
 import type { RandomSource } from '../../base/prng.ts'
-import { LogEntries } from '../../replica/log-entries.ts'
-import { groupConfig } from './partition-config.ts'
+import type { LogEntries } from '../../replica/log-entries.ts'
 
-/** The state that is derived from the log of a coordinator's partition. */
-export type CoordinatedEntries = LogEntries<GroupEntry, GroupTable> | LogEntries<TransactionEntry, TransactionTable>
+// The partition factory loads this file on demand, and must not load the coordinators before.
+export { coordinatedEntries } from '../../actors/coordinator/coordinated-entries.ts'
+
 export type Shard =
   CoordinatorShard<GroupEntry, GroupTable, GroupCoordinator> |
   CoordinatorShard<TransactionEntry, TransactionTable, TransactionCoordinator>
-
-/**
- * @param holds the kind of data in an internal topic, such as groups or transactions; see `heldBy`
- * @returns the empty state into which a coordinator's log is replayed, or undefined for an ordinary partition
- */
-export function coordinatedEntries (holds: string | undefined): CoordinatedEntries | undefined {
-  switch (holds) {
-    case groupsTopic.holds:
-      return new LogEntries<GroupEntry, GroupTable>(new GroupTable())
-    case transactionsTopic.holds:
-      return new LogEntries<TransactionEntry, TransactionTable>(new TransactionTable())
-    default:
-      return undefined
-  }
-}
 
 export interface ShardParts {
   readonly config: BrokerConfig

@@ -1,6 +1,6 @@
 /** Apache Kafka as the source of one backup. Only the command line loads it. See docs/internals/backup.md. */
 import { PartitionState } from '../../actors/partition/partition-state.ts'
-import { BackupError } from '../../backup/backup-error.ts'
+import { BackupError } from '../../store/backup-error.ts'
 import { KafkaLog } from '../../backup/kafka/kafka-log.ts'
 import type { Leaders } from '../../backup/kafka/leaders.ts'
 import { finalObstacles, remainingClients } from '../../backup/kafka/state/final-check.ts'

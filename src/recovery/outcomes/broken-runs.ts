@@ -5,7 +5,7 @@
 import { PartitionState } from '../../actors/partition/partition-state.ts'
 import type { ProducerState } from '../../actors/partition/writing/producer-state.ts'
 import type { TransactionRow } from '../../actors/coordinator/transactions/transaction-table.ts'
-import type { Range } from '../../backup/batches.ts'
+import type { Range } from '../../store/batches.ts'
 import { asRanges, type Loss } from '../../backup/losses.ts'
 import { isEntry, isInTransaction, isJoined } from '../../pending/entries.ts'
 import { hiddenTypeOf, hiddenValueAt } from '../../record/hidden-batch.ts'

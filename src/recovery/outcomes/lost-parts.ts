@@ -5,7 +5,7 @@
  * They include the commits whose numbers the markers around a hole skip, although some may never have written to that
  * partition.
  */
-import type { Range } from '../../backup/batches.ts'
+import type { Range } from '../../store/batches.ts'
 import type { Loss } from '../../backup/losses.ts'
 import type { Marker } from '../../record/transaction-marker.ts'
 import type { DamagedLog } from './damaged-log.ts'

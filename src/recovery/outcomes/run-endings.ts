@@ -5,7 +5,7 @@
  * it is wrong, the run gets a marker of its own in a hole, and if no offset is free there, its batches are dropped.
  * Each such step changes which marker is next for the producer's earlier runs, so the runs are ended last to first.
  */
-import type { Range } from '../../backup/batches.ts'
+import type { Range } from '../../store/batches.ts'
 import type { Loss } from '../../backup/losses.ts'
 import type { DroppedBatches, Outcomes, PlacedMarker } from '../../backup/manifest.ts'
 import type { Marker } from '../../record/transaction-marker.ts'

@@ -1,5 +1,5 @@
 /** Connects a restore to the real disk and store. Only a broker that restores a backup loads this module. */
-import { openStore } from '../../backup/stores/open-store.ts'
+import { openStore } from '../../store/open-store.ts'
 import { diskQuotas, RealDisk } from '../../disk/real-disk.ts'
 import { RestoringStart, type RestoringStartOptions } from './restoring-start.ts'
 

@@ -3,11 +3,10 @@
  * after its chunks, so a row that another founder or an interrupted restore has finished is not copied again.
  */
 import { archiveFailure } from '../../backup/archives.ts'
-import { ifDamaged } from '../../backup/backup-error.ts'
-import { batchesOf, checkChunk, type Range, trimBatches } from '../../backup/batches.ts'
+import { ifDamaged } from '../../store/backup-error.ts'
+import { batchesOf, checkChunk, type Chunk, type Range, trimBatches } from '../../store/batches.ts'
 import { forEach } from '../../backup/copy/concurrency.ts'
 import {
-  getIndex,
   historyFolder,
   type HistoryPart,
   type HistorySources,
@@ -17,9 +16,10 @@ import {
   type Span,
   spansOf
 } from '../../backup/history.ts'
-import type { Chunk, Manifest, PartitionCopy } from '../../backup/manifest.ts'
-import { getObject, putDocument, putObject, sizeOf } from '../../backup/objects.ts'
-import type { Store } from '../../backup/stores/store.ts'
+import { getIndex } from '../../store/archive-index.ts'
+import type { Manifest, PartitionCopy } from '../../backup/manifest.ts'
+import { getObject, putDocument, putObject, sizeOf } from '../../store/objects.ts'
+import type { Store } from '../../store/store.ts'
 import { crc32c } from '../../base/encoding/crc32c.ts'
 import type { Offset, Term } from '../../base/ids.ts'
 import { type ArchiveChunk, type ArchiveIndex, type ArchiveRow, objectName } from '../../domain/archive.ts'

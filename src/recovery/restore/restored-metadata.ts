@@ -6,7 +6,8 @@ import {
   targetOf
 } from '../../actors/controller/metadata/state.ts'
 import type { Manifest } from '../../backup/manifest.ts'
-import { bytesOf, sha256Of } from '../../backup/objects.ts'
+import { sha256Of } from '../../store/objects.ts'
+import { bytesOf } from '../../backup/manifest-objects.ts'
 import type { Founder } from '../../base/address.ts'
 import type { MemberId, TopicId } from '../../base/ids.ts'
 import { allBrokers, isThrottledReplicas } from '../../config/replication-rates.ts'

@@ -1,10 +1,10 @@
 /** Decides which topics of a restored cluster are tiered, and opens the stores for their history. */
 import type { MetadataTables } from '../../actors/controller/metadata/state.ts'
 import type { Archives } from '../../backup/archives.ts'
-import { BackupError } from '../../backup/backup-error.ts'
+import { BackupError } from '../../store/backup-error.ts'
 import { spansOf } from '../../backup/history.ts'
 import type { Manifest } from '../../backup/manifest.ts'
-import type { Store } from '../../backup/stores/store.ts'
+import type { Store } from '../../store/store.ts'
 import type { Logger } from '../../base/logging/logger.ts'
 import type { BrokerConfig } from '../../config/config.ts'
 import { archiveUrlOf, generationKey, generationOf, isTiered, tieringSetting } from '../../config/tiering.ts'

@@ -1,12 +1,13 @@
 /** Finds the history of a salvaged partition, among the rows of its copies and the indexes in the archive. */
 import type { AssembledLog, Sources } from '../../backup/assembly/assembler.ts'
 import { keyOf } from '../../backup/assembly/holdings.ts'
-import { ifDamaged } from '../../backup/backup-error.ts'
-import { checkChunk } from '../../backup/batches.ts'
-import { getIndex, historyFolder } from '../../backup/history.ts'
+import { ifDamaged } from '../../store/backup-error.ts'
+import { checkChunk } from '../../store/batches.ts'
+import { historyFolder } from '../../backup/history.ts'
+import { getIndex } from '../../store/archive-index.ts'
 import type { ArchivedHistory } from '../../backup/manifest.ts'
-import { getObject } from '../../backup/objects.ts'
-import type { Store } from '../../backup/stores/store.ts'
+import { getObject } from '../../store/objects.ts'
+import type { Store } from '../../store/store.ts'
 import { type ArchiveIndex, type ArchiveRow, endInName, objectName } from '../../domain/archive.ts'
 
 const absent = ifDamaged(() => undefined)

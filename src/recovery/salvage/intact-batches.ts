@@ -3,7 +3,7 @@
  * replace it. A salvage may be reading the last copy, so it skips the damage and puts a gap in its place.
  */
 import type { TermRange } from '../../backup/assembly/holdings.ts'
-import type { Range } from '../../backup/batches.ts'
+import type { Range } from '../../store/batches.ts'
 import { partitionPoint } from '../../base/collections/partition-point.ts'
 import type { Offset, Term } from '../../base/ids.ts'
 import { readAt } from '../../disk/checked-file.ts'

@@ -11,11 +11,12 @@ import {
   type Source,
   type TermRange
 } from '../../backup/assembly/holdings.ts'
-import { ifDamaged } from '../../backup/backup-error.ts'
-import type { Range } from '../../backup/batches.ts'
+import { ifDamaged } from '../../store/backup-error.ts'
+import type { Range } from '../../store/batches.ts'
 import type { Manifest, PartitionCopy } from '../../backup/manifest.ts'
-import { formatFor, getDocument, putDocument } from '../../backup/objects.ts'
-import type { Store } from '../../backup/stores/store.ts'
+import { getDocument, putDocument } from '../../store/objects.ts'
+import { formatFor } from '../../backup/manifest-objects.ts'
+import type { Store } from '../../store/store.ts'
 import { isDocument, listVersions, versionName } from '../../backup/versions.ts'
 
 export interface SalvagedLog<Copy = PartitionCopy> {

@@ -1,10 +1,9 @@
 /** Finds the cluster of a survivor whose file `meta/identity` is lost. */
 import type { MetadataState } from '../../actors/controller/metadata/state.ts'
-import { BackupError, unlessUnreadable } from '../../backup/backup-error.ts'
+import { BackupError, unlessUnreadable } from '../../store/backup-error.ts'
 import { listRecoverable, readManifest } from '../../backup/catalog.ts'
-import type { StoredObject } from '../../backup/manifest.ts'
-import { getObject } from '../../backup/objects.ts'
-import type { Store } from '../../backup/stores/store.ts'
+import { getObject, type StoredObject } from '../../store/objects.ts'
+import type { Store } from '../../store/store.ts'
 import { readInventories } from './inventory.ts'
 import { metadataEntries } from './stored-states.ts'
 

@@ -1,8 +1,8 @@
 /** The last step of a repair and of a salvage, which turns the assembled logs into a backup. */
 import { listRecoverable, writeManifest } from '../../backup/catalog.ts'
 import type { Manifest } from '../../backup/manifest.ts'
-import { checkPresent } from '../../backup/objects.ts'
-import type { Store } from '../../backup/stores/store.ts'
+import { checkPresent } from '../../backup/manifest-objects.ts'
+import type { Store } from '../../store/store.ts'
 import { decideOutcomes } from '../outcomes/decide-outcomes.ts'
 
 /**

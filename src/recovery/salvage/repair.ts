@@ -11,7 +11,7 @@
 import { intactManifest } from '../../backup/assembly/assembler.ts'
 import type { CheckedReader } from '../../backup/assembly/checked-reader.ts'
 import { heldByBackup } from '../../backup/assembly/holdings.ts'
-import { BackupError, ifArchived, unlessUnusable } from '../../backup/backup-error.ts'
+import { BackupError, ifArchived, unlessUnusable } from '../../store/backup-error.ts'
 import {
   isOnlySpare,
   type ListedBackup,
@@ -22,7 +22,7 @@ import {
 } from '../../backup/catalog.ts'
 import { allLogs, logOf } from '../../backup/losses.ts'
 import { isCut, isOriginal, type Manifest } from '../../backup/manifest.ts'
-import { objectsOf } from '../../backup/objects.ts'
+import { objectsOf } from '../../backup/manifest-objects.ts'
 import { cryptoRandom, type RandomSource } from '../../base/prng.ts'
 import { losesLess, seriesOf } from './earlier-repairs.ts'
 import { heldBySurvivor, readInventories } from './inventory.ts'

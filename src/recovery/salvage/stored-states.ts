@@ -1,7 +1,7 @@
 /** Loads the snapshots of partitions, coordinators and the metadata outside a running broker. */
 import { Metadata } from '../../actors/controller/metadata/metadata.ts'
 import type { MetadataRecord } from '../../actors/controller/metadata/record.ts'
-import { BackupError } from '../../backup/backup-error.ts'
+import { BackupError } from '../../store/backup-error.ts'
 import { decode } from '../../base/encoding/msgpack.ts'
 import { isPlainId } from '../../base/plain-name.ts'
 import { type InternalTopic, internalTopics } from '../../domain/internal-topics.ts'

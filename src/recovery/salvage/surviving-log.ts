@@ -1,7 +1,7 @@
 /** Reads one log in the folder of a stopped broker, and takes all of its entries as committed. */
 import { PartitionState } from '../../actors/partition/partition-state.ts'
 import type { TermRange } from '../../backup/assembly/holdings.ts'
-import type { Range } from '../../backup/batches.ts'
+import type { Range } from '../../store/batches.ts'
 import { type LogBounds, snapshotBounds } from '../../backup/manifest.ts'
 import type { Offset, Term } from '../../base/ids.ts'
 import { readChecked } from '../../disk/checked-file.ts'

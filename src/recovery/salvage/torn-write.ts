@@ -5,7 +5,7 @@
  * Only a zeroed sector or end of a batch counts as a tear, and only after the checkpoint and the snapshot, within the
  * last 4 MiB, and under `log.flush: always`.
  */
-import type { Range } from '../../backup/batches.ts'
+import type { Range } from '../../store/batches.ts'
 import type { Offset } from '../../base/ids.ts'
 import { readAt } from '../../disk/checked-file.ts'
 import { type Disk, errorCode } from '../../disk/disk.ts'

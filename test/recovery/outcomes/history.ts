@@ -6,7 +6,7 @@ import type { TransactionEntry } from '../../../src/actors/coordinator/transacti
 import { TransactionTable } from '../../../src/actors/coordinator/transactions/transaction-table.ts'
 import type { Loss } from '../../../src/backup/losses.ts'
 import type { Manifest, PartitionCopy } from '../../../src/backup/manifest.ts'
-import { putObject } from '../../../src/backup/objects.ts'
+import { putObject } from '../../../src/store/objects.ts'
 import { outcomesOf } from '../../../src/backup/outcomes.ts'
 import { committedBatches } from '../../../src/backup/replay/committed-batches.ts'
 import type { MemberId, Offset, Term, TopicId } from '../../../src/base/ids.ts'

@@ -9,7 +9,7 @@
  */
 import { Metadata } from '../../../src/actors/controller/metadata/metadata.ts'
 import { ColdSearches } from '../../../src/actors/partition/archive/cold-searches.ts'
-import { sha256Of } from '../../../src/backup/objects.ts'
+import { sha256Of } from '../../../src/store/objects.ts'
 import { generationOf } from '../../../src/config/tiering.ts'
 import { type ArchiveIndex, type ArchiveRow, endInName } from '../../../src/domain/archive.ts'
 import type { Log } from '../../../src/log/log.ts'

@@ -4,7 +4,7 @@
  *
  * An object may remain if a listing has omitted it, or if it arrived after the start had passed it.
  */
-import { sizeOf } from '../../../src/backup/objects.ts'
+import { sizeOf } from '../../../src/store/objects.ts'
 import { endInName } from '../../../src/domain/archive.ts'
 import { offsetOfName } from '../../../src/log/segments/segment.ts'
 import type { ReplicaView } from '../group-view.ts'

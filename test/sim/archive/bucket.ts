@@ -1,6 +1,6 @@
 /** The store that the brokers share for their archive. Each reaches it through a `FaultyStore`, and may be told lies. */
-import { BackupError } from '../../../src/backup/backup-error.ts'
-import type { Store } from '../../../src/backup/stores/store.ts'
+import { BackupError } from '../../../src/store/backup-error.ts'
+import type { Store } from '../../../src/store/store.ts'
 import { MemoryStore } from '../../backup/memory-store.ts'
 import { FaultyStore, type StoreWeather } from '../backups/faulty-store.ts'
 import type { Count } from '../backups/pipeline.ts'

@@ -1,5 +1,5 @@
 /** What the archive of one partition should hold, by plain rules over its committed log and the committed metadata. */
-import { sizeOf } from '../../../src/backup/objects.ts'
+import { sizeOf } from '../../../src/store/objects.ts'
 import type { ArchiveRow } from '../../../src/domain/archive.ts'
 import { controlRecordOf } from '../../../src/record/control-record.ts'
 import { ControlType } from '../../../src/record/control-types.ts'

@@ -3,7 +3,7 @@
  * the original cluster's.
  */
 import type { Manifest } from '../../../src/backup/manifest.ts'
-import type { Store } from '../../../src/backup/stores/store.ts'
+import type { Store } from '../../../src/store/store.ts'
 import { jobsTopic } from '../../../src/domain/internal-topics.ts'
 import { ClientNetwork } from '../client-network.ts'
 import { SimClient } from '../clients/sim-client.ts'

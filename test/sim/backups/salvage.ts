@@ -4,8 +4,9 @@
  * SalvageKeepsAll: each salvaged log is one that a survivor held or that was committed, and no survivor had a newer
  * one on its disk.
  */
-import type { LogEnd, Manifest } from '../../../src/backup/manifest.ts'
-import type { Store } from '../../../src/backup/stores/store.ts'
+import type { Manifest } from '../../../src/backup/manifest.ts'
+import type { LogEnd } from '../../../src/store/batches.ts'
+import type { Store } from '../../../src/store/store.ts'
 import { finishSalvage } from '../../../src/recovery/salvage/finish.ts'
 import { Survivor } from '../../../src/recovery/salvage/survivor.ts'
 import { uploadSurvivor } from '../../../src/recovery/salvage/upload.ts'

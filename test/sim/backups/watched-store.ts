@@ -6,7 +6,8 @@
  */
 import type { Manifest } from '../../../src/backup/manifest.ts'
 import { manifestsFolder } from '../../../src/backup/names.ts'
-import { getDocument, objectsOf } from '../../../src/backup/objects.ts'
+import { getDocument } from '../../../src/store/objects.ts'
+import { objectsOf } from '../../../src/backup/manifest-objects.ts'
 import { MemoryStore } from '../../backup/memory-store.ts'
 import type { World } from '../world.ts'
 import type { Count } from './pipeline.ts'

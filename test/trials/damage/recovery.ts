@@ -1,7 +1,7 @@
 /** The steps of a recovery that all versions share, up to reading the restored broker as its clients would. */
 import type { Loss } from '../../../src/backup/losses.ts'
 import type { Manifest } from '../../../src/backup/manifest.ts'
-import { objectsOf } from '../../../src/backup/objects.ts'
+import { objectsOf } from '../../../src/backup/manifest-objects.ts'
 import { verifyBackup } from '../../../src/backup/verify.ts'
 import { seededRandom } from '../../../src/base/prng.ts'
 import { type Finished, finishSalvage } from '../../../src/recovery/salvage/finish.ts'

@@ -1,4 +1,7 @@
 /** The timeouts of consumer groups, and the limits on their memory. */
+import type { BrokerConfig } from '../../../config/config.ts'
+import { suspendsExpiry } from '../../../config/suspended-expiry.ts'
+
 export interface GroupConfig {
   /**
    * How long the first member of an empty group waits for others. Each new member extends the wait. Apache Kafka waits
@@ -82,4 +85,13 @@ export const groupConfigDefaults: GroupConfig = {
   emptyRetentionMs: 10 * 60_000,
   offsetsRetentionMs: 7 * 24 * 60 * 60_000,
   transactionTimeoutMsMax: 60 * 60_000
+}
+
+export function groupConfig (config: BrokerConfig): Partial<GroupConfig> {
+  return {
+    sessionTimeoutMinMs: config.groupSessionMsMin,
+    sessionTimeoutMaxMs: config.groupSessionMsMax,
+    transactionTimeoutMsMax: config.transactionTimeoutMsMax,
+    offsetsRetentionMs: suspendsExpiry(config) ? Infinity : config.offsetsRetentionMs
+  }
 }

@@ -2,7 +2,7 @@
 import { printable } from '../../../base/text/printable.ts'
 import { ErrorCode, errorName } from '../../../domain/error-code.ts'
 import type { AnyApi, RequestToWrite, ResponseToRead } from '../../../protocol/api.ts'
-import { BackupError } from '../../backup-error.ts'
+import { BackupError } from '../../../store/backup-error.ts'
 import { checkCode, type KafkaPort } from '../kafka-port.ts'
 
 const namesPerRequest = 200

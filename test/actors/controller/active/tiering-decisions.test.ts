@@ -7,7 +7,7 @@ import type { ConfigChange } from '../../../../src/actors/controller/messages.ts
 import { MetadataState } from '../../../../src/actors/controller/metadata/state.ts'
 import type { TopicId } from '../../../../src/base/ids.ts'
 import { agreedRetentionLevel, tieredLevel } from '../../../../src/base/versions.ts'
-import { partitionConfig } from '../../../../src/broker/partitions/partition-config.ts'
+import { partitionConfig } from '../../../../src/actors/partition/partition-config.ts'
 import { withInherited } from '../../../../src/config/cluster-defaults.ts'
 import { brokerConfig } from '../../../../src/config/config.ts'
 import { generationKey } from '../../../../src/config/tiering.ts'

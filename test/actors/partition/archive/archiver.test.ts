@@ -2,7 +2,7 @@
 import t from 'tap'
 import { rowLimits } from '../../../../src/actors/partition/archive/backlog.ts'
 import { archiveSpaceLimits } from '../../../../src/actors/partition/archive/free-space.ts'
-import { BackupError } from '../../../../src/backup/backup-error.ts'
+import { BackupError } from '../../../../src/store/backup-error.ts'
 import { endInName } from '../../../../src/domain/archive.ts'
 import { ErrorCode } from '../../../../src/domain/error-code.ts'
 import { segmentPath } from '../../../../src/log/segments/segment.ts'

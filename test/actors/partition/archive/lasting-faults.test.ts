@@ -2,7 +2,7 @@
 import t from 'tap'
 import { rowLimits } from '../../../../src/actors/partition/archive/backlog.ts'
 import { archiveLimits } from '../../../../src/archive/job-ports.ts'
-import { BackupError } from '../../../../src/backup/backup-error.ts'
+import { BackupError } from '../../../../src/store/backup-error.ts'
 import { MemoryStore } from '../../../backup/memory-store.ts'
 import { buildBatch } from '../../../../src/record/records.ts'
 import { override } from '../../../support/override.ts'

@@ -4,12 +4,12 @@
  */
 import { constants, type FileHandle, lstat, mkdir, open, readdir, rename, rm, rmdir, stat } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
-import { realDelay } from '../../base/host/real-timers.ts'
-import { cryptoRandom } from '../../base/prng.ts'
-import { whenFree } from '../../disk/busy-paths.ts'
-import { errorCode, isDiskFull, isMissing, privateModes } from '../../disk/disk.ts'
-import { hasFileModes, ifFoldersSync } from '../../disk/systems.ts'
-import { BackupError, StoreFull } from '../backup-error.ts'
+import { realDelay } from '../base/host/real-timers.ts'
+import { cryptoRandom } from '../base/prng.ts'
+import { whenFree } from '../disk/busy-paths.ts'
+import { errorCode, isDiskFull, isMissing, privateModes } from '../disk/disk.ts'
+import { hasFileModes, ifFoldersSync } from '../disk/systems.ts'
+import { BackupError, StoreFull } from './backup-error.ts'
 import { DirectWrites } from './direct-writes.ts'
 import { checkName, isForeign, type ListedObject, type Store } from './store.ts'
 

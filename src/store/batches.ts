@@ -12,12 +12,25 @@ import {
   validateStoredBatch
 } from '../record/record-batch.ts'
 import { BackupError } from './backup-error.ts'
-import type { Chunk, LogEnd } from './manifest.ts'
+import type { StoredObject } from './objects.ts'
 
 /** The offsets from `start` up to, but not including, `end`. */
 export interface Range {
   readonly start: number
   readonly end: number
+}
+
+/** Committed batches of one partition as its log stores them. They cover exactly the offsets `[start, end)`. */
+export interface Chunk extends StoredObject {
+  readonly start: Offset
+  readonly end: Offset
+}
+
+/** Where a log ends. Of two copies of a log, the newer one has the higher term, and then the higher end. */
+export interface LogEnd {
+  readonly end: Offset
+  /** The term of the entry before `end`. */
+  readonly lastTerm: Term
 }
 
 export interface CheckedBatches extends LogEnd {

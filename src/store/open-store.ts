@@ -1,8 +1,8 @@
 /** Opens the store that a user has named: a path, a `file://` URL or `s3://BUCKET/PREFIX`. */
 import { resolve } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import { expandHome } from '../../config/home-path.ts'
-import { BackupError } from '../backup-error.ts'
+import { expandHome } from '../config/home-path.ts'
+import { BackupError } from './backup-error.ts'
 import { FolderStore } from './folder-store.ts'
 import { type S3Place, type S3Retries, S3Store } from './s3-store.ts'
 import type { Store } from './store.ts'

@@ -2,8 +2,8 @@
  * Writes large files past the page cache. Nothing reads a backup soon after it is written, so caching it would only
  * cost CPU time and evict the data that a broker on the same machine is serving.
  */
-import { errorCode } from '../../disk/disk.ts'
-import { isLinux } from '../../disk/systems.ts'
+import { errorCode } from '../disk/disk.ts'
+import { isLinux } from '../disk/systems.ts'
 
 declare const WebAssembly: { Memory: new(pages: { initial: number }) => { readonly buffer: ArrayBuffer } }
 

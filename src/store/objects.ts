@@ -4,17 +4,19 @@ import { createHash } from 'node:crypto'
 import { crc32c } from '../base/encoding/crc32c.ts'
 import { gunzipSync, gzipSync } from 'node:zlib'
 import { BackupError } from './backup-error.ts'
-import { archivedChunks, type Manifest, type PartitionCopy, type StoredObject } from './manifest.ts'
-import { dataFolder } from './names.ts'
-import type { Store } from './stores/store.ts'
+import type { Store } from './store.ts'
 import { unsafeNameIn } from './unsafe-names.ts'
+
+/** An object that is written once. Its name has a random part, so no other content ever takes that name. */
+export interface StoredObject {
+  readonly name: string
+  readonly bytes: number
+  /** In hexadecimal. */
+  readonly sha256: string
+}
 
 /** The newest version of the store's layout and of its JSON documents. */
 const formatMax = 2
-
-/** Only documents with archived history have format 2. It stops older versions, whose pruning would remove that. */
-export const formatFor = (copies: ReadonlyArray<Pick<PartitionCopy, 'history'>>): number =>
-  copies.some(({ history }) => history !== undefined) ? 2 : 1
 
 export function sha256Of (parts: ReadonlyArray<Uint8Array | string>): string {
   const hash = createHash('sha256')
@@ -58,35 +60,8 @@ async function getPresent (store: Store, name: string, spare?: Uint8Array): Prom
   return bytes
 }
 
-export function objectsOf ({ metadata, partitions }: Manifest): StoredObject[] {
-  return [metadata, ...partitions.flatMap(copy => [copy.state, ...copy.chunks, ...archivedChunks(copy)])]
-}
-
 export const sizeOf = (objects: ReadonlyArray<{ readonly bytes: number }>): number =>
   objects.reduce((sum, { bytes }) => sum + bytes, 0)
-
-/** Returns the size of a backup, including the objects that it shares with others. */
-export const bytesOf = (manifest: Manifest): number => sizeOf(objectsOf(manifest))
-
-/**
- * Checks that the store lists every object of a backup with the right size. It downloads at most one.
- * @throws BackupError  `damaged`, or `ObjectArchived`
- */
-export async function checkPresent (store: Store, manifest: Manifest, objects = objectsOf(manifest)): Promise<void> {
-  const missing = new Map(objects.map(({ name, bytes }) => [name, bytes]))
-  let archived: string | undefined
-  for await (const { name, bytes, isArchived } of store.list(dataFolder(manifest.clusterId))) {
-    const expected = missing.get(name) ?? bytes
-    if (bytes !== expected) throw damaged(store, name, `it has ${bytes} bytes instead of ${expected}`)
-    if (missing.delete(name) && isArchived === true) archived = name
-  }
-  // An object that has been brought back is still listed as archived, so only a read can tell.
-  if (archived !== undefined) await store.get(archived)
-  const [first] = missing.keys()
-  if (first === undefined) return
-  const others = missing.size > 1 ? `, and ${missing.size - 1} more of its objects` : ''
-  throw new BackupError('damaged', `backup ${manifest.id} is incomplete: ${store.url}/${first} is missing${others}`)
-}
 
 /**
  * Stores a value as JSON with its own checksum, for objects such as manifests whose hash no other object records.
@@ -126,6 +101,6 @@ export async function getDocument<Content> (store: Store, name: string): Promise
   return document.content
 }
 
-function damaged (store: Store, name: string, reason = 'its content does not match its SHA-256'): BackupError {
+export function damaged (store: Store, name: string, reason = 'its content does not match its SHA-256'): BackupError {
   return new BackupError('damaged', `${store.url}/${name} is damaged: ${reason}`)
 }

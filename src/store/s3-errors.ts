@@ -1,6 +1,6 @@
 /** Names the cause of a failed S3 request. Servers agree on few statuses, so the error's code is looked at first. */
-import { valueWithoutSecrets } from '../../base/text/secrets.ts'
-import { BackupError, type BackupProblem, ObjectArchived, ObjectLocked, StoreFull } from '../backup-error.ts'
+import { valueWithoutSecrets } from '../base/text/secrets.ts'
+import { BackupError, type BackupProblem, ObjectArchived, ObjectLocked, StoreFull } from './backup-error.ts'
 
 export interface S3Error extends Error {
   readonly code?: string

@@ -7,8 +7,7 @@ import { heldBy, isInternal, jobsTopic } from '../../domain/internal-topics.ts'
 import { dedupMessagesMax, hasCleanupPolicy, topicSetting } from '../../config/topic-config.ts'
 import { suspendsExpiry } from '../../config/suspended-expiry.ts'
 import { generationOf, isTiered } from '../../config/tiering.ts'
-import type { GroupConfig } from '../../actors/coordinator/groups/group-config.ts'
-import type { ArchiveConfig, CompactionConfig, PartitionConfig } from '../../actors/partition/messages.ts'
+import type { ArchiveConfig, CompactionConfig, PartitionConfig } from './messages.ts'
 import type { LogConfig } from '../../log/log.ts'
 import { Codec } from '../../record/compression.ts'
 
@@ -141,14 +140,5 @@ export function partitionConfig (config: BrokerConfig, topic: TopicConfig, featu
     halfChecksMax: number(config, topic, 'ringmq.half.check.max'),
     transactionTimeoutMsMax: config.transactionTimeoutMsMax,
     dedup: dedupConfig(config, topic, featureLevel)
-  }
-}
-
-export function groupConfig (config: BrokerConfig): Partial<GroupConfig> {
-  return {
-    sessionTimeoutMinMs: config.groupSessionMsMin,
-    sessionTimeoutMaxMs: config.groupSessionMsMax,
-    transactionTimeoutMsMax: config.transactionTimeoutMsMax,
-    offsetsRetentionMs: suspendsExpiry(config) ? Infinity : config.offsetsRetentionMs
   }
 }

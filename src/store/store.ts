@@ -1,6 +1,6 @@
 /** A folder or an S3 bucket that holds backups or the archive. Names of objects are relative paths with slashes. */
-import { staysInside } from '../../base/plain-name.ts'
-import { BackupError } from '../backup-error.ts'
+import { staysInside } from '../base/plain-name.ts'
+import { BackupError } from './backup-error.ts'
 
 export interface ListedObject {
   readonly name: string
