@@ -2,7 +2,7 @@
 import { CheckedReader } from './assembly/checked-reader.ts'
 import { ObjectArchived } from '../store/backup-error.ts'
 import { manifestProblem, readManifest } from './catalog.ts'
-import { forEach } from './copy/concurrency.ts'
+import { forEach } from '../base/overlap.ts'
 import { copyTuning } from './copy/tuning.ts'
 import { archivedChunks, type Manifest, type PartitionCopy } from './manifest.ts'
 import type { Chunk } from '../store/batches.ts'

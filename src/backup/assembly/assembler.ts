@@ -8,7 +8,7 @@
 import { BackupError, ifArchived, ifDamaged } from '../../store/backup-error.ts'
 import type { LogEnd, Range } from '../../store/batches.ts'
 import { isOnlySpare, type ListedBackup, readManifest } from '../catalog.ts'
-import { forEach } from '../copy/concurrency.ts'
+import { forEach } from '../../base/overlap.ts'
 import { copyTuning } from '../copy/tuning.ts'
 import { type Loss, metadataLog } from '../losses.ts'
 import type { Manifest, PartitionName } from '../manifest.ts'

@@ -1,7 +1,7 @@
 /** Compares a Kafka cluster with the RingMQ cluster that was restored from its import. It only reads from both. */
 import { BackupError } from '../../store/backup-error.ts'
 import { Semaphore } from '../../base/semaphore.ts'
-import { forEach } from '../copy/concurrency.ts'
+import { forEach } from '../../base/overlap.ts'
 import { copyTuning } from '../copy/tuning.ts'
 import { Leaders } from '../kafka/leaders.ts'
 import { movedState } from '../kafka/state/moved-state.ts'

@@ -17,7 +17,7 @@ import { getObject, putObject, sha256Of, sizeOf, type StoredObject } from '../..
 import { chunkName, stateName } from '../names.ts'
 import type { ClusterPort, CutPartition, LogRead, LogSource, LogStatus, SourcePartition } from '../source.ts'
 import { Semaphore } from '../../base/semaphore.ts'
-import { forEach } from './concurrency.ts'
+import { forEach } from '../../base/overlap.ts'
 import { type Draft, emptyCopy, type LogCopy } from './draft.ts'
 import { isOverdue } from './passes.ts'
 import { copyTuning } from './tuning.ts'

@@ -13,7 +13,7 @@ import { archivedChunks, type ArchivedHistory, type PartitionName } from '../man
 import { getObject } from '../../store/objects.ts'
 import type { HistorySource } from '../source.ts'
 import type { Store } from '../../store/store.ts'
-import { forEach } from './concurrency.ts'
+import { forEach } from '../../base/overlap.ts'
 import type { Copier } from './copier.ts'
 import type { Draft } from './draft.ts'
 import { copyTuning } from './tuning.ts'

@@ -26,7 +26,7 @@ import { getDocument, putDocument } from '../../store/objects.ts'
 import { checkPresent, objectsOf } from '../manifest-objects.ts'
 import type { ListedObject, Store } from '../../store/store.ts'
 import { isDocument, listVersions } from '../versions.ts'
-import { forEach } from './concurrency.ts'
+import { forEach } from '../../base/overlap.ts'
 import { type DraftContent, namesIn } from './draft.ts'
 import { copyTuning } from './tuning.ts'
 

@@ -5,7 +5,7 @@
 import type { MetadataState } from '../../actors/controller/metadata/state.ts'
 import { GroupTable } from '../../actors/coordinator/groups/group-table.ts'
 import type { ListedBackup } from '../../backup/catalog.ts'
-import { forEach } from '../../backup/copy/concurrency.ts'
+import { forEach } from '../../base/overlap.ts'
 import { derivedKinds, logOf, type Loss, metadataLog } from '../../backup/losses.ts'
 import { isCut, isOriginal, type Manifest, type Outcomes } from '../../backup/manifest.ts'
 import { getObject } from '../../store/objects.ts'

@@ -5,7 +5,7 @@
 import { archiveFailure } from '../../backup/archives.ts'
 import { ifDamaged } from '../../store/backup-error.ts'
 import { batchesOf, checkChunk, type Chunk, type Range, trimBatches } from '../../store/batches.ts'
-import { forEach } from '../../backup/copy/concurrency.ts'
+import { forEach } from '../../base/overlap.ts'
 import {
   historyFolder,
   type HistoryPart,

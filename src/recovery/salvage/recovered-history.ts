@@ -2,7 +2,7 @@
 import { type AssembledLog, holdingsOf, type Sources } from '../../backup/assembly/assembler.ts'
 import { holesIn, keyOf, type LogLoss } from '../../backup/assembly/holdings.ts'
 import { type PutChunk, putGaps } from '../../backup/assembly/log-assembly.ts'
-import { forEach } from '../../backup/copy/concurrency.ts'
+import { forEach } from '../../base/overlap.ts'
 import { copyTuning } from '../../backup/copy/tuning.ts'
 import { lostHistory, spansOf } from '../../backup/history.ts'
 import { archivedChunks, type PartitionCopy, snapshotBounds } from '../../backup/manifest.ts'

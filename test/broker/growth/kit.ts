@@ -1,5 +1,5 @@
 /** Helpers for loads that would otherwise need thousands of real clients. */
-import { forEach } from '../../../src/backup/copy/concurrency.ts'
+import { forEach } from '../../../src/base/overlap.ts'
 import { findCoordinator } from '../../../src/protocol/apis/find-coordinator.ts'
 import { offsetCommit } from '../../../src/protocol/apis/offset-commit.ts'
 import type { RawClient } from '../../support/raw-client.ts'
