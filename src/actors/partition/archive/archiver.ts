@@ -17,6 +17,7 @@ import { backlogOf, bytesOf, expiredRows, nextStart, planUpload, unarchivedBytes
 import { archiveSpaceLimits, FreeSpace } from './free-space.ts'
 import { type ArchiveDone, JobSlot } from './job-slot.ts'
 import type { ArchiveParts } from './parts.ts'
+import { Removals } from './removals.ts'
 
 export type ArchiverMessage = ArchiveDone
 
@@ -25,12 +26,12 @@ export class Archiver {
   readonly #parts: ArchiveParts
   readonly #uploads: JobSlot<'upload'>
   readonly #checks: JobSlot<'index'>
-  readonly #removals: JobSlot<'remove'>
+  readonly #removals: Removals
   /**
-   * How far this replica has read the indexes itself, and how far it has removed objects. Each generation gets a new
+   * How far this replica has read the indexes itself. Each generation gets a new
    * object, so that a job of the previous one changes nothing.
    */
-  #progress = { generation: 0, checkedEnd: 0, removedEnd: 0 }
+  #progress = { generation: 0, checkedEnd: 0 }
   /** How far the rows had expired when the settings were last confirmed. */
   #expiredEnd = 0
   #ledTerm = 0
@@ -42,7 +43,7 @@ export class Archiver {
     this.#parts = parts
     this.#uploads = new JobSlot('upload', run)
     this.#checks = new JobSlot('index', run)
-    this.#removals = new JobSlot('remove', run)
+    this.#removals = new Removals(parts, run)
     this.space = new FreeSpace(parts.replica.log, parts.removeFiles)
   }
 
@@ -146,7 +147,7 @@ export class Archiver {
     this.#measureBacklog(config, now)
     if (config === undefined) return
     const { generation } = config
-    if (generation !== this.#progress.generation) this.#progress = { generation, checkedEnd: 0, removedEnd: 0 }
+    if (generation !== this.#progress.generation) this.#progress = { generation, checkedEnd: 0 }
     this.space.check(out, now)
     this.#endSegment(config, out, now)
     if (this.#mayAppend) {
@@ -155,7 +156,7 @@ export class Archiver {
     }
     if (this.#uploads.state === 'free') this.#upload(config, out, now)
     if (this.#checks.state === 'free') this.#check(out)
-    if (this.#removals.state === 'free') this.#remove(out)
+    this.#removals.step(this.#folder, out)
   }
 
   #measureBacklog (config: ArchiveConfig | undefined, now: number): void {
@@ -220,8 +221,7 @@ export class Archiver {
   ): void {
     const { replica, state } = this.#parts
     if (row === undefined) return replica.log.noteHidden(start, segments.at(-1)!.end)
-    // The start may have passed some or all of the row meanwhile, after the last removal.
-    if (start < this.#progress.removedEnd) this.#progress.removedEnd = 0
+    this.#removals.uploaded(start)
     const offset = Math.max(nextStart(this.#parts), this.#takeExpired(now))
     state.archived(replica.append(archivedBatch({ generation, row, offset }), out) - 1, generation, row, offset)
     replica.log.syncAppended()
@@ -237,18 +237,6 @@ export class Archiver {
     this.#checks.start({ folder: this.#folder, row }, out, (_, out, now) => {
       progress.checkedEnd = row.end
       removeFiles(out, now)
-    })
-  }
-
-  #remove (out: Outbox): void {
-    const { replica, state, deletions } = this.#parts
-    const progress = this.#progress
-    // A single broker's archive may be what fills its disk, so it removes the objects before it can store the entry.
-    const end = Math.max(state.starts.committed, replica.isAlone ? deletions.freedEnd : 0)
-    if (!replica.readable || end <= progress.removedEnd) return this.#removals.rest()
-    this.#parts.offsets.removedEnd = end
-    this.#removals.start({ folder: this.#folder, end }, out, ({ isComplete }) => {
-      if (isComplete) progress.removedEnd = end
     })
   }
 }
