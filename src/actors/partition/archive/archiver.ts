@@ -14,6 +14,7 @@ import { archivedBatch } from '../../../record/control-record.ts'
 import type { Outbox } from '../../../runtime/actor.ts'
 import type { ArchiveConfig, ArchiveStatus } from '../messages.ts'
 import { backlogOf, bytesOf, expiredRows, nextStart, planUpload, unarchivedBytes } from './backlog.ts'
+import { Checks } from './checks.ts'
 import { archiveSpaceLimits, FreeSpace } from './free-space.ts'
 import { type ArchiveDone, JobSlot } from './job-slot.ts'
 import type { ArchiveParts } from './parts.ts'
@@ -25,13 +26,9 @@ export class Archiver {
   readonly space: FreeSpace
   readonly #parts: ArchiveParts
   readonly #uploads: JobSlot<'upload'>
-  readonly #checks: JobSlot<'index'>
+  readonly #checks: Checks
   readonly #removals: Removals
-  /**
-   * How far this replica has read the indexes itself. Each generation gets a new
-   * object, so that a job of the previous one changes nothing.
-   */
-  #progress = { generation: 0, checkedEnd: 0 }
+  #generation = 0
   /** How far the rows had expired when the settings were last confirmed. */
   #expiredEnd = 0
   #ledTerm = 0
@@ -42,7 +39,7 @@ export class Archiver {
   constructor (parts: ArchiveParts, run: RunArchiveJob) {
     this.#parts = parts
     this.#uploads = new JobSlot('upload', run)
-    this.#checks = new JobSlot('index', run)
+    this.#checks = new Checks(parts, run)
     this.#removals = new Removals(parts, run)
     this.space = new FreeSpace(parts.replica.log, parts.removeFiles)
   }
@@ -56,7 +53,7 @@ export class Archiver {
       unarchivedBytes: unarchivedBytes(this.#parts),
       backlogBytes: this.#backlog.bytes,
       backlogMs: this.#backlog.ms,
-      failure: this.#hole ?? this.#uploads.failure ?? this.#checks.failure ?? this.#removals.failure
+      failure: this.#hole ?? this.#uploads.failure ?? this.#checks.slot.failure ?? this.#removals.failure
     }
   }
 
@@ -67,7 +64,7 @@ export class Archiver {
 
   /** Whether a job is in flight that is likely to succeed. */
   get isWorking (): boolean {
-    return [this.#uploads, this.#checks, this.#removals].some(slot => slot.state === 'running' && !slot.failure)
+    return [this.#uploads, this.#checks.slot, this.#removals].some(slot => slot.state === 'running' && !slot.failure)
   }
 
   /** Whether the next {@link step} must not wait for the maintenance, because of a burst of writes or a new term. */
@@ -84,7 +81,7 @@ export class Archiver {
   }
 
   get #folder (): string {
-    return partitionFolder(this.#parts.topicId, this.#progress.generation, this.#parts.partition)
+    return partitionFolder(this.#parts.topicId, this.#generation, this.#parts.partition)
   }
 
   get #mayAppend (): boolean {
@@ -103,10 +100,10 @@ export class Archiver {
   localRetention (now: number): LocalRetention | undefined {
     const { replica: { log }, state } = this.#parts
     const config = this.#config
-    if (config?.generation !== this.#progress.generation) return { retentionMs: -1, retentionBytes: -1, end: 0 }
+    if (config?.generation !== this.#generation) return { retentionMs: -1, retentionBytes: -1, end: 0 }
     // A full disk cannot store the entry that expires the rows, and must still delete what has expired after them.
     if (log.rejection === 'full' && expiredRows(this.#parts, now).end >= state.archive!.known.end) return undefined
-    const end = log.skipHidden(Math.min(this.#progress.checkedEnd, state.archive!.committed.end))
+    const end = log.skipHidden(Math.min(this.#checks.checkedEnd, state.archive!.committed.end))
     return { ...config.local, ...this.space.isShort && !config.isPaused && { retentionBytes: 0 }, end }
   }
 
@@ -146,8 +143,7 @@ export class Archiver {
     const config = this.#config
     this.#measureBacklog(config, now)
     if (config === undefined) return
-    const { generation } = config
-    if (generation !== this.#progress.generation) this.#progress = { generation, checkedEnd: 0 }
+    this.#generation = config.generation
     this.space.check(out, now)
     this.#endSegment(config, out, now)
     if (this.#mayAppend) {
@@ -155,7 +151,7 @@ export class Archiver {
       this.#closeHole(out)
     }
     if (this.#uploads.state === 'free') this.#upload(config, out, now)
-    if (this.#checks.state === 'free') this.#check(out)
+    this.#checks.step(this.#folder, out)
     this.#removals.step(this.#folder, out)
   }
 
@@ -225,18 +221,5 @@ export class Archiver {
     const offset = Math.max(nextStart(this.#parts), this.#takeExpired(now))
     state.archived(replica.append(archivedBatch({ generation, row, offset }), out) - 1, generation, row, offset)
     replica.log.syncAppended()
-  }
-
-  /** Reads the index of each row whose files are still here. That fails if this broker has another store. */
-  #check (out: Outbox): void {
-    const { replica, state, removeFiles } = this.#parts
-    const progress = this.#progress
-    const rows = state.archive?.committed.rows ?? []
-    const row = rows.find(({ end }) => end > progress.checkedEnd && end > replica.log.visibleStart) ?? rows.at(-1)
-    if (row === undefined || row.end <= progress.checkedEnd) return this.#checks.rest()
-    this.#checks.start({ folder: this.#folder, row }, out, (_, out, now) => {
-      progress.checkedEnd = row.end
-      removeFiles(out, now)
-    })
   }
 }
