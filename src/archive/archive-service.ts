@@ -8,11 +8,12 @@ import { remove } from './removal.ts'
 import type { ArchiveJob, ArchiveOutcome, ArchiveRequests, ArchiveResults } from './requests.ts'
 import { Slots } from './slots.ts'
 import { thaw } from './thaw.ts'
+import { UploadWindow } from './upload-window.ts'
 import { upload } from './upload.ts'
 
 /** Tests lower these. */
 export const serviceLimits = {
-  /** Each kind of job has its own slots. They bound the memory too, since a job works on one chunk at a time. */
+  /** Each kind of job has its own slots. Together with the {@link UploadWindow}, they bound the memory too. */
   slots: { upload: 3, thaw: 4, index: 4, remove: 2, announce: 1 } satisfies Record<ArchiveJob, number>,
   /**
    * The longest wait for a slot while no job of that kind succeeds. A queue that moves keeps its order, or some
@@ -52,7 +53,7 @@ export class ArchiveService implements ArchiveHelper {
 
   constructor (options: ArchiveServiceOptions) {
     const store = new GuardedStore(options)
-    this.#ports = { ...options, store }
+    this.#ports = { ...options, store, window: new UploadWindow(options.clock) }
     this.#isFolder = options.folderRequestsMax !== undefined
     this.#markers = new Markers(
       store,

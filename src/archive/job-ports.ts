@@ -6,6 +6,7 @@ import { isError } from '../base/host/realms.ts'
 import type { RandomSource } from '../base/prng.ts'
 import type { Disk } from '../disk/disk.ts'
 import type { ArchiveFailure, ArchiveProblem } from './requests.ts'
+import type { UploadWindow } from './upload-window.ts'
 
 export interface JobPorts {
   /** Its names are relative to the cluster's folder. */
@@ -13,6 +14,8 @@ export interface JobPorts {
   readonly disk: Disk
   readonly random: RandomSource
   readonly clock: Clock
+  /** Without it, an upload stores one chunk after the other. */
+  readonly window?: UploadWindow
 }
 
 /** Tests lower these. A job that reaches a limit reports its progress, so that other partitions get their turn. */

@@ -18,16 +18,19 @@ import {
 } from '../record/record-batch.ts'
 import { readIndex } from './indexes.ts'
 import { ArchiveError, type JobPorts } from './job-ports.ts'
+import { withSpare } from './spare-buffers.ts'
 
 /** The most offsets that one gap batch can span. */
 const gapOffsetsMax = 2 ** 31 - 1
 
-type Ports = Pick<JobPorts, 'store' | 'random'>
+type Ports = Pick<JobPorts, 'store' | 'random' | 'window'>
 
 export class RowWriter {
   readonly chunks: ArchiveChunk[] = []
   /** The size of the batches that the next {@link putChunk} stores. */
   waitingBytes = 0
+  /** The size of the chunks that are stored or in flight. */
+  sentBytes = 0
   /** See {@link ArchiveRow.newestMs}. It is -1 before the first batch. */
   newestMs = -1
   readonly #ports: Ports
@@ -35,6 +38,9 @@ export class RowWriter {
   readonly #start: Offset
   readonly #wallMs: number
   readonly #random: string
+  /** In the order of their offsets. One that fails resolves to undefined. */
+  readonly #sent: Array<Promise<ArchiveChunk | undefined>> = []
+  readonly #errors: unknown[] = []
   #parts: Uint8Array[] = []
   #end: number
   #maxTimestamp = -1
@@ -48,7 +54,7 @@ export class RowWriter {
   }
 
   /**
-   * Takes the visible ones of these checked batches, which must stay unchanged until the next {@link putChunk} ends.
+   * Takes the visible ones of these checked batches, which must stay unchanged until {@link settle} ends.
    * @param doubtedMs  a batch with an older timestamp is dated by its records, because version 0.1.0 stored headers
    *   that understate it
    */
@@ -87,27 +93,57 @@ export class RowWriter {
   }
 
   /**
-   * Stores the waiting batches, if there are any. After a failure, only {@link finish} may be called.
+   * Begins to store the waiting batches, if there are any. Their bytes never depend on the store or on timing.
    * @param aborted  includes the aborted transactions that have a batch among them
+   * @throws if this chunk or an earlier one is known to have failed; no more may be put then
    */
   async putChunk (aborted: readonly AbortedRange[]): Promise<void> {
     const [parts, end, maxTimestamp] = [this.#parts, this.#end as Offset, this.#maxTimestamp]
     if (parts.length === 0) return
-    const { store } = this.#ports
-    const start = baseOffsetOf(parts[0]!, 0) as Offset
-    const name = objectName(start, end, this.#random, 'log')
-    const { bytes, sha256 } = await putObject(store, this.#folder + name, parts)
-    await this.#verify(name, [name], async () => isSame(await store.get(this.#folder + name), parts))
-    const aborting = aborted.filter(({ first, marker }) => first < end && marker >= end).map(range => range.producerId)
-    const crc = parts.reduce((previous, part) => crc32c(part, previous), 0)
-    this.chunks.push({ name, bytes, sha256, crc, start, end, maxTimestamp, aborting: [...new Set(aborting)] })
+    this.sentBytes += this.waitingBytes
     this.#parts = []
     this.waitingBytes = 0
     this.#maxTimestamp = -1
+    const start = baseOffsetOf(parts[0]!, 0) as Offset
+    const aborting = aborted.filter(({ first, marker }) => first < end && marker >= end).map(range => range.producerId)
+    const send = async (): Promise<boolean> => {
+      if (this.#errors.length > 0) return false
+      const storing = this.#store(objectName(start, end, this.#random, 'log'), parts).then(
+        object => ({ ...object, start, end, maxTimestamp, aborting: [...new Set(aborting)] }),
+        (error: unknown) => {
+          this.#errors.push(error)
+          return undefined
+        }
+      )
+      this.#sent.push(storing)
+      return await storing !== undefined
+    }
+    await (this.#ports.window?.admit(send) ?? send())
+    if (this.#errors.length > 0) throw this.#errors[0]
+  }
+
+  async #store (name: string, parts: readonly Uint8Array[]) {
+    const { store } = this.#ports
+    const path = this.#folder + name
+    const { bytes, sha256 } = await putObject(store, path, parts)
+    const isIntact = async (spare: Uint8Array) => isSame(await store.get(path, undefined, spare), parts)
+    await this.#verify(name, [name], () => withSpare(bytes, isIntact))
+    return { name, bytes, sha256, crc: parts.reduce((previous, part) => crc32c(part, previous), 0) }
   }
 
   /**
-   * Stores the index, and returns the row. There must be a chunk.
+   * Waits for the chunks in flight. Those before the first failure become {@link chunks}, and the others are removed.
+   * @throws if a chunk has failed
+   */
+  async settle (): Promise<void> {
+    const sent = await Promise.all(this.#sent.splice(0))
+    while (sent[0] !== undefined) this.chunks.push(sent.shift()!)
+    await this.#discard(sent.flatMap(chunk => chunk?.name ?? []))
+    if (this.#errors.length > 0) throw this.#errors[0]
+  }
+
+  /**
+   * Stores the index, and returns the row. {@link settle} must have left a chunk.
    * @param earlier  the index of the row that the new one extends
    */
   async finish (earlier?: ArchiveIndex): Promise<ArchiveRow> {
@@ -130,10 +166,7 @@ export class RowWriter {
     return row
   }
 
-  /**
-   * @param useless  the objects to remove after a failure, or else retries would fill the store. No row names them,
-   *   because they have not been reported.
-   */
+  /** @param useless  the objects to discard after a failure */
   async #verify (name: string, useless: readonly string[], isIntact: () => Promise<boolean>): Promise<void> {
     const { store } = this.#ports
     try {
@@ -141,9 +174,15 @@ export class RowWriter {
       const message = `the store accepted ${store.url}/${this.#folder}${name}, but does not return the same bytes`
       throw new ArchiveError('unverified', message)
     } catch (error) {
-      for (const other of useless) if (!await store.remove(this.#folder + other).then(() => true, () => false)) break
+      await this.#discard(useless)
       throw error
     }
+  }
+
+  /** Without this, retries would fill the store. No row names these objects, because they have not been reported. */
+  async #discard (names: readonly string[]): Promise<void> {
+    const { store } = this.#ports
+    for (const name of names) if (!await store.remove(this.#folder + name).then(() => true, () => false)) break
   }
 }
 

@@ -18,24 +18,20 @@ import {
 import { isMarker, markerOf } from '../record/transaction-marker.ts'
 import type { JobPorts } from './job-ports.ts'
 import type { ArchiveRequests, ArchiveResults } from './requests.ts'
+import { withSpare } from './spare-buffers.ts'
 
 type Thawed = ArchiveResults['thaw']
 
 const indexIntervalBytes = 16384
-/** The buffers of earlier downloads, until they are collected. A new one would need fresh pages from the kernel. */
-const spares: Array<WeakRef<Uint8Array>> = []
 
 export async function thaw (
   { store, disk }: JobPorts,
   { folder, chunk, path }: ArchiveRequests['thaw']
 ): Promise<Thawed> {
-  let spare = spares.pop()?.deref()
-  if (spare === undefined || spare.length < chunk.bytes) spare = Buffer.allocUnsafeSlow(chunk.bytes)
-  // The buffer is dropped after a failure, because a read that was given up may still write to it.
-  const bytes = await getByCrc(store, folder + chunk.name, chunk.crc, spare.subarray(0, chunk.bytes))
-  const thawed = { ...await write(disk, path, bytes), ...indexOf(bytes, chunk), aborted: abortedIn(bytes, chunk) }
-  spares.push(new WeakRef(spare))
-  return thawed
+  return await withSpare(chunk.bytes, async spare => {
+    const bytes = await getByCrc(store, folder + chunk.name, chunk.crc, spare)
+    return { ...await write(disk, path, bytes), ...indexOf(bytes, chunk), aborted: abortedIn(bytes, chunk) }
+  })
 }
 
 async function write (disk: Disk, path: string, bytes: Uint8Array): Promise<Pick<Thawed, 'fileId' | 'freeBytes'>> {

@@ -23,7 +23,7 @@ const doubtedAgeMs = 24 * 3_600_000
 export async function upload (ports: JobPorts, request: Request): Promise<ArchiveResults['upload']> {
   const writer = new RowWriter(ports, request.folder, request.start, request.wallMs)
   // The chunks before a failure still count, or a store that fails now and then would never complete a large upload.
-  await putChunks(ports, request, writer).catch((error: unknown) => {
+  await putChunks(ports, request, writer).finally(() => writer.settle()).catch((error: unknown) => {
     if (writer.chunks.length === 0) throw error
   })
   if (writer.chunks.length === 0) return { row: undefined, bytes: 0 }
@@ -54,7 +54,7 @@ async function putChunks (ports: JobPorts, request: Request, writer: RowWriter):
         offset = read.end
         if (writer.waitingBytes < archiveLimits.chunkBytes * 7 / 8) continue
         await writer.putChunk(aborted)
-        if (sizeOf(writer.chunks) >= archiveLimits.uploadBytes || clock.monotonicMs() > endMs) return
+        if (writer.sentBytes >= archiveLimits.uploadBytes || clock.monotonicMs() > endMs) return
         aborted = own
       }
     } finally {

@@ -11,6 +11,7 @@ import { offsetQuery, type PartitionConfig } from '../../../../src/actors/partit
 import { readIndex } from '../../../../src/archive/indexes.ts'
 import { archiveLimits, failureOf } from '../../../../src/archive/job-ports.ts'
 import { remove } from '../../../../src/archive/removal.ts'
+import { UploadWindow } from '../../../../src/archive/upload-window.ts'
 import { upload } from '../../../../src/archive/upload.ts'
 import { batchesOf, checkChunk } from '../../../../src/store/batches.ts'
 import { getObject } from '../../../../src/store/objects.ts'
@@ -48,11 +49,12 @@ export async function openSite (t: Test, options: PartitionClusterOptions = {}) 
       loadArchive: async parts => {
         const { disk, member } = cluster.at(parts.replica.self)
         const { clock } = cluster.scheduler
+        const window = new UploadWindow(clock)
         const run = async (job: string, request: unknown): Promise<any> => {
           if (hooks.isDown) return { failure: { problem: 'unavailable', message: 'down' } }
           try {
             await hooks.queued(job)
-            const result = await jobs[job]!({ store: hooks.storeOf(member), disk, random, clock }, request)
+            const result = await jobs[job]!({ store: hooks.storeOf(member), disk, random, clock, window }, request)
             await hooks.ended(job)
             return { result }
           } catch (error) {
