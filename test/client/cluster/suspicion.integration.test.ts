@@ -209,6 +209,9 @@ t.test('a slow TLS handshake and a slow source of passwords each get the whole t
 t.test('over TLS, a send and a put that need 60% of the timeout are uploaded once', async t => {
   const { tls, sasl } = folder.login()
   const value = 'x'.repeat(300_000)
+  // The proxy pauses after it has passed a sample on. With a shorter timeout that pause is no longer than a round trip
+  // on a busy machine, which hides it from the client.
+  const timeoutMs = 30_000
   const calls = [
     (client: RingMQ, text: string) => client.producer().send({ topic: 'readings', value: text }),
     (client: RingMQ, text: string) => client.jobs().put('readings', text)
