@@ -19,18 +19,21 @@ const stringBytesMax = 64 * 1024
 /** The size of an ordinary message, which any topic accepts by default. */
 export const shortBytesMax = 2 ** 20
 
-/** The result must be written with an `Output`, because a {@link LongText} stands in for a long string. */
-export function showBytes (bytes: Uint8Array, { as, truncate = Infinity }: Showing): Bytes {
+/**
+ * The result must be written with an `Output`, because a {@link LongText} stands in for a long string.
+ * @param savesHeap  treats short bytes like long ones
+ */
+export function showBytes (bytes: Uint8Array, { as, truncate = Infinity }: Showing, savesHeap = false): Bytes {
   const size = bytes.length
   const isText = as !== 'base64' && isUtf8(bytes)
   const end = isText ? characterStart(bytes, Math.min(size, truncate)) : Math.min(size, truncate)
   const facts = end < size ? { size, truncated: true } as const : { size }
   const stringOf = (encoding: 'utf8' | 'base64'): string =>
-    end > stringBytesMax
+    savesHeap || end > stringBytesMax
       ? new LongText(bytes.subarray(0, end), encoding) as unknown as string
       : bufferOf(bytes).toString(encoding, 0, end)
   if (!isText) return { base64: stringOf('base64'), ...facts }
-  const text = as === 'json' && end === size && canParse(bytes) ? bufferOf(bytes).toString() : undefined
+  const text = as === 'json' && !savesHeap && end === size && canParse(bytes) ? bufferOf(bytes).toString() : undefined
   const isJson = text !== undefined && jsonIn(text) !== undefined
   return { ...isJson ? { json: new JsonText(text) } : { text: stringOf('utf8') }, ...facts }
 }
@@ -73,7 +76,7 @@ export const sizeOf = ({ key, value, headers }: Content): number =>
   headers.reduce((sum, { key, value }) => sum + key.length + (value?.length ?? 0) + overheadBytes, overheadBytes) +
   (key?.length ?? 0) + (value?.length ?? 0)
 
-/** A page ends once it has this much, and shows only the beginning of a message that is larger by itself. */
+/** A page ends once it has this much. */
 export const pageBytesMax = 4 * 2 ** 20
 
 /** Roughly the memory of a message or header without its bytes. */

@@ -6,7 +6,7 @@ import type { Decoding } from '../../schemas/schema.ts'
 import { type Content, frameOf, type Part } from '../../schemas/wire.ts'
 import type { RouteContext } from '../route-context.ts'
 import { maybeCollectGarbage } from '../memory-pool.ts'
-import { pageBytesMax, shortBytesMax, showBytes, type Showing } from './bytes.ts'
+import { pageBytesMax, showBytes, type Showing } from './bytes.ts'
 import type { Payload } from './schemas/common.ts'
 
 /** After running for this long, a request yields to the event loop so that others can run. */
@@ -56,30 +56,21 @@ export class Contents {
     this.#sliceEndMs = systemClock.monotonicMs() + sliceMs
   }
 
-  /** @param isWhole  whether even a message that is larger than a page is shown in full */
-  async show (content: Content, { isWhole = false } = {}) {
-    const { key, value, headers } = content
-    const parts = [key, value, ...headers.map(({ value }) => value)]
+  async show (content: Content) {
     const { as, truncate = Infinity } = this.#showing
-    const isCut = !isWhole && parts.reduce((sum, part) => sum + Math.min(part?.length ?? 0, truncate), 0) > pageBytesMax
-    let left = pageBytesMax
-    const plain = (bytes: Uint8Array | null): Payload | null => {
-      const shown = isCut ? Math.min(truncate, shortBytesMax, left, bytes?.length ?? 0) : truncate
-      if (isCut) left -= shown
-      return bytes && showBytes(bytes, { as, truncate: shown })
-    }
     const payload = async (part: Part): Promise<Payload | null> => {
-      const bytes = plain(content[part])
+      const bytes = content[part] && showBytes(content[part], { as, truncate })
       if (frameOf(content, part) === undefined) return bytes
-      return {
-        ...bytes!,
-        ...await this.#showDecoded(content, part, isCut ? Math.min(truncate, shortBytesMax) : truncate)
-      }
+      return { ...bytes!, ...await this.#showDecoded(content, part, truncate) }
     }
+    // As strings, thousands of long headers would fill the heap.
+    let left = pageBytesMax
+    const header = (bytes: Uint8Array): Payload =>
+      showBytes(bytes, { as, truncate }, (left -= Math.min(bytes.length, truncate)) < 0)
     return {
       key: await payload('key'),
       value: await payload('value'),
-      headers: headers.map(({ key, value }) => ({ name: key, value: plain(value) }))
+      headers: content.headers.map(({ key, value }) => ({ name: key, value: value && header(value) }))
     }
   }
 

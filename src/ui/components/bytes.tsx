@@ -14,6 +14,8 @@ import { Icon } from './icon.tsx'
 /** How many bytes of each value a list requests from the API, to show as an excerpt. */
 export const excerptBytes = 300
 export const shownMax = 100_000
+/** The page loads this much of each part of a message, and offers a download for more. */
+export const loadedBytesMax = 4 * 2 ** 20
 
 /** Whether the API has returned all of a message. It truncates a very large one, and leaves out its last headers. */
 export const isWhole = ({ key, value, headers }: Message): boolean =>

@@ -3,7 +3,7 @@ import type { VNode } from 'preact'
 import type { DeadLetter, DeadLetterBox } from '../../console/api/schemas/dead-letters.ts'
 import { Action, onTopic, Opener } from '../components/action.tsx'
 import { Card, Empty, Facts, Time } from '../components/basics.tsx'
-import { BytesView, DecodeErrors, Excerpt, Headers } from '../components/bytes.tsx'
+import { BytesView, DecodeErrors, Excerpt, Headers, loadedBytesMax } from '../components/bytes.tsx'
 import { Code } from '../components/code.tsx'
 import { Dialog } from '../components/dialog.tsx'
 import { Loaded, Page } from '../components/page.tsx'
@@ -127,7 +127,11 @@ function Letters ({ box: { topic, group } }: { box: DeadLetterBox }): VNode {
 function Drawer ({ box, id }: { box: DeadLetterBox, id: string }): VNode {
   const { change } = useAddress()
   const found = usePolled(
-    api('GET /dead-letters/:topic/:group/letters', { topic: box.topic, group: box.group, query: { ids: [id] } }),
+    api('GET /dead-letters/:topic/:group/letters', {
+      topic: box.topic,
+      group: box.group,
+      query: { ids: [id], truncate: loadedBytesMax }
+    }),
     { isConstant: true }
   )
   const [partition = 0, offset = 0] = id.split('-').map(Number)

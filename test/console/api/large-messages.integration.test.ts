@@ -47,28 +47,43 @@ async function lengthOf (path: string, bytesMax = Infinity): Promise<number> {
 }
 
 const letters = 'large.mails.dlq'
-for (const name of ['large', 'json', 'headers']) await ok('POST /topics', { name, partitions: 1 })
+for (const name of ['large', 'json', 'headers', 'long-headers']) await ok('POST /topics', { name, partitions: 1 })
 await ok('POST /topics', { name: letters, partitions: 1, settings: { 'ringmq.retry.of': 'large/mails' } })
 await store(['large', letters], { value: Buffer.alloc(size) }, { value: 'next' })
 await store(['large'], { key: Buffer.alloc(5e6), value: 'v', headers: [{ key: 'h', value: Buffer.alloc(5e6, 0xff) }] })
 await store(['json'], { value: `[${'{"a":1},'.repeat(5e6)}1]` })
+await store(['long-headers'], { value: 'v', headers: Array(1000).fill({ key: 'h', value: Buffer.alloc(size / 1000) }) })
 await store(['headers', letters], { value: 'v', headers: Array(30_000).fill({ key: '', value: null }) })
 
-t.test('a message that is larger than a page is truncated, and paging goes on', async t => {
+t.test('a message that is larger than a page is returned whole', async t => {
+  const { key } = await ok('GET /topics/large/partitions/0/messages/2?as=base64')
+  t.equal(Buffer.byteLength(key.base64, 'base64'), key.size)
+  for (const path of ['/topics/large/messages', '/topics/long-headers/messages', '/dead-letters/large/mails/letters']) {
+    t.ok(await lengthOf(`${path}?as=base64`) > size * 4 / 3, path)
+  }
+})
+
+t.test('such a message is truncated on request, and paging goes on', async t => {
+  const short = `truncate=${shownBytes}`
   const cut = { size, truncated: true }
-  const first = await ok('GET /topics/large/messages')
+  const first = await ok(`GET /topics/large/messages?${short}`)
   const [{ value: { text, ...facts } }, ...others] = first.items
   t.same([text.length, facts, others.length], [shownBytes, cut, 0])
-  t.match(await ok(`GET /topics/large/messages?cursor=${first.cursor}`), {
+  t.match(await ok(`GET /topics/large/messages?cursor=${first.cursor}&${short}`), {
     items: [
       { value: { text: 'next' } },
       { key: { truncated: true }, value: { text: 'v' }, headers: [{ value: { truncated: true } }] }
     ],
     done: true
   })
-  t.has(await ok('GET /topics/large/partitions/0/messages/0?as=base64'), { value: cut })
-  t.match(await ok('GET /dead-letters/large/mails/letters'), { items: [{ value: cut }], cursor: String })
-  t.match(await ok('GET /topics/json/messages?as=json'), { items: [{ value: { truncated: true, text: /^\[/ } }] })
+  t.has(await ok(`GET /topics/large/partitions/0/messages/0?as=base64&${short}`), { value: cut })
+  t.match(await ok(`GET /dead-letters/large/mails/letters?${short}&limit=1`), {
+    items: [{ value: cut }],
+    cursor: String
+  })
+  t.match(await ok(`GET /topics/json/messages?as=json&${short}`), {
+    items: [{ value: { truncated: true, text: /^\[/ } }]
+  })
   t.match(await ok('GET /topics/json/messages?json=[0].a=1'), { incomplete: [{ code: 'MESSAGE_TOO_LARGE' }] })
 })
 

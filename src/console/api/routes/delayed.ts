@@ -57,7 +57,7 @@ export const delayedRoutes = [
     }
     return {
       ...show(message),
-      ...content && await new Contents(context, params.topic, query).show(content, { isWhole: true }),
+      ...content && await new Contents(context, params.topic, query).show(content),
       history
     }
   }),

@@ -67,7 +67,7 @@ export const scheduleRoutes = [
     await messageMemory.reserve(context, unpackedBytesMax)
     const found = await context.client.delayedProducer().getSchedule({ ...params, partition: query.partition })
     if (found === undefined) throw notInTopic(params)
-    return { ...show(found), ...await new Contents(context, params.topic, query).show(found, { isWhole: true }) }
+    return { ...show(found), ...await new Contents(context, params.topic, query).show(found) }
   }),
 
   route(schemas.deleteTopicSchedule, async ({ client }, { params, query }) => {

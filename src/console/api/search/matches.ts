@@ -134,7 +134,7 @@ export function kept (partition: number, { offset, timestamp, key, value, header
   }
 }
 
-export async function showMessage (found: Found, contents: Contents, options?: { isWhole: boolean }): Promise<Message> {
+export async function showMessage (found: Found, contents: Contents): Promise<Message> {
   const { partition, offset, timestamp } = found
-  return { partition, offset, timestamp, ...await contents.show(found, options) }
+  return { partition, offset, timestamp, ...await contents.show(found) }
 }

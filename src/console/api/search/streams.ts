@@ -168,7 +168,7 @@ export async function download (context: RouteContext, topic: string, query: Exp
   const nextPage = async (left: number, waitMs?: number) => {
     const output = new Output()
     const write = async (found: Found): Promise<boolean> => {
-      const message = await showMessage(found, contents, { isWhole: true })
+      const message = await showMessage(found, contents)
       if (format === 'csv') addCsvLine(output, message, hasRegistry)
       else output.addJson(message).add('\n')
       contents.release()

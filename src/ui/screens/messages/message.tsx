@@ -3,7 +3,7 @@ import type { VNode } from 'preact'
 import { useState } from 'preact/hooks'
 import { Opener } from '../../components/action.tsx'
 import { Facts, Segments } from '../../components/basics.tsx'
-import { BytesView, Headers, isWhole } from '../../components/bytes.tsx'
+import { BytesView, Headers, isWhole, loadedBytesMax } from '../../components/bytes.tsx'
 import { Command } from '../../components/code.tsx'
 import { closeDialog, Dialog } from '../../components/dialog.tsx'
 import { Loaded } from '../../components/page.tsx'
@@ -19,7 +19,12 @@ export function MessageDrawer ({ topic, position }: { topic: string, position: s
   const address = useAddress()
   const [partition = 0, offset = 0] = position.split('-').map(Number)
   const query = { isolation: 'uncommitted' in address.query ? 'read-uncommitted' as const : undefined }
-  const call = api('GET /topics/:topic/partitions/:partition/messages/:offset', { topic, partition, offset, query })
+  const call = api('GET /topics/:topic/partitions/:partition/messages/:offset', {
+    topic,
+    partition,
+    offset,
+    query: { ...query, truncate: loadedBytesMax }
+  })
   const loaded = usePolled(call, { isConstant: true })
   const download = (part: 'key' | 'value') =>
     api('GET /topics/:topic/partitions/:partition/messages/:offset/:part', { topic, partition, offset, part, query })
