@@ -326,7 +326,8 @@ export const trials: Readonly<Record<string, Program>> = {
       '--clocks',
       '--moves',
       '--threads',
-      '--archive'
+      '--archive',
+      '--mistakes'
     ],
     short: '--seeds 1'
   },

@@ -14,7 +14,8 @@ const shapeFiles = {
   Groups: 'groups/group-shape',
   'Faults that never end': 'health/endless-shape',
   'Moves between threads': 'threads/thread-shape',
-  'Tiered topics': 'archive/archive-shape'
+  'Tiered topics': 'archive/archive-shape',
+  'An operator who errs': 'archive/mistakes-shape'
 }
 
 const find = (pattern: string): string[] => globSync(pattern).map(path => path.replaceAll('\\', '/')).sort()

@@ -3,7 +3,7 @@
  *
  * `npm run sim -- [--seed N] [--count N] [--trace [--from SECONDS]] [--mutation NAME] [--scenario NAME]
  * [--compaction | --journal | --workflows | --offsets | --backups | --groups | --endless | --clocks | --moves |
- * --threads | --archive]`
+ * --threads | --archive | --mistakes]`
  */
 import { parseArgs } from 'node:util'
 import { mutationOf } from './mutations/all.ts'
@@ -27,6 +27,7 @@ const { values } = parseArgs({
     endless: { type: 'boolean', default: false },
     groups: { type: 'boolean', default: false },
     journal: { type: 'boolean', default: false },
+    mistakes: { type: 'boolean', default: false },
     moves: { type: 'boolean', default: false },
     offsets: { type: 'boolean', default: false },
     threads: { type: 'boolean', default: false },

@@ -1,5 +1,6 @@
 /** The shapes that an option selects in place of the general one. */
 import { archiveShapeOf } from './archive/archive-shape.ts'
+import { mistakesShapeOf } from './archive/mistakes-shape.ts'
 import { backupShapeOf } from './backups/backup-shape.ts'
 import { compactedShapeOf } from './compaction-shape.ts'
 import { denseShapeOf } from './dense-shape.ts'
@@ -32,6 +33,8 @@ export interface ShapeOptions {
   readonly threads?: boolean | undefined
   /** Whether the seed is a short one with a tiered topic. */
   readonly archive?: boolean | undefined
+  /** Whether the seed is a short one with a tiered topic and an operator who errs. */
+  readonly mistakes?: boolean | undefined
 }
 
 export const shapes = {
@@ -45,7 +48,8 @@ export const shapes = {
   clocks: clocksShapeOf,
   moves: movesShapeOf,
   threads: threadsShapeOf,
-  archive: archiveShapeOf
+  archive: archiveShapeOf,
+  mistakes: mistakesShapeOf
 }
 type ShapeName = keyof typeof shapes
 export const shapeNameOf = (options: ShapeOptions): ShapeName | undefined =>

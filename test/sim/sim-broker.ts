@@ -18,11 +18,12 @@ import { createTopicMetrics } from '../../src/base/metrics/topic-metrics.ts'
 import type { RandomSource } from '../../src/base/prng.ts'
 import type { ZoneTable } from '../../src/base/timing/zones.ts'
 import { featureRange } from '../../src/base/versions.ts'
+import { isBucketUrl } from '../../src/store/open-store.ts'
 import type { Store } from '../../src/store/store.ts'
 import { RestoringStart } from '../../src/recovery/restore/restoring-start.ts'
 import { findMembership } from '../../src/discovery/find-membership.ts'
 import { raftAddresses } from '../../src/discovery/newcomer.ts'
-import { DataDirectory } from '../../src/disk/data-directory.ts'
+import { archiveNoteOf, DataDirectory } from '../../src/disk/data-directory.ts'
 import { PeerCalls } from '../../src/net/peers/peer-calls.ts'
 import {
   controllerName,
@@ -54,7 +55,7 @@ import type { ActorSpec, Placer } from '../../src/runtime/program.ts'
 import type { Scheduler } from '../../src/runtime/actors/scheduler.ts'
 import { SecurityFiles } from '../../src/security/security-files.ts'
 import { FaultyDisk } from '../disk/faulty-disk.ts'
-import type { Bucket } from './archive/bucket.ts'
+import type { AccessFault, Bucket } from './archive/bucket.ts'
 import { BrokerClock } from './broker-clock.ts'
 import type { Accept, ClientNetwork, ServerSocket } from './client-network.ts'
 import { DiskFaults } from './disk-faults.ts'
@@ -118,7 +119,7 @@ export class SimBroker {
   readonly compactionFaults = { lateCleaners: 0, copyShareMax: Infinity }
   /** The number of faults that lose all Raft messages from and to it. */
   raftCuts = 0
-  readonly storeFaults: StoreFault[] = []
+  readonly storeFaults: Array<StoreFault | AccessFault> = []
   disk: FaultyDisk
   incarnation: Incarnation | undefined
   runtime: Placer & { close(): Promise<boolean> } | undefined
@@ -172,6 +173,11 @@ export class SimBroker {
       },
       wallMs: () => this.clock.wallMs()
     }))
+  }
+
+  /** The settings of its next start. */
+  get config (): BrokerConfig {
+    return this.#config
   }
 
   get runs (): boolean {
@@ -411,8 +417,10 @@ export class SimBroker {
 
   /** All threads share it, like the helper thread that it stands for. */
   #archiveService (incarnation: Incarnation, init: ReactorInit): ArchiveService {
+    const url = init.config.archiveStore
     return new ArchiveService({
-      openStore: async () => this.#bucket!.open(incarnation, this.storeFaults),
+      openStore: async () => this.#bucket!.open(incarnation, url, this.storeFaults),
+      ...!isBucketUrl(url) && { folderRequestsMax: 4, notePath: archiveNoteOf(dataDir) },
       clusterId: init.broker.clusterId,
       later: (delayMs, callback) => this.#later(incarnation, delayMs, callback),
       metrics: new MetricRow(init.metrics, 0),

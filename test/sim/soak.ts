@@ -4,7 +4,7 @@
  *
  * `npm run trial soak -- [--minutes M] [--seeds N] [--workers N] [--out FOLDER] [--first SEED]
  * [--compaction | --journal | --workflows | --offsets | --backups | --groups | --endless | --clocks | --moves |
- * --threads | --archive]`
+ * --threads | --archive | --mistakes]`
  *
  * It ends after M minutes or N new seeds, whichever comes first; without either, after ten minutes. The last options
  * select the shapes that docs/reference/invariants.md describes. Each has a file, such as `<state>-journal.txt`.
@@ -38,6 +38,7 @@ const { values } = parseArgs({
     endless: { type: 'boolean', default: false },
     groups: { type: 'boolean', default: false },
     journal: { type: 'boolean', default: false },
+    mistakes: { type: 'boolean', default: false },
     moves: { type: 'boolean', default: false },
     offsets: { type: 'boolean', default: false },
     threads: { type: 'boolean', default: false },

@@ -9,13 +9,12 @@
  */
 import { Metadata } from '../../../src/actors/controller/metadata/metadata.ts'
 import { ColdSearches } from '../../../src/actors/partition/archive/cold-searches.ts'
-import { sha256Of } from '../../../src/store/objects.ts'
+import type { BrokerConfig } from '../../../src/config/config.ts'
 import { generationOf } from '../../../src/config/tiering.ts'
-import { type ArchiveIndex, type ArchiveRow, endInName } from '../../../src/domain/archive.ts'
+import { type ArchiveRow, endInName } from '../../../src/domain/archive.ts'
 import type { Log } from '../../../src/log/log.ts'
 import { Replica } from '../../../src/replica/replica.ts'
 import { beginningMs } from '../broker-clock.ts'
-import { entriesIn } from '../entries.ts'
 import { type Entry, entryAt, type GroupView, indexAt, type Moving, type ReplicaView } from '../group-view.ts'
 import type { Invariant } from '../invariant.ts'
 import { override } from '../mutations/mutation.ts'
@@ -26,6 +25,7 @@ import type { Shape } from '../swarm.ts'
 import { undoAll } from '../undo.ts'
 import type { World } from '../world.ts'
 import { Bucket, placeOf } from './bucket.ts'
+import { Copies } from './copies.ts'
 import { History, startSetBy, type TopicFacts, type Upload, uploadOf } from './history.ts'
 
 /** A broker's date may be this far ahead, because it corrects a wrong clock by messages that take time. */
@@ -33,6 +33,7 @@ const dateErrorMs = 100
 
 export class ArchiveJudge implements Invariant {
   readonly bucket: Bucket
+  readonly copies: Copies
   readonly counts = new Map<string, number>()
   /** The users' topics by id, as far as any broker has applied the metadata. */
   readonly topics = new Map<string, TopicFacts>()
@@ -41,12 +42,14 @@ export class ArchiveJudge implements Invariant {
   readonly #world: World
   readonly #mayLoseCommits: boolean
   readonly #logs = new WeakMap<Log, { view: ReplicaView, start: number, end: number }>()
-  readonly #batches = new WeakMap<Uint8Array, readonly Entry[]>()
+  #defaults: Partial<BrokerConfig>
 
-  constructor (world: World, { archive, apart, flush }: Shape) {
+  constructor (world: World, { archive, apart, flush, config }: Shape) {
     this.#world = world
     this.#mayLoseCommits = apart && flush !== 'always'
-    this.bucket = new Bucket(world, archive!.store, name => this.count(name))
+    this.#defaults = config
+    this.bucket = new Bucket(world, config.archiveStore!, archive!.store, name => this.count(name))
+    this.copies = new Copies(world, this.bucket)
     this.bucket.onRemove = name => this.#objectRemoved(name)
   }
 
@@ -56,6 +59,13 @@ export class ArchiveJudge implements Invariant {
 
   count (name: string, more = 1): void {
     this.counts.set(name, (this.counts.get(name) ?? 0) + more)
+  }
+
+  /** Changes the default retention that all brokers agree on. What the previous one has expired may stay gone. */
+  agreeOn (defaults: BrokerConfig): void {
+    for (const history of this.histories.values()) this.#noteRemovedEnd(history)
+    this.#defaults = defaults
+    for (const topic of this.topics.values()) Object.assign(topic, this.#limitsOf(topic.config))
   }
 
   /** Call it after the watch has begun, which must see each commit first. @returns how to undo it */
@@ -146,7 +156,7 @@ export class ArchiveJudge implements Invariant {
     this.count('uploads')
     if (row.start === rows.at(-1)?.start) this.count('extended-rows')
     if (generation < topic.generation) return
-    const stored = this.#batchesOf(row)
+    const stored = this.copies.batchesOf(row)
     const lost = visibleIn(group, Math.max(row.start, this.#noteRemovedEnd(history)), row.end)
       .find(({ base, crc }) => entryAt(stored, base)?.crc !== crc)
     if (lost !== undefined) this.#world.violate('ArchivedIsReadable', `${group.name}: ${row.index} lacks ${lost.base}`)
@@ -155,11 +165,17 @@ export class ArchiveJudge implements Invariant {
   #topicSeen (id: string, name: string, config: Readonly<Record<string, string>>): void {
     if (name.startsWith('__')) return
     if (!this.topics.has(id)) {
-      const limit = (setting: string): number => Number(config[setting]) >= 0 ? Number(config[setting]) : Infinity
-      const limits = { retentionMs: limit('retention.ms'), retentionBytes: limit('retention.bytes') }
-      this.topics.set(id, { name, generation: 0, endedMs: [], ...limits })
+      this.topics.set(id, { name, config, generation: 0, endedMs: [], ...this.#limitsOf(config) })
     }
     this.#generationSeen(id, generationOf(config))
+  }
+
+  #limitsOf (config: TopicFacts['config']): Pick<TopicFacts, 'retentionMs' | 'retentionBytes'> {
+    const limit = (value: unknown): number => Number(value) >= 0 ? Number(value) : Infinity
+    return {
+      retentionMs: limit(config['retention.ms'] ?? this.#defaults.logRetentionMs),
+      retentionBytes: limit(config['retention.bytes'] ?? this.#defaults.logRetentionBytes)
+    }
   }
 
   #generationSeen (id: string, generation: number): void {
@@ -205,8 +221,9 @@ export class ArchiveJudge implements Invariant {
     const wanted = visibleIn(group, this.#noteRemovedEnd(history), start)
     if (wanted.length === 0) return
     if (startBefore >= 0 && start > startBefore) this.count('local-deletions')
+    this.copies.checkLastCopy(history, wanted[0]!.base)
     const committedEnd = history.rows.at(-1)?.end ?? 0
-    const stored = rowsOf(replica).flatMap(row => this.#batchesOf(row))
+    const stored = rowsOf(replica).flatMap(row => this.copies.batchesOf(row))
     const lost = wanted.find(({ base, end, crc }) => end > committedEnd || entryAt(stored, base)?.crc !== crc)
     if (lost === undefined) return
     this.#world.violate(
@@ -224,38 +241,10 @@ export class ArchiveJudge implements Invariant {
     if (place === undefined || history === undefined) return
     this.count(place.generation < history.topic.generation ? 'cleared-objects' : 'removed-objects')
     const start = Math.max(history.start, history.wasFullAlone ? this.#noteRemovedEnd(history) : 0)
-    const needs = (row: ArchiveRow): boolean =>
-      row.index === place.file || !!this.#indexOf(row)?.chunks.some(chunk => chunk.name === place.file)
+    const isNeeded = this.copies.objectsOf(history).some(object => object.name === place.file)
     const isForeign = this.bucket.names.get(place.file) !== name
-    const isLive = isForeign || (endInName(place.file) > start && history.rows.some(needs))
+    const isLive = isForeign || (endInName(place.file) > start && isNeeded)
     if (isLive) this.#world.violate('RemovedIsDead', `${name} was removed, though a live row needs it`)
-  }
-
-  #bytesOf (file: string): Uint8Array | undefined {
-    return this.bucket.objects.get(this.bucket.names.get(file) ?? '')?.bytes
-  }
-
-  /** Returns undefined if the index is missing or damaged. */
-  #indexOf ({ index }: ArchiveRow): ArchiveIndex | undefined {
-    try {
-      const { sha256, content } = JSON.parse(new TextDecoder().decode(this.#bytesOf(index)))
-      return sha256Of([JSON.stringify(content)]) === sha256 ? content : undefined
-    } catch {
-      return undefined
-    }
-  }
-
-  /** Returns the batches in a row's intact chunks. */
-  #batchesOf (row: ArchiveRow): Entry[] {
-    return this.#indexOf(row)?.chunks.flatMap(({ name, sha256 }) => {
-      const bytes = this.#bytesOf(name)
-      if (bytes === undefined) return []
-      if (!this.#batches.has(bytes)) {
-        const entries = sha256Of([bytes]) === sha256 ? entriesIn(bytes, bytes.length, false) : []
-        this.#batches.set(bytes, typeof entries === 'number' ? [] : entries)
-      }
-      return this.#batches.get(bytes)!
-    }) ?? []
   }
 }
 

@@ -22,6 +22,7 @@ import { shapeOfScenario } from '../scenarios/scenario.ts'
 import type { Shape } from '../swarm.ts'
 import { twoThreads } from '../threads/thread-shape.ts'
 import type { World } from '../world.ts'
+import { bucketUrl } from './bucket.ts'
 import type { Settings, TieredTopic } from './tiered-topic.ts'
 
 /** What the operator does again and again. `recreate` deletes a second tiered topic, and creates it anew. */
@@ -44,7 +45,7 @@ export interface ArchiveShape {
   readonly drill?: (topic: TieredTopic) => Promise<void>
 }
 
-export const archiveConfig = { ...groupConfig, archiveStore: '/archive', logClockJumpWaitMs: 1000 }
+export const archiveConfig = { ...groupConfig, archiveStore: bucketUrl, logRetentionMs: -1, logClockJumpWaitMs: 1000 }
 
 export function archiveShapeOf (world: World): Shape {
   const random = world.random('archive-shape')

@@ -9,6 +9,11 @@ import type { StoreFault } from '../faults/store-faults.ts'
 import type { Incarnation } from '../incarnation.ts'
 import type { World } from '../world.ts'
 
+export const [bucketUrl, folderUrl] = ['s3://history/ringmq', '/mnt/history']
+
+/** What an operator's mistake does to one broker's requests. */
+export type AccessFault = 'wrong-key' | 'read-only-key' | 'unmounted'
+
 /** The parts of the name of a chunk or an index. */
 export interface ObjectPlace {
   readonly cluster: string
@@ -46,13 +51,17 @@ export class Bucket extends MemoryStore {
   lastRequest = { atMs: 0, what: '' }
   onRemove: ((name: string) => void) | undefined
   readonly #world: World
+  readonly #url: string
+  /** The stores that brokers reach by mistake, which begin empty. */
+  readonly #wrongStores = new Map<string, Store>()
   readonly #count: Count
   readonly #holds = new Set<{ matches: Matcher, limit: number, names: string[], released: Promise<void> }>()
 
-  constructor (world: World, weather: StoreWeather, count: Count) {
+  constructor (world: World, url: string, weather: StoreWeather, count: Count) {
     super(() => beginningMs + world.nowMs)
     this.weather = { ...weather }
     this.#world = world
+    this.#url = url
     this.#count = count
   }
 
@@ -81,10 +90,10 @@ export class Bucket extends MemoryStore {
   }
 
   /** Returns the store as one run of a broker sees it. @param faults  those that the broker has at any moment */
-  open (process: Incarnation, faults: readonly StoreFault[]): Store {
+  open (process: Incarnation, url: string, faults: ReadonlyArray<StoreFault | AccessFault>): Store {
     const [world, count, unlisted] = [this.#world, this.#count, this.unlisted]
     const random = world.random(`lies-${process.broker}-${process.number}`)
-    const meets = (fault: StoreFault, share = lieShare): boolean => {
+    const meets = (fault: StoreFault | AccessFault, share = lieShare): boolean => {
       const isMet = faults.includes(fault) && random.next() < share
       if (isMet) count(`requests-while-${fault}`)
       return isMet
@@ -101,31 +110,44 @@ export class Bucket extends MemoryStore {
         names.push(name)
         await released
       }
+      if (meets('wrong-key', 1) || (['put', 'remove'].includes(method) && meets('read-only-key', 1))) {
+        await sleep(this.weather.latencyMs)
+        throw new BackupError('denied', `${method} ${name} was denied`)
+      }
       if (meets('store-hangs')) await new Promise(() => {})
       if (!meets('store-down', 1) && !(method === 'put' && meets('store-refuses-writes', 1))) return
       await sleep(this.weather.latencyMs)
       throw new BackupError('unreachable', `${method} ${name} failed`)
     }
-    const store = new FaultyStore({ world, store: this, process, weather: this.weather, count, before })
+    const [named, mountPoint] = [url, `mount point ${process.broker}`].map(place =>
+      new FaultyStore({ world, store: this.#storeAt(place), process, weather: this.weather, count, before })
+    )
+    const store = (): Store => meets('unmounted', 1) ? mountPoint! : named!
     return {
-      url: store.url,
+      url,
       put: async (name, parts) => {
         if (meets('store-drops-writes')) await sleep(this.weather.latencyMs)
-        else await store.put(name, meets('store-changes-writes') ? [changed(Buffer.concat(parts))] : parts)
+        else await store().put(name, meets('store-changes-writes') ? [changed(Buffer.concat(parts))] : parts)
       },
       get: async name => {
-        const bytes = await store.get(name)
+        const bytes = await store().get(name)
         if (bytes === undefined || meets('store-hides-objects')) return undefined
         return meets('store-changes-reads') ? changed(bytes) : bytes
       },
       list: async function* (folder) {
-        for await (const object of store.list(folder)) {
+        for await (const object of store().list(folder)) {
           if (meets('store-hides-objects')) unlisted.add(object.name)
           else yield object
         }
       },
-      remove: name => store.remove(name),
+      remove: name => store().remove(name),
       close: () => {}
     }
+  }
+
+  #storeAt (url: string): Store {
+    if (url === this.#url) return this
+    if (!this.#wrongStores.has(url)) this.#wrongStores.set(url, new MemoryStore(() => beginningMs + this.#world.nowMs))
+    return this.#wrongStores.get(url)!
   }
 }

@@ -13,9 +13,11 @@ export interface TopicFacts {
   generation: number
   /** The date at which each generation ended. */
   readonly endedMs: number[]
-  /** They never change. Infinity means no limit. */
-  readonly retentionMs: number
-  readonly retentionBytes: number
+  /** The settings that it was created with. */
+  readonly config: Readonly<Record<string, string>>
+  /** Its own limits, or else the agreed defaults. Infinity means no limit. */
+  retentionMs: number
+  retentionBytes: number
 }
 
 export interface Upload {

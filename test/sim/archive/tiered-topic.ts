@@ -90,7 +90,7 @@ export class TieredTopic {
 
   async create (numPartitions: number, more: Settings = {}): Promise<void> {
     const { shape, load } = this.stage
-    const plain = { 'min.insync.replicas': 1, 'retention.ms': -1, 'ringmq.delay': load.delayedShare > 0 }
+    const plain = { 'min.insync.replicas': 1, 'ringmq.delay': load.delayedShare > 0 }
     const configs = configsOf({ ...plain, ...this.#settings, ...more })
     const topics = [{ name: this.name, numPartitions, replicationFactor: shape.replicas, configs }]
     while (this.id === undefined) await this.admin.attempt('any', createTopics, 7, { topics, timeoutMs })

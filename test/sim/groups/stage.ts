@@ -131,12 +131,19 @@ export class Stage {
   }
 
   /** Makes a broker the leader of the first partition, which must have a replica on every founder. */
-  async handOver (broker: SimBroker, nodeId = broker.number): Promise<void> {
+  async handOver (broker: SimBroker, nodeId = broker.number, attemptsMax = Infinity): Promise<void> {
     const replicas = [...new Set([nodeId, ...this.brokers.slice(0, this.shape.founders).map(({ number }) => number)])]
     const move = { timeoutMs: 1000, topics: [{ name: outputTopic, partitions: [{ index: 0, replicas }] }] }
     const election = { timeoutMs: 1000, electionType: 0, topics: [{ name: outputTopic, partitions: [0] }] }
     await this.admin.insist('any', alterPartitionReassignments, 1, move)
-    while (this.leader !== broker) await this.admin.attempt('any', electLeaders, 2, election)
+    for (let left = attemptsMax; left > 0 && this.leader !== broker; left--) {
+      await this.admin.attempt('any', electLeaders, 2, election)
+    }
+  }
+
+  /** Like {@link handOver}, but the broker may decline. */
+  async offerLead (broker: SimBroker): Promise<void> {
+    await this.handOver(broker, broker.number, 1)
   }
 
   async configure (group: Caller, settings: Settings): Promise<void> {

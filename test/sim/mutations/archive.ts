@@ -1,4 +1,5 @@
 /** Bugs in tiered storage, in the order of the invariants that find them. */
+import { Metadata } from '../../../src/actors/controller/metadata/metadata.ts'
 import { ArchiveList } from '../../../src/actors/partition/archive/archive-list.ts'
 import { Archiver } from '../../../src/actors/partition/archive/archiver.ts'
 import { ColdReads } from '../../../src/actors/partition/archive/cold-reads.ts'
@@ -7,6 +8,7 @@ import { Deletions } from '../../../src/actors/partition/cleanup/deletions.ts'
 import { ShareGroups } from '../../../src/actors/partition/share/share-groups.ts'
 import { Transactions } from '../../../src/actors/partition/transactions/transactions.ts'
 import { ArchiveService } from '../../../src/archive/archive-service.ts'
+import { FolderNote } from '../../../src/archive/folder-note.ts'
 import { GuardedStore, storeLimits } from '../../../src/archive/guarded-store.ts'
 import { RowWriter } from '../../../src/archive/row-writer.ts'
 import { decode, encode } from '../../../src/base/encoding/msgpack.ts'
@@ -84,6 +86,19 @@ export const archive: readonly Mutation[] = [
       overrideWithin(Archiver.prototype, 'receive', () => override(Log.prototype, 'syncAppended', () => () => {}))
   },
   {
+    name: 'mark-any-store',
+    bug: 'a broker that starts with an empty store takes it for a new one, although it has archived history',
+    scenario: 'start-without-mount',
+    inject: () =>
+      undoAll(
+        override(FolderNote.prototype, 'names', () => async () => false),
+        override(ArchiveService.prototype, 'run', run =>
+          function (this: ArchiveService, call) {
+            return run.call(this, { ...call, sharers: call.sharers && { ...call.sharers, mayHaveHistory: false } })
+          } as typeof run)
+      )
+  },
+  {
     name: 'upload-open-transactions',
     bug: 'an upload goes beyond the last stable offset',
     scenario: 'abort-across-tiers',
@@ -136,6 +151,20 @@ export const archive: readonly Mutation[] = [
         overrideWithin(Archiver.prototype, 'expire', seemUnarchived)
       )
     }
+  },
+  {
+    name: 'expire-by-own-default',
+    bug: "a leader expires rows by its own default retention, whatever the other brokers' are",
+    scenario: 'one-shorter-default',
+    inject: () =>
+      override(Metadata.prototype, 'apply', apply =>
+        function (this: Metadata, record) {
+          if (!('retention' in record) || record.retention === undefined) return apply.call(this, record)
+          // A broker compares its registration as JSON, and would repeat it for ever if that differed.
+          const retention = { ...record.retention, retentionMs: 0, retentionBytes: 0 }
+          Object.defineProperty(retention, 'toJSON', { value: () => record.retention })
+          apply.call(this, { ...record, retention })
+        })
   },
   {
     name: 'delete-up-to-local-start',

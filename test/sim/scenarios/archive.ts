@@ -1,6 +1,8 @@
 /** Tiered storage. A comment names the report, in another broker's project, whose situation a scenario replays. */
 import { archiveConfig, type ArchiveShape } from '../archive/archive-shape.ts'
+import { folderUrl } from '../archive/bucket.ts'
 import * as drills from '../archive/drills.ts'
+import { erring } from '../archive/mistakes.ts'
 import type { Settings } from '../archive/tiered-topic.ts'
 import { plainLoad, plainShare } from '../groups/group-shape.ts'
 import type { Shape } from '../swarm.ts'
@@ -142,5 +144,13 @@ export const archive = {
   'share-group-evicts-chunks': {
     story: "a share group reads six archived partitions, which evict each other's chunks from two cache slots",
     ...tiered(drills.sharedEvictions, { ...alone, partitions: 6, groupProtocols: { ...plainLoad, share: plainShare } })
+  },
+  'one-shorter-default': {
+    story: 'one of three brokers starts with a shorter default retention, and leads',
+    ...tiered(erring(['shorter-default']))
+  },
+  'start-without-mount': {
+    story: "a single broker with archived history starts without its store's mount",
+    ...tiered(erring(['missing-mount']), { ...alone, config: { archiveStore: folderUrl } })
   }
 } as const satisfies Record<string, Scenario>
