@@ -3,9 +3,9 @@ import { FolderNote } from './folder-note.ts'
 import { GuardedStore, type GuardedStoreOptions } from './guarded-store.ts'
 import { readIndex } from './indexes.ts'
 import { ArchiveError, failureOf, type JobPorts } from './job-ports.ts'
-import { Markers, type Sharers } from './markers.ts'
+import { Markers } from './markers.ts'
 import { remove } from './removal.ts'
-import type { ArchiveJob, ArchiveOutcome, ArchiveRequests, ArchiveResults } from './requests.ts'
+import type { ArchiveJob, ArchiveOutcome, ArchiveRequests, ArchiveResults, Sharers } from './requests.ts'
 import { Slots } from './slots.ts'
 import { thaw } from './thaw.ts'
 import { UploadWindow } from './upload-window.ts'
@@ -69,6 +69,8 @@ export class ArchiveService implements ArchiveHelper {
       if (needsCheck) await this.#markers.check(sharers)
       const result = await this.#inSlot(job, async () => {
         if (needsCheck && this.#isFolder) await this.#markers.checkAgain(sharers)
+        const upload = needsCheck ? request as ArchiveRequests['upload'] : undefined
+        if (upload?.latest !== undefined) await this.#markers.checkLatest(sharers!, upload.folder, upload.latest)
         return await jobs[job](this.#ports, request)
       })
       if (job === 'index') {
@@ -77,14 +79,15 @@ export class ArchiveService implements ArchiveHelper {
       } else if (sharers !== undefined && job !== 'thaw') {
         // Uploads and removals succeed in a wrong store too, and a folder may have been unmounted meanwhile.
         await (this.#isFolder || job === 'announce' ? this.#markers.checkAgain(sharers) : this.#markers.check(sharers))
+        if (job === 'announce') await this.#markers.checkWrites(sharers)
       }
       return { result }
     } catch (error) {
       const failure = failureOf(error)
+      if (job === 'upload' && ['unavailable', 'unverified'].includes(failure.problem)) this.#markers.doubtsWrites = true
       if (failure.problem !== 'missing' || sharers === undefined) return { failure }
       // The object is not lost if this broker looks for it in the wrong store.
-      const cause = await this.#markers.check(sharers).then(() => undefined, failureOf)
-      return { failure: cause?.problem === 'unshared' ? cause : failure }
+      return { failure: await this.#markers.checkAgain(sharers).then(() => failure, failureOf) }
     }
   }
 

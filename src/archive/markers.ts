@@ -5,27 +5,23 @@
  */
 import type { Store } from '../store/store.ts'
 import { archiveNoteLevel } from '../base/versions.ts'
+import { type ArchiveRow, markerFolder as folder, markerText } from '../domain/archive.ts'
 import type { FolderNote } from './folder-note.ts'
 import { ArchiveError } from './job-ports.ts'
-
-/** The cluster's present brokers. Markers of removed or replaced ones do not count. */
-export interface Sharers {
-  readonly self: number
-  readonly brokers: ReadonlyArray<{ readonly member: number, readonly name: string }>
-  /** Whether any replica on this broker has rows, or its start has yet to open them all. */
-  readonly mayHaveHistory: boolean
-  readonly featureLevel: number
-}
+import type { Sharers } from './requests.ts'
+import { brokersElsewhere, hasEndOf } from './store-copies.ts'
 
 /** All brokers learn of the first tiered topic at once, so the first check waits for the others. Tests lower this. */
 export const markerLimits = { pauses: 20, pauseMs: 500 }
 
-const folder = 'brokers/'
-const content = Buffer.from('RingMQ checks with these files that its brokers share this store. Do not remove them.\n')
+const content = Buffer.from(markerText)
+const ifLost = 'or run "ringmq archive replace-store" if the store is lost'
 
 export class Markers {
   /** The last index that a committed row named and the store had. It identifies the store if the markers are gone. */
   witness: string | undefined
+  /** Whether the store has failed an upload, and has not passed {@link checkWrites} since. */
+  doubtsWrites = false
   readonly #isFolder: boolean
   readonly #store: Store
   readonly #sleep: (delayMs: number) => Promise<void>
@@ -55,25 +51,59 @@ export class Markers {
     await this.check(sharers)
   }
 
+  /** A key or a mount may allow only reads, and a broker that has given way has no upload to show that. */
+  async checkWrites ({ self, featureLevel }: Sharers): Promise<void> {
+    if (!this.doubtsWrites || featureLevel < archiveNoteLevel) return
+    const name = `${folder}${self}-probe`
+    await this.#mark(name)
+    // A denied write passes for a success if the object is there already.
+    await this.#store.remove(name).catch(() => {})
+    this.doubtsWrites = false
+  }
+
+  /** Refuses a store that lacks a partition's last upload, unless the operator has created the marker. */
+  async checkLatest (sharers: Sharers, partitionFolder: string, row: ArchiveRow): Promise<void> {
+    const store = this.#store
+    if (await hasEndOf(store, partitionFolder, row)) return
+    if (!content.equals(await store.get(folder + sharers.self) ?? content)) return
+    throw new ArchiveError(
+      'missing',
+      `${store.url}/${partitionFolder} lacks the last upload, which ends at offset ${row.end}, so this may be an old ` +
+        `copy of the store; correct archive.store or bring the copy up to date, ${ifLost}`
+    )
+  }
+
   async #check (sharers: Sharers): Promise<void> {
     await this.#checkOwn(sharers)
-    while (!this.#hasPassed) {
-      const absent = await this.#absent(sharers)
-      if (2 * absent.length < sharers.brokers.length || await this.#hasWitness()) this.#hasPassed = true
-      else if (!await this.#pause()) {
-        throw new ArchiveError(
-          'unshared',
-          `${this.#store.url}/${folder} has no marker of ${absent.map(({ name }) => name).join(', ')}; ` +
-            'start all brokers with an archive.store that names the same bucket or network folder'
-        )
-      }
+    for (let absent; (absent = await this.#awaited(sharers)).length > 0;) {
+      if (await this.#pause()) continue
+      throw new ArchiveError(
+        'unshared',
+        `${this.#store.url}/${folder} has no ${this.#hasPassed ? 'current ' : ''}marker of ` +
+          `${absent.map(({ name }) => name).join(', ')}; ` +
+          'start all brokers with an archive.store that names the same bucket or network folder'
+      )
     }
     if (sharers.featureLevel >= archiveNoteLevel) await this.#note?.write(this.#store.url)
   }
 
+  /** Returns the brokers whose markers are missing, or none if the store has enough of them. */
+  async #awaited (sharers: Sharers): Promise<Sharers['brokers']> {
+    const { brokers, keepers = [], featureLevel } = sharers
+    if (!this.#hasPassed) {
+      const absent = await this.#absent(sharers)
+      // Brokers without history mark any store, so even a majority of them needs the word of those that have some.
+      const lacksKeeper = keepers.some(members => members.every(one => absent.some(({ member }) => member === one)))
+      if ((lacksKeeper || 2 * absent.length >= brokers.length) && !await this.#hasWitness()) return absent
+      this.#hasPassed = true
+    }
+    const elsewhere = featureLevel < archiveNoteLevel ? [] : await brokersElsewhere(this.#store, sharers)
+    return 2 * elsewhere.length > brokers.length ? elsewhere : []
+  }
+
   /** Returns false if the time for waiting is over. */
   async #pause (): Promise<boolean> {
-    if (this.#hasPassed || this.#pausesLeft-- <= 0) return false
+    if (this.#pausesLeft-- <= 0) return false
     await this.#sleep(markerLimits.pauseMs)
     return true
   }
@@ -93,11 +123,11 @@ export class Markers {
     while (await store.get(name) === undefined) {
       if (await this.#mayMark(sharers)) return await this.#mark(name)
       // Each replica reads one of its indexes when it starts, so a witness may be about to come.
-      if (await this.#pause()) continue
+      if (!this.#hasPassed && await this.#pause()) continue
       throw new ArchiveError(
         this.#hasPassed || sharers.brokers.length === 1 ? 'unavailable' : 'unshared',
         `the store has neither the marker ${store.url}/${name} nor this broker's archived history; ` +
-          'mount the folder or correct archive.store, or create this file if the store was emptied on purpose'
+          `mount the folder or correct archive.store, ${ifLost}`
       )
     }
   }

@@ -4,6 +4,17 @@ import type { ArchiveChunk, ArchiveRow } from '../domain/archive.ts'
 import type { AbortedRange } from '../log/aborted-range.ts'
 import type { ScannedIndex } from '../log/recovery/scan.ts'
 
+/** The cluster's present brokers. Markers of removed or replaced ones do not count. */
+export interface Sharers {
+  readonly self: number
+  readonly brokers: ReadonlyArray<Readonly<{ member: number, name: string, storeTag?: number | undefined }>>
+  /** The sets of replicas of the partitions that were tiered before this broker's start, and may thus have history. */
+  readonly keepers?: ReadonlyArray<readonly number[]>
+  /** Whether any replica on this broker has rows, or may have some and is not open. */
+  readonly mayHaveHistory: boolean
+  readonly featureLevel: number
+}
+
 export interface UploadedSegment {
   readonly base: Offset
   readonly end: Offset
@@ -23,6 +34,8 @@ export interface ArchiveRequests {
     readonly start: Offset
     /** The row that ends at `start`, if the new row is to replace it. */
     readonly extended: ArchiveRow | undefined
+    /** The last committed row, if the store has yet to show that it is no older copy. */
+    readonly latest?: ArchiveRow | undefined
     /** The row ends when its batches span more time than this, because they can only expire together. */
     readonly spanMs: number
     readonly wallMs: number

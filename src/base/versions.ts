@@ -199,7 +199,10 @@ export const sharedExpiryLevel = 17
 /** From this level on, brokers register their defaults of retention, of which the longest applies to tiered topics. */
 export const agreedRetentionLevel = 17
 
-/** From this level on, a broker notes in `meta/archive` which folder has its marker. */
+/**
+ * From this level on, a broker notes in `meta/archive` which folder has its marker. It also registers a tag of its
+ * `archive.store`, and reports whether it can use that store.
+ */
 export const archiveNoteLevel = 17
 
 /** The feature level of a cluster whose metadata log records none. */
@@ -245,5 +248,6 @@ export const featureLevels: Readonly<Record<number, string>> = {
     'quotas without security; ' +
     'restores that follow racks; one replica by default in new clusters of two brokers',
   17: 'the longest default retention of any broker applies to tiered topics; ' +
+    'brokers compare their stores, and one that cannot use the archive gives way; ' +
     'a returning broker deletes by the date of the majority; brokers remember the folder of their archive'
 }

@@ -664,7 +664,7 @@ class Reactor {
     const usedBytes = (): number => this.#total(metrics.logBytes)
     try {
       const parts = { ...this.#parts, logs: this.#logs, replicas: this.#replicas, clock: this.#keeping!.keeper }
-      return await openController({ ...parts, disk, usedBytes, runArchiveJob: this.#archive.run })
+      return await openController({ ...parts, disk, usedBytes, archive: this.#archive.forController() })
     } catch (error) {
       if (error instanceof Unstartable) this.#unfit = error
       throw error

@@ -53,3 +53,12 @@ export function agreedRetention (own: Limits, topic: Config): Limits {
     retentionBytes: longer(own.retentionBytes, others(othersBytesKey))
   }
 }
+
+/** Returns the brokers whose defaults are not those of a majority, among the brokers that have registered theirs. */
+export function withOddRetention<Broker extends { readonly retention?: Limits | undefined }> (
+  brokers: readonly Broker[]
+): Broker[] {
+  const known = brokers.filter(({ retention }) => retention !== undefined)
+  const alike = Map.groupBy(known, ({ retention }) => `${retention!.retentionMs} ${retention!.retentionBytes}`)
+  return [...alike.values()].filter(({ length }) => 2 * length <= known.length).flat()
+}

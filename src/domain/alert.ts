@@ -19,6 +19,7 @@ export const ruleNames = [
   'ArchiveNotShared',
   'ArchiveObjectMissing',
   'ArchiveDiskError',
+  'ArchiveRetentionDiffers',
   'BackupOld',
   'ExpirySuspended',
   'TopicSkew',

@@ -55,6 +55,10 @@ export const generationFolder = (topicId: string, generation: number): string =>
 export const partitionFolder = (topicId: string, generation: number, partition: number): string =>
   `${generationFolder(topicId, generation)}${partition}/`
 
+/** Each broker's marker lies in this folder below that of the cluster, and is named after its member id. */
+export const markerFolder = 'brokers/'
+export const markerText = 'RingMQ checks with these files that its brokers share this store. Do not remove them.\n'
+
 /** @param random  makes the name differ from that of any other attempt to upload these offsets */
 export const objectName = (start: number, end: number, random: string, ending: 'log' | 'json'): string =>
   `${String(start).padStart(20, '0')}-${end}-${random}.${ending}`

@@ -30,6 +30,7 @@ const own: readonly Exported[] = [
 const ofCluster: readonly Exported[] = [
   ['isDown.broker', 'broker_down', 'broker', 'Whether a broker is fenced'],
   ['behind.broker', 'broker_replicas_behind', 'broker', 'Replicas of a broker that are out of sync'],
+  ['hasOddRetention.broker', 'broker_retention_differs', 'broker', 'Whether a broker has another default retention'],
   ['exposed.topic', 'topic_rack_exposed_partitions', 'topic', 'Partitions of a topic that one rack could stop'],
   ['isExposedVoter.broker', 'voter_rack_exposed', 'broker', 'Whether the controller depends on the rack of a voter'],
   ['topic.skew', 'topic_skew_ratio', 'topic', "Rate of an ordered topic's busiest partition over the others' mean"],

@@ -80,8 +80,10 @@ export function alertRules (config: MonitorConfig): Readonly<Record<RuleName, Ru
       severity: 'critical',
       resource: 'broker',
       reporter: 'controller',
-      condition: 'A broker is unfit to lead, because of its disk, its clock or its links to other brokers',
-      remedy: 'Free or repair the disk, or repair the clock or the network. For a link, the log names both ends.',
+      condition:
+        'A broker is unfit to lead, because of its disk, its clock, or its links to other brokers or the archive',
+      remedy: 'Free or repair the disk, or repair the clock, the network or the access to the archive. ' +
+        'For a link, the log names both ends.',
       forMs: 0,
       promql: 'max by (job, broker, cause) (ringmq_broker_unfit) > 0',
       check: above('unfit.broker', 0),
@@ -206,7 +208,7 @@ export function alertRules (config: MonitorConfig): Readonly<Record<RuleName, Ru
       condition: "The archive's store is down, too slow or full, or denies a broker's requests",
       remedy: "The broker's log has the error. Check the store, its mount, archive.store and the credentials. " +
         'Uploads and reads resume by themselves.',
-      summary: (broker, count) => `The archive is unavailable to broker ${broker} for ${counted(count, 'partition')}`
+      summary: broker => `The archive is unavailable to broker ${broker}`
     },
     ArchiveUnverified: {
       ...ofArchive('unverified'),
@@ -238,6 +240,18 @@ export function alertRules (config: MonitorConfig): Readonly<Record<RuleName, Ru
       remedy: "The broker's log names the file. Check the disk of the data folder, and its free space.",
       summary: (broker, count) =>
         `A disk error on broker ${broker} keeps ${counted(count, 'partition')} from using the archive`
+    },
+    ArchiveRetentionDiffers: {
+      severity: 'warning',
+      resource: 'broker',
+      reporter: 'controller',
+      condition: "A topic is tiered, and a broker's default retention is not that of most brokers",
+      remedy: 'Start all brokers with the same log.retention_ms and log.retention_bytes. Until then, the longest ' +
+        'applies to tiered topics that have no limit of their own.',
+      forMs,
+      promql: 'max by (job, broker) (ringmq_broker_retention_differs) > 0',
+      check: above('hasOddRetention.broker', 0),
+      summary: broker => `The log.retention_ms or log.retention_bytes of broker ${broker} differs from the others'`
     },
     // Before the first backup, the sampled age is infinite and the exported timestamp is 0.
     BackupOld: {

@@ -24,6 +24,7 @@ type RuleInput =
   'offline' |
   'quarantined' |
   'archiveBacklog' |
+  'hasOddRetention.broker' |
   `archiveProblem-${(typeof archiveProblems)[number]}` |
   'backupAge' |
   'isExpirySuspended' |

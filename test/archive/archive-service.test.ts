@@ -8,6 +8,7 @@ import {
   serviceLimits
 } from '../../src/archive/archive-service.ts'
 import { storeLimits } from '../../src/archive/guarded-store.ts'
+import { BackupError } from '../../src/store/backup-error.ts'
 import { putDocument } from '../../src/store/objects.ts'
 import type { Store } from '../../src/store/store.ts'
 import { systemClock } from '../../src/base/clock.ts'
@@ -29,11 +30,15 @@ interface Options extends Partial<ArchiveServiceOptions> {
   readonly self?: number
   readonly members?: number[]
   readonly mayHaveHistory?: boolean
+  readonly keepers?: number[][]
+  /** The tag of each member's `archive.store`. */
+  readonly tags?: number[]
+  readonly featureLevel?: number
 }
 
 function open (
   store: Store,
-  { self = 1, members = [1], mayHaveHistory = false, ...options }: Options = {}
+  { self = 1, members = [1], mayHaveHistory = false, keepers = [], tags = [], ...options }: Options = {}
 ) {
   const timers = new Set<{ at: number, callback: () => void }>()
   const row = new MetricRow(createMetrics(1), 0)
@@ -53,8 +58,8 @@ function open (
     clock: systemClock,
     ...options
   })
-  const brokers = members.map(member => ({ member, name: `b${member}` }))
-  const sharers = { self, mayHaveHistory, brokers, featureLevel: archiveNoteLevel }
+  const brokers = members.map((member, index) => ({ member, name: `b${member}`, storeTag: tags[index] }))
+  const sharers = { self, mayHaveHistory, brokers, keepers, featureLevel: options.featureLevel ?? archiveNoteLevel }
   /** Returns `ok` or the failure, without letting time pass. */
   const start = async (job: keyof typeof requests, request: unknown = requests[job]): Promise<string> => {
     const { failure } = await service.run({ job, request, sharers } as ArchiveCall)
@@ -175,6 +180,70 @@ t.test('a restored cluster has history but no markers, and announces itself befo
   await start('index', { folder: '', row })
   await settle()
   t.equal(await announcement, 'ok')
+})
+
+t.test('a mount vanishes, and a read is the first to notice', async t => {
+  const store = new MemoryStore()
+  const { run } = open(store, { folderRequestsMax: 4 })
+  await run('announce')
+  store.objects.clear()
+  t.match(await run('index'), refusal)
+})
+
+t.test('two new brokers get the same wrong store, while only the first has history', async t => {
+  const [right, wrong] = [new MemoryStore(), new MemoryStore()]
+  const options = { members, keepers: [[1]] }
+  await open(right).run('announce')
+  await open(wrong, { ...options, self: 2 }).run('announce')
+  t.match(await open(wrong, { ...options, self: 3 }).run('upload'), /^unshared: .*no marker of b1;/)
+  t.equal(await open(right, { ...options, self: 3 }).run('upload'), 'ok')
+})
+
+t.test('the store is copied with its markers, and one broker names another copy than the others', async t => {
+  const [old, moved] = [new MemoryStore(), new MemoryStore()]
+  for (const self of members) await open(old, { members, self, tags: [7, 7, 7] }).run('announce')
+  for (const entry of old.objects) moved.objects.set(...entry)
+  const [first, second] = [{ members, tags: [8, 7, 7] }, { members, tags: [8, 8, 7] }]
+  for (const self of [2, 3]) t.equal(await open(old, { ...first, self }).run('upload'), 'ok')
+  t.match(await open(moved, first).run('upload'), /^unshared: .*no current marker of b2, b3;/)
+  for (const self of [1, 2]) t.equal(await open(moved, { ...second, self }).run('upload'), 'ok')
+  t.match(await open(old, { ...second, self: 3 }).run('upload'), /^unshared: .*no current marker of b1, b2;/)
+})
+
+t.test('each broker mounts the same store at another path, before and after the upgrade is finished', async t => {
+  const [store, options] = [new MemoryStore(), { members, tags: [7, 8, 9] }]
+  for (const self of members) {
+    await open(store, { ...options, self, featureLevel: archiveNoteLevel - 1 }).run('announce')
+  }
+  t.same([...store.objects.keys()], members.map(member => `c/brokers/${member}`))
+  for (const self of members) await open(store, { ...options, self }).run('announce')
+  for (const self of members) t.equal(await open(store, { ...options, self }).run('upload'), 'ok')
+})
+
+t.test('a single broker starts on an old copy of its store', async t => {
+  const store = new MemoryStore()
+  const { start } = open(store)
+  const upload = async () => await start('upload', { ...requests.upload, latest: { index: 'last.json', end: 20 } })
+  const chunk = (end: number): string => `c/t/0/${'0'.repeat(20)}-${end}-x.log`
+  await store.put(chunk(10), [])
+  t.match(await upload(), /^missing: .*may be an old copy/)
+  await store.put(chunk(20), [])
+  t.equal(await upload(), 'ok', 'only the index is lost')
+  store.objects.clear()
+  await store.put('c/brokers/1', [])
+  t.equal(await upload(), 'ok', 'the operator has created the marker')
+})
+
+t.test('an upload is denied, and the probes fail until the key may write again', async t => {
+  const store: Store = new MemoryStore()
+  const { run } = open(store, { folderRequestsMax: 4 })
+  await run('announce')
+  store.get = store.put = () => Promise.reject(new BackupError('denied', 'no right'))
+  await run('upload')
+  store.get = MemoryStore.prototype.get
+  t.equal(await run('announce'), 'unavailable: no right')
+  store.put = MemoryStore.prototype.put
+  t.equal(await run('announce'), 'ok')
 })
 
 /** Returns the options of a broker without history that has made its first upload to a folder. */

@@ -21,7 +21,8 @@ t.test('a broker loses its archive.store, and gets a topic that has no history o
   const newId = await createTiered(client, 'new')
   await fill(client, 'new', count)
   const problems = async () => await metric(broker.address, 'archive_problems{problem="unavailable"}')
-  await until(async () => await problems() >= 2, 'the announcement and the upload have failed')
+  await until(async () => await problems() >= 2, 'both partitions have failed')
+  t.equal(await metric(broker.address, 'archive_failures_total{problem="missing"}'), 0, 'no object is called lost')
   t.same(readdirSync(archive), [], 'the default folder gets neither a marker nor an upload')
   t.equal(segmentsIn(dataDir, newId)[0]!.base, 0, 'all files stay')
 

@@ -175,11 +175,10 @@ function placementImage (state: MetadataState, voters: Members): PlacementImage 
 }
 
 export function brokerImage (
-  { nodeId, member, name, host, port, raftHost, raftPort, rack, fenced, listeners, offsetsRetentionMs }: Omit<
-    BrokerState,
-    'epoch' | 'draining' | 'features' | 'directoryId'
-  >
+  broker: Omit<BrokerState, 'epoch' | 'draining' | 'features' | 'directoryId'>
 ): BrokerImage {
+  const { nodeId, member, name, host, port, raftHost, raftPort, rack, fenced } = broker
+  const { listeners, offsetsRetentionMs, retention, storeTag } = broker
   return {
     nodeId,
     member,
@@ -191,6 +190,8 @@ export function brokerImage (
     rack,
     fenced,
     ...listeners === undefined ? {} : { listeners },
-    ...offsetsRetentionMs !== undefined && { offsetsRetentionMs }
+    ...offsetsRetentionMs !== undefined && { offsetsRetentionMs },
+    ...retention && { retention },
+    ...storeTag !== undefined && { storeTag }
   }
 }

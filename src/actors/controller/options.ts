@@ -1,7 +1,7 @@
 /** The options of a controller. */
 import type { Capacities } from './capacities.ts'
 import type { ComparedClock } from './fitness/clock-exchange.ts'
-import type { DiskHealth } from './fitness/messages.ts'
+import type { DiskHealth, StoreAccess } from './fitness/messages.ts'
 import type { RunArchiveJob } from '../../archive/requests.ts'
 import type { Founder } from '../../base/address.ts'
 import type { Effect } from '../../base/effect.ts'
@@ -64,6 +64,7 @@ export interface ControllerArchive {
   /** The broker's limits for topics that have none of their own. */
   readonly defaults: Readonly<Record<'retention.ms' | 'retention.bytes', number>>
   readonly run: RunArchiveJob
+  readonly access?: () => StoreAccess | undefined
 }
 
 export interface ControllerOptions {

@@ -7,7 +7,7 @@ import type { BrokerRetention } from '../../config/agreed-retention.ts'
 import { listenersMax } from '../../config/listener-names.ts'
 import { ErrorCode } from '../../domain/error-code.ts'
 import type { MemberId, NodeId } from '../../base/ids.ts'
-import { agreedRetentionLevel, offsetsRetentionLevel, securityLevel } from '../../base/versions.ts'
+import { agreedRetentionLevel, archiveNoteLevel, offsetsRetentionLevel, securityLevel } from '../../base/versions.ts'
 import { noNode, type AdvertisedListener, type BrokerRegistration, type FeatureRange } from './messages.ts'
 import type { BrokerRegistered, MetadataRecord } from './metadata/record.ts'
 import type { BrokerState, MetadataState } from './metadata/state.ts'
@@ -65,11 +65,9 @@ export function decideJoin (
       )
     }
     // A join request lacks these settings, so keep the stored ones until the broker sends new ones.
-    const { listeners, offsetsRetentionMs, retention } = state.brokers.get(nodeId) ?? {}
-    return decideRegistration(
-      { kind: 'register-broker', nodeId, member, body: { ...body, listeners, offsetsRetentionMs, retention } },
-      { state, isReachable }
-    )
+    const { listeners, offsetsRetentionMs, retention, storeTag } = state.brokers.get(nodeId) ?? {}
+    const whole = { ...body, listeners, offsetsRetentionMs, retention, storeTag }
+    return decideRegistration({ kind: 'register-broker', nodeId, member, body: whole }, { state, isReachable })
   }
   const nodeId = state.nodeByName(body.name) ?? state.nodeNext
   const broker = state.brokers.get(nodeId)
@@ -118,19 +116,20 @@ function removalText ({ name }: BrokerRegistration, nodeId: NodeId, { brokers }:
 
 /** Returns the part of a registration that brokers at this feature level can store. */
 export function atLevel (body: BrokerRegistration, level: number): BrokerRegistration {
-  const { listeners, offsetsRetentionMs, retention, ...oldest } = body
+  const { listeners, offsetsRetentionMs, retention, storeTag, ...oldest } = body
   return {
     ...oldest,
     ...level >= securityLevel && listeners && { listeners },
     ...level >= offsetsRetentionLevel && offsetsRetentionMs !== undefined && { offsetsRetentionMs },
-    ...level >= agreedRetentionLevel && retention && { retention }
+    ...level >= agreedRetentionLevel && retention && { retention },
+    ...level >= archiveNoteLevel && storeTag !== undefined && { storeTag }
   }
 }
 
 /** Whether a registration is well formed. It comes from the network, so it is validated before use. */
 function isWellFormed (body: { readonly [Field in keyof BrokerRegistration]: unknown }): boolean {
   const { name, directoryId, host, port, raftHost, raftPort, rack, features } = body
-  const { listeners = [], offsetsRetentionMs = 0, retention } = body
+  const { listeners = [], offsetsRetentionMs = 0, retention, storeTag = 0 } = body
   const isText = (value: unknown, pattern: RegExp): boolean => typeof value === 'string' && pattern.test(value)
   const isPort = (value: unknown): boolean =>
     Number.isInteger(value) && (value as number) >= 0 && (value as number) <= 65535
@@ -142,7 +141,7 @@ function isWellFormed (body: { readonly [Field in keyof BrokerRegistration]: unk
     isPort(port) && isText(raftHost, hostPattern) && isPort(raftPort) &&
     (rack === null || isText(rack, /^.{1,255}$/)) && Number.isInteger(min) && Number.isInteger(max) &&
     isList(listeners, listenersMax, isListener) && Number.isSafeInteger(offsetsRetentionMs) &&
-    (retention === undefined || isRetention(retention ?? {}))
+    (retention === undefined || isRetention(retention ?? {})) && Number.isSafeInteger(storeTag)
 }
 
 const isRetention = ({ retentionMs, retentionBytes, isSuspended }: Partial<BrokerRetention>): boolean =>
@@ -201,7 +200,7 @@ function registered (
   const { name, directoryId, host, port, raftHost, raftPort, rack, features, offsetsRetentionMs, retention } = body
   const listeners = body.listeners?.map(({ name, host, port, threadPorts }) => ({ name, host, port, threadPorts }))
   const same = broker !== undefined && broker.name === name && broker.host === host && broker.port === port &&
-    broker.raftHost === raftHost && broker.raftPort === raftPort &&
+    broker.raftHost === raftHost && broker.raftPort === raftPort && broker.storeTag === body.storeTag &&
     broker.rack === rack && broker.features.min === features.min && broker.features.max === features.max &&
     broker.directoryId === directoryId && JSON.stringify(broker.listeners) === JSON.stringify(listeners) &&
     broker.offsetsRetentionMs === offsetsRetentionMs && JSON.stringify(broker.retention) === JSON.stringify(retention)
@@ -222,6 +221,7 @@ function registered (
       ...listeners === undefined ? {} : { listeners },
       ...offsetsRetentionMs !== undefined && { offsetsRetentionMs },
       ...retention && { retention },
+      ...body.storeTag !== undefined && { storeTag: body.storeTag },
       // A new broker runs nothing yet, so it starts out of service (fenced), until a heartbeat reports it as ready.
       fenced: broker?.fenced ?? true
     }

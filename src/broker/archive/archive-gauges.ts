@@ -30,17 +30,19 @@ interface FailedRead extends Failed {
 
 export class ArchiveGauges {
   readonly #row: MetricRow
+  readonly #allRows: readonly MetricRow[]
   readonly #clock: Clock
   readonly #reads = new WeakMap<Replica, FailedRead>()
   readonly #ownJobs = new Map<ArchiveJob, Failed | undefined>()
   #topics = new Map<TopicCounts, { archived: number, backlog: number }>()
 
-  constructor (row: MetricRow, clock: Clock) {
+  constructor (row: MetricRow, allRows: readonly MetricRow[], clock: Clock) {
     this.#row = row
+    this.#allRows = allRows
     this.#clock = clock
   }
 
-  /** A failing job of the broker itself counts like a failing partition. */
+  /** A failing job of the broker itself counts as one partition, unless any partition has the same problem. */
   noteOwnJob (job: ArchiveJob, failure: ArchiveFailure | undefined): void {
     this.#ownJobs.set(job, failure && { problem: failure.problem, at: this.#clock.monotonicMs() })
   }
@@ -65,7 +67,8 @@ export class ArchiveGauges {
     const since = this.#clock.monotonicMs() - shownMs
     const recent = (failed: Failed | undefined) =>
       failed !== undefined && failed.at > since ? failed.problem : undefined
-    const problems = Array.from(this.#ownJobs.values(), recent)
+    const own = Array.from(this.#ownJobs.values(), recent)
+    const problems: typeof own = []
     const topics = this.#topics
     const sum = { archived: 0, backlog: 0, backlogMs: 0 }
     for (const [replica, { counts, actor }] of open) {
@@ -92,7 +95,10 @@ export class ArchiveGauges {
     this.#row.set(metrics.archiveBacklogBytes, sum.backlog)
     this.#row.set(metrics.archiveBacklogSeconds, sum.backlogMs / 1000)
     for (const [index, name] of archiveProblems.entries()) {
-      this.#row.set(metrics.archiveProblems, problems.filter(problem => problem === name).length, index)
+      const countOf = (row: MetricRow): number => row.at(metrics.archiveProblems, index)
+      const onOtherThreads = this.#allRows.reduce((sum, row) => sum + countOf(row), -countOf(this.#row))
+      const count = problems.filter(problem => problem === name).length
+      this.#row.set(metrics.archiveProblems, count || Number(own.includes(name) && onOtherThreads === 0), index)
     }
   }
 }

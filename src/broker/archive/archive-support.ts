@@ -5,11 +5,10 @@ import { ColdReads } from '../../actors/partition/archive/cold-reads.ts'
 import type { ArchiveParts } from '../../actors/partition/archive/parts.ts'
 import type { LoadedArchive } from '../../actors/partition/archive/tiering.ts'
 import type { ArchiveHelper } from '../../archive/archive-service.ts'
-import type { ArchiveJob, ArchiveOutcome, ArchiveRequests, RunArchiveJob } from '../../archive/requests.ts'
-import { backOffMs } from '../../base/back-off.ts'
+import type { ArchiveJob, ArchiveOutcome, ArchiveRequests, RunArchiveJob, Sharers } from '../../archive/requests.ts'
 import type { Clock } from '../../base/clock.ts'
 import type { Logger } from '../../base/logging/logger.ts'
-import { archiveProblems, type MetricRow, metrics } from '../../base/metrics/metrics.ts'
+import { archiveProblems, type MetricRow, metricRows, metrics } from '../../base/metrics/metrics.ts'
 import { archiveUrlOf } from '../../config/tiering.ts'
 import { coldFolderOf } from '../../disk/data-directory.ts'
 import type { Disk } from '../../disk/disk.ts'
@@ -19,6 +18,7 @@ import type { MetadataCache } from '../../net/gateway/metadata-cache.ts'
 import { RateLimitedLogger } from '../../net/rate-limited-logger.ts'
 import type { ReactorInit } from '../actor-specs.ts'
 import { ArchiveGauges } from './archive-gauges.ts'
+import { StoreProbe } from './store-probe.ts'
 
 export interface ArchiveSupportOptions extends Pick<ColdFilesOptions, 'thread' | 'threads' | 'every'> {
   readonly init: ReactorInit
@@ -28,7 +28,7 @@ export interface ArchiveSupportOptions extends Pick<ColdFilesOptions, 'thread' |
   readonly metrics: MetricRow
   readonly decompress: () => Promise<Decompress>
   readonly metadata: () => MetadataCache | undefined
-  readonly mayHaveHistory: () => boolean
+  readonly history: () => Pick<Sharers, 'mayHaveHistory' | 'keepers'>
 }
 
 const failureTexts: Record<ArchiveJob, string> = {
@@ -38,25 +38,22 @@ const failureTexts: Record<ArchiveJob, string> = {
   remove: 'cannot remove objects from the archive',
   announce: "cannot confirm that this broker uses the cluster's archive"
 }
-const announceBackOff = { firstMs: 1000, msMax: 30_000 }
 
 export class ArchiveSupport {
   readonly gauges: ArchiveGauges
+  readonly probe: StoreProbe
   readonly #options: ArchiveSupportOptions
   readonly #helper: ArchiveHelper
   readonly #coldFiles: ColdFiles
   readonly #warnings: RateLimitedLogger
-  #announceAt = -Infinity
-  #failedAnnouncements = 0
-  /** The feature level and the live brokers at the last successful announcement. */
-  #announcedTo: string | undefined
   #isClosed = false
 
   constructor (options: ArchiveSupportOptions, helper: ArchiveHelper) {
     this.#options = options
     this.#helper = helper
     this.#warnings = new RateLimitedLogger(options.logger)
-    this.gauges = new ArchiveGauges(options.metrics, options.clock)
+    this.gauges = new ArchiveGauges(options.metrics, metricRows(options.init.metrics), options.clock)
+    this.probe = new StoreProbe(options.clock, async () => (await this.run('announce', null)).failure)
     const { dataDir, archiveCacheBytes } = options.init.config
     this.#coldFiles = new ColdFiles({
       ...options,
@@ -82,19 +79,6 @@ export class ArchiveSupport {
     return outcome
   }
 
-  /** Writes this broker's marker and looks for the others', again whenever the live brokers or the level change. */
-  async announce (): Promise<void> {
-    const { clock, metadata } = this.#options
-    const known = metadata()
-    const cluster = known && [known.cluster.featureLevel, ...known.live.map(({ member }) => member)].join()
-    if (cluster === this.#announcedTo || clock.monotonicMs() < this.#announceAt) return
-    this.#announceAt = Infinity
-    const { failure } = await this.run('announce', null)
-    this.#announcedTo = failure === undefined ? cluster : undefined
-    this.#failedAnnouncements = failure === undefined ? 0 : this.#failedAnnouncements + 1
-    this.#announceAt = clock.monotonicMs() + backOffMs(announceBackOff, this.#failedAnnouncements)
-  }
-
   async close (): Promise<void> {
     this.#isClosed = true
     await this.#helper.close()
@@ -113,19 +97,21 @@ export class ArchiveSupport {
   }
 
   async #call<Job extends ArchiveJob> (job: Job, request: ArchiveRequests[Job]): Promise<ArchiveOutcome<Job>> {
-    const { init: { config, membership }, metadata, mayHaveHistory } = this.#options
+    const { init: { config, membership }, metadata, history } = this.#options
     const unavailable = (message: string): ArchiveOutcome<Job> => ({ failure: { problem: 'unavailable', message } })
     if (this.#isClosed) return unavailable('the broker is stopping')
     if (archiveUrlOf(config) === undefined) return unavailable('this broker lacks the setting archive.store')
     // Brokers write their markers only once they have seen a tiered topic.
     const needsMarkers = job === 'upload' || metadata()?.hasSeenTiering
-    const brokers = metadata()?.cluster.brokers.map(({ member, name }) => ({ member, name })) ?? []
+    const brokers = metadata()?.cluster.brokers.map(({ member, name, storeTag }) => ({ member, name, storeTag })) ?? []
     if (needsMarkers && brokers.length === 0) return unavailable("the cluster's brokers are not known yet")
     const featureLevel = metadata()?.cluster.featureLevel ?? 0
     const sharers = needsMarkers
-      ? { self: membership.member, brokers, mayHaveHistory: mayHaveHistory(), featureLevel }
+      ? { self: membership.member, brokers, ...history(), featureLevel }
       : undefined
-    return await this.#helper.run({ job, request, sharers })
+    const outcome = await this.#helper.run({ job, request, sharers })
       .catch((error: Error) => unavailable(`the archive's thread has failed: ${error.message}`))
+    // Without the markers, a lost object cannot be told from a missing mount.
+    return outcome.failure?.problem === 'missing' && !needsMarkers ? unavailable(outcome.failure.message) : outcome
   }
 }

@@ -8,12 +8,12 @@ import type { DiskHealth } from '../../actors/controller/fitness/messages.ts'
 import type { ComparedClock } from '../../actors/controller/fitness/clock-exchange.ts'
 import { Controller } from '../../actors/controller/controller.ts'
 import type { BrokerRegistration } from '../../actors/controller/messages.ts'
-import { metadataGroupKey, metadataTopicId, partitionsMax, timingFor } from '../../actors/controller/options.ts'
+import { type ControllerArchive, metadataGroupKey, metadataTopicId, partitionsMax, timingFor } from '../../actors/controller/options.ts'
 import { TooOld } from '../../actors/controller/registration.ts'
 import type { JoinAttempted } from '../../actors/controller/rejoin.ts'
 import { groupConfig, groupConfigDefaults } from '../../actors/coordinator/groups/group-config.ts'
 import { GroupsInMemory } from '../../actors/coordinator/groups/groups-in-memory.ts'
-import type { RunArchiveJob } from '../../archive/requests.ts'
+import { crc32c } from '../../base/encoding/crc32c.ts'
 import type { ActorId } from '../../base/ids.ts'
 import { featureRange } from '../../base/versions.ts'
 import { suspendsExpiry } from '../../config/suspended-expiry.ts'
@@ -41,7 +41,7 @@ export interface ControllerParts extends ReactorParts {
   readonly clock: ComparedClock
   /** Returns the size of all logs of the broker. */
   readonly usedBytes: () => number
-  readonly runArchiveJob: RunArchiveJob
+  readonly archive: Pick<ControllerArchive, 'run' | 'access'>
 }
 
 /** @param disk  may use the reserve, because a partition must be able to elect a leader, if only to serve reads */
@@ -76,7 +76,7 @@ const lackedStore = ({ dataDir, nodeId }: Readonly<Record<'dataDir' | 'nodeId', 
 
 /** @throws Unstartable  this version of the broker is too old for its cluster */
 export async function openController (
-  { context, ports, logger, logs, replicas, disk, clock, usedBytes, runArchiveJob }: ControllerParts
+  { context, ports, logger, logs, replicas, disk, clock, usedBytes, archive }: ControllerParts
 ): Promise<Actor> {
   const { init, thread, threads } = context
   const { config, membership, broker, raftAddress, directoryId } = init
@@ -94,7 +94,8 @@ export async function openController (
     features: featureRange,
     ...init.listeners.length === 0 ? {} : { listeners: init.listeners },
     ...offsetsRetentionMs !== groupConfigDefaults.offsetsRetentionMs && { offsetsRetentionMs },
-    ...raftAddress && { retention: { retentionMs, retentionBytes, isSuspended: suspendsExpiry(config) } }
+    ...raftAddress && { retention: { retentionMs, retentionBytes, isSuspended: suspendsExpiry(config) } },
+    ...raftAddress && config.archiveStore !== '' && { storeTag: crc32c(Buffer.from(config.archiveStore)) >>> 0 }
   }
   const reportRejection = (reason: string, isServing: boolean): void => {
     context.askMain?.({ kind: 'report-removal', reason, isServing } satisfies MainRequest).catch(() => {})
@@ -176,7 +177,7 @@ export async function openController (
     archive: {
       lacks: archiveUrlOf(config) === undefined ? lackedStore(config) : undefined,
       defaults: { 'retention.ms': config.logRetentionMs, 'retention.bytes': config.logRetentionBytes },
-      run: runArchiveJob
+      ...archive
     },
     timing: timingFor(config.brokerSessionMs),
     usedBytes,

@@ -1,4 +1,6 @@
 /** Takes the samples for history and alerts on thread 0, from the shared counters, the metadata and the actors. */
+import { withOddRetention } from '../../config/agreed-retention.ts'
+import { isTiered } from '../../config/tiering.ts'
 import { unfitCauses } from '../../domain/unfitness.ts'
 import { noNode, type TopicImage } from '../../actors/controller/messages.ts'
 import type { TubeCounts } from '../../actors/partition/jobs/messages.ts'
@@ -241,6 +243,10 @@ function sampleCluster (sample: Sample, { metadata }: Gateway, wallMs: number): 
     sample.set('behind.broker', behind.get(nodeId) ?? 0, name)
   }
   sampleRacks(sample, metadata)
+  sample.measured('hasOddRetention.broker')
+  if (Iterator.from(metadata.topics()).some(({ config }) => isTiered(config))) {
+    for (const { name } of withOddRetention(cluster.brokers)) sample.set('hasOddRetention.broker', 1, name)
+  }
   sample.set('offline', offlinePartitions(cluster, metadata.topics()))
   sample.set('backupAge', (wallMs - (cluster.lastBackup?.createdMs ?? -Infinity)) / 1000)
 }

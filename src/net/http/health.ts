@@ -53,7 +53,8 @@ export function healthOf (facts: HealthFacts): Health {
     ...crashingActors > 0 && { crashingActors },
     ...diskWaitSeconds >= diskStalledSeconds && { diskWaitSeconds },
     ...facts.isDiskFull === true && { diskFull: true },
-    ...unfit !== undefined && { unfit }
+    // A failing archive stops no producer, so it must not make a supervisor restart the broker.
+    ...unfit !== undefined && unfit !== 'archive' && { unfit }
   }
   // In a cluster, an election may depend on other brokers, so a missing leader does not make this broker unhealthy.
   const isLed = !isAlone || (leaderlessPartitions === 0 && metadata.cluster.controller !== noNode)

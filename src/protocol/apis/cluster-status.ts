@@ -3,7 +3,8 @@
  * DescribeQuorum. `silentMs` is the time since the last contact with a broker or member, or -1 if there was none.
  * `behind` counts a broker's replicas that are not in sync. If there is no controller, the response has an error
  * code, but still gives the brokers and the last backup as the responding broker knows them. `unfit` says why a
- * broker is unfit to lead: `disk`, `space`, `clock`, `cut` or `flapping`. `isFull` says that its disk refuses writes.
+ * broker is unfit to lead: `disk`, `space`, `clock`, `archive`, `cut` or `flapping`. `isFull` says that its disk
+ * refuses writes.
  * `waitingMoves` counts the moves that do not advance, by their cause and the broker that they wait for, or -1.
  */
 import { defineApi } from '../api.ts'

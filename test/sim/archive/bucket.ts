@@ -104,7 +104,10 @@ export class Bucket extends MemoryStore {
     }
     const sleep = (ms: number) => new Promise<void>(resolve => world.plan(ms, 'store-wait', process, resolve))
     const before = async (method: string, name: string): Promise<void> => {
-      this.lastRequest = { atMs: world.nowMs, what: `${method} ${name} by broker ${process.broker}` }
+      // Brokers look for their markers even at rest.
+      if (!name.includes('/brokers/') || method === 'put') {
+        this.lastRequest = { atMs: world.nowMs, what: `${method} ${name} by broker ${process.broker}` }
+      }
       for (const { matches, limit, names, released } of this.#holds) {
         if (names.length === limit || placeOf(name) === undefined || !matches(method, name, process.broker)) continue
         names.push(name)

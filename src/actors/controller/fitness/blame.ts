@@ -13,7 +13,7 @@ import type { Blamed, Fault } from './messages.ts'
 export const acuteMs = 5000
 
 /** Whether a broker with this fault still replicates, and hears of all that happens in the cluster. */
-export const isMild = (cause: UnfitCause): boolean => cause === 'space' || cause === 'clock'
+export const isMild = (cause: UnfitCause): boolean => cause === 'space' || cause === 'clock' || cause === 'archive'
 
 export interface BlameOptions {
   readonly faults: readonly Fault[]
@@ -35,6 +35,7 @@ export function blame ({ faults, suspected, unfitBefore, controller, brokers }: 
     return [
       Number(acute.some(({ cause }) => cause === 'disk')),
       Number(acute.some(({ cause }) => !isMild(cause))),
+      Number(acute.some(({ cause }) => cause !== 'archive')),
       acute.length === 0 ? 0 : own.length,
       Number(unfitBefore.includes(member)),
       // A young cut may be over in a moment, so it does not overturn a verdict.

@@ -6,7 +6,7 @@
  * says what late, duplicate and lost reports do.
  */
 import type { MemberId } from '../../../base/ids.ts'
-import { healthLevel, pacedMovesLevel } from '../../../base/versions.ts'
+import { archiveNoteLevel, healthLevel, pacedMovesLevel } from '../../../base/versions.ts'
 import { type UnfitCause, unfitReasons } from '../../../domain/unfitness.ts'
 import type { ClusterImage } from '../messages.ts'
 import type { MetadataState } from '../metadata/state.ts'
@@ -26,7 +26,10 @@ const verdictMs = 30_000
 const oneWayMs = 5000
 
 export interface FitnessParts {
-  readonly options: Pick<ControllerOptions, 'member' | 'replica' | 'timing' | 'disk' | 'clock' | 'note' | 'warn'>
+  readonly options: Pick<
+    ControllerOptions,
+    'member' | 'replica' | 'timing' | 'disk' | 'clock' | 'archive' | 'note' | 'warn'
+  >
   readonly state: MetadataState
   readonly isReady: () => boolean
   readonly others: () => MemberId[]
@@ -146,6 +149,9 @@ export class Fitness {
 
   #observe (peers: readonly MemberId[]): Observation {
     const { slowestMs, isQuick, neededBytes, freeBytes } = this.#parts.options.disk
+    const store = this.#parts.state.featureLevel < archiveNoteLevel
+      ? undefined
+      : this.#parts.options.archive?.access?.()
     return {
       slowestMs,
       isQuick,
@@ -154,6 +160,7 @@ export class Fitness {
       ...this.isFull(this.#parts.options.member) && { isFull: true },
       isStarting: this.#isStarting,
       ...this.#parts.options.clock.isWrong && { isClockWrong: true },
+      ...store && { store },
       down: peers.filter(peer => !this.#links.isUp(peer)),
       flapping: this.#links.flapping(peers, this.#now),
       reached: peers.filter(peer => this.#links.isUp(peer) && this.#reports.get(peer)?.isStarting === false)
@@ -168,7 +175,7 @@ export class Fitness {
     const own = this.#observe(peers)
     const isTroubled = own.isStarting || own.slowestMs > 0 || own.down.length + own.flapping.length > 0 ||
       own.neededBytes > 0 || own.isFull === true || own.isClockWrong === true || replica.leader === 0 ||
-      this.#causes.size > 0
+      own.store?.works === false || this.#causes.size > 0
     if (!isTroubled && !this.#reports.values().some(report => report.isTroubled)) return
     this.#sentAt = this.#now
     for (const peer of peers) send(peer, { kind: 'fitness-report', ...own, isTroubled, verdict: this.#verdict })
@@ -187,7 +194,9 @@ export class Fitness {
     const { faults } = this.#verdict
     const before = this.#causes
     const causes = this.#causes = new Map<MemberId, UnfitCause>()
-    for (const { unfit, cause } of faults) if (cause === 'disk' || !causes.has(unfit)) causes.set(unfit, cause)
+    for (const { unfit, cause } of faults) {
+      if (cause === 'disk' || !causes.has(unfit) || causes.get(unfit) === 'archive') causes.set(unfit, cause)
+    }
     if (this.#now - this.#oneWaySince >= oneWayMs && !causes.has(self)) causes.set(self, 'cut')
     const own = faults.filter(({ unfit }) => unfit === self)
     const wasInformed = this.#isInformed

@@ -3,8 +3,9 @@
  * stalled disk is its own. A verdict carries its timers, so the next leader continues where this one stopped.
  */
 import type { MemberId } from '../../../base/ids.ts'
+import { storeProbeMs } from '../../../domain/unfitness.ts'
 import { blame } from './blame.ts'
-import type { Blamed, Fault, Observation } from './messages.ts'
+import type { Blamed, Fault, Observation, StoreAccess } from './messages.ts'
 
 /** A disk operation or a cut of this age is a fault. */
 const faultMs = 3000
@@ -59,7 +60,8 @@ export class Judge {
     }
     const lasting = cuts.filter(cut => now - this.#cutSince.get(keyOf(cut))! >= faultMs)
     const disks = [...this.#slowDisks(observations, now), ...fullDisks(observations)]
-    for (const fault of [...disks, ...wrongClocks(observations), ...lasting, ...linkFaults('flapping', observations)]) {
+    const mistakes = [...wrongClocks(observations), ...unusableStores(observations)]
+    for (const fault of [...disks, ...mistakes, ...lasting, ...linkFaults('flapping', observations)]) {
       faults.set(keyOf(fault), { ...faults.get(keyOf(fault)) ?? fault, quietMs: 0 })
     }
     return blame({
@@ -98,6 +100,19 @@ function fullDisks (observations: Observations): Fault[] {
 function wrongClocks (observations: Observations): Fault[] {
   return [...observations].filter(([, { isClockWrong }]) => isClockWrong)
     .map(([member]) => ({ cause: 'clock', members: [member], quietMs: 0, holdMs }))
+}
+
+/**
+ * A broker gives way only if the archive's store has worked for another one during its own failures. An outage for all
+ * reaches the brokers' probes at different times, so the two must overlap for longer than the time between probes.
+ */
+function unusableStores (observations: Observations): Fault[] {
+  const all = [...observations]
+  const overlap = (a: StoreAccess, b: StoreAccess): boolean =>
+    Math.min(a.firstAgeMs, b.firstAgeMs) - Math.max(a.lastAgeMs, b.lastAgeMs) > 1.5 * storeProbeMs
+  const worksElsewhere = (own: StoreAccess): boolean => all.some(([, { store }]) => store?.works && overlap(own, store))
+  return all.filter(([, { store }]) => store?.works === false && worksElsewhere(store))
+    .map(([member]) => ({ cause: 'archive', members: [member], quietMs: 0, holdMs }))
 }
 
 /** A link to a broker that is down or starting is no cut, so a cut needs a witness that both of its ends run. */

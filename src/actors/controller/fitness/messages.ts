@@ -19,12 +19,21 @@ export interface DiskHealth {
   probe(): void
 }
 
+/** The latest probes of the archive's store that had the same result, with the ages of the first and the last. */
+export interface StoreAccess {
+  readonly works: boolean
+  readonly firstAgeMs: number
+  readonly lastAgeMs: number
+}
+
 /** What one broker sees of its own disk and links. */
 export interface Observation extends Omit<DiskHealth, 'probe' | 'measureSpace'> {
   /** Whether the broker has just started, which explains the failures of its links so far. */
   readonly isStarting: boolean
   /** Present only while the broker follows other brokers' clocks, which it does from feature level 16 on. */
   readonly isClockWrong?: true
+  /** Present while any topic is tiered, from feature level 17 on. */
+  readonly store?: StoreAccess
   readonly down: readonly MemberId[]
   readonly flapping: readonly MemberId[]
   /** The peers that have finished their start, whose links are up and whose reports arrive. */

@@ -45,9 +45,11 @@ export interface BrokerRegistration {
   readonly offsetsRetentionMs?: number | undefined
   /** It is stored from `agreedRetentionLevel` on. A broker that others cannot join omits it. */
   readonly retention?: BrokerRetention | undefined
+  /** A checksum of its `archive.store`, which itself may hold a secret. It is stored from `archiveNoteLevel` on. */
+  readonly storeTag?: number | undefined
 }
 
-export interface BrokerImage extends Omit<BrokerRegistration, 'directoryId' | 'features' | 'retention'> {
+export interface BrokerImage extends Omit<BrokerRegistration, 'directoryId' | 'features'> {
   readonly nodeId: NodeId
   /** The member id of the broker's current data folder. */
   readonly member: MemberId

@@ -572,6 +572,7 @@ export class MetadataState {
       ...record.listeners === undefined ? {} : { listeners: record.listeners },
       ...record.offsetsRetentionMs !== undefined && { offsetsRetentionMs: record.offsetsRetentionMs },
       ...record.retention && { retention: record.retention },
+      ...record.storeTag !== undefined && { storeTag: record.storeTag },
       fenced,
       epoch: (before?.epoch ?? 0) + 1,
       // A draining broker keeps draining when it returns with a new data folder.

@@ -34,6 +34,8 @@ export class Archiver {
   #ledTerm = 0
   /** The base of the first segment of the latest upload. */
   #uploadedBase = 0
+  /** The end of this replica's last upload, which the store is known to have. */
+  #uploadedEnd = 0
   #backlog = { bytes: 0, ms: 0, since: Infinity }
 
   constructor (parts: ArchiveParts, run: RunArchiveJob) {
@@ -198,8 +200,10 @@ export class Archiver {
     if (request === undefined) return this.#uploads.rest()
     const { term } = replica
     this.#uploadedBase = request.segments[0]!.base
+    const last = state.archive?.committed.rows.at(-1)
+    const latest = last?.end === this.#uploadedEnd ? undefined : last
     // Only this replica writes entries in its term, so the archive's end is unchanged if the term is.
-    this.#uploads.start(request, out, ({ row }, out, now) => {
+    this.#uploads.start({ ...request, latest }, out, ({ row }, out, now) => {
       if (replica.term === term && this.#mayAppend && this.#config?.generation === generation) {
         this.#uploaded(request, generation, row, out, now)
       }
@@ -217,6 +221,7 @@ export class Archiver {
   ): void {
     const { replica, state } = this.#parts
     if (row === undefined) return replica.log.noteHidden(start, segments.at(-1)!.end)
+    this.#uploadedEnd = row.end
     this.#removals.uploaded(start)
     const offset = Math.max(nextStart(this.#parts), this.#takeExpired(now))
     state.archived(replica.append(archivedBatch({ generation, row, offset }), out) - 1, generation, row, offset)

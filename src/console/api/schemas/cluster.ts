@@ -13,7 +13,10 @@ const brokerFields = {
   port: v.number(),
   rack: v.nullable(v.string()),
   state: v.picklist(['up', 'down', 'draining', 'stopping', 'unknown']),
-  unfit: doc(v.nullable(v.string()), 'Why it is unfit to lead: `disk`, `space`, `clock`, `cut` or `flapping`.'),
+  unfit: doc(
+    v.nullable(v.string()),
+    'Why it is unfit to lead: `disk`, `space`, `clock`, `archive`, `cut` or `flapping`.'
+  ),
   isController: v.boolean(),
   isVoter: v.boolean(),
   replicas: known,
