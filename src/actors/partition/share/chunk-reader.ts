@@ -37,6 +37,10 @@ export class ChunkReader {
   resumeAt = 0
   /** The offset at which a read has failed, until a member has been told. */
   unreadableOffset: number | undefined
+  /** The offset at which the last read had to wait for the archive, and since when reads have done so. */
+  awaited: { readonly offset: number, readonly since: number } | undefined
+  /** No read starts below this offset, so that the archive cannot make the reads of local records pause. */
+  withheldEnd = 0
   hashesKeys: boolean
   readonly #hasWideHashes: boolean
   readonly #ports: SharePorts
@@ -45,7 +49,6 @@ export class ChunkReader {
   readonly #chunks: Chunk[] = []
   #failures = 0
   #reportAt = 0
-  #awaitsDownload = false
   #turnAt = 0
   #turnReads = 0
   #status: 'idle' | 'reading' | 'closed' = 'idle'
@@ -77,14 +80,16 @@ export class ChunkReader {
 
   /** Starts to read an uncached offset below {@link readableEnd}. Returns its chunk if no file is needed. */
   load (offset: number, bytesMax: number, out: Outbox, now: number): Chunk | undefined {
-    if (this.#status !== 'idle' || now < this.retryAt || !this.#fitsTurn(now)) return undefined
+    if (this.#status !== 'idle' || now < this.retryAt || offset < this.withheldEnd || !this.#fitsTurn(now)) {
+      return undefined
+    }
     const { replica, visible, read, memory: { buffers } } = this.#ports
     const readableEnd = this.readableEnd()
     const end = Math.min(readableEnd, this.#chunks[this.#indexFrom(offset)]?.start ?? Infinity)
     const first = replica.log.skipHidden(Math.max(offset, visible.logStart))
     if (first > offset) return new Chunk(offset, Math.min(first, end), buffers)
     const plan = visible.plan({ offset, bytesMax, committedOnly: this.#settings.committedOnly }, readableEnd)
-    this.#awaitsDownload = plan === undefined
+    this.awaited = plan === undefined ? { offset, since: this.awaited?.since ?? now } : undefined
     // Both kinds of read copy their bytes, because the log and the segment reader reuse their buffers.
     if (plan === undefined || plan.memory !== undefined) {
       return this.receive({ offset, end, batches: plan && buffers.copy(plan.memory!), isStale: true }, out, now)
@@ -122,7 +127,13 @@ export class ChunkReader {
 
   /** Ends a pause for a download from the archive. A busy cache would evict the file before a late retry. */
   thawed (): void {
-    if (this.#awaitsDownload) this.retryAt = 0
+    if (this.awaited !== undefined) this.retryAt = 0
+  }
+
+  withhold (end: number): void {
+    this.withheldEnd = end
+    this.awaited = undefined
+    this.retryAt = 0
   }
 
   evict (chunk: Chunk): void {

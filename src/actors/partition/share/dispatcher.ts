@@ -1,6 +1,7 @@
 /** Chooses the records that a member gets from an open share state, and scans the log only as far as that needs. */
 import { wideKeysLevel } from '../../../base/versions.ts'
 import type { Outbox } from '../../../runtime/actor.ts'
+import { ArchiveWait } from './archive-wait.ts'
 import { ChunkReader } from './chunk-reader.ts'
 import type { Chunk } from './chunk.ts'
 import { noKey } from './key-chains.ts'
@@ -24,6 +25,7 @@ export class Dispatcher {
   readonly scan: Scan
   readonly locks: Locks
   readonly turns: Turns
+  readonly archiveWait: ArchiveWait
   /** Until this time, free records are kept for the members below their share. Infinity while none are free. */
   reservedUntil = Infinity
   readonly #group: GroupFacts
@@ -34,6 +36,7 @@ export class Dispatcher {
     this.scan = new Scan(window, this.reader, group.settings.isOrdered, ports)
     this.locks = new Locks(window, group, ports.events)
     this.turns = new Turns(window, this.locks, group, ports.featureLevel)
+    this.archiveWait = new ArchiveWait(window, this.reader, group.settings.isOrdered, ports)
     this.#group = group
   }
 

@@ -10,7 +10,7 @@ export interface ShareReplica
   extends
     Pick<Replica, 'role' | 'term' | 'established' | 'highWatermark' | 'confirmedRound' | 'readIndex' | 'cannotRead'>
 {
-  readonly log: Pick<Log, 'firstOffset' | 'termAt' | 'epochEndOffset' | 'skipHidden'>
+  readonly log: Pick<Log, 'firstOffset' | 'visibleStart' | 'termAt' | 'epochEndOffset' | 'skipHidden'>
 }
 
 /** The log as clients see it. */

@@ -97,6 +97,11 @@ export class Scan {
       return true
     }
     const { scanOffset, end } = this.#window
+    if (scanOffset < this.#window.withheldEnd) {
+      // Only a group without order gets here, and it needs no keys.
+      while (this.#window.scanOffset < this.#window.withheldEnd) this.#window.add(noKey)
+      return true
+    }
     const bytesMax = scanOffset < end ? shareLimits.rereadBytes : shareLimits.scanBytes
     const chunk = this.#reader.find(scanOffset) ?? this.#reader.load(scanOffset, bytesMax, out, now)
     if (chunk === undefined) return false

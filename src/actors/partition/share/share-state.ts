@@ -111,7 +111,7 @@ export class ShareState {
     if (dispatcher === undefined) return this.#ports.memory.isFull ? 'memory' : 'coordinator'
     if (this.blockedKeys.measure(dispatcher, now).isWindowFull) return 'window-full'
     if (store.errorCode !== ErrorCode.NONE) return 'coordinator'
-    if (now < dispatcher.reader.retryAt) return 'unreadable'
+    if (now < dispatcher.reader.retryAt || dispatcher.window.withheldEnd > 0) return 'unreadable'
     if (dispatcher.scan.awaitsMissingLock) return 'inherited-lock'
     if (dispatcher.locks.freeCount === 0 && !dispatcher.locks.isDraining) return 'lock-limit'
     return dispatcher.scan.isFull && dispatcher.scan.windowMax < shareLimits.windowMax ? 'memory' : null
@@ -228,6 +228,7 @@ export class ShareState {
     dispatcher.window.checkInvariants()
     dispatcher.locks.checkInvariants()
     dispatcher.reader.checkInvariants()
+    dispatcher.archiveWait.checkInvariants()
   }
 
   #open (out: Outbox, now: number): Dispatcher | undefined {
@@ -285,6 +286,7 @@ export class ShareState {
     while (this.#acknowledging.length > 0) this.#acknowledge(this.#acknowledging.shift()!, dispatcher, out, now)
     locks.expire(now)
     if (dispatcher.window.start < visible.logStart) this.#dropDeleted(dispatcher)
+    dispatcher.archiveWait.advance(now)
     scan.advance(out, now)
     while (this.#skipping.length > 0) if (!this.#skipNext(dispatcher, out, now)) break
     while (this.#acquiring.length > 0 && this.#canAcquire) if (!this.#acquireNext(dispatcher, out, now)) break

@@ -42,7 +42,9 @@ export class Window {
   /** The {@link progressEnd} at the last {@link trackChanges}, or -1 if {@link changed} has since been lost. */
   trackedEnd = -1
   changed!: RowSet
-  /** The heads that are neither locked nor backing off. */
+  /** The records below this offset are not offered, because they wait for the archive. */
+  withheldEnd = 0
+  /** The heads that are not locked, backing off or withheld. */
   available!: RowSet
   /** The available rows that have been delivered before, and the retries that this leader has locked. */
   retries!: RowSet
@@ -240,6 +242,11 @@ export class Window {
     else if (row < this.#unscannedRow) this.#offer(row)
   }
 
+  withhold (end: number): void {
+    this.withheldEnd = end
+    for (let row = this.firstRow; row < this.#unscannedRow; row++) if (this.states[row] !== finished) this.#offer(row)
+  }
+
   /** Starts to collect the rows that change from now on. */
   trackChanges (): void {
     this.changed.clear()
@@ -274,6 +281,7 @@ export class Window {
     this.chains.checkInvariants(scanned)
     this.parked.checkInvariants(this, scanned)
     const available = scanned.filter(row => states[row]!.until === 0 && this.chains.isHead(row))
+      .filter(row => offsets[row]! >= this.withheldEnd)
     assert(this.available.equals(available), 'the available rows are the heads without a lock or a back-off')
     const retries = available.filter(row => isRetry(states[row]!))
     assert(this.retries.equals(retries), 'the retries are the available rows that have been delivered')
@@ -304,7 +312,7 @@ export class Window {
 
   #offer (row: number): void {
     const state = this.states[row]!
-    const isAvailable = state.until === 0 && this.chains.isHead(row)
+    const isAvailable = state.until === 0 && this.chains.isHead(row) && this.offsets[row]! >= this.withheldEnd
     this.available.put(row, isAvailable)
     if (!isRetry(state)) return
     if (isStuck(state) && this.chains.isHead(row)) this.parked.headStuck(this.chains.keyAt(row))

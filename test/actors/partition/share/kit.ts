@@ -70,6 +70,8 @@ export class Leader {
   /** Whether the log has its batches in memory, so that a read ends at once. */
   isInMemory = false
   hasStalePlans = false
+  /** Whether the offsets below the log's `visibleStart` get no plan. */
+  isArchiveDown = false
   termEnd = Infinity
   batches: Uint8Array[] = []
   readonly saves: ShareSave[] = []
@@ -79,7 +81,10 @@ export class Leader {
     logStart: 0,
     visibleStart: 0,
     visibleEnd: 0,
-    plan: ({ offset }: { offset: number }) => ({ offset, memory: this.isInMemory ? this.#read(offset) : undefined })
+    plan: ({ offset }: { offset: number }) =>
+      this.isArchiveDown && offset < this.replica.log.visibleStart
+        ? undefined
+        : { offset, memory: this.isInMemory ? this.#read(offset) : undefined }
   }
   readonly replica = {
     role: 'leader',
@@ -90,6 +95,7 @@ export class Leader {
     cannotRead: (offset: number) => this.reports.push(`damaged ${offset}`),
     log: {
       firstOffset: 0,
+      visibleStart: 0,
       termAt: (_offset: number): number => 1,
       epochEndOffset: () => this.termEnd === 0 ? undefined : { endOffset: this.termEnd },
       skipHidden: (offset: number) => offset
