@@ -39,3 +39,15 @@ t.test('a broker archives to its default folder, and kcat reads everything back'
   t.same(await reading, numbers(1000), 'after a restart, a reader waits for a missing object and skips nothing')
   await until(async () => await missing() === 0)
 })
+
+t.test('the outcome of a delayed message outlasts its local file and a restart', async t => {
+  const { broker, client, dataDir } = await openTieredBroker(t)
+  const topicId = await createTiered(client, 'orders')
+  const { id } = await client.producer().send({ topic: 'orders', value: '1', delay: '1h' })
+  await client.delayedProducer().cancel(id)
+  const [offset] = await fill(client, 'orders', 100)
+  await untilCold([dataDir], topicId, offset!)
+  await broker.close()
+  const restarted = await openTieredBroker(t, { dataDir })
+  t.equal((await restarted.client.delayedProducer().query(id)).state, 'cancelled')
+})

@@ -104,6 +104,8 @@ export class LogReplay {
   #fileBytes = 0
   /** Roughly how many messages or jobs the newest snapshot holds. */
   #fileRows = 0
+  /** The offset from which the newest snapshot needs the log. */
+  #fileStart = 0
   #writer: RowsWriter | undefined
   /**
    * The lowest offset that the log was truncated to. If the snapshot being loaded goes beyond this offset, it predates
@@ -165,7 +167,7 @@ export class LogReplay {
     if (
       this.#writer === undefined &&
       this.#bytes >= Math.max(replayLimits.fileEveryBytes, replayLimits.fileTimes * this.#fileBytes)
-    ) this.#write(this.#writer = new RowsWriter(this.store), out)
+    ) this.#save(out)
     while (this.store.end < end && this.#plan === undefined && !this.#awaitsRetry) {
       if (this.#fresh.applyTo(this.store, end)) continue
       const plan = log.readStored(this.store.end as Offset, readBytes, this.#fresh.readEnd(this.store.end, end))
@@ -218,8 +220,13 @@ export class LogReplay {
     const { rows } = this.store
     const moves = rows.compact(mover)
     const isFileLarge = this.#fileRows > Math.max(shrinkLimits.keptSizeMax, 4 * rows.count)
-    if (moves === 0 && isFileLarge) this.#write(this.#writer = new RowsWriter(this.store), out)
+    if (moves === 0 && isFileLarge) this.#save(out)
     return moves
+  }
+
+  /** Writes a snapshot if a restart would otherwise forget the outcomes once the files below `end` are gone. */
+  keepOutcomes (end: number, out: Outbox): void {
+    if (!this.#isLoading && this.#writer === undefined && this.#wouldForget(end)) this.#save(out)
   }
 
   /** Returns the store for the partition's next thread, which also takes on the writing of the next rows file. */
@@ -238,8 +245,10 @@ export class LogReplay {
   }
 
   /** Writes a final snapshot of the store, so that the next start has little to replay. */
-  async close (share: TurnShare): Promise<void> {
-    if (this.#isLoading || this.#awaitsRetry || this.#bytes < replayLimits.unsavedBytesMax) return
+  async close (share: TurnShare, keepsOutcomes = false): Promise<void> {
+    const isNeeded = this.#bytes >= replayLimits.unsavedBytesMax ||
+      (keepsOutcomes && (this.#writer !== undefined || this.#wouldForget(0)))
+    if (this.#isLoading || this.#awaitsRetry || !isNeeded) return
     const { rows, outcomes } = this.store
     if (rows.end + outcomes.count <= replayLimits.smallRowsMax) await this.#saveLast()
     else await share.oneAtATime(async () => await this.#saveLast())
@@ -249,6 +258,15 @@ export class LogReplay {
     this.store.checkInvariants()
     this.#fresh.checkInvariants()
     assert(!this.#isLoading || this.#plan === undefined, 'the replay waits for the snapshot')
+  }
+
+  #wouldForget (end: number): boolean {
+    return this.store.outcomes.count > 0 && this.#fileStart < Math.max(end, this.#replica.log.firstOffset)
+  }
+
+  #save (out: Outbox): void {
+    this.#fileStart = this.store.settledEnd
+    this.#write(this.#writer = new RowsWriter(this.store), out)
   }
 
   async #saveLast (): Promise<void> {
@@ -269,6 +287,7 @@ export class LogReplay {
     this.#bytes = unsavedBytes
     this.#fileBytes = fileBytes
     this.#fileRows = fileRows
+    this.#fileStart = 0
   }
 
   #readFile (out: Outbox): void {
@@ -301,6 +320,7 @@ export class LogReplay {
     store.watcher = this.store.watcher
     this.store = store
     this.#fileRows = store.rows.count
+    this.#fileStart = store.end
   }
 
   #onRead ({ plan, batches, position }: PendingLogRead, out: Outbox): void {

@@ -18,6 +18,7 @@ import type { PendingStatus } from '../../../domain/pending-status.ts'
 import { type RowMover, RowState } from '../../../pending/rows.ts'
 import { PendingStore, type RowsWatcher } from '../../../pending/store.ts'
 import type { Outbox } from '../../../runtime/actor.ts'
+import type { ArchiveList } from '../archive/archive-list.ts'
 import { rejection, type ScheduleRequest } from '../messages.ts'
 import type { UnconfirmedJump } from '../../../pending/schedule.ts'
 import { BusyRows } from './busy-rows.ts'
@@ -52,7 +53,7 @@ export interface ScheduleSupport extends Pick<SchedulesOptions, 'zones' | 'event
 
 export interface PendingOptions extends RelocationOptions, Dates {
   /** The partition's state on every replica. `pendingFrom` is the offset of its first pending message or job. */
-  readonly state: { pendingFrom: Offset | undefined, bodiesFrom: number }
+  readonly state: { pendingFrom: Offset | undefined, bodiesFrom: number, readonly archive?: ArchiveList | undefined }
   /** If the wall clock has jumped and the new time is not trusted yet, returns that jump. Defaults to no jump. */
   readonly clockJump?: (now: number) => UnconfirmedJump | undefined
   readonly schedules?: ScheduleSupport
@@ -253,6 +254,9 @@ export abstract class Pending implements RowsWatcher {
     const { store } = this
     if (store === undefined) return
     this.#keptFiles.release(store, isCompacted)
+    const { archive, bodiesFrom } = this.#options.state
+    // The archive holds no entries about pending messages, so only a snapshot outlasts the local retention.
+    if (archive?.hasRows === true) this.replay!.keepOutcomes(Math.min(archive.known.end, bodiesFrom), out)
     if (this.#isCompacting) this.compact(out)
     if (this.isReady && !this.isLeaving) this.relocation.check(store, out, isCompacted)
   }
@@ -293,7 +297,7 @@ export abstract class Pending implements RowsWatcher {
     // Stop copying messages out of old segments, to free the write budget that the thread's partitions share.
     this.relocation.stop()
     this.#schedules?.close()
-    await this.replay?.close(this.#options.share)
+    await this.replay?.close(this.#options.share, this.#options.state.archive?.hasRows)
   }
 
   checkInvariants (): void {
