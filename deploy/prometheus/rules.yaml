@@ -25,8 +25,9 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: A broker is unfit to lead, because of its disk, its clock or its links to other brokers
-          description: Free or repair the disk, or repair the clock or the network. For a link, the log names both ends.
+          summary: A broker is unfit to lead, because of its disk, its clock, or its links to other brokers or the archive
+          description: Free or repair the disk, or repair the clock, the network or the access to the archive. For a link, the log
+            names both ends.
       - alert: RingMQDiskStalled
         expr: ringmq_disk_wait_seconds >= 10
         labels:
@@ -154,6 +155,15 @@ groups:
         annotations:
           summary: A broker cannot read a segment for its upload, or cannot save a download from the archive
           description: The broker's log names the file. Check the disk of the data folder, and its free space.
+      - alert: RingMQArchiveRetentionDiffers
+        expr: max by (job, broker) (ringmq_broker_retention_differs) > 0
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: A topic is tiered, and a broker's default retention is not that of most brokers
+          description: Start all brokers with the same log.retention_ms and log.retention_bytes. Until then, the longest applies
+            to tiered topics that have no limit of their own.
       - alert: RingMQBackupOld
         expr: time() - max by (job) (ringmq_last_backup_timestamp_seconds > 0) > 172800
         for: 1m

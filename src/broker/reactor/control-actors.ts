@@ -8,7 +8,13 @@ import type { DiskHealth } from '../../actors/controller/fitness/messages.ts'
 import type { ComparedClock } from '../../actors/controller/fitness/clock-exchange.ts'
 import { Controller } from '../../actors/controller/controller.ts'
 import type { BrokerRegistration } from '../../actors/controller/messages.ts'
-import { type ControllerArchive, metadataGroupKey, metadataTopicId, partitionsMax, timingFor } from '../../actors/controller/options.ts'
+import {
+  type ControllerArchive,
+  metadataGroupKey,
+  metadataTopicId,
+  partitionsMax,
+  timingFor
+} from '../../actors/controller/options.ts'
 import { TooOld } from '../../actors/controller/registration.ts'
 import type { JoinAttempted } from '../../actors/controller/rejoin.ts'
 import { groupConfig, groupConfigDefaults } from '../../actors/coordinator/groups/group-config.ts'

@@ -14,7 +14,7 @@ t.test('the table of requests', { ...needsSeaweed, timeout: 900_000 }, async t =
   const { proxy, client } = await startS3Cluster(t, [])
   const requests: string[] = []
   proxy.fault = ({ method, url }) => {
-    requests.push(url!.includes('list-type') ? 'LIST' : method!)
+    if (!url!.includes('/brokers/')) requests.push(url!.includes('list-type') ? 'LIST' : method!)
     return undefined
   }
   const [admin, producer] = [client.admin(), client.producer()]
