@@ -1,5 +1,5 @@
 /** The cluster's folder in the archive's store. It opens the store on demand, and times and counts each request. */
-import type { ListedObject, Store } from '../store/store.ts'
+import type { ListedObject, NameSpan, Store } from '../store/store.ts'
 import { type MetricRow, metrics, storeOperations } from '../base/metrics/metrics.ts'
 import { ArchiveError } from './job-ports.ts'
 import { Slots } from './slots.ts'
@@ -43,9 +43,9 @@ export class GuardedStore implements Store {
     return this.#store === undefined ? "the archive's store" : `${this.#store.url}/${this.#options.clusterId}`
   }
 
-  async put (name: string, parts: readonly Uint8Array[]): Promise<void> {
+  async put (name: string, parts: readonly Uint8Array[], _signal?: AbortSignal, replaces?: boolean): Promise<void> {
     const store = await this.#begin('put')
-    await this.#inTime(this.#writes, signal => store.put(this.#folder + name, parts, signal))
+    await this.#inTime(this.#writes, signal => store.put(this.#folder + name, parts, signal, replaces))
     this.#options.metrics.add(metrics.archiveSentBytes, parts.reduce((sum, part) => sum + part.length, 0))
   }
 
@@ -57,10 +57,11 @@ export class GuardedStore implements Store {
   }
 
   /** The deadline applies to each step, because a listing may have any length. */
-  async *list (folder: string): AsyncIterable<ListedObject> {
+  async *list (folder: string, _signal?: AbortSignal, span?: NameSpan): AsyncIterable<ListedObject> {
     const store = await this.#begin('list')
     const ended = new AbortController()
-    const listing = store.list(this.#folder + folder, ended.signal)[Symbol.asyncIterator]()
+    const within = span && { after: this.#folder + span.after, before: this.#folder + span.before }
+    const listing = store.list(this.#folder + folder, ended.signal, within)[Symbol.asyncIterator]()
     try {
       for (;;) {
         const step = await this.#inTime(this.#reads, () => listing.next())

@@ -1,4 +1,5 @@
 /** Turns stored batches into the chunks and the index of one row, and reads each object back. */
+import { gapsBefore } from '../store/archive-chunks.ts'
 import { ifDamaged } from '../store/backup-error.ts'
 import { putDocument, putObject, sizeOf } from '../store/objects.ts'
 import { crc32c } from '../base/encoding/crc32c.ts'
@@ -6,22 +7,17 @@ import type { Offset } from '../base/ids.ts'
 import { type ArchiveChunk, type ArchiveIndex, type ArchiveRow, objectName } from '../domain/archive.ts'
 import type { AbortedRange } from '../log/aborted-range.ts'
 import { maxRecordTimestamp } from '../log/recovery/scan.ts'
-import { gapBatch } from '../record/gap-batch.ts'
 import {
   baseOffsetOf,
   batchBytesOf,
   isControl,
   isHidden,
-  leaderEpochOf,
   maxTimestampOf,
   nextOffsetOf
 } from '../record/record-batch.ts'
 import { readIndex } from './indexes.ts'
 import { ArchiveError, type JobPorts } from './job-ports.ts'
 import { withSpare } from './spare-buffers.ts'
-
-/** The most offsets that one gap batch can span. */
-const gapOffsetsMax = 2 ** 31 - 1
 
 type Ports = Pick<JobPorts, 'store' | 'random' | 'window'>
 
@@ -67,10 +63,7 @@ export class RowWriter {
         runAt = at + batchBytesOf(batches, at)
         continue
       }
-      for (let offset = this.#end, end = baseOffsetOf(batches, at); offset < end; offset += gapOffsetsMax) {
-        const endOffset = Math.min(end, offset + gapOffsetsMax)
-        taken.push(gapBatch({ offset, endOffset, term: leaderEpochOf(batches, at), forgottenMax: -1 }))
-      }
+      if (this.#end < baseOffsetOf(batches, at)) taken.push(...gapsBefore(this.#end, batches, at))
       this.#end = nextOffsetOf(batches, at)
       this.#date(batches, at, doubtedMs)
     }

@@ -11,7 +11,7 @@ import { errorCode, isDiskFull, isMissing, privateModes } from '../disk/disk.ts'
 import { hasFileModes, ifFoldersSync } from '../disk/systems.ts'
 import { BackupError, StoreFull } from './backup-error.ts'
 import { DirectWrites } from './direct-writes.ts'
-import { checkName, isForeign, type ListedObject, type Store } from './store.ts'
+import { checkName, isForeign, type ListedObject, type NameSpan, type Store } from './store.ts'
 
 /** Another run's {@link FolderStore.remove} can remove a folder just after it was made. It is then made again. */
 const createAttemptsMax = 3
@@ -68,14 +68,14 @@ export class FolderStore implements Store {
    * Also lists the temporary files of killed runs, so that pruning removes them like any other unused object. A link
    * below the folder is listed as an object, because it could lead in a circle.
    */
-  async *list (folder: string): AsyncIterable<ListedObject> {
+  async *list (folder: string, _signal?: AbortSignal, span?: NameSpan): AsyncIterable<ListedObject> {
     const path = this.#pathOf(folder)
     const seen = new Set<string>()
     for (let pass = 0, hasChanged = true; hasChanged && pass < listPassesMax; pass++) {
       hasChanged = false
       for (const entry of await this.#explained(orAbsent(readdir(path))) ?? []) {
         const name = folder + entry
-        if (isForeign(name) || seen.has(entry)) continue
+        if (isForeign(name) || seen.has(entry) || (span && (name <= span.after || name >= span.before))) continue
         seen.add(entry)
         const found = await this.#explained(orAbsent(lstat(join(path, entry))))
         if (found === undefined) hasChanged = true

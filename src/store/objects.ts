@@ -54,10 +54,17 @@ export async function getByCrc (store: Store, name: string, crc: number, spare: 
   throw damaged(store, name, 'its content does not match its CRC')
 }
 
-async function getPresent (store: Store, name: string, spare?: Uint8Array): Promise<Uint8Array> {
+/** @throws BackupError  `damaged` if the object is missing */
+export async function getPresent (store: Store, name: string, spare?: Uint8Array): Promise<Uint8Array> {
   const bytes = await store.get(name, undefined, spare)
   if (bytes === undefined) throw new BackupError('damaged', `${store.url}/${name} is missing`)
   return bytes
+}
+
+/** Stores a missing or damaged object again. @throws BackupError  `damaged` if it cannot be read back */
+export async function replaceObject (store: Store, name: string, bytes: Uint8Array): Promise<void> {
+  await store.put(name, [bytes], undefined, true)
+  if (Buffer.compare(await getPresent(store, name), bytes) !== 0) throw damaged(store, name, 'the store has changed it')
 }
 
 export const sizeOf = (objects: ReadonlyArray<{ readonly bytes: number }>): number =>
@@ -68,9 +75,13 @@ export const sizeOf = (objects: ReadonlyArray<{ readonly bytes: number }>): numb
  * It is compressed if the name ends with `.gz`.
  */
 export async function putDocument (store: Store, name: string, content: object, format = 1): Promise<void> {
-  const text = JSON.stringify(content)
-  const bytes = Buffer.from(`{"format":${format},"sha256":"${sha256Of([text])}","content":${text}}\n`)
+  const bytes = documentBytes(content, format)
   await store.put(name, [name.endsWith('.gz') ? gzipSync(bytes) : bytes])
+}
+
+export function documentBytes (content: object, format = 1): Uint8Array {
+  const text = JSON.stringify(content)
+  return Buffer.from(`{"format":${format},"sha256":"${sha256Of([text])}","content":${text}}\n`)
 }
 
 /**

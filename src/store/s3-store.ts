@@ -16,7 +16,7 @@ import { cryptoRandom } from '../base/prng.ts'
 import { realDelay, realTimers } from '../base/host/real-timers.ts'
 import { BackupError } from './backup-error.ts'
 import { explainS3Error, type S3Error, statusOf } from './s3-errors.ts'
-import { checkName, isForeign, type ListedObject, type Store } from './store.ts'
+import { checkName, isForeign, type ListedObject, type NameSpan, type Store } from './store.ts'
 
 export interface S3Place {
   readonly bucket: string
@@ -110,9 +110,9 @@ export class S3Store implements Store {
     }
   }
 
-  async put (name: string, parts: readonly Uint8Array[], signal?: AbortSignal): Promise<void> {
+  async put (name: string, parts: readonly Uint8Array[], signal?: AbortSignal, replaces = false): Promise<void> {
     checkName(this, name)
-    await this.#write(name, parts, this.#takesConditions, signal).catch(async (error: BackupError) => {
+    await this.#write(name, parts, this.#takesConditions && !replaces, signal).catch(async (error: BackupError) => {
       // An attempt whose response was lost may have stored the object, so that the server has refused the next one.
       const stored = await this.#read(name, signal, error.problem === 'unreachable' ? 1 : undefined)
         .catch(() => undefined)
@@ -125,12 +125,15 @@ export class S3Store implements Store {
     return await this.#read(name, signal)
   }
 
-  async *list (folder: string, signal?: AbortSignal): AsyncIterable<ListedObject> {
+  async *list (folder: string, signal?: AbortSignal, span?: NameSpan): AsyncIterable<ListedObject> {
     checkName(this, folder)
     const { bucket, prefix } = this.#place
+    // Amazon's directory buckets list in no order.
+    if (bucket.endsWith(directoryBucketSuffix)) span = undefined
     let token: string | undefined
     do {
       const query: S3.ListObjectsV2Request = { Bucket: bucket, Prefix: prefix + folder, ContinuationToken: token }
+      if (span !== undefined && token === undefined) query.StartAfter = prefix + span.after
       const page = await this.#request(`list ${this.url}/${folder}`, async options => {
         const page = await this.#client.listObjectsV2(query, options)
         // A listing that wrongly looks empty or complete would let pruning remove chunks that backups need.
@@ -140,6 +143,7 @@ export class S3Store implements Store {
       }, signal)
       for (const { Key, Size, LastModified, StorageClass } of page.Contents ?? []) {
         const name = Key!.slice(prefix.length)
+        if (span !== undefined && name >= span.before) return
         if (isForeign(name)) continue
         yield { name, bytes: Size!, modifiedMs: LastModified!.getTime(), isArchived: archiveClasses.has(StorageClass) }
       }

@@ -11,6 +11,12 @@ export interface ListedObject {
   readonly isArchived?: boolean
 }
 
+/** The names that sort between two others. */
+export interface NameSpan {
+  readonly after: string
+  readonly before: string
+}
+
 /**
  * Recognizes what other programs add to a store: hidden files and folders, such as the `._NAME` of macOS or a file
  * server's `.snapshot`, the files of Windows' Explorer, and the empty objects that stand for folders in a bucket.
@@ -36,8 +42,9 @@ export interface Store {
    * Durably stores the parts as one object. Readers see all of it or nothing. The caller may overwrite the parts once
    * the call has ended.
    * @param name  must be new, or belong to an object with the same content, because a store may refuse to replace one
+   * @param replaces  asks the store to replace a damaged object nevertheless
    */
-  put(name: string, parts: readonly Uint8Array[], signal?: AbortSignal): Promise<void>
+  put(name: string, parts: readonly Uint8Array[], signal?: AbortSignal, replaces?: boolean): Promise<void>
   /**
    * Returns undefined if there is no such object.
    * @param spare  memory that the store may use for the result
@@ -47,8 +54,9 @@ export interface Store {
    * Lists all objects below a folder, at any depth and in no particular order. Foreign ones are left out. If an object
    * is written meanwhile, and one that sorts before it in its folder is then removed, one of the two is listed.
    * @param folder  ends with a slash
+   * @param span  lets the store leave out all other names of a folder that has no subfolders
    */
-  list(folder: string, signal?: AbortSignal): AsyncIterable<ListedObject>
+  list(folder: string, signal?: AbortSignal, span?: NameSpan): AsyncIterable<ListedObject>
   /** Durably removes an object. A missing object is not an error. */
   remove(name: string, signal?: AbortSignal): Promise<void>
   /** Ends the store's connections. Requests in flight fail. */
