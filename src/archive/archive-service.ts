@@ -1,10 +1,12 @@
 /** Runs all requests of one broker to the archive. It uses only its ports, so the simulator runs it too. */
+import { look } from './comparison.ts'
 import { FolderNote } from './folder-note.ts'
 import { GuardedStore, type GuardedStoreOptions } from './guarded-store.ts'
 import { readIndex } from './indexes.ts'
 import { ArchiveError, failureOf, type JobPorts } from './job-ports.ts'
 import { Markers } from './markers.ts'
 import { remove } from './removal.ts'
+import { check } from './repair.ts'
 import type { ArchiveJob, ArchiveOutcome, ArchiveRequests, ArchiveResults, Sharers } from './requests.ts'
 import { Slots } from './slots.ts'
 import { thaw } from './thaw.ts'
@@ -14,7 +16,10 @@ import { upload } from './upload.ts'
 /** Tests lower these. */
 export const serviceLimits = {
   /** Each kind of job has its own slots. Together with the {@link UploadWindow}, they bound the memory too. */
-  slots: { upload: 3, thaw: 4, index: 4, remove: 2, announce: 1 } satisfies Record<ArchiveJob, number>,
+  slots: { upload: 3, thaw: 4, index: 4, remove: 2, look: 4, check: 2, announce: 1 } satisfies Record<
+    ArchiveJob,
+    number
+  >,
   /**
    * The longest wait for a slot while no job of that kind succeeds. A queue that moves keeps its order, or some
    * partitions would never get their turn. Each partition has only a few jobs at a time, which bounds the queues.
@@ -42,7 +47,7 @@ export interface ArchiveServiceOptions extends GuardedStoreOptions, Omit<JobPort
 }
 
 type Jobs = { [Job in ArchiveJob]: (ports: JobPorts, request: ArchiveRequests[Job]) => Promise<ArchiveResults[Job]> }
-const jobs: Jobs = { upload, thaw, index: readIndex, remove, announce: async () => null }
+const jobs: Jobs = { upload, thaw, index: readIndex, look, check, remove, announce: async () => null }
 
 export class ArchiveService implements ArchiveHelper {
   readonly #ports: ArchiveServiceOptions & { readonly store: GuardedStore }
@@ -65,11 +70,11 @@ export class ArchiveService implements ArchiveHelper {
 
   async run<Job extends ArchiveJob> ({ job, request, sharers }: ArchiveCall<Job>): Promise<ArchiveOutcome<Job>> {
     try {
-      const needsCheck = sharers !== undefined && job === 'upload'
+      const needsCheck = sharers !== undefined && (job === 'upload' || job === 'check')
       if (needsCheck) await this.#markers.check(sharers)
       const result = await this.#inSlot(job, async () => {
         if (needsCheck && this.#isFolder) await this.#markers.checkAgain(sharers)
-        const upload = needsCheck ? request as ArchiveRequests['upload'] : undefined
+        const upload = needsCheck && job === 'upload' ? request as ArchiveRequests['upload'] : undefined
         if (upload?.latest !== undefined) await this.#markers.checkLatest(sharers!, upload.folder, upload.latest)
         return await jobs[job](this.#ports, request)
       })

@@ -1,6 +1,6 @@
 /** What partitions and the controller ask of the helper that uses the archive's store. All of it is plain data. */
 import type { Offset } from '../base/ids.ts'
-import type { ArchiveChunk, ArchiveRow } from '../domain/archive.ts'
+import type { ArchiveChunk, ArchiveLoss, ArchiveRow } from '../domain/archive.ts'
 import type { AbortedRange } from '../log/aborted-range.ts'
 import type { ScannedIndex } from '../log/recovery/scan.ts'
 
@@ -15,12 +15,35 @@ export interface Sharers {
   readonly featureLevel: number
 }
 
-export interface UploadedSegment {
+export interface LocalSegment {
   readonly base: Offset
   readonly end: Offset
   readonly size: number
+}
+
+export interface UploadedSegment extends LocalSegment {
   /** Null if the ranges are in the segment's `.aborted` file. */
   readonly aborted: readonly AbortedRange[] | null
+}
+
+/**
+ * - `names`: a row without local files passes if its listed objects add up.
+ * - `sizes`: each index is read, and its chunks must be listed with their sizes.
+ * - `bytes`: each chunk is downloaded too.
+ */
+export type CheckDepth = 'names' | 'sizes' | 'bytes'
+
+/** Asks whether the store has the objects of these rows for the offsets from `start` to `end`. */
+export interface Comparison {
+  readonly folder: string
+  readonly rows: readonly ArchiveRow[]
+  readonly start: number
+  readonly end: number
+  /** The replica has all messages from here on. */
+  readonly localStart: number
+  readonly depth: CheckDepth
+  /** The objects that are downloaded at any depth. */
+  readonly doubted: readonly string[]
 }
 
 /** Each `folder` lies below the cluster's, and ends with a slash. */
@@ -41,6 +64,15 @@ export interface ArchiveRequests {
     readonly wallMs: number
   }
   readonly index: { readonly folder: string, readonly row: ArchiveRow }
+  readonly look: Comparison
+  /** Also repairs what it can. The messages below `start` are deleted. */
+  readonly check: Comparison & {
+    readonly mayRepair: boolean
+    readonly allRows: readonly ArchiveRow[]
+    /** The folder of the log, and its committed part. */
+    readonly directory: string
+    readonly segments: readonly LocalSegment[]
+  }
   /** Checks a chunk, and writes it to the new file `path`. */
   readonly thaw: { readonly folder: string, readonly chunk: ArchiveChunk, readonly path: string }
   /** Removes a partition's objects that end at or below `end`. Without `end`, it removes all below the folder. */
@@ -53,6 +85,9 @@ export interface ArchiveResults {
   /** The row may end early. It is undefined if the segments hold only hidden batches from the start on. */
   readonly upload: { readonly row: ArchiveRow | undefined, readonly bytes: number }
   readonly index: readonly ArchiveChunk[]
+  readonly look: ArchiveLoss | null
+  /** `losses` has a list for each of the request's rows, as far as there was time. */
+  readonly check: { readonly losses: ReadonlyArray<readonly ArchiveLoss[]>, readonly repaired: readonly string[] }
   readonly thaw: {
     readonly scan: ScannedIndex
     readonly fileId: number

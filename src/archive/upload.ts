@@ -12,7 +12,7 @@ import { Segment, segmentPath } from '../log/segments/segment.ts'
 import { batchBytesOf, batchHeaderBytes } from '../record/record-batch.ts'
 import { readIndex } from './indexes.ts'
 import { ArchiveError, archiveLimits, type JobPorts } from './job-ports.ts'
-import type { ArchiveRequests, ArchiveResults, UploadedSegment } from './requests.ts'
+import type { ArchiveRequests, ArchiveResults, LocalSegment } from './requests.ts'
 import { RowWriter } from './row-writer.ts'
 
 type Request = ArchiveRequests['upload']
@@ -72,7 +72,7 @@ async function indexedMs ({ disk }: JobPorts, { directory, wallMs }: Request, ba
 }
 
 /** An upload begins inside a segment if the last one ended early, or was made by a replica with other segments. */
-async function findStart ({ disk }: JobPorts, directory: string, { base, size }: UploadedSegment, start: Offset) {
+export async function findStart ({ disk }: JobPorts, directory: string, { base, size }: LocalSegment, start: Offset) {
   if (start <= base) return { position: 0, base: base as number }
   const segment = new Segment(base, 0)
   segment.close(size)
@@ -82,7 +82,7 @@ async function findStart ({ disk }: JobPorts, directory: string, { base, size }:
 }
 
 /** Reads the intact batches that fit into `wanted` bytes, or one larger batch. Returns undefined if it is damaged. */
-async function readBatches (file: DiskFile, position: number, wanted: number, remaining: number) {
+export async function readBatches (file: DiskFile, position: number, wanted: number, remaining: number) {
   const read = async (count: number): Promise<Uint8Array> => {
     const bytes = Buffer.allocUnsafeSlow(Math.min(count, remaining))
     return bytes.subarray(0, await readAt(file, bytes, position))

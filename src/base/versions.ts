@@ -205,6 +205,9 @@ export const agreedRetentionLevel = 17
  */
 export const archiveNoteLevel = 17
 
+/** From this level on, followers repair the archive too, because its notes tell them of deletions that they lack. */
+export const archiveRepairLevel = 17
+
 /** The feature level of a cluster whose metadata log records none. */
 export const firstFeatureLevel = 1
 

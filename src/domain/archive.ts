@@ -65,3 +65,44 @@ export const objectName = (start: number, end: number, random: string, ending: '
 
 /** Returns the end offset in the name of an object or of its temporary file, or Infinity for any other name. */
 export const endInName = (name: string): number => Number(/^\d{20}-(\d+)-/.exec(name)?.[1] ?? Infinity)
+
+/** The reverse of {@link objectName}. Returns undefined for any other name, such as that of a temporary file. */
+export function partsOfName (name: string) {
+  const [, start, end, random, ending] = /^(\d{20})-(\d+)-(\w+)\.(log|json)$/.exec(name) ?? []
+  if (random === undefined) return undefined
+  return { start: Number(start) as Offset, end: Number(end) as Offset, random, isIndex: ending === 'json' }
+}
+
+/** Archived offsets that cannot be read. */
+export interface ArchiveLoss {
+  /** The missing or damaged object. */
+  readonly name: string
+  /** The index of the object's row. */
+  readonly index: string
+  readonly start: number
+  readonly end: number
+  readonly message: string
+  /** Whether a repair lacks just these offsets, which a backup may have. */
+  readonly isHole?: boolean
+  /** Whether the store has noted a deletion of these offsets, which the replica did not know. */
+  readonly isDeleted?: boolean
+}
+
+/** The steps of `ringmq archive check`. Each reports the state of the check, and the first two start one. */
+export const checkSteps = ['start', 'start-deep', 'report'] as const
+export type CheckStep = typeof checkSteps[number]
+
+/** The state of one replica's check. */
+export interface ArchiveCheck {
+  /** The {@link partitionFolder}. */
+  readonly folder: string
+  /** Only a leader checks all rows. */
+  readonly leads: boolean
+  /** The check has ended when this is 0. */
+  readonly dueRows: number
+  /** Counts the objects that the replica has stored again since it was opened. */
+  readonly repaired: number
+  /** Why the check makes no progress. */
+  readonly error: string | null
+  readonly losses: readonly ArchiveLoss[]
+}

@@ -378,13 +378,14 @@ export class Maintenance {
     const { guard, tiering, wallMs } = this.#options
     if (guard === undefined) return true
     const { log } = this.#replica
-    const isDue = tiering.archiver?.hasExpiredRows(now) === true || log.mayHaveExpired({
-      local: tiering.localRetention(now),
-      wallMs: wallMs(now),
-      expiryMs: expiryMsOf(this.#options, now),
-      limit: Math.min(this.#deletableEnd(), log.highWatermark) as Offset,
-      hiddenBytes: this.#pending.hiddenBytes
-    })
+    const isDue = tiering.archiver?.hasExpiredRows(now) === true || tiering.archiver?.checks.isWaiting === true ||
+      log.mayHaveExpired({
+        local: tiering.localRetention(now),
+        wallMs: wallMs(now),
+        expiryMs: expiryMsOf(this.#options, now),
+        limit: Math.min(this.#deletableEnd(), log.highWatermark) as Offset,
+        hiddenBytes: this.#pending.hiddenBytes
+      })
     return guard.request(isDue, log.rejection === 'full' || this.#pending.needsPromptRetention, out, now)
   }
 
@@ -404,6 +405,7 @@ export class Maintenance {
     const { tiering, wallMs } = this.#options
     const mayExpire = isConfirmed || this.mayExpire(out, now)
     if (mayExpire) tiering.archiver?.expire(out, now)
+    if (isConfirmed) tiering.archiver?.checks.confirmed(out)
     const limit = mayExpire ? this.#deletableEnd() : 0
     const expiryMs = expiryMsOf(this.#options, now)
     log.applyRetention(wallMs(now), out, limit, this.#pending.hiddenBytes, expiryMs, tiering.localRetention(now))

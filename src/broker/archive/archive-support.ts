@@ -5,7 +5,14 @@ import { ColdReads } from '../../actors/partition/archive/cold-reads.ts'
 import type { ArchiveParts } from '../../actors/partition/archive/parts.ts'
 import type { LoadedArchive } from '../../actors/partition/archive/tiering.ts'
 import type { ArchiveHelper } from '../../archive/archive-service.ts'
-import type { ArchiveJob, ArchiveOutcome, ArchiveRequests, RunArchiveJob, Sharers } from '../../archive/requests.ts'
+import type {
+  ArchiveJob,
+  ArchiveOutcome,
+  ArchiveRequests,
+  ArchiveResults,
+  RunArchiveJob,
+  Sharers
+} from '../../archive/requests.ts'
 import type { Clock } from '../../base/clock.ts'
 import type { Logger } from '../../base/logging/logger.ts'
 import { archiveProblems, type MetricRow, metricRows, metrics } from '../../base/metrics/metrics.ts'
@@ -34,6 +41,8 @@ export interface ArchiveSupportOptions extends Pick<ColdFilesOptions, 'thread' |
 const failureTexts: Record<ArchiveJob, string> = {
   upload: 'cannot upload to the archive; the local files stay',
   index: 'cannot read an index in the archive',
+  look: 'cannot look for objects in the archive; the local files stay',
+  check: 'cannot check the archive',
   thaw: 'cannot download archived messages',
   remove: 'cannot remove objects from the archive',
   announce: "cannot confirm that this broker uses the cluster's archive"
@@ -68,8 +77,10 @@ export class ArchiveSupport {
 
   open (topic: string, parts: ArchiveParts): LoadedArchive {
     const run: RunArchiveJob = (job, request) => this.#run(job, request, { topic, partition: parts.partition })
-    const cold = new ColdReads(parts, this.gauges.watchReads(parts, run), this.#coldFiles)
-    return { archiver: new Archiver(parts, run), cold }
+    const archiver = new Archiver(parts, run)
+    const cold = new ColdReads(parts, this.gauges.watchReads(parts, archiver.checks.watchReads(run)), this.#coldFiles)
+    archiver.checks.onIntact = () => this.#coldFiles.indexes.forget(cold)
+    return { archiver, cold }
   }
 
   /** Runs a job that belongs to no partition. */
@@ -93,7 +104,18 @@ export class ArchiveSupport {
       row.add(metrics.archiveFailures, 1, archiveProblems.indexOf(problem))
       this.#warnings.warn(`${job} ${problem}`, clock.monotonicMs(), { ...fields, problem, reason }, failureTexts[job])
     }
+    if (job === 'check' && outcome.result) this.#logCheck(outcome.result as ArchiveResults['check'], fields)
     return outcome
+  }
+
+  #logCheck ({ losses, repaired }: ArchiveResults['check'], fields: object): void {
+    const warn = (text: string, details: object): void =>
+      this.#warnings.warn(text, this.#options.clock.monotonicMs(), { ...fields, ...details }, text)
+    const loss = losses.flat().find(({ isDeleted }) => isDeleted !== true)
+    if (loss !== undefined) warn('the archive has lost an object', { reason: loss.message })
+    if (repaired.length > 0) {
+      warn('stored lost objects of the archive again', { count: repaired.length, first: repaired[0] })
+    }
   }
 
   async #call<Job extends ArchiveJob> (job: Job, request: ArchiveRequests[Job]): Promise<ArchiveOutcome<Job>> {
@@ -102,7 +124,7 @@ export class ArchiveSupport {
     if (this.#isClosed) return unavailable('the broker is stopping')
     if (archiveUrlOf(config) === undefined) return unavailable('this broker lacks the setting archive.store')
     // Brokers write their markers only once they have seen a tiered topic.
-    const needsMarkers = job === 'upload' || metadata()?.hasSeenTiering
+    const needsMarkers = ['upload', 'look', 'check'].includes(job) || metadata()?.hasSeenTiering
     const brokers = metadata()?.cluster.brokers.map(({ member, name, storeTag }) => ({ member, name, storeTag })) ?? []
     if (needsMarkers && brokers.length === 0) return unavailable("the cluster's brokers are not known yet")
     const featureLevel = metadata()?.cluster.featureLevel ?? 0

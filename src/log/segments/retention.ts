@@ -119,6 +119,8 @@ export function isDue (
 /** The limits for the segments below `end`, whose messages are in the archive too. */
 export interface LocalRetention extends Pick<LogConfig, 'retentionMs' | 'retentionBytes'> {
   readonly end: number
+  /** Is told that the segments below `end` are due, and returns how far they may go now. */
+  readonly permit?: (end: number) => number
 }
 
 export interface RetentionMoment {
@@ -222,7 +224,9 @@ export class Retention {
   expired (config: LogConfig, moment: RetentionMoment): Offset | undefined {
     const { readableSegments: segments, startOffset } = this.#files
     const expired = expiredSegments(segments, limitsAt(config, moment), moment.wallMs, moment.expiryMs)
-    const count = Math.min(expired.count, this.#closed.length)
+    let count = Math.min(expired.count, this.#closed.length)
+    const permitted = count > 0 ? moment.local?.permit?.(segments[count]!.base) : undefined
+    while (count > 0 && segments[count]!.base > (permitted ?? Infinity)) count--
     if (count === 0) return undefined
     const { base } = segments[count]!
     // Do not report the same segments twice. An earlier check may have expired them, and they stay in the log until the

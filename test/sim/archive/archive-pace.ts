@@ -1,6 +1,7 @@
 /** Lowers the sizes and waits of tiered storage, so that a few seconds hold many uploads, retries and evictions. */
 import { clearingLimits } from '../../../src/actors/controller/active/archive-clearing.ts'
 import { rowLimits } from '../../../src/actors/partition/archive/backlog.ts'
+import { checkLimits } from '../../../src/actors/partition/archive/checks.ts'
 import { coldLimits } from '../../../src/actors/partition/archive/cold-cache.ts'
 import { archiveSpaceLimits } from '../../../src/actors/partition/archive/free-space.ts'
 import { retryPace } from '../../../src/actors/partition/archive/job-slot.ts'
@@ -23,6 +24,7 @@ export function paceArchive (shape: ArchiveShape | undefined): () => void {
     adjust(rowLimits, extendsRows ? { rows: 2, spans: 2, uploadedSegments: 3 } : {}),
     adjust(archiveSpaceLimits, { floorBytes: 4096 }),
     adjust(retryPace, { pauseMsMin: 200, pauseMsMax: 1000 }),
+    adjust(checkLimits.retry, { firstMs: 200, msMax: 4000 }),
     adjust(storeLimits, { requestMs }),
     adjust(markerLimits, { pauseMs: 100 }),
     adjust(clearingLimits, { secondAfterMs: secondClearingMs, retryMs: 1000 }),

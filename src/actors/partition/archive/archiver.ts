@@ -3,7 +3,7 @@
  *
  * ```
  *  leader        upload -> entry with the row -> commit           expiry -> entry with the start -> commit -> removal
- *  each replica                                  commit -> read the row's index -> local retention up to its end
+ *  each replica                                  commit -> a file is due -> look for its objects -> deletion
  * ```
  */
 import type { ArchiveFailure, ArchiveRequests, RunArchiveJob } from '../../../archive/requests.ts'
@@ -17,6 +17,7 @@ import { backlogOf, bytesOf, expiredRows, nextStart, planUpload, unarchivedBytes
 import { Checks } from './checks.ts'
 import { archiveSpaceLimits, FreeSpace } from './free-space.ts'
 import { type ArchiveDone, JobSlot } from './job-slot.ts'
+import { Looks } from './looks.ts'
 import type { ArchiveParts } from './parts.ts'
 import { Removals } from './removals.ts'
 
@@ -24,10 +25,13 @@ export type ArchiverMessage = ArchiveDone
 
 export class Archiver {
   readonly space: FreeSpace
+  readonly checks: Checks
   readonly #parts: ArchiveParts
   readonly #uploads: JobSlot<'upload'>
-  readonly #checks: Checks
+  readonly #looks: Looks
   readonly #removals: Removals
+  /** Causes a {@link step} from places that have no outbox. */
+  #wake: (() => void) | undefined
   #generation = 0
   /** How far the rows had expired when the settings were last confirmed. */
   #expiredEnd = 0
@@ -41,7 +45,8 @@ export class Archiver {
   constructor (parts: ArchiveParts, run: RunArchiveJob) {
     this.#parts = parts
     this.#uploads = new JobSlot('upload', run)
-    this.#checks = new Checks(parts, run)
+    this.checks = new Checks(parts, run, () => this.#wake?.())
+    this.#looks = new Looks(parts, run, this.checks, () => this.#wake?.())
     this.#removals = new Removals(parts, run)
     this.space = new FreeSpace(parts.replica.log, parts.removeFiles)
   }
@@ -55,7 +60,8 @@ export class Archiver {
       unarchivedBytes: unarchivedBytes(this.#parts),
       backlogBytes: this.#backlog.bytes,
       backlogMs: this.#backlog.ms,
-      failure: this.#hole ?? this.#uploads.failure ?? this.#checks.slot.failure ?? this.#removals.failure
+      failure: this.#hole ?? this.#uploads.failure ?? this.#looks.failure ?? this.#looks.newest.failure ??
+        this.checks.failure ?? this.checks.loss ?? this.#removals.failure
     }
   }
 
@@ -66,7 +72,9 @@ export class Archiver {
 
   /** Whether a job is in flight that is likely to succeed. */
   get isWorking (): boolean {
-    return [this.#uploads, this.#checks.slot, this.#removals].some(slot => slot.state === 'running' && !slot.failure)
+    return [this.#uploads, this.#looks, this.#looks.newest, this.checks, this.#removals].some(slot =>
+      slot.state === 'running' && !slot.failure
+    )
   }
 
   /** Whether the next {@link step} must not wait for the maintenance, because of a burst of writes or a new term. */
@@ -104,9 +112,11 @@ export class Archiver {
     const config = this.#config
     if (config?.generation !== this.#generation) return { retentionMs: -1, retentionBytes: -1, end: 0 }
     // A full disk cannot store the entry that expires the rows, and must still delete what has expired after them.
-    if (log.rejection === 'full' && expiredRows(this.#parts, now).end >= state.archive!.known.end) return undefined
-    const end = log.skipHidden(Math.min(this.#checks.checkedEnd, state.archive!.committed.end))
-    return { ...config.local, ...this.space.isShort && !config.isPaused && { retentionBytes: 0 }, end }
+    const expiredEnd = log.rejection === 'full' ? expiredRows(this.#parts, now).end : 0
+    if (expiredEnd >= state.archive!.known.end) return undefined
+    const end = log.skipHidden(state.archive!.committed.end)
+    const permit = (due: number): number => Math.max(expiredEnd, this.#looks.permit(due, now))
+    return { ...config.local, ...this.space.isShort && !config.isPaused && { retentionBytes: 0 }, end, permit }
   }
 
   hasExpiredRows (now: number): boolean {
@@ -146,6 +156,9 @@ export class Archiver {
     this.#measureBacklog(config, now)
     if (config === undefined) return
     this.#generation = config.generation
+    if (this.#wake === undefined) {
+      out.effect({ run: post => (this.#wake = () => post<ArchiveDone>({ kind: 'archive-done', resume: () => {} })) })
+    }
     this.space.check(out, now)
     this.#endSegment(config, out, now)
     if (this.#mayAppend) {
@@ -153,7 +166,8 @@ export class Archiver {
       this.#closeHole(out)
     }
     if (this.#uploads.state === 'free') this.#upload(config, out, now)
-    this.#checks.step(this.#folder, out)
+    this.checks.step(this.#folder, out, now)
+    this.#looks.step(this.#folder, out, now)
     this.#removals.step(this.#folder, out)
   }
 

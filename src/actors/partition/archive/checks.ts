@@ -1,32 +1,225 @@
-/** Decides how far the archive can take the place of a replica's files. */
-import type { RunArchiveJob } from '../../../archive/requests.ts'
+/**
+ * Compares a replica's rows with the store, has lost objects stored again, and remembers the losses that remain. The
+ * leader checks all rows, and a follower those of which it has files.
+ */
+import type { ArchiveFailure, ArchiveRequests, CheckDepth, RunArchiveJob } from '../../../archive/requests.ts'
+import { backOffMs } from '../../../base/back-off.ts'
+import type { Offset } from '../../../base/ids.ts'
+import { archiveRepairLevel } from '../../../base/versions.ts'
+import {
+  type ArchiveCheck,
+  type ArchiveLoss,
+  type ArchiveRow,
+  type CheckStep,
+  endInName,
+  partitionFolder,
+  partsOfName
+} from '../../../domain/archive.ts'
 import type { Outbox } from '../../../runtime/actor.ts'
 import { JobSlot } from './job-slot.ts'
 import type { ArchiveParts } from './parts.ts'
 
-export class Checks {
-  readonly slot: JobSlot<'index'>
-  /** How far this replica has read the indexes itself. */
-  checkedEnd = 0
-  readonly #parts: ArchiveParts
-  #folder = ''
+/** Tests and simulations lower these. */
+export const checkLimits = {
+  intervalMs: 24 * 3_600_000,
+  /** The most rows of one job, and of one retry. */
+  rows: 250,
+  retry: { firstMs: 5000, msMax: 600_000 },
+  reportedLosses: 1000
+}
 
-  constructor (parts: ArchiveParts, run: RunArchiveJob) {
+const depths: readonly CheckDepth[] = ['names', 'sizes', 'bytes']
+
+export class Checks extends JobSlot<'check'> {
+  /** Is called when doubted objects have turned out to be intact, perhaps because their index has changed. */
+  onIntact = (): void => {}
+  readonly #parts: ArchiveParts
+  readonly #wake: () => void
+  /** These three know a row by its start, which stays when an upload extends it. */
+  readonly #due = new Map<number, { readonly depth: CheckDepth }>()
+  readonly #losses = new Map<number, readonly ArchiveLoss[]>()
+  readonly #doubted = new Map<number, string>()
+  #folder = ''
+  #start = 0
+  #checkAt = -Infinity
+  #ledTerm = 0
+  #retry = { at: Infinity, count: 0 }
+  #repaired = 0
+  /** Whether a job has begun since the last request, so that its failure answers that request. */
+  #hasTried = false
+
+  constructor (parts: ArchiveParts, run: RunArchiveJob, wake: () => void) {
+    super('check', run)
     this.#parts = parts
-    this.slot = new JobSlot('index', run)
+    this.#wake = wake
   }
 
-  /** Reads the index of each row whose files are still here. That fails if this broker has another store. */
-  step (folder: string, out: Outbox): void {
-    const { replica, state, removeFiles } = this.#parts
-    if (folder !== this.#folder) [this.#folder, this.checkedEnd] = [folder, 0]
-    if (this.slot.state !== 'free') return
-    const rows = state.archive?.committed.rows ?? []
-    const row = rows.find(({ end }) => end > this.checkedEnd && end > replica.log.visibleStart) ?? rows.at(-1)
-    if (row === undefined || row.end <= this.checkedEnd) return this.slot.rest()
-    this.slot.start({ folder, row }, out, (_, out, now) => {
-      if (folder === this.#folder) this.checkedEnd = row.end
+  get #rows (): readonly ArchiveRow[] {
+    return this.#parts.state.archive?.known.rows ?? []
+  }
+
+  /** A lost index counts until its whole row has expired. */
+  #lossesAbove (start = this.#parts.state.starts.last): IteratorObject<ArchiveLoss> {
+    return this.#losses.values().flatMap(losses => losses).filter(({ name }) => endInName(name) > start)
+  }
+
+  get loss (): ArchiveFailure | undefined {
+    const loss = this.#lossesAbove().find(({ isDeleted }) => isDeleted !== true || this.#parts.replica.readable)
+    return loss && { problem: 'missing', message: loss.message }
+  }
+
+  /** Returns how far no object is lost or doubted, from `start` on. */
+  intactEnd (start: number): number {
+    const doubted = this.#rows.find(row => row.end > start && this.#doubted.has(row.start))
+    return this.#lossesAbove(start).reduce(
+      (end, { name }) => Math.min(end, partsOfName(name)!.start),
+      doubted?.start ?? Infinity
+    )
+  }
+
+  /** Has an object checked if a read or a look has found it in another state than the last check. */
+  note (name: string, isLost: boolean): void {
+    if (!isLost && this.#losses.size === 0) return
+    const end = endInName(name)
+    const row = this.#rows.find(row => row.start < end && end <= row.end)
+    if (row === undefined) return
+    if (this.#doubted.has(row.start)) return this.#wake()
+    if (isLost === (this.#losses.get(row.start) ?? []).some(loss => loss.name === name)) return
+    this.#doubted.set(row.start, name)
+    this.#want(row.start, 'sizes')
+    this.#wake()
+  }
+
+  want (rows: readonly ArchiveRow[]): void {
+    for (const { start } of rows) this.#want(start, 'sizes')
+  }
+
+  /** Wraps the downloads of indexes and chunks, in order to {@link note} their outcomes. */
+  watchReads (run: RunArchiveJob): RunArchiveJob {
+    return async (job, request) => {
+      const read = request as ArchiveRequests['index' | 'thaw']
+      const outcome = await run(job, request)
+      const isLost = outcome.failure?.problem === 'missing'
+      if (isLost || outcome.failure === undefined) this.note('chunk' in read ? read.chunk.name : read.row.index, isLost)
+      return outcome
+    }
+  }
+
+  /** Serves `ringmq archive check`. */
+  request (step: CheckStep): ArchiveCheck {
+    if (step !== 'report') {
+      this.#wantAll(step === 'start' ? 'sizes' : 'bytes')
+      this.#hasTried = false
+    }
+    this.#wake()
+    return {
+      folder: this.#folder,
+      leads: this.#parts.replica.readable,
+      dueRows: this.#due.size,
+      repaired: this.#repaired,
+      error: this.#hasTried && this.state === 'pausing' ? this.failure?.message ?? null : null,
+      losses: this.#due.size > 0 ? [] : this.#lossesAbove().take(checkLimits.reportedLosses).toArray()
+    }
+  }
+
+  step (folder: string, out: Outbox, now: number): void {
+    const { replica, state: { starts } } = this.#parts
+    if (folder !== this.#folder || starts.committed !== this.#start) this.#forget(folder)
+    // A new leader cannot know when the last check was, nor what it has found.
+    if (now >= this.#checkAt || (replica.readable && replica.term !== this.#ledTerm)) {
+      this.#checkAt = now + checkLimits.intervalMs
+      if (replica.readable) this.#ledTerm = replica.term
+      this.#wantAll('names')
+    }
+    if (now >= this.#retry.at) {
+      this.#retry = { at: Infinity, count: this.#retry.count + 1 }
+      for (const start of this.#losses.keys().take(checkLimits.rows)) this.#want(start, 'sizes')
+    }
+    if (this.#due.size === 0) this.rest()
+    else if (this.isWaiting && this.#parts.isConfirmed(out, now)) this.confirmed(out)
+  }
+
+  /** A check waits for current settings, or a broker that was away could upload a topic that has been deleted. */
+  get isWaiting (): boolean {
+    const { limits, topicId, partition } = this.#parts
+    return this.state === 'free' && this.#due.size > 0 &&
+      this.#folder === partitionFolder(topicId, limits().archive?.generation ?? 0, partition)
+  }
+
+  confirmed (out: Outbox): void {
+    if (this.isWaiting) this.#check(out)
+  }
+
+  /** Forgets the rows that are gone. A deletion may also have removed what kept the first row from its repair. */
+  #forget (folder: string): void {
+    const first = folder === this.#folder ? this.#rows[0]?.start ?? Infinity : Infinity
+    for (const map of [this.#due, this.#losses, this.#doubted]) {
+      for (const start of map.keys()) if (start < first) map.delete(start)
+    }
+    if (this.#losses.has(first)) this.#want(first, 'sizes')
+    this.#folder = folder
+    this.#start = this.#parts.state.starts.committed
+  }
+
+  #wantAll (depth: CheckDepth): void {
+    const { readable, log } = this.#parts.replica
+    for (const { start, end } of this.#rows) {
+      if (this.#losses.has(start)) this.#want(start, 'sizes')
+      if (readable || end > log.visibleStart) this.#want(start, depth)
+    }
+  }
+
+  /** The entry is a new object, so that a job in flight does not count for it. */
+  #want (start: number, depth: CheckDepth): void {
+    const earlier = this.#due.get(start)?.depth
+    this.#due.set(start, { depth: depths.findLast(one => one === depth || one === earlier)! })
+  }
+
+  /** The newest rows come first: local files wait for them, and they tell how the transactions of older ones ended. */
+  #check (out: Outbox): void {
+    const { replica: { log, readable }, state, offsets, removeFiles } = this.#parts
+    const due = this.#rows.filter(({ start }) => this.#due.has(start)).reverse()
+    if (due.length === 0) {
+      // The entries of these rows were truncated.
+      for (const start of this.#due.keys()) {
+        for (const map of [this.#due, this.#losses, this.#doubted]) map.delete(start)
+      }
+      return
+    }
+    const [folder, { depth }] = [this.#folder, this.#due.get(due[0]!.start)!]
+    const rows = due.filter(({ start }) => this.#due.get(start)!.depth === depth).slice(0, checkLimits.rows)
+    const wanted = rows.map(({ start }) => this.#due.get(start))
+    const doubted = rows.flatMap(({ start }) =>
+      (this.#losses.get(start) ?? []).map(({ name }) => name).concat(this.#doubted.get(start) ?? [])
+    )
+    // Only committed batches are uploaded, but a restart may have forgotten their commit.
+    const end = Math.max(offsets.readableEnd, state.archive!.known.end)
+    const segments = log.readableSegments.filter(({ base }) => base < end)
+      .map(({ base, size }, at, all) => ({ base, size, end: all[at + 1]?.base ?? end as Offset }))
+    const range = { start: state.starts.committed, end: Infinity, localStart: log.visibleStart }
+    const mayRepair = readable || offsets.featureLevel >= archiveRepairLevel
+    const sources = { mayRepair, allRows: this.#rows, directory: log.directory, segments }
+    this.#hasTried = true
+    this.start({ folder, rows, depth, doubted, ...range, ...sources }, out, ({ losses, repaired }, out, now) => {
+      if (folder !== this.#folder) return
+      this.#repaired += repaired.length
+      for (const [at, left] of losses.entries()) this.#checked(rows[at]!, left, wanted[at])
+      const isBetter = doubted.length > losses.flat().length
+      const count = isBetter ? 0 : this.#retry.count
+      if (this.#losses.size === 0) this.#retry = { at: Infinity, count: 0 }
+      else this.#retry = { at: Math.min(this.#retry.at, now + backOffMs(checkLimits.retry, count + 1)), count }
+      if (!isBetter) return
+      this.onIntact()
       removeFiles(out, now)
     })
+  }
+
+  #checked ({ start }: ArchiveRow, losses: readonly ArchiveLoss[], wanted: object | undefined): void {
+    // The row goes to the map's end, so that all take turns at the retries.
+    this.#losses.delete(start)
+    if (losses.length > 0 && this.#due.has(start)) this.#losses.set(start, losses)
+    if (this.#due.get(start) !== wanted) return
+    this.#due.delete(start)
+    this.#doubted.delete(start)
   }
 }

@@ -18,6 +18,8 @@ export interface ArchiveParts extends Dates {
   readonly deletions: Deletions
   readonly pending: Pending
   readonly limits: () => PartitionConfig
+  /** Whether the settings need no confirmation. Otherwise it asks for one, if any work waits for that. */
+  readonly isConfirmed: (out: Outbox, now: number) => boolean
   /** Applies retention now, and not at its next periodic check. */
   readonly removeFiles: (out: Outbox, now: number) => void
 }

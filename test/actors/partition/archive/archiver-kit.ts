@@ -8,10 +8,12 @@ import { ColdReads } from '../../../../src/actors/partition/archive/cold-reads.t
 import { archiveSpaceLimits } from '../../../../src/actors/partition/archive/free-space.ts'
 import { retentionPace } from '../../../../src/actors/partition/maintenance.ts'
 import { offsetQuery, type PartitionConfig } from '../../../../src/actors/partition/messages.ts'
+import { look } from '../../../../src/archive/comparison.ts'
 import { readIndex } from '../../../../src/archive/indexes.ts'
 import { archiveLimits, failureOf } from '../../../../src/archive/job-ports.ts'
 import { remove } from '../../../../src/archive/removal.ts'
 import { UploadWindow } from '../../../../src/archive/upload-window.ts'
+import { check } from '../../../../src/archive/repair.ts'
 import { upload } from '../../../../src/archive/upload.ts'
 import { batchesOf, checkChunk } from '../../../../src/store/batches.ts'
 import { getObject } from '../../../../src/store/objects.ts'
@@ -25,7 +27,7 @@ import { PartitionCluster, type PartitionClusterOptions, type Replying } from '.
 
 export const tiered = { generation: 1, isEnabled: true, isPaused: false, local: { retentionMs: -1, retentionBytes: 0 } }
 export const folder = partitionFolder('000102030405060708090a0b0c0d0e0f', 1, 0)
-const jobs: Record<string, Function> = { upload, index: readIndex, remove }
+const jobs: Record<string, Function> = { upload, index: readIndex, look, check, remove }
 
 export async function openSite (t: Test, options: PartitionClusterOptions = {}) {
   override(t, archiveLimits, { chunkBytes: 1000 })

@@ -6,7 +6,7 @@ import { BackupError } from '../../../../src/store/backup-error.ts'
 import { MemoryStore } from '../../../backup/memory-store.ts'
 import { buildBatch } from '../../../../src/record/records.ts'
 import { override } from '../../../support/override.ts'
-import { folder, openSite, tiered } from './archiver-kit.ts'
+import { folder, openSite } from './archiver-kit.ts'
 
 const alone = { initial: [1] }
 
@@ -55,23 +55,6 @@ t.test('a deletion of files that wait for their upload is no disk error', async 
   gate.resolve()
   await cluster.run(8000)
   t.equal((await archived(leader))[0], 50)
-})
-
-t.test('an index that is lost for good keeps the local files, until its messages are deleted', async t => {
-  const archive = { ...tiered, local: { retentionMs: -1, retentionBytes: -1 } }
-  const { cluster, write, configure, store, statusOf } = await openSite(t, { ...alone, config: { archive } })
-  const node = cluster.leader!
-  await write(12)
-  await node.stop()
-  store.objects.clear()
-  node.start()
-  await cluster.elected()
-  configure({ archive: tiered })
-  await write(12)
-  t.same([node.log.firstOffset, statusOf(node).failure?.problem], [0, 'missing'])
-  await cluster.call(node, { kind: 'delete-records', offset: 10 })
-  await cluster.run(31_000)
-  t.same([node.log.segmentCount, statusOf(node).failure], [1, undefined])
 })
 
 t.test('a burst of small segments expires down to retention.bytes', async t => {

@@ -1,0 +1,81 @@
+/** The sequences of events in which the store loses an object, and a replica could delete the last copy or not notice. */
+import t from 'tap'
+import { checkLimits } from '../../../../src/actors/partition/archive/checks.ts'
+import { retryPace } from '../../../../src/actors/partition/archive/job-slot.ts'
+import { BackupError } from '../../../../src/store/backup-error.ts'
+import { MemoryStore } from '../../../backup/memory-store.ts'
+import { override } from '../../../support/override.ts'
+import { folder, openSite, tiered } from './archiver-kit.ts'
+
+const alone = { initial: [1] }
+const keeping = { config: { archive: { ...tiered, local: { retentionMs: -1, retentionBytes: -1 } } } }
+const firstTen = Array.from({ length: 10 }, (_, i) => i)
+
+/** Removes the oldest chunk or index, and returns a function that puts it back. */
+function lose ({ objects }: MemoryStore, ending = '.log'): () => void {
+  const [name, object] = objects.entries().find(([name]) => name.startsWith(folder) && name.endsWith(ending))!
+  objects.delete(name)
+  return () => objects.set(name, object)
+}
+
+for (const ending of ['.log', '.json']) {
+  t.test(`a ${ending} object is lost long after its upload, and the files stay until it is stored again`, async t => {
+    const { cluster, write, store, configure, archived } = await openSite(t, { ...alone, ...keeping })
+    await write(12)
+    lose(store, ending)
+    store.put = () => Promise.reject(new BackupError('denied', 'read-only'))
+    configure({ archive: tiered })
+    await cluster.run(8000)
+    t.equal(cluster.leader!.log.firstOffset, 0)
+    store.put = MemoryStore.prototype.put
+    await cluster.run(retryPace.pauseMsMax)
+    t.equal(cluster.leader!.log.firstOffset, 10)
+    t.same(await archived(cluster.leader!), firstTen)
+  })
+}
+
+t.test('the store is down when files are due, so only deleted and expired messages leave the disk', async t => {
+  const { cluster, write, hooks, configure } = await openSite(t, { ...alone, ...keeping })
+  const node = cluster.leader!
+  await write(12)
+  hooks.isDown = true
+  configure({ archive: tiered })
+  await cluster.call(node, { kind: 'delete-records', offset: 5 })
+  await cluster.run(8000)
+  t.equal(node.log.firstOffset, 5)
+  configure({ retentionBytes: 0 })
+  await cluster.run(8000)
+  t.equal(node.log.firstOffset, 10)
+})
+
+t.test('only a follower still has a lost chunk, and its daily check stores it', async t => {
+  override(t, checkLimits, { intervalMs: 10_000 })
+  const { cluster, write, store, configure, archived, statusOf } = await openSite(t, keeping)
+  const leader = cluster.leader!
+  configure({ archive: tiered }, [leader])
+  await write(12)
+  t.equal(leader.log.firstOffset, 10)
+  lose(store)
+  await cluster.run(2 * checkLimits.intervalMs)
+  t.same(await archived(leader), firstTen)
+  t.equal(statusOf(leader).failure, undefined)
+})
+
+for (const ending of ['put back', 'deleted']) {
+  t.test(`a restart finds a loss, which holds up no later file, and is named until it is ${ending}`, async t => {
+    const { cluster, write, store, statusOf } = await openSite(t, alone)
+    const node = cluster.leader!
+    await write(12)
+    await node.stop()
+    const putBack = lose(store)
+    node.start()
+    await cluster.elected()
+    await write(12)
+    t.match(statusOf(node).failure, { problem: 'missing', message: /\.log is missing, and offsets 0 to \d are not/ })
+    t.equal(node.log.segmentCount, 1)
+    if (ending === 'put back') putBack()
+    else await cluster.call(node, { kind: 'delete-records', offset: 5 })
+    await cluster.run(4 * checkLimits.retry.firstMs)
+    t.equal(statusOf(node).failure, undefined)
+  })
+}
