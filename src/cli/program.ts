@@ -3,6 +3,7 @@ import type { Command } from 'commander'
 import { brokerProgram } from './base-program.ts'
 import { addAclCommands } from './acl/acl-program.ts'
 import { addAlertsCommands } from './alerts/alerts-program.ts'
+import { addArchiveCommands } from './archive/archive-program.ts'
 import { addBackupCommands } from './backup/backup-program.ts'
 import { addClusterCommands } from './cluster/cluster-program.ts'
 import { addBenchCommands } from './bench/bench-program.ts'
@@ -27,7 +28,14 @@ import { addTransactionCommands } from './transaction/transaction-program.ts'
 import { addUserCommands } from './user/user-program.ts'
 
 const sections = {
-  'Running brokers:': [addConfigCommands, addClusterCommands, addTopCommand, addAlertsCommands, addBackupCommands],
+  'Running brokers:': [
+    addConfigCommands,
+    addClusterCommands,
+    addTopCommand,
+    addAlertsCommands,
+    addBackupCommands,
+    addArchiveCommands
+  ],
   'Topics and messages:': [addTopicCommands, addMessageCommands, addGroupCommands, addDelayCommands],
   'Jobs and schedules:': [addJobsCommands, addScheduleCommands],
   'Inspecting and repairing delivery:': [addDlqCommands, addTransactionCommands, addHalfCommands, addOrderedCommands],

@@ -480,6 +480,11 @@ const clusterCases = [
       needs: ['Cluster Describe'],
       request: facts => ({ topics: topicsWith(facts, 1) }),
       shows: ({ results }) => results.length > 0
+    },
+    'with a check of the archive': {
+      needs: ['Cluster Alter'],
+      versions: [3, 5],
+      request: facts => ({ topics: topicsWith(facts, 1), checkStep: 'report' })
     }
   }),
   ...casesOf('describeQuorum', {

@@ -42,7 +42,11 @@ type ClusterApi =
 export const clusterRules: Rules<ClusterApi> = {
   describeCluster: amended(withClusterOperations),
   describeQuorum: whole(describes, denial => ({ ...denial, topics: [] })),
-  describeLogDirs: whole(describes, denial => ({ ...denial, results: [] })),
+  // A check of the archive may download all of it. Its repairs change no message, so there is nothing to audit.
+  describeLogDirs: whole<'describeLogDirs'>(depending(({ checkStep }) => checkStep ? alters : describes), denial => ({
+    ...denial,
+    results: []
+  })),
   // RingMQ's handler of this API never changes anything, so there is nothing to audit.
   alterReplicaLogDirs: whole(
     alters,

@@ -5,6 +5,7 @@
 import { resolve } from 'node:path'
 import { noActor } from '../../../../actors/controller/messages.ts'
 import type { LogDescribed } from '../../../../actors/partition/messages.ts'
+import { checkSteps } from '../../../../domain/archive.ts'
 import { ErrorCode } from '../../../../domain/error-code.ts'
 import type { RequestOf, ResponseOf } from '../../../../protocol/api.ts'
 import type { alterReplicaLogDirs } from '../../../../protocol/apis/alter-replica-log-dirs.ts'
@@ -32,16 +33,17 @@ export function handleDescribeLogDirs (
   }
   const requested = request.topics ??
     Array.from(context.metadata.topics(), ({ name, partitions }) => ({ name, partitions: [...partitions.keys()] }))
+  const checkStep = checkSteps.find(step => step === request.checkStep)
   askPartitions(exchange, context, {
     topics: requested.map(({ name, partitions }) => ({
       name,
       partitions: partitions.filter(index => isHere(context, name, index)).map(index => ({ index }))
     })),
-    request: () => ({ kind: 'describe-log' }),
+    request: () => ({ kind: 'describe-log', ...checkStep && { checkStep } }),
     emptyResult: ({ index }) => ({ index, errorCode: ErrorCode.NONE as number, partitionSize: 0, offsetLag: 0 }),
     onReply: (reply, result, done) => {
-      const { errorCode, bytes, lag, archive } = reply as LogDescribed
-      Object.assign(result, { errorCode, partitionSize: bytes, offsetLag: lag })
+      const { errorCode, bytes, lag, archive, check } = reply as LogDescribed
+      Object.assign(result, { errorCode, partitionSize: bytes, offsetLag: lag }, check && { check })
       if (request.withArchive && archive) {
         const { backlogMs, failure = null } = archive
         Object.assign(result, { archive: { ...archive, backlogMs: Math.round(backlogMs), failure } })
@@ -50,6 +52,8 @@ export function handleDescribeLogDirs (
     },
     // A replica that fails is omitted, because the response has no per-partition error field.
     respond: (topics): Response => ({
+      ...checkStep &&
+        { archive: { store: context.options.archiveUrl ?? '', clusterId: context.options.broker.clusterId } },
       results: [{
         errorCode: ErrorCode.NONE,
         logDir: folderOf(context),

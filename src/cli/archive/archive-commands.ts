@@ -1,0 +1,66 @@
+/** Implements the `ringmq archive` commands. */
+import { Archives } from '../../backup/archives.ts'
+import { returnChunks } from '../../backup/returned-chunks.ts'
+import { openStore } from '../../store/open-store.ts'
+import type { Session } from '../client-session.ts'
+import { CliError, exitCode } from '../failure.ts'
+import { printLine, printNote, printResult } from '../terminal/output.ts'
+import { plural } from '../terminal/table.ts'
+import { checkReplicas, tieredTopics } from './replica-checks.ts'
+
+export interface CheckFlags {
+  readonly json?: boolean
+  readonly deep?: boolean
+  readonly fromBackups?: string
+  readonly archive?: string
+}
+
+/** A further round follows only if the last one has mended something. */
+const roundsMax = 1000
+
+export async function checkArchive (session: Session, flags: CheckFlags, names: readonly string[]): Promise<void> {
+  const { fromBackups, archive: archiveUrl } = flags
+  if (archiveUrl !== undefined && fromBackups === undefined) {
+    throw new CliError('--archive needs --from-backups', exitCode.usage)
+  }
+  const topics = await tieredTopics(session, names)
+  const stores = new Archives(openStore)
+  try {
+    const backups = fromBackups === undefined ? undefined : await stores.get(fromBackups)
+    let found = await checkReplicas(session, topics, flags.deep === true ? 'start-deep' : 'start')
+    let { repaired, failures } = found
+    const tried = new Set<string>()
+    // One replica may have mended what another has reported, and a broker must confirm what comes from a backup.
+    for (let round = 0; round < roundsMax && found.losses.length > 0; round++) {
+      if (found.repaired === 0) {
+        const untried = found.losses.filter(({ folder, name, start }) =>
+          tried.size < tried.add(folder + name + start).size
+        )
+        if (backups === undefined || untried.length === 0) break
+        const { store, clusterId } = found.archive!
+        repaired += await returnChunks(backups, await stores.get(archiveUrl ?? store), clusterId, untried)
+      }
+      found = await checkReplicas(session, topics, 'start')
+      repaired += found.repaired
+      if (failures.length === 0) failures = found.failures
+    }
+    const partitions = topics.reduce((sum, { partitions }) => sum + partitions.length, 0)
+    const losses = found.losses.map(({ topic, partition, start, end, folder, name, message }) => {
+      return { topic, partition, start, end, object: `${found.archive!.clusterId}/${folder}${name}`, message }
+    })
+    const errors = failures.map(({ text }) => text)
+    for (const loss of flags.json === true ? [] : losses) printLine(`${loss.topic}-${loss.partition}: ${loss.message}`)
+    for (const text of errors) printNote(text)
+    const text = `${plural(partitions, 'tiered partition')}: ${
+      plural(repaired, 'object')
+    } stored again, ${losses.length} lost`
+    printResult(flags, text, { partitions, repaired, losses, errors })
+    if (losses.length > 0) {
+      const remedy = backups === undefined ? 'try --from-backups' : 'the backups lack them too'
+      throw new CliError(`the archive has lost messages; ${remedy}`, exitCode.damaged)
+    }
+    if (failures.length > 0) throw new CliError('the check is incomplete', failures[0]!.code)
+  } finally {
+    stores.close()
+  }
+}
