@@ -14,7 +14,7 @@ import { batchesOf, intactStart, type Range } from '../store/batches.ts'
 import { documentBytes, getObject, getPresent, replaceObject, sha256Of, sizeOf } from '../store/objects.ts'
 import { compare, type ComparedRow, listOffsets } from './comparison.ts'
 import { ArchiveError, archiveLimits, failureOf, type JobPorts } from './job-ports.ts'
-import { type Candidate, chainOf, describeChunk, Outcomes } from './rebuilt-index.ts'
+import { type Candidate, chainOf, describeChunk, Outcomes } from '../store/rebuilt-index.ts'
 import type { ArchiveRequests, ArchiveResults } from './requests.ts'
 import { findStart, readBatches } from './upload.ts'
 

@@ -3,11 +3,10 @@ import { crc32c } from '../base/encoding/crc32c.ts'
 import { type ArchiveChunk, type ArchiveRow, partsOfName } from '../domain/archive.ts'
 import { isControl, isTransactional, maxTimestampOf, producerIdOf } from '../record/record-batch.ts'
 import { isMarker, markerOf } from '../record/transaction-marker.ts'
-import { batchesOf, checkChunk, type Range } from '../store/batches.ts'
-import { sha256Of } from '../store/objects.ts'
-import type { Listed } from './comparison.ts'
+import { batchesOf, checkChunk, type Range } from './batches.ts'
+import { sha256Of } from './objects.ts'
 
-export type Candidate = Pick<Listed, 'name' | 'start' | 'end' | 'random'>
+export type Candidate = Pick<ArchiveChunk, 'name' | 'start' | 'end'> & { readonly random: string }
 
 /**
  * Chooses chunks from the row's end back to `start`, and returns them in order, with the offsets that none has. The
