@@ -1,4 +1,4 @@
-/** Produces the committed messages of one topic of a backup into a new topic of a running cluster. */
+/** Produces the committed messages of one topic of a backup or an archive into a new topic of a running cluster. */
 import type { Cluster } from '../../client/cluster/cluster.ts'
 import { BrokerError } from '../../client/errors/broker-error.ts'
 import { HeaderBlock } from '../../client/producer/header-block.ts'
@@ -19,7 +19,8 @@ import {
 } from '../../record/record-batch.ts'
 import { readRecords, timestampOf } from '../../record/records.ts'
 import type { Range } from '../../store/batches.ts'
-import { type HistorySources, lostHistory, outcomesFrom, readSpan, spansOf } from '../history.ts'
+import { outcomesFrom, spansOf } from '../history.ts'
+import { HistoryReader, type HistorySources } from '../history-reader.ts'
 import type { Loss } from '../losses.ts'
 import type { Outcomes, PartitionCopy } from '../manifest.ts'
 import { committedBatches } from './committed-batches.ts'
@@ -112,15 +113,14 @@ export class TopicReplay {
 
   async *#batchesOf (copy: PartitionCopy): AsyncGenerator<Uint8Array> {
     const lost: Range[] = []
-    for (const span of spansOf(copy)) {
+    const reader = new HistoryReader(this.#sources, copy)
+    for await (const [part, span] of reader.read()) {
       const isWanted = (batch: Uint8Array): boolean =>
         !isControl(batch, 0) && nextOffsetOf(batch, 0) > span.start && nextOffsetOf(batch, 0) <= span.end
-      for await (const part of readSpan(this.#sources, copy, span)) {
-        if (part.batches === undefined) lost.push(part)
-        else yield* outcomesFrom(part, part.start).kept.filter(isWanted)
-      }
+      if (part.batches === undefined) lost.push(part)
+      else yield* outcomesFrom(part, part.start).kept.filter(isWanted)
     }
-    this.losses.push(...lostHistory(copy, lost))
+    this.losses.push(...reader.lossesOf(lost))
     yield* committedBatches(this.#sources.store, copy, this.#topic.outcomesOf(copy), this.#topic.committing)
   }
 

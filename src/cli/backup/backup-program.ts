@@ -69,14 +69,18 @@ export function addBackupCommands (program: Command): void {
   addClientCommand<ReplayFlags>(
     backup,
     'replay [id]',
-    "produce a topic's messages from a backup into a new topic (default: the newest backup that has it)",
+    "produce a topic's messages from a backup or an archive into a new topic (default: the newest backup that has it)",
     ['replay --store backups --topic orders --as orders-2'],
     async (...given) => await (await import('./replay-command.ts')).replayTopic(...given)
   )
-    .requiredOption(...storeFlag)
-    .option('--topic <name>', 'the topic in the backup')
+    .option(...storeFlag)
+    .option('--topic <name>', 'the topic in the backup or archive')
     .option('--as <name>', 'the topic to create, which must not exist (default: the same name)')
-    .option('--archive <url>', 'the archive with the history that the backup lacks (default: the one that it names)')
+    .option(
+      '--archive <url>',
+      'the archive to replay, or with --store the one with the history that the backup lacks (default: the one that it names)'
+    )
+    .option('--without-deleted', 'without --store: leave out the messages that had expired or been deleted')
 
   addClientCommand<CompareFlags>(
     backup,
@@ -99,10 +103,10 @@ export function addBackupCommands (program: Command): void {
     .option('--finish', 'then, once: make a backup from the newest copy of each partition, and list the losses')
     .option(
       '--archive <url>',
-      'with --finish: search this archive for messages of tiered topics that no survivor knows'
+      'with --finish: search this archive for messages of tiered topics that no survivor or backup has'
     )
     .option('--skip-interrupted', 'with --finish: go on without the uploads that have not ended')
-    .option('--cluster <id>', 'the cluster, if the store has survivors of several or the folder has lost its identity')
+    .option('--cluster <id>', 'the cluster, if the store has several or the folder has lost its identity')
     .addHelpText('after', '\nFor all steps, see docs/operations/disasters.md.')
     .action(async (flags: SalvageFlags) => await (await import('./salvage-command.ts')).salvage(flags))
 }

@@ -1,37 +1,67 @@
-/** Implements `ringmq backup replay`, which brings one topic of a backup into a running cluster. */
+/** Implements `ringmq backup replay`, which brings one topic of a backup or an archive into a running cluster. */
 import { Archives } from '../../backup/archives.ts'
-import { BackupError } from '../../store/backup-error.ts'
+import { BackupError, SeveralCauses } from '../../store/backup-error.ts'
 import { readManifest } from '../../backup/catalog.ts'
-import { allLogs, describeLosses, metadataLog } from '../../backup/losses.ts'
-import { startOf, TopicReplay } from '../../backup/replay/replay.ts'
+import { topicsInArchive } from '../../backup/history.ts'
+import type { HistorySources } from '../../backup/history-reader.ts'
+import { allLogs, describeLosses, type Loss, metadataLog } from '../../backup/losses.ts'
+import { startOf, type StoredTopic, TopicReplay } from '../../backup/replay/replay.ts'
 import { openStore } from '../../store/open-store.ts'
 import type { Store } from '../../store/store.ts'
 import { BrokerError, isDenial } from '../../client/errors/broker-error.ts'
 import { metadata } from '../../protocol/apis/metadata.ts'
 import { placeOf, requireTopic, type Session } from '../client-session.ts'
 import { commandLine } from '../command-line.ts'
-import { CliError, describeFailure } from '../failure.ts'
+import { CliError, describeFailure, exitCode } from '../failure.ts'
 import { printNote, printResult } from '../terminal/output.ts'
 import { showProgress } from '../terminal/progress.ts'
 import { onStopSignal } from '../terminal/stop-signal.ts'
 import { plural } from '../terminal/table.ts'
 import type { StoreFlags } from './store-commands.ts'
 
-export interface ReplayFlags extends StoreFlags {
+export interface ReplayFlags extends Partial<StoreFlags> {
   readonly as?: string
   readonly archive?: string
+  readonly withoutDeleted?: boolean
 }
 
+/** A topic in a backup or an archive. */
+interface Original {
+  readonly id: string
+  /** Names the source in the result. */
+  readonly from: string
+  readonly sources: HistorySources
+  readonly topic: StoredTopic
+  readonly losses: readonly Loss[]
+}
+
+const warn = (text: string): void => printNote(`warning: ${text}`)
+
 export async function replayTopic (session: Session, flags: ReplayFlags, [id]: readonly string[]): Promise<void> {
+  const url = flags.store ?? flags.archive
+  if (url === undefined) {
+    throw new CliError('name the backups with --store, or an archive with --archive', exitCode.usage)
+  }
+  const hasBackup = flags.store !== undefined
+  if (hasBackup && flags.withoutDeleted === true) {
+    throw new CliError('--without-deleted applies only to a replay from the archive, without --store', exitCode.usage)
+  }
   const target = flags.as ?? requireTopic(session.config)
-  const store = await openStore(flags.store)
+  const store = await openStore(url)
   const archives = new Archives(openStore)
   try {
-    await replayInto(target, store, archives, id, session, flags)
+    if ((await session.cluster.existingTopics([target])).length > 0) {
+      throw new BackupError('rejected', `topic ${target} exists already; choose another name with --as`)
+    }
+    const original = hasBackup
+      ? await inBackup(store, archives, id, session, flags)
+      : await inArchive(store, id, session, flags)
+    await replayInto(target, original, session, flags)
   } catch (error) {
-    if (error instanceof BackupError && error.problem === 'damaged') {
+    if (hasBackup && error instanceof BackupError && error.problem === 'damaged') {
       printNote('note: "backup repair" makes a backup from the intact parts, which you can then replay')
     }
+    if (error instanceof SeveralCauses) throw error
     // The broker's errors concern the new topic, and not the one that --topic names.
     const { text, code } = describeFailure(error, { ...placeOf(session.config), topic: target })
     if (error instanceof BrokerError && isDenial(error)) {
@@ -45,18 +75,39 @@ export async function replayTopic (session: Session, flags: ReplayFlags, [id]: r
   }
 }
 
-async function replayInto (
-  target: string,
+async function inArchive (
+  store: Store,
+  id: string | undefined,
+  { config }: Session,
+  flags: ReplayFlags
+): Promise<Original> {
+  const { asStoredTopic, findArchivedTopic, idOf } = await import('../../recovery/salvage/archived-topics.ts')
+  const found = await findArchivedTopic(store, id ?? requireTopic(config), id, warn)
+  const { topic, losses, hasDeleted } = await asStoredTopic(store, found, flags.withoutDeleted === true, warn)
+  if (hasDeleted) printNote('note: this includes messages that had expired or been deleted')
+  if (found.described === undefined) {
+    warn("the archive has no note of this topic's settings and deletions, nor of any further, empty partitions")
+  }
+  async function* archives () {
+    yield store
+  }
+  return {
+    id: idOf(found),
+    from: 'the archive',
+    sources: { store, clusterId: found.clusterId, archives },
+    topic,
+    losses
+  }
+}
+
+async function inBackup (
   store: Store,
   archives: Archives,
   id: string | undefined,
   { cluster, config }: Session,
   flags: ReplayFlags
-): Promise<void> {
+): Promise<Original> {
   const name = requireTopic(config)
-  if ((await cluster.existingTopics([target])).length > 0) {
-    throw new BackupError('rejected', `topic ${target} exists already; choose another name with --as`)
-  }
   const { backupOfPredecessor, newestBackupWith, storedTopic } = await import('../../recovery/salvage/stored-topic.ts')
   const { clusterId } = await (await cluster.any()).request(metadata, 12, { topics: [], allowAutoTopicCreation: false })
   const stored = id === undefined
@@ -73,8 +124,36 @@ async function replayInto (
 
   if (flags.archive !== undefined) await archives.get(flags.archive)
   const remedy = 'give the place of that archive with --archive, or an empty folder if it is lost'
-  const originals = (recorded: string | undefined) => archives.ifPresent(flags.archive ?? recorded, remedy)
-  const replay = new TopicReplay({ store, clusterId: manifest.clusterId, archives: originals }, topic, cluster, target)
+  const copies = topic.copies.map(({ history, ...copy }) => ({
+    ...copy,
+    history: history && { ...history, store: flags.archive ?? history.store }
+  }))
+  for (const [url, alike] of Map.groupBy(copies, ({ history }) => history?.store)) {
+    if (topicsInArchive(alike).length === 0) continue
+    const lack = `backup ${manifest.id} has left history of ${name} in an archive`
+    if (url === undefined) throw new BackupError('usage', `${lack} that it does not name; ${remedy}`)
+    if ((await archives.ifPresent(url, remedy).next()).done === true) {
+      warn(`${lack}, but ${url} does not exist; ${remedy}`)
+    }
+  }
+  const sources: HistorySources = {
+    store,
+    clusterId: manifest.clusterId,
+    archives: url => archives.ifPresent(url, remedy)
+  }
+  const losses = (manifest.losses ?? [])
+    .filter(({ kind, topic }) => kind !== 'history' && [name, metadataLog.topic, allLogs.topic].includes(topic))
+  return { id: manifest.id, from: `backup ${manifest.id}`, sources, topic: { ...topic, copies }, losses }
+}
+
+async function replayInto (
+  target: string,
+  original: Original,
+  { cluster, config }: Session,
+  flags: ReplayFlags
+): Promise<void> {
+  const { id, from, sources, topic } = original
+  const replay = new TopicReplay(sources, topic, cluster, target)
   const offsets = topic.copies.reduce((sum, copy) => sum + copy.end - startOf(copy), 0)
   let progress: Awaited<ReturnType<typeof showProgress>>
   const giveUp = (): void => {
@@ -85,7 +164,7 @@ async function replayInto (
     giveUp()
     process.exit(code)
   })
-  await replay.create(text => printNote(`warning: ${text}`)).catch((error: unknown) => {
+  await replay.create(warn).catch((error: unknown) => {
     release()
     throw error
   })
@@ -102,11 +181,10 @@ async function replayInto (
   progress?.update(offsets)
   progress?.stop()
   const { messages } = replay
-  const losses = (manifest.losses ?? []).filter(loss => [name, metadataLog.topic, allLogs.topic].includes(loss.topic))
-    .filter(({ kind }) => kind !== 'history').concat(replay.losses)
+  const losses = [...original.losses, ...replay.losses]
   for (const line of describeLosses(losses)) printNote(line)
-  const result = { id: manifest.id, topic: target, partitions: topic.partitionCount, messages, losses }
-  printResult(flags, `replayed ${plural(messages, 'message')} from backup ${manifest.id} into ${target}`, result)
+  const result = { id, topic: target, partitions: topic.partitionCount, messages, losses }
+  printResult(flags, `replayed ${plural(messages, 'message')} from ${from} into ${target}`, result)
   printNote(`note: ${target} keeps all messages until you set its retention.ms or retention.bytes`)
   printNote("note: waiting delayed messages, schedules and the groups' offsets are not replayed")
 }

@@ -6,16 +6,8 @@ import { archiveFailure } from '../../backup/archives.ts'
 import { ifDamaged } from '../../store/backup-error.ts'
 import { batchesOf, checkChunk, type Chunk, type Range, trimBatches } from '../../store/batches.ts'
 import { forEach } from '../../base/overlap.ts'
-import {
-  historyFolder,
-  type HistoryPart,
-  type HistorySources,
-  lostHistory,
-  outcomesFrom,
-  readSpan,
-  type Span,
-  spansOf
-} from '../../backup/history.ts'
+import { historyFolder, lostMark, outcomesFrom, type Span } from '../../backup/history.ts'
+import { chunksAtOnce, type HistoryPart, HistoryReader, type HistorySources } from '../../backup/history-reader.ts'
 import { getIndex } from '../../store/archive-index.ts'
 import type { Manifest, PartitionCopy } from '../../backup/manifest.ts'
 import { getObject, putDocument, putObject, sizeOf } from '../../store/objects.ts'
@@ -29,10 +21,8 @@ import { isControl, leaderEpochOf, maxTimestampOf } from '../../record/record-ba
 
 /** An import gets at most this many rows in each partition. */
 const importedRowsMax = 1000
-/** How many rows of a partition are copied at once. Each holds a chunk twice in memory. */
-const concurrency = 2
-/** These take the place of the random part of a name. Only one backup is ever restored into a cluster's folder. */
-const [restoredMark, lostMark] = ['restored', 'lost']
+/** Takes the place of the random part of a name. Only one backup is ever restored into a cluster's folder. */
+const restoredMark = 'restored'
 
 export interface RestoredHistoryOptions {
   readonly manifest: Manifest
@@ -78,14 +68,17 @@ export class RestoredHistory {
   /** Archives a partition's history, and returns its rows with the log that follows them. */
   async write ({ copy, generation, turn, onCopied }: TieredCopy) {
     const folder = historyFolder(this.#options.clusterId, copy, generation)
-    const planned = [...this.#plan(copy).entries()]
+    const reader = new HistoryReader(this.#options.sources, copy)
+    const planned = [...this.#plan(copy, reader).entries()]
+    // Each row that is being copied reads ahead, and holds one chunk twice.
+    const concurrency = chunksAtOnce(planned.map(([, row]) => row)) >> 1
     const first = Math.floor(turn * planned.length)
     const indexes: ArchiveIndex[] = []
     await forEach([...planned.slice(first), ...planned.slice(0, first)], concurrency, async ([at, row]) => {
       indexes[at] = await this.#writeRow(folder, row, () => onCopied(0))
       onCopied(row.bytes)
     })
-    const losses = lostHistory(copy, indexes.flatMap(lostIn))
+    const losses = reader.lossesOf(indexes.flatMap(lostIn))
     return { rows: indexes.map(({ row }) => row), losses, local: await this.#localPart(copy) }
   }
 
@@ -102,20 +95,23 @@ export class RestoredHistory {
     return { ...copy, chunks, previousTerm, firstOffset: start, logStart: start, visibleStart: start }
   }
 
-  #plan (copy: PartitionCopy): PlannedRow[] {
+  #plan (copy: PartitionCopy, reader = new HistoryReader(this.#options.sources, copy)): PlannedRow[] {
     const imported = this.#importedChunks(copy)
     const groups = Map.groupBy(imported, (_, at) => Math.floor(at * importedRowsMax / imported.length))
     return [
-      ...spansOf(copy).map(span => this.#planSpan(copy, span)),
+      ...reader.spans.map(span => this.#planSpan(reader, span)),
       ...groups.values().map(chunks => this.#planImport(copy, chunks))
     ]
   }
 
-  #planSpan (copy: PartitionCopy, span: Span): PlannedRow {
+  #planSpan (reader: HistoryReader, span: Span): PlannedRow {
     const { row, start, end } = span
     // The size is an estimate, because it must not depend on what a founder finds in the archive.
     const bytes = Math.round(row.bytes * (end - start) / (row.end - row.start))
-    return { start, end, bytes, parts: () => readSpan(this.#options.sources, copy, span), times: () => row }
+    async function* parts () {
+      for await (const [part] of reader.read([span])) yield part
+    }
+    return { start, end, bytes, parts, times: () => row }
   }
 
   /** An import has replaced the aborted batches with gaps, so its chunks have no transactions. */

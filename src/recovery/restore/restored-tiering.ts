@@ -3,7 +3,7 @@ import type { MetadataTables } from '../../actors/controller/metadata/state.ts'
 import type { Archives } from '../../backup/archives.ts'
 import { BackupError } from '../../store/backup-error.ts'
 import { spansOf } from '../../backup/history.ts'
-import type { Manifest } from '../../backup/manifest.ts'
+import { isCut, type Manifest } from '../../backup/manifest.ts'
 import type { Store } from '../../store/store.ts'
 import type { Logger } from '../../base/logging/logger.ts'
 import type { BrokerConfig } from '../../config/config.ts'
@@ -63,7 +63,9 @@ export async function planTiering (
     if (config.restoreArchive === '') yield* archives.ifPresent(recorded, remedy)
     else yield await archives.get(config.restoreArchive)
   }
-  const sources = { store, clusterId: manifest.clusterId, archives: originals }
+  // A cut knows of all earlier deletions, whereas a survivor may have missed some.
+  const deletedSinceMs = isCut(manifest) ? manifest.createdMs : 0
+  const sources = { store, clusterId: manifest.clusterId, archives: originals, deletedSinceMs }
   const history = new RestoredHistory({ manifest, sources, archive, clusterId: membership.clusterId })
   return { tables: { ...saved, topics }, history }
 }

@@ -1,99 +1,95 @@
-/** Finds the history of a salvaged partition, among the rows of its copies and the indexes in the archive. */
+/** Finds the history of a salvaged partition, among the rows of its copies and the objects in the archive. */
+import { ArchivedPartition, isLostRow } from '../../backup/archived-partition.ts'
 import type { AssembledLog, Sources } from '../../backup/assembly/assembler.ts'
-import { keyOf } from '../../backup/assembly/holdings.ts'
-import { ifDamaged } from '../../store/backup-error.ts'
-import { checkChunk } from '../../store/batches.ts'
-import { historyFolder } from '../../backup/history.ts'
-import { getIndex } from '../../store/archive-index.ts'
-import type { ArchivedHistory } from '../../backup/manifest.ts'
-import { getObject } from '../../store/objects.ts'
-import type { Store } from '../../store/store.ts'
-import { type ArchiveIndex, type ArchiveRow, endInName, objectName } from '../../domain/archive.ts'
-
-const absent = ifDamaged(() => undefined)
+import { type HeldLog, keyOf, overlap } from '../../backup/assembly/holdings.ts'
+import type { ArchivedHistory, PartitionCopy } from '../../backup/manifest.ts'
+import type { ArchiveIndex, ArchiveRow } from '../../domain/archive.ts'
+import { checkChunk, type Range } from '../../store/batches.ts'
+import { chainRows, type KnownRow, lostRow } from './row-chain.ts'
 
 export interface FoundRows {
-  /** Its rows reach `visibleStart`. */
-  readonly history: ArchivedHistory
+  /** Its rows reach the log's `visibleStart`. Undefined if there are none. */
+  readonly history?: ArchivedHistory
   /** The end and term of the last batch that was found in the archive itself. */
-  readonly last: { readonly end: number, readonly lastTerm: number } | undefined
+  readonly last?: { readonly end: number, readonly lastTerm: number } | undefined
+  /** Where the archive has uploads of another history. */
+  readonly foreign: readonly Range[]
 }
 
-/**
- * @param generation  that of the topic's settings, which may be older than the rows
- * @param visibleStart  where the partition's log begins
- */
+/** @param generation  that of the topic's settings, which may be older than the rows */
 export async function findRows (
-  { choices, archive }: Sources,
+  { choices, archive: given, reader, warn }: Sources,
   clusterId: string,
   log: AssembledLog,
   generation: number,
-  visibleStart: number
-): Promise<FoundRows | undefined> {
-  const held = [log.winner?.chosen ?? [], ...choices.map(holdings => holdings.get(keyOf(log)) ?? [])].flat()
-  generation = Math.max(generation, ...held.map(({ copy }) => copy.history?.generation ?? 0))
-  if (generation === 0) return undefined
-  const histories = held.flatMap(({ copy: { history } }) => history?.generation === generation ? history : [])
-  // A survivor without rows may have lost them, whereas a backup without rows begins at the partition's start.
-  const start = Math.max(
-    0,
-    ...held.map(({ source, copy }) => copy.history?.start ?? (source.kind === 'backup' ? copy.visibleStart : 0))
+  copy: Omit<PartitionCopy, 'state'> | undefined
+): Promise<FoundRows> {
+  const chosen = log.winner?.chosen
+  const all = [chosen ?? [], ...choices.map(holdings => holdings.get(keyOf(log)) ?? [])].flat()
+  generation = Math.max(generation, ...all.map(({ copy }) => copy.history?.generation ?? 0))
+  if (generation === 0) return { foreign: [] }
+  const { known, start: knownStart } = knownRows([...new Set(all)], generation)
+  const archive = given && new ArchivedPartition(given.store, clusterId, log, generation)
+  const isBackup = chosen?.source.kind === 'backup'
+  let { rows, foreign } = await chainRows(
+    archive,
+    knownStart,
+    known,
+    copy && {
+      start: Math.max(copy.firstOffset, copy.cleanEnd),
+      end: copy.end,
+      doubtedTerm: isBackup ? Infinity : copy.lastTerm,
+      chunks: async () => copy.chunks.map(chunk => ({ ...chunk, read: () => reader.read(chunk) }))
+    }
   )
-  const folder = historyFolder(clusterId, log, generation)
-  const known = histories.flatMap(({ rows }) => rows)
-  const rows = await chain(start, known, archive?.store, folder)
-  if (rows.length === 0) return undefined
-  const last = archive && await lastBatch(archive.store, folder, rows)
-  const { end } = rows.at(-1)!.row
-  if (end < visibleStart) rows.push(lostRow(end, visibleStart))
-  const store = archive?.url ?? histories.find(({ store }) => store !== undefined)?.store
-  return { history: { generation, store, start, rows }, last }
-}
 
-/**
- * Returns rows that follow each other from `start` on. Those of a log come first, because the archive also has the
- * uploads of deposed leaders. These hold committed batches too, but may overlap the others.
- */
-async function chain (start: number, known: readonly ArchiveIndex[], archive: Store | undefined, folder: string) {
-  const names = await Array.fromAsync(archive?.list(folder) ?? [], ({ name }) => name.slice(folder.length))
-  const candidates = [
-    ...known.map(held => ({ start: held.row.start, end: held.row.end, name: held.row.index, held })),
-    ...names.filter(name => name.endsWith('.json') && endInName(name) < Infinity)
-      .map(name => ({ start: Number.parseInt(name), end: endInName(name), name, held: undefined }))
-  ].sort((a, b) => b.start - a.start)
-  const rows: ArchiveIndex[] = []
-  for (let end = start, begun: typeof candidates = []; candidates.length + begun.length > 0;) {
-    const from = begun.length > 0 ? end : Math.max(end, candidates.at(-1)!.start)
-    while ((candidates.at(-1)?.start ?? Infinity) <= from) begun.push(candidates.pop()!)
-    const best = begun.sort((a, b) => rank(a.held) - rank(b.held) || a.end - b.end).pop()!
-    if (best.end <= end) continue
-    const row = best.held?.row ?? (await getIndex(archive!, folder, best.name).catch(absent))?.row
-    if (row === undefined) continue
-    // The archive may have expired more than any copy knows, but a log's own rows begin at its start.
-    if (row.start > end && (rows.length > 0 || archive === undefined)) rows.push(lostRow(end, row.start))
-    rows.push(best.held ?? { row, chunks: [] })
-    end = row.end
+  let start = knownStart
+  const deletedEnd = await archive?.deletedEnd(rows, isBackup ? chosen.source.createdMs : 0) ?? 0
+  const isAllDeleted = deletedEnd >= (rows.at(-1)?.row.end ?? 0)
+  if (deletedEnd > Math.max(start, rows[0]?.row.start ?? Infinity)) {
+    warn(`the archive's deleted messages of ${log.topic} partition ${log.partition} are left out; a replay finds them`)
+    // The log then stays as it is, and so does the history that was backed up with it.
+    if (isAllDeleted) rows = (await chainRows(undefined, start, known)).rows
+    else start = deletedEnd
   }
-  return rows
+  if (rows.length === 0) return { foreign }
+  const last = archive === undefined || isAllDeleted ? undefined : await lastBatch(archive, rows)
+  const [{ end }, visibleStart] = [rows.at(-1)!.row, copy?.visibleStart ?? 0]
+  if (end < visibleStart) rows.push(lostRow(end, visibleStart))
+  const store = given?.url ?? all.map(({ copy }) => copy.history?.store).find(store => store !== undefined)
+  return { history: { generation, store, start, rows }, last, foreign }
 }
 
-/** A row whose chunks a backup holds outlives the archive. */
-const rank = (held: ArchiveIndex | undefined): number => held?.chunks.length ?? -1
-
-/** The index of this row does not exist, so a restore lists its offsets as lost. */
-function lostRow (start: number, end: number): ArchiveIndex {
-  const index = objectName(start, end, unknownMark, 'json')
-  return { row: { start, end, bytes: 0, maxTimestamp: -1, newestMs: 0, begunMs: 0, index } as ArchiveRow, chunks: [] }
+/** Returns the rows of the copies as far as they agree with those of the first, and the partition's start. */
+function knownRows (copies: readonly HeldLog[], generation: number) {
+  const rowsOf = ({ copy: { history } }: HeldLog) => history?.generation === generation ? history.rows : []
+  const own = copies.slice(0, 1).flatMap(rowsOf).filter(held => !isLostRow(held)).map(({ row }) => row)
+  const names = new Set(own.map(({ index }) => index))
+  const differs = (held: ArchiveIndex): boolean =>
+    !names.has(held.row.index) && !isLostRow(held) &&
+    own.some(row => overlap(row, held.row) && !isExtension(row, held.row))
+  const known: KnownRow[] = []
+  let start = 0
+  for (const one of copies) {
+    const fork = rowsOf(one).findIndex(differs)
+    for (const held of rowsOf(one).slice(0, fork < 0 ? undefined : fork)) {
+      known.push({ held, source: held.row.end <= (own.at(-1)?.end ?? 0) ? 'chosen log' : 'other log' })
+    }
+    // A survivor without rows may have lost them, whereas a backup without rows begins at the partition's start.
+    const { source, copy } = one
+    if (fork < 0) start = Math.max(start, copy.history?.start ?? (source.kind === 'backup' ? copy.visibleStart : 0))
+  }
+  return { known, start }
 }
 
-const unknownMark = 'unknown'
-export const isLostRow = ({ row }: ArchiveIndex): boolean => row.index.includes(unknownMark)
+const isExtension = (a: ArchiveRow, b: ArchiveRow): boolean =>
+  a.start === b.start && a.begunMs === b.begunMs && a.end !== b.end
 
-async function lastBatch (archive: Store, folder: string, rows: readonly ArchiveIndex[]): Promise<FoundRows['last']> {
+async function lastBatch (archive: ArchivedPartition, rows: readonly ArchiveIndex[]): Promise<FoundRows['last']> {
   for (const { row } of rows.toReversed()) {
-    for (const chunk of (await getIndex(archive, folder, row.index).catch(absent))?.chunks.toReversed() ?? []) {
-      const batches = await getObject(archive, { ...chunk, name: folder + chunk.name }).catch(absent)
-      if (batches !== undefined) return checkChunk(batches, chunk)
+    for (const listed of (await archive.chunksOf(row)).filter(({ end }) => end <= row.end).reverse()) {
+      const chunk = await archive.read(listed)
+      if (chunk !== undefined) return checkChunk(chunk.batches, chunk)
     }
   }
   return undefined

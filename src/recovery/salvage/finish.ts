@@ -49,9 +49,8 @@ export async function finishSalvage (
   skipsInterrupted = false,
   archive?: Sources['archive']
 ): Promise<Finished> {
-  const { inventories, damagedFiles } = await readUploads(store, wantedCluster, warn, archive !== undefined)
+  const { clusterId, inventories, damagedFiles } = await readUploads(store, wantedCluster, warn, archive !== undefined)
   if (!skipsInterrupted) refuseInterrupted(inventories)
-  const { clusterId } = inventories[0]!
   if (
     archive !== undefined && (await archive.store.list(`${clusterId}/`)[Symbol.asyncIterator]().next()).done === true
   ) {
@@ -60,6 +59,7 @@ export async function finishSalvage (
   const reader = new CheckedReader(store)
   const backups = (await listRecoverable(store, clusterId)).reverse()
   const { backup, unreadManifests } = await findNewestCut({ reader, warn }, backups)
+  if (inventories.length === 0 && backup === undefined) throw nothingToSalvage(store)
 
   // The survivors and the newest cut compete for each log. Older backups only supply what all of them lack.
   const survivors = inventories.flatMap(heldBySurvivor)
@@ -78,7 +78,9 @@ export async function finishSalvage (
     origin: 'salvage',
     createdMs,
     version,
-    securityMode: inventories.some(({ securityMode }) => securityMode === 'on') ? 'on' : 'off',
+    securityMode: (inventories.length > 0 ? inventories : [backup!]).some(({ securityMode }) => securityMode === 'on')
+      ? 'on'
+      : 'off',
     excluded: [],
     ...content,
     losses: [...lossesOfUnread([...damagedFiles, ...unreadManifests], inventories), ...content.losses]
@@ -104,18 +106,53 @@ async function readUploads (
   store: Store,
   wantedCluster: string | undefined,
   warn: (text: string) => void,
-  mayRepeat: boolean
-): Promise<{ readonly inventories: Inventory[], readonly damagedFiles: string[] }> {
+  hasArchive: boolean
+): Promise<{ readonly clusterId: string, readonly inventories: Inventory[], readonly damagedFiles: string[] }> {
   const damaged: string[] = []
   const all = await readInventories(store, wantedCluster, (problem, name) => {
     damaged.push(name)
     warn(`${problem}; salvage that data folder again`)
   })
   if (all.length === 0 && damaged.length > 0) throw new BackupError('damaged', 'no salvaged folder can be read')
-  const inventories = inventoriesToFinish(store, all, wantedCluster, mayRepeat)
-  const { clusterId } = inventories[0]!
-  return { inventories, damagedFiles: damaged.filter(name => name.split('/')[1] === clusterId) }
+  const alone = hasArchive && !all.some(isWaiting)
+    ? await clusterWithoutSurvivor(store, all, wantedCluster, warn)
+    : undefined
+  const inventories = alone === undefined ? inventoriesToFinish(store, all, wantedCluster, hasArchive) : []
+  const clusterId = alone ?? inventories[0]!.clusterId
+  return { clusterId, inventories, damagedFiles: damaged.filter(name => name.split('/')[1] === clusterId) }
 }
+
+/**
+ * Returns the cluster whose backup the archive shall complete, or undefined if an earlier salvage is to be repeated.
+ * @param finished  the inventories of earlier salvages
+ */
+async function clusterWithoutSurvivor (
+  store: Store,
+  finished: readonly Inventory[],
+  wantedCluster: string | undefined,
+  warn: (text: string) => void
+): Promise<string | undefined> {
+  const backups = await listRecoverable(store, wantedCluster)
+  if (finished.length > 0) {
+    const newest = backups.at(-1)?.clusterId
+    if (newest !== undefined && !finished.some(({ clusterId }) => clusterId === newest)) {
+      warn(`this repeats an earlier salvage; for the cluster of the newest backup, add --cluster ${newest}`)
+    }
+    return undefined
+  }
+  const clusters = new Map(backups.map(({ clusterId, id }) => [clusterId, `${clusterId} (last backup ${id})`]))
+  if (clusters.size === 0) throw nothingToSalvage(store)
+  if (clusters.size === 1) return backups[0]!.clusterId
+  const choices = [...clusters.values()].join(', ')
+  throw new BackupError('usage', `the backups belong to different clusters: ${choices}; choose one with --cluster`)
+}
+
+const nothingToSalvage = ({ url }: Store): BackupError =>
+  new BackupError(
+    'notFound',
+    `no salvaged folder waits in ${url}, and it has no usable backup of the cluster; first run the salvage with ` +
+      '--data-dir, or take each topic from the archive with "backup replay --archive"'
+  )
 
 /**
  * Returns all inventories of the one cluster that has a new one. A survivor that turns up later can thus be added.

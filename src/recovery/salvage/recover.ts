@@ -23,7 +23,7 @@ import { groupsTopic, heldBy, transactionsTopic } from '../../domain/internal-to
 import { findRows } from './archived-rows.ts'
 import { type RecoveredLog, withIntactHistory, withRows } from './recovered-history.ts'
 import { metadataEntries, replicaState } from './stored-states.ts'
-import { fitTopics } from './unnamed-partitions.ts'
+import { fitArchivedTopics, fitTopics } from './unnamed-partitions.ts'
 
 export interface Recovered {
   readonly content: Required<Pick<Manifest, 'featureLevel' | 'metadata' | 'partitions' | 'losses'>>
@@ -43,6 +43,7 @@ export async function recover (
   const entries = metadataEntries(metadata.winner && await getObject(store, metadata.winner.state!))
   const { state } = entries.machine
   const losses: Loss[] = fitTopics(state, metadata, sources, backup)
+  losses.push(...await fitArchivedTopics(state, metadata, sources, clusterId))
   state.featureLevel = Math.max(state.featureLevel, backup?.featureLevel ?? 0)
 
   const names = repaired?.partitions ??
@@ -72,7 +73,7 @@ export async function recover (
     let built: RecoveredLog = { copy: await winner?.build(put), losses: lossesOf(log, repaired) }
     if (repaired === undefined) {
       const generation = generationOf(state.topics.get(log.topicId)!.config)
-      const rows = await findRows(sources, clusterId, log, generation, built.copy?.visibleStart ?? 0)
+      const rows = await findRows(sources, clusterId, log, generation, built.copy)
       built = await withRows(log, built, rows, put)
     }
     const { copy, losses: own } = await withIntactHistory(sources, built)

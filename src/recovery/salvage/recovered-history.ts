@@ -1,4 +1,5 @@
 /** Joins the log of a repaired or salvaged partition to its archived history. */
+import { isLostRow } from '../../backup/archived-partition.ts'
 import { type AssembledLog, holdingsOf, type Sources } from '../../backup/assembly/assembler.ts'
 import { holesIn, keyOf, type LogLoss } from '../../backup/assembly/holdings.ts'
 import { type PutChunk, putGaps } from '../../backup/assembly/log-assembly.ts'
@@ -7,7 +8,8 @@ import { copyTuning } from '../../backup/copy/tuning.ts'
 import { lostHistory, spansOf } from '../../backup/history.ts'
 import { archivedChunks, type PartitionCopy, snapshotBounds } from '../../backup/manifest.ts'
 import type { Offset, Term } from '../../base/ids.ts'
-import { type FoundRows, isLostRow } from './archived-rows.ts'
+import type { FoundRows } from './archived-rows.ts'
+import { foreignReason } from './forks.ts'
 
 export interface RecoveredLog {
   /** Undefined if nothing is left. */
@@ -22,10 +24,9 @@ export interface RecoveredLog {
 export async function withRows (
   { topic, topicId, partition }: AssembledLog,
   { copy, losses }: RecoveredLog,
-  found: FoundRows | undefined,
+  { history, last, foreign }: FoundRows,
   put: PutChunk
 ): Promise<RecoveredLog> {
-  const { history, last } = found ?? {}
   const [end, lastTerm] = [last?.end ?? 0, Math.max(last?.lastTerm ?? 0, copy?.lastTerm ?? 0)] as [Offset, Term]
   const holes = holesIn(losses).filter(hole => hole.start < end)
   const remark = `; the archive has the messages below offset ${end}`
@@ -41,6 +42,7 @@ export async function withRows (
   } else if (copy !== undefined && holes.length > 0 && copy.logStart < end) {
     copy = { ...copy, logStart: end, visibleStart: end, visibleEnd: Math.max(copy.visibleEnd, end) as Offset }
   }
+  losses = [...losses, ...lostHistory({ topic, topicId, partition }, foreign, foreignReason)]
   if (copy === undefined) return { copy, losses }
   const spans = spansOf({ ...copy, history })
   const rows = spans.map(({ row, chunks }) => ({ row, chunks }))

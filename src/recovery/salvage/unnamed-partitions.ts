@@ -8,7 +8,9 @@ import { keyOf, metadataName } from '../../backup/assembly/holdings.ts'
 import { type Loss, metadataLog } from '../../backup/losses.ts'
 import type { Manifest } from '../../backup/manifest.ts'
 import type { MemberId } from '../../base/ids.ts'
+import { generationKey, generationOf, tieringSetting } from '../../config/tiering.ts'
 import { internalConfig, internalReplicas, internalTopic } from '../../domain/internal-topics.ts'
+import { idOf, listArchivedTopics } from './archived-topics.ts'
 
 /** A restore keeps only the number of these replicas. */
 const replicas = Array.from({ length: internalReplicas }, (_, index) => index + 1 as MemberId)
@@ -70,6 +72,56 @@ export function fitTopics (
     if (internal === undefined) {
       losses.push({ kind: 'newest', ...metadataLog, text: `the settings of ${name}, which now keeps all messages` })
     }
+  }
+  return losses
+}
+
+/**
+ * Adds the topics, partitions and generations that the archive has got since the backup from which the metadata comes.
+ * Any others may have been deleted or undone by a rollback, so they are only listed.
+ */
+export async function fitArchivedTopics (
+  state: MetadataState,
+  { winner }: AssembledLog,
+  { archive, warn }: Sources,
+  clusterId: string
+): Promise<Loss[]> {
+  const losses: Loss[] = []
+  const source = winner?.chosen.source
+  for (
+    const found of archive === undefined
+      ? []
+      : (await listArchivedTopics(archive.store, `${clusterId}/`, warn)).reverse()
+  ) {
+    const { topicId: id, partitions, described } = found
+    const [known, generation] = [state.topics.get(id), found.generations.at(-1)!]
+    const added = partitions - (known?.partitions.length ?? 0)
+    const isNewer = generation > generationOf(known?.config ?? {})
+    if (found.ended !== undefined || (added <= 0 && !isNewer)) continue
+    const name = known?.name ?? described?.topic
+    // A bucket dates its objects in whole seconds.
+    if (name === undefined || source?.kind !== 'backup' || found.modifiedMs + 1000 < source.createdMs) {
+      const text = `it does not know all that the archive has of ${name ?? 'a topic'}; replay ${idOf(found)} from there`
+      losses.push({ kind: 'newest', ...metadataLog, text })
+      continue
+    }
+    const tiering = { 'cleanup.policy': 'delete', [tieringSetting]: 'true', [generationKey]: String(generation) }
+    const config = { ...described?.config ?? known?.config, ...tiering }
+    const assignments = Array.from(
+      { length: added },
+      () => known === undefined ? replicas : targetOf(known.partitions[0]!)
+    )
+    if (known === undefined) {
+      const predecessor = state.topicByName(name)
+      if (predecessor !== undefined) {
+        warn(`${name} was deleted and created again; for the earlier topic, replay backup ${source.name}`)
+        state.apply({ kind: 'topic-deleted', id: predecessor.id })
+      }
+      state.apply({ kind: 'topic-created', name, id, partitions, replicas: replicas.length, config, assignments })
+      continue
+    }
+    state.apply({ kind: 'partitions-added', id, assignments })
+    if (isNewer) state.apply({ kind: 'topic-config-changed', id, config })
   }
   return losses
 }

@@ -2,12 +2,13 @@
 import { globSync, renameSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
+import { runHere } from '../../cli/in-process.ts'
 import { checkOut, hasCommit } from '../../support/earlier-commit.ts'
 import { runProgram } from '../../support/process-stats.ts'
 import { clusterWaits } from '../../../src/backup/cluster/brokers.ts'
 import { archivedChunks } from '../../../src/backup/manifest.ts'
 import { override } from '../../support/override.ts'
-import { archived, backUp, copyIn, large, objectsIn, prepare, read, tiered, topic, wordsOf } from './kit.ts'
+import { archived, backUp, copyIn, large, objectsIn, outside, prepare, read, tiered, topic, wordsOf } from './kit.ts'
 
 t.setTimeout(600_000)
 const { all, open } = await prepare(t)
@@ -48,6 +49,33 @@ t.test('the client cannot reach the archive, or an object is missing there', asy
   renameSync(site.path('aside'), path)
   await backUp(original, `--archive ${site.path('mounted')}`)
   t.equal(join(site.store, archivedChunks(await copyIn(site))[0]!.name), copied, 'the run resumes')
+})
+
+t.test('all disks are lost long after the backup, and so are the indexes', async t => {
+  const site = await open(t)
+  {
+    await using early = await site.start('early')
+    await backUp(early)
+  }
+  const archive = site.path('data/archive')
+  const expected = outside(all, { start: objectsIn(archive).at(-1)!.end, end: Infinity })
+  for (const { path } of objectsIn(archive, 'json')) remove(path)
+  const { id } = JSON.parse((await site.run(`backup salvage --finish --json --archive ${archive}`)).stdout)
+  await using restored = await site.restore(id)
+  t.same(await read(restored.sdk), expected)
+  const flags = ['--archive', archive, '--as', 'again', '--broker', restored.broker.address]
+  t.match(await runHere(t, ['backup', 'replay', (await copyIn(site)).topicId, ...flags]), { code: 0 })
+  t.same(wordsOf(await read(restored.sdk, 'again')), wordsOf(expected), 'a replay needs no backup')
+})
+
+t.test('a salvage does not know where the archive is', async t => {
+  const site = await open(t)
+  renameSync(site.path('data/archive'), site.path('bucket'))
+  await site.salvage('data')
+  await using running = await site.start('new')
+  await t.rejects(running.run('backup replay --topic orders'), /in an archive that it does not name/)
+  await running.run(`backup replay --topic orders --archive ${site.path('bucket')}`)
+  t.same(wordsOf(await read(running.sdk)), wordsOf(all))
 })
 
 t.test('a released client meets archived history', {

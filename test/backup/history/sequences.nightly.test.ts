@@ -98,7 +98,9 @@ t.test('a backup without the archive is restored after objects have gone', async
   const { visibleStart } = await copyIn(site)
   const chunks = objectsIn(site.path('data/archive')).filter(({ start }) => start < visibleStart)
   const [first, last] = [chunks[0]!, chunks.at(-1)!]
-  remove(objectsIn(site.path('data/archive'), 'json')[0]!.path)
+  remove(first.path)
+  // The chunks of a lost index are still read.
+  for (const { path } of objectsIn(site.path('data/archive'), 'json').slice(0, 2)) remove(path)
   damage(last.path)
   const left = outside(outside(all, first), { start: last.start, end: visibleStart })
   const { stderr } = await original.run('backup replay --topic orders --as again')

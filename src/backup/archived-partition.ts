@@ -1,0 +1,85 @@
+/** One partition's folder in an archive, as a command finds it without the cluster. Damaged objects count as absent. */
+import {
+  type ArchiveChunk,
+  type ArchiveIndex,
+  type ArchiveRow,
+  generationFolder,
+  partitionFolder,
+  partsOfName
+} from '../domain/archive.ts'
+import { getIndex } from '../store/archive-index.ts'
+import { readArchiveNotes } from '../store/archive-notes.ts'
+import { ifDamaged } from '../store/backup-error.ts'
+import { getObject } from '../store/objects.ts'
+import { type Candidate, chainOf, describeChunk } from '../store/rebuilt-index.ts'
+import type { Store } from '../store/store.ts'
+import type { PartitionName } from './manifest.ts'
+
+export type ArchivedObject = Candidate & { readonly isIndex: boolean, readonly modifiedMs: number }
+/** Without its index, only the name of a chunk is known. */
+export type FoundChunk = ArchiveChunk | Candidate
+export type ReadChunk = ArchiveChunk & { readonly batches: Uint8Array }
+
+const absent = ifDamaged(() => undefined)
+
+/** Takes the place of the random part in the name of a row that stands for offsets which a salvage has not found. */
+export const unknownMark = 'unknown'
+export const isLostRow = ({ row }: Pick<ArchiveIndex, 'row'>): boolean => row.index.includes(unknownMark)
+
+export class ArchivedPartition {
+  readonly #store: Store
+  readonly #cluster: string
+  readonly #folder: string
+  readonly #noted: readonly string[]
+  #objects: Promise<ArchivedObject[]> | undefined
+
+  constructor (store: Store, clusterId: string, { topicId, partition }: PartitionName, generation: number) {
+    const folder = partitionFolder(topicId, generation, partition)
+    this.#store = store
+    this.#cluster = `${clusterId}/`
+    this.#folder = this.#cluster + folder
+    this.#noted = [folder, `${generationFolder(topicId, generation)}all/`]
+  }
+
+  /** Returns the chunks and indexes, the newest first. The folder is listed only once. */
+  async objects (): Promise<ArchivedObject[]> {
+    return await (this.#objects ??= Array.fromAsync(this.#store.list(this.#folder), ({ name: path, modifiedMs }) => {
+      const name = path.slice(this.#folder.length)
+      const parts = partsOfName(name)
+      return parts === undefined ? [] : { ...parts, name, modifiedMs }
+    }).then(found => found.flat().sort((a, b) => b.modifiedMs - a.modifiedMs)))
+  }
+
+  async index (name: string): Promise<ArchiveIndex | undefined> {
+    return await getIndex(this.#store, this.#folder, name).catch(absent)
+  }
+
+  /** Returns a row's chunks in order. If its index is lost, some may be missing. */
+  async chunksOf (row: ArchiveRow): Promise<readonly FoundChunk[]> {
+    if (isLostRow({ row })) return []
+    const isInRow = ({ isIndex, end }: ArchivedObject): boolean => !isIndex && end > row.start && end <= row.end
+    return (await this.index(row.index))?.chunks ??
+      chainOf(row, row.start, (await this.objects()).filter(isInRow)).chain
+  }
+
+  /** The result's `aborting` is valid only if the chunk comes from an index. */
+  async read (chunk: FoundChunk): Promise<ReadChunk | undefined> {
+    const name = this.#folder + chunk.name
+    const reading = 'sha256' in chunk
+      ? getObject(this.#store, { ...chunk, name }).then(batches => ({ ...chunk, batches }))
+      : this.#store.get(name).then(batches => batches && { ...describeChunk(chunk.name, batches), batches })
+    return await reading.catch(absent)
+  }
+
+  /**
+   * Returns the offset below which the store's notes call the messages deleted. A note does not count if one of the
+   * rows that it covers is newer, because a rollback has then undone that deletion.
+   * @param sinceMs  older notes do not count either
+   */
+  async deletedEnd (rows: readonly ArchiveIndex[], sinceMs = 0): Promise<number> {
+    const notes = await Promise.all(this.#noted.map(only => readArchiveNotes(this.#store, this.#cluster, only)))
+    return notes.flat().flatMap(({ ended, deletions }) => [ended ?? [], ...deletions.values()].flat())
+      .filter(({ end, atMs }) => atMs >= sinceMs && !rows.some(({ row }) => row.end <= end && row.newestMs > atMs))
+      .reduce((max, { end }) => Math.max(max, end), 0)
+  }
+}

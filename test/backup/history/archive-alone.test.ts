@@ -1,0 +1,220 @@
+/** What a replay, a salvage and a restore take from an archive's objects, after each sequence that leaves odd ones. */
+import { setImmediate as nextTurn } from 'node:timers/promises'
+import t from 'tap'
+import { ArchivedPartition } from '../../../src/backup/archived-partition.ts'
+import { HistoryReader, readAhead } from '../../../src/backup/history-reader.ts'
+import { outcomesFrom } from '../../../src/backup/history.ts'
+import type { Offset, TopicId } from '../../../src/base/ids.ts'
+import { type ArchiveIndex, objectName, partitionFolder } from '../../../src/domain/archive.ts'
+import { baseOffsetOf, batchHeaderBytes, stamp } from '../../../src/record/record-batch.ts'
+import { buildBatch, readRecords } from '../../../src/record/records.ts'
+import { markerBatch } from '../../../src/record/transaction-marker.ts'
+import { asStoredTopic, findArchivedTopic } from '../../../src/recovery/salvage/archived-topics.ts'
+import { chainRows } from '../../../src/recovery/salvage/row-chain.ts'
+import type { Range } from '../../../src/store/batches.ts'
+import { putDocument } from '../../../src/store/objects.ts'
+import { describeChunk } from '../../../src/store/rebuilt-index.ts'
+import { MemoryStore } from '../memory-store.ts'
+
+const [topicId, otherId] = ['a', 'b'].map(digit => digit.repeat(32)) as [TopicId, TopicId]
+const producerId = 7
+const warn = (): void => {}
+
+/** Each character is a batch. Capitals belong to a transaction, which `+` commits and `-` aborts. */
+function batches (start: number, text: string, term = 1): Uint8Array {
+  return Buffer.concat([...text].map((value, at) => {
+    const batch = '+-'.includes(value)
+      ? markerBatch({ producerId, epoch: 0, number: 0, isCommit: value === '+', coordinatorTerm: 0 }, 1)
+      : buildBatch({ records: [{ value }], timestamp: 1, .../[A-Z]/.test(value) && { attributes: 0x10, producerId } })
+    stamp(batch, 0, start + at, term)
+    return batch
+  }))
+}
+
+class Archive {
+  now = 1000
+  place = { cluster: 'c', topicId, generation: 1 }
+  readonly store = new MemoryStore(() => this.now)
+
+  get folder (): string {
+    return `${this.place.cluster}/${partitionFolder(this.place.topicId, this.place.generation, 0)}`
+  }
+
+  get partition (): ArchivedPartition {
+    return new ArchivedPartition(this.store, 'c', { topic: 'orders', topicId, partition: 0 }, 1)
+  }
+
+  async upload (
+    offset: number,
+    text: string,
+    { extended, term, hasIndex = true }: { extended?: ArchiveIndex, term?: number, hasIndex?: boolean } = {}
+  ) {
+    const [start, end] = [extended?.row.start ?? offset, offset + text.length] as [Offset, Offset]
+    const [newestMs, bytes] = [++this.now, batches(offset, text, term)]
+    const chunk = describeChunk(objectName(offset, end, `${newestMs}`, 'log'), bytes)
+    const index = objectName(start, end, `${newestMs}`, 'json')
+    const row = { start, end, bytes: bytes.length, maxTimestamp: 1, newestMs, begunMs: newestMs, index }
+    const content = { row, chunks: [...extended?.chunks ?? [], chunk] }
+    await this.store.put(this.folder + chunk.name, [bytes])
+    if (hasIndex) await putDocument(this.store, this.folder + index, content)
+    return content
+  }
+
+  /** Uploads each word as a row. One that ends with `?` has lost its index. */
+  async fill (start: number, words: string): Promise<this> {
+    for (const word of words.split(' ')) {
+      start = (await this.upload(start, word.replace('?', ''), { hasIndex: !word.endsWith('?') })).row.end
+    }
+    return this
+  }
+
+  async note (part: string, note: object): Promise<void> {
+    const { cluster, topicId, generation } = this.place
+    await putDocument(this.store, `${cluster}/notes/${topicId}-${generation}/${part}/000000000001-a.note`, note)
+  }
+
+  async delete (part: string, end: number): Promise<void> {
+    await this.note(part, { deletions: [{ reason: part === 'all' ? 'topic' : 'request', end, atMs: ++this.now }] })
+  }
+
+  async read ({ skipsDeleted = false, ...more }: { skipsDeleted?: boolean, deletedSinceMs?: number } = {}) {
+    const { store } = this
+    const found = await findArchivedTopic(store, '', topicId, warn)
+    const { topic, losses } = await asStoredTopic(store, found, skipsDeleted, warn)
+    let text = ''
+    async function* archives () {
+      yield store
+    }
+    for (const copy of topic.copies) {
+      const reader = new HistoryReader({ store, clusterId: 'c', archives, ...more }, copy)
+      const lost: Range[] = []
+      for await (const [part, { start, end }] of reader.read()) {
+        if (part.batches === undefined) lost.push(part)
+        for (const batch of part.batches === undefined ? [] : outcomesFrom(part, start).kept) {
+          const [record] = readRecords(batch.subarray(batchHeaderBytes), 1)
+          if (baseOffsetOf(batch, 0) < end) text += Buffer.from(record!.value!).toString()
+        }
+      }
+      losses.push(...reader.lossesOf(lost))
+    }
+    return { text, losses: losses.map(({ text }) => text) }
+  }
+}
+
+for (
+  const [title, uploads, text, losses] of [
+    ['a deposed leader leaves a longer upload', [[0, 'abc'], [0, 'ab cd ef']], 'abcdef', []],
+    ['a deposed leader finishes its upload late', [[0, 'ab cd ef'], [2, 'c']], 'abcdef', []],
+    ['all indexes are lost, and transactions cross the chunks', [[0, 'aX? b? -C? +d?']], 'abCd', []],
+    ['an index is lost, and the next one knows the outcome', [[0, 'aB? C']], 'aBC', []],
+    ['an upload is interrupted within a transaction', [[0, 'a Xb?']], 'ab', [/1 to 2 .* counts as aborted/]],
+    ['an index is lost along with the chunk of an abort', [[0, 'aX?'], [3, 'B+']], 'aB', [/2 to 2/, /as aborted/]],
+    ['a rollback undoes more than is written afterwards', [[0, 'ab ww xx yy'], [2, 'cd ef']], 'abcdef', [/2 to 7/]],
+    ['a rollback undoes less', [[0, 'ab xxx'], [2, 'cd ef gh']], 'abcdefgh', [/2 to 4 .* another history/]],
+    ['a copy is put back twice', [[0, 'ab xx xx xx'], [2, 'yy yy'], [2, 'c']], 'abc', [/2 to 7/]]
+  ] satisfies Array<[string, Array<[number, string]>, string, RegExp[]]>
+) {
+  t.test(title, async t => {
+    const archive = new Archive()
+    for (const [start, words] of uploads) await archive.fill(start, words)
+    const found = await archive.read()
+    t.equal(found.text, text)
+    t.match(found.losses, losses)
+  })
+}
+
+t.test('a row is extended, and a rollback undoes the extension', async t => {
+  const archive = new Archive()
+  await archive.upload(2, 'xyz', { extended: await archive.upload(0, 'ab') })
+  t.same(await archive.read(), { text: 'abxyz', losses: [] })
+  await archive.fill(2, 'c')
+  t.equal((await archive.read()).text, 'abc')
+})
+
+t.test('a copy of the store makes the undone uploads look newer', async t => {
+  const archive = await new Archive().fill(0, 'ab xx yy')
+  for (const object of archive.store.objects.values()) object.modifiedMs *= 2
+  await archive.fill(2, 'cd')
+  t.equal((await archive.read()).text, 'ab')
+})
+
+t.test("a copied cluster uploads beyond a survivor's rows", async t => {
+  const archive = new Archive()
+  const held = await archive.upload(0, 'ab')
+  await archive.fill(0, 'ax yy')
+  t.same((await chainRows(archive.partition, 0, [{ held, source: 'chosen log' }])).rows, [held])
+})
+
+for (
+  const [title, local, term, end] of [
+    ['a survivor lags behind the archive', 'c', 1, 6],
+    ['a survivor ends with a batch that a later leader has replaced', 'cx', 2, 6],
+    ['a survivor was put back, and has not uploaded since', 'cx', 1, 2]
+  ] as const
+) {
+  t.test(title, async t => {
+    const archive = await new Archive().fill(0, 'ab')
+    await archive.upload(2, 'cd', { term })
+    await archive.upload(4, 'ef', { term })
+    const chunk = { start: 2, end: 2 + local.length, read: async () => batches(2, local) }
+    const { rows } = await chainRows(archive.partition, 0, [], {
+      ...chunk,
+      doubtedTerm: 1,
+      chunks: async () => [chunk]
+    })
+    t.equal(rows.at(-1)!.row.end, end)
+  })
+}
+
+t.test('deleted messages lie in their grace', async t => {
+  const archive = await new Archive().fill(0, 'ab cd ef')
+  await archive.delete('0', 3)
+  t.equal((await archive.read()).text, 'abcdef', 'a replay asks for them')
+  t.equal((await archive.read({ skipsDeleted: true })).text, 'def')
+  t.match((await archive.read({ deletedSinceMs: 0 })).losses, [/0 to 1 have been deleted/], 'a restore does not')
+  await archive.delete('all', Number.MAX_SAFE_INTEGER)
+  t.equal((await archive.read({ deletedSinceMs: 0 })).text, '')
+  await archive.fill(6, 'g')
+  t.equal((await archive.read({ skipsDeleted: true })).text, 'defg', "a rollback has undone the topic's deletion")
+})
+
+t.test('tiering is turned off and on again', async t => {
+  const archive = await new Archive().fill(0, 'ab cd')
+  await archive.delete('all', Number.MAX_SAFE_INTEGER)
+  archive.place.generation = 3
+  await archive.fill(3, 'de f')
+  t.same(await archive.read(), { text: 'abcdef', losses: [] })
+  t.same(await archive.read({ skipsDeleted: true }), { text: 'def', losses: [] })
+})
+
+t.test('a name is unknown, then taken again, and then restored into another cluster', async t => {
+  const archive = await new Archive().fill(0, 'a')
+  const find = (id?: string) => findArchivedTopic(archive.store, 'orders', id, warn)
+  await t.rejects(find(), { problem: 'notFound', message: `c/${topicId} (name unknown)` })
+  const described = { topic: 'orders', partitions: 3, config: {} }
+  await archive.note('topic', described)
+  await archive.delete('all', Number.MAX_SAFE_INTEGER)
+  t.equal((await find()).partitions, described.partitions)
+  for (const cluster of ['c', 'd']) {
+    archive.place = { cluster, topicId: otherId, generation: 1 }
+    await (await archive.fill(0, 'b')).note('topic', described)
+  }
+  await t.rejects(find(), { problem: 'usage', message: `c/${topicId} orders (deleted)` })
+  await t.rejects(find(otherId), { problem: 'usage' })
+  t.equal((await find(`d/${otherId}`)).clusterId, 'd')
+})
+
+t.test('the downloads of small rows overlap, within their bound', async t => {
+  const archive = await new Archive().fill(0, Array(4 * readAhead.chunksMax).fill('a').join(' '))
+  const get = archive.store.get.bind(archive.store)
+  let [running, most] = [0, 0]
+  archive.store.get = async name => {
+    if (!name.endsWith('.log')) return await get(name)
+    most = Math.max(most, ++running)
+    await nextTurn()
+    running--
+    return await get(name)
+  }
+  await archive.read()
+  t.equal(most, readAhead.chunksMax)
+})
