@@ -25,13 +25,18 @@ export async function check (ports: JobPorts, request: Request): Promise<Archive
   const losses: Array<readonly ArchiveLoss[]> = []
   const repaired: string[] = []
   let deletedEnd: number | undefined
-  for await (const compared of compare(ports.store, request)) {
-    const left = compared.losses.length === 0
-      ? []
-      : await new RowRepair(ports, request, compared.row).run(compared, deletedEnd ??= await notedEnd(ports, request))
-    losses.push(left)
-    for (const { name } of compared.losses) if (!left.some(loss => loss.name === name)) repaired.push(name)
-    if (ports.clock.monotonicMs() > endMs) break
+  try {
+    for await (const compared of compare(ports.store, request)) {
+      const left = compared.losses.length === 0
+        ? []
+        : await new RowRepair(ports, request, compared.row).run(compared, deletedEnd ??= await notedEnd(ports, request))
+      losses.push(left)
+      for (const { name } of compared.losses) if (!left.some(loss => loss.name === name)) repaired.push(name)
+      if (ports.clock.monotonicMs() > endMs) break
+    }
+  } catch (error) {
+    // An object that the store refuses to return must not hold up the newer rows. It fails the next job.
+    if (losses.length === 0) throw error
   }
   return { losses, repaired }
 }
@@ -81,7 +86,7 @@ class RowRepair {
       try {
         const holes = chunks === undefined ? await this.#rebuildIndex() : await this.#uploadAgain(chunks, loss.name)
         for (const hole of holes) {
-          remains(hole, `offsets ${hole.start} to ${hole.end - 1} are not all on the disk`, true)
+          remains(hole, `offsets ${hole.start} to ${hole.end - 1} are no longer on the disk`, true)
         }
       } catch (error) {
         const { problem, message } = failureOf(error)
@@ -92,12 +97,13 @@ class RowRepair {
     return left
   }
 
-  /** Returns the chunk's offsets if this replica lacks some of them. */
+  /** Returns those of the chunk's offsets that this replica lacks. */
   async #uploadAgain (chunks: readonly ArchiveChunk[], name: string): Promise<Range[]> {
     const at = chunks.findIndex(chunk => chunk.name === name)
     const chunk = chunks[at]!
     const range = { start: Math.max(this.#start, chunk.start), end: chunk.end }
-    if (range.start < this.#request.localStart) return [range]
+    const { localStart } = this.#request
+    if (range.start < localStart) return [{ ...range, end: Math.min(range.end, localStart) }]
     const cut = await this.#cut(range)
     if (cut.start > chunk.start) {
       // The chunk's first messages are deleted, so a shorter one takes its place.

@@ -228,7 +228,7 @@ export function alertRules (config: MonitorConfig): Readonly<Record<RuleName, Ru
     ArchiveObjectMissing: {
       ...ofArchive('missing'),
       condition: 'An object of the archive is missing or damaged, so consumers cannot read past it',
-      remedy: "The broker's log names the object. Stop any lifecycle rule of the bucket, and follow " +
+      remedy: '"ringmq archive check" names the objects. Stop any lifecycle rule of the bucket, and follow ' +
         'docs/operations/tiered-storage.md.',
       forMs: 0,
       summary: (broker, count) =>

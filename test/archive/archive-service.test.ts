@@ -21,6 +21,8 @@ import { MemoryStore } from '../backup/memory-store.ts'
 
 const requests = {
   announce: null,
+  look: { folder: 't/0/', rows: [] },
+  check: { folder: 't/0/', rows: [] },
   upload: { folder: 't/0/', segments: [], start: 0 },
   index: { folder: 't/0/', row: { index: 'absent.json' } },
   remove: { folder: 't/' }
@@ -342,3 +344,10 @@ t.test('jobs keep their places in a long queue as long as the store works', asyn
   await settle()
   t.same([...new Set(await Promise.all(jobs))], ['ok'])
 })
+
+for (const job of ['look', 'check'] as const) {
+  t.test(`a ${job} counts only in a store that is shown to be the cluster's`, async t => {
+    t.match(await open(new MemoryStore(), { mayHaveHistory: true }).run(job), /has neither the marker/)
+    t.equal(await open(new MemoryStore()).run(job), 'ok')
+  })
+}

@@ -3,6 +3,7 @@ import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
 import { retentionPace } from '../../src/actors/partition/maintenance.ts'
+import { exitCode } from '../../src/cli/failure.ts'
 import { archiveNoteOf } from '../../src/disk/data-directory.ts'
 import type * as sdk from '../../src/index.ts'
 import { temporaryFolder } from '../broker/kit.ts'
@@ -45,6 +46,9 @@ t.test(
     t.equal((await client.admin().getTopicInfo('history')).partitions[0]!.start, 0)
     const hasNote = (index: number): boolean => existsSync(archiveNoteOf(brokers.dataDir(index)))
     t.same([1, 2].filter(hasNote), [], 'no broker notes its folder while it may still be downgraded')
+
+    const checked = await runHere(t, ['archive', 'check', '--broker', address])
+    t.match(checked, { code: exitCode.rejected, stdout: /0 lost/, stderr: /cannot check the archive; upgrade it/ })
 
     const [oldest] = objectsIn(archiveStore)
     await older.close()

@@ -97,7 +97,7 @@ t.test('a replica has only half of a lost chunk, and stores that once the other 
   const { upload, lose, check, chunksOf } = open(t, 'mmmm')
   const { row, names } = await upload(0, 4)
   lose(names[0]!)
-  t.match(await check([row], [1]), [{ name: names[0], start: 0, end: 2 }])
+  t.match(await check([row], [1]), [{ name: names[0], start: 0, end: 1 }])
   t.same(await check([row], [1], { start: 1 }), [])
   t.match(await chunksOf(row), [{ start: 1, end: 2 }, { name: names[1] }])
 })

@@ -1,5 +1,5 @@
 /** A store in memory, for tests that control its time or make its requests fail. */
-import type { ListedObject, Store } from '../../src/store/store.ts'
+import type { ListedObject, NameSpan, Store } from '../../src/store/store.ts'
 
 export class MemoryStore implements Store {
   readonly url = 'memory'
@@ -19,8 +19,9 @@ export class MemoryStore implements Store {
     return object === undefined ? undefined : new Uint8Array(object.bytes)
   }
 
-  async *list (folder: string): AsyncIterable<ListedObject> {
+  async *list (folder: string, _signal?: AbortSignal, span?: NameSpan): AsyncIterable<ListedObject> {
     for (const [name, { bytes, modifiedMs }] of [...this.objects]) {
+      if (span !== undefined && (name <= span.after || name >= span.before)) continue
       if (name.startsWith(folder)) yield { name, bytes: bytes.length, modifiedMs }
     }
   }

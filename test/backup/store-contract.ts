@@ -23,4 +23,11 @@ export async function checkStore (t: Test, store: Store): Promise<void> {
   t.ok(Math.abs(listed!.modifiedMs - Date.now()) < 1_800_000)
   for (const name of ['data/a/-0/one', 'data/a/-0/one', 'data/a/empty']) await store.remove(name)
   t.same(await namesIn(store, 'data/'), ['data/ab/other'])
+
+  const spanned = ['span/1', 'span/3', 'span/5']
+  for (const name of spanned) await store.put(name, [Buffer.from('damaged')])
+  await store.put('span/3', [Buffer.from('new')], undefined, true)
+  const within = await Array.fromAsync(store.list('span/', undefined, { after: 'span/2', before: 'span/4' }))
+  t.has(within, [{ name: 'span/3', bytes: 'new'.length }])
+  for (const name of spanned) await store.remove(name)
 }

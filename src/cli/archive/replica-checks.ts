@@ -6,7 +6,7 @@ import type { TopicInfo } from '../../client/cluster/cluster.ts'
 import { check, isDenial } from '../../client/errors/broker-error.ts'
 import { tieringSetting } from '../../config/tiering.ts'
 import type { CheckStep } from '../../domain/archive.ts'
-import { brokerIdOf } from '../../domain/thread-node.ts'
+import { brokerIdOf, leadingBroker } from '../../domain/thread-node.ts'
 import { describeLogDirs } from '../../protocol/apis/describe-log-dirs.ts'
 import { placeOf, type Session } from '../client-session.ts'
 import { CliError, describeFailure, exitCode } from '../failure.ts'
@@ -57,7 +57,7 @@ export async function checkReplicas (session: Session, topics: readonly TopicInf
   return { archive: reports[0]?.archive, repaired, losses, failures }
 }
 
-async function checkBroker ({ cluster }: Session, broker: number, all: readonly TopicInfo[], step: CheckStep) {
+async function checkBroker ({ cluster, config }: Session, broker: number, all: readonly TopicInfo[], step: CheckStep) {
   const topics = all.map(({ name, partitions }) => ({ name, partitions: partitions.map(({ index }) => index) }))
   const ask = async (checkStep: CheckStep) => {
     const connection = await cluster.to(broker)
@@ -72,6 +72,14 @@ async function checkBroker ({ cluster }: Session, broker: number, all: readonly 
       )
     )
     return { archive, replicas }
+  }
+  // A broker that has just started may still be opening its replicas, or electing their leaders.
+  const own = all.flatMap(({ partitions }) => partitions).filter(({ replicas }) => replicas.includes(broker))
+  const led = own.filter(partition => leadingBroker(partition) === broker || partition.replicas.length === 1)
+  for (let waitedMs = 0; waitedMs < config.timeoutMs; waitedMs += pollMsMax) {
+    const { replicas } = await ask('report')
+    if (replicas.length >= own.length && replicas.filter(({ leads }) => leads).length >= led.length) break
+    await realDelay(pollMsMax)
   }
   const first = new Map((await ask(step)).replicas.map(replica => [replica.key, replica]))
   for (let [leastDue, stalledMs] = [Infinity, 0]; stalledMs < stalledMsMax;) {

@@ -71,7 +71,7 @@ for (const ending of ['put back', 'deleted']) {
     node.start()
     await cluster.elected()
     await write(12)
-    t.match(statusOf(node).failure, { problem: 'missing', message: /\.log is missing, and offsets 0 to \d are not/ })
+    t.match(statusOf(node).failure, { problem: 'missing', message: /\.log is missing, and offsets 0 to \d are no/ })
     t.equal(node.log.segmentCount, 1)
     if (ending === 'put back') putBack()
     else await cluster.call(node, { kind: 'delete-records', offset: 5 })
