@@ -145,8 +145,8 @@ groups:
           severity: critical
         annotations:
           summary: An object of the archive is missing or damaged, so consumers cannot read past it
-          description: The broker's log names the object. Stop any lifecycle rule of the bucket, and follow
-            docs/operations/tiered-storage.md.
+          description: '"ringmq archive check" names the objects. Stop any lifecycle rule of the bucket, and follow
+            docs/operations/tiered-storage.md.'
       - alert: RingMQArchiveDiskError
         expr: ringmq_archive_problems{problem="local"} > 0
         for: 1m
