@@ -80,9 +80,13 @@ export interface BrokersOptions {
 
 export class Brokers {
   readonly port: ClusterPort
+  /** The shortest time in which any broker has responded. */
+  roundTripMs = Infinity
   readonly #signal: AbortSignal | undefined
   /** The broker with this id or the next describes the cluster until it fails. The list of brokers may change. */
   #describer: number | undefined
+  /** That list is kept until then, because asking for it would lengthen the pause of transactions. */
+  #candidates: readonly number[] | undefined
   #clusterId: string | undefined
   /** The partitions of the most recently requested description that has arrived, and that request's number. */
   #known = { number: 0, partitions: new Map<string, Located>() }
@@ -135,7 +139,9 @@ export class Brokers {
     request: RequestToWrite<Api>
   ): Promise<ResponseToRead<Api>> {
     if (broker < 0) throw new Unavailable('there is no leader')
+    const sentMs = this.port.clock.monotonicMs()
     const response = await this.port.request(broker, api, request).catch(rethrow)
+    this.roundTripMs = Math.min(this.roundTripMs, this.port.clock.monotonicMs() - sentMs)
     const { errorCode, errorMessage } = response as ResponseToRead<typeof backupStep>
     switch (errorCode) {
       case ErrorCode.NONE:
@@ -155,12 +161,13 @@ export class Brokers {
 
   /** Reads the current metadata once. Unless `cutId` is `noCut`, the broker holds a snapshot of it. */
   async describe (cutId: number): Promise<Description> {
-    const brokers = await this.ids()
+    const brokers = this.#candidates ??= await this.ids()
     const number = ++this.#descriptions
     const [wanted, ascending] = [this.#describer ?? brokers[0]!, brokers.toSorted((a, b) => a - b)]
     const broker = this.#describer = ascending.find(id => id >= wanted) ?? ascending[0] ?? -1
     const response = await this.request(broker, backupStep, { cutId, step: 'describe' }).catch((error: unknown) => {
       this.#describer = broker + 1
+      this.#candidates = undefined
       throw error
     })
     const { topics, ...facts } = response.cluster!

@@ -30,6 +30,8 @@ interface Failure {
 const renewals = 6
 /** An error names at most this many partitions for each reason. */
 const namesMax = 10
+/** Transactions are paused from the first of four marks until `resume`. */
+const pauseRoundTrips = 4
 const metadataLog = { topic: 'metadata', topicId: zeroUuid as TopicId, partition: 0, holds: '', slotRelease: '' }
 
 export class CutAttempt {
@@ -68,9 +70,12 @@ export class CutAttempt {
     const { clock } = this.#brokers.port
     const pausedAtMs = clock.monotonicMs()
     const coordinators = this.#holding(transactionsTopic.holds)
-    for (const holds of this.markOrder()) await this.#step('mark', this.#holding(holds))
-    await this.#addNewTopics()
-    await this.#step('resume', coordinators)
+    const order = this.markOrder().map(holds => this.#holding(holds))
+    for (const replicas of order.slice(0, -1)) await this.#step('mark', replicas)
+    // The last partitions refer to no other topic, so the search for new topics need not wait for them.
+    const [current] = await Promise.all([this.#brokers.describe(noCut), this.#step('mark', order.at(-1)!)])
+    await this.#addNewTopics(current)
+    await this.#resume(coordinators)
     const pauseMs = coordinators.length === 0 ? 0 : Math.min(clock.monotonicMs() - pausedAtMs, cutLimits.pauseMsMax)
     await this.confirm()
 
@@ -96,14 +101,25 @@ export class CutAttempt {
   }
 
   /** Marks the topics that were created since the holds. A marked transaction, offset or job may depend on them. */
-  async #addNewTopics (): Promise<void> {
-    let added = this.#included(await this.#brokers.describe(noCut)).filter(this.#newTopicTest())
+  async #addNewTopics (current: Description): Promise<void> {
+    let added = this.#included(current).filter(this.#newTopicTest())
     await this.#brokers.retrying(clusterWaits.newTopicMs, async () => {
       added = added.flatMap(replica => this.#brokers.partitions.get(keyOf(replica)) ?? [])
       await this.#step('hold', added)
     })
     await this.#step('mark', added)
     this.#replicas = [...this.#replicas, ...added]
+  }
+
+  async #resume (coordinators: readonly Located[]): Promise<void> {
+    await this.#step('resume', coordinators).catch((error: unknown) => {
+      const { roundTripMs } = this.#brokers
+      if (!(error instanceof Unavailable) || pauseRoundTrips * roundTripMs < cutLimits.pauseMsMax / 2) throw error
+      throw new Unavailable(
+        `${error.message}; a round trip to the brokers takes ${Math.round(roundTripMs)} ms, and ${pauseRoundTrips} ` +
+          `must fit into a pause of ${cutLimits.pauseMsMax} ms, so run the backup closer to the brokers`
+      )
+    })
   }
 
   /** Returns the kinds of partitions in the order in which they mark: progress before the data that it refers to. */
