@@ -222,6 +222,7 @@ const homes: Readonly<Record<string, readonly string[]>> = {
     'src/credentials/tls-trust.ts',
     'src/sasl/scram-keys.ts',
     'src/net/kafka/requests/own-token.ts',
+    'src/domain/cut-steps.ts',
     'src/monitor/post.ts',
     'src/jobs/broker/broker-tokens.ts',
     'src/jobs/mysql/debounces.ts',

@@ -17,6 +17,7 @@ import {
   type Cut,
   type CutPartition,
   type DescribedCluster,
+  type HistorySource,
   type SourcePartition,
   unlessDeleted
 } from './source.ts'
@@ -80,9 +81,13 @@ export async function createBackup (options: BackupOptions): Promise<CreatedBack
   await draft.remove()
   return backup
 
+  async function historyOf (partition: SourcePartition): Promise<HistorySource | undefined> {
+    return await partition.log.history?.(draft.get(partition).history)
+  }
+
   async function estimate (partition: SourcePartition): Promise<{ readonly bytes: number }> {
     const { bytes, firstOffset } = await partition.log.status()
-    const history = options.withoutArchive === true ? undefined : await partition.log.history?.()
+    const history = options.withoutArchive === true ? undefined : await historyOf(partition)
     const copy = draft.get(partition)
     const copied = [
       ...copy.chunks.filter(({ end }) => end > firstOffset),
@@ -93,12 +98,12 @@ export async function createBackup (options: BackupOptions): Promise<CreatedBack
 
   async function advance (partition: SourcePartition): Promise<void> {
     await copier.advance(partition)
-    await histories.copy(partition, await partition.log.history?.())
+    await histories.copy(partition, await historyOf(partition))
   }
 
   async function finish (partition: CutPartition): Promise<PartitionCopy> {
     const copy = await copier.finish(partition)
-    return { ...copy, history: await histories.copy(partition, await partition.log.history?.()) }
+    return { ...copy, history: await histories.copy(partition, await historyOf(partition)) }
   }
 
   async function copyUpToNow (included: readonly SourcePartition[]): Promise<void> {

@@ -4,7 +4,7 @@ import type { RandomSource } from '../base/prng.ts'
 import type { StoreNote } from '../domain/backup-note.ts'
 import type { ListedHistory } from '../domain/cut-steps.ts'
 import type { AnyApi, RequestToWrite, ResponseToRead } from '../protocol/api.ts'
-import type { LogBounds, Manifest, PartitionName, Pass } from './manifest.ts'
+import type { ArchivedHistory, LogBounds, Manifest, PartitionName, Pass } from './manifest.ts'
 import type { LogEnd } from '../store/batches.ts'
 
 /** One replica's log at one moment. */
@@ -23,6 +23,10 @@ export interface LogStatus {
   readonly pass?: Pass
   /** Whether Kafka has no batch at `firstOffset`. A copy may still have one, which may begin below that offset. */
   readonly startsInHole?: boolean
+  /** The incarnation of the replica's broker. Only a survey tells it. */
+  readonly servedBy?: number | undefined
+  /** The hash of the partition's snapshot. Only a survey within a cut tells it. */
+  readonly stateSha256?: string
 }
 
 /** The result of a read, with the status of the log from which the batches came. */
@@ -46,8 +50,11 @@ export interface LogSource {
   read(offset: Offset, end: Offset, bytesMax: number): Promise<LogRead>
   /** Reports that a read was damaged. Returns whether it is worth repeating, because another replica may serve it. */
   suspect?(): boolean
-  /** Returns undefined if the log had all of the partition's messages at its last status. */
-  history?(): Promise<HistorySource | undefined>
+  /**
+   * Returns undefined if the log had all of the partition's messages at its last status.
+   * @param earlier  saves the listing of the rows if they are still the same
+   */
+  history?(earlier?: ArchivedHistory): Promise<HistorySource | undefined>
 }
 
 export interface HistorySource extends ListedHistory {

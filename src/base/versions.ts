@@ -193,6 +193,9 @@ export const anonymousQuotasLevel = 16
 /** From this level on, topics can be tiered: their logs and snapshots list the segments that are in the archive. */
 export const tieredLevel = 16
 
+/** From this level on, a backup can ask a broker for the status of many logs at once. */
+export const surveyLevel = 17
+
 /** From this level on, brokers tell each other the dates by which they delete. */
 export const sharedExpiryLevel = 17
 
@@ -252,5 +255,6 @@ export const featureLevels: Readonly<Record<number, string>> = {
     'restores that follow racks; one replica by default in new clusters of two brokers',
   17: 'the longest default retention of any broker applies to tiered topics; ' +
     'brokers compare their stores, and one that cannot use the archive gives way; ' +
+    'backups skip unchanged partitions; ' +
     'a returning broker deletes by the date of the majority; brokers remember the folder of their archive'
 }

@@ -6,7 +6,6 @@ export type CutStep = typeof cutSteps[number]
 /** The cut id of a request that belongs to no cut. */
 export const noCut = 0
 
-/** The limits on what a backup may cost a broker. Simulations lower them. */
 /** The offsets `[start, end)` that a replica serves from the archive, and the rows that hold them. */
 export interface ListedHistory {
   readonly generation: number
@@ -15,7 +14,10 @@ export interface ListedHistory {
   readonly rows: readonly ArchiveRow[]
 }
 
+/** The limits on what a backup may cost a broker. Simulations lower them. */
 export const cutLimits = {
+  /** How many partitions a backup surveys in one request. */
+  surveyedMax: 250,
   /** How many rows of the archive one read returns. */
   rowsMax: 500,
   /** A hold ends if it is not renewed for this long. */
@@ -29,4 +31,14 @@ export const cutLimits = {
   pauseMsMax: 1500,
   /** The most bytes of a snapshot in one response. */
   pieceBytesMax: 1 << 20
+}
+
+/** The hash in a survey. A static import of node:crypto would cost every thread of a broker memory. */
+export const digestOf = (data: Uint8Array | string): string =>
+  process.getBuiltinModule('node:crypto').hash('sha256', data)
+
+/** The name of an index has a random part, so it identifies its row. */
+export function historyDigest ({ generation, start, end, rows }: ListedHistory): string {
+  const indexes = rows.filter(row => row.end > start && row.start < end).map(({ index }) => index)
+  return digestOf(JSON.stringify([generation, start, end, indexes]))
 }

@@ -20,6 +20,7 @@ import {
   Unavailable
 } from './brokers.ts'
 import { RemoteLog } from './remote-log.ts'
+import { Surveys } from './surveys.ts'
 
 interface Failure {
   readonly replica: Located
@@ -82,12 +83,13 @@ export class CutAttempt {
     const description = await this.readMetadata()
     const { end, lastTerm } = description.bounds!
     const excluded = description.partitions.values().filter(({ topic }) => this.#excluded.has(topic))
+    const surveys = new Surveys(this.#brokers, description.facts.featureLevel, this.#cutId)
     return {
       ...description.facts,
       createdMs: Math.floor(pausedAtMs + this.#clockOffsetMs),
       pauseMs: Math.ceil(pauseMs),
       metadata: { end, lastTerm, state: description.state },
-      partitions: this.#matching(description).map(replica => this.#partitionOf(replica)),
+      partitions: this.#matching(description).map(replica => this.#partitionOf(replica, surveys)),
       excludedIds: [...new Set(excluded.map(({ topicId }) => topicId))]
     }
   }
@@ -179,9 +181,9 @@ export class CutAttempt {
     return named.map(replica => marked.get(keyOf(replica))!)
   }
 
-  #partitionOf (replica: Located): CutPartition {
+  #partitionOf (replica: Located, surveys: Surveys): CutPartition {
     const { topic, topicId, partition } = replica
-    const log = new RemoteLog(this.#brokers, replica, this.#cutId)
+    const log = new RemoteLog(this.#brokers, replica, this.#cutId, surveys)
     return { topic, topicId, partition, log, bounds: this.#bounds.get(keyOf(replica))!, state: () => log.snapshot() }
   }
 

@@ -1,10 +1,12 @@
 /** A log that is read with BackupRead. */
 import { decode } from '../../base/encoding/msgpack.ts'
 import type { Offset, Term } from '../../base/ids.ts'
-import { cutLimits, type ListedHistory } from '../../domain/cut-steps.ts'
+import { cutLimits, historyDigest, type ListedHistory } from '../../domain/cut-steps.ts'
+import type { ArchivedHistory } from '../manifest.ts'
 import type { HistorySource, LogRead, LogSource, LogStatus } from '../source.ts'
 import { type Brokers, clusterWaits, type Located, nameOf, Unavailable } from './brokers.ts'
 import { ReplicaReads } from './replica-reads.ts'
+import type { Surveyed, Surveys } from './surveys.ts'
 
 export class RemoteLog implements LogSource {
   readonly #reads: ReplicaReads
@@ -12,9 +14,14 @@ export class RemoteLog implements LogSource {
   readonly #located: Located
   readonly #isHeld: boolean
   #hasHistory = false
+  /** Ends with the first read, which may show a newer log than the survey does. */
+  #survey: ReturnType<Surveys['add']>
+  /** The last status, if it came from a survey. */
+  #surveyed: Surveyed | undefined
 
   /** @param cutId  if given, reads go to the hold on `located.broker` instead of following the leader */
-  constructor (brokers: Brokers, located: Located, cutId?: number) {
+  constructor (brokers: Brokers, located: Located, cutId?: number, surveys?: Surveys) {
+    this.#survey = surveys?.add(located)
     this.#reads = new ReplicaReads(brokers, located, cutId)
     this.#brokers = brokers
     this.#located = located
@@ -26,14 +33,20 @@ export class RemoteLog implements LogSource {
   }
 
   async status (): Promise<LogStatus> {
-    return await this.read(0, 0, 0)
+    const surveyed = this.#surveyed = await this.#survey?.()
+    if (surveyed === undefined) return await this.read(0, 0, 0)
+    const { firstOffset, end, bytes, cleanEnd, purgeEnd, stateSha256, incarnation } = surveyed
+    this.#hasHistory = surveyed.historyDigest !== ''
+    return { firstOffset, end, bytes, cleanEnd, purgeEnd, stateSha256, servedBy: incarnation || undefined } as LogStatus
   }
 
   async termAt (offset: Offset): Promise<Term | undefined> {
+    if (this.#surveyed?.end === offset + 1 && this.#surveyed.lastTerm >= 0) return this.#surveyed.lastTerm as Term
     return (await this.read(offset + 1, 0, 0)).previousTerm
   }
 
   async read (offset: number, wantedEnd: number, maxBytes: number): Promise<LogRead> {
+    this.#survey = undefined
     const response = await this.#reads.send({ offset, end: wantedEnd, maxBytes })
     const { firstOffset, end, bytes, cleanEnd, purgeEnd, data: batches } = response
     // A read of batches may come from a follower.
@@ -42,22 +55,35 @@ export class RemoteLog implements LogSource {
     return { firstOffset, end, bytes, cleanEnd, purgeEnd, batches, previousTerm } as LogRead
   }
 
-  async history (): Promise<HistorySource | undefined> {
+  async history (earlier?: ArchivedHistory): Promise<HistorySource | undefined> {
     if (!this.#hasHistory) return undefined
+    const history = this.#unlessChanged(earlier) ?? await this.#listAll()
+    const end = history.rows.at(-1)?.end ?? history.end
+    // Such a leader hands the partition over, so the next cut may succeed.
+    if (this.#isHeld && end < history.end) {
+      throw new Unavailable(
+        `offsets ${end} to ${history.end - 1} of ${nameOf(this.#located)} are neither archived nor on its leader; ` +
+          `if no replica has them, delete the records below ${history.end}, or exclude the topic`
+      )
+    }
+    return { ...history, currentStart: async expected => await this.#currentStart(history.generation, expected) }
+  }
+
+  #unlessChanged (earlier: ArchivedHistory | undefined): HistorySource | undefined {
+    if (earlier === undefined || this.#surveyed === undefined) return undefined
+    const { historyEnd: end, archive } = this.#surveyed
+    const rows = earlier.rows.map(({ row }) => row).filter(row => row.start < end)
+    const history = { ...earlier, end, rows, store: archive || undefined }
+    return rows.length > 0 && historyDigest(history) === this.#surveyed.historyDigest ? history : undefined
+  }
+
+  async #listAll (): Promise<HistorySource> {
     const first = await listHistory(this.#reads, 0)
     const rows = [...first.rows]
     for (let page = first; page.rows.length === cutLimits.rowsMax; rows.push(...page.rows)) {
       page = await listHistory(this.#reads, rows.at(-1)!.end)
     }
-    const end = rows.at(-1)?.end ?? first.end
-    // Such a leader hands the partition over, so the next cut may succeed.
-    if (this.#isHeld && end < first.end) {
-      throw new Unavailable(
-        `offsets ${end} to ${first.end - 1} of ${nameOf(this.#located)} are neither archived nor on its leader; ` +
-          `if no replica has them, delete the records below ${first.end}, or exclude the topic`
-      )
-    }
-    return { ...first, rows, currentStart: async expected => await this.#currentStart(first.generation, expected) }
+    return { ...first, rows }
   }
 
   async #currentStart (generation: number, expected: number): Promise<number> {

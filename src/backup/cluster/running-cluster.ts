@@ -17,6 +17,7 @@ import {
 } from './brokers.ts'
 import { CutAttempt } from './cut-attempt.ts'
 import { RemoteLog } from './remote-log.ts'
+import { Surveys } from './surveys.ts'
 
 export interface RunningClusterOptions extends BrokersOptions {
   /** Called when a cut has failed and will be repeated. */
@@ -42,7 +43,8 @@ export class RunningCluster implements ClusterSource {
     const logs = [...partitions.values()].filter(located => !isCoordinator(located))
     // The notes come from a snapshot, because older brokers show them to the role `backup` in no other way.
     const notes = notesOf(decode<Snapshot>(state)[3])
-    return { ...facts, wallMs, incarnation, notes, partitions: logs.map(located => this.#partitionOf(located)) }
+    const surveys = new Surveys(this.#brokers, facts.featureLevel)
+    return { ...facts, wallMs, incarnation, notes, partitions: logs.map(log => this.#partitionOf(log, surveys)) }
   }
 
   async countSchedules (name: string): Promise<number | undefined> {
@@ -96,8 +98,8 @@ export class RunningCluster implements ClusterSource {
     })
   }
 
-  #partitionOf (located: Located): SourcePartition {
+  #partitionOf (located: Located, surveys: Surveys): SourcePartition {
     const { topic, topicId, partition } = located
-    return { topic, topicId, partition, log: new RemoteLog(this.#brokers, located) }
+    return { topic, topicId, partition, log: new RemoteLog(this.#brokers, located, undefined, surveys) }
   }
 }

@@ -93,7 +93,9 @@ export class Copier {
       const status = await partition.log.status()
       if (!await this.#extend(partition, status) || !await this.#addHead(partition, status)) continue
       const copy = this.#draft.get(partition)
-      const state = await this.storeState(partition, await partition.state(), copy.state)
+      const state = copy.state !== undefined && copy.state.sha256 === status.stateSha256
+        ? copy.state
+        : await this.storeState(partition, await partition.state(), copy.state)
       const finished = { ...copy, ...partition.bounds, state }
       if (status.startsInHole === true) finished.firstOffset = await this.#batchStart(copy, status.firstOffset)
       if (this.#isOverdue(copy, status)) this.overdueTopics.add(copy.topic)
@@ -143,8 +145,9 @@ export class Copier {
 
   /** Returns false if the log changed before the copy reached its end. */
   async #extend ({ log, ...name }: SourcePartition, status: LogStatus): Promise<boolean> {
-    const copy = { ...await this.#reusablePart(this.#draft.get(name), log, status), checkedIn: this.#incarnation }
-    const { pass } = status
+    const { pass, servedBy } = status
+    const reusable = await this.#reusablePart(this.#draft.get(name), log, status)
+    const copy = { ...reusable, checkedIn: this.#incarnation, servedBy }
     if (pass !== undefined) copy.pass ??= { ...pass, wallMs: this.#options.port.clock.wallMs() }
     this.#draft.set(copy)
     if (!await this.#append(copy, log, status, async longer => await this.#record(longer))) return false
@@ -191,13 +194,14 @@ export class Copier {
 
   /**
    * Compares the copy's last batch with the log's. Terms alone are not enough for a copy from an earlier run, because
-   * a broker that was put back to an older copy of its folder uses the same terms again.
+   * a broker that was put back to an older copy of its folder uses the same terms again. That takes a restart, so terms
+   * do suffice while the same process serves the log.
    */
   async #endsLikeLog (copy: LogCopy, log: LogSource, status: LogStatus): Promise<boolean> {
     const tip = tipOf(copy, status)
     const [lastOffset, lastChunk] = [tip.end - 1 as Offset, copy.chunks.at(-1)!]
     let crc: number | undefined
-    if (!this.#confirmed.has(lastChunk)) {
+    if (status.servedBy === undefined ? !this.#confirmed.has(lastChunk) : status.servedBy !== copy.servedBy) {
       const read = tip.lastCrc === undefined ? undefined : await this.#read(log, lastOffset, tip.end, 1)
       const last = read?.batches.length ? read.batches : undefined
       // Compaction changes the checksums of batches, so a different one then proves nothing.

@@ -33,6 +33,7 @@ export interface LogCopy
 {
   readonly state?: StoredObject | undefined
   readonly history?: PartitionCopy['history']
+  readonly servedBy?: PartitionCopy['servedBy']
   readonly pass?: Pass | undefined
 }
 

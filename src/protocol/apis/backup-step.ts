@@ -8,6 +8,9 @@
  * The steps `hold`, `mark`, `resume`, `confirm`, `renew` and `release` go to this broker's replicas of `partitions`,
  * whose results come in the same order. The zero topic id stands for the metadata. RESOURCE_NOT_FOUND means that the
  * replica has no hold for the cut.
+ *
+ * From feature level 17 on, the step `survey` describes each log as BackupRead would, with or without a cut. It adds
+ * the last term, the SHA-256 of the hold's snapshot, and the end and a hash of the archived history, if there are any.
  */
 import { defineApi } from '../api.ts'
 import { array, int16, int32, int64, string, struct, uuid } from '../schema.ts'
@@ -48,9 +51,21 @@ export const backupStep = defineApi({
         visibleEnd: int64(),
         end: int64(),
         lastTerm: int32()
-      }).nullable()
+      }).nullable(),
+      survey: struct({
+        firstOffset: int64(),
+        end: int64(),
+        lastTerm: int32(),
+        bytes: int64().or(0),
+        cleanEnd: int64().or(0),
+        purgeEnd: int64().or(0),
+        stateSha256: string().or(''),
+        historyEnd: int64().or(0),
+        historyDigest: string().or('')
+      }).nullable().tagged(0)
     }).or([]),
     wallMs: int64().tagged(0),
-    incarnation: int64().tagged(1)
+    incarnation: int64().tagged(1),
+    archive: string().tagged(2)
   }
 })

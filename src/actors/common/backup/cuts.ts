@@ -8,7 +8,7 @@
  */
 import { assert } from '../../../base/assert.ts'
 import type { Offset } from '../../../base/ids.ts'
-import { cutLimits, type ListedHistory } from '../../../domain/cut-steps.ts'
+import { cutLimits, digestOf, type ListedHistory } from '../../../domain/cut-steps.ts'
 import { ErrorCode } from '../../../domain/error-code.ts'
 import type { Replica } from '../../../replica/replica.ts'
 import type { Outbox } from '../../../runtime/actor.ts'
@@ -19,7 +19,8 @@ import type {
   BackupRead,
   BackupStep,
   BackupStepped,
-  CutBounds
+  CutBounds,
+  LogSurvey
 } from './messages.ts'
 
 export interface Hold {
@@ -118,6 +119,7 @@ export abstract class Cuts {
   protected step (request: BackupStep, out: Outbox, now: number): void {
     const { cutId, step } = request
     const hold = this.holds.get(cutId)
+    if (step === 'survey') return reply(request, ErrorCode.NONE, out, { survey: this.survey(request) })
     if (step === 'release') this.release(cutId, out)
     else if (step === 'hold' && !this.leads) return reply(request, ErrorCode.NOT_LEADER_OR_FOLLOWER, out)
     else if (step !== 'hold' && hold === undefined) return reply(request, ErrorCode.RESOURCE_NOT_FOUND, out)
@@ -171,6 +173,16 @@ export abstract class Cuts {
     if (bounds === undefined) return { errorCode: ErrorCode.RESOURCE_NOT_FOUND }
     const { end, lastTerm } = bounds
     return { errorCode: ErrorCode.NONE, firstOffset: end, end, previousTerm: offset === end ? lastTerm : -1 }
+  }
+
+  /** Returns undefined if a read would fail. */
+  protected survey (request: BackupStep): LogSurvey | undefined {
+    const read = { ...request, kind: 'backup-read', isSnapshot: false, offset: 0, end: 0, bytesMax: 0 } as const
+    const { errorCode, firstOffset = 0, end = 0, bytes = 0, cleanEnd = 0, purgeEnd = 0 } = this.readLog(read)
+    if (errorCode !== ErrorCode.NONE) return undefined
+    const snapshot = this.holds.get(request.cutId)?.snapshot
+    const stateSha256 = snapshot === undefined ? '' : digestOf(snapshot)
+    return { firstOffset, end, lastTerm: this.termBefore(end) ?? -1, bytes, cleanEnd, purgeEnd, stateSha256 }
   }
 
   protected termBefore (offset: number): number | undefined {
@@ -230,7 +242,7 @@ export function reply (
   { replyTo, correlation }: BackupStep,
   errorCode: number,
   out: Outbox,
-  fields?: Pick<BackupStepped, 'bounds' | 'metadata'>
+  fields?: Pick<BackupStepped, 'bounds' | 'metadata' | 'survey'>
 ): void {
   out.tell<BackupStepped>(replyTo, { kind: 'backup-stepped', correlation, errorCode, ...fields })
 }

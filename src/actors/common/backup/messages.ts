@@ -8,7 +8,7 @@ export interface BackupStep extends Request {
   readonly kind: 'backup-step'
   readonly cutId: number
   /** Only the controller serves `describe`. */
-  readonly step: CutStep | 'describe'
+  readonly step: CutStep | 'describe' | 'survey'
 }
 
 /** The part of a log that belongs to a cut. The fields are those of a manifest's `LogBounds`. */
@@ -20,6 +20,16 @@ export interface CutBounds {
   readonly visibleEnd: number
   readonly end: number
   readonly lastTerm: number
+}
+
+/** The fields are those of `survey` in BackupStep's response. */
+export interface LogSurvey extends Pick<BackupFound, 'bytes' | 'cleanEnd' | 'purgeEnd'> {
+  readonly firstOffset: number
+  readonly end: number
+  readonly lastTerm: number
+  readonly stateSha256: string
+  readonly historyEnd?: number
+  readonly historyDigest?: string
 }
 
 export interface CutTopic {
@@ -37,6 +47,7 @@ export interface BackupStepped extends Reply {
   readonly kind: 'backup-stepped'
   readonly errorCode: number
   readonly bounds?: CutBounds | undefined
+  readonly survey?: LogSurvey | undefined
   readonly metadata?: { readonly featureLevel: number, readonly topics: readonly CutTopic[] }
 }
 

@@ -2,12 +2,12 @@
 import { assert } from '../../../base/assert.ts'
 import { encode } from '../../../base/encoding/msgpack.ts'
 import type { Offset } from '../../../base/ids.ts'
-import { cutLimits, type ListedHistory, noCut } from '../../../domain/cut-steps.ts'
+import { cutLimits, historyDigest, type ListedHistory, noCut } from '../../../domain/cut-steps.ts'
 import { ErrorCode } from '../../../domain/error-code.ts'
 import type { Replica } from '../../../replica/replica.ts'
 import type { Outbox } from '../../../runtime/actor.ts'
 import { Cuts, type Found, type Hold } from './cuts.ts'
-import type { BackupCheck, BackupMessage, BackupRead } from './messages.ts'
+import type { BackupCheck, BackupMessage, BackupRead, BackupStep, LogSurvey } from './messages.ts'
 
 export interface PartitionParts {
   readonly offsets: { visibleEnd(end: Offset): Offset }
@@ -86,6 +86,13 @@ export class PartitionCuts extends Cuts {
         }, () => {})
       }
     })
+  }
+
+  protected override survey (request: BackupStep): LogSurvey | undefined {
+    const survey = super.survey(request)
+    const history = this.holds.get(request.cutId)?.history ?? this.#history()
+    if (survey === undefined || history.start >= history.end) return survey
+    return { ...survey, historyEnd: history.end, historyDigest: historyDigest(history) }
   }
 
   protected override readLog ({ cutId, fromFollower, isHistory, offset, end: wantedEnd, bytesMax }: BackupRead): Found {

@@ -32,15 +32,18 @@ export function handleBackupStep (
   if (rejectsLevel(exchange, context)) return true
   const { cutId } = request
   if (request.step === 'describe') return describe(exchange, cutId, context)
-  const step = cutSteps.find(step => step === request.step)
+  const isSurvey = request.step === 'survey'
+  const step = isSurvey ? 'survey' : cutSteps.find(step => step === request.step)
   if (step === undefined) return reject(exchange, ErrorCode.INVALID_REQUEST, 'the step is unknown')
-  if (cutId === noCut) return reject(exchange, ErrorCode.INVALID_REQUEST, 'the step needs a cut id')
+  if (cutId === noCut && !isSurvey) return reject(exchange, ErrorCode.INVALID_REQUEST, 'the step needs a cut id')
   const actors = request.partitions.map(partition => actorOf(partition, context))
   const targets = [...new Set(actors)].filter(actor => actor !== noActor)
   const requests = targets.map(target => ({ target, body: { kind: 'backup-step', cutId, step } as const }))
   askSeveral(exchange, context, requests, deadlineMs, (replies): StepResponse => {
     const results = new Map(replies.map((reply, index) => [targets[index], resultOf<BackupStepped>(reply)]))
-    return { partitions: actors.map(actor => results.get(actor) ?? { errorCode: ErrorCode.NOT_LEADER_OR_FOLLOWER }) }
+    const partitions = actors.map(actor => results.get(actor) ?? { errorCode: ErrorCode.NOT_LEADER_OR_FOLLOWER })
+    const { incarnation, archiveUrl: archive } = context.options
+    return isSurvey ? { partitions, incarnation, archive } : { partitions }
   })
   return true
 }
