@@ -6,6 +6,7 @@
  * spares/CLUSTER/ID.json.gz                           a compressed copy of that manifest
  * drafts/CLUSTER/ID.VERSION.json                      what an unfinished run has uploaded so far
  * removed/CLUSTER/ID-RANDOM.json                      the objects of a backup that was removed within the last day
+ * removed/CLUSTER/ID-RANDOM.json.gz                   a summary of those lists and the manifests, for the next pruning
  * data/CLUSTER/TOPIC_ID-PARTITION/START-END-RANDOM    a chunk
  * data/CLUSTER/TOPIC_ID-PARTITION/state-RANDOM        a partition's snapshot
  * data/CLUSTER/metadata/state-RANDOM                  the metadata's snapshot

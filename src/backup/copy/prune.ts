@@ -28,6 +28,16 @@ import type { ListedObject, Store } from '../../store/store.ts'
 import { isDocument, listVersions } from '../versions.ts'
 import { forEach } from '../../base/overlap.ts'
 import { type DraftContent, namesIn } from './draft.ts'
+import {
+  type Contents,
+  documentKey,
+  type Entry,
+  KnownDocuments,
+  readSummary,
+  type Summary,
+  summaryEnding,
+  summaryNamesMax
+} from './summary.ts'
 import { copyTuning } from './tuning.ts'
 
 const roundsMax = 10
@@ -106,7 +116,8 @@ export class Pruning {
    * @throws BackupError  if a remaining manifest or draft cannot be read; no data has then been removed
    */
   async run (keep: number, lastWritten = manifestName(this.#backup.clusterId, this.#backup.id)): Promise<Pruned> {
-    const { surplus, spared } = await this.#choose(keep)
+    const earlier = await readSummary(this.#store, await this.#listIfAllowed(removedFolder(this.#backup.clusterId)))
+    const { surplus, spared } = await this.#choose(keep, earlier)
     for (const { name } of objectsOf(this.#backup)) this.#needed.add(name)
     const removed: string[] = []
     let refusals = 0
@@ -119,46 +130,59 @@ export class Pruning {
     }
     let freedBytes = 0
     let archived: string | undefined
-    const unused = await this.#findUnused(lastWritten).catch(ifArchived(({ message }) => {
+    const { unused, summary } = await this.#findUnused(lastWritten, earlier).catch(ifArchived(({ message }) => {
       archived = message
-      return []
+      return { unused: [], summary: undefined }
     }))
     await forEach(unused, copyTuning.partitionsMax, async ({ name, bytes }) => {
       if (await this.#remove(name)) freedBytes += bytes
     })
+    if (summary !== undefined && this.#options.isStoreFull !== true && this.#needed.size <= summaryNamesMax) {
+      await this.#leave(this.#backup.id, summaryEnding, summary)
+      if (earlier.name !== undefined) await this.#store.remove(earlier.name).catch(() => {})
+    }
     return { removed, spared, lockedCount: surplus.length - removed.length, freedBytes, archived }
   }
 
   /** Protects a backup's objects for a day. Those that a later backup shares get their day when that one is removed. */
-  async leaveList ({ id, clusterId, name }: ListedBackup): Promise<void> {
+  async leaveList ({ id, name }: ListedBackup): Promise<void> {
     const manifest = await getManifest(this.#store, name).catch(unlessUnusable)
     if (manifest === undefined) return
     const names = objectsOf(manifest).map(({ name }) => name).filter(name => !this.#needed.has(name))
     for (const name of names) this.#needed.add(name)
-    const listName = `${removedFolder(clusterId)}${id}-${uuidHex(this.#options.random ?? cryptoRandom)}.json`
-    await putDocument(this.#store, listName, { names } satisfies RemovedList).catch(ifDenied(() => {})).catch(
-      (error: unknown) => {
-        // A full store needs its pruning most.
-        if (!(error instanceof StoreFull)) throw error
-      }
-    )
+    await this.#leave(id, '.json', { names })
+  }
+
+  async #leave (id: string, ending: string, content: RemovedList | Summary): Promise<void> {
+    const name = `${removedFolder(this.#backup.clusterId)}${id}-${uuidHex(this.#options.random ?? cryptoRandom)}`
+    await putDocument(this.#store, name + ending, content).catch(ifDenied(() => {})).catch((error: unknown) => {
+      // A full store needs its pruning most.
+      if (!(error instanceof StoreFull)) throw error
+    })
   }
 
   async readDrafts (): Promise<void> {
-    await this.#read(
-      draftsFolder(this.#backup.clusterId),
-      getDocument<DraftContent>,
-      ({ copies, dropped }) => [...copies.flatMap(namesIn), ...dropped]
-    )
+    await this.#read(draftsFolder(this.#backup.clusterId), async ({ name }) => {
+      const draft = await getDocument<DraftContent>(this.#store, name)
+      if (draft === undefined) return false
+      for (const needed of [...draft.copies.flatMap(namesIn), ...draft.dropped]) this.#needed.add(needed)
+      return true
+    })
   }
 
   get #manifestsFolder (): string {
     return `${manifestsFolder}${this.#backup.clusterId}/`
   }
 
-  async #choose (keep: number): Promise<Pick<Pruned, 'spared'> & { readonly surplus: readonly ListedBackup[] }> {
+  async #choose (
+    keep: number,
+    summary: Summary
+  ): Promise<Pick<Pruned, 'spared'> & { readonly surplus: readonly ListedBackup[] }> {
     const { id, clusterId, excluded, excludedIds } = this.#backup
     const older = (await backupsOf(this.#store, clusterId)).filter(other => other.id < id)
+    const listed = await Array.fromAsync(this.#store.list(this.#manifestsFolder))
+    const names = new Map(listed.map(object => [documentKey(object), object.name]))
+    const knownExclusions = new Map(summary.manifests.map(entry => [names.get(entry.key), entry.excludedIds]))
     const sought = new Set(excludedIds ?? excluded)
     const key = excludedIds === undefined ? 'topic' : 'topicId'
     const surplus: ListedBackup[] = []
@@ -168,6 +192,11 @@ export class Pruning {
     let seeksFinal = this.#backup.isFinal === false
     for (const backup of older.reverse()) {
       const isWanted = kept < keep
+      const lacked = knownExclusions.get(backup.name)
+      if (isWanted && !seeksFinal && lacked !== undefined && sought.isSubsetOf(new Set(lacked))) {
+        kept++
+        continue
+      }
       const manifest = isWanted || seeksFinal || sought.size > 0
         ? await getManifest(this.#store, backup.name).catch(ifArchived(() => null))
         : undefined
@@ -189,21 +218,17 @@ export class Pruning {
     return { surplus: surplus.reverse(), spared }
   }
 
-  async #findUnused (lastWritten: string): Promise<ListedObject[]> {
+  async #findUnused (lastWritten: string, earlier: Summary): Promise<{ unused: ListedObject[], summary: Summary }> {
     const manifests = await Array.fromAsync(this.#store.list(this.#manifestsFolder))
     // Ages are measured by the store's clock alone, which may differ from this machine's.
     const nowMs = manifests.find(({ name }) => name === lastWritten)?.modifiedMs ?? -Infinity
     const mayGo = ({ name, modifiedMs }: ListedObject): boolean =>
       nowMs - modifiedMs > copyTuning.abandonedMs && isOwnName(name)
-    await this.#findNeeded()
+    const known = new KnownDocuments(earlier.manifests, manifests)
+    await this.#findNeeded(known)
     // A list is written before its manifest is removed, so reading the lists last misses no backup.
-    for (const list of await this.#listIfAllowed(removedFolder(this.#backup.clusterId))) {
-      // A locked bucket may keep a list for much longer than the old objects that it names.
-      if (mayGo(list)) await this.#store.remove(list.name).catch(() => {})
-      else if (isOwnName(list.name) && isDocument(list) && this.#options.isStoreFull !== true) {
-        for (const name of (await getDocument<RemovedList>(this.#store, list.name))?.names ?? []) this.#needed.add(name)
-      }
-    }
+    const summary = { manifests: known.entries(), lists: await this.#readLists(earlier.lists, mayGo) }
+    for (const { names } of [...summary.manifests, ...summary.lists]) for (const name of names) this.#needed.add(name)
     const unused = manifests.filter(object => object.name.endsWith('.tmp') && mayGo(object))
     for (const { name } of manifests) this.#needed.add(spareOf(name))
     const spares = await this.#listIfAllowed(`${sparesFolder}${this.#backup.clusterId}/`)
@@ -212,34 +237,53 @@ export class Pruning {
         if (mayGo(object) && !this.#needed.has(withoutMark(object.name))) unused.push(object)
       }
     }
-    return unused
+    return { unused, summary }
+  }
+
+  /** Also removes the expired lists. A locked bucket may keep those for much longer than the objects that they name. */
+  async #readLists (saved: readonly Entry[], mayGo: (list: ListedObject) => boolean): Promise<Entry[]> {
+    const all = await this.#listIfAllowed(removedFolder(this.#backup.clusterId))
+    let refusals = 0
+    for (const { name } of all.filter(mayGo).sort((a, b) => a.modifiedMs - b.modifiedMs)) {
+      if (refusals < refusalsMax) await this.#store.remove(name).catch(() => refusals++)
+    }
+    if (this.#options.isStoreFull === true) return []
+    const lists = all.filter(list => !mayGo(list) && isOwnName(list.name) && isDocument(list))
+    const known = new KnownDocuments(saved, lists)
+    await forEach(lists, copyTuning.partitionsMax, async list => {
+      await known.learn(list, () => getDocument<RemovedList>(this.#store, list.name))
+    })
+    return known.entries()
   }
 
   /**
    * Other runs pass objects on meanwhile, from a manifest to a draft and from a draft to a manifest. One round of
    * reading could miss both documents, so the rounds repeat until one finds nothing new.
    */
-  async #findNeeded (): Promise<void> {
+  async #findNeeded (known: KnownDocuments): Promise<void> {
     for (let round = 0; round < roundsMax; round++) {
       const countBefore = this.#readDocuments.size
       await this.readDrafts()
-      await this.#read(this.#manifestsFolder, getManifest, manifest => objectsOf(manifest).map(({ name }) => name))
+      await this.#read(this.#manifestsFolder, object => known.learn(object, () => this.#contentsOf(object)))
       if (this.#readDocuments.size === countBefore) return
     }
     throw new BackupError('failed', `other backups keep starting in ${this.#store.url}`)
   }
 
-  async #read<Content> (
-    folder: string,
-    get: (store: Store, name: string) => Promise<Content | undefined>,
-    namesOf: (content: Content) => readonly string[]
-  ): Promise<void> {
+  async #contentsOf ({ name }: ListedObject): Promise<Contents | undefined> {
+    const manifest = await getManifest(this.#store, name)
+    return manifest && {
+      names: objectsOf(manifest).map(({ name }) => name),
+      excludedIds: isOriginal(manifest) ? manifest.excludedIds ?? [] : undefined
+    }
+  }
+
+  /** @param read  returns false if the document has vanished */
+  async #read (folder: string, read: (document: ListedObject) => Promise<boolean>): Promise<void> {
     for (const [stem, [newest]] of await listVersions(this.#store, folder)) {
       if (!isDocument(newest!) || this.#readDocuments.has(stem)) continue
-      const content = await get(this.#store, newest!.name)
       // A version that has vanished causes another round, which looks for its successor.
-      this.#readDocuments.add(content === undefined ? newest!.name : stem)
-      for (const needed of content === undefined ? [] : namesOf(content)) this.#needed.add(needed)
+      this.#readDocuments.add(await read(newest!) ? stem : newest!.name)
     }
   }
 

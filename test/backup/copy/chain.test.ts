@@ -201,7 +201,7 @@ t.test("a removed backup's objects stay for a day, and no object is replaced", a
   await t.resolves(checkPresent(world.store, manifest))
   await pruneAfter(0.2)
   await t.rejects(checkPresent(world.store, manifest), /is missing, and 3 more/)
-  t.equal(world.names('removed/').length, 2)
+  t.equal(world.names('removed/').filter(name => name.endsWith('.json')).length, 2)
 })
 
 for (const messages of [0, 3]) {
