@@ -59,7 +59,7 @@ t.test('a broker with three threads', async t => {
       }
     }
     t.intercept(clusterWaits, 'newTopicMs', { value: 60_000 })
-    before({ mark: () => createTopic(client, 'early'), confirm: () => createTopic(client, 'late') })
+    before({ hold: () => createTopic(client, 'early'), confirm: () => createTopic(client, 'late') })
     t.same(await cutter.source.withCut([], namesOf), ['scratch', 'early'], 'only the early one can matter to the cut')
     before({ mark: () => deleteTopic(client, 'early'), confirm: () => deleteTopic(client, 'late') })
     t.same(await cutter.source.withCut([], namesOf), ['scratch'])
