@@ -61,7 +61,12 @@ export async function createBackup (options: BackupOptions): Promise<CreatedBack
   for await (const text of warningsAbout(cluster, options)) options.onWarning?.(text)
   const draft = await Draft.open({ store, clusterId, port, full, notes, incarnation })
   const copier = new Copier(draft, { ...options, isFinal }, incarnation)
-  const histories = new HistoryCopier(draft, copier, options.withoutArchive === true ? undefined : archiveOf)
+  const histories = new HistoryCopier(
+    draft,
+    copier,
+    options.withoutArchive === true ? undefined : archiveOf,
+    options.onWarning
+  )
   let backup: CreatedBackup
   try {
     await copyUpToNow(partitions.filter(({ topic }) => !excluded.includes(topic)))

@@ -9,6 +9,7 @@ import type { backupRead } from '../../protocol/apis/backup-read.ts'
 import { backupStep } from '../../protocol/apis/backup-step.ts'
 import { zeroUuid } from '../../protocol/schema.ts'
 import { BackupError } from '../../store/backup-error.ts'
+import type { ArchiveOf } from '../copy/history-copier.ts'
 import type { LogBounds, PartitionName } from '../manifest.ts'
 import { type ClusterFacts, type ClusterPort, type DescribedCluster, TopicDeleted } from '../source.ts'
 
@@ -76,10 +77,13 @@ export interface BrokersOptions {
   /** Ends all retries with the signal's reason. A cut is still released. */
   readonly signal?: AbortSignal | undefined
   readonly onWarning?: ((text: string) => void) | undefined
+  /** With it, the archive supplies the batches that no replica has intact. */
+  readonly archiveOf?: ArchiveOf | undefined
 }
 
 export class Brokers {
   readonly port: ClusterPort
+  readonly archiveOf: ArchiveOf | undefined
   /** The shortest time in which any broker has responded. */
   roundTripMs = Infinity
   readonly #signal: AbortSignal | undefined
@@ -95,8 +99,9 @@ export class Brokers {
   readonly #onWarning: BrokersOptions['onWarning']
   readonly #warned = new Set<string>()
 
-  constructor (port: ClusterPort, { signal, onWarning }: BrokersOptions) {
+  constructor (port: ClusterPort, { signal, onWarning, archiveOf }: BrokersOptions) {
     this.port = port
+    this.archiveOf = archiveOf
     this.#signal = signal
     this.#onWarning = onWarning
   }
@@ -104,6 +109,10 @@ export class Brokers {
   /** All partitions with their leaders, by {@link keyOf}, as they were last described. */
   get partitions (): Description['partitions'] {
     return this.#known.partitions
+  }
+
+  get clusterId (): string | undefined {
+    return this.#clusterId
   }
 
   isDeleted (located: Located): boolean {

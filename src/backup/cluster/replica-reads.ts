@@ -1,13 +1,17 @@
 /**
  * Sends the reads of one log to its main replica, which is the leader or the one with a cut's hold. Once that replica
- * has failed to return a batch, each read is checked here, and goes to whichever replica has the batch intact.
+ * has failed to return a batch, each read is checked here, and goes to whichever replica has the batch intact. The
+ * archive comes last.
  */
-import { noCut } from '../../domain/cut-steps.ts'
+import { decode } from '../../base/encoding/msgpack.ts'
+import { type ListedHistory, noCut } from '../../domain/cut-steps.ts'
 import { ErrorCode } from '../../domain/error-code.ts'
 import type { RequestToWrite, ResponseToRead } from '../../protocol/api.ts'
 import { backupRead } from '../../protocol/apis/backup-read.ts'
-import { BackupError } from '../../store/backup-error.ts'
+import { BackupError, unlessUnreadable } from '../../store/backup-error.ts'
 import { type CheckedBatches, intactStart } from '../../store/batches.ts'
+import { historyFolder } from '../history.ts'
+import { archivedBatches } from './archived-batches.ts'
 import { type Brokers, clusterWaits, type Located, nameOf, Unavailable } from './brokers.ts'
 
 export type ReadRange = Omit<RequestToWrite<typeof backupRead>, 'cutId' | 'topicId' | 'partition'>
@@ -68,7 +72,7 @@ export class ReplicaReads {
           continue
         }
         if (broker !== main) await this.#checkFollower(main, range, intact, response.cleanTo)
-        if (troubles.length > 0) this.#warn(broker, troubles)
+        if (troubles.length > 0) this.#warn(`broker ${broker}`, troubles)
         this.#lastServer = broker
         return { ...response, data: response.data.subarray(0, intact.bytes) }
       } catch (error) {
@@ -79,6 +83,11 @@ export class ReplicaReads {
         mayPass = true
       }
     }
+    const archived = await this.#readArchive(main, range).catch(unlessUnreadable)
+    if (archived !== undefined) {
+      this.#warn('the archive', troubles)
+      return archived
+    }
     const { topic, partition } = this.#located
     const problem = `${troubles.join('; ')}, and no other replica has returned that batch; if one is intact, run ` +
       `"ringmq cluster transfer-leader ${topic} ${partition} --to BROKER", and otherwise exclude the topic, and see ` +
@@ -86,6 +95,20 @@ export class ReplicaReads {
     throw mayPass
       ? new Unavailable(problem)
       : new BackupError('damaged', `cannot read ${nameOf(this.#located)}: ${problem}`)
+  }
+
+  async #readArchive (main: number, { offset, end = 0 }: ReadRange): Promise<Response | undefined> {
+    const { archiveOf, clusterId } = this.#brokers
+    if (archiveOf === undefined) return undefined
+    const status = await this.#request(main, { offset, maxBytes: 0 })
+    const listed = await this.#request(main, { isHistory: true, offset, end: offset + 1, maxBytes: 0 })
+    // A formerly tiered topic may be compacted now, and its old batches could bring deleted keys back.
+    if (listed.archive === '' || status.cleanTo > offset) return undefined
+    const { generation, rows: [row] } = decode<ListedHistory>(listed.data)
+    if (row === undefined) return undefined
+    const folder = historyFolder(clusterId!, this.#located, generation)
+    const data = await archivedBatches(await archiveOf(listed.archive), folder, row.index, { start: offset, end })
+    return data && { ...status, data }
   }
 
   /** @throws Unavailable  unless a follower's batches can stand in for those of the main replica */
@@ -96,11 +119,11 @@ export class ReplicaReads {
     if (cleanTo > end) throw new Unavailable('a follower has compacted its log beyond the cut')
   }
 
-  #warn (server: number, troubles: readonly string[]): void {
+  #warn (server: string, troubles: readonly string[]): void {
     const name = nameOf(this.#located)
     this.#brokers.warnOnce(
       name,
-      `reading ${name} from broker ${server}, because ${troubles.join('; ')}; see docs/operations/damaged-data.md`
+      `reading ${name} from ${server}, because ${troubles.join('; ')}; see docs/operations/damaged-data.md`
     )
   }
 

@@ -11,7 +11,7 @@ import type { Offset, Term } from '../../base/ids.ts'
 import { isGap } from '../../record/gap-batch.ts'
 import { baseOffsetOf, crcOf, nextOffsetOf } from '../../record/record-batch.ts'
 import { BackupError, unlessUnusable } from '../../store/backup-error.ts'
-import { batchesOf, type Chunk, intactStart, isTimeless, type Range, trimBatches } from '../../store/batches.ts'
+import { batchesOf, type Chunk, intactStart, isTimeless, trimBatches } from '../../store/batches.ts'
 import type { PartitionCopy, PartitionName } from '../manifest.ts'
 import { getObject, putObject, sha256Of, sizeOf, type StoredObject } from '../../store/objects.ts'
 import { chunkName, stateName } from '../names.ts'
@@ -52,6 +52,7 @@ export class Copier {
   readonly #draft: Draft
   readonly #options: CopierOptions
   readonly #chunksInMemory = new Semaphore(copyTuning.chunksMax)
+  readonly #smallChunksInMemory = new Semaphore(copyTuning.rowsMax)
   /** The chunks that this run has uploaded, or has compared with the log. */
   readonly #confirmed = new WeakSet<Chunk>()
   readonly #incarnation: number | undefined
@@ -114,10 +115,11 @@ export class Copier {
   /** Copies a chunk from another store, within the run's rate and memory. Returns its new name, if it was found. */
   async storeChunk (
     log: PartitionName,
-    { start, end }: Range,
+    { start, end, bytes }: Chunk,
     download: () => Promise<Uint8Array | undefined>
   ): Promise<string | undefined> {
-    await this.#chunksInMemory.acquire()
+    const inMemory = bytes > copyTuning.readBytes ? this.#chunksInMemory : this.#smallChunksInMemory
+    await inMemory.acquire()
     try {
       this.#throwIfStopped()
       const batches = await download()
@@ -129,7 +131,7 @@ export class Copier {
       await this.#keepRate(batches.length)
       return name
     } finally {
-      this.#chunksInMemory.release()
+      inMemory.release()
     }
   }
 

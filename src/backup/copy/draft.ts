@@ -78,6 +78,7 @@ export class Draft {
   readonly #dropped: string[] = []
   #copies = new Map<string, LogCopy>()
   #after: string | undefined
+  #backedUp: readonly LogCopy[] = []
   #noted = new Set<string>()
   #dueMs = 0
 
@@ -102,6 +103,11 @@ export class Draft {
 
   get ({ topic, topicId, partition }: PartitionName): LogCopy {
     return this.#copies.get(keyOf({ topicId, partition })) ?? emptyCopy({ topic, topicId, partition })
+  }
+
+  /** Returns a log's chunks in the previous backup. They may be damaged, or belong to an undone history. */
+  previousChunks (name: PartitionName): LogCopy['chunks'] {
+    return this.#backedUp.find(copy => keyOf(copy) === keyOf(name))?.chunks ?? []
   }
 
   /** Whether an object belongs to a backup that the cluster remembers. */
@@ -160,6 +166,7 @@ export class Draft {
     const backup = await findBase(this.store, this.clusterId, history, this.#port.clock.wallMs())
     this.#noted = new Set(backup?.isNoted === true ? backup.copies.flatMap(namesIn) : [])
     this.#after = backup?.name
+    this.#backedUp = backup?.copies ?? []
     const resumed = await this.#newestDraft()
     const base = isFull ? undefined : resumed ?? backup
     this.#copies = new Map(base?.copies.map(copy => [keyOf(copy), copy]))

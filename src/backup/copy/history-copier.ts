@@ -2,15 +2,17 @@
  * Copies the history of tiered partitions from their archive into a backup. It takes over what the draft has of the
  * same row or with the same SHA-256, and never goes by offsets, which a cluster that was put back uses again.
  */
+import { Semaphore } from '../../base/semaphore.ts'
 import type { ArchiveChunk } from '../../domain/archive.ts'
 import { archiveFailure } from '../archives.ts'
 import { overlap, without } from '../assembly/holdings.ts'
-import { BackupError, ifDamaged } from '../../store/backup-error.ts'
+import { BackupError, ifDamaged, unlessUnusable } from '../../store/backup-error.ts'
 import type { Range } from '../../store/batches.ts'
 import { historyFolder } from '../history.ts'
+import { cutChunk } from '../../store/archive-chunks.ts'
 import { getIndex } from '../../store/archive-index.ts'
 import { archivedChunks, type ArchivedHistory, type PartitionName } from '../manifest.ts'
-import { getObject } from '../../store/objects.ts'
+import { getObject, sha256Of } from '../../store/objects.ts'
 import type { HistorySource } from '../source.ts'
 import type { Store } from '../../store/store.ts'
 import { forEach } from '../../base/overlap.ts'
@@ -28,9 +30,14 @@ export class HistoryCopier {
   readonly #draft: Draft
   readonly #copier: Copier
   readonly #archiveOf: ArchiveOf | undefined
+  readonly #onWarning: ((text: string) => void) | undefined
+  readonly #rowsInFlight = new Semaphore(copyTuning.rowsMax)
+  /** Even a small chunk may have to be cut from a full one. */
+  readonly #rebuilding = new Semaphore(1)
 
   /** @param archiveOf  without it, nothing is copied */
-  constructor (draft: Draft, copier: Copier, archiveOf: ArchiveOf | undefined) {
+  constructor (draft: Draft, copier: Copier, archiveOf: ArchiveOf | undefined, onWarning?: (text: string) => void) {
+    this.#onWarning = onWarning
     this.#draft = draft
     this.#copier = copier
     this.#archiveOf = archiveOf
@@ -61,23 +68,49 @@ export class HistoryCopier {
         if (start < Math.min(range.end, wanted.end)) throw error
         wanted.start = Math.min(wanted.end, Math.max(wanted.start, start))
         return undefined
-      })).catch(fail)
+      }))
 
-    for (const held of this.#archiveOf === undefined ? [] : rows) {
-      if (!without(held.row, held.chunks).some(range => overlap(range, wanted))) continue
+    const download = async (archive: Store, chunk: ArchiveChunk) =>
+      await unlessExpired(chunk, getObject(archive, { ...chunk, name: folder + chunk.name }))
+        .catch(ifDamaged(error => this.#rebuild(name, chunk, error))).catch(fail)
+
+    const copyRow = async (held: typeof rows[number]): Promise<void> => {
+      if (!without(held.row, held.chunks).some(range => overlap(range, wanted))) return
       const archive = await this.#archiveOf!(source.store).catch(fail)
-      const index = await unlessExpired(held.row, getIndex(archive, folder, held.row.index))
+      const index = await unlessExpired(held.row, getIndex(archive, folder, held.row.index)).catch(fail)
       const chunks: ArchiveChunk[] = []
-      await forEach(index?.chunks ?? [], copyTuning.chunksMax, async chunk => {
+      await forEach(index?.chunks ?? [], copyTuning.rowsMax, async chunk => {
         if (!overlap(chunk, wanted)) return
-        const download = () => unlessExpired(chunk, getObject(archive, { ...chunk, name: folder + chunk.name }))
-        const stored = byHash.get(chunk.sha256) ?? await this.#copier.storeChunk(name, chunk, download)
+        const stored = byHash.get(chunk.sha256) ??
+          await this.#copier.storeChunk(name, chunk, () => download(archive, chunk))
         if (stored !== undefined) chunks.push({ ...chunk, name: stored })
       })
       if (index !== undefined) held.chunks = chunks.sort((a, b) => a.start - b.start)
       await this.#record(name, current())
     }
+
+    await forEach(this.#archiveOf === undefined ? [] : rows, copyTuning.rowsMax, async held => {
+      await this.#rowsInFlight.acquire()
+      await copyRow(held).finally(() => this.#rowsInFlight.release())
+    })
     return await this.#record(name, current())
+  }
+
+  /** Makes a lost chunk again from the copies of the log that the store holds, or else throws `loss`. */
+  async #rebuild (name: PartitionName, lost: ArchiveChunk, loss: BackupError): Promise<Uint8Array> {
+    const { store } = this.#draft
+    const chunks = [...this.#draft.previousChunks(name), ...this.#draft.get(name).chunks]
+    async function* runs (): AsyncGenerator<Uint8Array> {
+      for (const chunk of chunks) if (overlap(chunk, lost)) yield await getObject(store, chunk)
+    }
+    await this.#rebuilding.acquire()
+    const rebuilt = await cutChunk(runs(), lost).catch(unlessUnusable).finally(() => this.#rebuilding.release())
+    if (rebuilt === undefined || sha256Of([rebuilt.batches]) !== lost.sha256) throw loss
+    this.#onWarning?.(
+      `${loss.message}, so its messages are taken from the previous backup; ` +
+        'to repair the archive, see docs/operations/tiered-storage.md'
+    )
+    return rebuilt.batches
   }
 
   async #record (name: PartitionName, history: ArchivedHistory | undefined): Promise<ArchivedHistory | undefined> {

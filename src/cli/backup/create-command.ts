@@ -2,7 +2,7 @@
 import { Archives } from '../../backup/archives.ts'
 import { StoreFull } from '../../store/backup-error.ts'
 import { clusterPort } from '../../backup/cluster/cluster-port.ts'
-import { noArchive } from '../../backup/copy/history-copier.ts'
+import { type ArchiveOf, noArchive } from '../../backup/copy/history-copier.ts'
 import { makeRoom, type Pruned, Pruning } from '../../backup/copy/prune.ts'
 import { createBackup, type CreatedBackup } from '../../backup/create.ts'
 import type { ClusterPort, ClusterSource } from '../../backup/source.ts'
@@ -47,7 +47,7 @@ type Settings = ReturnType<typeof parseFlags>
 interface Origin {
   readonly port: ClusterPort
   /** Returns the source for one run. */
-  sourceOf(onWarning: (text: string) => void, onStep?: (step: string) => void): ClusterSource
+  sourceOf(onWarning: (text: string) => void, onStep?: (step: string) => void, archiveOf?: ArchiveOf): ClusterSource
 }
 
 interface Run extends Settings, Origin {
@@ -153,8 +153,13 @@ async function ringmqOrigin ({ cluster }: Session, signal: AbortSignal): Promise
   const port = clusterPort(cluster)
   return {
     port,
-    sourceOf: onWarning =>
-      new RunningCluster(port, { signal, onWarning, onRepeat: reason => onWarning(`${reason}; trying again`) })
+    sourceOf: (onWarning, _onStep, archiveOf) =>
+      new RunningCluster(port, {
+        signal,
+        onWarning,
+        archiveOf,
+        onRepeat: reason => onWarning(`${reason}; trying again`)
+      })
   }
 }
 
@@ -175,12 +180,17 @@ async function kafkaOrigin ({ cluster, given }: Session, signal: AbortSignal, se
 async function copy (run: Run): Promise<CreatedBackup> {
   const { sourceOf, store, port, signal, excluded, full, bytesPerSecond, archive, withoutArchive } = run
   const archives = new Archives(openStore)
+  const archiveOf: ArchiveOf = async url => await archives.get(archive ?? url ?? await noArchive())
   const bar = await showProgress('{step} {bar} {percentage}% {copied}', 100, { step: 'copying', copied: '' })
   let [copiedBytes, estimatedBytes] = [0, 0]
   // A managed Kafka may not tell its sizes.
   const percentage = (): number => estimatedBytes === 0 ? 0 : Math.min(99, 100 * copiedBytes / estimatedBytes)
   return await createBackup({
-    source: sourceOf(warn, step => bar?.update(percentage(), { step })),
+    source: sourceOf(
+      warn,
+      step => bar?.update(percentage(), { step }),
+      withoutArchive === true ? undefined : archiveOf
+    ),
     store,
     port,
     signal,
@@ -188,7 +198,7 @@ async function copy (run: Run): Promise<CreatedBackup> {
     full,
     bytesPerSecond,
     withoutArchive,
-    archiveOf: async url => await archives.get(archive ?? url ?? await noArchive()),
+    archiveOf,
     onWarning: warn,
     onEstimate: bar && (bytes => {
       estimatedBytes = bytes

@@ -1,6 +1,6 @@
 /** A backup includes the archived history of a tiered topic, or says why it cannot. */
-import { globSync, renameSync, rmSync } from 'node:fs'
-import { join } from 'node:path'
+import { globSync, renameSync, rmSync, statSync } from 'node:fs'
+import { basename, join } from 'node:path'
 import t from 'tap'
 import { runHere } from '../../cli/in-process.ts'
 import { checkOut, hasCommit } from '../../support/earlier-commit.ts'
@@ -8,7 +8,20 @@ import { runProgram } from '../../support/process-stats.ts'
 import { clusterWaits } from '../../../src/backup/cluster/brokers.ts'
 import { archivedChunks } from '../../../src/backup/manifest.ts'
 import { override } from '../../support/override.ts'
-import { archived, backUp, copyIn, large, objectsIn, outside, prepare, read, tiered, topic, wordsOf } from './kit.ts'
+import {
+  archived,
+  backUp,
+  copyIn,
+  damage,
+  large,
+  objectsIn,
+  outside,
+  prepare,
+  read,
+  tiered,
+  topic,
+  wordsOf
+} from './kit.ts'
 
 t.setTimeout(600_000)
 const { all, open } = await prepare(t)
@@ -76,6 +89,23 @@ t.test('a salvage does not know where the archive is', async t => {
   await t.rejects(running.run('backup replay --topic orders'), /in an archive that it does not name/)
   await running.run(`backup replay --topic orders --archive ${site.path('bucket')}`)
   t.same(wordsOf(await read(running.sdk)), wordsOf(all))
+})
+
+t.test('a segment is damaged after its upload, and later the archive loses that chunk', async t => {
+  override(t, clusterWaits.retry, { msMax: 20 })
+  const site = await open(t)
+  await using original = await site.start('data')
+  const segment = globSync(site.path('data/**/*.log')).sort()
+    .find(path => !path.includes('/archive/') && statSync(path).size > large('').value.length)!
+  damage(segment)
+  t.match((await original.run('backup create')).stderr, /reading orders-0 from the archive, because broker \d+ /)
+
+  const lost = objectsIn(site.path('data/archive')).find(({ end }) => end > Number.parseInt(basename(segment)))!
+  for (const word of ['i', 'j', 'k']) await original.sdk.producer().send(large(word))
+  await archived(original.sdk)
+  remove(lost.path)
+  await using restored = await site.restore((await backUp(original)).id)
+  t.same(wordsOf(await read(restored.sdk)), [...'abcdefghijk'])
 })
 
 t.test('a released client meets archived history', {

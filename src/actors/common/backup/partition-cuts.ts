@@ -102,7 +102,8 @@ export class PartitionCuts extends Cuts {
     if (cutId !== noCut && hold?.bounds === undefined) return { errorCode: ErrorCode.RESOURCE_NOT_FOUND }
     const history = hold?.history ?? this.#history()
     if (isHistory === true) {
-      const rows = history.rows.filter(row => row.end > offset && row.start < history.end).slice(0, cutLimits.rowsMax)
+      const listedEnd = Math.max(history.end, wantedEnd)
+      const rows = history.rows.filter(row => row.end > offset && row.start < listedEnd).slice(0, cutLimits.rowsMax)
       return { errorCode: ErrorCode.NONE, data: encode({ ...history, rows }) }
     }
     const end = hold?.bounds?.end ?? highWatermark
