@@ -193,7 +193,7 @@ const homes: Readonly<Record<string, readonly string[]>> = {
     'src/disk/private-folder.ts',
     'src/base/logging/log-file.ts'
   ],
-  '@aws-sdk/client-s3': ['src/store/s3-store.ts'],
+  '@aws-sdk/client-s3': ['src/store/s3-client.ts', 'src/store/s3-place.ts', 'src/store/s3-store.ts'],
   ioredis: ['src/jobs/redis/link.ts'],
   '@opentelemetry/api': ['src/client/tracing/spans.ts'],
   mysql2: ['src/jobs/mysql/connection.ts'],
@@ -234,7 +234,7 @@ const homes: Readonly<Record<string, readonly string[]>> = {
   'node:worker_threads': ['src/runtime/', 'src/disk/busy-paths.ts'],
   'node:child_process': ['src/net/http/console/console-process.ts', 'src/cli/bench/scaling/'],
   'node:http': [
-    'src/store/s3-store.ts',
+    'src/store/s3-client.ts',
     'src/base/http-exchange.ts',
     'src/monitor/post.ts',
     'src/net/http/',

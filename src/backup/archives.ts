@@ -1,5 +1,6 @@
 /** The archives that one command uses. Each is opened at its first use, because most commands need none. */
 import { BackupError } from '../store/backup-error.ts'
+import { checkRecordedUrl } from '../store/s3-place.ts'
 import type { Store } from '../store/store.ts'
 
 export type OpenArchive = (url: string, options: { readonly create: boolean }) => Promise<Store>
@@ -12,14 +13,21 @@ export class Archives {
     this.#open = open
   }
 
+  /** @param url  must come from the user */
   async get (url: string, create = false): Promise<Store> {
     if (!this.#stores.has(url)) this.#stores.set(url, this.#open(url, { create }))
     return await this.#stores.get(url)!
   }
 
-  /** Yields the archive, unless it no longer exists. Other failures are thrown, because they are no loss. */
+  /** Opens a URL that a backup or a broker has supplied. It is trusted only if the user has named the same one. */
+  async recorded (url: string): Promise<Store> {
+    if (!this.#stores.has(url)) checkRecordedUrl(url)
+    return await this.get(url)
+  }
+
+  /** Yields a recorded archive, unless it no longer exists. Other failures are thrown, because they are no loss. */
   async *ifPresent (url: string | undefined, remedy: string): AsyncGenerator<Store> {
-    const store = url === undefined ? undefined : await this.get(url).catch((error: unknown) => {
+    const store = url === undefined ? undefined : await this.recorded(url).catch((error: unknown) => {
       if (error instanceof BackupError && error.problem === 'notFound') return undefined
       return archiveFailure('the backup has left history in the archive', remedy)(error)
     })

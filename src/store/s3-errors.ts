@@ -72,7 +72,7 @@ export function explainS3Error (cause: S3Error, action: string, target: Target):
   if (regionErrors.has(name)) {
     const actual = $response?.headers?.['x-amz-bucket-region']
     const remedy = actual === undefined ? 'set AWS_REGION' : `set AWS_REGION to ${actual}`
-    return failure('usage', `the bucket is not in the region ${region}; ${remedy} (${detail})`)
+    return failure('usage', `the bucket is not in the region ${region}; ${remedy}, or use ?region= (${detail})`)
   }
   if (addressingErrors.has(name)) {
     return failure('usage', `${endpoint} needs the bucket in the host name; add ?addressing=virtual to the store's URL`)

@@ -6,32 +6,16 @@
  * the bucket is locked.
  */
 import { createHash } from 'node:crypto'
-import http from 'node:http'
-import https from 'node:https'
 import { Readable } from 'node:stream'
 import type * as S3 from '@aws-sdk/client-s3'
 import { type BackOff, backOffMs } from '../base/back-off.ts'
-import { loadPackage } from '../base/load-package.ts'
 import { cryptoRandom } from '../base/prng.ts'
 import { realDelay, realTimers } from '../base/host/real-timers.ts'
-import { BackupError } from './backup-error.ts'
+import { type BackupError, ObjectLocked } from './backup-error.ts'
+import { S3Client } from './s3-client.ts'
 import { explainS3Error, type S3Error, statusOf } from './s3-errors.ts'
+import type { S3Place } from './s3-place.ts'
 import { checkName, isForeign, type ListedObject, type NameSpan, type Store } from './store.ts'
-
-export interface S3Place {
-  readonly bucket: string
-  /** Empty, or a path that ends with a slash. */
-  readonly prefix: string
-  /** Undefined for Amazon's own. */
-  readonly endpoint: string | undefined
-  readonly region: string
-  /** Whether requests have the bucket's name in their path, and not in their host name. */
-  readonly isPathStyle: boolean
-  /** Whether the environment has a variable such as `HTTPS_PROXY`. */
-  readonly namesProxy: boolean
-  /** If undefined, the S3 client looks in profiles, web identities and the machine's metadata service. */
-  readonly credentials: { accessKeyId: string, secretAccessKey: string, sessionToken?: string } | undefined
-}
 
 export interface S3Retries {
   readonly attemptsMax: number
@@ -54,42 +38,17 @@ export class S3Store implements Store {
   readonly url: string
   readonly #place: S3Place
   readonly #retries: S3Retries
-  readonly #client: S3.S3
+  readonly #client: S3Client
   readonly #closed = new AbortController()
-  readonly #hasUnusedProxy: boolean
   /** False once the server has shown that it takes a write only without `If-None-Match`. */
   #takesConditions = true
 
   private constructor (place: S3Place, retries: S3Retries) {
-    const { bucket, prefix, endpoint, region, credentials } = place
+    const { bucket, prefix } = place
     this.url = `s3://${bucket}/${prefix}`.slice(0, -1)
     this.#place = place
     this.#retries = retries
-    const agents = proxyAgents(retries.idleMs)
-    this.#hasUnusedProxy = place.namesProxy && agents === undefined
-    this.#client = new (loadClient().S3)({
-      region,
-      ...credentials === undefined ? {} : { credentials },
-      ...endpoint === undefined ? {} : { endpoint },
-      forcePathStyle: place.isPathStyle,
-      // Many servers reject the checksums that the client would add, so `put` chooses one.
-      requestChecksumCalculation: 'WHEN_REQUIRED',
-      responseChecksumValidation: 'WHEN_REQUIRED',
-      // The mode `auto`, which the environment could select, asks the machine's metadata service.
-      defaultsMode: 'standard',
-      // The client's own retries do not cover a response whose body breaks off, so `#request` retries instead.
-      maxAttempts: 1,
-      logger: { debug () {}, info () {}, warn () {}, error () {} },
-      requestHandler: { connectionTimeout: retries.idleMs, socketTimeout: retries.idleMs, ...agents }
-    })
-    // A gateway's sign-in page must pass neither for a stored object, nor for the content of a damaged one.
-    this.#client.middlewareStack.add((next, { commandName }) => async request => {
-      const result = await next(request)
-      const { statusCode, headers } = result.response as http.IncomingMessage
-      const isPage = statusCode === 200 && headers.etag === undefined && /html/.test(headers['content-type'] ?? '')
-      if (isPage && /^(Get|Put)Object/.test(commandName ?? '')) throw new Error('the response is a web page')
-      return result
-    }, { step: 'deserialize', priority: 'low' })
+    this.#client = new S3Client(place, retries.idleMs)
   }
 
   /** Makes one request, so that a wrong bucket or key is reported before any work begins. */
@@ -99,7 +58,7 @@ export class S3Store implements Store {
     try {
       await store.#request(
         `open ${store.url}`,
-        options => store.#client.listObjectsV2(query, options),
+        options => store.#client.current.listObjectsV2(query, options),
         signal,
         firstAttemptsMax
       )
@@ -120,9 +79,9 @@ export class S3Store implements Store {
     })
   }
 
-  async get (name: string, signal?: AbortSignal): Promise<Uint8Array | undefined> {
+  async get (name: string, signal?: AbortSignal, spare?: Uint8Array): Promise<Uint8Array | undefined> {
     checkName(this, name)
-    return await this.#read(name, signal)
+    return await this.#read(name, signal, undefined, spare)
   }
 
   async *list (folder: string, signal?: AbortSignal, span?: NameSpan): AsyncIterable<ListedObject> {
@@ -135,7 +94,7 @@ export class S3Store implements Store {
       const query: S3.ListObjectsV2Request = { Bucket: bucket, Prefix: prefix + folder, ContinuationToken: token }
       if (span !== undefined && token === undefined) query.StartAfter = prefix + span.after
       const page = await this.#request(`list ${this.url}/${folder}`, async options => {
-        const page = await this.#client.listObjectsV2(query, options)
+        const page = await this.#client.current.listObjectsV2(query, options)
         // A listing that wrongly looks empty or complete would let pruning remove chunks that backups need.
         const advances = Boolean(page.NextContinuationToken) && page.NextContinuationToken !== token
         if (page.IsTruncated !== false && !advances) throw new Error('the listing is incomplete')
@@ -155,14 +114,14 @@ export class S3Store implements Store {
     checkName(this, name)
     await this.#request(
       `remove ${this.url}/${name}`,
-      options => orAbsent(this.#client.deleteObject(this.#keyOf(name), options)),
+      options => orAbsent(this.#client.current.deleteObject(this.#keyOf(name), options)),
       signal
     )
   }
 
   close (): void {
     this.#closed.abort()
-    this.#client.destroy()
+    this.#client.current.destroy()
   }
 
   #keyOf (name: string): { Bucket: string, Key: string } {
@@ -177,6 +136,7 @@ export class S3Store implements Store {
   ): Promise<void> {
     const headers = {
       ...this.#keyOf(name),
+      ...this.#place.encryption,
       ...isConditional ? { IfNoneMatch: '*' } : {},
       ContentLength: parts.reduce((sum, part) => sum + part.length, 0),
       // Only Amazon's directory buckets refuse Content-MD5.
@@ -186,7 +146,7 @@ export class S3Store implements Store {
     }
     await this.#request(
       `write ${this.url}/${name}`,
-      options => this.#client.putObject({ ...headers, Body: Readable.from(parts) }, options),
+      options => this.#client.current.putObject({ ...headers, Body: Readable.from(parts) }, options),
       signal
     ).catch(async (error: BackupError) => {
       // Servers that lack conditional writes say so with various codes.
@@ -198,12 +158,18 @@ export class S3Store implements Store {
     })
   }
 
-  async #read (name: string, signal?: AbortSignal, attemptsMax?: number): Promise<Uint8Array | undefined> {
+  async #read (
+    name: string,
+    signal?: AbortSignal,
+    attemptsMax?: number,
+    spare?: Uint8Array
+  ): Promise<Uint8Array | undefined> {
     return await this.#request(
       `read ${this.url}/${name}`,
       async options => {
-        const response = await orAbsent(this.#client.getObject(this.#keyOf(name), options))
-        return await response?.Body!.transformToByteArray()
+        const response = await orAbsent(this.#client.current.getObject(this.#keyOf(name), options))
+        const fits = spare !== undefined && response?.ContentLength === spare.length
+        return await (fits ? readInto(spare, response!.Body as Readable) : response?.Body!.transformToByteArray())
       },
       signal,
       attemptsMax
@@ -217,7 +183,8 @@ export class S3Store implements Store {
     attemptsMax = this.#retries.attemptsMax
   ): Promise<Result> {
     const signal = AbortSignal.any([this.#closed.signal, ...given === undefined ? [] : [given]])
-    for (let attempt = 1;; attempt++) {
+    for (let attempt = 1, isRenewed = false;; attempt++) {
+      const client = this.#client.current
       const deadline = new AbortController()
       const timer = realTimers.setTimeout(() => deadline.abort(), attemptMsMax)
       try {
@@ -225,13 +192,15 @@ export class S3Store implements Store {
       } catch (cause) {
         // A server that responds before it has read the whole body leaves the upload open.
         deadline.abort()
-        const target = { ...this.#place, hasUnusedProxy: this.#hasUnusedProxy }
+        const target = { ...this.#place, hasUnusedProxy: this.#client.hasUnusedProxy }
         const error = explainS3Error(
           cause as S3Error,
           attempt > 1 ? `${action} in ${attempt} attempts` : action,
           target
         )
-        if (error.problem !== 'unreachable' || attempt >= attemptsMax || signal.aborted) throw error
+        const isRefused = error.problem === 'denied' && !(error instanceof ObjectLocked)
+        if (isRefused && !isRenewed && await this.#client.renew(client)) isRenewed = true
+        else if (error.problem !== 'unreachable' || attempt >= attemptsMax || signal.aborted) throw error
       } finally {
         realTimers.clearTimeout(timer)
       }
@@ -244,26 +213,15 @@ export class S3Store implements Store {
 const digestOf = (algorithm: string, parts: readonly Uint8Array[]): string =>
   parts.reduce((hash, part) => hash.update(part), createHash(algorithm)).digest('base64')
 
-/**
- * Returns agents with the proxy of Node's global agents, if those have one. Mere options would not do, because the
- * client then makes a plain agent for each large upload.
- */
-function proxyAgents (idleMs: number): { httpAgent: http.Agent, httpsAgent: https.Agent } | undefined {
-  // The types of Node.js 22.15 lack this option.
-  const proxyOf = (agent: object) => (agent as { options?: { proxyEnv?: NodeJS.ProcessEnv } }).options?.proxyEnv
-  const proxyEnv = proxyOf(https.globalAgent) ?? proxyOf(http.globalAgent)
-  if (proxyEnv === undefined) return undefined
-  const options = { proxyEnv, keepAlive: true, timeout: idleMs }
-  return { httpAgent: new http.Agent(options), httpsAgent: new https.Agent(options) }
-}
-
-function loadClient (): typeof S3 {
-  try {
-    return loadPackage('@aws-sdk/client-s3')
-  } catch (cause) {
-    const remedy = 'run "npm install @aws-sdk/client-s3", with --global if ringmq is installed that way'
-    throw new BackupError('usage', `an S3 store needs the package @aws-sdk/client-s3: ${remedy}`, { cause })
+/** Collecting a large body and then joining its pieces would need its memory twice more. */
+async function readInto (spare: Uint8Array, body: AsyncIterable<Uint8Array>): Promise<Uint8Array> {
+  let at = 0
+  for await (const piece of body) {
+    spare.set(piece, at)
+    at += piece.length
   }
+  if (at < spare.length) throw new Error('the response is incomplete')
+  return spare
 }
 
 async function orAbsent<Result> (request: Promise<Result>): Promise<Result | undefined> {

@@ -31,7 +31,9 @@ const noAddress = /^(?:[/\\.~]|[A-Za-z]:[/\\]|User:|oauth:|RULE:)/
 /** A property such as `password=` in a connection string or JAAS line, or the head of a private key in PEM. */
 const secretName = /(?:pass(?:word|wd|phrase)?|pwd|secret|token|api_?key|user\.info) *=|PRIVATE KEY-----/i
 /** The options of an S3 store are the only query that is known to be harmless. */
-const harmlessQuery = /^(?:&?(?:credentials=auto|addressing=path|addressing=virtual))*$/
+const harmlessOption =
+  /^(?:|credentials=auto|addressing=(?:path|virtual)|(?:endpoint|region|profile|encryption|kms_key)=[\w.:/[\]-]+)$/
+const isHarmless = (query: string): boolean => query.split('&').every(option => harmlessOption.test(option))
 
 /**
  * Returns a value with `***` in place of an address's login, query and fragment, and of what follows a password's name.
@@ -74,7 +76,7 @@ function secretsIn (value: string): { readonly login: string, readonly tail: str
   const isUrl = rest !== value || login !== '' || /^[\w[].*[:/.]/.test(address)
   // YAML cuts a password at a comment, and a list does so at a comma. Its start then stands in place of a port.
   const [, noPort = ''] = rest !== value && login === '' ? /^[^:/[]+:(?!\d*(?:[/?#,\s]|$))(.*)/s.exec(rest) ?? [] : []
-  const tails = [afterName, noPort, isUrl && !harmlessQuery.test(query) ? query : '']
+  const tails = [afterName, noPort, isUrl && !isHarmless(query) ? query : '']
   const tail = tails.reduce((a, b) => a.length > b.length ? a : b)
   // A query with an @ cannot be told from a password with a ? or #, so all of the address is masked.
   return /[?#]/.test(login) || tail.length > rest.length - login.length ? { login: '', tail: rest } : { login, tail }

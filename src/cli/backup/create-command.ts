@@ -180,7 +180,8 @@ async function kafkaOrigin ({ cluster, given }: Session, signal: AbortSignal, se
 async function copy (run: Run): Promise<CreatedBackup> {
   const { sourceOf, store, port, signal, excluded, full, bytesPerSecond, archive, withoutArchive } = run
   const archives = new Archives(openStore)
-  const archiveOf: ArchiveOf = async url => await archives.get(archive ?? url ?? await noArchive())
+  const archiveOf: ArchiveOf = async url =>
+    await (archive === undefined ? archives.recorded(url ?? await noArchive()) : archives.get(archive))
   const bar = await showProgress('{step} {bar} {percentage}% {copied}', 100, { step: 'copying', copied: '' })
   let [copiedBytes, estimatedBytes] = [0, 0]
   // A managed Kafka may not tell its sizes.
