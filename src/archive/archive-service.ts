@@ -3,7 +3,7 @@ import { look } from './comparison.ts'
 import { FolderNote } from './folder-note.ts'
 import { GuardedStore, type GuardedStoreOptions } from './guarded-store.ts'
 import { readIndex } from './indexes.ts'
-import { ArchiveError, failureOf, type JobPorts } from './job-ports.ts'
+import { ArchiveError, archiveLimits, failureOf, type JobPorts } from './job-ports.ts'
 import { Markers } from './markers.ts'
 import { remove } from './removal.ts'
 import { check } from './repair.ts'
@@ -16,7 +16,7 @@ import { upload } from './upload.ts'
 /** Tests lower these. */
 export const serviceLimits = {
   /** Each kind of job has its own slots. Together with the {@link UploadWindow}, they bound the memory too. */
-  slots: { upload: 3, thaw: 4, index: 4, remove: 2, look: 4, check: 2, announce: 1 } satisfies Record<
+  slots: { upload: 3, thaw: 4, index: 16, remove: 2, look: 4, check: 2, announce: 1 } satisfies Record<
     ArchiveJob,
     number
   >,
@@ -49,6 +49,12 @@ export interface ArchiveServiceOptions extends GuardedStoreOptions, Omit<JobPort
 type Jobs = { [Job in ArchiveJob]: (ports: JobPorts, request: ArchiveRequests[Job]) => Promise<ArchiveResults[Job]> }
 const jobs: Jobs = { upload, thaw, index: readIndex, look, check, remove, announce: async () => null }
 
+/** A small download takes only a part of a slot, so that more of them overlap within the same memory. */
+function shareOf (job: ArchiveJob, request: unknown): number {
+  if (job !== 'thaw') return 1
+  return Math.min(1, Math.ceil(4 * (request as ArchiveRequests['thaw']).chunk.bytes / archiveLimits.chunkBytes) / 4)
+}
+
 export class ArchiveService implements ArchiveHelper {
   readonly #ports: ArchiveServiceOptions & { readonly store: GuardedStore }
   readonly #isFolder: boolean
@@ -72,7 +78,7 @@ export class ArchiveService implements ArchiveHelper {
     try {
       const needsCheck = sharers !== undefined && (job === 'upload' || job === 'check')
       if (needsCheck) await this.#markers.check(sharers)
-      const result = await this.#inSlot(job, async () => {
+      const result = await this.#inSlot(job, shareOf(job, request), async () => {
         if (needsCheck && this.#isFolder) await this.#markers.checkAgain(sharers)
         const upload = needsCheck && job === 'upload' ? request as ArchiveRequests['upload'] : undefined
         if (upload?.latest !== undefined) await this.#markers.checkLatest(sharers!, upload.folder, upload.latest)
@@ -105,7 +111,7 @@ export class ArchiveService implements ArchiveHelper {
     for (const slots of this.#slots.values()) slots.checkInvariants()
   }
 
-  async #inSlot<Result> (job: ArchiveJob, work: () => Promise<Result>): Promise<Result> {
+  async #inSlot<Result> (job: ArchiveJob, share: number, work: () => Promise<Result>): Promise<Result> {
     const { store, later } = this.#ports
     const { waitMs } = serviceLimits
     const slots = this.#slots.get(job)!
@@ -118,8 +124,8 @@ export class ArchiveService implements ArchiveHelper {
         else wait.abort(new ArchiveError('unavailable', message))
       })
     let cancel = watch(successes())
-    await slots.acquire(wait.signal).finally(() => cancel())
-    const result = await work().finally(() => slots.release())
+    await slots.acquire(wait.signal, share).finally(() => cancel())
+    const result = await work().finally(() => slots.release(share))
     this.#successes.set(job, successes() + 1)
     return result
   }

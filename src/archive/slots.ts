@@ -3,34 +3,48 @@ import { assert } from '../base/assert.ts'
 
 export class Slots {
   #free: number
-  readonly #waiting = new Set<() => void>()
+  /** Each waiter with the part of a slot that it needs. */
+  readonly #waiting = new Map<() => void, number>()
 
   constructor (count: number) {
     this.#free = count
   }
 
-  /** Admits callers in the order of their arrival. @throws the signal's reason if it aborts the wait */
-  async acquire (signal: AbortSignal): Promise<void> {
-    if (this.#free > 0) {
-      this.#free--
+  /**
+   * Admits callers in the order of their arrival.
+   * @param share  the part of a slot that the work takes, in quarters, so that sums are exact
+   * @throws the signal's reason if it aborts the wait
+   */
+  async acquire (signal: AbortSignal, share = 1): Promise<void> {
+    if (this.#free >= share && this.#waiting.size === 0) {
+      this.#free -= share
       return
     }
     await new Promise<void>((resolve, reject) => {
-      this.#waiting.add(resolve)
-      signal.addEventListener('abort', () => this.#waiting.delete(resolve) && reject(signal.reason))
+      this.#waiting.set(resolve, share)
+      signal.addEventListener('abort', () => {
+        if (this.#waiting.delete(resolve)) reject(signal.reason)
+        this.#admit()
+      })
     })
   }
 
-  release (): void {
-    const [next] = this.#waiting
-    if (next === undefined) this.#free++
-    else {
-      this.#waiting.delete(next)
-      next()
-    }
+  release (share = 1): void {
+    this.#free += share
+    this.#admit()
   }
 
   checkInvariants (): void {
-    assert(this.#free === 0 || this.#waiting.size === 0, 'no work waits while a slot is free')
+    const [share] = this.#waiting.values()
+    assert(share === undefined || share > this.#free, 'no work waits while a slot is free')
+  }
+
+  #admit (): void {
+    for (const [resume, share] of this.#waiting) {
+      if (share > this.#free) return
+      this.#free -= share
+      this.#waiting.delete(resume)
+      resume()
+    }
   }
 }

@@ -8,6 +8,7 @@ import {
   serviceLimits
 } from '../../src/archive/archive-service.ts'
 import { storeLimits } from '../../src/archive/guarded-store.ts'
+import { archiveLimits } from '../../src/archive/job-ports.ts'
 import { BackupError } from '../../src/store/backup-error.ts'
 import { putDocument } from '../../src/store/objects.ts'
 import type { Store } from '../../src/store/store.ts'
@@ -298,7 +299,10 @@ t.test('a store that cannot be opened is tried again', async t => {
 t.test('jobs on a hung store begin in order, end in bounded time, and hold up no other kind', async t => {
   const { store, calls } = hanging('get')
   const { service, start, settle, now } = open(store)
-  const jobs = Array.from({ length: 50 }, (_, index) => start('index', { folder: '', row: { index } }))
+  const jobs = Array.from(
+    { length: 12 * serviceLimits.slots.index },
+    (_, index) => start('index', { folder: '', row: { index } })
+  )
   t.same(await service.run({ job: 'remove', request: requests.remove, sharers: undefined }), {
     result: { isComplete: true }
   })
@@ -307,8 +311,24 @@ t.test('jobs on a hung store begin in order, end in bounded time, and hold up no
   t.same(calls.map(({ name }) => name), calls.map((_, index) => `c/${index}`))
   t.ok(calls.every(({ signal }) => signal!.aborted))
   t.match(await jobs[0], /^unavailable: a request to memory\/c did not end/)
-  t.match(await jobs[49], /^unavailable: .*busy/)
+  t.match(await jobs.at(-1), /^unavailable: .*busy/)
   t.ok(now() <= serviceLimits.waitMs + storeLimits.requestMs)
+})
+
+t.test('four small downloads share a slot, and none overtakes a large one', async t => {
+  const { store, calls } = hanging('get')
+  const { service } = open(store)
+  const smallCount = 4 * serviceLimits.slots.thaw - 1
+  for (const bytes of [...Array(smallCount).fill(1), 2 * archiveLimits.chunkBytes, 1]) {
+    service.run({ job: 'thaw', request: { folder: '', chunk: { name: `${bytes}`, bytes } } } as ArchiveCall)
+  }
+  await nextTurn()
+  t.equal(calls.length, smallCount)
+  for (const { end } of calls.splice(0).slice(0, 3)) end()
+  await nextTurn()
+  t.same(calls.map(({ name }) => name), [`c/${2 * archiveLimits.chunkBytes}`])
+  service.checkInvariants()
+  await service.close()
 })
 
 t.test('retries do not pile up on a hung folder, and its writes leave room for reads', async t => {
@@ -328,7 +348,7 @@ t.test('retries do not pile up on a hung folder, and its writes leave room for r
 
 t.test('closing ends running and waiting jobs at once', async t => {
   const { service, start } = open(hanging('get').store)
-  const jobs = Array.from({ length: 10 }, () => start('index'))
+  const jobs = Array.from({ length: 2 * serviceLimits.slots.index }, () => start('index'))
   await nextTurn()
   await service.close()
   t.same([...new Set(await Promise.all(jobs))], ['unavailable: the broker is stopping'])
@@ -340,7 +360,10 @@ t.test('jobs keep their places in a long queue as long as the store works', asyn
   await putDocument(store, 'c/row', { row: { index: 'row' }, chunks: [] })
   const bytes = await store.get('c/row')
   store.get = () => new Promise(resolve => later(10_000, () => resolve(bytes)))
-  const jobs = Array.from({ length: 300 }, () => start('index', { folder: '', row: { index: 'row' } }))
+  const jobs = Array.from(
+    { length: 75 * serviceLimits.slots.index },
+    () => start('index', { folder: '', row: { index: 'row' } })
+  )
   await settle()
   t.same([...new Set(await Promise.all(jobs))], ['ok'])
 })

@@ -27,10 +27,12 @@ export const coldLimits = {
   ageMsMax: 300_000,
   tickMs: 250,
   retry: { firstMs: 500, msMax: 2000 },
-  loadingMax: 8,
+  loadingMax: 16,
   /** Every entry counts as at least this fraction of the cache, which bounds the number of tiny ones. */
   entriesMax: 4096,
-  aheadChunks: 2,
+  /** A partition reads ahead until it reaches one of these limits, and reads the indexes twice as far. */
+  aheadBytes: 24 << 20,
+  aheadChunks: 12,
   /**
    * This much stays for a second reader that follows closely. The rest goes at once, so that the kernel gives its pages
    * to the next file: writing to pages that were long unused can cost several times as much.
@@ -41,6 +43,8 @@ export const coldLimits = {
   freeBytesMin: 320 << 20,
   /** DeleteRecords waits this long for a chunk, and then does without it. */
   deletionMs: 2000,
+  /** The age of a message waits this long for an index, and then comes from the row. */
+  datingMs: 2000,
   searchMs: 5000
 }
 
@@ -120,11 +124,19 @@ export class ColdCache<Value> {
 
   /** Starts a download that a reader will need soon, unless others wait or half of the cache is in use. */
   wantAhead (download: Download<Value>): void {
-    if (this.#entries.has(download.key) || this.#lanes.size > 0 || this.#loadingCount >= coldLimits.loadingMax) return
+    const known = this.#entries.get(download.key)
+    // A slow reader would otherwise lose what lies ahead of it, and download it again.
+    if (known?.use === 'ahead' && known.status === 'ready') known.usedAt = this.#now
+    if (known !== undefined || this.#lanes.size > 0 || this.#loadingCount >= coldLimits.loadingMax) return
     let usedBytes = this.bytes + download.bytes
     const now = this.#now
     for (const entry of this.#ready) if (isSpare(entry, now)) usedBytes -= entry.bytes
     if (usedBytes <= this.bytesMax / 2) this.#queue(new CacheEntry(download))
+  }
+
+  /** Returns what is ready, which does not count as a use. */
+  peek (key: string): Value | undefined {
+    return this.#entries.get(key)?.value
   }
 
   /** Lets others have the entry's space, unless a reader asks for it again first. */

@@ -115,24 +115,46 @@ export class ColdReads implements CacheOwner {
   }
 
   #readAhead ({ end }: ArchiveChunk): void {
-    for (let count = 0; count < coldLimits.aheadChunks && end < this.#parts.replica.log.visibleStart; count++) {
-      const next = this.#chunkAt(end)
-      if (next === undefined) return
-      this.#files.chunks.wantAhead(this.#downloadOf(next, Infinity))
-      end = next.end
+    const { chunks, indexes } = this.#files
+    const rows = this.#ahead(this.#parts.state.archive!.known.rows, end, 2).map(row => this.#indexDownloadOf(row))
+    const listed: ArchiveChunk[] = []
+    for (const { key } of rows) {
+      const index = indexes.peek(key)
+      if (index === undefined) break
+      listed.push(...this.#ahead(index, end))
     }
+    for (const chunk of this.#ahead(listed, end)) chunks.wantAhead(this.#downloadOf(chunk, Infinity))
+    for (const row of rows) indexes.wantAhead(row)
+  }
+
+  /** Returns the ranges from `offset` on that lie within `factor` times the limits for reading ahead. */
+  #ahead<Range extends ArchiveRow | ArchiveChunk> (ranges: readonly Range[], offset: number, factor = 1): Range[] {
+    const first = partitionPoint(ranges.length, index => ranges[index]!.end <= offset)
+    const taken: Range[] = []
+    let roomBytes = factor * coldLimits.aheadBytes
+    for (const range of ranges.slice(first, first + factor * coldLimits.aheadChunks)) {
+      if (roomBytes <= 0 || Math.max(range.start, offset) >= this.#parts.replica.log.visibleStart) break
+      taken.push(range)
+      // The row that the reader is in may be nearly finished, however large it is.
+      if (range.start >= offset) roomBytes -= range.bytes
+    }
+    return taken
   }
 
   #wantIndex (row: ArchiveRow): CacheEntry<readonly ArchiveChunk[]> {
+    return this.#files.indexes.want(this.#indexDownloadOf(row))
+  }
+
+  #indexDownloadOf (row: ArchiveRow): Download<readonly ArchiveChunk[]> {
     const folder = this.#folder
-    return this.#files.indexes.want({
+    return {
       key: folder + row.index,
       owner: this,
       lane: this.#parts.topicId,
       bytes: 0,
       load: () => this.#run('index', { folder, row }).then(({ result }) => result),
       measure: chunks => chunks.reduce((sum, { aborting }) => sum + listedChunkBytes + 8 * aborting.length, 0)
-    })
+    }
   }
 
   #downloadOf (chunk: ArchiveChunk, bytesMax: number): Download<ThawedChunk> {
