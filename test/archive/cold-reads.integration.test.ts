@@ -5,6 +5,8 @@ import t from 'tap'
 import { coldLimits } from '../../src/actors/partition/archive/cold-cache.ts'
 import { offsetQuery } from '../../src/actors/partition/messages.ts'
 import { startBroker } from '../../src/broker/broker.ts'
+import { readLag } from '../../src/client/admin/group-lag.ts'
+import { Cluster } from '../../src/client/cluster/cluster.ts'
 import { RingMQ } from '../../src/client/index.ts'
 import { coldFolderOf } from '../../src/disk/data-directory.ts'
 import { ErrorCode } from '../../src/domain/error-code.ts'
@@ -48,7 +50,7 @@ t.test('one thread', async t => {
   const plain = ['slow', 'session', 'evicted', 'damaged', 'lost', 'full', 'deleted', 'glanced', 'disabled']
   const ids = new Map<string, string>()
   const config = { ...tiered, 'retention.ms': '-1', 'max.message.bytes': '4000000' }
-  for (const name of [...plain, 'times', 'aborts', 'huge', 'shared']) {
+  for (const name of [...plain, 'times', 'lagging', 'aborts', 'huge', 'shared']) {
     ids.set(name, await createTopic(raw, name, 1, config))
   }
   await createTopic(raw, 'live', 1, { 'retention.ms': '-1' })
@@ -61,6 +63,7 @@ t.test('one thread', async t => {
     const timestamps = numbers(4, 4 * batch).map(n => peaks.get(n) ?? 1000 + 10 * n + n * 7919 % 300)
     const records = timestamps.map(timestamp => ({ value: ' '.repeat(1000), timestampDelta: timestamp - 1000 }))
     const { baseOffset } = await append(raw, 'times', 0, buildBatch({ records, timestamp: 1000 }))
+    await append(raw, 'lagging', 0, buildBatch({ records, timestamp: 1000 }))
     timed.push(...timestamps.map((timestamp, i) => ({ offset: baseOffset + i, timestamp })))
   }
 
@@ -111,6 +114,17 @@ t.test('one thread', async t => {
     await untilDownload('session')
     release()
     t.equal(recordsIn((await woken)[0]!.records)[0]?.offset, 0)
+  })
+
+  await t.test("a group's lag needs no download, unless its age must be exact", async t => {
+    const cluster = new Cluster({ brokers: [broker], timeoutMs: 60_000 })
+    t.teardown(() => cluster.close())
+    const [nowMs, { offset, timestamp }] = [10_000, timed[10]!]
+    const lagOf = async (exactAges: boolean) =>
+      (await readLag(cluster, [{ topic: 'lagging', partition: 0, committed: offset }], nowMs, exactAges)).partitions[0]!
+    t.has(await lagOf(false), { lagSeconds: (nowMs - peaks.get(11)!) / 1000, isAgeEstimated: true })
+    t.equal(thawsOf('lagging').length, 0)
+    t.equal((await lagOf(true)).lagSeconds, (nowMs - timestamp) / 1000)
   })
 
   await t.test('a look at one message downloads one chunk', async t => {

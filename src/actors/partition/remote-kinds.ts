@@ -16,7 +16,7 @@ export const remotePartitionKinds: RemoteKinds = new Map([
   // Only `earliest` and `latest` are allowed: a search by time needs the requester to read this broker's files.
   [
     'list-offset',
-    remoteKind<ListOffset>({
+    remoteKind<Omit<ListOffset, 'datedOffset'>>({
       timestamp: integerOf(offsetQuery.earliest, offsetQuery.latest),
       leaderEpoch: integerOf(-1),
       committedOnly: optional(isBoolean),

@@ -19,6 +19,7 @@ export interface GroupFlags extends Omit<ClientFlags, 'topic'>, TargetFlags {
   readonly topic?: readonly string[]
   readonly allTopics?: boolean
   readonly state?: readonly string[]
+  readonly exactAges?: boolean
   readonly share?: boolean
   readonly dryRun?: boolean
   readonly execute?: boolean
@@ -48,7 +49,10 @@ export async function listGroups ({ config, cluster }: Session, { state = [], js
   )
 }
 
-export async function describeGroups (session: Session, { group: names = [], json }: GroupFlags): Promise<void> {
+export async function describeGroups (
+  session: Session,
+  { group: names = [], json, exactAges }: GroupFlags
+): Promise<void> {
   if (names.length === 0 || names.includes('')) {
     throw new CliError('no group named; write one or more names after the command', exitCode.usage)
   }
@@ -57,9 +61,12 @@ export async function describeGroups (session: Session, { group: names = [], jso
   for (const name of new Set(names)) {
     const group = await findGroup(session, admin, name)
     const positions = positionsOf(group, await admin.offsets(name, group.type))
-    const lag = await readLag(session.cluster, positions, systemClock.wallMs())
+    const lag = await readLag(session.cluster, positions, systemClock.wallMs(), exactAges)
     if (lag.hidden.length > 0) {
       printNote(`note: the lag of ${name} leaves out ${lag.hidden.join(', ')}, which the client may not describe`)
+    }
+    if (lag.partitions.some(({ isAgeEstimated }) => isAgeEstimated)) {
+      printNote(`note: ${name} has archived messages to read, which may be older than shown; see --exact-ages`)
     }
     shown.push({ group, lag })
   }

@@ -21,6 +21,7 @@ export function addGroupCommands (program: Command): void {
     'describe billing',
     'describe billing shipping --json'
   ], commands => commands.describeGroups)
+    .option('--exact-ages', 'download archived messages to find their age, instead of estimating it')
     .addHelpText(
       'after',
       '\nLag counts the offsets from the committed one to the end of the partition, without those that a share ' +

@@ -119,7 +119,7 @@ export function groupAsJson ({ id, members, ...group }: Group, { partitions, gon
     group: id,
     ...group,
     members: members?.map(({ assignment, ...member }) => ({ ...member, assignment: assignment ?? null })) ?? null,
-    partitions: partitions.map(({ topic, partition, committed, start, end, lag, lagSeconds }) => ({
+    partitions: partitions.map(({ topic, partition, committed, start, end, lag, lagSeconds, isAgeEstimated }) => ({
       topic,
       partition,
       committedOffset: committed,
@@ -127,6 +127,7 @@ export function groupAsJson ({ id, members, ...group }: Group, { partitions, gon
       endOffset: end,
       lag,
       lagSeconds,
+      ...isAgeEstimated && { isAgeEstimated },
       member: owners.get(`${topic}/${partition}`) ?? null
     })),
     ...sumOf(partitions, omitted),

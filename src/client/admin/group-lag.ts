@@ -4,6 +4,7 @@ import type { Cluster, TopicInfo } from '../cluster/cluster.ts'
 import { askEach } from '../cluster/shared-lookups.ts'
 import { retrying } from '../deadlines.ts'
 import { ConnectionError } from '../errors/connection-error.ts'
+import { archivedTimes, type MessagePlace } from './archived-times.ts'
 import { byPartition, type Group, type GroupOffset } from './group-admin.ts'
 import { messagesIn } from '../reader/topic-reader.ts'
 import { intactBatches } from '../reader/intact-batches.ts'
@@ -29,6 +30,8 @@ export interface PartitionLag extends Position {
   readonly lag: number | null
   /** The age of the first unread message: 0 if there is none, null if unknown. */
   readonly lagSeconds: number | null
+  /** Set if the age comes from the archive's index, so that the message may be older. */
+  readonly isAgeEstimated?: true
 }
 
 export interface GroupLag {
@@ -42,7 +45,12 @@ export interface GroupLag {
 }
 
 /** Reads the lag from the partition leaders. After a leader change it retries until the timeout. */
-export async function readLag (cluster: Cluster, positions: readonly Position[], nowMs: number): Promise<GroupLag> {
+export async function readLag (
+  cluster: Cluster,
+  positions: readonly Position[],
+  nowMs: number,
+  exactAges = false
+): Promise<GroupLag> {
   const byTopic = Map.groupBy(positions, ({ topic }) => topic)
   return await retrying(cluster.timeoutMs, async () => {
     const names = [...byTopic.keys()]
@@ -58,7 +66,8 @@ export async function readLag (cluster: Cluster, positions: readonly Position[],
         })
       )
     )
-    const reads: Array<() => Promise<PartitionLag>> = []
+    const reads: Array<(times: ReadonlyMap<string, number>) => Promise<PartitionLag>> = []
+    const unread: MessagePlace[] = []
     const gone: string[] = []
     let omitted = 0
     for (const [name, wanted] of byTopic) {
@@ -82,9 +91,13 @@ export async function readLag (cluster: Cluster, positions: readonly Position[],
           : position.committed === null
           ? (range.start === range.end ? range.end : null)
           : Math.max(position.committed, range.start)
-        reads.push(async () => {
+        if (next !== null && next < range!.end) unread.push({ topic, partition: position.partition, offset: next })
+        reads.push(async times => {
+          const archivedMs = times.get(`${name}/${position.partition}`)
           const age = next === null
             ? null
+            : archivedMs !== undefined
+            ? Math.max(0, nowMs - archivedMs) / 1000
             : await ageOfNext(cluster, topic, position.partition, next, range!.end, nowMs)
           const lag = next === null ? null : age === undefined ? 0 : unfinishedOf(position, range!.end - next)
           return {
@@ -92,12 +105,14 @@ export async function readLag (cluster: Cluster, positions: readonly Position[],
             start: range?.start ?? null,
             end: range?.end ?? null,
             lag,
-            lagSeconds: age === undefined ? 0 : age
+            lagSeconds: age === undefined ? 0 : age,
+            ...archivedMs !== undefined && { isAgeEstimated: true as const }
           }
         })
       }
     }
-    const partitions = await askEach(reads, readsAtOnce, async read => [await read()])
+    const times = await archivedTimes(cluster, exactAges ? [] : unread)
+    const partitions = await askEach(reads, readsAtOnce, async read => [await read(times)])
     return { partitions: partitions.sort(byPartition), gone: gone.sort(), hidden: [...hidden].sort(), omitted }
   }, error => error instanceof ConnectionError || (error instanceof BrokerError && error.canRetry))
 }

@@ -6,6 +6,9 @@
  * With RingMQ's own field `confirmsLeader`, a leader responds only after a majority has confirmed that it still leads.
  * With `acceptsStale`, a new leader that cannot commit, as when the disks are full, responds from the records that it
  * knows to be committed. Its end offset may then be lower than one that was reported earlier.
+ *
+ * If only the archive has `datedOffset`, the response has that offset, and the latest timestamp that its message can
+ * have according to the archive's index, or -1. Otherwise the field is ignored.
  */
 import { defineApi } from '../api.ts'
 import { array, bool, int8, int16, int32, int64, saturatedInt64, string } from '../schema.ts'
@@ -23,7 +26,8 @@ export const listOffsets = defineApi({
       partitions: array({
         index: int32(),
         currentLeaderEpoch: int32().since(4).or(-1),
-        timestamp: saturatedInt64()
+        timestamp: saturatedInt64(),
+        datedOffset: int64().since(6).or(-1).tagged(10000)
       })
     }),
     timeoutMs: int32().since(10).or(0),

@@ -105,6 +105,25 @@ export class ColdSearches {
     }
   }
 
+  /**
+   * Returns the latest time that the first message from an archived offset on can have, and downloads no chunk for it.
+   * Returns -1 if there may be no such message, because only the markers of transactions follow.
+   */
+  async findLatestTime (offset: number): Promise<number> {
+    const { state, replica: { log } } = this.#parts
+    const isAhead = ({ end, maxTimestamp }: ArchiveRow | ArchiveChunk): boolean => end > offset && maxTimestamp >= 0
+    const [row, nextRow] = state.archive?.known.rows.values().filter(isAhead) ?? []
+    if (row === undefined) return -1
+    const wait = { deadline: this.#now + (this.#runningCount++ < runningMax ? coldLimits.datingMs : 0) }
+    const [range, next] = await this.#load(() => this.#downloads.index(row), wait)
+      .then(([chunks]) => chunks.filter(isAhead), () => [row])
+    this.#runningCount--
+    if (range === undefined) return -1
+    const hasMessage = state.transactions === undefined || offset <= range.start || (next ?? nextRow) !== undefined ||
+      log.readableSegments.some(({ maxTimestamp = -1 }) => maxTimestamp >= 0)
+    return hasMessage ? Math.floor(Math.min(range.maxTimestamp, row.newestMs)) : -1
+  }
+
   wake (): void {
     for (const resume of this.#waiting.splice(0)) resume()
   }

@@ -238,7 +238,7 @@ export class Reads {
 
   /** @param isInDoubt whether the result could be outdated, so that the client must retry */
   listOffset (request: ListOffset, out: Outbox, isInDoubt = false): void {
-    const { replyTo, correlation, timestamp, leaderEpoch, committedOnly, visibleOnly } = request
+    const { replyTo, correlation, timestamp, leaderEpoch, committedOnly, visibleOnly, datedOffset = -1 } = request
     const { log, term, highWatermark, established } = this.#replica
     const offsets = this.#offsets
     // The reply includes a Raft term (Kafka's leader epoch). It must be no higher than the term of the first batch that
@@ -260,6 +260,20 @@ export class Reads {
     const isTiered = log.config.archive?.isEnabled === true
     const archivedEnd = isTiered ? this.#state.archive?.known.end ?? 0 : 0
     const hasCold = offsets.logStart < log.visibleStart
+    const searches = isTiered || hasCold ? this.cold?.searches : undefined
+    const search = (find: () => Promise<SearchResult>): void =>
+      out.effect({
+        run: post => {
+          find().then(result => post<ArchiveSearched>({ kind: 'archive-searched', request, ...result }))
+        }
+      })
+    if (searches !== undefined && datedOffset >= offsets.reportedStart && datedOffset < log.visibleStart) {
+      const place = { offset: datedOffset as Offset, leaderEpoch: 0 as Term }
+      return search(async () => ({
+        errorCode,
+        found: { ...place, timestamp: await searches.findLatestTime(datedOffset) }
+      }))
+    }
     switch (timestamp) {
       case offsetQuery.earliest:
         return respond(ErrorCode.NONE, offsets.reportedStart)
@@ -279,16 +293,8 @@ export class Reads {
     const end = visibleOnly === true ? offsets.visibleEnd(logEnd) : offsets.reportedEnd(logEnd)
     if (timestamp === offsetQuery.latest) return respond(ErrorCode.NONE, end)
     const wanted = timestamp === offsetQuery.maxTimestamp ? Infinity : timestamp
-    const searches = isTiered || hasCold ? this.cold?.searches : undefined
-    if (searches !== undefined) {
-      out.effect({
-        run: post => {
-          searches.find(wanted, end).then(result =>
-            post<ArchiveSearched>({ kind: 'archive-searched', request, ...result })
-          )
-        }
-      })
-    } else if (hasCold) respond(ErrorCode.OFFSET_NOT_AVAILABLE, -1)
+    if (searches !== undefined) search(() => searches.find(wanted, end))
+    else if (hasCold) respond(ErrorCode.OFFSET_NOT_AVAILABLE, -1)
     else respond(ErrorCode.NONE, -1, log.timestampPlan(wanted, end))
   }
 

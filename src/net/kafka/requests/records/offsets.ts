@@ -41,13 +41,14 @@ export function handleListOffsets (
       timestamp >= 0 || exchange.version >= (firstVersion[timestamp] ?? Infinity)
         ? ErrorCode.NONE
         : ErrorCode.UNSUPPORTED_VERSION,
-    request: ({ timestamp, currentLeaderEpoch }) => ({
+    request: ({ timestamp, currentLeaderEpoch, datedOffset }) => ({
       kind: 'list-offset',
       timestamp,
       leaderEpoch: currentLeaderEpoch,
       committedOnly: isolationLevel === 1,
       confirmsLeader,
-      acceptsStale
+      acceptsStale,
+      datedOffset
     }),
     emptyResult: ({ index }) => ({
       index,

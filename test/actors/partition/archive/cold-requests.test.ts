@@ -1,0 +1,115 @@
+/** Which indexes and chunks a partition asks for, from a store that responds in rounds. */
+import { setImmediate as nextTurn } from 'node:timers/promises'
+import t from 'tap'
+import { coldLimits } from '../../../../src/actors/partition/archive/cold-cache.ts'
+import { ColdFiles } from '../../../../src/actors/partition/archive/cold-files.ts'
+import { ColdReads } from '../../../../src/actors/partition/archive/cold-reads.ts'
+import type { Offset } from '../../../../src/base/ids.ts'
+
+const MiB = 1 << 20
+const chunkOffsets = 10
+
+/** Each message has its offset as its timestamp. */
+function open ({ rowCount = 1, rowChunks = 1, chunkBytes = 40_000, hasTransactions = false, isDown = false }) {
+  const rangesOf = (first: number, length: number, chunks: number) =>
+    Array.from({ length }, (_, at) => {
+      const start = first + at * chunks * chunkOffsets
+      const [end, name] = [start + chunks * chunkOffsets, String(start)]
+      const times = { maxTimestamp: end - 1, newestMs: end - 1 }
+      return { start, end, name, index: name, bytes: chunks * chunkBytes, aborting: [], ...times }
+    })
+  const rows = rangesOf(0, rowCount, rowChunks)
+  const end = rows.at(-1)!.end as Offset
+  const log = { visibleStart: end, skipHidden: (offset: number) => offset, readableSegments: [{ maxTimestamp: -1 }] }
+  const state = { archive: { known: { generation: 1, rows } }, transactions: hasTransactions ? {} : undefined }
+  const counts = { index: 0, thaw: 0, rounds: 0 }
+  const held: Array<() => void> = []
+  const scan = { index: [], maxTimestamp: -1, maxTimestampOffset: 0, endPosition: chunkBytes }
+  const thawed = { scan, fileId: 1, visibleFrom: 0, aborted: [], freeBytes: Infinity }
+  const run = async (job: 'index' | 'thaw', { row }: { row: { start: number } }) => {
+    counts[job]++
+    await new Promise<void>(resolve => held.push(resolve))
+    if (isDown) return { failure: { problem: 'unavailable', message: 'down' } }
+    return { result: job === 'index' ? rangesOf(row.start, rowChunks, 1) : thawed }
+  }
+  let nowMs = 0
+  const ticks = new Set<() => void>()
+  const every = (_periodMs: number, tick: () => void) => {
+    ticks.add(tick)
+    return () => ticks.delete(tick)
+  }
+  const pass = (ms: number): void => {
+    nowMs += ms
+    for (const tick of ticks) tick()
+  }
+  const ports = { clock: { monotonicMs: () => nowMs }, every, remove: async () => {}, onSize: () => {} }
+  const files = new ColdFiles({ ...ports, directory: '/cold', bytesMax: 512 * MiB, thread: 0, threads: 1 } as never)
+  const cold = new ColdReads({ topicId: 't', partition: 0, state, replica: { log } } as never, run as never, files)
+  const round = async (): Promise<void> => {
+    await nextTurn()
+    counts.rounds++
+    for (const respond of held.splice(0)) respond()
+    await nextTurn()
+    cold.checkInvariants()
+  }
+  const read = async (offset: number): Promise<void> => {
+    cold.reached(offset)
+    while (cold.plan(offset as Offset, MiB, end, false) === undefined) await round()
+    await nextTurn()
+  }
+  const timeOf = async (offset: number) => (await Promise.all([cold.searches.findLatestTime(offset), round()]))[0]
+  return { counts, log, end, pass, round, read, timeOf }
+}
+
+t.test('many small rows are read in few round trips, and no object twice', async t => {
+  const rowCount = 80
+  const { counts, end, read } = open({ rowCount })
+  for (let offset = 0; offset < end; offset += chunkOffsets) await read(offset)
+  t.has(counts, { index: rowCount, thaw: rowCount })
+  const roundsOfTwoRows = 4
+  t.ok(counts.rounds <= roundsOfTwoRows + Math.ceil(rowCount / coldLimits.aheadChunks), `${counts.rounds} rounds`)
+})
+
+t.test('reading ahead stops at a number of bytes, and continues into the next large row', async t => {
+  const [rowChunks, chunkBytes] = [32, 8 * MiB]
+  const { counts, round, read } = open({ rowCount: 5, rowChunks, chunkBytes })
+  const nearEnd = (rowChunks - 2) * chunkOffsets
+  await read(nearEnd)
+  await round()
+  await read(nearEnd)
+  t.has(counts, { index: 2, thaw: 1 + coldLimits.aheadBytes / chunkBytes })
+})
+
+t.test('a slow reader keeps what was read ahead', async t => {
+  const rowChunks = 3
+  const { counts, pass, round, read } = open({ rowChunks })
+  for (let offset = 0; offset < 4; offset++) {
+    await read(offset)
+    await round()
+    pass(coldLimits.idleMs / 2)
+  }
+  t.equal(counts.thaw, rowChunks)
+})
+
+t.test('what the local log has is not read ahead', async t => {
+  const { counts, log, read } = open({ rowCount: 5, rowChunks: 3 })
+  log.visibleStart = 2 * chunkOffsets as Offset
+  await read(0)
+  t.has(counts, { index: 1, thaw: 2 })
+})
+
+t.test("a message's time comes from the index, or from the row while the store is down", async t => {
+  const rowChunks = 3
+  const { counts, timeOf } = open({ rowChunks })
+  t.equal(await timeOf(chunkOffsets), 2 * chunkOffsets - 1)
+  t.equal(counts.thaw, 0)
+  t.equal(await open({ rowChunks, isDown: true }).timeOf(chunkOffsets), rowChunks * chunkOffsets - 1)
+})
+
+t.test('no time is given where only the markers of transactions may follow', async t => {
+  const { end, log, timeOf } = open({ rowCount: 2, hasTransactions: true })
+  t.equal(await timeOf(end - 1), -1)
+  t.equal(await timeOf(1), chunkOffsets - 1, 'a later row has a message')
+  log.readableSegments.push({ maxTimestamp: end })
+  t.equal(await timeOf(end - 1), end - 1, 'the local log has a message')
+})
