@@ -394,6 +394,11 @@ const bench: Choices = {
   fetch: { about: 'reading partitions from their start', command: 'bench/fetch.ts' },
   latency: { about: 'the time from a producer to a waiting consumer', command: 'bench/latency.ts' },
   'cold-reads': { about: 'reads of archived messages, and live messages beside them', command: 'bench/cold-reads.ts' },
+  bucket: {
+    about: 'uploads to a distant bucket, and reads from it',
+    command: 'bench/archive/bucket.ts',
+    needs: ['SeaweedFS', "Git's history"]
+  },
   compare: { about: "the broker's CPU time beside an earlier commit's", command: 'bench/compare.ts' },
   'compare-sdk': { about: "the SDK's CPU time beside an earlier commit's", command: 'bench/compare-sdk.ts' },
   peers: { about: 'one broker beside Apache Kafka, Redis, NATS and others', command: 'bench/peers/run.ts' },

@@ -3,6 +3,7 @@ import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync } from 'node
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import t from 'tap'
+import { needsSeaweed } from '../../backup/seaweed.ts'
 import type { Result } from '../../../bench/harness.ts'
 import { runProgram } from '../../support/process-stats.ts'
 
@@ -79,6 +80,12 @@ t.test('cold-reads', async t => {
   const { stdout } = await runProgram(process.execPath, ['bench/cold-reads.ts', '--smoke'], { withinMs: 300_000 })
   t.match(stdout, /^\| downloaded bytes \/ size \| 1/m)
   t.match(stdout, /^\| beside a hung store \/ alone \| \d/m)
+})
+
+t.test('bucket', needsSeaweed, async t => {
+  const args = ['bench/archive/bucket.ts', '--base', '.', '--smoke']
+  const { stdout } = await runProgram(process.execPath, args, { withinMs: 300_000 })
+  t.match(stdout, /^\| uploading, MB\/s \| \d/m)
 })
 
 t.test('share', async t => {
