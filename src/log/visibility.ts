@@ -44,13 +44,16 @@ export class Visibility {
   /**
    * Finds the broker's internal batches near the end of the log and just before open transactions, so that the end
    * offsets reported to clients can exclude them. Call it after the log has been replayed.
+   * @param archivedEnd  see {@link LogReplay.archivedEnd}
    * @throws if a read fails
    */
-  async load ({ checkpoint, logStartOffset, logEndOffset }: RecoveredLog): Promise<void> {
+  async load ({ checkpoint, logStartOffset, logEndOffset }: RecoveredLog, archivedEnd = Infinity): Promise<void> {
     const { runs } = this
     const saved = checkpoint?.state
     const savedStart = saved?.logStartOffset === logStartOffset ? saved.visible?.start : undefined
-    this.reset(logStartOffset, savedStart ?? logStartOffset)
+    // Beyond the archive's end, local retention deletes only hidden batches. Files that a checkpoint misses are lost.
+    const inferredStart = Math.min(logStartOffset, saved === undefined ? archivedEnd : Infinity) as Offset
+    this.reset(logStartOffset, savedStart ?? inferredStart)
     // Trust what the checkpoint says about batches only up to this offset. Later ones may have been lost and replaced.
     const trusted = Math.min(saved?.highWatermark ?? 0, checkpoint?.trusted.offset ?? 0, logEndOffset)
     const from = runs.completeFrom = Math.max(logStartOffset, trusted) as Offset

@@ -141,7 +141,7 @@ async function recoverFiles (options: LogOptions, syncs: SegmentSyncs, replay?: 
     }
   }
   const visibility = new Visibility(disk, directory, segments, replay?.openTransactions)
-  await visibility.load(recovered)
+  await visibility.load(recovered, config.archive?.isEnabled === true ? replay?.archivedEnd?.() : undefined)
   const checkpoints = new Checkpointer(disk, directory, boot, checkpoint?.sequence ?? 0, options.spares, borrowingDisk)
   // After a crash, the epoch file's name may not be durable yet.
   if (replay?.handedOver?.offset === logEndOffset && !wasSuspect) checkpoints.trustEpochs()

@@ -32,6 +32,8 @@ export interface LogReplay {
    * call it at any time from the end of the replay until the log is closed.
    */
   readonly openTransactions?: (end: number) => readonly number[]
+  /** Returns where the archived messages end, if there are any. It is called after the replay. */
+  readonly archivedEnd?: () => number | undefined
   /** Receives each batch after the snapshot, in order. */
   batch(bytes: Uint8Array, position: number): void
 }
