@@ -5,6 +5,7 @@ import { GuardedStore, type GuardedStoreOptions } from './guarded-store.ts'
 import { readIndex } from './indexes.ts'
 import { ArchiveError, archiveLimits, failureOf, type JobPorts } from './job-ports.ts'
 import { Markers } from './markers.ts'
+import { note } from './notes.ts'
 import { remove } from './removal.ts'
 import { check } from './repair.ts'
 import type { ArchiveJob, ArchiveOutcome, ArchiveRequests, ArchiveResults, Sharers } from './requests.ts'
@@ -16,7 +17,7 @@ import { upload } from './upload.ts'
 /** Tests lower these. */
 export const serviceLimits = {
   /** Each kind of job has its own slots. Together with the {@link UploadWindow}, they bound the memory too. */
-  slots: { upload: 3, thaw: 4, index: 16, remove: 2, look: 4, check: 2, announce: 1 } satisfies Record<
+  slots: { upload: 3, thaw: 4, index: 16, remove: 2, note: 4, look: 4, check: 2, announce: 1 } satisfies Record<
     ArchiveJob,
     number
   >,
@@ -47,7 +48,7 @@ export interface ArchiveServiceOptions extends GuardedStoreOptions, Omit<JobPort
 }
 
 type Jobs = { [Job in ArchiveJob]: (ports: JobPorts, request: ArchiveRequests[Job]) => Promise<ArchiveResults[Job]> }
-const jobs: Jobs = { upload, thaw, index: readIndex, look, check, remove, announce: async () => null }
+const jobs: Jobs = { upload, thaw, index: readIndex, look, check, remove, note, announce: async () => null }
 
 /** A small download takes only a part of a slot, so that more of them overlap within the same memory. */
 function shareOf (job: ArchiveJob, request: unknown): number {
@@ -76,7 +77,7 @@ export class ArchiveService implements ArchiveHelper {
 
   async run<Job extends ArchiveJob> ({ job, request, sharers }: ArchiveCall<Job>): Promise<ArchiveOutcome<Job>> {
     try {
-      const needsCheck = sharers !== undefined && (job === 'upload' || job === 'check')
+      const needsCheck = sharers !== undefined && ['upload', 'check', 'note', 'remove'].includes(job)
       if (needsCheck) await this.#markers.check(sharers)
       const result = await this.#inSlot(job, shareOf(job, request), async () => {
         if (needsCheck && this.#isFolder) await this.#markers.checkAgain(sharers)

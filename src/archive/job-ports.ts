@@ -24,6 +24,7 @@ export const archiveLimits = {
   uploadBytes: 256 << 20,
   jobMs: 60_000,
   removedObjects: 10_000,
+  removalsAtOnce: 16,
   /** A row with this many chunks is not extended, because each extension stores its whole index once more. */
   extendedChunks: 256
 }

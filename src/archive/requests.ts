@@ -1,8 +1,10 @@
 /** What partitions and the controller ask of the helper that uses the archive's store. All of it is plain data. */
 import type { Offset } from '../base/ids.ts'
+import type { Grace } from '../config/agreed-retention.ts'
 import type { ArchiveChunk, ArchiveLoss, ArchiveRow } from '../domain/archive.ts'
 import type { AbortedRange } from '../log/aborted-range.ts'
 import type { ScannedIndex } from '../log/recovery/scan.ts'
+import type { DeletionReason, TopicNote } from '../store/archive-notes.ts'
 
 /** The cluster's present brokers. Markers of removed or replaced ones do not count. */
 export interface Sharers {
@@ -46,6 +48,32 @@ export interface Comparison {
   readonly doubted: readonly string[]
 }
 
+/** What decides a removal from `graceLevel` on. It has either `log` or `generation`. */
+export interface RemovalFacts {
+  /** The committed deletions. */
+  readonly ends: Readonly<Partial<Record<DeletionReason, number>>>
+  readonly grace: Grace
+  /** The least grace of objects that appear after their removal. */
+  readonly returnedMs: number
+  readonly wallMs: number
+  /** The note that the last removal has left, and the monotonic time since then. */
+  readonly seen: { readonly note: string, readonly ms: number } | undefined
+  readonly log?: {
+    readonly end: number
+    /** A confirmed leader's response to a `doubtedEnd`: that end, or 0 if its log has reached it. */
+    readonly foreignEnd: number | undefined
+    /** From here on, the leader itself has uploaded objects after their removal. */
+    readonly lateFrom: number | undefined
+  }
+  readonly generation?: {
+    /** Whether the partitions' leaders may still mark where their logs ended. */
+    readonly awaitsLeaders: boolean
+    /** Whether the notes go too, once no object is left. */
+    readonly isLast: boolean
+    readonly unnoted: TopicNote | undefined
+  }
+}
+
 /** Each `folder` lies below the cluster's, and ends with a slash. */
 export interface ArchiveRequests {
   readonly upload: {
@@ -76,7 +104,9 @@ export interface ArchiveRequests {
   /** Checks a chunk, and writes it to the new file `path`. */
   readonly thaw: { readonly folder: string, readonly chunk: ArchiveChunk, readonly path: string }
   /** Removes a partition's objects that end at or below `end`. Without `end`, it removes all below the folder. */
-  readonly remove: { readonly folder: string, readonly end?: number }
+  readonly remove: { readonly folder: string, readonly end?: number, readonly facts?: RemovalFacts }
+  /** Notes a generation's topic, or where a partition's log ended with its generation. */
+  readonly note: { readonly folder: string } & ({ readonly topic: TopicNote } | { readonly logEnd: number })
   /** Writes this broker's marker, and checks that the other brokers share the store. */
   readonly announce: null
 }
@@ -98,8 +128,16 @@ export interface ArchiveResults {
     /** The space that is left on the disk. */
     readonly freeBytes: number
   }
-  /** One request removes a limited number of objects. */
-  readonly remove: { readonly isComplete: boolean }
+  readonly remove: {
+    /** Whether all that is due has gone. One request removes a limited number of objects. */
+    readonly isComplete: boolean
+    readonly note?: string | undefined
+    /** The time until the next grace ends, if any objects wait for that. */
+    readonly waitMs?: number | undefined
+    /** Where the objects end, if nothing was done because the store knows more than the log. */
+    readonly doubtedEnd?: number
+  }
+  readonly note: null
   readonly announce: null
 }
 
@@ -111,8 +149,9 @@ export type ArchiveJob = keyof ArchiveRequests
  * - `unshared`: the other brokers use another store.
  * - `missing`: an object that a row names is missing or damaged.
  * - `local`: the broker's own files cannot be read or written.
+ * - `copied`: the store has uploads that this cluster's logs lack, so removal is suspended.
  */
-export type ArchiveProblem = 'unavailable' | 'unverified' | 'unshared' | 'missing' | 'local'
+export type ArchiveProblem = 'unavailable' | 'unverified' | 'unshared' | 'missing' | 'local' | 'copied'
 
 export interface ArchiveFailure {
   readonly problem: ArchiveProblem

@@ -211,6 +211,9 @@ export const archiveNoteLevel = 17
 /** From this level on, followers repair the archive too, because its notes tell them of deletions that they lack. */
 export const archiveRepairLevel = 17
 
+/** From this level on, tiered logs say why they delete, and the archive's store has notes, which count its grace. */
+export const graceLevel = 17
+
 /** The feature level of a cluster whose metadata log records none. */
 export const firstFeatureLevel = 1
 
@@ -256,5 +259,6 @@ export const featureLevels: Readonly<Record<number, string>> = {
   17: 'the longest default retention of any broker applies to tiered topics; ' +
     'brokers compare their stores, and one that cannot use the archive gives way; ' +
     'backups skip unchanged partitions; ' +
+    'the grace before archived objects are removed; notes of topics and deletions in the archive; ' +
     'a returning broker deletes by the date of the majority; brokers remember the folder of their archive'
 }

@@ -16,12 +16,32 @@ interface Limits {
 export interface BrokerRetention extends Limits {
   /** Whether nothing expires by age, as after a restore. That overrides a topic's own setting too. */
   readonly isSuspended: boolean
+  /** Its `archive.grace`, if that is set. */
+  readonly graceMs?: number
+  /** In the result for several brokers: whether any of them has not set the grace. */
+  readonly lacksGrace?: true
 }
+
+export interface Grace {
+  /** The longest `archive.grace` of any broker, which covers every deletion. */
+  readonly setMs: number
+  /** What covers expiry by age while any broker lacks that setting. Otherwise it is undefined. */
+  readonly defaultMs: number | undefined
+}
+
+export interface GraceSettings {
+  readonly archiveStore: string
+  readonly archiveGraceMs: number | ''
+}
+
+export const noGrace: Grace = { setMs: 0, defaultMs: 0 }
+const bucketGraceMs = 86_400_000
 
 const unknownRetention: BrokerRetention = { retentionMs: -1, retentionBytes: -1, isSuspended: false }
 
 /** These reach a replica among its topic's settings, so they are as current as those. They are never stored. */
 const [othersMsKey, othersBytesKey] = ['ringmq.others.retention.ms', 'ringmq.others.retention.bytes']
+const [othersGraceKey, lacksGraceKey] = ['ringmq.others.grace.ms', 'ringmq.others.lack.grace']
 
 export const longer = (a: number, b: number): number => a < 0 || b < 0 ? -1 : Math.max(a, b)
 
@@ -31,7 +51,9 @@ export function longestRetention (brokers: ReadonlyArray<BrokerRetention | undef
   return {
     retentionMs: all.map(({ retentionMs }) => retentionMs).reduce(longer, 0),
     retentionBytes: all.map(({ retentionBytes }) => retentionBytes).reduce(longer, 0),
-    isSuspended: all.some(({ isSuspended }) => isSuspended)
+    isSuspended: all.some(({ isSuspended }) => isSuspended),
+    graceMs: Math.max(0, ...all.map(({ graceMs = 0 }) => graceMs)),
+    ...all.some(({ graceMs }) => graceMs === undefined) && { lacksGrace: true }
   }
 }
 
@@ -41,9 +63,26 @@ export function withOthersRetention (topic: Config, others = unknownRetention): 
   return {
     ...topic,
     [othersMsKey]: others.isSuspended ? '-1' : topic['retention.ms'] ?? String(others.retentionMs),
-    [othersBytesKey]: topic['retention.bytes'] ?? String(others.retentionBytes)
+    [othersBytesKey]: topic['retention.bytes'] ?? String(others.retentionBytes),
+    [othersGraceKey]: String(others.graceMs ?? 0),
+    [lacksGraceKey]: String(others.lacksGrace ?? others.graceMs === undefined)
   }
 }
+
+export function agreedGrace (
+  { archiveStore, archiveGraceMs }: GraceSettings,
+  { graceMs = 0, lacksGrace = false }: { readonly graceMs?: number, readonly lacksGrace?: boolean }
+): Grace {
+  const defaultMs = /^\s*s3:\/\//i.test(archiveStore) ? bucketGraceMs : 0
+  return {
+    setMs: Math.max(archiveGraceMs || 0, graceMs),
+    defaultMs: lacksGrace || archiveGraceMs === '' ? defaultMs : undefined
+  }
+}
+
+/** Like {@link agreedGrace}, with what {@link withOthersRetention} has added to the topic's settings. */
+export const graceOf = (own: GraceSettings, topic: Config): Grace =>
+  agreedGrace(own, { graceMs: Number(topic[othersGraceKey] ?? 0), lacksGrace: topic[lacksGraceKey] === 'true' })
 
 /** Raises this broker's limits to those that {@link withOthersRetention} has added to the topic's settings. */
 export function agreedRetention (own: Limits, topic: Config): Limits {

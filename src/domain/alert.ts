@@ -20,6 +20,7 @@ export const ruleNames = [
   'ArchiveObjectMissing',
   'ArchiveDiskError',
   'ArchiveRetentionDiffers',
+  'ArchiveRemovalSuspended',
   'BackupOld',
   'ExpirySuspended',
   'TopicSkew',

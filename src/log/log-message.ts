@@ -62,6 +62,7 @@ export type JobName =
   'retention' |
   'rows' |
   'aborted' |
+  'unlogged' |
   CompactionJob
 
 export type CompactionJob = 'clean-start' | 'clean-map' | 'clean-copy' | 'swap' | 'clean-end' | 'cleaned' | 'times'

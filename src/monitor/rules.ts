@@ -253,6 +253,14 @@ export function alertRules (config: MonitorConfig): Readonly<Record<RuleName, Ru
       check: above('hasOddRetention.broker', 0),
       summary: broker => `The log.retention_ms or log.retention_bytes of broker ${broker} differs from the others'`
     },
+    ArchiveRemovalSuspended: {
+      ...ofArchive('copied'),
+      condition: "The archive has uploads that the cluster's logs lack, so the brokers remove none of their objects",
+      remedy: 'Stop any copy of this cluster that uses the same store. If there is none, as after you have put back ' +
+        'an older data folder, run "ringmq archive resume".',
+      forMs: 0,
+      summary: broker => `Broker ${broker} has suspended removal, because a copy of the cluster may use its archive`
+    },
     // Before the first backup, the sampled age is infinite and the exported timestamp is 0.
     BackupOld: {
       severity: 'warning',

@@ -6,10 +6,10 @@
  * |---|---|
  * | 2 | Kafka's LeaderChangeMessage, version 0: a leader's term begins |
  * | 100 | MessagePack {voters, outgoing, learners, generation?}: the Raft group's membership from here on |
- * | 101 | MessagePack {offset, run?}: the records below this offset are deleted, and the run is hidden |
+ * | 101 | MessagePack {offset, run?, reason?}: the records below this offset are deleted, and the run is hidden |
  * | 102 | MessagePack {cleanTo, purgeTo}: how far the replicas compact the log |
  * | 103 | MessagePack {generation}: batches that were routed by an earlier slot table are rejected from here on |
- * | 104 | MessagePack {generation, row, offset}: the row is archived, and the records below `offset` are deleted |
+ * | 104 | MessagePack {generation, row, offset, reason?}: the row is archived, and the records below `offset` are deleted |
  */
 import { decode, encode } from '../base/encoding/msgpack.ts'
 import { ControlType } from './control-types.ts'
@@ -40,8 +40,12 @@ export interface HiddenRun {
   readonly end: number
 }
 
+/** Why a tiered log deletes: `retention.ms`, `retention.bytes`, DeleteRecords, or files that its leader lacks. */
+export type StartReason = 'age' | 'size' | 'request' | 'files'
+
 interface LogStartEntry {
   readonly offset: number
+  readonly reason?: StartReason
   readonly run?: HiddenRun
 }
 
@@ -50,6 +54,7 @@ interface ArchivedEntry {
   /** An `ArchiveRow`. */
   readonly row: object
   readonly offset: number
+  readonly reason?: StartReason | undefined
 }
 
 export type ControlRecord =
@@ -93,16 +98,16 @@ export function configurationBatch ({ voters, outgoing, learners, generation }: 
   )
 }
 
-export function logStartBatch (offset: number, run?: HiddenRun): Uint8Array {
-  return controlBatch(ControlType.logStart, encode(run === undefined ? { offset } : { offset, run }))
+export function logStartBatch (offset: number, run?: HiddenRun, reason?: StartReason): Uint8Array {
+  return controlBatch(ControlType.logStart, encode({ offset, ...run && { run }, ...reason && { reason } }))
 }
 
 export function compactionBatch ({ cleanTo, purgeTo }: CompactionEntry): Uint8Array {
   return controlBatch(ControlType.compaction, encode({ cleanTo, purgeTo }))
 }
 
-export function archivedBatch ({ generation, row, offset }: ArchivedEntry): Uint8Array {
-  return controlBatch(ControlType.archived, encode({ generation, row, offset }))
+export function archivedBatch ({ generation, row, offset, reason }: ArchivedEntry): Uint8Array {
+  return controlBatch(ControlType.archived, encode({ generation, row, offset, ...reason && { reason } }))
 }
 
 export function slotFenceBatch (generation: number): Uint8Array {

@@ -293,7 +293,7 @@ export class Controller implements Actor<ControllerMessage> {
         this.#shutdownHandover.step(out, now)
         break
       case 'clearing-step':
-        this.#active?.clearing.receive(message, out)
+        this.#active?.clearing.receive(message, out, now)
         break
       case 'controller-tick':
         this.#tick()
@@ -365,7 +365,7 @@ export class Controller implements Actor<ControllerMessage> {
       tell: (to, message) => to === options.member ? this.#onPeerMessage(to, message) : this.#send(to, message)
     }, this.#now)
     if (!this.#isClustered) this.#active.finalizeAlone(out)
-    this.#active.clearing.check(out)
+    this.#active.clearing.check(out, this.#now)
   }
 
   /** Stops being the active controller. Requests that were waiting for a commit have been notified by now. */

@@ -1,4 +1,5 @@
 /** The controller's requests and replies. */
+import type { ArchiveResults } from '../../archive/requests.ts'
 import type { MoveWait, WaitingMoves } from '../../domain/placement/move-waits.ts'
 import type { Message, Reply, Request } from '../../runtime/actor.ts'
 import type { PeerAddress } from '../../replica/link-messages.ts'
@@ -558,5 +559,7 @@ export type ControllerReply =
 export interface ClearingStep extends Message {
   readonly kind: 'clearing-step'
   readonly term: number
-  readonly event: 'timer' | 'cleared' | 'unfinished' | 'failed'
+  readonly event: 'timer' | 'due' | 'removed' | 'noted' | 'not-noted'
+  /** The result of the removal, unless it has failed. */
+  readonly result?: ArchiveResults['remove'] | undefined
 }

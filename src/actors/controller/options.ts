@@ -7,6 +7,8 @@ import type { Founder } from '../../base/address.ts'
 import type { Effect } from '../../base/effect.ts'
 import type { ActorId, RaftGroupKey, MemberId, NodeId, PartitionIndex, TopicId } from '../../base/ids.ts'
 import type { RandomSource } from '../../base/prng.ts'
+import type { Grace } from '../../config/agreed-retention.ts'
+import type { MetadataState } from './metadata/state.ts'
 import type { PeerAddress } from '../../replica/link-messages.ts'
 import type { LogEntries } from '../../replica/log-entries.ts'
 import type { Replica } from '../../replica/replica.ts'
@@ -63,6 +65,7 @@ export interface ControllerArchive {
   readonly lacks: string | undefined
   /** The broker's limits for topics that have none of their own. */
   readonly defaults: Readonly<Record<'retention.ms' | 'retention.bytes', number>>
+  readonly grace: (state: MetadataState) => Grace
   readonly run: RunArchiveJob
   readonly access?: () => StoreAccess | undefined
 }

@@ -144,8 +144,8 @@ function isWellFormed (body: { readonly [Field in keyof BrokerRegistration]: unk
     (retention === undefined || isRetention(retention ?? {})) && Number.isSafeInteger(storeTag)
 }
 
-const isRetention = ({ retentionMs, retentionBytes, isSuspended }: Partial<BrokerRetention>): boolean =>
-  Number.isFinite(retentionMs) && Number.isFinite(retentionBytes) && typeof isSuspended === 'boolean'
+const isRetention = ({ retentionMs, retentionBytes, isSuspended, graceMs = 0 }: Partial<BrokerRetention>): boolean =>
+  [retentionMs, retentionBytes, graceMs].every(Number.isFinite) && typeof isSuspended === 'boolean'
 
 const isList = (value: unknown, countMax: number, isItem: (item: never) => boolean): boolean =>
   Array.isArray(value) && value.length <= countMax && (value as never[]).every(isItem)

@@ -1,6 +1,6 @@
 /** Works out the configuration of a partition and its log from the broker's configuration and the topic's settings. */
 import { letterFenceLevel } from '../../base/versions.ts'
-import { agreedRetention } from '../../config/agreed-retention.ts'
+import { agreedRetention, graceOf } from '../../config/agreed-retention.ts'
 import type { BrokerConfig } from '../../config/config.ts'
 import { holdsDeadLetters } from '../../domain/dead-letters.ts'
 import { heldBy, isInternal, jobsTopic } from '../../domain/internal-topics.ts'
@@ -106,6 +106,7 @@ function archiveConfig (config: BrokerConfig, topic: TopicConfig, log: LogConfig
     generation,
     isEnabled: isTiered(topic),
     isPaused: topic['remote.log.copy.disable'] === 'true',
+    grace: graceOf(config, topic),
     local: {
       retentionMs: local('local.retention.ms', log.retentionMs),
       retentionBytes: local('local.retention.bytes', log.retentionBytes)

@@ -93,7 +93,7 @@ export const quotaNames = [
 ] as const
 
 /** Why a partition cannot use the archive; archive/requests.ts explains each. */
-export const archiveProblems = ['unavailable', 'unverified', 'unshared', 'missing', 'local'] as const
+export const archiveProblems = ['unavailable', 'unverified', 'unshared', 'missing', 'local', 'copied'] as const
 export const storeOperations = ['put', 'get', 'list', 'remove'] as const
 
 /** Broad categories for counting the errors in responses. Errors are grouped by who has to act on them. */

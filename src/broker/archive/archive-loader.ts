@@ -6,6 +6,7 @@ import { archiveUrlOf, isTiered } from '../../config/tiering.ts'
 import type { MetadataCache } from '../../net/gateway/metadata-cache.ts'
 import { RateLimitedLogger } from '../../net/rate-limited-logger.ts'
 import type { ArchiveSupport, ArchiveSupportOptions } from './archive-support.ts'
+import { ClosedLogs } from './closed-logs.ts'
 import type { OpenArchive } from './open-archive.ts'
 
 const unloadable = 'cannot load the code that serves tiered topics'
@@ -18,6 +19,7 @@ export interface ArchiveLoaderOptions extends Omit<ArchiveSupportOptions, 'histo
 }
 
 export class ArchiveLoader {
+  readonly closedLogs: ClosedLogs
   readonly #options: ArchiveLoaderOptions & ArchiveSupportOptions
   readonly #open: () => Promise<OpenArchive>
   readonly #warnings: RateLimitedLogger
@@ -30,6 +32,7 @@ export class ArchiveLoader {
   constructor (options: ArchiveLoaderOptions, open: () => Promise<OpenArchive>) {
     this.#options = { ...options, history: () => this.#history() }
     this.#open = open
+    this.closedLogs = new ClosedLogs(options.metadata, this.run)
     this.#warnings = new RateLimitedLogger(options.logger)
   }
 
@@ -49,11 +52,17 @@ export class ArchiveLoader {
   /** Returns what the controller needs, and makes its thread the one that probes the store. */
   forController (): Pick<ControllerArchive, 'run' | 'access'> {
     this.#hasController = true
-    return { run: this.run, access: () => this.support?.probe.access }
+    // The controller begins before its thread knows the brokers. It tries again, so that is worth no warning.
+    const run: RunArchiveJob = async (job, request) =>
+      this.#options.metadata()?.hasSeenController === true
+        ? await this.run(job, request)
+        : { failure: { problem: 'unavailable', message: 'the broker is starting' } }
+    return { run, access: () => this.support?.probe.access }
   }
 
   /** Call it once a second. The other brokers need this one's marker even if it has no tiered replica. */
   tick (): void {
+    this.closedLogs.tick()
     const { init: { config }, metadata } = this.#options
     if (!this.#checkStarted() || !this.#hasController || !metadata()?.hasSeenTiering) return
     this.load().then(support => support?.probe.tick(metadata()!, archiveUrlOf(config) !== undefined))

@@ -45,6 +45,7 @@ const failureTexts: Record<ArchiveJob, string> = {
   check: 'cannot check the archive',
   thaw: 'cannot download archived messages',
   remove: 'cannot remove objects from the archive',
+  note: 'cannot write a note about a topic to the archive',
   announce: "cannot confirm that this broker uses the cluster's archive"
 }
 
@@ -86,7 +87,8 @@ export class ArchiveSupport {
   /** Runs a job that belongs to no partition. */
   readonly run: RunArchiveJob = async (job, request) => {
     const outcome = await this.#run(job, request, {})
-    this.gauges.noteOwnJob(job, outcome.failure)
+    // Not every note is repeated, so nothing might end its alert.
+    if (job !== 'note') this.gauges.noteOwnJob(job, outcome.failure)
     return outcome
   }
 
@@ -124,7 +126,7 @@ export class ArchiveSupport {
     if (this.#isClosed) return unavailable('the broker is stopping')
     if (archiveUrlOf(config) === undefined) return unavailable('this broker lacks the setting archive.store')
     // Brokers write their markers only once they have seen a tiered topic.
-    const needsMarkers = ['upload', 'look', 'check'].includes(job) || metadata()?.hasSeenTiering
+    const needsMarkers = ['upload', 'look', 'check', 'note'].includes(job) || metadata()?.hasSeenTiering
     const brokers = metadata()?.cluster.brokers.map(({ member, name, storeTag }) => ({ member, name, storeTag })) ?? []
     if (needsMarkers && brokers.length === 0) return unavailable("the cluster's brokers are not known yet")
     const featureLevel = metadata()?.cluster.featureLevel ?? 0

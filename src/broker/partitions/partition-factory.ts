@@ -448,6 +448,7 @@ export class PartitionFactory {
       this.#add(-1)
       scans.remove(opened.log)
       this.#open.delete(replica)
+      this.#options.archive.closedLogs.add(topicId, partition, replica)
       if (actor instanceof CoordinatorShard) this.#shards.delete(actor)
       // These gauges also cover the topic's other partitions on this thread. The next `measure` adds those back.
       counts.set(topicMetrics.logBytes, 0)

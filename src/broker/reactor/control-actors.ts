@@ -17,11 +17,13 @@ import {
 } from '../../actors/controller/options.ts'
 import { TooOld } from '../../actors/controller/registration.ts'
 import type { JoinAttempted } from '../../actors/controller/rejoin.ts'
+import { othersRetention } from '../../actors/controller/metadata/others-retention.ts'
 import { groupConfig, groupConfigDefaults } from '../../actors/coordinator/groups/group-config.ts'
 import { GroupsInMemory } from '../../actors/coordinator/groups/groups-in-memory.ts'
 import { crc32c } from '../../base/encoding/crc32c.ts'
 import type { ActorId } from '../../base/ids.ts'
 import { featureRange } from '../../base/versions.ts'
+import { agreedGrace } from '../../config/agreed-retention.ts'
 import { suspendsExpiry } from '../../config/suspended-expiry.ts'
 import { archiveUrlOf } from '../../config/tiering.ts'
 import { type CameBack, comeBack } from '../../discovery/rejoin.ts'
@@ -89,6 +91,7 @@ export async function openController (
   const ofThreads = <Id>(idOf: (thread: number) => Id): Id[] =>
     Array.from({ length: threads }, (_, index) => idOf(index))
   const { offsetsRetentionMs, logRetentionMs: retentionMs, logRetentionBytes: retentionBytes } = config
+  const grace = config.archiveGraceMs !== '' && { graceMs: config.archiveGraceMs }
   const registration: BrokerRegistration = {
     name: config.nodeId,
     directoryId,
@@ -100,7 +103,7 @@ export async function openController (
     features: featureRange,
     ...init.listeners.length === 0 ? {} : { listeners: init.listeners },
     ...offsetsRetentionMs !== groupConfigDefaults.offsetsRetentionMs && { offsetsRetentionMs },
-    ...raftAddress && { retention: { retentionMs, retentionBytes, isSuspended: suspendsExpiry(config) } },
+    ...raftAddress && { retention: { retentionMs, retentionBytes, isSuspended: suspendsExpiry(config), ...grace } },
     ...raftAddress && config.archiveStore !== '' && { storeTag: crc32c(Buffer.from(config.archiveStore)) >>> 0 }
   }
   const reportRejection = (reason: string, isServing: boolean): void => {
@@ -183,6 +186,7 @@ export async function openController (
     archive: {
       lacks: archiveUrlOf(config) === undefined ? lackedStore(config) : undefined,
       defaults: { 'retention.ms': config.logRetentionMs, 'retention.bytes': config.logRetentionBytes },
+      grace: state => agreedGrace(config, othersRetention(state, membership.member)),
       ...archive
     },
     timing: timingFor(config.brokerSessionMs),

@@ -12,7 +12,7 @@ export interface PartitionArchive {
   readonly backlogBytes: number
   /** How long the backlog has waited. */
   readonly backlogMs: number
-  /** Why the archive fails, if it does. `problem` is `unavailable`, `unverified`, `unshared`, `missing` or `local`. */
+  /** Why the archive fails. `problem` is `unavailable`, `unverified`, `unshared`, `missing`, `local` or `copied`. */
   readonly failure: { readonly problem: string, readonly message: string } | null
 }
 

@@ -22,6 +22,7 @@ import type { Cleaner, RoundOutcome } from '../compaction/round.ts'
 import { type Scan, scanFile } from './scan.ts'
 import { openSegment, syncSegments } from '../segments/segment-files.ts'
 import { SegmentSyncs } from '../segments/segment-syncs.ts'
+import { readUnlogged, type UnloggedDeletions } from './unlogged-deletions.ts'
 import { Visibility } from '../visibility.ts'
 
 export type Opened<Log> =
@@ -73,7 +74,11 @@ export interface LogOptions {
   readonly unmarked?: Set<string>
 }
 
-type OpenedFiles = { readonly files: LogFiles, readonly recovered: RecoveredLog } | { readonly damage: LogDamage }
+type OpenedFiles = {
+  readonly files: LogFiles
+  readonly recovered: RecoveredLog
+  readonly unlogged: UnloggedDeletions
+} | { readonly damage: LogDamage }
 
 /** @throws if I/O fails. Damage is returned as a result instead. */
 export async function openFiles (options: LogOptions, replay?: LogReplay): Promise<OpenedFiles> {
@@ -140,6 +145,7 @@ async function recoverFiles (options: LogOptions, syncs: SegmentSyncs, replay?: 
       return { damage: { segmentBase: segments[0]!.base, position: 0, offset, reason } }
     }
   }
+  const unlogged = await readUnlogged(disk, directory, names)
   const visibility = new Visibility(disk, directory, segments, replay?.openTransactions)
   await visibility.load(recovered, config.archive?.isEnabled === true ? replay?.archivedEnd?.() : undefined)
   const checkpoints = new Checkpointer(disk, directory, boot, checkpoint?.sequence ?? 0, options.spares, borrowingDisk)
@@ -183,5 +189,5 @@ async function recoverFiles (options: LogOptions, syncs: SegmentSyncs, replay?: 
     await files.close(false, undefined)
     throw error
   }
-  return { files, recovered }
+  return { files, recovered, unlogged }
 }

@@ -2,7 +2,7 @@
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import t, { type Test } from 'tap'
 import { clearingLimits } from '../../../src/actors/controller/active/archive-clearing.ts'
-import { tieredLevel } from '../../../src/base/versions.ts'
+import { graceLevel, tieredLevel } from '../../../src/base/versions.ts'
 import { override } from '../../support/override.ts'
 import { Cluster, type ClusterOptions } from './cluster-kit.ts'
 
@@ -125,4 +125,44 @@ t.test('topics come and go while the store hangs', async t => {
   for (let step = 0; step < 8; step++) folders.delete((await respond())!)
   t.equal(folders.size, 0)
   t.equal(create('b').errorCode, 0)
+})
+
+const graceMs = 4 * retryMs
+/** Only one broker has set the grace, and it is not the controller. */
+const withGrace = (t: Test) => {
+  const retention = { retentionMs: -1, retentionBytes: -1, isSuspended: false, graceMs }
+  const site = open(t, {
+    change: member => ({ features: { min: 1, max: graceLevel }, ...member === 3 && { retention } })
+  })
+  return { ...site, request: () => site.cluster.leader!.removals[0]?.request }
+}
+
+t.test('a topic is deleted before its name is noted, and another broker has set the grace', async t => {
+  const { cluster, ended, respond, request } = withGrace(t)
+  const folder = ended()
+  const topic = { topic: 'a', partitions: 1, config: tiered }
+  t.same(request(), { folder, topic })
+  await respond(down)
+  t.has(request().facts, { grace: { setMs: graceMs }, generation: { unnoted: topic, isLast: false } })
+  t.same(Object.keys(request().facts.ends), ['topic'])
+  await respond({ result: { isComplete: true, note: 'first', waitMs: graceMs } })
+  cluster.advance(graceMs - retryMs)
+  t.equal(request(), undefined)
+  cluster.advance(2 * retryMs)
+  t.equal(request().facts.seen.note, 'first')
+  await respond()
+  cluster.advance(secondAfterMs + retryMs)
+  t.equal(request().facts.generation.isLast, true)
+})
+
+t.test('no leader marks where the logs of a deleted topic ended', async t => {
+  const { cluster, ended, respond, request } = withGrace(t)
+  ended()
+  await respond()
+  t.equal(request().facts.generation.awaitsLeaders, true)
+  for (let tries = 0; tries < 8; tries++) {
+    await respond({ result: { isComplete: false, doubtedEnd: 0 } })
+    cluster.advance(retryMs)
+  }
+  t.equal(request().facts.generation.awaitsLeaders, false)
 })

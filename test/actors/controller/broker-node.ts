@@ -1,4 +1,6 @@
 /** One broker in a test: a real controller, with fakes for the components around it. */
+import { othersRetention } from '../../../src/actors/controller/metadata/others-retention.ts'
+import { agreedGrace } from '../../../src/config/agreed-retention.ts'
 import { singleBrokerClock } from '../../clock/kit.ts'
 import { Controller } from '../../../src/actors/controller/controller.ts'
 import type {
@@ -59,8 +61,8 @@ export class BrokerNode {
   readonly topics = new Map<TopicId, TopicImage>()
   image: ClusterImage | undefined
   notes: string[] = []
-  /** The removals from the archive that the controller waits for. */
-  readonly removals: Array<{ readonly folder: string, readonly end: (outcome: object) => void }> = []
+  /** The jobs on the archive that the controller waits for. */
+  readonly removals: Array<{ job: string, request: any, folder: string, end: (outcome: object) => void }> = []
   readonly disk = {
     isFull: false,
     slowestMs: 0,
@@ -153,8 +155,9 @@ export class BrokerNode {
       archive: {
         lacks: undefined,
         defaults: { 'retention.ms': -1, 'retention.bytes': -1 },
-        run: async (_job, request) =>
-          await new Promise(resolve => this.removals.push({ folder: request!.folder, end: resolve as never }))
+        grace: state => agreedGrace({ archiveStore: '', archiveGraceMs: '' }, othersRetention(state, 0 as MemberId)),
+        run: async (job, request) =>
+          await new Promise(end => this.removals.push({ job, request, folder: request!.folder, end: end as never }))
       },
       disk: this.disk,
       clock: singleBrokerClock({ wallMs: () => cluster.now, monotonicMs: () => cluster.now }).keeper,

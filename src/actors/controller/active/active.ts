@@ -12,7 +12,7 @@ import type { MemberId, NodeId, PartitionIndex, TopicId } from '../../../base/id
 import type { Decided, StateMachineHost } from '../../../replica/state-machine.ts'
 import type { Outbox } from '../../../runtime/actor.ts'
 import { notKnown, rejection, type ActiveRequest, type Respond, type PlainReply } from '../replies.ts'
-import { ArchiveClearing } from './archive-clearing.ts'
+import { ArchiveClearing, archiveRequests } from './archive-clearing.ts'
 import type { Candidate } from './candidates.ts'
 import { decideBrokerConfigs } from './broker-config-decisions.ts'
 import type { BrokerBeat, HandOver, TakeOverRequest } from '../peer-messages.ts'
@@ -386,7 +386,7 @@ export class Active {
       }
       this.#parts.publish()
       for (const { fields, text } of notes) this.#options.note(fields, text)
-      if (request.kind === 'delete-topics' || request.kind === 'alter-configs') this.clearing.check(out)
+      if (archiveRequests.has(request.kind)) this.clearing.check(out, this.#now)
       // An outdated reply about replica moves or a broker's removal could get a broker shut down by mistake. A commit
       // proves that this controller is still the active one. With nothing to commit, ask a majority to confirm it.
       const isProgress = ['list-reassignments', 'drain-broker', 'rebalance'].includes(request.kind)

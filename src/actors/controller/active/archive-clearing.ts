@@ -1,14 +1,20 @@
 /**
- * Removes the archived objects of topics that were deleted or are no longer tiered. Each folder is cleared at once, and
- * again a day later, because a leader that had not yet learnt of the change may have finished an upload. The metadata
- * records the progress, so the next active controller continues the work.
+ * Removes the archived objects of topics that were deleted or are no longer tiered. Each folder is cleared after its
+ * grace, and again a day later, because a leader that had not yet learnt of the change may have finished an upload. The
+ * metadata records the progress, so the next active controller continues the work.
  */
+import { GraceTimer } from '../../../archive/grace-timer.ts'
+import type { ArchiveResults, RemovalFacts } from '../../../archive/requests.ts'
+import type { TopicId } from '../../../base/ids.ts'
+import { graceLevel } from '../../../base/versions.ts'
+import type { Grace } from '../../../config/agreed-retention.ts'
 import type { Decided } from '../../../replica/state-machine.ts'
 import type { Outbox } from '../../../runtime/actor.ts'
 import type { ClearingStep } from '../messages.ts'
 import type { ArchiveCleared } from '../metadata/record.ts'
 import type { MetadataState } from '../metadata/state.ts'
 import type { ControllerOptions } from '../options.ts'
+import { TopicNoting } from './topic-noting.ts'
 
 export const clearingLimits = {
   secondAfterMs: 86_400_000,
@@ -25,56 +31,120 @@ export interface ClearingParts extends Pick<ControllerOptions, 'archive' | 'cloc
   readonly commit: (record: ArchiveCleared, decided: Decided, out: Outbox) => void
 }
 
+/** The requests that can begin, change or end a topic's archive. */
+export const archiveRequests = new Set(['create-topics', 'create-partitions', 'alter-configs', 'delete-topics'])
+
+interface Wait {
+  readonly timer: GraceTimer
+  /** How long the partitions' leaders have had to mark where their logs ended. The pauses double. */
+  doubtedMs: number
+  retryAt: number
+}
+
 export class ArchiveClearing {
   readonly #parts: ClearingParts
   /** The rest of the current pass. A folder that has failed waits for the next one, so it cannot block the others. */
   #queue: string[] = []
   /** The folder whose removal or record is in flight. */
   #folder: string | undefined
+  readonly #waits = new Map<string, Wait>()
+  readonly #noting: TopicNoting
+  /** The rules under which the latest removal began. */
+  #rules = ''
   #hasTimer = false
+  /** The first pauses are short, because a broker that has just started cannot use the store yet. */
+  #pauseMs = 500
+  #now = 0
 
   constructor (parts: ClearingParts) {
     this.#parts = parts
+    this.#noting = new TopicNoting(parts)
+  }
+
+  /** Follows a change of the topics. */
+  check (out: Outbox, now: number): void {
+    const { archive, committed, term } = this.#parts
+    if (archive === undefined || archive.lacks !== undefined) return
+    this.#now = Math.max(this.#now, now)
+    this.#noting.check(out)
+    if (!this.#hasTimer && committed.endedArchives.size + this.#noting.unnoted.size > 0) {
+      this.#hasTimer = true
+      this.#pauseMs = Math.min(2 * this.#pauseMs, clearingLimits.retryMs)
+      out.timer<ClearingStep>(this.#pauseMs, { kind: 'clearing-step', term, event: 'timer' })
+    }
+    this.#next(out)
+  }
+
+  receive ({ term, event, result }: ClearingStep, out: Outbox, now: number): void {
+    if (term !== this.#parts.term) return
+    this.#now = now
+    if (event === 'timer') {
+      this.#hasTimer = false
+      this.check(out, now)
+    } else if (event === 'due') this.#next(out)
+    else if (event !== 'removed') this.#noting.ended(event === 'noted', out)
+    else if (result === undefined) this.#finish(false, out)
+    else this.#removed(result, out)
   }
 
   /** Starts on the next folder that is due. */
-  check (out: Outbox): void {
+  #next (out: Outbox): void {
     const { archive, committed, term } = this.#parts
-    if (committed.endedArchives.size === 0 || archive === undefined || archive.lacks !== undefined) return
-    if (!this.#hasTimer) {
-      this.#hasTimer = true
-      out.timer<ClearingStep>(clearingLimits.retryMs, { kind: 'clearing-step', term, event: 'timer' })
-    }
-    if (this.#folder !== undefined) return
+    if (this.#folder !== undefined || committed.endedArchives.size === 0) return
+    const [grace, hasNotes] = [archive!.grace(committed), committed.featureLevel >= graceLevel]
+    // A grace cannot be counted without notes.
+    if (!hasNotes && grace.setMs > 0) return
+    this.#rules = JSON.stringify(grace)
     if (this.#queue.length === 0) this.#queue = this.#due()
     const folder = this.#folder = this.#queue.shift()
     if (folder === undefined) return
+    if (!this.#waits.has(folder)) this.#waits.set(folder, { timer: new GraceTimer(), doubtedMs: 0, retryAt: 0 })
+    const request = { folder, ...hasNotes && { facts: this.#factsOf(folder, grace) } }
     out.effect({
       run: post => {
-        archive.run('remove', { folder }).then(({ result }) => {
-          const event = result === undefined ? 'failed' : result.isComplete ? 'cleared' : 'unfinished'
-          post<ClearingStep>({ kind: 'clearing-step', term, event })
+        archive!.run('remove', request).then(({ result }) => {
+          post<ClearingStep>({ kind: 'clearing-step', term, event: 'removed', result })
         })
       }
     })
   }
 
-  receive ({ term, event }: ClearingStep, out: Outbox): void {
-    if (term !== this.#parts.term) return
-    if (event === 'timer') {
-      this.#hasTimer = false
-      return this.check(out)
+  #factsOf (folder: string, grace: Grace): RemovalFacts {
+    const { clock, committed: { topics, endedArchives } } = this.#parts
+    const { timer, doubtedMs } = this.#waits.get(folder)!
+    return {
+      ends: { [topics.has(folder.split('-')[0] as TopicId) ? 'tiering' : 'topic']: Number.MAX_SAFE_INTEGER },
+      grace,
+      returnedMs: clearingLimits.secondAfterMs,
+      wallMs: clock.read().wallMs,
+      seen: timer.seen(this.#now),
+      generation: {
+        awaitsLeaders: doubtedMs < clearingLimits.retryMs / 2,
+        isLast: endedArchives.get(folder) !== null,
+        unnoted: this.#noting.unnoted.get(folder)
+      }
     }
-    if (event !== 'cleared') return this.#finish(event === 'unfinished', out)
-    const { clock, committed, commit } = this.#parts
+  }
+
+  #removed (result: ArchiveResults['remove'], out: Outbox): void {
+    const { clock, committed, commit, term } = this.#parts
     const folder = this.#folder!
+    const wait = this.#waits.get(folder)!
+    if (result.doubtedEnd !== undefined) {
+      const pauseMs = wait.doubtedMs || clearingLimits.retryMs / 128
+      wait.doubtedMs += pauseMs
+      wait.retryAt = this.#now + pauseMs / 2
+      out.timer<ClearingStep>(Math.ceil(pauseMs), { kind: 'clearing-step', term, event: 'due' })
+    } else wait.timer.ended(this.#rules, result, this.#now)
+    if (!result.isComplete || result.waitMs !== undefined) return this.#finish(true, out)
+    this.#waits.delete(folder)
     const isFirst = committed.endedArchives.get(folder) === null
     commit({ kind: 'archive-cleared', folder, ...isFirst && { firstMs: clock.read().wallMs } }, this.#finish, out)
   }
 
   readonly #finish: Decided = (hasProgressed, out) => {
     this.#folder = undefined
-    if (hasProgressed) this.check(out)
+    if (hasProgressed) this.#next(out)
   }
 
   #due (): string[] {
@@ -83,6 +153,9 @@ export class ArchiveClearing {
     const waitMs = endedArchives.size > clearingLimits.foldersMax / 2 ? 0 : clearingLimits.secondAfterMs
     // A date far in the future comes from a wrong clock, and must not keep the folder listed.
     return [...endedArchives].filter(([, firstMs]) => firstMs === null || Math.abs(wallMs - firstMs) >= waitMs)
-      .map(([folder]) => folder)
+      .map(([folder]) => folder).filter(folder => {
+        const wait = this.#waits.get(folder)
+        return wait === undefined || (this.#now >= wait.retryAt && wait.timer.isDue(this.#rules, this.#now))
+      })
   }
 }

@@ -8,7 +8,7 @@ import { clearingLimits } from './archive-clearing.ts'
 type Config = Readonly<Record<string, string>>
 
 export interface TieringContext extends Partial<Pick<MetadataState, 'brokers' | 'endedArchives'>> {
-  readonly archive?: Omit<ControllerArchive, 'run'> | undefined
+  readonly archive?: Omit<ControllerArchive, 'run' | 'grace'> | undefined
 }
 
 /** Returns why tiering cannot be turned on or off. A topic that stays tiered can be altered even without a store. */

@@ -663,7 +663,7 @@ export function targetOf ({ replicas, removing }: Assignment): Members {
   return removing.length === 0 ? replicas : replicas.filter(member => !removing.includes(member))
 }
 
-const archiveFolderOf = ({ id, config }: TopicState): string => generationFolder(id, generationOf(config))
+export const archiveFolderOf = ({ id, config }: TopicState): string => generationFolder(id, generationOf(config))
 
 function checkAssignment ({ initial, departed, replicas, adding, removing, origin }: Assignment): void {
   assert(new Set(replicas).size === replicas.length, 'a member holds at most one replica of a partition')

@@ -13,7 +13,7 @@ import { isDue, type LocalRetention } from '../../../log/segments/retention.ts'
 import { archivedBatch } from '../../../record/control-record.ts'
 import type { Outbox } from '../../../runtime/actor.ts'
 import type { ArchiveConfig, ArchiveStatus } from '../messages.ts'
-import { backlogOf, bytesOf, expiredRows, nextStart, planUpload, unarchivedBytes } from './backlog.ts'
+import { backlogOf, bytesOf, expiredRows, nextStart, planUpload, reasonOf, unarchivedBytes } from './backlog.ts'
 import { Checks } from './checks.ts'
 import { archiveSpaceLimits, FreeSpace } from './free-space.ts'
 import { type ArchiveDone, JobSlot } from './job-slot.ts'
@@ -128,19 +128,22 @@ export class Archiver {
     if (!this.hasExpiredRows(now)) return
     const { replica, state, deletions } = this.#parts
     const hasWaited = this.#expiredEnd > state.starts.last
-    this.#expiredEnd = expiredRows(this.#parts, now).end
+    const expired = expiredRows(this.#parts, now)
+    this.#expiredEnd = expired.end
     // Each entry takes an offset, so an expiry waits once for the entry of the upload in flight.
     if (this.#mayAppend && (hasWaited || this.#uploads.state !== 'running')) {
-      deletions.append(this.#takeExpired(now), out)
-    } else if (replica.isAlone && replica.log.rejection === 'full') deletions.freeSpace(this.#expiredEnd, out)
+      deletions.append(this.#takeExpired(now).end, reasonOf(expired), out)
+    } else if (replica.isAlone && replica.log.rejection === 'full') {
+      deletions.freeSpace(expired.end, out, reasonOf(expired))
+    }
   }
 
-  /** Reports the confirmed expiry, and returns the start for its entry. The retention may have been raised since. */
-  #takeExpired (now: number): number {
+  /** Reports the confirmed expiry, and returns it for its entry. The retention may have been raised since. */
+  #takeExpired (now: number): ReturnType<typeof expiredRows> {
     const expired = expiredRows(this.#parts, now, this.#expiredEnd)
     if (expired.segments > 0) this.#parts.replica.log.reportExpired(expired)
     this.#expiredEnd = 0
-    return expired.end
+    return expired
   }
 
   receive ({ resume }: ArchiverMessage, out: Outbox, now: number): void {
@@ -154,6 +157,7 @@ export class Archiver {
   step (out: Outbox, now: number): void {
     const config = this.#config
     this.#measureBacklog(config, now)
+    if (config?.generation !== this.#generation) this.#removals.generationEnded(out)
     if (config === undefined) return
     this.#generation = config.generation
     if (this.#wake === undefined) {
@@ -163,12 +167,12 @@ export class Archiver {
     this.#endSegment(config, out, now)
     if (this.#mayAppend) {
       this.#ledTerm = this.#parts.replica.term
-      this.#closeHole(out)
+      this.#closeHole(out, now)
     }
     if (this.#uploads.state === 'free') this.#upload(config, out, now)
     this.checks.step(this.#folder, out, now)
     this.#looks.step(this.#folder, out, now)
-    this.#removals.step(this.#folder, out)
+    this.#removals.step(this.#folder, out, now)
   }
 
   #measureBacklog (config: ArchiveConfig | undefined, now: number): void {
@@ -194,15 +198,15 @@ export class Archiver {
 
   /**
    * Before the first row, each replica applies retention by itself. This one may thus have expired more than the
-   * previous leader, and then the rows have expired too. Any other hole is a loss, which another replica may not have.
+   * previous leader. The start then follows its files, which removes no objects. Any other hole is a loss, which another
+   * replica may not have.
    */
-  #closeHole (out: Outbox): void {
+  #closeHole (out: Outbox, now: number): void {
     const { replica, state, deletions } = this.#parts
     const { visibleStart } = replica.log
-    const freedEnd = Math.min(deletions.freedEnd, replica.highWatermark)
-    if (freedEnd > state.starts.last) deletions.append(freedEnd, out)
-    if (this.#hole === undefined) return
-    if (visibleStart <= state.archive!.known.begunAt) deletions.append(visibleStart, out)
+    deletions.appendFreed(out)
+    if (this.#hole === undefined || this.hasExpiredRows(now)) return
+    if (visibleStart <= state.archive!.known.begunAt) deletions.append(visibleStart, 'files', out)
     else replica.cannotRead(state.archive!.known.end as Offset, out, `archive ${visibleStart}`)
   }
 
@@ -237,8 +241,11 @@ export class Archiver {
     if (row === undefined) return replica.log.noteHidden(start, segments.at(-1)!.end)
     this.#uploadedEnd = row.end
     this.#removals.uploaded(start)
-    const offset = Math.max(nextStart(this.#parts), this.#takeExpired(now))
-    state.archived(replica.append(archivedBatch({ generation, row, offset }), out) - 1, generation, row, offset)
+    const expired = this.#takeExpired(now)
+    const offset = Math.max(nextStart(this.#parts), expired.end)
+    const reason = offset > state.starts.last ? this.#parts.deletions.named(reasonOf(expired)) : undefined
+    const at = replica.append(archivedBatch({ generation, row, offset, reason }), out) - 1
+    state.archived(at, generation, row, offset, reason)
     replica.log.syncAppended()
   }
 }

@@ -101,3 +101,6 @@ export function expiredRows (parts: ArchiveParts, now: number, endMax = Infinity
   }
   return { ...expired, records: expired.end - starts.last }
 }
+
+/** In doubt it is the age, which has the longer grace. */
+export const reasonOf = ({ segments, tooOld }: Expired): 'age' | 'size' => segments > 0 && tooOld === 0 ? 'size' : 'age'

@@ -55,7 +55,9 @@ export class Checks extends JobSlot<'check'> {
   }
 
   get #rows (): readonly ArchiveRow[] {
-    return this.#parts.state.archive?.known.rows ?? []
+    const { state, offsets: { unloggedEnd } } = this.#parts
+    const rows = state.archive?.known.rows ?? []
+    return unloggedEnd === 0 ? rows : rows.filter(({ end }) => end > unloggedEnd)
   }
 
   /** A lost index counts until its whole row has expired. */
@@ -196,7 +198,8 @@ export class Checks extends JobSlot<'check'> {
     const end = Math.max(offsets.readableEnd, state.archive!.known.end)
     const segments = log.readableSegments.filter(({ base }) => base < end)
       .map(({ base, size }, at, all) => ({ base, size, end: all[at + 1]?.base ?? end as Offset }))
-    const range = { start: state.starts.committed, end: Infinity, localStart: log.visibleStart }
+    const start = Math.max(state.starts.committed, offsets.unloggedEnd)
+    const range = { start, end: Infinity, localStart: log.visibleStart }
     const mayRepair = readable || offsets.featureLevel >= archiveRepairLevel
     const sources = { mayRepair, allRows: this.#rows, directory: log.directory, segments }
     this.#hasTried = true

@@ -1,35 +1,95 @@
-/** Lets a partition's leader remove the objects that lie below its start. */
-import type { RunArchiveJob } from '../../../archive/requests.ts'
+/** Lets a partition's leader remove the objects that its log has deleted. archive/removal.ts has the rules. */
+import { GraceTimer } from '../../../archive/grace-timer.ts'
+import type { RemovalFacts, RunArchiveJob } from '../../../archive/requests.ts'
+import { noGrace } from '../../../config/agreed-retention.ts'
 import type { Outbox } from '../../../runtime/actor.ts'
-import { JobSlot } from './job-slot.ts'
+import { type ArchiveDone, JobSlot, retryPace } from './job-slot.ts'
 import type { ArchiveParts } from './parts.ts'
+
+/** How long objects stay that are put back after their removal. */
+export const removalPace = { returnedMs: 86_400_000 } // shorter in simulations
+
+interface Progress {
+  readonly folder: string
+  readonly term: number
+  readonly timer: GraceTimer
+  /** The end of the latest removal, and the uploads that have ended below it. */
+  end: number
+  late: { readonly from: number } | undefined
+  /** The store knew more than this log. That is ordinary for a deposed leader, so it waits for a round of ReadIndex. */
+  doubt: { readonly round: number, readonly foreignEnd: number } | undefined
+}
 
 export class Removals extends JobSlot<'remove'> {
   readonly #parts: ArchiveParts
-  /** Each generation gets a new object, so that a job of the previous one changes nothing. */
-  #progress = { folder: '', removedEnd: 0 }
+  readonly #run: RunArchiveJob
+  /** Each generation and term gets a new object, so that a job of the previous one changes nothing. */
+  #progress: Progress | undefined
 
   constructor (parts: ArchiveParts, run: RunArchiveJob) {
     super('remove', run)
     this.#parts = parts
+    this.#run = run
+  }
+
+  /** A sole replica on a full disk serves without an entry in its term. */
+  get #leads (): boolean {
+    const { readable, established, isAlone, log } = this.#parts.replica
+    return readable && (established || (isAlone && log.rejection === 'full'))
+  }
+
+  get #hasRules (): boolean {
+    return this.#parts.deletions.namesReasons
   }
 
   /** The start may have passed some or all of an upload meanwhile, after the last removal. */
   uploaded (start: number): void {
-    if (start < this.#progress.removedEnd) this.#progress.removedEnd = 0
+    const progress = this.#progress
+    if (progress !== undefined && start < progress.end) progress.late = { from: progress.late?.from ?? start }
   }
 
-  step (folder: string, out: Outbox): void {
+  /** Tells the controller through the store where the log ended, because that clears the folder. */
+  generationEnded (out: Outbox): void {
+    const { readable, log: { logEndOffset } } = this.#parts.replica
+    const folder = this.#progress?.folder
+    this.#progress = undefined
+    if (folder === undefined || !readable || !this.#hasRules) return
+    out.effect({ run: () => this.#run('note', { folder, logEnd: logEndOffset }) })
+  }
+
+  step (folder: string, out: Outbox, now: number): void {
+    const { replica, deletions, limits, wallMs } = this.#parts
     if (this.state !== 'free') return
-    if (folder !== this.#progress.folder) this.#progress = { folder, removedEnd: 0 }
-    const { replica, state, deletions } = this.#parts
+    if (!this.#leads) return this.rest()
+    const { term } = replica
+    if (folder !== this.#progress?.folder || term !== this.#progress.term) {
+      this.#progress = { folder, term, timer: new GraceTimer(), end: 0, late: undefined, doubt: undefined }
+    }
     const progress = this.#progress
-    // A single broker's archive may be what fills its disk, so it removes the objects before it can store the entry.
-    const end = Math.max(state.starts.committed, replica.isAlone ? deletions.freedEnd : 0)
-    if (!replica.readable || end <= progress.removedEnd) return this.rest()
-    this.#parts.offsets.removedEnd = end
-    this.start({ folder, end }, out, ({ isComplete }) => {
-      if (isComplete) progress.removedEnd = end
+    const { timer, late, doubt } = progress
+    const [ends, grace] = [deletions.durableEnds, limits().archive?.grace ?? noGrace]
+    const end = Math.max(...Object.values(ends))
+    const subject = JSON.stringify([ends, grace, this.#hasRules])
+    if (late === undefined && !timer.isDue(subject, now)) return this.rest()
+    // A grace cannot be counted without notes.
+    if (!this.#hasRules && (end === 0 || grace.setMs > 0)) return this.rest()
+    if (doubt !== undefined && !replica.isAlone && replica.confirmedRound < doubt.round) return
+    const log = { end: replica.log.logEndOffset, foreignEnd: doubt?.foreignEnd, lateFrom: late?.from }
+    const facts: RemovalFacts = { ends, grace, ...removalPace, wallMs: wallMs(now), seen: timer.seen(now), log }
+    progress.end = end
+    progress.doubt = undefined
+    this.start({ folder, end, ...this.#hasRules && { facts } }, out, (result, out, now) => {
+      if (result.doubtedEnd !== undefined) return this.#doubt(progress, result.doubtedEnd, out)
+      timer.ended(subject, result, now)
+      if (result.isComplete && progress.late === late) progress.late = undefined
     })
+  }
+
+  #doubt (progress: Progress, storeEnd: number, out: Outbox): void {
+    const { replica } = this.#parts
+    if (!this.#leads || replica.term !== progress.term) return
+    const foreignEnd = storeEnd > replica.log.logEndOffset ? storeEnd : 0
+    progress.doubt = { foreignEnd, round: replica.isAlone ? 0 : replica.readIndex(out) }
+    out.timer<ArchiveDone>(retryPace.pauseMsMin, { kind: 'archive-done', resume: () => {} })
   }
 }

@@ -10,7 +10,10 @@ import { assert } from '../../../base/assert.ts'
 import { ErrorCode } from '../../../domain/error-code.ts'
 import type { Offset } from '../../../base/ids.ts'
 import type { Message } from '../../../base/effect.ts'
-import { logStartBatch } from '../../../record/control-record.ts'
+import { graceLevel } from '../../../base/versions.ts'
+import type { UnloggedDeletions } from '../../../log/recovery/unlogged-deletions.ts'
+import { logStartBatch, type StartReason } from '../../../record/control-record.ts'
+import { type RemovalReason, removalReasons } from '../archive/start-reasons.ts'
 import type { Outbox } from '../../../runtime/actor.ts'
 import type { Replica } from '../../../replica/replica.ts'
 import type { ClientOffsets } from '../reading/client-offsets.ts'
@@ -27,6 +30,8 @@ interface Deletion {
   readonly request: DeleteRecords
   /** The new log start offset, or Infinity while it is still being looked up in the log. */
   target: number
+  /** How far it must also be recorded as requested, so that it erases expired objects in their grace. */
+  erasedEnd: number
 }
 
 export interface TargetFound extends Message {
@@ -48,20 +53,41 @@ export class Deletions {
   #localStart = 0 as Offset
   /** How far a full disk may delete whole segments, without the control batch that it cannot store. */
   #freedEnd = 0
+  #freedReason: StartReason = 'files'
+  /** What the log's file of that name is to hold. */
+  #unlogged: UnloggedDeletions
 
   constructor (replica: Replica, state: PartitionState, offsets: ClientOffsets) {
     this.#replica = replica
     this.#state = state
     this.#starts = state.starts
     this.#offsets = offsets
+    this.#unlogged = replica.log.unlogged
   }
 
   get isWaiting (): boolean {
     return this.#waiting.length > 0
   }
 
-  get freedEnd (): number {
-    return this.#freedEnd
+  get namesReasons (): boolean {
+    return this.#offsets.featureLevel >= graceLevel || this.#state.reasons !== undefined
+  }
+
+  /** The deletions that would hold after a restart. Only these may remove objects from the archive. */
+  get durableEnds (): Record<RemovalReason, number> {
+    const { log, isAlone } = this.#replica
+    const end = (reason: RemovalReason): number =>
+      Math.max(this.#logged(reason)?.committed ?? 0, isAlone ? log.unlogged?.[reason] ?? 0 : 0)
+    return { age: end('age'), size: end('size'), request: end('request') }
+  }
+
+  #logged (reason: RemovalReason): LogStarts | undefined {
+    return this.#state.reasons?.of(reason) ?? (reason === 'request' ? this.#starts : undefined)
+  }
+
+  /** Returns what an entry says about its reason. It says nothing before the partition's first upload. */
+  named (reason: StartReason): StartReason | undefined {
+    return this.namesReasons && this.#state.archive !== undefined ? reason : undefined
   }
 
   get #isArchived (): boolean {
@@ -71,7 +97,8 @@ export class Deletions {
   /** The start that would hold after a restart. */
   get #durableStart (): number {
     const archiveStart = this.#state.archive?.known.rows[0]?.start ?? Infinity
-    return Math.min(this.#replica.log.logStartOffset, Math.max(archiveStart, this.#starts.committed))
+    const deletedEnd = Math.max(this.#starts.committed, this.#offsets.unloggedEnd)
+    return Math.min(this.#replica.log.logStartOffset, Math.max(archiveStart, deletedEnd))
   }
 
   /** Handles a request at the leader. A non-zero `errorCode` rejects it. */
@@ -81,7 +108,7 @@ export class Deletions {
     let problem = request.onlyFreesSpace === true ? ErrorCode.NONE : this.#problem(errorCode)
     if (problem === ErrorCode.NONE && policy.isEnabled && !policy.deletes) problem = ErrorCode.POLICY_VIOLATION
     if (problem === ErrorCode.NONE && request.onlyFreesSpace === true) {
-      if (log.rejection === 'full') this.freeSpace(Math.min(request.offset, highWatermark), out)
+      if (log.rejection === 'full') this.freeSpace(Math.min(request.offset, highWatermark), out, 'request')
       return this.#respond(request, ErrorCode.NONE, out)
     }
     // A new leader may not know yet how much of the log is committed, so an offset that seems too high may be valid.
@@ -89,7 +116,7 @@ export class Deletions {
     if (problem === ErrorCode.NONE && (target < 0 || target > highWatermark)) problem = ErrorCode.OFFSET_OUT_OF_RANGE
     if (problem === ErrorCode.NONE && this.#waiting.length >= deletionsMax) problem = ErrorCode.NOT_ENOUGH_REPLICAS
     if (problem !== ErrorCode.NONE) return this.#respond(request, problem, out)
-    const deletion = { request, target: Infinity }
+    const deletion = { request, target: Infinity, erasedEnd: target }
     this.#waiting.push(deletion)
     const known = this.#offsets.excludesHidden ? log.knownVisibleEnd(target) : target
     // For an archived offset the log returns its own start. A deletion must not depend on the store, which may be down.
@@ -124,9 +151,37 @@ export class Deletions {
    * Follows a deletion whose control batch a full disk cannot store. Only whole segments of committed records are
    * removed. Each replica's retention does the same by itself, so the replicas need not agree on it.
    */
-  freeSpace (end: number, out: Outbox): void {
-    this.#freedEnd = Math.max(this.#freedEnd, end)
+  freeSpace (end: number, out: Outbox, reason?: RemovalReason): void {
+    // A follower is not told why its leader has deleted.
+    if (end > this.#freedEnd) [this.#freedEnd, this.#freedReason] = [end, reason ?? 'files']
+    // A single broker's archive may be what fills its disk. The log is synced up to the rows' end in every flush mode.
+    const archivedEnd = Math.min(end, this.#state.archive?.known.end ?? 0)
+    if (reason && this.#replica.isAlone && this.namesReasons && archivedEnd > (this.#unlogged?.[reason] ?? 0)) {
+      this.#unlogged = { ...this.#unlogged, [reason]: archivedEnd }
+    }
     this.move(out)
+  }
+
+  /** Appends the entries that a full disk could not store. */
+  appendFreed (out: Outbox): void {
+    const { highWatermark } = this.#replica
+    const freedEnd = Math.min(this.#freedEnd, highWatermark)
+    if (freedEnd > this.#starts.last) this.append(freedEnd, this.#freedReason, out)
+    for (const reason of removalReasons) {
+      const end = this.#unloggedEnd(reason)
+      if (end > (this.#logged(reason)?.last ?? 0)) this.append(end, reason, out)
+    }
+  }
+
+  /** A repair may have shortened the log since the file was written. */
+  #unloggedEnd (reason: RemovalReason): number {
+    return Math.min(this.#unlogged?.[reason] ?? 0, this.#state.archive?.known.end ?? 0)
+  }
+
+  #saveUnlogged (out: Outbox): void {
+    const isLogged = (reason: RemovalReason) => this.#unloggedEnd(reason) <= (this.#logged(reason)?.committed ?? 0)
+    if (removalReasons.every(isLogged)) this.#unlogged = undefined
+    this.#replica.log.saveUnlogged(this.#unlogged, out)
   }
 
   /** Returns the first offset of the oldest segment that remains if the records below `offset` are deleted. */
@@ -140,11 +195,20 @@ export class Deletions {
     // With no other replicas and no archive, the new start offset need not be written to the log as a control batch.
     if (this.#replica.isAlone && !this.#isArchived) this.#localStart = Math.max(this.#localStart, target) as Offset
     else if (target > Math.max(this.#durableStart, this.#localStart, this.#starts.last)) {
-      // On a full disk, the archiver appends the entry once the deletion has made room for it.
-      if (this.#replica.log.rejection === 'full') this.freeSpace(target, out)
-      else this.append(target, out)
+      this.#record(target, out)
     }
+    const archivedEnd = this.namesReasons ? this.#state.archive?.known.end ?? 0 : 0
+    // An upload in flight reaches beyond the archive's end, but a full disk records nothing there.
+    const endMax = archivedEnd > 0 && this.#replica.log.rejection !== 'full' ? Infinity : archivedEnd
+    deletion.erasedEnd = Math.min(deletion.erasedEnd, target, endMax)
+    if (deletion.erasedEnd > this.#logged('request')!.last) this.#record(deletion.erasedEnd, out)
     this.move(out)
+  }
+
+  #record (end: number, out: Outbox): void {
+    // On a full disk, the archiver appends the entry once the deletion has made room for it.
+    if (this.#replica.log.rejection === 'full') this.freeSpace(end, out, 'request')
+    else this.append(end, 'request', out)
   }
 
   /**
@@ -154,6 +218,8 @@ export class Deletions {
   move (out: Outbox): void {
     const { log, highWatermark } = this.#replica
     this.#starts.commit(highWatermark)
+    this.#state.reasons?.commit(highWatermark)
+    if ((this.#unlogged ?? log.unlogged) !== undefined) this.#saveUnlogged(out)
     const start = Math.max(this.#localStart, this.#starts.committed) as Offset
     const end = Math.max(start, log.rejection === 'full' ? Math.min(this.#freedEnd, highWatermark) : 0) as Offset
     // Clients cannot ask to delete internal batches. Delete those that directly follow the deleted messages too, so
@@ -178,7 +244,7 @@ export class Deletions {
     const replica = this.#replica
     const { visibleStart } = this.#offsets
     const isShared = visibleStart <= Math.max(replica.log.firstOffset, this.#starts.last)
-    if (!isShared && replica.canAppend && !replica.isAlone && !this.#isArchived) this.append(visibleStart, out)
+    if (!isShared && replica.canAppend && !replica.isAlone && !this.#isArchived) this.append(visibleStart, 'files', out)
   }
 
   /** Fails the waiting requests when this replica stops leading. Their outcome is unknown. */
@@ -186,16 +252,18 @@ export class Deletions {
     for (const { request } of this.#waiting.splice(0)) this.#respond(request, ErrorCode.NOT_LEADER_OR_FOLLOWER, out)
   }
 
-  append (start: number, out: Outbox): void {
-    this.#starts.add(this.#replica.append(logStartBatch(start), out) - 1, start)
+  append (start: number, reason: StartReason, out: Outbox): void {
+    const named = this.named(reason)
+    this.#state.moveStart(this.#replica.append(logStartBatch(start, undefined, named), out) - 1, start, named)
     this.#replica.log.syncAppended()
   }
 
   #respondDone (out: Outbox): void {
-    const logStartOffset = this.#durableStart
-    const done = this.#waiting.filter(({ target }) => target <= logStartOffset)
+    const [start, requestedEnd] = [this.#durableStart, this.durableEnds.request]
+    const isDone = ({ target, erasedEnd }: Deletion): boolean => target <= start && erasedEnd <= requestedEnd
+    const done = this.#waiting.filter(isDone)
     if (done.length === 0) return
-    this.#waiting = this.#waiting.filter(({ target }) => target > logStartOffset)
+    this.#waiting = this.#waiting.filter(deletion => !isDone(deletion))
     for (const { request } of done) this.#respond(request, ErrorCode.NONE, out)
   }
 

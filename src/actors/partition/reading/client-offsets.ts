@@ -20,8 +20,6 @@ export class ClientOffsets {
   readonly #replica: Replica
   readonly #state: PartitionState
   featureLevel: number
-  /** How far archived objects are being removed. On a full disk, that can precede the entry which moves the start. */
-  removedEnd = 0
 
   constructor (replica: Replica, state: PartitionState, featureLevel: number) {
     this.#replica = replica
@@ -46,6 +44,12 @@ export class ClientOffsets {
   /** The lowest offset that a client may fetch. It can lie below {@link logStart} if no message was in between. */
   get visibleStart (): Offset {
     return Math.max(this.#withArchive(this.#agreed(this.#replica.log.visibleStart)), this.#deletedEnd()) as Offset
+  }
+
+  /** How far a full disk has durably deleted archived messages, before it could store the entry. */
+  get unloggedEnd (): number {
+    const { unlogged } = this.#replica.log
+    return unlogged === undefined ? 0 : Math.max(...Object.values(unlogged))
   }
 
   get reportedStart (): Offset {
@@ -111,7 +115,7 @@ export class ClientOffsets {
   #withArchive (start: number): number {
     const { archive } = this.#state
     if (archive === undefined) return start
-    return Math.min(start, Math.max(this.removedEnd, archive.startBefore(this.#replica.log.visibleStart)))
+    return Math.min(start, Math.max(this.unloggedEnd, archive.startBefore(this.#replica.log.visibleStart)))
   }
 
   #agreed (offset: Offset): number {

@@ -38,7 +38,7 @@ const archive = doc(
     backlogBytes: doc(v.number(), 'The size of the closed segments that wait for their upload.'),
     backlogMs: doc(v.number(), 'How long the backlog has waited.'),
     failure: v.nullable(v.object({
-      problem: doc(v.string(), '`unavailable`, `unverified`, `unshared`, `missing` or `local`.'),
+      problem: doc(v.string(), '`unavailable`, `unverified`, `unshared`, `missing`, `local` or `copied`.'),
       message: v.string()
     }))
   })),

@@ -11,6 +11,7 @@ import { offsetQuery, type PartitionConfig } from '../../../../src/actors/partit
 import { look } from '../../../../src/archive/comparison.ts'
 import { readIndex } from '../../../../src/archive/indexes.ts'
 import { archiveLimits, failureOf } from '../../../../src/archive/job-ports.ts'
+import { note } from '../../../../src/archive/notes.ts'
 import { remove } from '../../../../src/archive/removal.ts'
 import { UploadWindow } from '../../../../src/archive/upload-window.ts'
 import { check } from '../../../../src/archive/repair.ts'
@@ -27,7 +28,18 @@ import { PartitionCluster, type PartitionClusterOptions, type Replying } from '.
 
 export const tiered = { generation: 1, isEnabled: true, isPaused: false, local: { retentionMs: -1, retentionBytes: 0 } }
 export const folder = partitionFolder('000102030405060708090a0b0c0d0e0f', 1, 0)
-const jobs: Record<string, Function> = { upload, index: readIndex, look, check, remove }
+const jobs: Record<string, Function> = { upload, index: readIndex, look, check, note, remove }
+
+/** Returns the names of the partition's chunks and indexes. */
+export const objectsIn = (store: MemoryStore): string[] =>
+  [...store.objects.keys()].filter(name => name.startsWith(folder)).sort()
+
+/** The disk is full until `hasRoom` says otherwise. */
+export function fill (node: Replying, hasRoom: () => boolean): void {
+  node.disk.fault = (operation, path) =>
+    operation === 'write' && path.endsWith('.log') && !hasRoom() ? 'ENOSPC' : undefined
+  node.log.freeBytes = async () => hasRoom() ? 1e12 : 0
+}
 
 export async function openSite (t: Test, options: PartitionClusterOptions = {}) {
   override(t, archiveLimits, { chunkBytes: 1000 })

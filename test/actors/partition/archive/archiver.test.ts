@@ -9,18 +9,10 @@ import { segmentPath } from '../../../../src/log/segments/segment.ts'
 import { MemoryStore } from '../../../backup/memory-store.ts'
 import { directory } from '../../../replica/kit.ts'
 import { override } from '../../../support/override.ts'
-import type { Replying } from '../replicated-kit.ts'
-import { folder, openSite, tiered } from './archiver-kit.ts'
+import { fill, folder, objectsIn, openSite, tiered } from './archiver-kit.ts'
 
 const range = (count: number): number[] => Array.from({ length: count }, (_, i) => i)
 const alone = { initial: [1] }
-
-/** The disk is full until `hasRoom` says otherwise. */
-function fill (node: Replying, hasRoom: () => boolean): void {
-  node.disk.fault = (operation, path) =>
-    operation === 'write' && path.endsWith('.log') && !hasRoom() ? 'ENOSPC' : undefined
-  node.log.freeBytes = async () => hasRoom() ? 1e12 : 0
-}
 
 t.test('all replicas keep only the tail, and the start stays through a power cut', async t => {
   const { cluster, write, start, archived } = await openSite(t)
@@ -98,7 +90,7 @@ t.test('a deletion of archived messages is exact, needs no store, and survives a
   t.equal(await start(), 7)
   hooks.isDown = false
   await cluster.run(31_000)
-  t.equal(Math.min(...store.objects.keys().map(name => endInName(name.slice(folder.length)))), 9)
+  t.equal(Math.min(...objectsIn(store).map(name => endInName(name.slice(folder.length)))), 9)
 })
 
 t.test('the first upload does not bring back what was deleted while it ran', async t => {
@@ -171,8 +163,8 @@ for (const remedy of ['a deletion', 'a lower retention']) {
     const node = cluster.leader!
     await write(11)
     await write(11)
-    const [count, { end }] = [store.objects.size, rowsOf(node)[0]!]
-    fill(node, () => store.objects.size < count)
+    const [count, { end }] = [objectsIn(store).length, rowsOf(node)[0]!]
+    fill(node, () => objectsIn(store).length < count)
     cluster.produce(node, ['x'])
     await cluster.until(() => node.log.rejection === 'full', 'the disk is full')
     if (remedy === 'a lower retention') configure({ retentionBytes: 3000 })

@@ -1,0 +1,30 @@
+/** Measures for a leader or the controller how long a note has existed, and says when the next removal is due. */
+import type { ArchiveResults, RemovalFacts } from './requests.ts'
+
+/**
+ * A restart forgets the time since the last note. The pauses grow from the shortest on, so that the grace ends even if
+ * leaders change often.
+ */
+export const notingPace = { pauseMsMin: 60_000, pauseMsMax: 3 * 3_600_000 }
+
+export class GraceTimer {
+  #last: { readonly note: string | undefined, readonly at: number, readonly subject: string } | undefined
+  #pauseMs = 0
+  #dueAt = -Infinity
+
+  /** @param subject  changes with whatever else calls for a removal, such as the grace */
+  isDue (subject: string, now: number): boolean {
+    return subject !== this.#last?.subject || now >= this.#dueAt
+  }
+
+  seen (now: number): RemovalFacts['seen'] {
+    return this.#last?.note === undefined ? undefined : { note: this.#last.note, ms: now - this.#last.at }
+  }
+
+  ended (subject: string, { isComplete, note, waitMs }: ArchiveResults['remove'], now: number): void {
+    const { pauseMsMin, pauseMsMax } = notingPace
+    this.#last = { note, at: now, subject }
+    this.#pauseMs = waitMs === undefined ? 0 : Math.min(Math.max(pauseMsMin, 2 * this.#pauseMs), pauseMsMax)
+    this.#dueAt = !isComplete ? now : waitMs === undefined ? Infinity : now + Math.min(waitMs, this.#pauseMs)
+  }
+}
