@@ -1,11 +1,14 @@
-/** The brokers' default retention of a tiered topic, before and after the last broker of version 0.5.0 is upgraded. */
-import { existsSync } from 'node:fs'
-import { join } from 'node:path'
+/** A tiered topic's default retention and notes, before and after the last broker of version 0.5.0 is upgraded. */
+import { existsSync, readdirSync } from 'node:fs'
+import { basename, join } from 'node:path'
 import t from 'tap'
+import { clearingLimits } from '../../src/actors/controller/active/archive-clearing.ts'
 import { retentionPace } from '../../src/actors/partition/maintenance.ts'
 import { exitCode } from '../../src/cli/failure.ts'
 import { archiveNoteOf } from '../../src/disk/data-directory.ts'
 import type * as sdk from '../../src/index.ts'
+import { readArchiveNotes } from '../../src/store/archive-notes.ts'
+import { openStore } from '../../src/store/open-store.ts'
 import { temporaryFolder } from '../broker/kit.ts'
 import { runHere } from '../cli/in-process.ts'
 import { openRelease, withoutRelease } from '../compat/0.5.0/release.ts'
@@ -21,6 +24,7 @@ t.test(
   { skip: withoutRelease },
   async t => {
     override(t, retentionPace, { checkMs: 200 })
+    override(t, clearingLimits, { retryMs: 500 })
     const released: typeof sdk = await import(join(openRelease().root, 'src/index.ts'))
     const archiveStore = await temporaryFolder(t)
     const brokers = await Brokers.stopped(t, { runsHere: true, archiveStore, logRetentionBytes: 1 })
@@ -49,11 +53,21 @@ t.test(
 
     const checked = await runHere(t, ['archive', 'check', '--broker', address])
     t.match(checked, { code: exitCode.rejected, stdout: /0 lost/, stderr: /cannot check the archive; upgrade it/ })
+    const store = await openStore(archiveStore)
+    const notes = () => readArchiveNotes(store, `${readdirSync(archiveStore)[0]}/`)
+    const [deleted] = objectsIn(archiveStore)
+    const start = Number(basename(deleted!).split('-')[1])
+    await client.admin().deleteRecords('history', { 0: start })
+    await until(() => !existsSync(deleted!), 'DeleteRecords erases as it did in 0.5.0')
+    t.same(await notes(), [], 'a leader of 0.5.0 would not keep notes current')
+    await untilCold([brokers.dataDir(1)], id, (await fill(client, 'history', 200))[100]!)
 
     const [oldest] = objectsIn(archiveStore)
     await older.close()
     await brokers.start(0)
     await until(() => !objectsIn(archiveStore).includes(oldest!), 'the default that all brokers have applies')
     await until(() => [0, 1, 2].every(hasNote), 'each broker has noted its folder, without an upload or a restart')
+    await until(async () => (await notes())[0]?.described?.topic === 'history', 'the older topic gets its note')
+    t.has((await notes())[0]!.deletions.get(0)!.slice(0, 2), [{ reason: 'request', end: start }, { reason: 'size' }])
   }
 )

@@ -1,6 +1,7 @@
 /** Implements the `ringmq archive` commands. */
 import { Archives } from '../../backup/archives.ts'
 import { returnChunks } from '../../backup/returned-chunks.ts'
+import { EndMarks } from '../../store/end-marks.ts'
 import { openStore } from '../../store/open-store.ts'
 import type { Session } from '../client-session.ts'
 import { CliError, exitCode } from '../failure.ts'
@@ -60,6 +61,20 @@ export async function checkArchive (session: Session, flags: CheckFlags, names: 
       throw new CliError(`the archive has lost messages; ${remedy}`, exitCode.damaged)
     }
     if (failures.length > 0) throw new CliError('the check is incomplete', failures[0]!.code)
+  } finally {
+    stores.close()
+  }
+}
+
+export async function resumeRemoval (session: Session, flags: Pick<CheckFlags, 'json' | 'archive'>): Promise<void> {
+  const { archive, failures: [failure] } = await checkReplicas(session, [], 'report')
+  if (archive === undefined) throw new CliError(failure!.text, failure!.code)
+  const stores = new Archives(openStore)
+  try {
+    const marks = await EndMarks.read(await stores.get(flags.archive ?? archive.store), `${archive.clusterId}/`)
+    const folders = marks.suspended
+    for (const folder of folders) await marks.accept(folder)
+    printResult(flags, `removal resumes for ${plural(folders.length, 'partition')}`, { folders })
   } finally {
     stores.close()
   }

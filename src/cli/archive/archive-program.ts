@@ -22,4 +22,11 @@ export function addArchiveCommands (program: Command): void {
       '--archive <url>',
       "with --from-backups: the archive as this machine reaches it (default: the brokers' setting)"
     )
+
+  add(
+    'resume',
+    'end a suspension of removal, once no copy of this cluster uses its store',
+    ['resume'],
+    commands => commands.resumeRemoval
+  ).option('--archive <url>', "the archive as this machine reaches it (default: the brokers' setting)")
 }
