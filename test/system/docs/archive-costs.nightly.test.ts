@@ -11,7 +11,7 @@ import { root } from './pages.ts'
 t.setTimeout(900_000)
 
 t.test('the table of requests', { ...needsSeaweed, timeout: 900_000 }, async t => {
-  const { proxy, client } = await startS3Cluster(t, [])
+  const { proxy, client } = await startS3Cluster(t, ['--archive-grace', '0'])
   const requests: string[] = []
   proxy.fault = ({ method, url }) => {
     if (!url!.includes('/brokers/')) requests.push(url!.includes('list-type') ? 'LIST' : method!)

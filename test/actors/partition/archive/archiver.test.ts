@@ -118,11 +118,13 @@ t.test('a follower that had expired more than the first upload covers goes on up
   configure({ retentionBytes: -1, archive: tiered })
   await cluster.run(3000)
   t.same(await site.archived(first), range(5))
+  const uploaded = objectsIn(site.store)
   first.crash(false)
   cluster.tellPeers(first.member, false)
   Object.assign(hooks, { isDown: false, ended: async () => {} })
   await cluster.run(40_000)
   t.same([await site.start(), await site.archived(cluster.leader!)], [15, [15, 16, 17, 18, 19]])
+  t.same(objectsIn(site.store).slice(0, uploaded.length), uploaded, "one replica's files remove no objects")
 })
 
 t.test('a leader with a backlog and little space rejects producers until the store is back', async t => {
