@@ -45,7 +45,13 @@ export interface ArchiveShape {
   readonly drill?: (topic: TieredTopic) => Promise<void>
 }
 
-export const archiveConfig = { ...groupConfig, archiveStore: bucketUrl, logRetentionMs: -1, logClockJumpWaitMs: 1000 }
+export const archiveConfig = {
+  ...groupConfig,
+  archiveStore: bucketUrl,
+  archiveGraceMs: 0,
+  logRetentionMs: -1,
+  logClockJumpWaitMs: 1000
+}
 
 export function archiveShapeOf (world: World): Shape {
   const random = world.random('archive-shape')
