@@ -9,6 +9,8 @@ import { printLine, printNote, printResult } from '../terminal/output.ts'
 import { plural } from '../terminal/table.ts'
 import { checkReplicas, tieredTopics } from './replica-checks.ts'
 
+export { replaceStore } from './replace-store.ts'
+
 export interface CheckFlags {
   readonly json?: boolean
   readonly deep?: boolean

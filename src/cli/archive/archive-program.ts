@@ -29,4 +29,14 @@ export function addArchiveCommands (program: Command): void {
     ['resume'],
     commands => commands.resumeRemoval
   ).option('--archive <url>', "the archive as this machine reaches it (default: the brokers' setting)")
+
+  add(
+    'replace-store',
+    "go on with an empty store after the archive's loss; without --execute, only show what is lost",
+    ['replace-store', 'replace-store --execute'],
+    commands => commands.replaceStore
+  )
+    .option('--execute', 'accept the store, upload what the brokers still have, and delete the lost offsets')
+    .option('--keep-lost', 'delete no offsets, so that "archive check --from-backups" can bring them back')
+    .option('--archive <url>', "the new store as this machine reaches it (default: the brokers' setting)")
 }

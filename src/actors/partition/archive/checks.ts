@@ -107,7 +107,7 @@ export class Checks extends JobSlot<'check'> {
     }
   }
 
-  /** Serves `ringmq archive check`. */
+  /** Serves `ringmq archive check`. The oldest losses come first, because only those can be deleted. */
   request (step: CheckStep): ArchiveCheck {
     if (step !== 'report') {
       this.#wantAll(step === 'start' ? 'sizes' : 'bytes')
@@ -120,7 +120,9 @@ export class Checks extends JobSlot<'check'> {
       dueRows: this.#due.size,
       repaired: this.#repaired,
       error: this.#hasTried && this.state === 'pausing' ? this.failure?.message ?? null : null,
-      losses: this.#due.size > 0 ? [] : this.#lossesAbove().take(checkLimits.reportedLosses).toArray()
+      losses: this.#due.size > 0
+        ? []
+        : [...this.#lossesAbove()].sort((a, b) => a.start - b.start).slice(0, checkLimits.reportedLosses)
     }
   }
 
