@@ -1,6 +1,7 @@
 /** The course of a run with a tiered topic. It has none of the general shape's clients. */
 import { metadataTopicId } from '../../../src/actors/controller/options.ts'
 import { offsetQuery } from '../../../src/actors/partition/messages.ts'
+import { metrics } from '../../../src/base/metrics/metrics.ts'
 import { Replica } from '../../../src/replica/replica.ts'
 import { Admin } from '../clients/admin.ts'
 import { outputTopic } from '../clients/caller.ts'
@@ -12,6 +13,7 @@ import { ShareTeam } from '../groups/share-team.ts'
 import { progressMsMax, type Stage } from '../groups/stage.ts'
 import { override } from '../mutations/mutation.ts'
 import { visibleIn } from '../offset-view.ts'
+import type { SimBroker } from '../sim-broker.ts'
 import { undoAll } from '../undo.ts'
 import type { ArchiveJudge } from './archive-judge.ts'
 import { awaitRest } from './archive-rest.ts'
@@ -40,6 +42,10 @@ export function runArchive (stage: Stage, judge: ArchiveJudge, ledger: Ledger, h
       progressMsMax,
       () => Promise.all(stage.partitions.map(index => readBack(topic, index)))
     )
+    if (shape.faultCount === 0) {
+      const isWell = (broker: SimBroker): boolean => !broker.runs || broker.metric(metrics.archiveProblems) === 0
+      world.await('no broker reports a problem', progressMsMax, () => stage.brokers.every(isWell))
+    }
     for (const [name, count] of judge.counts) stage.count(name, count)
   } finally {
     undo()

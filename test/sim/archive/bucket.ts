@@ -53,7 +53,7 @@ export class Bucket extends MemoryStore {
   readonly #world: World
   readonly #url: string
   /** The stores that brokers reach by mistake, which begin empty. */
-  readonly #wrongStores = new Map<string, Store>()
+  readonly #wrongStores = new Map<string, MemoryStore>()
   readonly #count: Count
   readonly #holds = new Set<{ matches: Matcher, limit: number, names: string[], released: Promise<void> }>()
 
@@ -73,6 +73,11 @@ export class Bucket extends MemoryStore {
 
   override async remove (name: string): Promise<void> {
     if (this.objects.delete(name)) this.onRemove?.(name)
+  }
+
+  /** Fills another store with the present objects. */
+  copyTo (url: string): void {
+    for (const [name, object] of this.objects) this.#storeAt(url).objects.set(name, object)
   }
 
   /** Holds up to `limit` requests for the partitions' objects. */
@@ -137,8 +142,9 @@ export class Bucket extends MemoryStore {
         if (bytes === undefined || meets('store-hides-objects')) return undefined
         return meets('store-changes-reads') ? changed(bytes) : bytes
       },
-      list: async function* (folder) {
+      list: async function* (folder, _signal, span) {
         for await (const object of store().list(folder)) {
+          if (span !== undefined && (object.name <= span.after || object.name >= span.before)) continue
           if (meets('store-hides-objects')) unlisted.add(object.name)
           else yield object
         }
@@ -148,7 +154,7 @@ export class Bucket extends MemoryStore {
     }
   }
 
-  #storeAt (url: string): Store {
+  #storeAt (url: string): MemoryStore {
     if (url === this.#url) return this
     if (!this.#wrongStores.has(url)) this.#wrongStores.set(url, new MemoryStore(() => beginningMs + this.#world.nowMs))
     return this.#wrongStores.get(url)!

@@ -55,7 +55,7 @@ async function settledLeader (topic: TieredTopic): Promise<SimBroker> {
 }
 
 /** Writes a transaction's batches among others, and waits for a while. @returns the function that aborts it */
-async function leaveOpen (topic: TieredTopic, batches: number): Promise<() => Promise<unknown>> {
+export async function leaveOpen (topic: TieredTopic, batches: number): Promise<() => Promise<unknown>> {
   const caller = topic.connect('transactor')
   const transactionalId = caller.name
   const wish = { transactionalId, transactionTimeoutMs: compactedTimeoutMs }

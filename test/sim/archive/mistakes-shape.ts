@@ -20,10 +20,11 @@ export function mistakesShapeOf (world: World): Shape {
   const pick = <const T>(...items: readonly T[]): T => items[Math.floor(random.next() * items.length)]!
   const oneIn = (count: number): boolean => random.next() * count < 1
   const [apart, isFolder] = [oneIn(2), oneIn(2)]
+  const replicas = apart ? 1 : pick(3, 3, 3, 1)
   const draw = (): Mistake =>
     pick(
       pick('shorter-default', 'smaller-default'),
-      pick('other-store', 'other-prefix'),
+      pick('other-store', 'other-prefix', 'old-copy'),
       isFolder ? pick('missing-mount', 'lost-mount') : pick('wrong-key', 'read-only-key'),
       'removed-checkpoint',
       pick('lost-local-chunk', 'lost-local-chunk', 'lost-chunk'),
@@ -33,7 +34,7 @@ export function mistakesShapeOf (world: World): Shape {
     shape: {
       apart,
       brokers: apart ? 1 : 3,
-      replicas: apart ? 1 : pick(3, 3, 3, 1),
+      replicas,
       isBrief: true,
       config: {
         ...archiveConfig,
@@ -55,7 +56,12 @@ export function mistakesShapeOf (world: World): Shape {
         },
         pauseMs: Infinity,
         changes: [],
-        drill: erring(Array.from({ length: pick(1, 1, 2) }, draw), { kills: oneIn(3), hitsAny: oneIn(3) })
+        drill: erring(Array.from({ length: pick(1, 1, 2) }, draw), {
+          kills: oneIn(3),
+          hitsAny: oneIn(3),
+          aborts: oneIn(5),
+          lasts: replicas > 1 && oneIn(4)
+        })
       }
     }
   })

@@ -1,13 +1,16 @@
 /**
  * The operator who errs. Each mistake lasts while messages are written and the local retention is due.
  *
- * - MistakeIsShown: a broker that cannot use the cluster's store reports a problem until that is corrected.
+ * A broker that cannot use the cluster's store must report a problem, and give way if that lasts. A lost object must be
+ * stored again at the next check if a copy exists, and be reported otherwise.
  */
 import { metrics } from '../../../src/base/metrics/metrics.ts'
 import type { BrokerConfig } from '../../../src/config/config.ts'
+import { describeLogDirs } from '../../../src/protocol/apis/describe-log-dirs.ts'
 import type { SimBroker } from '../sim-broker.ts'
 import { type AccessFault, bucketUrl, folderUrl } from './bucket.ts'
 import { lookMs } from './copies.ts'
+import { leaveOpen } from './drills.ts'
 import { runningReplicas, type TieredTopic } from './tiered-topic.ts'
 
 /** Makes a mistake, and returns its correction. */
@@ -16,6 +19,10 @@ type Make = (topic: TieredTopic, broker: SimBroker) => Promise<() => Promise<voi
 /** Longer than a message needs to be uploaded and to leave the disks. */
 const mistakeMs = 3000
 const rounds = 3
+/** The longest time until a replica that can use the store has taken over. */
+const givingWayMs = 60_000
+
+const showsProblem = (broker: SimBroker): boolean => broker.metric(metrics.archiveProblems) > 0
 
 async function restart (topic: TieredTopic, broker: SimBroker, meanwhile: () => unknown): Promise<void> {
   await topic.until('the broker runs', () => broker.accept !== undefined)
@@ -47,9 +54,20 @@ const withAccess = (fault: AccessFault, restarts: { first: boolean, last: boolea
 const shown = (make: Make): Make => async (topic, broker) => {
   const correct = await make(topic, broker)
   return async () => {
-    await topic.until('a problem is shown', () => broker.metric(metrics.archiveProblems) > 0)
+    await topic.until('a problem is shown', () => showsProblem(broker))
     await correct()
   }
+}
+
+/** The store has been moved, and one broker gets its old place, which has all markers and the older history. */
+const useOldCopy: Make = async (topic, broker) => {
+  const archiveStore = `${broker.config.archiveStore}-old`
+  topic.judge.bucket.copyTo(archiveStore)
+  // To a single broker, a copy is as good as the store while it lacks nothing that has left the disk.
+  const { end, history: { group } } = topic
+  do await upload(topic)
+  while (topic.stage.shape.apart && runningReplicas(group)[0]!.log.visibleStart <= end)
+  return await withSettings(() => ({ archiveStore }))(topic, broker)
 }
 
 const removeCheckpoint: Make = async (topic, broker) => {
@@ -71,7 +89,28 @@ const loseObject = (ending: '.log' | '.json', isLocal: boolean): Make => async t
   const object = client.pick(...objects.filter(object => !isLocal || object.end > end))
   if (object !== undefined) judge.copies.lose(history, object)
   if (isLocal) await topic.stage.sleep(lookMs).then(() => topic.enable())
-  return () => judge.copies.putBack()
+  return () => recoverObject(topic)
+}
+
+/** Runs `ringmq archive check`. The operator puts back only a chunk that no replica has. */
+async function recoverObject (topic: TieredTopic): Promise<void> {
+  const { stage, judge: { copies }, history: { group } } = topic
+  const { missing } = copies
+  if (missing === undefined) return
+  await topic.write(1)
+  for (const { broker } of group.replicas.values()) {
+    const check = () =>
+      topic.admin.insist(stage.brokers[broker - 1]!, describeLogDirs, 4, { topics: null, checkStep: 'start' })
+    while (!(await check()).results[0]?.topics.some(({ partitions }) => partitions[0]!.check)) await stage.sleep(100)
+  }
+  if (missing.name.endsWith('.json') || group.replicas.values().some(({ log }) => log.visibleStart <= missing.start)) {
+    return await topic.until('the lost object is stored again', () => copies.missing === undefined)
+  }
+  await topic.until('the loss is shown', () => copies.missing === undefined || showsProblem(stage.leader))
+  await topic.readAll(0, missing.end)
+  await copies.putBack()
+  await topic.readAll()
+  stage.count('chunks-put-back')
 }
 
 const mistakes = {
@@ -81,6 +120,7 @@ const mistakes = {
     archiveStore: archiveStore === bucketUrl ? folderUrl : bucketUrl
   }))),
   'other-prefix': shown(withSettings(({ archiveStore }) => ({ archiveStore: `${archiveStore}/other` }))),
+  'old-copy': shown(useOldCopy),
   'wrong-key': shown(withAccess('wrong-key', { first: true, last: true })),
   'read-only-key': withAccess('read-only-key', { first: true, last: true }),
   'missing-mount': shown(withAccess('unmounted', { first: true, last: false })),
@@ -98,18 +138,23 @@ export interface Circumstances {
   readonly kills?: boolean
   /** Whether a mistake hits any replica, and leadership is left alone. Otherwise its broker is asked to lead. */
   readonly hitsAny?: boolean
+  /** Whether the history begins with an aborted transaction that spans several chunks. */
+  readonly aborts?: boolean
+  /** Whether the first mistake lasts until all is uploaded and read in spite of it. That needs several replicas. */
+  readonly lasts?: boolean
 }
 
 async function upload (topic: TieredTopic): Promise<void> {
   await topic.write(3)
-  await topic.until('all is uploaded', () => topic.history.rows.at(-1)?.end === topic.end)
+  await topic.until('all is uploaded', () => topic.history.rows.at(-1)?.end === topic.end, givingWayMs)
 }
 
 /** Returns the drill that makes these mistakes, one after the other. */
-export const erring =
-  (names: readonly Mistake[], { kills, hitsAny }: Circumstances = {}) => async (topic: TieredTopic): Promise<void> => {
+export function erring (names: readonly Mistake[], { kills, hitsAny, aborts, lasts }: Circumstances = {}) {
+  return async (topic: TieredTopic): Promise<void> => {
     const { stage, history: { group }, admin: { client } } = topic
-    for (const name of names) {
+    if (aborts) await (await leaveOpen(topic, 2))()
+    for (const [index, name] of names.entries()) {
       for (let left = client.pick(1, 2); left > 0; left--) await upload(topic)
       await stage.sleep(client.pick(0, 1500))
       const broker = hitsAny ? stage.brokers[client.pick(...runningReplicas(group)).broker - 1]! : stage.leader
@@ -124,7 +169,12 @@ export const erring =
         await stage.sleep(mistakeMs / rounds)
         if (round === killedIn) stage.strike('kill', client.pick(...stage.brokers))()
       }
+      if (lasts && index === 0 && topic.judge.copies.missing === undefined) {
+        await upload(topic)
+        await topic.readAll()
+      }
       await correct()
       stage.world.note('corrected', broker.number, () => name)
     }
   }
+}

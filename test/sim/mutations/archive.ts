@@ -3,6 +3,7 @@ import { Metadata } from '../../../src/actors/controller/metadata/metadata.ts'
 import { ArchiveList } from '../../../src/actors/partition/archive/archive-list.ts'
 import { Archiver } from '../../../src/actors/partition/archive/archiver.ts'
 import { ColdReads } from '../../../src/actors/partition/archive/cold-reads.ts'
+import { Looks } from '../../../src/actors/partition/archive/looks.ts'
 import { Tiering } from '../../../src/actors/partition/archive/tiering.ts'
 import { Deletions } from '../../../src/actors/partition/cleanup/deletions.ts'
 import { ShareGroups } from '../../../src/actors/partition/share/share-groups.ts'
@@ -97,6 +98,12 @@ export const archive: readonly Mutation[] = [
             return run.call(this, { ...call, sharers: call.sharers && { ...call.sharers, mayHaveHistory: false } })
           } as typeof run)
       )
+  },
+  {
+    name: 'delete-without-look',
+    bug: 'local files go without a fresh look for their objects',
+    scenario: 'lost-chunk-with-local-copy',
+    inject: () => override(Looks.prototype, 'permit', () => end => end)
   },
   {
     name: 'upload-open-transactions',

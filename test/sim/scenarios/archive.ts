@@ -152,5 +152,13 @@ export const archive = {
   'start-without-mount': {
     story: "a single broker with archived history starts without its store's mount",
     ...tiered(erring(['missing-mount']), { ...alone, config: { archiveStore: folderUrl } })
+  },
+  'lost-chunk-with-local-copy': {
+    story: 'the store loses a chunk whose messages a single broker still has, and then their local retention ends',
+    ...tiered(erring(['lost-local-chunk']), alone)
+  },
+  'lasting-wrong-key': {
+    story: "the store rejects a leader's key until another replica has uploaded and served everything",
+    ...tiered(erring(['wrong-key'], { lasts: true }))
   }
 } as const satisfies Record<string, Scenario>
