@@ -83,7 +83,8 @@ export class ArchiveService implements ArchiveHelper {
         if (needsCheck && this.#isFolder) await this.#markers.checkAgain(sharers)
         const upload = needsCheck && job === 'upload' ? request as ArchiveRequests['upload'] : undefined
         if (upload?.latest !== undefined) await this.#markers.checkLatest(sharers!, upload.folder, upload.latest)
-        return await jobs[job](this.#ports, request)
+        const checkLatest = sharers && this.#markers.checkLatest.bind(this.#markers, sharers)
+        return await jobs[job]({ ...this.#ports, checkLatest }, request)
       })
       if (job === 'index') {
         const { folder, row } = request as ArchiveRequests['index']

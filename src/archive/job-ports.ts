@@ -5,6 +5,7 @@ import type { Clock } from '../base/clock.ts'
 import { isError } from '../base/host/realms.ts'
 import type { RandomSource } from '../base/prng.ts'
 import type { Disk } from '../disk/disk.ts'
+import type { ArchiveRow } from '../domain/archive.ts'
 import type { ArchiveFailure, ArchiveProblem } from './requests.ts'
 import type { UploadWindow } from './upload-window.ts'
 
@@ -16,6 +17,8 @@ export interface JobPorts {
   readonly clock: Clock
   /** Without it, an upload stores one chunk after the other. */
   readonly window?: UploadWindow
+  /** Rejects if the store may be an old copy, because it has neither the last row nor any upload that reaches `end`. */
+  readonly checkLatest?: ((folder: string, row: ArchiveRow, end: number) => Promise<void>) | undefined
 }
 
 /** Tests lower these. A job that reaches a limit reports its progress, so that other partitions get their turn. */

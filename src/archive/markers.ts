@@ -62,9 +62,9 @@ export class Markers {
   }
 
   /** Refuses a store that lacks a partition's last upload, unless the operator has created the marker. */
-  async checkLatest (sharers: Sharers, partitionFolder: string, row: ArchiveRow): Promise<void> {
+  async checkLatest (sharers: Sharers, partitionFolder: string, row: ArchiveRow, end: number = row.end): Promise<void> {
     const store = this.#store
-    if (await hasEndOf(store, partitionFolder, row)) return
+    if (await hasEndOf(store, partitionFolder, row.index, end)) return
     if (!content.equals(await store.get(folder + sharers.self) ?? content)) return
     throw new ArchiveError(
       'missing',

@@ -218,6 +218,11 @@ class RowRepair {
   }
 
   async #cut (range: Range, bytesMax?: number): Promise<CutChunk> {
+    const { folder, allRows, start, localStart } = this.#request
+    // With the local messages, an old copy would pass for the store, although it lacks some that have left the disk.
+    if (localStart > Math.max(start, allRows[0]!.start)) {
+      await this.#ports.checkLatest?.(folder, allRows.at(-1)!, localStart)
+    }
     const cut = await cutChunk(this.#readLog(range.start), range, bytesMax)
     if (cut === undefined) throw refusal(`no local batch ends at offset ${range.end}`)
     return cut

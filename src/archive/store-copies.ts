@@ -2,7 +2,7 @@
  * Tells the cluster's store from a copy of it, such as the old store after a move. A copy has all the markers that
  * existed when it was made, so these checks look for something newer.
  */
-import { type ArchiveRow, endInName, markerFolder, markerText } from '../domain/archive.ts'
+import { markerFolder, markerText, partsOfName } from '../domain/archive.ts'
 import type { Store } from '../store/store.ts'
 import type { Sharers } from './requests.ts'
 
@@ -20,9 +20,11 @@ export async function brokersElsewhere (store: Store, { self, brokers }: Sharers
   return others.filter(({ member, storeTag }) => !names.has(`${markerFolder}${member}-${storeTag}-${own}`))
 }
 
-/** Whether the store has the row's index or its last chunk. The loss of one object must not stop the uploads. */
-export async function hasEndOf (store: Store, folder: string, { index, end }: ArchiveRow): Promise<boolean> {
+/** Whether the store has the index or an object that reaches `end`. One lost object must not stop the uploads. */
+export async function hasEndOf (store: Store, folder: string, index: string, end: number): Promise<boolean> {
   if (await store.get(folder + index).catch(() => undefined) !== undefined) return true
-  for await (const { name } of store.list(folder)) if (endInName(name.slice(folder.length)) === end) return true
+  for await (const { name } of store.list(folder)) {
+    if ((partsOfName(name.slice(folder.length))?.end ?? 0) >= end) return true
+  }
   return false
 }

@@ -1,6 +1,7 @@
 /** The sequences of events in which a repair could store wrong messages, or miss a copy that exists. */
 import t, { type Test } from 'tap'
 import { archiveLimits } from '../../src/archive/job-ports.ts'
+import { Markers } from '../../src/archive/markers.ts'
 import { check } from '../../src/archive/repair.ts'
 import type { ArchiveRequests } from '../../src/archive/requests.ts'
 import { upload } from '../../src/archive/upload.ts'
@@ -39,7 +40,14 @@ function batchOf (letter: string, offset: number): Uint8Array {
 function open (t: Test, log: string, aborted: readonly AbortedRange[] = []) {
   override(t, archiveLimits, { chunkBytes: 1000 })
   const [store, disk] = [new MemoryStore(() => 0), new MemoryDisk(systemClock)]
-  const ports = { store, disk, random: seededRandom(1), clock: systemClock }
+  const markers = new Markers(store, false, async () => {})
+  const checkLatest = markers.checkLatest.bind(markers, {
+    self: 1,
+    brokers: [],
+    mayHaveHistory: true,
+    featureLevel: 17
+  })
+  const ports = { store, disk, random: seededRandom(1), clock: systemClock, checkLatest }
   const directory = '/log'
   const write = async (base: number, end: number, letters = log) => {
     const bytes = Buffer.concat([...letters].map(batchOf).slice(base, end))
@@ -77,6 +85,17 @@ t.test('all chunks are lost, and a follower with other segments stores the same 
   lose(...names)
   t.same(await check([row], [0, 2, 4, 9]), [])
   t.same(contents(), before)
+})
+
+t.test('an old copy of the store lacks messages that have left the disk, and gets no later ones', async t => {
+  const { upload, lose, check, contents } = open(t, 'mmmmmm')
+  const uploads = [await upload(0, 2), await upload(2, 4), await upload(4, 6)]
+  const rows = uploads.map(({ row }) => row)
+  lose(...uploads.slice(1).flatMap(({ row, names }) => [row.index, ...names]))
+  const before = contents()
+  t.match(await check(rows, [4]), [{ start: 4, message: /may be an old copy/ }, { start: 2, isHole: true }])
+  t.same(contents(), before)
+  t.same(await check(rows, [2]), [], 'a replica with all that it lacks brings it up to date')
 })
 
 t.test('a chunk is cut short, another is overwritten, and a third changes silently', async t => {
