@@ -62,6 +62,11 @@ export class ArchiveGauges {
     }
   }
 
+  /** A repaired object may never be read again, and the checks report the losses that remain. */
+  forgetReads (replica: Replica): void {
+    this.#reads.delete(replica)
+  }
+
   /** @param open  all partitions of the thread */
   measure (open: ReadonlyMap<Replica, { readonly counts: TopicCounts, readonly actor: Actor }>): void {
     const since = this.#clock.monotonicMs() - shownMs

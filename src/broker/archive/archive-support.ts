@@ -80,7 +80,10 @@ export class ArchiveSupport {
     const run: RunArchiveJob = (job, request) => this.#run(job, request, { topic, partition: parts.partition })
     const archiver = new Archiver(parts, run)
     const cold = new ColdReads(parts, this.gauges.watchReads(parts, archiver.checks.watchReads(run)), this.#coldFiles)
-    archiver.checks.onIntact = () => this.#coldFiles.indexes.forget(cold)
+    archiver.checks.onIntact = () => {
+      this.#coldFiles.indexes.forget(cold)
+      this.gauges.forgetReads(parts.replica)
+    }
     return { archiver, cold }
   }
 

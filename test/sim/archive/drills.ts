@@ -417,6 +417,19 @@ export async function abortAcrossTiers (topic: TieredTopic): Promise<void> {
   await topic.enable()
 }
 
+export async function repairAfterRead (topic: TieredTopic): Promise<void> {
+  const { stage, history, judge: { copies } } = topic
+  await archive(topic)
+  copies.lose(history, copies.objectsOf(history)[0]!)
+  // The reader leaves before the repair has ended.
+  const hold = holdPuts(topic, stage.leader)
+  await topic.fetch(0)
+  await stage.sleep(retainedMs)
+  hold.release()
+  await topic.until('the index is rebuilt', () => copies.missing === undefined)
+  await topic.until('the problem is over', () => stage.leader.metric(metrics.archiveProblems) === 0)
+}
+
 export async function epochInArchive (topic: TieredTopic): Promise<void> {
   const { stage, admin, name } = topic
   await archive(topic)

@@ -14,6 +14,7 @@ import { GuardedStore, storeLimits } from '../../../src/archive/guarded-store.ts
 import { RowWriter } from '../../../src/archive/row-writer.ts'
 import { decode, encode } from '../../../src/base/encoding/msgpack.ts'
 import type { Offset } from '../../../src/base/ids.ts'
+import { ArchiveGauges } from '../../../src/broker/archive/archive-gauges.ts'
 import { Log } from '../../../src/log/log.ts'
 import { isHidden } from '../../../src/record/record-batch.ts'
 import { buildBatch } from '../../../src/record/records.ts'
@@ -263,5 +264,11 @@ export const archive: readonly Mutation[] = [
     bug: 'a share group reads a downloaded chunk only after its pause, when the chunk may be evicted',
     scenario: 'share-group-evicts-chunks',
     inject: () => override(ShareGroups.prototype, 'thawed', () => () => {})
+  },
+  {
+    name: 'report-repaired-object',
+    bug: 'an object that a read has missed counts as missing after its repair',
+    scenario: 'repair-after-read',
+    inject: () => override(ArchiveGauges.prototype, 'forgetReads', () => () => {})
   }
 ]

@@ -157,6 +157,14 @@ export const archive = {
     story: 'the store loses a chunk whose messages a single broker still has, and then their local retention ends',
     ...tiered(erring(['lost-local-chunk']), alone)
   },
+  'repair-after-read': {
+    story: 'a reader meets a lost index and gives up, and then the broker rebuilds the index',
+    ...tiered(drills.repairAfterRead, alone)
+  },
+  'start-on-old-copy': {
+    story: 'a single broker starts on an old copy of its store, while it still has the messages of its last upload',
+    ...tiered(erring(['old-copy']), alone)
+  },
   'lasting-wrong-key': {
     story: "the store rejects a leader's key until another replica has uploaded and served everything",
     ...tiered(erring(['wrong-key'], { lasts: true }))
