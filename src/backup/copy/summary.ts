@@ -1,5 +1,5 @@
 /**
- * What the last pruning has learned from the manifests and from the lists of removed backups, so that the next one reads
+ * What the last pruning has learned from the manifests and the lists of removed backups, so that the next one reads
  * only new documents. A summary is only a cache: if it is missing or damaged, pruning reads them all.
  */
 import { unlessUnreadable } from '../../store/backup-error.ts'
