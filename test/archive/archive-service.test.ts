@@ -241,7 +241,7 @@ t.test('an upload is denied, and the probes fail until the key may write again',
   const store: Store = new MemoryStore()
   const { run } = open(store, { folderRequestsMax: 4 })
   await run('announce')
-  store.get = store.put = () => Promise.reject(new BackupError('denied', 'no right'))
+  store.get = store.put = (): Promise<never> => Promise.reject(new BackupError('denied', 'no right'))
   await run('upload')
   store.get = MemoryStore.prototype.get
   t.equal(await run('announce'), 'unavailable: no right')

@@ -4,6 +4,8 @@ import { Judge } from '../../src/actors/controller/fitness/judge.ts'
 import type { Blamed, Observation } from '../../src/actors/controller/fitness/messages.ts'
 import type { Clock } from '../../src/base/clock.ts'
 import type { MemberId } from '../../src/base/ids.ts'
+import { createMetrics, metricRows, metrics } from '../../src/base/metrics/metrics.ts'
+import { ArchiveGauges } from '../../src/broker/archive/archive-gauges.ts'
 import { StoreProbe } from '../../src/broker/archive/store-probe.ts'
 import { withOddRetention } from '../../src/config/agreed-retention.ts'
 import { storeProbeMs } from '../../src/domain/unfitness.ts'
@@ -92,4 +94,17 @@ t.test('brokers start with different default retentions', async t => {
   t.same(odd(-1, 7, -1), [1])
   t.same(odd(-1, 7), [0, 1], 'without a majority, all are named')
   t.same(odd(7, undefined, undefined), [], 'brokers of an older version do not count')
+})
+
+t.test('a probe fails, and then so does a partition on another thread', async t => {
+  const rows = metricRows(createMetrics(2))
+  const gauges = new ArchiveGauges(rows[0]!, rows, { monotonicMs: () => 0 } as Clock)
+  const count = (): number => {
+    gauges.measure(new Map())
+    return rows.reduce((sum, row) => sum + row.sum(metrics.archiveProblems), 0)
+  }
+  gauges.noteOwnJob('announce', { problem: 'unavailable', message: '' })
+  t.equal(count(), 1)
+  rows[1]!.set(metrics.archiveProblems, 1)
+  t.equal(count(), 1)
 })
