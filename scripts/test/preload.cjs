@@ -21,3 +21,13 @@ if (runsTests && process.env.TEST_RUNNER_PID === String(process.ppid)) {
     if (code !== 0 && uncaught !== undefined) process.stdout.write(`# uncaught ${JSON.stringify(uncaught)}\n`)
   })
 }
+
+// A broker kills its console's process, which then reports no coverage. That process also exits if its channel closes.
+if (process.env.NODE_V8_COVERAGE) {
+  const { prototype } = require('node:child_process').ChildProcess
+  const { kill } = prototype
+  prototype.kill = function (signal) {
+    const isConsole = this.connected && /console[\\/-]child\.\w+$/.test(this.spawnargs.at(-1))
+    return isConsole ? this.disconnect() : kill.call(this, signal)
+  }
+}

@@ -1,7 +1,6 @@
 // What an ordinary program does with RingMQ, as named steps. The caller imports RingMQ, so any loader can use them.
 import assert from 'node:assert'
 import { mkdtempSync, rmSync } from 'node:fs'
-import { Socket } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 
@@ -94,10 +93,13 @@ export const steps = {
     await client.admin().ensureTopic({ name: topic, partitions: 1 })
     // Short and long batches are checked by different code.
     for (const count of [2, 1000]) await client.producer().send({ topic, value: value.repeat(count) })
-    const { emit } = Socket.prototype
-    Socket.prototype.emit = function (name, ...values) {
-      if (name === 'data' && values[0].includes(value)) values[0][values[0].indexOf(value) + 4] ^= 8
-      return emit.call(this, name, ...values)
+    // On every platform, the beginning of a response is copied out of the socket's buffer.
+    const { copy } = Buffer.prototype
+    Buffer.prototype.copy = function (target, ...range) {
+      const count = copy.call(this, target, ...range)
+      const at = Buffer.prototype.indexOf.call(target, value)
+      if (at >= 0) target[at + 4] ^= 8
+      return count
     }
     try {
       for (const offset of [0, 1]) {
@@ -105,7 +107,7 @@ export const steps = {
         await assert.rejects(client.reader({ topic }).fetch({ partition: 0, offset }), { message })
       }
     } finally {
-      Socket.prototype.emit = emit
+      Buffer.prototype.copy = copy
     }
   },
 
