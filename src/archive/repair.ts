@@ -179,7 +179,7 @@ class RowRepair {
     }).catch(ifDamaged(() => undefined))
   }
 
-  /** Yields the committed batches after the row. It ends at a hole, beyond which a marker may be another transaction's. */
+  /** Yields the committed batches after the row. It ends at a hole, which may hide a transaction's marker. */
   async *#laterBatches (): AsyncGenerator<Iterable<Uint8Array>> {
     const [{ store }, { folder, allRows, localStart, segments }] = [this.#ports, this.#request]
     let end: number = this.#row.end

@@ -16,7 +16,7 @@ import {
   partsOfName
 } from '../../../domain/archive.ts'
 import type { Outbox } from '../../../runtime/actor.ts'
-import { JobSlot } from './job-slot.ts'
+import { type ArchiveDone, JobSlot } from './job-slot.ts'
 import type { ArchiveParts } from './parts.ts'
 
 /** Tests and simulations lower these. */
@@ -47,6 +47,7 @@ export class Checks extends JobSlot<'check'> {
   #repaired = 0
   /** Whether a job has begun since the last request, so that its failure answers that request. */
   #hasTried = false
+  #hasTimer = false
 
   constructor (parts: ArchiveParts, run: RunArchiveJob, wake: () => void) {
     super('check', run)
@@ -84,8 +85,7 @@ export class Checks extends JobSlot<'check'> {
     if (!isLost && this.#losses.size === 0) return
     const end = endInName(name)
     const row = this.#rows.find(row => row.start < end && end <= row.end)
-    if (row === undefined) return
-    if (this.#doubted.has(row.start)) return this.#wake()
+    if (row === undefined || this.#doubted.has(row.start)) return
     if (isLost === (this.#losses.get(row.start) ?? []).some(loss => loss.name === name)) return
     this.#doubted.set(row.start, name)
     this.#want(row.start, 'sizes')
@@ -112,8 +112,8 @@ export class Checks extends JobSlot<'check'> {
     if (step !== 'report') {
       this.#wantAll(step === 'start' ? 'sizes' : 'bytes')
       this.#hasTried = false
+      this.#wake()
     }
-    this.#wake()
     return {
       folder: this.#folder,
       leads: this.#parts.replica.readable,
@@ -141,6 +141,10 @@ export class Checks extends JobSlot<'check'> {
     }
     if (this.#due.size === 0) this.rest()
     else if (this.isWaiting && this.#parts.isConfirmed(out, now)) this.confirmed(out)
+    // An idle partition's next step is far away, and a reader may be waiting for a retry or a failed confirmation.
+    if (this.#hasTimer || !(this.isWaiting || this.#losses.size > 0)) return
+    this.#hasTimer = true
+    out.timer<ArchiveDone>(checkLimits.retry.firstMs, { kind: 'archive-done', resume: () => (this.#hasTimer = false) })
   }
 
   /** A check waits for current settings, or a broker that was away could upload a topic that has been deleted. */
