@@ -202,7 +202,7 @@ t.test('the store changes what a repair writes', async t => {
   const { row, names } = await upload(0, 2)
   lose(names[0]!)
   store.put = name => MemoryStore.prototype.put.call(store, name, [])
-  await t.rejects(check([row], [0]), { problem: 'unverified' })
+  await t.rejects(check([row], [0]), { name: 'ArchiveError', message: /the store has changed it/ })
 })
 
 t.test('the daily check of intact history reads no object', async t => {

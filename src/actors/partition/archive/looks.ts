@@ -59,7 +59,10 @@ export class Looks extends JobSlot<'look'> {
   #readNewest (folder: string, out: Outbox): void {
     const row = this.#parts.state.archive?.committed.rows.at(-1)
     if (row === undefined || row.index === this.#readIndex) return this.newest.rest()
-    this.newest.start({ folder, row }, out, () => (this.#readIndex = row.index))
+    this.newest.start({ folder, row }, out, (_, out, now) => {
+      this.#readIndex = row.index
+      this.#parts.removeFiles(out, now)
+    })
   }
 
   #look (folder: string, out: Outbox): void {

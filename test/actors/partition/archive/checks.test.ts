@@ -2,6 +2,7 @@
 import t from 'tap'
 import { checkLimits } from '../../../../src/actors/partition/archive/checks.ts'
 import { retryPace } from '../../../../src/actors/partition/archive/job-slot.ts'
+import { retentionPace } from '../../../../src/actors/partition/maintenance.ts'
 import { BackupError } from '../../../../src/store/backup-error.ts'
 import { MemoryStore } from '../../../backup/memory-store.ts'
 import { override } from '../../../support/override.ts'
@@ -33,6 +34,14 @@ for (const ending of ['.log', '.json']) {
     t.same(await archived(cluster.leader!), firstTen)
   })
 }
+
+t.test('files that are due go right after their upload, and not at the next check of retention', async t => {
+  const { cluster, write } = await openSite(t, alone)
+  override(t, retentionPace, { checkMs: 3_600_000 })
+  await cluster.run(8000)
+  await write(12)
+  t.equal(cluster.leader!.log.firstOffset, 10)
+})
 
 t.test('the store is down when files are due, so only deleted and expired messages leave the disk', async t => {
   const { cluster, write, hooks, configure } = await openSite(t, { ...alone, ...keeping })
