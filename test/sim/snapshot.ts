@@ -22,7 +22,9 @@ export function configurationsIn (snapshot: Uint8Array): readonly ConfigurationE
 export function ownerIn (snapshot: Uint8Array): readonly unknown[] {
   const owner = decode<GroupSnapshot>(snapshot)[2]
   let fields = owner.length === 0 ? [] : decode<readonly unknown[]>(owner)
-  while (fields[0] === 'partition-4' || fields[0] === 'partition-6') fields = decode(fields.at(-1) as Uint8Array)
+  while (fields[0] === 'partition-4' || fields[0] === 'partition-6') {
+    fields = decode(fields.findLast(field => field instanceof Uint8Array)!)
+  }
   return fields
 }
 

@@ -6,6 +6,7 @@
  * - StartIsJustified: the start moves only as retention, DeleteRecords or the end of a generation demands.
  * - RemovedIsDead: no removed object belongs to a live row, or to another cluster. Only a sole replica with a full
  *   disk may remove what is due before the start's entry is committed, because the archive may be what fills that disk.
+ * - GraceIsKept: an object of a committed row stays for the agreed grace after its deletion is committed.
  */
 import { Metadata } from '../../../src/actors/controller/metadata/metadata.ts'
 import { ColdSearches } from '../../../src/actors/partition/archive/cold-searches.ts'
@@ -26,6 +27,7 @@ import { undoAll } from '../undo.ts'
 import type { World } from '../world.ts'
 import { Bucket, placeOf } from './bucket.ts'
 import { Copies } from './copies.ts'
+import { Grace } from './grace.ts'
 import { History, startSetBy, type TopicFacts, type Upload, uploadOf } from './history.ts'
 
 /** A broker's date may be this far ahead, because it corrects a wrong clock by messages that take time. */
@@ -34,6 +36,7 @@ const dateErrorMs = 100
 export class ArchiveJudge implements Invariant {
   readonly bucket: Bucket
   readonly copies: Copies
+  readonly grace: Grace
   readonly counts = new Map<string, number>()
   /** The users' topics by id, as far as any broker has applied the metadata. */
   readonly topics = new Map<string, TopicFacts>()
@@ -42,12 +45,15 @@ export class ArchiveJudge implements Invariant {
   readonly #world: World
   readonly #mayLoseCommits: boolean
   readonly #logs = new WeakMap<Log, { view: ReplicaView, start: number, end: number }>()
+  /** The objects that any committed row has needed. */
+  readonly #committedObjects = new Set<string>()
   #defaults: Partial<BrokerConfig>
 
   constructor (world: World, { archive, apart, flush, config }: Shape) {
     this.#world = world
     this.#mayLoseCommits = apart && flush !== 'always'
     this.#defaults = config
+    this.grace = new Grace(config)
     this.bucket = new Bucket(world, config.archiveStore!, archive!.store, name => this.count(name))
     this.copies = new Copies(world, this.bucket)
     this.bucket.onRemove = name => this.#objectRemoved(name)
@@ -136,7 +142,10 @@ export class ArchiveJudge implements Invariant {
       if (upload !== undefined) this.#uploadCommitted(history, upload)
       if (offset <= (history.starts.at(-1)?.offset ?? 0)) continue
       const { length } = history.rows.filter(({ end }) => end <= offset)
-      history.starts.push({ offset, wallMs: this.wallMs, endsRow: length > 0 })
+      const { retentionMs, retentionBytes } = history.topic
+      const hasOtherCause = retentionBytes < Infinity || offset <= history.deletionEnd
+      const byAge = retentionMs === Infinity ? 'no' : hasOtherCause ? 'perhaps' : 'yes'
+      history.starts.push({ offset, wallMs: this.wallMs, endsRow: length > 0, byAge })
       this.count(offset <= history.deletionEnd ? 'deleted-rows' : 'expired-rows', length)
     }
   }
@@ -156,6 +165,7 @@ export class ArchiveJudge implements Invariant {
     this.count('uploads')
     if (row.start === rows.at(-1)?.start) this.count('extended-rows')
     if (generation < topic.generation) return
+    for (const { name } of this.copies.objectsOf({ rows: [row], start: 0 })) this.#committedObjects.add(name)
     const stored = this.copies.batchesOf(row)
     const lost = visibleIn(group, Math.max(row.start, this.#noteRemovedEnd(history)), row.end)
       .find(({ base, crc }) => entryAt(stored, base)?.crc !== crc)
@@ -245,6 +255,11 @@ export class ArchiveJudge implements Invariant {
     const isForeign = this.bucket.names.get(place.file) !== name
     const isLive = isForeign || (endInName(place.file) > start && isNeeded)
     if (isLive) this.#world.violate('RemovedIsDead', `${name} was removed, though a live row needs it`)
+    if (!this.#committedObjects.has(place.file) || history.wasFullAlone) return
+    if (this.grace.setMs > 0) this.count('removals-after-grace')
+    if (!this.grace.isOver(history, place.generation, endInName(place.file), this.wallMs)) {
+      this.#world.violate('GraceIsKept', `${name} was removed before its grace had ended`)
+    }
   }
 }
 

@@ -6,6 +6,7 @@ import { coldLimits } from '../../../src/actors/partition/archive/cold-cache.ts'
 import { archiveSpaceLimits } from '../../../src/actors/partition/archive/free-space.ts'
 import { retryPace } from '../../../src/actors/partition/archive/job-slot.ts'
 import { removalPace } from '../../../src/actors/partition/archive/removals.ts'
+import { notingPace } from '../../../src/archive/grace-timer.ts'
 import { storeLimits } from '../../../src/archive/guarded-store.ts'
 import { archiveLimits } from '../../../src/archive/job-ports.ts'
 import { markerLimits } from '../../../src/archive/markers.ts'
@@ -27,6 +28,7 @@ export function paceArchive (shape: ArchiveShape | undefined): () => void {
     adjust(retryPace, { pauseMsMin: 200, pauseMsMax: 1000 }),
     adjust(checkLimits.retry, { firstMs: 200, msMax: 4000 }),
     adjust(removalPace, { returnedMs: secondClearingMs }),
+    adjust(notingPace, { pauseMsMin: 800 }),
     adjust(storeLimits, { requestMs }),
     adjust(markerLimits, { pauseMs: 100 }),
     adjust(clearingLimits, { secondAfterMs: secondClearingMs, retryMs: 1000 }),

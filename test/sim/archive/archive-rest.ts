@@ -64,7 +64,7 @@ function keepsTooMuch ({ stage: { shape, load, brokers } }: TieredTopic, { group
 }
 
 /** An object may remain if a listing has left it out, or if it arrived after the last reason to look for it. */
-function leftoverOf ({ bucket, histories }: ArchiveJudge): string | undefined {
+function leftoverOf ({ bucket, histories, grace }: ArchiveJudge): string | undefined {
   for (const name of bucket.names.values()) {
     const object = bucket.objects.get(name)
     if (object === undefined || bucket.unlisted.has(name)) continue
@@ -72,7 +72,8 @@ function leftoverOf ({ bucket, histories }: ArchiveJudge): string | undefined {
     const { topic, starts } = histories.get(`${topicId}-${partition}`)!
     const isDue = generation < topic.generation
       ? object.modifiedMs < topic.endedMs[generation]! + secondClearingMs
-      : starts.some(({ offset, wallMs, endsRow }) => endsRow && endInName(file) <= offset && object.modifiedMs < wallMs)
+      : starts.filter(start => grace.endsFor(start))
+        .some(({ offset, wallMs, endsRow }) => endsRow && endInName(file) <= offset && object.modifiedMs < wallMs)
     if (isDue) return `${name} is not removed`
   }
   return undefined

@@ -21,6 +21,8 @@ import { TieredTopic } from './tiered-topic.ts'
 import { runWorkload, searcher } from './workload.ts'
 
 const stepMsMax = 3 * progressMsMax
+/** A failed read counts as a problem for five minutes, unless it is repeated on the same broker. */
+const problemMsMax = 5 * 60_000 + progressMsMax
 
 /** @throws Violation */
 export function runArchive (stage: Stage, judge: ArchiveJudge, ledger: Ledger, haveFaults: HaveFaults): void {
@@ -44,7 +46,7 @@ export function runArchive (stage: Stage, judge: ArchiveJudge, ledger: Ledger, h
     )
     if (shape.faultCount === 0) {
       const isWell = (broker: SimBroker): boolean => !broker.runs || broker.metric(metrics.archiveProblems) === 0
-      world.await('no broker reports a problem', progressMsMax, () => stage.brokers.every(isWell))
+      world.await('no broker reports a problem', problemMsMax, () => stage.brokers.every(isWell))
     }
     for (const [name, count] of judge.counts) stage.count(name, count)
   } finally {

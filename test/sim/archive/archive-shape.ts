@@ -88,7 +88,12 @@ export function archiveShapeOf (world: World): Shape {
       faults: hasThreads ? faults.map(amidMoves) : faults,
       faultCount: faults.length,
       ...hasThreads && { threads: { ...twoThreads, movePauseMs: 400 } },
-      config: { ...archiveConfig, logSegmentBytes: pick(1024, 4096), enableFollowerRead: oneIn(2) },
+      config: {
+        ...archiveConfig,
+        archiveGraceMs: pick(0, 0, '', 2000),
+        logSegmentBytes: pick(1024, 4096),
+        enableFollowerRead: oneIn(2)
+      },
       diskMs: pick(0.1, 1),
       changePauseMs: loss === 'moves' ? 800 : Infinity,
       groupProtocols: {

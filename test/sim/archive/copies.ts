@@ -54,7 +54,7 @@ export class Copies {
   }
 
   /** Returns the objects that the live rows need. */
-  objectsOf ({ rows, start }: History): RowObject[] {
+  objectsOf ({ rows, start }: Pick<History, 'rows' | 'start'>): RowObject[] {
     return rows.flatMap(row => [{ ...row, name: row.index }, ...this.#indexOf(row)?.chunks ?? []])
       .filter(({ end }) => end > start)
   }

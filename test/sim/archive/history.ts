@@ -27,6 +27,15 @@ export interface Upload {
   readonly offset: number
 }
 
+export interface Start {
+  readonly offset: number
+  /** The date of its commit. */
+  readonly wallMs: number
+  readonly endsRow: boolean
+  /** Whether `retention.ms` has caused it. */
+  readonly byAge: 'yes' | 'no' | 'perhaps'
+}
+
 const decoded = new WeakMap<Entry, Upload>()
 
 export function uploadOf (entry: Entry): Upload | undefined {
@@ -50,8 +59,8 @@ export class History {
   deletedEnd = 0
   /** The highest start that any replica's log has had. */
   localStart = 0
-  /** Each committed start, and the date of its commit. */
-  readonly starts: Array<{ readonly offset: number, readonly wallMs: number, readonly endsRow: boolean }> = []
+  /** Each committed start. */
+  readonly starts: Start[] = []
   /** The highest start that an entry or a response has named. */
   checkedStart = 0
   /** Whether its only replica has had a full disk. */

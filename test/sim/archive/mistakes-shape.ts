@@ -39,6 +39,7 @@ export function mistakesShapeOf (world: World): Shape {
       config: {
         ...archiveConfig,
         archiveStore: isFolder ? folderUrl : bucketUrl,
+        archiveGraceMs: pick(0, '', 2000),
         logRetentionBytes: pick(-1, -1, -1, 3000),
         logSegmentBytes: pick(1024, 4096)
       },

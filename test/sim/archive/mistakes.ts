@@ -32,17 +32,22 @@ async function restart (topic: TieredTopic, broker: SimBroker, meanwhile: () => 
   broker.start()
 }
 
-const withSettings = (wrong: (right: BrokerConfig) => Partial<BrokerConfig>): Make => async (topic, broker) => {
-  const right = broker.config
-  const startWith = (settings: Partial<BrokerConfig>): Promise<void> =>
-    restart(topic, broker, () => {
-      broker.configure(settings)
-      // A single broker has no other to disagree with. Only the grace protects its history.
-      if (topic.stage.shape.apart) topic.judge.agreeOn(broker.config)
-    })
-  await startWith(wrong(right))
-  return () => startWith(right)
-}
+const withSettings =
+  (wrong: (right: BrokerConfig, isAlone: boolean) => Partial<BrokerConfig>): Make => async (topic, broker) => {
+    const right = broker.config
+    const startWith = (settings: Partial<BrokerConfig>): Promise<void> =>
+      restart(topic, broker, () => {
+        broker.configure(settings)
+        // A single broker has no other to disagree with. Only the grace protects its history.
+        if (topic.stage.shape.apart) topic.judge.agreeOn(broker.config)
+      })
+    await startWith(wrong(right, topic.stage.shape.apart))
+    return () => startWith(right)
+  }
+
+/** Among other brokers, the wrong file lacks the grace too. */
+const withDefault = (limit: Partial<BrokerConfig>): Make =>
+  withSettings(({ archiveGraceMs }, isAlone) => ({ ...limit, archiveGraceMs: isAlone ? archiveGraceMs : 0 }))
 
 const withAccess = (fault: AccessFault, restarts: { first: boolean, last: boolean }): Make => async (topic, broker) => {
   const change = async (needsRestart: boolean, apply: () => void): Promise<void> =>
@@ -114,8 +119,8 @@ async function recoverObject (topic: TieredTopic): Promise<void> {
 }
 
 const mistakes = {
-  'shorter-default': withSettings(() => ({ logRetentionMs: 1000 })),
-  'smaller-default': withSettings(() => ({ logRetentionBytes: 500 })),
+  'shorter-default': withDefault({ logRetentionMs: 1000 }),
+  'smaller-default': withDefault({ logRetentionBytes: 500 }),
   'other-store': shown(withSettings(({ archiveStore }) => ({
     archiveStore: archiveStore === bucketUrl ? folderUrl : bucketUrl
   }))),

@@ -10,7 +10,9 @@ import { ShareGroups } from '../../../src/actors/partition/share/share-groups.ts
 import { Transactions } from '../../../src/actors/partition/transactions/transactions.ts'
 import { ArchiveService } from '../../../src/archive/archive-service.ts'
 import { FolderNote } from '../../../src/archive/folder-note.ts'
+import { GraceTimer } from '../../../src/archive/grace-timer.ts'
 import { GuardedStore, storeLimits } from '../../../src/archive/guarded-store.ts'
+import { Markers } from '../../../src/archive/markers.ts'
 import { RowWriter } from '../../../src/archive/row-writer.ts'
 import { decode, encode } from '../../../src/base/encoding/msgpack.ts'
 import type { Offset } from '../../../src/base/ids.ts'
@@ -93,6 +95,7 @@ export const archive: readonly Mutation[] = [
     scenario: 'start-without-mount',
     inject: () =>
       undoAll(
+        override(Markers.prototype, 'checkLatest', () => async () => {}),
         override(FolderNote.prototype, 'names', () => async () => false),
         override(ArchiveService.prototype, 'run', run =>
           function (this: ArchiveService, call) {
@@ -223,6 +226,17 @@ export const archive: readonly Mutation[] = [
           const request = call.request && { ...call.request, folder: call.request.folder.replace(/-\d+\//, '-1/') }
           return run.call(this, { ...call, request })
         } as typeof run)
+  },
+  {
+    name: 'count-grace-too-fast',
+    bug: 'the time since the last note counts several times towards the grace',
+    scenario: 'shorter-default-with-grace',
+    inject: () =>
+      override(GraceTimer.prototype, 'seen', seen =>
+        function (this: GraceTimer, now) {
+          const last = seen.call(this, now)
+          return last && { ...last, ms: 4 * last.ms }
+        })
   },
   {
     name: 'upload-hidden-batches',

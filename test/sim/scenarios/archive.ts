@@ -149,6 +149,10 @@ export const archive = {
     story: 'one of three brokers starts with a shorter default retention, and leads',
     ...tiered(erring(['shorter-default']))
   },
+  'shorter-default-with-grace': {
+    story: 'a single broker with a grace starts with a shorter default retention',
+    ...tiered(erring(['shorter-default']), { ...alone, config: { archiveGraceMs: 2000 } })
+  },
   'start-without-mount': {
     story: "a single broker with archived history starts without its store's mount",
     ...tiered(erring(['missing-mount']), { ...alone, config: { archiveStore: folderUrl } })
