@@ -27,7 +27,7 @@ if (process.env.NODE_V8_COVERAGE) {
   const { prototype } = require('node:child_process').ChildProcess
   const { kill } = prototype
   prototype.kill = function (signal) {
-    const isConsole = this.connected && /console[\\/-]child\.\w+$/.test(this.spawnargs.at(-1))
+    const isConsole = this.connected && /console[\\/]main\.\w+$/.test(this.spawnargs.at(-1))
     return isConsole ? this.disconnect() : kill.call(this, signal)
   }
 }
