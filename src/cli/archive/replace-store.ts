@@ -4,7 +4,6 @@
  * Every step can be repeated.
  */
 import { Archives } from '../../backup/archives.ts'
-import { decode } from '../../base/encoding/msgpack.ts'
 import { inOrder } from '../../base/overlap.ts'
 import { ClusterAdmin } from '../../client/admin/cluster-admin.ts'
 import { deleteBelow } from '../../client/admin/topic-admin.ts'
@@ -76,6 +75,7 @@ export async function replaceStore (session: Session, flags: ReplaceFlags): Prom
 
 /** Returns the offsets that no replica has on its disk. All must respond, because each may have kept other files. */
 async function historyOf ({ cluster }: Session, topic: TopicInfo, partition: number): Promise<History> {
+  const { decode } = await import('../../base/encoding/msgpack.ts')
   const topicId = topic.id.replaceAll('-', '')
   const request = { topicId, partition, isHistory: true, fromFollower: true, offset: Number.MAX_SAFE_INTEGER }
   const replicas = await Promise.all(topic.partitions[partition]!.replicas.map(async broker => {
