@@ -74,7 +74,7 @@ t.test('a note is damaged', async t => {
   const note = (await run(10)).note!
   await store.remove(note)
   await store.put(note, [Buffer.from('x')])
-  await t.rejects(noted(), { problem: 'damaged' })
+  await t.rejects(noted(), { message: /is damaged/ })
   await run(10, { seen: { note, ms: graceMs } })
   t.has(await noted(), [{ end: 10, waitedMs: 0 }])
 })
@@ -82,7 +82,7 @@ t.test('a note is damaged', async t => {
 t.test('the store refuses the note', async t => {
   const { store, run, removed } = await open()
   store.put = () => Promise.reject(new BackupError('denied', 'refused'))
-  await t.rejects(run(10, { grace: noGrace }), { problem: 'denied' })
+  await t.rejects(run(10, { grace: noGrace }), { message: 'refused' })
   t.equal(removed(), 0)
 })
 
@@ -116,7 +116,7 @@ t.test('a topic is deleted while expired objects lie in the default grace, and a
 t.test('a copy deletes a topic of which its original has uploaded more', async t => {
   const { store, clear, markEnd, removed } = await open()
   await markEnd(0)
-  await t.rejects(clear(), { problem: 'copied' })
+  await t.rejects(clear(), { message: /removal is suspended/ })
   t.equal(removed(), 0)
   t.same(await readArchiveNotes(store, ''), [], 'the topic is not noted as deleted')
 })

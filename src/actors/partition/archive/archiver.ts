@@ -16,7 +16,7 @@ import type { ArchiveConfig, ArchiveStatus } from '../messages.ts'
 import { backlogOf, bytesOf, expiredRows, nextStart, planUpload, reasonOf, unarchivedBytes } from './backlog.ts'
 import { Checks } from './checks.ts'
 import { archiveSpaceLimits, FreeSpace } from './free-space.ts'
-import { type ArchiveDone, JobSlot } from './job-slot.ts'
+import { type ArchiveDone, JobSlot, retryPace } from './job-slot.ts'
 import { Looks } from './looks.ts'
 import type { ArchiveParts } from './parts.ts'
 import { Removals } from './removals.ts'
@@ -36,6 +36,7 @@ export class Archiver {
   /** How far the rows had expired when the settings were last confirmed. */
   #expiredEnd = 0
   #ledTerm = 0
+  #holeSince: number | undefined
   /** The base of the first segment of the latest upload. */
   #uploadedBase = 0
   /** The end of this replica's last upload, which the store is known to have. */
@@ -198,15 +199,17 @@ export class Archiver {
 
   /**
    * Before the first row, each replica applies retention by itself. This one may thus have expired more than the
-   * previous leader. The start then follows its files, which removes no objects. Any other hole is a loss, which another
-   * replica may not have.
+   * previous leader. If no other replica takes over, the start follows its files, which removes no objects. Any other
+   * hole is a loss, which another replica may not have.
    */
   #closeHole (out: Outbox, now: number): void {
     const { replica, state, deletions } = this.#parts
     const { visibleStart } = replica.log
     deletions.appendFreed(out)
-    if (this.#hole === undefined || this.hasExpiredRows(now)) return
-    if (visibleStart <= state.archive!.known.begunAt) deletions.append(visibleStart, 'files', out)
+    this.#holeSince = this.#hole && (this.#holeSince ?? now)
+    if (this.#holeSince === undefined || this.hasExpiredRows(now)) return
+    const hasOffered = replica.isAlone || now - this.#holeSince >= 10 * retryPace.pauseMsMin
+    if (hasOffered && visibleStart <= state.archive!.known.begunAt) deletions.append(visibleStart, 'files', out)
     else replica.cannotRead(state.archive!.known.end as Offset, out, `archive ${visibleStart}`)
   }
 

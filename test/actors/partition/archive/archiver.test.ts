@@ -127,6 +127,29 @@ t.test('a follower that had expired more than the first upload covers goes on up
   t.same(objectsIn(site.store).slice(0, uploaded.length), uploaded, "one replica's files remove no objects")
 })
 
+t.test('a new leader lacks files beyond the first upload, which another replica still has', async t => {
+  const { cluster, write, configure, hooks, start, archived } = await openSite(t, { config: { archive: undefined } })
+  const [first, [short, other]] = [cluster.leader!, cluster.followers]
+  await write(22)
+  configure({ retentionBytes: 2000 }, [short!])
+  await cluster.run(8000)
+  override(t, rowLimits, { uploadedSegments: 1 })
+  hooks.ended = async job => {
+    hooks.isDown ||= job === 'upload'
+  }
+  // Only the short replica has the entry of the upload, so it wins the election.
+  await other!.stop()
+  configure({ retentionBytes: -1, archive: tiered })
+  await cluster.run(3000)
+  first.crash(false)
+  other!.start()
+  cluster.tellPeers(first.member, false)
+  Object.assign(hooks, { isDown: false, ended: async () => {} })
+  await cluster.run(30_000)
+  t.equal(await start(), 0)
+  t.same(await archived(cluster.leader!), range(20))
+})
+
 t.test('a leader with a backlog and little space rejects producers until the store is back', async t => {
   const { cluster, write, hooks } = await openSite(t, alone)
   const leader = cluster.leader!
