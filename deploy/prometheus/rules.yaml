@@ -164,6 +164,14 @@ groups:
           summary: A topic is tiered, and a broker's default retention is not that of most brokers
           description: Start all brokers with the same log.retention_ms and log.retention_bytes. Until then, the longest applies
             to tiered topics that have no limit of their own.
+      - alert: RingMQArchiveRemovalSuspended
+        expr: ringmq_archive_problems{problem="copied"} > 0
+        labels:
+          severity: critical
+        annotations:
+          summary: The archive has uploads that the cluster's logs lack, so the brokers remove none of their objects
+          description: Stop any copy of this cluster that uses the same store. If there is none, as after you have put back an
+            older data folder, run "ringmq archive resume".
       - alert: RingMQBackupOld
         expr: time() - max by (job) (ringmq_last_backup_timestamp_seconds > 0) > 172800
         for: 1m
