@@ -1,10 +1,9 @@
 /** What partitions and the controller ask of the helper that uses the archive's store. All of it is plain data. */
 import type { Offset } from '../base/ids.ts'
-import type { Grace } from '../config/agreed-retention.ts'
-import type { ArchiveChunk, ArchiveLoss, ArchiveRow } from '../domain/archive.ts'
+import type { ArchiveChunk, ArchiveLoss, ArchiveRow, Grace, TopicNote } from '../domain/archive.ts'
 import type { AbortedRange } from '../log/aborted-range.ts'
 import type { ScannedIndex } from '../log/recovery/scan.ts'
-import type { DeletionReason, TopicNote } from '../store/archive-notes.ts'
+import type { DeletionReason } from '../store/archive-notes.ts'
 
 /** The cluster's present brokers. Markers of removed or replaced ones do not count. */
 export interface Sharers {

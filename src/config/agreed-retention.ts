@@ -2,6 +2,7 @@
  * The retention of tiered topics. What their leader expires is gone for all replicas, so one broker's own settings must
  * not decide it. Each broker registers them, and keeps a message for as long as any broker would.
  */
+import type { Grace } from '../domain/archive.ts'
 import { isTiered } from './tiering.ts'
 
 type Config = Readonly<Record<string, string>>
@@ -20,13 +21,6 @@ export interface BrokerRetention extends Limits {
   readonly graceMs?: number
   /** In the result for several brokers: whether any of them has not set the grace. */
   readonly lacksGrace?: true
-}
-
-export interface Grace {
-  /** The longest `archive.grace` of any broker, which covers every deletion. */
-  readonly setMs: number
-  /** What covers expiry by age while any broker lacks that setting. Otherwise it is undefined. */
-  readonly defaultMs: number | undefined
 }
 
 export interface GraceSettings {

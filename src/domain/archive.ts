@@ -50,6 +50,22 @@ export interface ArchiveIndex {
   readonly chunks: readonly ArchiveChunk[]
 }
 
+/** What the store notes about a topic. */
+export interface TopicNote {
+  readonly topic: string
+  readonly partitions: number
+  /** The topic's own settings. */
+  readonly config: Readonly<Record<string, string>>
+}
+
+/** How long the objects of deleted messages stay. */
+export interface Grace {
+  /** The longest `archive.grace` of any broker, which covers every deletion. */
+  readonly setMs: number
+  /** What covers expiry by age while any broker lacks that setting. Otherwise it is undefined. */
+  readonly defaultMs: number | undefined
+}
+
 /** The folders below that of the cluster. A topic gets a new generation whenever tiering is enabled or disabled. */
 export const generationFolder = (topicId: string, generation: number): string => `${topicId}-${generation}/`
 export const partitionFolder = (topicId: string, generation: number, partition: number): string =>

@@ -33,7 +33,7 @@ export interface ArchiveConfig {
   readonly isPaused: boolean
   /** The limits for files that are in the archive too, `local.retention.*`. -1 means no limit. */
   readonly local: Pick<LogConfig, 'retentionMs' | 'retentionBytes'>
-  /** See `Grace` in config/agreed-retention.ts. Default: none. */
+  /** See `Grace` in domain/archive.ts. Default: none. */
   readonly grace?: { readonly setMs: number, readonly defaultMs: number | undefined }
 }
 

@@ -9,7 +9,7 @@
  * | 101 | MessagePack {offset, run?, reason?}: the records below this offset are deleted, and the run is hidden |
  * | 102 | MessagePack {cleanTo, purgeTo}: how far the replicas compact the log |
  * | 103 | MessagePack {generation}: batches that were routed by an earlier slot table are rejected from here on |
- * | 104 | MessagePack {generation, row, offset, reason?}: the row is archived, and the records below `offset` are deleted |
+ * | 104 | MessagePack {generation, row, offset, reason?}: the row is archived, and `offset` acts as in type 101 |
  */
 import { decode, encode } from '../base/encoding/msgpack.ts'
 import { ControlType } from './control-types.ts'

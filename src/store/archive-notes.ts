@@ -10,16 +10,10 @@
  * A note never changes. Its successor gets a higher number, and is written before the note is removed.
  */
 import { forEach } from '../base/overlap.ts'
+import type { TopicNote } from '../domain/archive.ts'
 import { BackupError, ifDamaged } from './backup-error.ts'
 import { getDocument } from './objects.ts'
 import type { Store } from './store.ts'
-
-export interface TopicNote {
-  readonly topic: string
-  readonly partitions: number
-  /** The topic's own settings. */
-  readonly config: Readonly<Record<string, string>>
-}
 
 /** `retention.ms`, `retention.bytes`, DeleteRecords or an unknown cause, a deleted topic, and tiering turned off. */
 export type DeletionReason = 'age' | 'size' | 'request' | 'topic' | 'tiering'

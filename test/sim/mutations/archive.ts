@@ -10,7 +10,7 @@ import { ShareGroups } from '../../../src/actors/partition/share/share-groups.ts
 import { Transactions } from '../../../src/actors/partition/transactions/transactions.ts'
 import { ArchiveService } from '../../../src/archive/archive-service.ts'
 import { FolderNote } from '../../../src/archive/folder-note.ts'
-import { GraceTimer } from '../../../src/archive/grace-timer.ts'
+import { GraceTimer } from '../../../src/actors/common/grace-timer.ts'
 import { GuardedStore, storeLimits } from '../../../src/archive/guarded-store.ts'
 import { Markers } from '../../../src/archive/markers.ts'
 import { RowWriter } from '../../../src/archive/row-writer.ts'

@@ -3,11 +3,11 @@
  * grace, and again a day later, because a leader that had not yet learnt of the change may have finished an upload. The
  * metadata records the progress, so the next active controller continues the work.
  */
-import { GraceTimer } from '../../../archive/grace-timer.ts'
+import { GraceTimer } from '../../common/grace-timer.ts'
 import type { ArchiveResults, RemovalFacts } from '../../../archive/requests.ts'
 import type { TopicId } from '../../../base/ids.ts'
 import { graceLevel } from '../../../base/versions.ts'
-import type { Grace } from '../../../config/agreed-retention.ts'
+import type { Grace } from '../../../domain/archive.ts'
 import type { Decided } from '../../../replica/state-machine.ts'
 import type { Outbox } from '../../../runtime/actor.ts'
 import type { ClearingStep } from '../messages.ts'

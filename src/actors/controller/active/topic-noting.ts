@@ -2,19 +2,24 @@
 import { graceLevel } from '../../../base/versions.ts'
 import { isTiered } from '../../../config/tiering.ts'
 import type { Outbox } from '../../../runtime/actor.ts'
-import type { TopicNote } from '../../../store/archive-notes.ts'
+import type { TopicNote } from '../../../domain/archive.ts'
 import type { ClearingStep } from '../messages.ts'
-import { archiveFolderOf } from '../metadata/state.ts'
-import type { ClearingParts } from './archive-clearing.ts'
+import { archiveFolderOf, type MetadataState } from '../metadata/state.ts'
+import type { ControllerOptions } from '../options.ts'
+
+interface NotingParts extends Pick<ControllerOptions, 'archive'> {
+  readonly term: number
+  readonly committed: MetadataState
+}
 
 export class TopicNoting {
   /** By folder. A note stays here if its topic is deleted, because the clearing must then write it. */
   readonly unnoted = new Map<string, TopicNote>()
-  readonly #parts: ClearingParts
+  readonly #parts: NotingParts
   #tiered = new Map<string, TopicNote>()
   #inFlight: readonly [folder: string, topic: TopicNote] | undefined
 
-  constructor (parts: ClearingParts) {
+  constructor (parts: NotingParts) {
     this.#parts = parts
   }
 

@@ -1,5 +1,5 @@
 /** Lets a partition's leader remove the objects that its log has deleted. archive/removal.ts has the rules. */
-import { GraceTimer } from '../../../archive/grace-timer.ts'
+import { GraceTimer } from '../../common/grace-timer.ts'
 import type { RemovalFacts, RunArchiveJob } from '../../../archive/requests.ts'
 import { noGrace } from '../../../config/agreed-retention.ts'
 import type { Outbox } from '../../../runtime/actor.ts'

@@ -1,4 +1,4 @@
-/** How far a tiered partition's log has deleted for each reason. Objects go only for these, never for the start alone. */
+/** How far a tiered log has deleted for each reason. Objects go only for these, never for the start alone. */
 import type { Offset } from '../../../base/ids.ts'
 import type { StartReason } from '../../../record/control-record.ts'
 import { LogStarts, type LogStartsSnapshot } from '../cleanup/log-starts.ts'

@@ -1,7 +1,7 @@
 /** The sequences of events that could make a partition remove objects too early, or never. */
 import t, { type Test } from 'tap'
 import { removalPace } from '../../../../src/actors/partition/archive/removals.ts'
-import { notingPace } from '../../../../src/archive/grace-timer.ts'
+import { notingPace } from '../../../../src/actors/common/grace-timer.ts'
 import { graceLevel } from '../../../../src/base/versions.ts'
 import { noGrace } from '../../../../src/config/agreed-retention.ts'
 import { endInName, objectName } from '../../../../src/domain/archive.ts'
