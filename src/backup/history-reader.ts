@@ -104,16 +104,19 @@ export class HistoryReader {
     for await (const parts of plans) yield* parts
   }
 
+  /** Prefers the store that has the row's index, because another may hold an interrupted copy. */
   async #planArchived (span: Span): Promise<PlannedPart[]> {
+    let most: PlannedPart[] = []
     for await (const store of this.#sources.archives(this.#copy.history!.store)) {
       if (!this.#opened.has(store)) this.#opened.set(store, this.#open(store))
       const archive = await this.#opened.get(store)!
       const chunks = await archive.chunksOf(span.row)
-      if (chunks.length === 0) continue
-      return chunks.filter(chunk => overlap(chunk, span) && chunk.end > this.#deletedEnd)
+      const parts = chunks.filter(chunk => overlap(chunk, span) && chunk.end > this.#deletedEnd)
         .map(chunk => ({ ...chunk, lacksIndex: !('sha256' in chunk), read: () => archive.read(chunk) }))
+      if (chunks.some(chunk => 'sha256' in chunk)) return parts
+      if (parts.length > most.length) most = parts
     }
-    return []
+    return most
   }
 
   async #open (store: Store): Promise<ArchivedPartition> {

@@ -49,7 +49,7 @@ export async function oneHistory (candidates: readonly Candidate[], log: ChosenL
     open = open.filter(other => overlap(one, other))
     for (const other of open) {
       if (!kept.has(one) || !kept.has(other) || (isCertain(one) && isCertain(other))) continue
-      if (await findDifference(one, other) === undefined) continue
+      if (one.held.row.index === other.held.row.index || await findDifference(one, other) === undefined) continue
       const winner = replaces(one, other) ? one : replaces(other, one) ? other : undefined
       // Without a winner, nothing tells which of the two the later rows continue.
       await leaveOut((winner ?? one).start, winner)

@@ -2,7 +2,7 @@
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import t from 'tap'
 import { ArchivedPartition } from '../../../src/backup/archived-partition.ts'
-import { HistoryReader, readAhead } from '../../../src/backup/history-reader.ts'
+import { HistoryReader, type HistorySources, readAhead } from '../../../src/backup/history-reader.ts'
 import { outcomesFrom } from '../../../src/backup/history.ts'
 import type { Offset, TopicId } from '../../../src/base/ids.ts'
 import { type ArchiveIndex, objectName, partitionFolder } from '../../../src/domain/archive.ts'
@@ -77,7 +77,7 @@ class Archive {
     await this.note(part, { deletions: [{ reason: part === 'all' ? 'topic' : 'request', end, atMs: ++this.now }] })
   }
 
-  async read ({ skipsDeleted = false, ...more }: { skipsDeleted?: boolean, deletedSinceMs?: number } = {}) {
+  async read ({ skipsDeleted = false, ...more }: { skipsDeleted?: boolean } & Partial<HistorySources> = {}) {
     const { store } = this
     const found = await findArchivedTopic(store, '', topicId, warn)
     const { topic, losses } = await asStoredTopic(store, found, skipsDeleted, warn)
@@ -165,6 +165,23 @@ for (
     t.equal(rows.at(-1)!.row.end, end)
   })
 }
+
+t.test('the chosen survivor has lost its rows, and two other logs agree on them', async t => {
+  const archive = new Archive()
+  const known = { held: await archive.upload(0, 'ab'), source: 'other log' } as const
+  const { partition } = archive
+  partition.read = () => Promise.reject(new Error('no chunk needs a download'))
+  t.same((await chainRows(partition, 0, [known, known])).rows, [known.held])
+})
+
+t.test('the first store has an interrupted copy of the second', async t => {
+  const [partial, whole] = [await new Archive().fill(0, 'ab'), new Archive()]
+  await whole.upload(2, 'cd', { extended: await whole.upload(0, 'ab') })
+  async function* archives () {
+    yield* [partial.store, whole.store]
+  }
+  t.same(await whole.read({ archives }), { text: 'abcd', losses: [] })
+})
 
 t.test('deleted messages lie in their grace', async t => {
   const archive = await new Archive().fill(0, 'ab cd ef')
