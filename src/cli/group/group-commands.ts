@@ -51,7 +51,7 @@ export async function listGroups ({ config, cluster }: Session, { state = [], js
 
 export async function describeGroups (
   session: Session,
-  { group: names = [], json, exactAges }: GroupFlags
+  { group: names = [], json, exactAges = json }: GroupFlags
 ): Promise<void> {
   if (names.length === 0 || names.includes('')) {
     throw new CliError('no group named; write one or more names after the command', exitCode.usage)

@@ -21,7 +21,8 @@ export function addGroupCommands (program: Command): void {
     'describe billing',
     'describe billing shipping --json'
   ], commands => commands.describeGroups)
-    .option('--exact-ages', 'download archived messages to find their age, instead of estimating it')
+    .option('--exact-ages', 'download archived messages to find their age (default with --json)')
+    .option('--no-exact-ages', "estimate that age from the archive's index (default without --json)")
     .addHelpText(
       'after',
       '\nLag counts the offsets from the committed one to the end of the partition, without those that a share ' +
