@@ -25,6 +25,13 @@ export class Archives {
     return await this.get(url)
   }
 
+  /** Opens the archive that `--archive` names, or else the one that the brokers report. */
+  async ofBrokers (named: string | undefined, reported: string): Promise<Store> {
+    if (named !== undefined) return await this.get(named)
+    return await this.recorded(reported)
+      .catch(archiveFailure("cannot use the brokers' archive", 'give its place with --archive'))
+  }
+
   /** Yields a recorded archive, unless it no longer exists. Other failures are thrown, because they are no loss. */
   async *ifPresent (url: string | undefined, remedy: string): AsyncGenerator<Store> {
     const store = url === undefined ? undefined : await this.recorded(url).catch((error: unknown) => {

@@ -2,18 +2,15 @@
 import { type ArchiveLoss, objectName, partsOfName } from '../domain/archive.ts'
 import { cutChunk } from '../store/archive-chunks.ts'
 import { getIndex } from '../store/archive-index.ts'
-import { BackupError, ifDamaged } from '../store/backup-error.ts'
+import { ifDamaged, unlessUnreadable } from '../store/backup-error.ts'
 import type { Chunk, Range } from '../store/batches.ts'
 import { getObject, replaceObject, sha256Of } from '../store/objects.ts'
 import type { Store } from '../store/store.ts'
-import { overlap } from './assembly/holdings.ts'
+import { keyOf, overlap } from './assembly/holdings.ts'
 import { getManifest, listBackups } from './catalog.ts'
-import { archivedChunks, type PartitionCopy } from './manifest.ts'
+import { archivedChunks, type PartitionCopy, type PartitionName } from './manifest.ts'
 
-export interface PlacedLoss extends ArchiveLoss {
-  readonly topic: string
-  readonly topicId: string
-  readonly partition: number
+export interface PlacedLoss extends ArchiveLoss, PartitionName {
   /** The partition's folder below that of the cluster. */
   readonly folder: string
 }
@@ -31,24 +28,21 @@ export async function returnChunks (
   clusterId: string,
   losses: readonly PlacedLoss[]
 ): Promise<number> {
-  if ((await Array.fromAsync(archive.list(`${clusterId}/brokers/`))).length === 0) {
-    throw new BackupError('notFound', `${archive.url} is not this cluster's archive; give its place with --archive`)
-  }
   const open = new Map(losses.filter(({ isHole }) => isHole).map(loss => [loss, [] as Piece[]]))
   let count = 0
-  for (const { name } of (await listBackups(backups)).reverse()) {
-    const manifest = open.size === 0 ? undefined : await getManifest(backups, name).catch(orNothing)
+  const wanted = new Set(losses.map(keyOf))
+  for (const listed of (await listBackups(backups)).reverse()) {
+    if (open.size === 0) break
+    const isOwn = listed.clusterId === clusterId
+    const manifest = await getManifest(backups, listed.name).catch(isOwn ? orNothing : unlessUnreadable)
+    const copies = manifest?.partitions.filter(copy => wanted.has(keyOf(copy)))
+    const held = new Map(copies?.map(copy => [keyOf(copy), piecesOf(copy)]))
     for (const [loss, pieces] of open) {
-      const copy = manifest?.partitions.find(({ topicId, partition }) =>
-        topicId === loss.topicId && partition === loss.partition
-      )
       const hasIndex = loss.name !== loss.index
       // Without an index, no checksum could expose another cluster's messages, or the holes of a repaired backup.
-      if (copy === undefined || !(hasIndex || (manifest!.clusterId === clusterId && manifest!.origin === 'cluster'))) {
-        continue
-      }
+      if (!hasIndex && !(isOwn && manifest?.origin === 'cluster')) continue
       const range = hasIndex ? partsOfName(loss.name)! : loss
-      const added = piecesOf(copy).filter(piece =>
+      const added = (held.get(keyOf(loss)) ?? []).filter(piece =>
         overlap(piece, range) &&
         !pieces.some(({ chunk, start }) => chunk.name === piece.chunk.name && start <= piece.start)
       )

@@ -2,7 +2,11 @@
 import { readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { relative } from 'node:path'
 import t from 'tap'
+import { listBackups } from '../../src/backup/catalog.ts'
+import { manifestName } from '../../src/backup/names.ts'
 import { exitCode } from '../../src/cli/failure.ts'
+import { putDocument } from '../../src/store/objects.ts'
+import { openStore } from '../../src/store/open-store.ts'
 import { temporaryFolder } from '../broker/kit.ts'
 import { runHere } from '../cli/in-process.ts'
 import { until } from '../support/until.ts'
@@ -35,6 +39,13 @@ t.test('lost objects return from the disk, from their chunks and from a backup',
   const loss = { topic: 'orders', partition: 0, start: 0, object: relative(archive, chunk).replaceAll('\\', '/') }
   t.has(await check('--deep'), { code: exitCode.damaged, losses: [loss] })
   t.match(await cli('archive', 'check', '--from-backups', backups, '--archive', backups), { stderr: /is not this/ })
+  t.match(await cli('archive', 'resume', '--archive', backups), { code: exitCode.notFound, stderr: /is not this/ })
+  t.has(await cli('archive', 'resume'), { code: exitCode.ok })
+  // Another team has a later backup in the same store, which only a newer version can read.
+  const store = await openStore(backups)
+  t.teardown(() => store.close())
+  const [own] = await listBackups(store)
+  await putDocument(store, manifestName('other', own!.id.replace(/^2/, '3')), {}, 999)
   t.same(await check('--from-backups', backups), { ...mended, repaired: 1 }, 'from a longer chunk of a backup')
   t.ok(readFileSync(chunk).equals(bytes))
 
@@ -43,4 +54,13 @@ t.test('lost objects return from the disk, from their chunks and from a backup',
 
   rmSync(index)
   t.same(await readNumbers(client, 'orders', 400), numbers(400), 'a read has the index rebuilt')
+
+  await t.test("a script gets the exact age of a group's archived message, unless it asks for an estimate", async t => {
+    await client.admin().resetOffsets('billing', { topic: 'orders', to: 'earliest' })
+    const describe = (...flags: string[]) => cli('group', 'describe', 'billing', ...flags)
+    t.match((await describe()).stderr, /may be older than shown/)
+    const lagOf = async (...flags: string[]) => JSON.parse((await describe('--json', ...flags)).stdout)[0].partitions[0]
+    t.equal((await lagOf()).isAgeEstimated, undefined)
+    t.equal((await lagOf('--no-exact-ages')).isAgeEstimated, true)
+  })
 })

@@ -135,10 +135,11 @@ t.test('a recorded URL chooses no endpoint or profile, unless the user has named
   const [named, unnamed] = [`endpoint=${usual.endpoint}`, `endpoint=${other.endpoint}`]
   for (const options of [unnamed, `${named}?${unnamed}`, unnamed.replace('e', '%65'), 'profile=default']) {
     await t.rejects(recorded(options), /only if you name it yourself; use --archive/, options)
+    await t.rejects(archives.ofBrokers(undefined, urlOf(options)), /yourself; give its place with --archive/, options)
   }
   t.same([...usual.requests, ...other.requests], [])
   await t.resolves(recorded(named))
-  await archives.get(urlOf(unnamed))
+  await archives.ofBrokers(urlOf(unnamed), '')
   await t.resolves(recorded(unnamed))
 })
 

@@ -1,8 +1,10 @@
 /** Implements the `ringmq archive` commands. */
 import { Archives } from '../../backup/archives.ts'
 import { returnChunks } from '../../backup/returned-chunks.ts'
+import { markerFolder } from '../../domain/archive.ts'
 import { EndMarks } from '../../store/end-marks.ts'
 import { openStore } from '../../store/open-store.ts'
+import type { Store } from '../../store/store.ts'
 import type { Session } from '../client-session.ts'
 import { CliError, exitCode } from '../failure.ts'
 import { printLine, printNote, printResult } from '../terminal/output.ts'
@@ -40,8 +42,8 @@ export async function checkArchive (session: Session, flags: CheckFlags, names: 
           tried.size < tried.add(folder + name + start).size
         )
         if (backups === undefined || untried.length === 0) break
-        const { store, clusterId } = found.archive!
-        repaired += await returnChunks(backups, await stores.get(archiveUrl ?? store), clusterId, untried)
+        const archive = await markedArchive(stores, archiveUrl, found.archive!)
+        repaired += await returnChunks(backups, archive, found.archive!.clusterId, untried)
       }
       found = await checkReplicas(session, topics, 'start')
       repaired += found.repaired
@@ -73,11 +75,22 @@ export async function resumeRemoval (session: Session, flags: Pick<CheckFlags, '
   if (archive === undefined) throw new CliError(failure!.text, failure!.code)
   const stores = new Archives(openStore)
   try {
-    const marks = await EndMarks.read(await stores.get(flags.archive ?? archive.store), `${archive.clusterId}/`)
+    const marks = await EndMarks.read(await markedArchive(stores, flags.archive, archive), `${archive.clusterId}/`)
     const folders = marks.suspended
     for (const folder of folders) await marks.accept(folder)
     printResult(flags, `removal resumes for ${plural(folders.length, 'partition')}`, { folders })
   } finally {
     stores.close()
   }
+}
+
+/** On this machine, the brokers' path may be an empty mount point. */
+async function markedArchive (
+  stores: Archives,
+  named: string | undefined,
+  { store, clusterId }: { readonly store: string, readonly clusterId: string }
+): Promise<Store> {
+  const archive = await stores.ofBrokers(named, store)
+  if ((await Array.fromAsync(archive.list(`${clusterId}/${markerFolder}`))).length > 0) return archive
+  throw new CliError(`${archive.url} is not this cluster's archive; give its place with --archive`, exitCode.notFound)
 }

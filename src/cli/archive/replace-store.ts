@@ -45,7 +45,7 @@ export async function replaceStore (session: Session, flags: ReplaceFlags): Prom
   }
   const stores = new Archives(openStore)
   try {
-    const store = await stores.get(flags.archive ?? named!)
+    const store = await stores.ofBrokers(flags.archive, named!)
     const lost = (await Array.fromAsync(inOrder(histories, requestsMax, one => lostOf(store, clusterId, one)))).flat()
     for (const { topic, partition, start, end } of flags.json === true ? [] : lost) {
       printLine(`${topic}-${partition}: offsets ${start} to ${end - 1} are neither in ${store.url} nor on a broker`)

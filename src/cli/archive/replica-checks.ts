@@ -1,6 +1,7 @@
 /** Has every replica of some topics check the archive, and waits for the results. */
 import type { PlacedLoss } from '../../backup/returned-chunks.ts'
 import { realDelay } from '../../base/host/real-timers.ts'
+import type { TopicId } from '../../base/ids.ts'
 import { inOrder } from '../../base/overlap.ts'
 import type { TopicInfo } from '../../client/cluster/cluster.ts'
 import { check, isDenial } from '../../client/errors/broker-error.ts'
@@ -49,7 +50,7 @@ export async function checkReplicas (session: Session, topics: readonly TopicInf
     const more = unled.length > 1 ? ` and ${unled.length - 1} more` : ''
     failures.push({ text: `no leader has checked ${unled[0]}${more}`, code: exitCode.timedOut })
   }
-  const ids = new Map(topics.map(({ name, id }) => [name, id.replaceAll('-', '')]))
+  const ids = new Map(topics.map(({ name, id }) => [name, id.replaceAll('-', '') as TopicId]))
   const losses = replicas.filter(({ leads, key }) => leads || !led.has(key)).flatMap((
     { topic, partition, folder, losses }
   ) => losses.map((loss): PlacedLoss => ({ ...loss, topic, topicId: ids.get(topic)!, partition, folder })))
