@@ -27,6 +27,8 @@ export interface Entry {
   readonly marker?: Marker | undefined
   /** The log start that it sets. */
   readonly deletesBefore?: number | undefined
+  /** Whether that start only follows its leader's files, which removes no archived objects. */
+  readonly followsFiles?: boolean
   /** Whether it completes the partition's upgrade to visible offsets. */
   readonly isAgreement?: boolean
   /** All of it, if it is about pending messages. */

@@ -145,7 +145,7 @@ export class ArchiveJudge implements Invariant {
       const { retentionMs, retentionBytes } = history.topic
       const hasOtherCause = retentionBytes < Infinity || offset <= history.deletionEnd
       const byAge = retentionMs === Infinity ? 'no' : hasOtherCause ? 'perhaps' : 'yes'
-      history.starts.push({ offset, wallMs: this.wallMs, endsRow: length > 0, byAge })
+      history.starts.push({ offset, wallMs: this.wallMs, endsRow: length > 0 && entry.followsFiles !== true, byAge })
       this.count(offset <= history.deletionEnd ? 'deleted-rows' : 'expired-rows', length)
     }
   }
