@@ -217,7 +217,7 @@ t.test('a name is unknown, then taken again, and then restored into another clus
     await (await archive.fill(0, 'b')).note('topic', described)
   }
   await t.rejects(find(), { problem: 'usage', message: `c/${topicId} orders (deleted)` })
-  await t.rejects(find(otherId), { problem: 'usage' })
+  await t.rejects(find(otherId), { problem: 'usage', message: 'several topics' })
   t.equal((await find(`d/${otherId}`)).clusterId, 'd')
 })
 

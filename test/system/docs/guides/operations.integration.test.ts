@@ -11,6 +11,7 @@ import { EtcdServer, withoutEtcd } from '../../../discovery/kit.ts'
 import { freePorts } from '../../../support/ports.ts'
 import { followGuide, needs, noJobsPort, ownBrokers } from './follow.ts'
 import { saveSettings } from './practice-cluster.ts'
+import { tiered, withArchive } from './tiered-topic.ts'
 
 const kafkaConfigs = async (): Promise<Record<string, string>> => ({
   'kafka-configs.sh': `java ${lightJavaFlags.join(' ')} -cp '${await kafkaClasspath()}' ${kafkaTool.configs}`
@@ -57,7 +58,12 @@ t.test('tiered storage', async t => {
 })
 
 t.test('a restore', needs('jq'), async t => {
-  await followGuide(t, 'docs/operations/restore.md', { ...ownBrokers, before: `${noJobsPort}\n${saveSettings}` })
+  const produce = "ringmq produce orders 'a lamp'"
+  await followGuide(t, 'docs/operations/restore.md', {
+    ...ownBrokers,
+    before: `${noJobsPort}\n${saveSettings}\n${withArchive}`,
+    replace: { [produce]: `ringmq topic create orders ${tiered} && ${produce} && archived 'a lamp'` }
+  })
 })
 
 t.test('monitoring', needs('java', 'mvn'), async t => {

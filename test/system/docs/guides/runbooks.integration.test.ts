@@ -1,9 +1,13 @@
-/** Causes the accident of each runbook, follows the page as written, and checks which messages are there afterwards. */
+/**
+ * Causes the accident of each runbook, follows the page as written, and checks which messages are there afterwards.
+ * In each accident, some of those messages are only in the archive of a tiered topic.
+ */
 import t from 'tap'
 import { openRelease, withoutRelease } from '../../../compat/0.5.0/release.ts'
 import { builtCommand } from '../../../support/start-command.ts'
 import { followGuide, needs, noJobsPort, ownBrokers } from './follow.ts'
 import { saveSettings, startCluster, startThird } from './practice-cluster.ts'
+import { paused, tiered, withArchive } from './tiered-topic.ts'
 
 t.setTimeout(1_200_000)
 
@@ -15,7 +19,9 @@ const damage = `damage () {
   done
   [ -n "$files" ]
 }`
-const before = `${noJobsPort}; export RINGMQ_THREADS=1\n${damage}`
+const before = `${noJobsPort}; export RINGMQ_THREADS=1\n${damage}\n${withArchive}`
+/** The pages tell the users of tiered topics to add this flag. */
+const searchArchive = { 'ringmq backup salvage --finish': 'ringmq backup salvage --archive history --finish' }
 const repeat = /cluster status|^curl /
 
 /** The timeout shortens the wait for a replaced broker. */
@@ -30,8 +36,15 @@ t.test('disasters', needs('jq'), async t => {
     continuedBy: ['docs/operations/salvage.md', 'docs/operations/backup-repair.md', 'docs/operations/replay.md'],
     before: beforeCluster,
     repeat,
+    replace: {
+      ...searchArchive,
+      '--if-not-exists': tiered,
+      // The note about the archive could appear on any line.
+      '| tee': '2> notes.txt | tee'
+    },
     given: {
       'Practise a recovery': startCluster,
+      'One broker is lost': '$ archived paid',
       'Repairing a damaged backup': `
         $ ringmq produce notes unlucky && ringmq backup create --store backups
         …
@@ -49,19 +62,25 @@ t.test('partitions of a cluster', needs('jq'), async t => {
     ...ownBrokers,
     before: beforeCluster,
     repeat,
+    replace: searchArchive,
     given: {
       'Replace one replica': `
         ${startCluster}
-        $ ringmq topic create orders --replicas 3 && ringmq produce orders unlucky
+        $ ringmq topic create orders --replicas 3 ${tiered} && ringmq produce orders ancient && archived ancient
+        …
+        $ ringmq topic alter orders ${paused} && ringmq produce orders unlucky
         …
         $ for n in 1 2 3; do until grep -rqs unlucky data-$n/topics; do sleep 0.1; done; done
         $ until ringmq cluster status | grep ' 0 under-replicated' > /dev/null; do sleep 0.1; done
         $ until damage unlucky data-3/topics; do sleep 0.1; done`,
       'Rebuild a topic': `
-        $ ringmq topic create clicks --partitions 3 --replicas 1
+        $ ringmq topic create clicks --partitions 3 --replicas 1 ${tiered}
         …
         ${toEachPartition('backed-up')}
         $ ringmq backup create --store backups
+        …
+        ${toEachPartition('cold-$n')}
+        $ archived cold-0 cold-1 cold-2 && ringmq topic alter clicks ${paused}
         …
         ${toEachPartition('later')}
         $ kill -9 %?broker-3; rm -r data-3
@@ -73,10 +92,12 @@ t.test('partitions of a cluster', needs('jq'), async t => {
         …`
     },
     outcomes: {
-      'Replace one replica': '$ grep -rq unlucky data-3/$partition && grep -rq "#nlucky" old-replica',
+      'Replace one replica': `
+        $ grep -rq unlucky data-3/$partition && grep -rq "#nlucky" old-replica && ringmq consume orders | xargs
+        ancient unlucky`,
       '5. Delete the old topic': `
         $ ringmq consume clicks | sort | xargs
-        backed-up backed-up backed-up later later`
+        backed-up backed-up backed-up cold-0 cold-1 cold-2 later later`
     }
   })
 })
@@ -88,11 +109,14 @@ t.test('damaged data of a single broker', needs('jq'), async t => {
     ...ownBrokers,
     before,
     repeat,
+    replace: searchArchive,
     given: {
       // Each of the two padded messages fills a segment.
       'Without other replicas': `
         ${startSingle}
-        $ ringmq topic create orders --set segment.bytes=64KiB && printf %-60000s backed-up | ringmq produce orders
+        $ ringmq topic create orders ${tiered} && ringmq produce orders ancient && archived ancient
+        …
+        $ ringmq topic alter orders ${paused} --set segment.bytes=64KiB && printf %-60000s backed-up | ringmq produce orders
         …
         $ ringmq backup create --store backups && printf %-60000s later | ringmq produce orders
         …
@@ -102,18 +126,26 @@ t.test('damaged data of a single broker', needs('jq'), async t => {
         …
         ${restartAfter('truncate -s -3 $(grep -rl unlucky data/$partition)')}
         ${quarantined(1)}`,
+      'The whole partition': `
+        $ cluster=$(ls -t history | head -1) topic=\${partition#*/}
+        $ ringmq backup replay $cluster/\${topic%-0} --archive history --as orders-history
+        …`,
       'A journal': `
         ${restartAfter(`touch data/$partition/${'0'.repeat(20)}-${'a'.repeat(20)}-1.ticket`)}
         ${quarantined(1)}`
     },
     outcomes: {
-      'Without other replicas': holds('backed-up later'),
-      'The end of the newest segment': `${holds('backed-up later')}\n$ grep -rq unluc with-checkpoint/$partition`,
-      'A journal': holds('backed-up later'),
+      'Without other replicas': holds('ancient backed-up later'),
+      'The end of the newest segment': `${
+        holds('ancient backed-up later')
+      }\n$ grep -rq unluc with-checkpoint/$partition`,
+      'A journal': holds('ancient backed-up later'),
       'The whole partition': `
         $ ringmq produce orders anew && grep -rq later with-partition/$partition
         …
-        ${holds('anew')}`
+        ${holds('anew')}
+        $ ringmq consume orders-history
+        ancient`
     }
   })
 })
@@ -123,11 +155,14 @@ t.test('a rollback, and a deletion that makes room', async t => {
     ...ownBrokers,
     continuedBy: ['docs/operations/troubleshooting.md'],
     before,
-    replace: { '/mnt/spare/backups': 'spare', '2026-01-01': 'latest' },
-    given: { Restore: '$ ringmq produce orders undone && ringmq backup create --store backups\n…' },
+    replace: { '/mnt/spare/backups': 'spare', '2026-01-01': 'latest', '--if-not-exists': tiered },
+    given: {
+      Backup: "$ archived 'before the backup'",
+      Restore: '$ ringmq produce orders undone && archived undone && ringmq backup create --store backups\n…'
+    },
     outcomes: {
       Restore: `
-        $ grep -rq undone data-before-restore && ringmq backup replay --store backups --topic orders --as replayed
+        $ grep -rq undone history && ringmq backup replay --store backups --topic orders --as replayed
         replayed 1 message …
         …`,
       'Disk full': `
@@ -139,6 +174,35 @@ t.test('a rollback, and a deletion that makes room', async t => {
   })
 })
 
+t.test('archived history', async t => {
+  await followGuide(t, 'docs/operations/archived-history.md', {
+    ...ownBrokers,
+    before,
+    replace: { '--set remote.storage.enable=true --set local.retention.ms=1s': tiered },
+    given: {
+      'A retention was too short': `
+        $ archived lamp && deleted=$(echo history/*/*-1) && ringmq topic alter orders --set retention.ms=1s
+        …
+        $ until grep -rqs '"age"' history/*/notes; do sleep 0.2; done`,
+      'A topic was deleted': '$ ringmq topic delete orders\n…',
+      'All disks are lost': `
+        $ ringmq backup create --store backups && ringmq produce orders desk
+        …
+        $ ringmq topic create returns ${tiered} && ringmq produce returns chair && archived desk chair
+        …
+        $ kill -9 %1; rm -r data; cp -a history lost-history
+        …`,
+      // Of the three topics that have had this name, only that of the lost cluster stays.
+      'Without a backup': '$ kill %1\n$ rm -r history; mv lost-history history; rm -r $deleted'
+    },
+    outcomes: {
+      'A retention was too short': '$ ringmq consume orders-history\nlamp',
+      'All disks are lost': '$ ringmq consume orders && ringmq consume returns\nlamp\ndesk\nchair',
+      'Without a backup': '$ ringmq consume orders\nlamp\ndesk'
+    }
+  })
+})
+
 t.test('a blocked key, and deleted messages', needs('jq'), async t => {
   await followGuide(t, 'docs/operations/blocked-keys.md', {
     continuedBy: ['docs/operations/deleted-messages.md'],
@@ -146,6 +210,10 @@ t.test('a blocked key, and deleted messages', needs('jq'), async t => {
     repeat: /^ringmq group keys /,
     given: {
       'What to do': `
+        $ ringmq topic alter payments ${tiered}
+        …
+        $ until grep -rqs broken ~/data/archive; do sleep 0.2; done
+        $ while grep -rqs broken ~/data/topics/$(basename ~/data/archive/*/*-1 -1)-0; do sleep 0.2; done
         $ ID=$(ringmq backup create --store backups --json | jq -r .id)
         $ ringmq topic delete-records payments --before latest && ringmq backup create --store backups
         …`
@@ -157,7 +225,10 @@ t.test('a blocked key, and deleted messages', needs('jq'), async t => {
 t.test('upgrades', { skip: withoutRelease }, async t => {
   const script = `#!/bin/sh\\nexec node "${builtCommand(openRelease().root)}" "$@"`
   const installRelease = `$ printf '${script}' > ~/bin/ringmq; chmod +x ~/bin/ringmq; hash -r`
-  const produce = '$ ringmq topic create orders --replicas $replicas && ringmq produce orders paid\n…'
+  const produce = `
+    $ ringmq topic create orders --replicas $replicas ${tiered} && ringmq produce orders paid-$replicas
+    …
+    $ archived paid-$replicas`
   await followGuide(t, 'docs/operations/upgrade.md', {
     ...ownBrokers,
     // The installation uncovers this version's command. test/system/package runs the real one.
@@ -172,8 +243,8 @@ t.test('upgrades', { skip: withoutRelease }, async t => {
       'Upgrading a cluster': `$ kill %1\n${installRelease}; replicas=3\n${startCluster}\n${produce}`
     },
     outcomes: {
-      'Upgrading a single broker': '$ ringmq consume orders\npaid',
-      'Upgrading a cluster': '$ ringmq consume orders --broker 127.0.0.1:9094\npaid'
+      'Upgrading a single broker': '$ ringmq consume orders\npaid-1',
+      'Upgrading a cluster': '$ ringmq consume orders --broker 127.0.0.1:9094\npaid-3'
     }
   })
 })
