@@ -19,7 +19,7 @@ export interface HistorySources {
   readonly clusterId: string
   /** Opens the stores that may have that cluster's folder, one at a time. `recorded` is the one that it used. */
   readonly archives: (recorded: string | undefined) => AsyncIterable<Store>
-  /** If set, the archive's objects are not read if they were deleted after this date, and only wait for their removal. */
+  /** If set, objects that were deleted after this date are not read, although they may still lie in their grace. */
   readonly deletedSinceMs?: number
 }
 

@@ -78,7 +78,8 @@ export function addBackupCommands (program: Command): void {
     .option('--as <name>', 'the topic to create, which must not exist (default: the same name)')
     .option(
       '--archive <url>',
-      'the archive to replay, or with --store the one with the history that the backup lacks (default: the one that it names)'
+      'the archive to replay, or with --store the one with the history that the backup lacks ' +
+        '(default: the one that it names)'
     )
     .option('--without-deleted', 'without --store: leave out the messages that had expired or been deleted')
 

@@ -35,7 +35,10 @@ const [topicsAtOnce, choicesMax] = [8, 100]
 
 export const idOf = ({ clusterId, topicId }: ArchivedTopic): string => `${clusterId}/${topicId}`
 
-/** Returns the topics that have chunks, the one with the latest upload first. @param cluster  its folder, or '' for all */
+/**
+ * Returns the topics that have chunks, the one with the latest upload first.
+ * @param cluster  its folder, or '' for all
+ */
 export async function listArchivedTopics (
   archive: Store,
   cluster: string,
