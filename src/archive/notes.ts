@@ -1,5 +1,7 @@
 /** Writes the notes that store/archive-notes.ts describes. */
+import { forEach } from '../base/overlap.ts'
 import { noteNumber, notesFolder, readNotesIn } from '../store/archive-notes.ts'
+import { ifDenied } from '../store/backup-error.ts'
 import { EndMarks } from '../store/end-marks.ts'
 import { putDocument } from '../store/objects.ts'
 import type { JobPorts } from './job-ports.ts'
@@ -41,7 +43,9 @@ export class NoteFolder<Note extends object> {
       this.held = [{ name, note }]
     }
     this.names = this.name === undefined ? [] : [this.name]
-    for (const name of earlier) if (name !== this.name) await store.remove(name)
+    const removal = forEach(earlier.filter(name => name !== this.name), 1, name => store.remove(name))
+    // A bucket may lock young objects. A superseded note can wait for a later write, and must not hold up old chunks.
+    await removal.catch(note && ifDenied(() => {}))
   }
 }
 

@@ -50,28 +50,32 @@ export interface GenerationNotes {
 }
 
 export const notesFolder = 'notes/'
+/** Two leaders may write at once. A folder has further notes only if the store refuses to remove superseded ones. */
+export const currentNotesMax = 4
 const [readsMax, listingsMax] = [16, 5]
 
 /** Returns NaN for the name of any other object. */
 export const noteNumber = (name: string): number => Number(/\/(\d{12})-\w+\.note$/.exec(name)?.[1])
 
 /**
- * Returns the names of all objects below a folder, and the notes among them, the oldest first.
+ * Returns the names of all objects below a folder, and the current notes among them, the oldest first.
  * @param onDamage  is called for a damaged note, which is then left out. Without it, that note fails the call.
  */
 export async function readNotesIn<Note> (store: Store, folder: string, onDamage?: (name: string) => void) {
   const read = new Map<string, Note | undefined>()
   for (let listings = 0; listings < listingsMax; listings++) {
     const names = (await Array.fromAsync(store.list(folder), ({ name }) => name)).sort()
+    const folders = Map.groupBy(names.filter(name => noteNumber(name) >= 0), name => name.replace(/[^/]+$/, ''))
+    const current = [...folders.values()].flatMap(notes => notes.slice(-currentNotesMax))
     let isReplaced = false
-    await forEach(names.filter(name => noteNumber(name) >= 0 && !read.has(name)), readsMax, async name => {
+    await forEach(current.filter(name => !read.has(name)), readsMax, async name => {
       await getDocument<Note>(store, name).then(note => {
         read.set(name, note)
         isReplaced ||= note === undefined
       }, onDamage && ifDamaged(() => onDamage(name)))
     })
     if (isReplaced) continue
-    return { names, notes: names.filter(name => read.get(name)).map(name => ({ name, note: read.get(name)! })) }
+    return { names, notes: current.filter(name => read.get(name)).map(name => ({ name, note: read.get(name)! })) }
   }
   throw new BackupError('failed', `the notes in ${store.url}/${folder} keep changing; try again`)
 }

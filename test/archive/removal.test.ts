@@ -9,8 +9,8 @@ import type { RemovalFacts } from '../../src/archive/requests.ts'
 import { seededRandom } from '../../src/base/prng.ts'
 import { agreedGrace, longestRetention, noGrace } from '../../src/config/agreed-retention.ts'
 import { objectName } from '../../src/domain/archive.ts'
-import { readArchiveNotes } from '../../src/store/archive-notes.ts'
-import { BackupError, StoreFull } from '../../src/store/backup-error.ts'
+import { currentNotesMax, readArchiveNotes } from '../../src/store/archive-notes.ts'
+import { BackupError, ObjectLocked, StoreFull } from '../../src/store/backup-error.ts'
 import { MemoryStore } from '../backup/memory-store.ts'
 
 const [folder, count, graceMs, dayMs] = ['t-1/0/', 120, 100, 86_400_000]
@@ -84,6 +84,21 @@ t.test('the store refuses the note', async t => {
   store.put = () => Promise.reject(new BackupError('denied', 'refused'))
   await t.rejects(run(10, { grace: noGrace }), { message: 'refused' })
   t.equal(removed(), 0)
+})
+
+t.test('the bucket locks young objects, so that superseded notes stay for a while', async t => {
+  const { store, run, removed, noted } = await open()
+  const [get, remove] = [store.get.bind(store), store.remove.bind(store)]
+  store.remove = name => name.endsWith('.note') ? Promise.reject(new ObjectLocked('locked')) : remove(name)
+  for (let end = 1; end <= 10; end++) await run(end, { grace: noGrace })
+  t.equal(removed(), 10)
+  t.equal((await noted())!.at(-1)!.end, 10)
+  const read: string[] = []
+  store.get = name => get(name).finally(() => read.push(name))
+  store.remove = remove
+  await run(10, { grace: noGrace })
+  t.equal(read.length, currentNotesMax)
+  t.equal(store.objects.size, count - removed() + 1, 'they go when the lock has ended')
 })
 
 t.test('the store is too full for the note', async t => {
