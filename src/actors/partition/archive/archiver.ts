@@ -149,9 +149,10 @@ export class Archiver {
 
   receive ({ resume }: ArchiverMessage, out: Outbox, now: number): void {
     resume(out, now)
-    // Retention and deletions do not wait for an upload, so its files may be gone although the disk is healthy.
-    const isOvertaken = this.#uploadedBase < this.#parts.replica.log.firstOffset
-    if (isOvertaken && this.#uploads.failure?.problem === 'local') this.#uploads.rest()
+    // Retention and deletions do not wait for an upload, so its files or the last row may be gone without any fault.
+    const [{ replica, state }, problem] = [this.#parts, this.#uploads.failure?.problem]
+    if (problem === 'local' && this.#uploadedBase < replica.log.firstOffset) this.#uploads.rest()
+    if (problem === 'missing' && state.archive?.hasRows === false) this.#uploads.rest()
     this.step(out, now)
   }
 
