@@ -17,7 +17,8 @@ export function planRemoval (
   { ends, grace: { setMs, defaultMs }, returnedMs, wallMs, seen, log }: RemovalFacts
 ) {
   const newest = held.at(-1)
-  const passedMs = seen !== undefined && seen.note === newest?.name ? Math.floor(seen.ms) : 0
+  const isSeen = seen !== undefined && seen.note === newest?.name
+  const passedMs = isSeen ? Math.floor(seen.ms) : 0
   const removedEnd = Math.min(end, newest?.note.removedEnd ?? 0)
   const noted = merged(held.flatMap(({ note }) => note.deletions))
   const known = noted.filter(one => one.end <= end)
@@ -52,6 +53,7 @@ export function planRemoval (
       return {
         before: noteOf(removedEnd, returned),
         after: noteOf(dueEnd, returnedLeftMs > 0 ? returned : undefined),
+        hasCounted: isSeen && count <= (earlier?.count ?? 0),
         mayRemoveReturned: returnedLeftMs <= 0,
         waitMs: waits.length > 0 ? Math.min(...waits) : undefined
       }

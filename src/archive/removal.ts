@@ -36,7 +36,7 @@ export async function remove (
   if (isDoubted) return { isComplete: false, doubtedEnd: ends.get(folder) ?? 0 }
   checkSuspension(ports, marks)
 
-  const { before, after, waitMs, mayRemoveReturned } = plan.withReturned(returned.count)
+  const { before, after, waitMs, hasCounted, mayRemoveReturned } = plan.withReturned(returned.count)
   const due = mayRemoveReturned ? names.concat(returned.names) : names
   try {
     const topic = facts.generation?.unnoted
@@ -51,7 +51,7 @@ export async function remove (
   if (!(await removeAll(ports, due)).isComplete) return { isComplete: false, note: notes.name }
   await notes.write(after)
   if (waitMs === undefined && facts.generation?.isLast) return await remove(ports, { folder: notesFolder + folder })
-  return { isComplete: true, note: notes.name, waitMs }
+  return { isComplete: true, note: notes.name, hasCounted, waitMs }
 }
 
 /** Lists a limited number of the objects that each test picks by their ends, and where each partition's objects end. */

@@ -131,6 +131,8 @@ export interface ArchiveResults {
     /** Whether all that is due has gone. One request removes a limited number of objects. */
     readonly isComplete: boolean
     readonly note?: string | undefined
+    /** Whether that note counts the time only up to the request's `seen`, so that the job's own time is yet to add. */
+    readonly hasCounted?: boolean
     /** The time until the next grace ends, if any objects wait for that. */
     readonly waitMs?: number | undefined
     /** Where the objects end, if nothing was done because the store knows more than the log. */

@@ -9,6 +9,7 @@ export const notingPace = { pauseMsMin: 60_000, pauseMsMax: 3 * 3_600_000 }
 
 export class GraceTimer {
   #last: { readonly note: string | undefined, readonly at: number, readonly subject: string } | undefined
+  #seenAt = 0
   #pauseMs = 0
   #dueAt = -Infinity
 
@@ -17,13 +18,16 @@ export class GraceTimer {
     return subject !== this.#last?.subject || now >= this.#dueAt
   }
 
+  /** Call it when a removal is requested. */
   seen (now: number): RemovalFacts['seen'] {
+    this.#seenAt = now
     return this.#last?.note === undefined ? undefined : { note: this.#last.note, ms: now - this.#last.at }
   }
 
-  ended (subject: string, { isComplete, note, waitMs }: ArchiveResults['remove'], now: number): void {
+  ended (subject: string, { isComplete, note, hasCounted, waitMs }: ArchiveResults['remove'], now: number): void {
     const { pauseMsMin, pauseMsMax } = notingPace
-    this.#last = { note, at: now, subject }
+    // Without the time of the removals themselves, no grace would end while they follow each other without a pause.
+    this.#last = { note, at: hasCounted === true ? this.#seenAt : now, subject }
     this.#pauseMs = waitMs === undefined ? 0 : Math.min(Math.max(pauseMsMin, 2 * this.#pauseMs), pauseMsMax)
     this.#dueAt = !isComplete ? now : waitMs === undefined ? Infinity : now + Math.min(waitMs, this.#pauseMs)
   }

@@ -2,6 +2,7 @@
 import t, { type Test } from 'tap'
 import { removalPace } from '../../../../src/actors/partition/archive/removals.ts'
 import { notingPace } from '../../../../src/actors/common/grace-timer.ts'
+import { ArchiveError } from '../../../../src/archive/job-ports.ts'
 import { graceLevel } from '../../../../src/base/versions.ts'
 import { noGrace } from '../../../../src/config/agreed-retention.ts'
 import { endInName, objectName } from '../../../../src/domain/archive.ts'
@@ -96,6 +97,31 @@ t.test('a broker loses its setting during the grace of DeleteRecords, and then g
   configure({ archive: { ...tiered, grace: { ...set, setMs: 0 } } })
   await cluster.run(soonMs)
   t.same(left(), [])
+})
+
+t.test('a new deletion arrives during each removal, so that no time passes between two of them', async t => {
+  const { cluster, hooks, erase, left } = await open(t, set)
+  const rounds = graceMs / soonMs + 3
+  let gate = Promise.withResolvers<void>()
+  hooks.queued = async job => job === 'remove' ? await gate.promise : undefined
+  for (let round = 0; round < rounds; round++) {
+    await cluster.fill(1, 1, 10)
+    await erase(-1)
+    gate.resolve()
+    gate = Promise.withResolvers()
+  }
+  t.same(left(), [])
+})
+
+t.test('DeleteRecords removes the last row while an upload waits to look for it in the store', async t => {
+  const { cluster, hooks, write, erase, statusOf } = await open(t)
+  const gate = Promise.withResolvers<void>()
+  hooks.queued = async job => job === 'upload' ? await gate.promise : undefined
+  await write(5)
+  await erase()
+  gate.reject(new ArchiveError('missing', 'the store lacks the last upload'))
+  await cluster.run(100)
+  t.equal(statusOf(cluster.leader!).failure, undefined)
 })
 
 t.test('an operator puts removed objects back', async t => {
