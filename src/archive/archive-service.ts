@@ -47,18 +47,42 @@ export interface ArchiveServiceOptions extends GuardedStoreOptions, Omit<JobPort
   readonly notePath?: string | undefined
 }
 
-type Jobs = { [Job in ArchiveJob]: (ports: JobPorts, request: ArchiveRequests[Job]) => Promise<ArchiveResults[Job]> }
-const jobs: Jobs = { upload, thaw, index: readIndex, look, check, remove, note, announce: async () => null }
+type Ports = JobPorts & { readonly markers: Markers, readonly sharers: Sharers | undefined }
 
-/** A small download takes only a part of a slot, so that more of them overlap within the same memory. */
-function shareOf (job: ArchiveJob, request: unknown): number {
-  if (job !== 'thaw') return 1
-  return Math.min(1, Math.ceil(4 * (request as ArchiveRequests['thaw']).chunk.bytes / archiveLimits.chunkBytes) / 4)
+type Jobs = {
+  readonly [Job in ArchiveJob]: {
+    readonly work: (ports: Ports, request: ArchiveRequests[Job]) => Promise<ArchiveResults[Job]>
+    /** When the markers are checked, if the job would succeed in a wrong store too. */
+    readonly checks?: 'around' | 'after'
+    /** The part of a slot that the job takes, so that more small ones overlap within the same memory. Default: 1. */
+    readonly share?: (request: ArchiveRequests[Job]) => number
+  }
+}
+
+const jobs: Jobs = {
+  upload: { work: upload, checks: 'around' },
+  check: { work: check, checks: 'around' },
+  remove: { work: remove, checks: 'around' },
+  note: { work: note, checks: 'around' },
+  look: { work: look, checks: 'after' },
+  thaw: { work: thaw, share: ({ chunk }) => Math.min(1, Math.ceil(4 * chunk.bytes / archiveLimits.chunkBytes) / 4) },
+  index: {
+    work: async (ports, request) => {
+      const chunks = await readIndex(ports, request)
+      ports.markers.witness = request.folder + request.row.index
+      return chunks
+    }
+  },
+  announce: {
+    work: async ({ markers, sharers }) => {
+      if (sharers) await markers.probe(sharers)
+      return null
+    }
+  }
 }
 
 export class ArchiveService implements ArchiveHelper {
   readonly #ports: ArchiveServiceOptions & { readonly store: GuardedStore }
-  readonly #isFolder: boolean
   readonly #markers: Markers
   readonly #slots = new Map(Object.entries(serviceLimits.slots).map(([job, count]) => [job, new Slots(count)]))
   readonly #successes = new Map<ArchiveJob, number>()
@@ -66,10 +90,9 @@ export class ArchiveService implements ArchiveHelper {
   constructor (options: ArchiveServiceOptions) {
     const store = new GuardedStore(options)
     this.#ports = { ...options, store, window: new UploadWindow(options.clock) }
-    this.#isFolder = options.folderRequestsMax !== undefined
     this.#markers = new Markers(
       store,
-      this.#isFolder,
+      options.folderRequestsMax !== undefined,
       delayMs => new Promise(resolve => options.later(delayMs, resolve)),
       options.notePath === undefined ? undefined : new FolderNote(options.disk, options.notePath)
     )
@@ -77,23 +100,16 @@ export class ArchiveService implements ArchiveHelper {
 
   async run<Job extends ArchiveJob> ({ job, request, sharers }: ArchiveCall<Job>): Promise<ArchiveOutcome<Job>> {
     try {
-      const needsCheck = sharers !== undefined && ['upload', 'check', 'note', 'remove'].includes(job)
-      if (needsCheck) await this.#markers.check(sharers)
-      const result = await this.#inSlot(job, shareOf(job, request), async () => {
-        if (needsCheck && this.#isFolder) await this.#markers.checkAgain(sharers)
-        const upload = needsCheck && job === 'upload' ? request as ArchiveRequests['upload'] : undefined
-        if (upload?.latest !== undefined) await this.#markers.checkLatest(sharers!, upload.folder, upload.latest)
-        const checkLatest = sharers && this.#markers.checkLatest.bind(this.#markers, sharers)
-        return await jobs[job]({ ...this.#ports, checkLatest }, request)
+      const { work, checks, share }: Jobs[Job] = jobs[job]
+      const markers = this.#markers
+      // A wrong store fails a job at once. A folder may also be unmounted while the job waits or runs.
+      if (sharers && checks === 'around') await markers.check(sharers)
+      const result = await this.#inSlot(job, share?.(request) ?? 1, async () => {
+        if (sharers && checks === 'around') await markers.checkMount(sharers)
+        const checkLatest = sharers && markers.checkLatest.bind(markers, sharers)
+        return await work({ ...this.#ports, markers, sharers, checkLatest }, request)
       })
-      if (job === 'index') {
-        const { folder, row } = request as ArchiveRequests['index']
-        this.#markers.witness = folder + row.index
-      } else if (sharers !== undefined && job !== 'thaw') {
-        // Uploads and removals succeed in a wrong store too, and a folder may have been unmounted meanwhile.
-        await (this.#isFolder || job === 'announce' ? this.#markers.checkAgain(sharers) : this.#markers.check(sharers))
-        if (job === 'announce') await this.#markers.checkWrites(sharers)
-      }
+      if (sharers && checks !== undefined) await markers.checkMount(sharers)
       return { result }
     } catch (error) {
       const failure = failureOf(error)

@@ -20,7 +20,7 @@ const ifLost = 'or run "ringmq archive replace-store" if the store is lost'
 export class Markers {
   /** The last index that a committed row named and the store had. It identifies the store if the markers are gone. */
   witness: string | undefined
-  /** Whether the store has failed an upload, and has not passed {@link checkWrites} since. */
+  /** Whether the store has failed an upload, and has not passed a {@link probe} since. */
   doubtsWrites = false
   readonly #isFolder: boolean
   readonly #store: Store
@@ -51,10 +51,16 @@ export class Markers {
     await this.check(sharers)
   }
 
-  /** A key or a mount may allow only reads, and a broker that has given way has no upload to show that. */
-  async checkWrites ({ self, featureLevel }: Sharers): Promise<void> {
-    if (!this.doubtsWrites || featureLevel < archiveNoteLevel) return
-    const name = `${folder}${self}-probe`
+  /** Trusts the last check only for a bucket, which cannot be unmounted. @throws ArchiveError */
+  async checkMount (sharers: Sharers): Promise<void> {
+    await (this.#isFolder ? this.checkAgain(sharers) : this.check(sharers))
+  }
+
+  async probe (sharers: Sharers): Promise<void> {
+    await this.checkAgain(sharers)
+    // A key or a mount may allow only reads, and a broker that has given way has no upload to show that.
+    if (!this.doubtsWrites || sharers.featureLevel < archiveNoteLevel) return
+    const name = `${folder}${sharers.self}-probe`
     await this.#mark(name)
     // A denied write passes for a success if the object is there already.
     await this.#store.remove(name).catch(() => {})
@@ -62,7 +68,7 @@ export class Markers {
   }
 
   /** Refuses a store that lacks a partition's last upload, unless the operator has created the marker. */
-  async checkLatest (sharers: Sharers, partitionFolder: string, row: ArchiveRow, end: number = row.end): Promise<void> {
+  async checkLatest (sharers: Sharers, partitionFolder: string, row: ArchiveRow, end: number): Promise<void> {
     const store = this.#store
     if (await hasEndOf(store, partitionFolder, row.index, end)) return
     if (!content.equals(await store.get(folder + sharers.self) ?? content)) return

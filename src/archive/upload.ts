@@ -21,7 +21,9 @@ type Request = ArchiveRequests['upload']
 const doubtedAgeMs = 24 * 3_600_000
 
 export async function upload (ports: JobPorts, request: Request): Promise<ArchiveResults['upload']> {
-  const writer = new RowWriter(ports, request.folder, request.start, request.wallMs)
+  const { folder, latest } = request
+  if (latest !== undefined) await ports.checkLatest?.(folder, latest, latest.end)
+  const writer = new RowWriter(ports, folder, request.start, request.wallMs)
   // The chunks before a failure still count, or a store that fails now and then would never complete a large upload.
   await putChunks(ports, request, writer).finally(() => writer.settle()).catch((error: unknown) => {
     if (writer.chunks.length === 0) throw error
