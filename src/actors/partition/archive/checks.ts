@@ -35,10 +35,9 @@ export class Checks extends JobSlot<'check'> {
   onIntact = (): void => {}
   readonly #parts: ArchiveParts
   readonly #wake: () => void
-  /** These three know a row by its start, which stays when an upload extends it. */
-  readonly #due = new Map<number, { readonly depth: CheckDepth }>()
+  /** These two know a row by its start, which stays when an upload extends it. */
+  readonly #due = new Map<number, { readonly depth: CheckDepth, readonly doubted: string | undefined }>()
   readonly #losses = new Map<number, readonly ArchiveLoss[]>()
-  readonly #doubted = new Map<number, string>()
   #folder = ''
   #start = 0
   #checkAt = -Infinity
@@ -73,7 +72,7 @@ export class Checks extends JobSlot<'check'> {
 
   /** Returns how far no object is lost or doubted, from `start` on. */
   intactEnd (start: number): number {
-    const doubted = this.#rows.find(row => row.end > start && this.#doubted.has(row.start))
+    const doubted = this.#rows.find(row => row.end > start && this.#due.get(row.start)?.doubted !== undefined)
     return this.#lossesAbove(start).reduce(
       (end, { name }) => Math.min(end, partsOfName(name)!.start),
       doubted?.start ?? Infinity
@@ -85,10 +84,9 @@ export class Checks extends JobSlot<'check'> {
     if (!isLost && this.#losses.size === 0) return
     const end = endInName(name)
     const row = this.#rows.find(row => row.start < end && end <= row.end)
-    if (row === undefined || this.#doubted.has(row.start)) return
+    if (row === undefined || this.#due.get(row.start)?.doubted !== undefined) return
     if (isLost === (this.#losses.get(row.start) ?? []).some(loss => loss.name === name)) return
-    this.#doubted.set(row.start, name)
-    this.#want(row.start, 'sizes')
+    this.#want(row.start, 'sizes', name)
     this.#wake()
   }
 
@@ -161,7 +159,7 @@ export class Checks extends JobSlot<'check'> {
   /** Forgets the rows that are gone. A deletion may also have removed what kept the first row from its repair. */
   #forget (folder: string): void {
     const first = folder === this.#folder ? this.#rows[0]?.start ?? Infinity : Infinity
-    for (const map of [this.#due, this.#losses, this.#doubted]) {
+    for (const map of [this.#due, this.#losses]) {
       for (const start of map.keys()) if (start < first) map.delete(start)
     }
     if (this.#losses.has(first)) this.#want(first, 'sizes')
@@ -178,9 +176,9 @@ export class Checks extends JobSlot<'check'> {
   }
 
   /** The entry is a new object, so that a job in flight does not count for it. */
-  #want (start: number, depth: CheckDepth): void {
+  #want (start: number, depth: CheckDepth, doubted = this.#due.get(start)?.doubted): void {
     const earlier = this.#due.get(start)?.depth
-    this.#due.set(start, { depth: depths.findLast(one => one === depth || one === earlier)! })
+    this.#due.set(start, { depth: depths.findLast(one => one === depth || one === earlier)!, doubted })
   }
 
   /** The newest rows come first: local files wait for them, and they tell how the transactions of older ones ended. */
@@ -189,17 +187,16 @@ export class Checks extends JobSlot<'check'> {
     const due = this.#rows.filter(({ start }) => this.#due.has(start)).reverse()
     if (due.length === 0) {
       // The entries of these rows were truncated.
-      for (const start of this.#due.keys()) {
-        for (const map of [this.#due, this.#losses, this.#doubted]) map.delete(start)
-      }
-      return
+      for (const start of this.#due.keys()) this.#losses.delete(start)
+      return this.#due.clear()
     }
     const [folder, { depth }] = [this.#folder, this.#due.get(due[0]!.start)!]
     const rows = due.filter(({ start }) => this.#due.get(start)!.depth === depth).slice(0, checkLimits.rows)
     const wanted = rows.map(({ start }) => this.#due.get(start))
-    const doubted = rows.flatMap(({ start }) =>
-      (this.#losses.get(start) ?? []).map(({ name }) => name).concat(this.#doubted.get(start) ?? [])
+    const doubts = rows.map(({ start }) =>
+      (this.#losses.get(start) ?? []).map(({ name }) => name).concat(this.#due.get(start)!.doubted ?? [])
     )
+    const doubted = doubts.flat()
     // Only committed batches are uploaded, but a restart may have forgotten their commit.
     const end = Math.max(offsets.readableEnd, state.archive!.known.end)
     const segments = log.readableSegments.filter(({ base }) => base < end)
@@ -213,7 +210,8 @@ export class Checks extends JobSlot<'check'> {
       if (folder !== this.#folder) return
       this.#repaired += repaired.length
       for (const [at, left] of losses.entries()) this.#checked(rows[at]!, left, wanted[at])
-      const isBetter = doubted.length > losses.flat().length
+      // A job may end before its last row.
+      const isBetter = doubts.slice(0, losses.length).flat().length > losses.flat().length
       const count = isBetter ? 0 : this.#retry.count
       if (this.#losses.size === 0) this.#retry = { at: Infinity, count: 0 }
       else this.#retry = { at: Math.min(this.#retry.at, now + backOffMs(checkLimits.retry, count + 1)), count }
@@ -227,8 +225,6 @@ export class Checks extends JobSlot<'check'> {
     // The row goes to the map's end, so that all take turns at the retries.
     this.#losses.delete(start)
     if (losses.length > 0 && this.#due.has(start)) this.#losses.set(start, losses)
-    if (this.#due.get(start) !== wanted) return
-    this.#due.delete(start)
-    this.#doubted.delete(start)
+    if (this.#due.get(start) === wanted) this.#due.delete(start)
   }
 }

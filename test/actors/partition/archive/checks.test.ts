@@ -3,10 +3,11 @@ import t from 'tap'
 import { checkLimits } from '../../../../src/actors/partition/archive/checks.ts'
 import { retryPace } from '../../../../src/actors/partition/archive/job-slot.ts'
 import { retentionPace } from '../../../../src/actors/partition/maintenance.ts'
+import { archiveLimits } from '../../../../src/archive/job-ports.ts'
 import { BackupError } from '../../../../src/store/backup-error.ts'
 import { MemoryStore } from '../../../backup/memory-store.ts'
 import { override } from '../../../support/override.ts'
-import { folder, openSite, tiered } from './archiver-kit.ts'
+import { folder, objectsIn, openSite, tiered } from './archiver-kit.ts'
 
 const alone = { initial: [1] }
 const keeping = { config: { archive: { ...tiered, local: { retentionMs: -1, retentionBytes: -1 } } } }
@@ -68,6 +69,22 @@ t.test('only a follower still has a lost chunk, and its daily check stores it', 
   await cluster.run(2 * checkLimits.intervalMs)
   t.same(await archived(leader), firstTen)
   t.equal(statusOf(leader).failure, undefined)
+})
+
+t.test('the store is too slow for one check to reach all losses, and the pauses still grow', async t => {
+  const { cluster, write, store, hooks } = await openSite(t, alone)
+  await write(6)
+  await write(6)
+  await cluster.at(1).stop()
+  for (const name of objectsIn(store)) if (name.endsWith('.log')) store.objects.delete(name)
+  override(t, archiveLimits, { jobMs: -1 })
+  override(t, checkLimits, { retry: { firstMs: 1000, msMax: 600_000 } })
+  cluster.at(1).start()
+  await cluster.run(20_000)
+  const jobs: string[] = []
+  hooks.queued = async job => void jobs.push(job)
+  await cluster.run(16_000)
+  t.ok(jobs.length <= cluster.at(1).state.archive!.known.rows.length, 'each row is checked at most once more')
 })
 
 for (const ending of ['put back', 'deleted']) {
