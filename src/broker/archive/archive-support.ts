@@ -16,6 +16,7 @@ import type {
 import type { Clock } from '../../base/clock.ts'
 import type { Logger } from '../../base/logging/logger.ts'
 import { archiveProblems, type MetricRow, metricRows, metrics } from '../../base/metrics/metrics.ts'
+import { Semaphore } from '../../base/semaphore.ts'
 import { archiveUrlOf } from '../../config/tiering.ts'
 import { coldFolderOf } from '../../disk/data-directory.ts'
 import type { Disk } from '../../disk/disk.ts'
@@ -38,6 +39,12 @@ export interface ArchiveSupportOptions extends Pick<ColdFilesOptions, 'thread' |
   readonly history: () => Pick<Sharers, 'mayHaveHistory' | 'keepers'>
 }
 
+/**
+ * The most checks that a thread has at the helper. All partitions ask for one at a start, and each request copies all
+ * rows of its partition to the other threads.
+ */
+export const sentChecksMax = 8
+
 const failureTexts: Record<ArchiveJob, string> = {
   upload: 'cannot upload to the archive; the local files stay',
   index: 'cannot read an index in the archive',
@@ -56,6 +63,7 @@ export class ArchiveSupport {
   readonly #helper: ArchiveHelper
   readonly #coldFiles: ColdFiles
   readonly #warnings: RateLimitedLogger
+  readonly #checks = new Semaphore(sentChecksMax)
   #isClosed = false
 
   constructor (options: ArchiveSupportOptions, helper: ArchiveHelper) {
@@ -103,7 +111,9 @@ export class ArchiveSupport {
 
   async #run<Job extends ArchiveJob> (job: Job, request: ArchiveRequests[Job], fields: object) {
     const { clock, metrics: row } = this.#options
-    const outcome = await this.#call(job, request)
+    const places = job === 'check' ? this.#checks : undefined
+    if (places !== undefined) await places.acquire()
+    const outcome = await this.#call(job, request).finally(() => places?.release())
     if (outcome.failure !== undefined && !this.#isClosed) {
       const { problem, message: reason } = outcome.failure
       row.add(metrics.archiveFailures, 1, archiveProblems.indexOf(problem))
