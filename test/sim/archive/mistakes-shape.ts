@@ -30,6 +30,7 @@ export function mistakesShapeOf (world: World): Shape {
       pick('lost-local-chunk', 'lost-local-chunk', 'lost-chunk'),
       pick('lost-local-index', 'lost-index')
     )
+  const mistakes = Array.from({ length: pick(1, 1, 2) }, draw)
   return shapeOfScenario({
     shape: {
       apart,
@@ -40,7 +41,8 @@ export function mistakesShapeOf (world: World): Shape {
         ...archiveConfig,
         archiveStore: isFolder ? folderUrl : bucketUrl,
         archiveGraceMs: pick(0, '', 2000),
-        logRetentionBytes: pick(-1, -1, -1, 3000),
+        // An old copy is a sound store for a single broker once all that it lacks has expired.
+        logRetentionBytes: apart && mistakes.includes('old-copy') ? -1 : pick(-1, -1, -1, 3000),
         logSegmentBytes: pick(1024, 4096)
       },
       groupProtocols: plainLoad,
@@ -57,7 +59,7 @@ export function mistakesShapeOf (world: World): Shape {
         },
         pauseMs: Infinity,
         changes: [],
-        drill: erring(Array.from({ length: pick(1, 1, 2) }, draw), {
+        drill: erring(mistakes, {
           kills: oneIn(3),
           hitsAny: oneIn(3),
           aborts: oneIn(5),
