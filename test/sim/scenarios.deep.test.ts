@@ -53,6 +53,14 @@ t.test('seeds with a tiered topic violate nothing, and give the same run each ti
   t.same(['uploads', 'local-deletions', 'cold-reads'].filter(name => !counts.has(name)), [])
 })
 
+t.test('seeds with an operator who errs violate nothing, and give the same run each time', async t => {
+  for (let seed = firstSeed; seed < firstSeed + 8; seed++) {
+    const { outcome, error } = await runSeed(seed, { mistakes: true })
+    t.same(error === undefined ? [] : failureLines(seed, error, ' --mistakes'), [])
+    if (seed === firstSeed) t.equal((await runSeed(seed, { mistakes: true })).outcome?.digest, outcome?.digest)
+  }
+})
+
 t.test('a seed with backups violates nothing, and gives the same run each time', async t => {
   const run = async () => await runSeed(firstSeed, { backups: true })
   const { outcome, error } = await run()
