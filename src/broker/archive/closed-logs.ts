@@ -24,6 +24,8 @@ export class ClosedLogs {
 
   add (topicId: TopicId, partition: PartitionIndex, { readable, log }: Replica): void {
     if (!readable || log.config.archive?.isEnabled !== true) return
+    // A restart creates a deleted topic's log anew if it has yet to replay the deletion. That is not where it ended.
+    if (log.isNew && log.logEndOffset === 0) return
     const folder = partitionFolder(topicId, log.config.archive.generation, partition)
     this.#waiting.set(folder, { topicId, logEnd: log.logEndOffset, ticks: 0 })
     this.#look(folder)
