@@ -111,6 +111,7 @@ export class ArchiveJudge implements Invariant {
     // Without syncs, the only replica may lose the end of its log, and write other batches there.
     if (this.#mayLoseCommits && view.logEnd < group.committedEnd) {
       group.committed.length = group.committedIn.length = indexAt(group.committed, view.logEnd)
+      this.histories.get(folder)!.hasLostTail = true
       this.count('lost-tails')
     }
   }

@@ -29,6 +29,7 @@ export function awaitRest (topic: TieredTopic): void {
   const untilMs = world.nowMs + restMsMax + (hasJumped ? clockDoubtMs : 0)
   const histories = partitions.map(index => topic.historyOf(index))
   for (let [ends, grownMs] = ['', 0];; world.run(world.nowMs + stepMs)) {
+    resumeRemoval(judge)
     const endsNow = String(histories.map(({ group }) => group.committedEnd))
     if (endsNow !== ends) [ends, grownMs] = [endsNow, world.nowMs]
     const { atMs, what } = judge.bucket.lastRequest
@@ -37,6 +38,14 @@ export function awaitRest (topic: TieredTopic): void {
       (world.nowMs < grownMs + quietMs ? `the logs still grow, to ${ends}` : undefined)
     if (problem === undefined) return
     if (world.nowMs > untilMs) world.violate('ArchiveComesToRest', problem)
+  }
+}
+
+/** Uploads beyond a lost tail suspend removal, which the operator then resumes. No other suspension is excused. */
+function resumeRemoval ({ bucket: { objects }, histories }: ArchiveJudge): void {
+  for (const [name, object] of objects) {
+    const [, topicId, partition] = /(\w+)-\d+\/(\d+)\/foreign-\d+\.mark$/.exec(name) ?? []
+    if (histories.get(`${topicId}-${partition}`)?.hasLostTail) objects.set(name.replace('foreign', 'accepted'), object)
   }
 }
 

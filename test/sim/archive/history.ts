@@ -65,6 +65,8 @@ export class History {
   checkedStart = 0
   /** Whether its only replica has had a full disk. */
   wasFullAlone = false
+  /** Whether a power cut has taken committed batches from its only replica. */
+  hasLostTail = false
   #justified = 0
 
   constructor (group: GroupView, topic: TopicFacts) {
