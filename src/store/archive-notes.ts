@@ -22,7 +22,7 @@ export interface NotedDeletion {
   readonly reason: DeletionReason
   /** The messages below this offset are deleted. It is the largest safe integer for a whole generation. */
   readonly end: number
-  /** The date on which a broker noted the deletion. It decides nothing. */
+  /** The date on which a broker noted the deletion. The grace does not depend on it. */
   readonly atMs: number
   /** The grace that applied then, and how much of it the brokers have counted since. */
   readonly graceMs: number

@@ -105,7 +105,7 @@ export class Checks extends JobSlot<'check'> {
     }
   }
 
-  /** Serves `ringmq archive check`. The oldest losses come first, because only those can be deleted. */
+  /** Serves `ringmq archive check`. */
   request (step: CheckStep): ArchiveCheck {
     if (step !== 'report') {
       this.#wantAll(step === 'start' ? 'sizes' : 'bytes')
@@ -118,10 +118,14 @@ export class Checks extends JobSlot<'check'> {
       dueRows: this.#due.size,
       repaired: this.#repaired,
       error: this.#hasTried && this.state === 'pausing' ? this.failure?.message ?? null : null,
-      losses: this.#due.size > 0
-        ? []
-        : [...this.#lossesAbove()].sort((a, b) => a.start - b.start).slice(0, checkLimits.reportedLosses)
+      losses: this.#due.size > 0 ? [] : this.#reportedLosses()
     }
+  }
+
+  /** Only the oldest losses can be deleted, and a backup is most likely to have the newest. */
+  #reportedLosses (): ArchiveLoss[] {
+    const losses = [...this.#lossesAbove()].sort((a, b) => a.start - b.start)
+    return losses.toSpliced(checkLimits.reportedLosses / 2, losses.length - checkLimits.reportedLosses)
   }
 
   step (folder: string, out: Outbox, now: number): void {

@@ -105,3 +105,16 @@ for (const ending of ['put back', 'deleted']) {
     t.equal(statusOf(node).failure, undefined)
   })
 }
+
+t.test('more objects are lost than a report lists, and it has both the oldest and the newest', async t => {
+  const { cluster, write, store } = await openSite(t, alone)
+  await write(22)
+  const chunks = objectsIn(store).filter(name => name.endsWith('.log'))
+  for (const name of chunks) store.objects.delete(name)
+  override(t, checkLimits, { reportedLosses: 2 })
+  await cluster.call(cluster.leader!, { kind: 'describe-log', checkStep: 'start' })
+  await cluster.run(1000)
+  const { check } = await cluster.call(cluster.leader!, { kind: 'describe-log', checkStep: 'report' })
+  t.ok(chunks.length > checkLimits.reportedLosses)
+  t.match(check.losses, [chunks[0]!, chunks.at(-1)!].map(name => ({ name: name.slice(folder.length) })))
+})
