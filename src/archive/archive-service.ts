@@ -139,7 +139,7 @@ export class ArchiveService implements ArchiveHelper {
       later(waitMs, () => {
         const message = `${store.url} has been busy with earlier requests for ${waitMs} ms`
         if (successes() > before) cancel = watch(successes())
-        else wait.abort(new ArchiveError('unavailable', message))
+        else wait.abort(new ArchiveError('unavailable', message, 'unreachable'))
       })
     let cancel = watch(successes())
     await slots.acquire(wait.signal, share).finally(() => cancel())

@@ -1,7 +1,7 @@
 /** The cluster's folder in the archive's store. It opens the store on demand, and times and counts each request. */
 import type { ListedObject, NameSpan, Store } from '../store/store.ts'
 import { type MetricRow, metrics, storeOperations } from '../base/metrics/metrics.ts'
-import { ArchiveError } from './job-ports.ts'
+import { ArchiveError, failureOf } from './job-ports.ts'
 import { Slots } from './slots.ts'
 
 /** Tests lower it. */
@@ -92,7 +92,7 @@ export class GuardedStore implements Store {
   async #begin (operation: typeof storeOperations[number]): Promise<Store> {
     this.#opening ??= this.#inTime(this.#reads, this.#options.openStore).catch((error: Error) => {
       this.#opening = undefined
-      throw new ArchiveError('unavailable', error.message)
+      throw new ArchiveError('unavailable', error.message, failureOf(error).outage)
     })
     this.#store = await this.#opening
     this.#options.metrics.add(metrics.archiveRequests, 1, storeOperations.indexOf(operation))
@@ -106,7 +106,8 @@ export class GuardedStore implements Store {
     const request = new AbortController()
     const { signal } = request
     const cancel = this.#options.later(requestMs, () => {
-      request.abort(new ArchiveError('unavailable', `a request to ${this.url} did not end within ${requestMs} ms`))
+      const message = `a request to ${this.url} did not end within ${requestMs} ms`
+      request.abort(new ArchiveError('unavailable', message, 'unreachable'))
     })
     this.#inFlight.add(request)
     try {

@@ -1,8 +1,9 @@
 /** What all jobs on the archive have in common: their ports, their limits and their failures. */
-import { BackupError } from '../store/backup-error.ts'
+import { BackupError, StoreFull } from '../store/backup-error.ts'
 import type { Store } from '../store/store.ts'
 import type { Clock } from '../base/clock.ts'
 import { isError } from '../base/host/realms.ts'
+import type { OutageCause } from '../base/metrics/metrics.ts'
 import type { RandomSource } from '../base/prng.ts'
 import type { Disk } from '../disk/disk.ts'
 import type { ArchiveRow } from '../domain/archive.ts'
@@ -35,16 +36,25 @@ export const archiveLimits = {
 export class ArchiveError extends Error {
   override name = 'ArchiveError'
   readonly problem: ArchiveProblem
+  readonly outage: OutageCause | undefined
 
-  constructor (problem: ArchiveProblem, message: string) {
+  constructor (problem: ArchiveProblem, message: string, outage?: OutageCause) {
     super(message)
     this.problem = problem
+    this.outage = outage
   }
 }
 
 /** Stores throw only `BackupError`, so any other error comes from the broker's own disk. */
 export function failureOf (error: unknown): ArchiveFailure {
   const message = isError(error) ? error.message : String(error)
-  if (error instanceof BackupError) return { problem: error.problem === 'damaged' ? 'missing' : 'unavailable', message }
-  return { problem: error instanceof ArchiveError ? error.problem : 'local', message }
+  if (error instanceof ArchiveError) return { problem: error.problem, message, outage: error.outage }
+  if (!(error instanceof BackupError)) return { problem: 'local', message }
+  return { problem: error.problem === 'damaged' ? 'missing' : 'unavailable', message, outage: outageOf(error) }
+}
+
+function outageOf (error: BackupError): OutageCause | undefined {
+  if (error instanceof StoreFull) return 'full'
+  if (error.problem === 'notFound') return 'unmarked'
+  return error.problem === 'denied' || error.problem === 'unreachable' ? error.problem : undefined
 }

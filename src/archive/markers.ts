@@ -133,7 +133,8 @@ export class Markers {
       throw new ArchiveError(
         this.#hasPassed || sharers.brokers.length === 1 ? 'unavailable' : 'unshared',
         `the store has neither the marker ${store.url}/${name} nor this broker's archived history; ` +
-          `mount the folder or correct archive.store, ${ifLost}`
+          `mount the folder or correct archive.store, ${ifLost}`,
+        'unmarked'
       )
     }
   }

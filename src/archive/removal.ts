@@ -46,7 +46,7 @@ export async function remove (
     // A full store takes the note only after the removal.
     if (!(error instanceof StoreFull)) throw error
     const advice = waitMs === undefined ? '' : '; to remove its deleted messages now, set archive.grace to 0'
-    if (due.length === 0) throw new ArchiveError('unavailable', error.message + advice)
+    if (due.length === 0) throw new ArchiveError('unavailable', error.message + advice, 'full')
   }
   if (!(await removeAll(ports, due)).isComplete) return { isComplete: false, note: notes.name }
   await notes.write(after)

@@ -1,4 +1,5 @@
 /** What partitions and the controller ask of the helper that uses the archive's store. All of it is plain data. */
+import type { OutageCause } from '../base/metrics/metrics.ts'
 import type { Offset } from '../base/ids.ts'
 import type { ArchiveChunk, ArchiveLoss, ArchiveRow, Grace, TopicNote } from '../domain/archive.ts'
 import type { AbortedRange } from '../log/aborted-range.ts'
@@ -157,6 +158,8 @@ export type ArchiveProblem = 'unavailable' | 'unverified' | 'unshared' | 'missin
 export interface ArchiveFailure {
   readonly problem: ArchiveProblem
   readonly message: string
+  /** Counts only if the problem is `unavailable`. */
+  readonly outage?: OutageCause | undefined
 }
 
 export type ArchiveOutcome<Job extends ArchiveJob> =

@@ -6,7 +6,8 @@ import {
   type Metric,
   metricList,
   type MetricRow,
-  metrics
+  metrics,
+  outageCauses
 } from '../base/metrics/metrics.ts'
 import { topicMetricList, topicMetrics } from '../base/metrics/topic-metrics.ts'
 import type { Sample } from './sample.ts'
@@ -74,6 +75,9 @@ export function sampleBroker (sample: Sample, before: Counters, after: Counters,
   sample.set('archiveBacklog', gauge(metrics.archiveBacklogSeconds))
   for (const [index, problem] of archiveProblems.entries()) {
     sample.set(`archiveProblem-${problem}`, after.totals[metrics.archiveProblems.slot + index]!)
+  }
+  for (const [index, cause] of outageCauses.entries()) {
+    sample.set(`archiveOutage-${cause}`, after.totals[metrics.archiveUnavailable.slot + index]!)
   }
   sample.set('routingFailures', rate(metrics.orderedRoutingFailures))
   sample.set('scheduleOverdue', gauge(metrics.scheduleOverdueSeconds))

@@ -2,7 +2,7 @@
  * The alert rules. Each states its condition twice, side by side: as a check of a sample for the built-in evaluator,
  * and as PromQL over /metrics for the Prometheus rules file. Both take their thresholds from the same settings.
  */
-import type { archiveProblems } from '../base/metrics/metrics.ts'
+import { type archiveProblems, outageCauses } from '../base/metrics/metrics.ts'
 import { clockToleranceMs } from '../base/timing/dates.ts'
 import { diskStalledSeconds, unfitCauses, unfitReasons } from '../domain/unfitness.ts'
 import type { MonitorConfig } from '../config/monitor-settings.ts'
@@ -10,6 +10,14 @@ import type { RuleName } from '../domain/alert.ts'
 import { exactDuration } from '../base/text/units.ts'
 import { blockageAsText } from './blocked-keys.ts'
 import type { Sample, Signal, Values } from './sample.ts'
+
+const outageReasons = {
+  denied: 'access to the store is refused; check the key, its rights and any certificate',
+  unmarked: 'the store lacks its marker; check the mount and archive.store',
+  unreachable: 'the store does not respond, or is too slow',
+  full: 'the store is full',
+  unset: 'archive.store is not set'
+}
 
 export interface Rule {
   readonly severity: 'critical' | 'warning'
@@ -208,7 +216,11 @@ export function alertRules (config: MonitorConfig): Readonly<Record<RuleName, Ru
       condition: "The archive's store is down, too slow or full, or denies a broker's requests",
       remedy: "The broker's log has the error. Check the store, its mount, archive.store and the credentials. " +
         'Uploads and reads resume by themselves.',
-      summary: broker => `The archive is unavailable to broker ${broker}`
+      summary: (broker, _count, sample) => {
+        const cause = outageCauses.find(cause => sample.get(`archiveOutage-${cause}`) > 0)
+        const because = cause === undefined ? '' : `, because ${outageReasons[cause]}`
+        return `The archive is unavailable to broker ${broker}${because}`
+      }
     },
     ArchiveUnverified: {
       ...ofArchive('unverified'),

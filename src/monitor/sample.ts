@@ -1,5 +1,5 @@
 /** One sample of a broker: the values that its history stores and its alert rules check. */
-import type { archiveProblems } from '../base/metrics/metrics.ts'
+import type { archiveProblems, OutageCause } from '../base/metrics/metrics.ts'
 import type { SeriesName } from '../base/metrics/series.ts'
 import type { Blockage } from './blocked-keys.ts'
 
@@ -26,6 +26,7 @@ type RuleInput =
   'archiveBacklog' |
   'hasOddRetention.broker' |
   `archiveProblem-${(typeof archiveProblems)[number]}` |
+  `archiveOutage-${OutageCause}` |
   'backupAge' |
   'isExpirySuspended' |
   'routingFailures' |

@@ -39,6 +39,7 @@ t.test('a broker has archived messages, of which the newest are still on its dis
     renameSync(archive, `${archive}-lost`)
     mkdirSync(archive, { recursive: true })
     t.same(JSON.parse((await replace('--json')).stdout).lost, [{ topic: 'orders', partition: 0, start: 0, end }])
+    t.match((await replace()).stdout, /Check archive.store and the mount first.*--execute.*deletes the offsets/)
     t.same(readdirSync(archive), [])
   })
 

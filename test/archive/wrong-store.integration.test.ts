@@ -22,6 +22,7 @@ t.test('a broker loses its archive.store, and gets a topic that has no history o
   await fill(client, 'new', count)
   const problems = async () => await metric(broker.address, 'archive_problems{problem="unavailable"}')
   await until(async () => await problems() >= 2, 'both partitions have failed')
+  await until(async () => await metric(broker.address, 'archive_unavailable{cause="unmarked"}') > 0, 'the cause shows')
   t.equal(await metric(broker.address, 'archive_failures_total{problem="missing"}'), 0, 'no object is called lost')
   t.same(readdirSync(archive), [], 'the default folder gets neither a marker nor an upload')
   t.equal(segmentsIn(dataDir, newId)[0]!.base, 0, 'all files stay')

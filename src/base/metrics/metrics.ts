@@ -94,6 +94,9 @@ export const quotaNames = [
 
 /** Why a partition cannot use the archive; archive/requests.ts explains each. */
 export const archiveProblems = ['unavailable', 'unverified', 'unshared', 'missing', 'local', 'copied'] as const
+/** Why the archive is unavailable; monitor/rules.ts explains each. */
+export const outageCauses = ['denied', 'unmarked', 'unreachable', 'full', 'unset'] as const
+export type OutageCause = (typeof outageCauses)[number]
 export const storeOperations = ['put', 'get', 'list', 'remove'] as const
 
 /** Broad categories for counting the errors in responses. Errors are grouped by who has to act on them. */
@@ -243,6 +246,13 @@ export const metrics = {
     'Partitions whose use of the archive fails, by problem',
     archiveProblems.length,
     { label: { name: 'problem', values: archiveProblems } }
+  ),
+  archiveUnavailable: declare(
+    'gauge',
+    'archive_unavailable',
+    'Above 0 while the archive is unavailable, by cause, if that is known',
+    outageCauses.length,
+    { label: { name: 'cause', values: outageCauses } }
   ),
   archiveFailures: counters(
     'archive_failures_total',

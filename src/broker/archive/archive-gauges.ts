@@ -1,15 +1,9 @@
 /** The gauges of a thread's tiered partitions. */
 import type { ArchiveParts } from '../../actors/partition/archive/parts.ts'
 import { Partition } from '../../actors/partition/partition.ts'
-import type {
-  ArchiveFailure,
-  ArchiveJob,
-  ArchiveProblem,
-  ArchiveRequests,
-  RunArchiveJob
-} from '../../archive/requests.ts'
+import type { ArchiveFailure, ArchiveJob, ArchiveRequests, RunArchiveJob } from '../../archive/requests.ts'
 import type { Clock } from '../../base/clock.ts'
-import { archiveProblems, type MetricRow, metrics } from '../../base/metrics/metrics.ts'
+import { archiveProblems, type MetricRow, metrics, outageCauses } from '../../base/metrics/metrics.ts'
 import { type TopicCounts, topicMetrics } from '../../base/metrics/topic-metrics.ts'
 import type { Replica } from '../../replica/replica.ts'
 import type { Actor } from '../../runtime/actor.ts'
@@ -17,8 +11,7 @@ import type { Actor } from '../../runtime/actor.ts'
 /** How long a failure counts if its job is not repeated, as when the consumer has given up. */
 const shownMs = 5 * 60_000
 
-interface Failed {
-  readonly problem: ArchiveProblem
+interface Failed extends ArchiveFailure {
   readonly at: number
 }
 
@@ -44,7 +37,7 @@ export class ArchiveGauges {
 
   /** A failing job of the broker itself counts as one partition, unless any partition has the same problem. */
   noteOwnJob (job: ArchiveJob, failure: ArchiveFailure | undefined): void {
-    this.#ownJobs.set(job, failure && { problem: failure.problem, at: this.#clock.monotonicMs() })
+    this.#ownJobs.set(job, failure && { ...failure, at: this.#clock.monotonicMs() })
   }
 
   /** Wraps the downloads of a partition's cold reads, so that their failures count. */
@@ -56,7 +49,7 @@ export class ArchiveGauges {
       const last = this.#reads.get(replica)
       if (outcome.failure !== undefined) {
         const isNeeded = (): boolean => end > state.starts.last
-        this.#reads.set(replica, { problem: outcome.failure.problem, at: this.#clock.monotonicMs(), name, isNeeded })
+        this.#reads.set(replica, { ...outcome.failure, at: this.#clock.monotonicMs(), name, isNeeded })
       } else if (last?.problem !== 'missing' || last.name === name) this.#reads.delete(replica)
       return outcome
     }
@@ -70,18 +63,17 @@ export class ArchiveGauges {
   /** @param open  all partitions of the thread */
   measure (open: ReadonlyMap<Replica, { readonly counts: TopicCounts, readonly actor: Actor }>): void {
     const since = this.#clock.monotonicMs() - shownMs
-    const recent = (failed: Failed | undefined) =>
-      failed !== undefined && failed.at > since ? failed.problem : undefined
+    const recent = (failed: Failed | undefined) => failed !== undefined && failed.at > since ? failed : undefined
     const own = Array.from(this.#ownJobs.values(), recent)
-    const problems: typeof own = []
+    const failures: Array<ArchiveFailure | undefined> = []
     const topics = this.#topics
     const sum = { archived: 0, backlog: 0, backlogMs: 0 }
     for (const [replica, { counts, actor }] of open) {
       const status = actor instanceof Partition ? actor.archiveStatus : undefined
       if (status === undefined) continue
       const read = this.#reads.get(replica)
-      problems.push(status.failure?.problem)
-      if (read?.isNeeded() === true && read.problem !== status.failure?.problem) problems.push(recent(read))
+      failures.push(status.failure)
+      if (read?.isNeeded() === true && read.problem !== status.failure?.problem) failures.push(recent(read))
       if (!status.leads) continue
       const { archived = 0, backlog = 0 } = topics.get(counts) ?? {}
       topics.set(counts, { archived: archived + status.archivedBytes, backlog: backlog + status.backlogBytes })
@@ -102,8 +94,13 @@ export class ArchiveGauges {
     for (const [index, name] of archiveProblems.entries()) {
       const countOf = (row: MetricRow): number => row.at(metrics.archiveProblems, index)
       const onOtherThreads = this.#allRows.reduce((sum, row) => sum + countOf(row), -countOf(this.#row))
-      const count = problems.filter(problem => problem === name).length
-      this.#row.set(metrics.archiveProblems, count || Number(own.includes(name) && onOtherThreads === 0), index)
+      const count = failures.filter(failure => failure?.problem === name).length
+      const isOwn = own.some(failure => failure?.problem === name)
+      this.#row.set(metrics.archiveProblems, count || Number(isOwn && onOtherThreads === 0), index)
+    }
+    const outages = [...own, ...failures].map(failure => failure?.problem === 'unavailable' && failure.outage)
+    for (const [index, cause] of outageCauses.entries()) {
+      this.#row.set(metrics.archiveUnavailable, Number(outages.includes(cause)), index)
     }
   }
 }

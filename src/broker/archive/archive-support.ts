@@ -137,7 +137,11 @@ export class ArchiveSupport {
     const { init: { config, membership }, metadata, history } = this.#options
     const unavailable = (message: string): ArchiveOutcome<Job> => ({ failure: { problem: 'unavailable', message } })
     if (this.#isClosed) return unavailable('the broker is stopping')
-    if (archiveUrlOf(config) === undefined) return unavailable('this broker lacks the setting archive.store')
+    if (archiveUrlOf(config) === undefined) {
+      return {
+        failure: { problem: 'unavailable', message: 'this broker lacks the setting archive.store', outage: 'unset' }
+      }
+    }
     // Brokers write their markers only once they have seen a tiered topic.
     const needsMarkers = ['upload', 'look', 'check', 'note'].includes(job) || metadata()?.hasSeenTiering
     const brokers = metadata()?.cluster.brokers.map(({ member, name, storeTag }) => ({ member, name, storeTag })) ?? []

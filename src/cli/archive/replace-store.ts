@@ -52,8 +52,12 @@ export async function replaceStore (session: Session, flags: ReplaceFlags): Prom
     }
     const result = { store: store.url, lost, executed: flags.execute === true }
     if (!result.executed) {
-      const text = `the oldest messages of ${plural(lost.length, 'partition')} are lost; nothing was changed`
-      return printResult(flags, `${text}, so add --execute to go on with this store`, result)
+      const text =
+        `this store lacks the oldest messages of ${plural(lost.length, 'partition')}; nothing was changed. ` +
+        'Check archive.store and the mount first, because the messages may be intact in another store. ' +
+        'Only if that one is gone for good, add --execute, which accepts this store'
+      const deletes = lost.length > 0 && flags.keepLost !== true
+      return printResult(flags, deletes ? `${text} and deletes the offsets above` : text, result)
     }
     const mark = async (text: string): Promise<void> => {
       for (const { memberId } of brokers) {
