@@ -21,6 +21,8 @@ export interface HistorySources {
   readonly archives: (recorded: string | undefined) => AsyncIterable<Store>
   /** If set, objects that were deleted after this date are not read, although they may still lie in their grace. */
   readonly deletedSinceMs?: number
+  /** Set if only an archive is read. */
+  readonly lacksBackup?: boolean
 }
 
 /** A chunk with its bytes, or offsets that are nowhere to be found. */
@@ -73,13 +75,14 @@ export class HistoryReader {
       return lostHistory(copy, explained, reason)
     }
     const unnamed = 'are not in the backup, which does not say where their archive is'
+    const missing = this.#sources.lacksBackup === true ? 'are missing or damaged' : undefined
     return [
       ...explain(
         [{ start: 0, end: this.#deletedEnd }],
         'have been deleted; during their grace, a replay still finds them'
       ),
       ...explain(this.spans.filter(isLostRow), 'are not in any row that was found'),
-      ...explain(lost, copy.history?.store === undefined ? unnamed : undefined),
+      ...explain(lost, copy.history?.store === undefined ? unnamed : missing),
       ...lostHistory(
         copy,
         this.#undecided.sort((a, b) => a.start - b.start),

@@ -75,16 +75,26 @@ export async function replayTopic (session: Session, flags: ReplayFlags, [id]: r
   }
 }
 
+async function clusterIdOf (cluster: Session['cluster']): Promise<string> {
+  const { clusterId } = await (await cluster.any()).request(metadata, 12, { topics: [], allowAutoTopicCreation: false })
+  return clusterId ?? ''
+}
+
 async function inArchive (
   store: Store,
   id: string | undefined,
-  { config }: Session,
+  { cluster, config }: Session,
   flags: ReplayFlags
 ): Promise<Original> {
   const { asStoredTopic, findArchivedTopic, idOf } = await import('../../recovery/salvage/archived-topics.ts')
-  const found = await findArchivedTopic(store, id ?? requireTopic(config), id, warn)
-  const { topic, losses, hasDeleted } = await asStoredTopic(store, found, flags.withoutDeleted === true, warn)
-  if (hasDeleted) printNote('note: this includes messages that had expired or been deleted')
+  const clusterId = await clusterIdOf(cluster)
+  const found = await findArchivedTopic(store, id ?? requireTopic(config), id, warn, clusterId)
+  if (found.clusterId !== clusterId) printNote(`note: the archived topic is of another cluster, ${found.clusterId}`)
+  const skipsDeleted = flags.withoutDeleted === true
+  const { topic, losses, hasDeleted } = await asStoredTopic(store, found, skipsDeleted, warn)
+  if (hasDeleted) {
+    printNote(`note: this ${skipsDeleted ? 'leaves out' : 'includes'} messages that had expired or been deleted`)
+  }
   if (found.described === undefined) {
     warn("the archive has no note of this topic's settings and deletions, nor of any further, empty partitions")
   }
@@ -94,7 +104,7 @@ async function inArchive (
   return {
     id: idOf(found),
     from: 'the archive',
-    sources: { store, clusterId: found.clusterId, archives },
+    sources: { store, clusterId: found.clusterId, archives, lacksBackup: true },
     topic,
     losses
   }
@@ -109,9 +119,9 @@ async function inBackup (
 ): Promise<Original> {
   const name = requireTopic(config)
   const { backupOfPredecessor, newestBackupWith, storedTopic } = await import('../../recovery/salvage/stored-topic.ts')
-  const { clusterId } = await (await cluster.any()).request(metadata, 12, { topics: [], allowAutoTopicCreation: false })
+  const clusterId = await clusterIdOf(cluster)
   const stored = id === undefined
-    ? await newestBackupWith(store, name, clusterId ?? '')
+    ? await newestBackupWith(store, name, clusterId)
     : await readManifest(store, id)
   const { withOutcomes } = await import('../../recovery/outcomes/decide-outcomes.ts')
   const manifest = await withOutcomes(store, stored)

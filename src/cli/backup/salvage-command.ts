@@ -1,7 +1,7 @@
 /** Implements `ringmq backup salvage`, which makes a backup from the data folders of stopped brokers. */
 import { Archives } from '../../backup/archives.ts'
 import { keyOf, nameOf } from '../../backup/assembly/holdings.ts'
-import { asRanges, describeLosses } from '../../backup/losses.ts'
+import { asRanges, describeLosses, logOf } from '../../backup/losses.ts'
 import { bytesOf } from '../../backup/manifest-objects.ts'
 import { openStore } from '../../store/open-store.ts'
 import { formatBytes } from '../../base/text/units.ts'
@@ -112,6 +112,11 @@ function printChoices ({ manifest, sources, metadata, partitions }: Finished): v
     const time = new Date(source.createdMs).toISOString().slice(0, 16).replace('T', ' ')
     printLine(`${nameOf(source)}: ${source.kind === 'backup' ? 'made' : 'salvaged'} ${time} UTC`)
   }
+  const archived = new Set(manifest.partitions.filter(({ history }) => history !== undefined).map(logOf))
+  const sourceOf = (choice: Choice): string => {
+    if (choice.source !== null) return nameOf(choice.source)
+    return archived.has(logOf(choice)) ? 'the archive' : 'nowhere'
+  }
   const table = new Table(['topic', 'partitions', 'taken from'])
   table.push([metadata.topic, '', sourceOf(metadata)])
   for (const alike of Map.groupBy(partitions, choice => `${choice.topic} ${sourceOf(choice)}`).values()) {
@@ -121,5 +126,3 @@ function printChoices ({ manifest, sources, metadata, partitions }: Finished): v
   describeLosses(manifest.losses).forEach(printLine)
   printLine('writes that reached only the lost brokers are missing, and cannot be listed')
 }
-
-const sourceOf = ({ source }: Choice): string => source === null ? 'nowhere' : nameOf(source)

@@ -1,5 +1,7 @@
 /** One partition of a repaired or salvaged backup, with what the manifest says about its damage. */
-import { holesIn, overlap } from '../../backup/assembly/holdings.ts'
+import { isLostRow } from '../../backup/archived-partition.ts'
+import { holesIn, overlap, without } from '../../backup/assembly/holdings.ts'
+import { spansOf } from '../../backup/history.ts'
 import type { Range } from '../../store/batches.ts'
 import type { Loss } from '../../backup/losses.ts'
 import type { PartitionCopy } from '../../backup/manifest.ts'
@@ -50,6 +52,11 @@ export class DamagedLog {
 
   hasLost (start: number, end: number): boolean {
     return this.#lost.some(lost => overlap(lost, { start, end }))
+  }
+
+  /** Whether consumers get these offsets from the archived history, and not from the log. */
+  isArchived (range: Range): boolean {
+    return without(range, spansOf(this.copy).filter(span => !isLostRow(span))).length === 0
   }
 
   /** Whether the batch stands for lost offsets. */

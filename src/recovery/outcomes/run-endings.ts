@@ -84,7 +84,9 @@ export class RunEndings {
     if (proved !== false) this.#listLoss(run, 'left out')
   }
 
-  #listLoss ({ search, start, end }: Run, fate: 'aborted' | 'left out'): void {
+  #listLoss ({ search, start, end, hasPendingMessages }: Run, fate: 'aborted' | 'left out'): void {
+    // The archive knows the outcomes of its own messages, but pending messages follow the log.
+    if (!hasPendingMessages && this.#log.isArchived({ start, end })) return
     const text = `the end of a transaction of ${this.#nameOf(search.producerId)}, which is possibly split: ` +
       `its messages among offsets ${start} to ${end - 1} are ${fate}`
     this.#losses.push(this.#log.loss({ kind: 'transaction', offsets: { start, end }, text }))

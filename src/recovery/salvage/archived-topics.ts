@@ -8,10 +8,11 @@ import type { Term, TopicId } from '../../base/ids.ts'
 import { forEach } from '../../base/overlap.ts'
 import { formatBytes } from '../../base/text/units.ts'
 import { tieringSetting } from '../../config/tiering.ts'
-import { generationFolder, type TopicNote } from '../../domain/archive.ts'
+import { generationFolder, partitionFolder, type TopicNote } from '../../domain/archive.ts'
 import { internalReplicas } from '../../domain/internal-topics.ts'
 import { type NotedDeletion, readArchiveNotes } from '../../store/archive-notes.ts'
 import { BackupError, ifDamaged, SeveralCauses } from '../../store/backup-error.ts'
+import { EndMarks } from '../../store/end-marks.ts'
 import type { Store } from '../../store/store.ts'
 import { foreignReason } from './forks.ts'
 import { chainRows } from './row-chain.ts'
@@ -71,13 +72,15 @@ export async function listArchivedTopics (
 
 /**
  * @param id  `CLUSTER/TOPIC_ID` or a topic's id, which then decides in place of the name
+ * @param ownCluster  the id of the running cluster, which the choices mark
  * @throws BackupError  with the choices, unless exactly one topic fits
  */
 export async function findArchivedTopic (
   archive: Store,
   name: string,
   id: string | undefined,
-  warn: (text: string) => void
+  warn: (text: string) => void,
+  ownCluster?: string
 ): Promise<ArchivedTopic> {
   const cluster = id?.slice(0, id.indexOf('/') + 1) ?? ''
   const topicId = id?.slice(cluster.length).replaceAll('-', '')
@@ -88,21 +91,26 @@ export async function findArchivedTopic (
   const [problem, count, choices] = fitting.length > 1
     ? ['usage', 'several topics', fitting] as const
     : ['notFound', 'no topic', all] as const
+  const lines = choices.slice(0, choicesMax).map(one => describe(one, ownCluster))
   throw new SeveralCauses(
     problem,
     `${archive.url} knows ${count} as ${id ?? name}; put one of these ids after "replay"`,
-    [...choices.slice(0, choicesMax).map(describe), ...choices.length > choicesMax ? ['and older ones'] : []]
+    [...lines, ...choices.length > choicesMax ? ['and older ones'] : []]
   )
 }
 
-function describe (topic: ArchivedTopic): string {
+function describe (topic: ArchivedTopic, ownCluster: string | undefined): string {
   const { described, ended, partitions, bytes, modifiedMs } = topic
   const time = new Date(modifiedMs).toISOString().slice(0, 16).replace('T', ' ')
   return `${idOf(topic)} ${described?.topic ?? '(name unknown)'}${ended?.reason === 'topic' ? ' (deleted)' : ''}: ` +
-    `${formatBytes(bytes)} in ${partitions} partition${partitions === 1 ? '' : 's'}, last upload ${time} UTC`
+    `${formatBytes(bytes)} in ${partitions} partition${partitions === 1 ? '' : 's'}, last upload ${time} UTC` +
+    (topic.clusterId === ownCluster ? ' (this cluster)' : '')
 }
 
-/** Describes a topic for a replay, like a backup that has left all messages in the archive. */
+/**
+ * Describes a topic for a replay, like a backup that has left all messages in the archive. Absent offsets before
+ * or after the uploads get only a warning, because an intact archive lacks some too.
+ */
 export async function asStoredTopic (
   archive: Store,
   found: ArchivedTopic,
@@ -111,18 +119,26 @@ export async function asStoredTopic (
 ) {
   const { clusterId, topicId, generations, partitions, described } = found
   const [copies, losses]: [PartitionCopy[], Loss[]] = [[], []]
+  const marks = await EndMarks.read(archive, `${clusterId}/`, generationFolder(topicId, generations.at(-1)!))
+  const absent: string[] = []
   let hasDeleted = false
   for (let partition = 0; partition < partitions; partition++) {
     const name = { topic: described?.topic ?? topicId, topicId, partition }
+    let skippedEnd = 0
+    const noteAbsent = (from: number, end: number): void => {
+      const start = Math.max(from, skippedEnd)
+      if (start < end) absent.push(`${start} to ${end - 1} of partition ${partition}`)
+    }
     // A generation begins with what was still on the disks, which the previous one may have too.
     let reached = 0
     for (const generation of generations) {
       const folder = new ArchivedPartition(archive, clusterId, name, generation)
       const { rows, foreign } = await chainRows(folder, reached)
       losses.push(...lostHistory(name, foreign, foreignReason))
-      if (rows.length === 0) continue
       const deletedEnd =
         await folder.deletedEnd(rows).catch(skipsDeleted ? undefined : ifDamaged(({ message }) => warn(message))) ?? 0
+      if (skipsDeleted) skippedEnd = deletedEnd
+      if (rows.length === 0) continue
       // An index outlives the first of its chunks, and their removal is no loss.
       const stored = (await folder.objects()).reduce(
         (min, { isIndex, start }) => isIndex ? min : Math.min(min, start),
@@ -132,17 +148,25 @@ export async function asStoredTopic (
         Math.max(reached, rows[0]!.row.start, skipsDeleted ? deletedEnd : stored),
         rows.at(-1)!.row
       ]
+      hasDeleted ||= Math.max(reached, rows[0]!.row.start, stored) < Math.min(end, deletedEnd)
       if (start >= end) continue
-      if (reached > 0) {
+      if (reached === 0) noteAbsent(0, start)
+      else {
         losses.push(
           ...lostHistory(name, [{ start: reached, end: start }], 'have never reached the archive, or have left it')
         )
       }
-      hasDeleted ||= start < deletedEnd
       const history = { generation, store: archive.url, start, rows }
       copies.push({ ...name, ...snapshotBounds(end, 0 as Term), state: noState, chunks: [], cleanEnd: 0, history })
       reached = end
     }
+    noteAbsent(reached, marks.end(partitionFolder(topicId, generations.at(-1)!, partition), 'last'))
+  }
+  if (absent.length > 0) {
+    warn(
+      `the replay lacks the offsets ${absent.join(', ')}; ` +
+        'they were deleted or lost, were never uploaded, or held no messages'
+    )
   }
   const topic: StoredTopic = {
     partitionCount: partitions,

@@ -88,11 +88,10 @@ export async function fitArchivedTopics (
 ): Promise<Loss[]> {
   const losses: Loss[] = []
   const source = winner?.chosen.source
-  for (
-    const found of archive === undefined
-      ? []
-      : (await listArchivedTopics(archive.store, `${clusterId}/`, warn)).reverse()
-  ) {
+  const archived = archive === undefined ? [] : await listArchivedTopics(archive.store, `${clusterId}/`, warn)
+  // The archive does not know the number of replicas, but no topic had more than there were brokers.
+  const assumed = state.brokers.size === 0 ? replicas : replicas.slice(0, state.brokers.size)
+  for (const found of archived.toReversed()) {
     const { topicId: id, partitions, described } = found
     const [known, generation] = [state.topics.get(id), found.generations.at(-1)!]
     const added = partitions - (known?.partitions.length ?? 0)
@@ -109,15 +108,17 @@ export async function fitArchivedTopics (
     const config = { ...described?.config ?? known?.config, ...tiering }
     const assignments = Array.from(
       { length: added },
-      () => known === undefined ? replicas : targetOf(known.partitions[0]!)
+      () => known === undefined ? assumed : targetOf(known.partitions[0]!)
     )
     if (known === undefined) {
       const predecessor = state.topicByName(name)
       if (predecessor !== undefined) {
-        warn(`${name} was deleted and created again; for the earlier topic, replay backup ${source.name}`)
+        const earlier = archived.find(({ topicId }) => topicId === predecessor.id)
+        const places = earlier === undefined ? '' : `${idOf(earlier)} from the archive, which may have more than `
+        warn(`${name} was deleted and created again; for the earlier topic, replay ${places}backup ${source.name}`)
         state.apply({ kind: 'topic-deleted', id: predecessor.id })
       }
-      state.apply({ kind: 'topic-created', name, id, partitions, replicas: replicas.length, config, assignments })
+      state.apply({ kind: 'topic-created', name, id, partitions, replicas: assumed.length, config, assignments })
       continue
     }
     state.apply({ kind: 'partitions-added', id, assignments })

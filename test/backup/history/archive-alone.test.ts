@@ -1,17 +1,26 @@
 /** What a replay, a salvage and a restore take from an archive's objects, after each sequence that leaves odd ones. */
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import t from 'tap'
+import type { AssembledLog, Sources } from '../../../src/backup/assembly/assembler.ts'
 import { ArchivedPartition } from '../../../src/backup/archived-partition.ts'
 import { HistoryReader, type HistorySources, readAhead } from '../../../src/backup/history-reader.ts'
 import { outcomesFrom } from '../../../src/backup/history.ts'
+import type { PartitionCopy } from '../../../src/backup/manifest.ts'
 import type { Offset, TopicId } from '../../../src/base/ids.ts'
 import { type ArchiveIndex, objectName, partitionFolder } from '../../../src/domain/archive.ts'
 import { baseOffsetOf, batchHeaderBytes, stamp } from '../../../src/record/record-batch.ts'
 import { buildBatch, readRecords } from '../../../src/record/records.ts'
 import { markerBatch } from '../../../src/record/transaction-marker.ts'
+import { DamagedLog } from '../../../src/recovery/outcomes/damaged-log.ts'
+import { OutcomeSearch } from '../../../src/recovery/outcomes/outcome-search.ts'
+import { RunEndings } from '../../../src/recovery/outcomes/run-endings.ts'
+import { findRows } from '../../../src/recovery/salvage/archived-rows.ts'
 import { asStoredTopic, findArchivedTopic } from '../../../src/recovery/salvage/archived-topics.ts'
-import { chainRows } from '../../../src/recovery/salvage/row-chain.ts'
+import { chainRows, lostRow } from '../../../src/recovery/salvage/row-chain.ts'
+import { metadataEntries } from '../../../src/recovery/salvage/stored-states.ts'
+import { fitArchivedTopics } from '../../../src/recovery/salvage/unnamed-partitions.ts'
 import type { Range } from '../../../src/store/batches.ts'
+import { EndMarks } from '../../../src/store/end-marks.ts'
 import { putDocument } from '../../../src/store/objects.ts'
 import { describeChunk } from '../../../src/store/rebuilt-index.ts'
 import { MemoryStore } from '../memory-store.ts'
@@ -35,6 +44,16 @@ class Archive {
   now = 1000
   place = { cluster: 'c', topicId, generation: 1 }
   readonly store = new MemoryStore(() => this.now)
+
+  readonly warnings: string[] = []
+  readonly warn = (text: string): void => {
+    this.warnings.push(text)
+  }
+
+  /** Those of a salvage that has nothing else. */
+  get sources (): Sources {
+    return { choices: [], archive: { store: this.store, url: this.store.url }, warn: this.warn } as unknown as Sources
+  }
 
   get folder (): string {
     return `${this.place.cluster}/${partitionFolder(this.place.topicId, this.place.generation, 0)}`
@@ -80,7 +99,7 @@ class Archive {
   async read ({ skipsDeleted = false, ...more }: { skipsDeleted?: boolean } & Partial<HistorySources> = {}) {
     const { store } = this
     const found = await findArchivedTopic(store, '', topicId, warn)
-    const { topic, losses } = await asStoredTopic(store, found, skipsDeleted, warn)
+    const { topic, losses } = await asStoredTopic(store, found, skipsDeleted, this.warn)
     let text = ''
     async function* archives () {
       yield store
@@ -195,6 +214,63 @@ t.test('deleted messages lie in their grace', async t => {
   t.equal((await archive.read({ skipsDeleted: true })).text, 'defg', "a rollback has undone the topic's deletion")
 })
 
+t.test('the oldest upload is gone, and then the newest of a deleted topic', async t => {
+  const archive = await new Archive().fill(2, 'cd')
+  const warnings = async (skipsDeleted: boolean): Promise<string[]> => {
+    await archive.read({ skipsDeleted })
+    return archive.warnings.splice(0)
+  }
+  t.match(await warnings(true), [/offsets 0 to 1 of partition 0;/])
+  await archive.delete('0', 2)
+  t.same(await warnings(true), [], 'deleted offsets were not asked for')
+  await archive.delete('all', Number.MAX_SAFE_INTEGER)
+  await new EndMarks(archive.store, 'c/', []).add(partitionFolder(topicId, 1, 0), 'last', 7)
+  t.match(await warnings(false), [/offsets 0 to 1 of partition 0, 4 to 6 of partition 0;/])
+})
+
+t.test('a replay without a backup misses a chunk', async t => {
+  const archive = new Archive()
+  const { chunks } = await archive.upload(2, 'cd', { extended: await archive.upload(0, 'ab') })
+  archive.store.objects.delete(archive.folder + chunks[1]!.name)
+  t.match((await archive.read({ lacksBackup: true })).losses, [/2 to 3 are missing or damaged/])
+})
+
+t.test('a salvage and a replay say that they leave out deleted messages', async t => {
+  const archive = await new Archive().fill(0, 'ab cd ef')
+  await archive.delete('0', 3)
+  const log = { topic: 'orders', topicId, partition: 0 } as AssembledLog
+  t.equal((await findRows(archive.sources, 'c', log, 1, undefined)).history?.start, 3)
+  t.match(archive.warnings, [/deleted messages of orders partition 0 are left out/])
+  const found = await findArchivedTopic(archive.store, '', topicId, warn)
+  t.equal((await asStoredTopic(archive.store, found, true, warn)).hasDeleted, true)
+})
+
+t.test('a salvage finds two topics of one name', async t => {
+  const archive = new Archive()
+  for (const id of [topicId, otherId]) {
+    archive.place.topicId = id
+    await (await archive.fill(0, 'a')).note('topic', { topic: 'orders', partitions: 1, config: {} })
+  }
+  const log = { winner: { chosen: { source: { kind: 'backup', name: 'old', createdMs: 0 } } } } as AssembledLog
+  await fitArchivedTopics(metadataEntries(undefined).machine.state, log, archive.sources, 'c')
+  t.match(archive.warnings, [new RegExp(`replay c/${topicId} from the archive`)])
+})
+
+t.test('a transaction is open in the backup, and ends in the archive', async t => {
+  const archive = new Archive()
+  const lossesWith = (row: ArchiveIndex, hasPendingMessages: boolean) => {
+    const copy = { visibleStart: 3, history: { start: 0, rows: [row] } } as unknown as PartitionCopy
+    const log = new DamagedLog({ store: archive.store, copy, losses: [], distrustsGaps: false, endsTogether: false })
+    const search = new OutcomeSearch({ producerId, epoch: 0 }, 1)
+    const run = { search, start: 0, end: 2, followsLoss: false, mayLackStart: false, hasPendingMessages, nextHole: 0 }
+    return new RunEndings(log, [], String).decide([run]).losses
+  }
+  const row = await archive.upload(0, 'AB+')
+  t.same(lossesWith(row, false), [])
+  t.match(lossesWith(row, true), [{ kind: 'transaction' }], 'its delayed messages are aborted')
+  t.match(lossesWith(lostRow(0, 3), false), [{ kind: 'transaction' }], 'a lost row knows no outcome')
+})
+
 t.test('tiering is turned off and on again', async t => {
   const archive = await new Archive().fill(0, 'ab cd')
   await archive.delete('all', Number.MAX_SAFE_INTEGER)
@@ -206,7 +282,7 @@ t.test('tiering is turned off and on again', async t => {
 
 t.test('a name is unknown, then taken again, and then restored into another cluster', async t => {
   const archive = await new Archive().fill(0, 'a')
-  const find = (id?: string) => findArchivedTopic(archive.store, 'orders', id, warn)
+  const find = (id?: string) => findArchivedTopic(archive.store, 'orders', id, warn, 'd')
   await t.rejects(find(), { problem: 'notFound', message: `c/${topicId} (name unknown)` })
   const described = { topic: 'orders', partitions: 3, config: {} }
   await archive.note('topic', described)
@@ -218,6 +294,7 @@ t.test('a name is unknown, then taken again, and then restored into another clus
   }
   await t.rejects(find(), { problem: 'usage', message: `c/${topicId} orders (deleted)` })
   await t.rejects(find(otherId), { problem: 'usage', message: 'several topics' })
+  await t.rejects(find(otherId), { message: /d\/b+ orders[^/]* UTC \(this cluster\)/ })
   t.equal((await find(`d/${otherId}`)).clusterId, 'd')
 })
 
