@@ -58,9 +58,8 @@ export async function note (ports: Ports, request: ArchiveRequests['note']): Pro
     return null
   }
   // Nothing would remove the mark of a generation that has been cleared long ago.
-  for await (const _ of ports.store.list(folder)) {
-    await new EndMarks(ports.store, '', []).add(folder, 'last', request.logEnd)
-    break
-  }
+  const listing = ports.store.list(folder)[Symbol.asyncIterator]()
+  const { done } = await listing.next().finally(() => listing.return?.())
+  if (done !== true) await new EndMarks(ports.store, '', []).add(folder, 'last', request.logEnd)
   return null
 }

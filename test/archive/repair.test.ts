@@ -60,7 +60,7 @@ function open (t: Test, log: string, aborted: readonly AbortedRange[] = []) {
     store,
     chunksOf,
     lose: (...names: string[]) => names.forEach(name => store.objects.delete(folder + name)),
-    flip: (name: string) => store.objects.get(folder + name)!.bytes[100]! ^= 1,
+    flip: (name: string) => (store.objects.get(folder + name)!.bytes[100]! ^= 1),
     contents: () => new Map([...store.objects].map(([name, { bytes }]) => [name, Buffer.from(bytes).toString('hex')])),
     upload: async (start: number, end: number, extended?: ArchiveRow, letters = log) => {
       const segments = [await write(start, end, letters)]

@@ -65,7 +65,8 @@ t.test('a standalone broker with security off', async t => {
     [false, false, false],
     'loads no unused code'
   )
-  const tiering = /\/src\/archive\/|(archiver|cold-reads|archive-(support|thread))\.ts|\/store\/(?!backup-error)|piscina/
+  const tiering =
+    /\/src\/archive\/|(archiver|cold-reads|archive-(support|thread))\.ts|\/store\/(?!backup-error)|piscina/
   t.same(await loaded(tiering), [[], [], []], 'loads no code for tiered topics')
   t.notOk(existsSync(join(folder, '3')), 'and starts no helper thread')
   t.same(await threadsWith(/package-version/), [true, true, true], 'reads its version before an upgrade can change it')

@@ -43,7 +43,7 @@ export function entryOf (bytes: Uint8Array, at: number, base: number, term: numb
   }
 }
 
-function logStartOf (bytes: Uint8Array, at: number): { offset: number, run?: unknown } | undefined {
+function logStartOf (bytes: Uint8Array, at: number): { offset: number, run?: unknown, reason?: string } | undefined {
   const record = hiddenTypeOf(bytes, at) === ControlType.logStart ? controlRecordOf(bytes.subarray(at)) : undefined
   return record?.type === ControlType.logStart ? record : undefined
 }

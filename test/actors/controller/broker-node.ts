@@ -157,7 +157,9 @@ export class BrokerNode {
         defaults: { 'retention.ms': -1, 'retention.bytes': -1 },
         grace: state => agreedGrace({ archiveStore: '', archiveGraceMs: '' }, othersRetention(state, 0 as MemberId)),
         run: async (job, request) =>
-          await new Promise(end => this.removals.push({ job, request, folder: request!.folder, end: end as never }))
+          await new Promise(resolve =>
+            this.removals.push({ job, request, folder: request!.folder, end: resolve as never })
+          )
       },
       disk: this.disk,
       clock: singleBrokerClock({ wallMs: () => cluster.now, monotonicMs: () => cluster.now }).keeper,

@@ -90,7 +90,7 @@ export function archiveShapeOf (world: World): Shape {
       ...hasThreads && { threads: { ...twoThreads, movePauseMs: 400 } },
       config: {
         ...archiveConfig,
-        archiveGraceMs: pick(0, 0, '', 2000),
+        archiveGraceMs: pick<number | ''>(0, 0, '', 2000),
         logSegmentBytes: pick(1024, 4096),
         enableFollowerRead: oneIn(2)
       },

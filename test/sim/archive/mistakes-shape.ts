@@ -40,7 +40,7 @@ export function mistakesShapeOf (world: World): Shape {
       config: {
         ...archiveConfig,
         archiveStore: isFolder ? folderUrl : bucketUrl,
-        archiveGraceMs: pick(0, '', 2000),
+        archiveGraceMs: pick<number | ''>(0, '', 2000),
         // An old copy is a sound store for a single broker once all that it lacks has expired.
         logRetentionBytes: apart && mistakes.includes('old-copy') ? -1 : pick(-1, -1, -1, 3000),
         logSegmentBytes: pick(1024, 4096)

@@ -81,8 +81,10 @@ async function loadReleased<Module> (file: string): Promise<Module> {
     resolve (specifier, context, next) {
       if (!context.parentURL?.endsWith('?released')) return next(specifier, context)
       if (specifier.startsWith('./')) return next(`${specifier}?released`, context)
-      // That version has its recovery in src/broker.
-      return next(specifier.replace('/src/recovery/', '/src/broker/'), { parentURL })
+      // That version has its recovery in src/broker, and lists a manifest's objects in objects.ts.
+      return next(specifier.replace('/src/recovery/', '/src/broker/').replace('manifest-objects', 'objects'), {
+        parentURL
+      })
     }
   })
   return await import(`${file}?released`).finally(() => hooks.deregister())

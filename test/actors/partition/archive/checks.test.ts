@@ -82,7 +82,9 @@ t.test('the store is too slow for one check to reach all losses, and the pauses 
   cluster.at(1).start()
   await cluster.run(20_000)
   const jobs: string[] = []
-  hooks.queued = async job => void jobs.push(job)
+  hooks.queued = async job => {
+    jobs.push(job)
+  }
   await cluster.run(16_000)
   t.ok(jobs.length <= cluster.at(1).state.archive!.known.rows.length, 'each row is checked at most once more')
 })

@@ -69,7 +69,7 @@ t.test('messages expire by age while the store is down, and the broker restarts 
   const { hooks, mistype, restart, left, uploaded, noted } = await open(t, byDefault)
   hooks.isDown = true
   await mistype({ retentionMs: 1 })
-  await restart(() => hooks.isDown = false)
+  await restart(() => (hooks.isDown = false))
   t.same(left(), uploaded)
   t.equal((await noted())![0]!.reason, 'age')
 })
