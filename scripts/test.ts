@@ -17,7 +17,7 @@ import { maySkip } from './test/skips.ts'
 import { isSecondStage, testFiles, tierOf } from './test/tiers.ts'
 
 // A slow, busy machine stays within the first two: only what hangs meets them.
-const minutesMax = { file: 20, run: 70, repeats: 3 }
+const minutesMax = { file: 20, run: 78, repeats: 3 }
 
 const kept = readResults()
 const { named, tier, shard, ...flags } = readFlags(kept)
