@@ -396,7 +396,8 @@ const bench: Choices = {
   'cold-reads': { about: 'reads of archived messages, and live messages beside them', command: 'bench/cold-reads.ts' },
   bucket: {
     about: 'uploads to a distant bucket, and reads from it',
-    command: 'bench/archive/bucket.ts',
+    // Without these flags, the garbage collections of its proxy take a tenth of two cores from the broker.
+    command: '--initial-old-space-size=1500 --external-memory-accounted-in-global-limit bench/archive/bucket.ts',
     needs: ['SeaweedFS', "Git's history"]
   },
   compare: { about: "the broker's CPU time beside an earlier commit's", command: 'bench/compare.ts' },

@@ -68,7 +68,10 @@ await once(proxy, 'listening')
 async function observe (topicId: string, work: () => Promise<void>) {
   Object.assign(link, { delayMs, requests: [] })
   await work()
-  const requests = link.requests.filter(({ path }) => path.split('?')[0]!.includes(topicId))
+  const all = link.requests.filter(({ path }) => path.split('?')[0]!.includes(topicId) && !path.includes('/notes/'))
+  // An upload ends with the check of its last write. Later requests belong to local retention.
+  const lastWrite = all.findLastIndex(({ path }) => path.includes('PutObject'))
+  const requests = lastWrite < 0 ? all : all.slice(0, lastWrite + 2)
   let [inRow, lastMs] = [0, 0]
   for (const { beganMs, endedMs } of requests) if (beganMs >= lastMs) [inRow, lastMs] = [inRow + 1, endedMs]
   return { inRow, ms: requests.at(-1)!.endedMs - Math.min(...requests.map(({ beganMs }) => beganMs)) }
