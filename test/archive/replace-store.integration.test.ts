@@ -5,12 +5,14 @@ import { retryPace } from '../../src/actors/partition/archive/job-slot.ts'
 import { retentionPace } from '../../src/actors/partition/maintenance.ts'
 import { exitCode } from '../../src/cli/failure.ts'
 import { temporaryFolder } from '../broker/kit.ts'
+import { examples } from '../cli/help-examples.ts'
 import { runHere } from '../cli/in-process.ts'
 import { override } from '../support/override.ts'
 import { until } from '../support/until.ts'
 import { createTiered, fill, metric, numbers, openTieredBroker, readNumbers, segmentsIn, untilCold } from './kit.ts'
 
 const count = 400
+const archiveExamples = examples(/^archive /)
 
 t.test('a broker has archived messages, of which the newest are still on its disk', async t => {
   override(t, retryPace, { pauseMsMax: 1000 })
@@ -23,8 +25,10 @@ t.test('a broker has archived messages, of which the newest are still on its dis
   await untilCold([dataDir], id, 0)
   await client.admin().alterTopic('orders', { 'local.retention.bytes': '-1' })
 
-  await t.test('the command runs although nothing is lost', async t => {
-    t.has(await replace('--execute'), { code: exitCode.ok })
+  await t.test('all examples of the archive commands run although nothing is lost', async t => {
+    for (const line of archiveExamples) {
+      t.has(await runHere(t, [...line.split(' '), '--broker', broker.address]), { code: exitCode.ok }, line)
+    }
     t.equal(await start(), 0)
   })
 

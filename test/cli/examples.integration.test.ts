@@ -2,7 +2,7 @@
 /**
  * Every example of every `--help` works as it stands, in a folder and with a broker that have what it names. The
  * others: bench-command.integration.test.ts, broker-examples.integration.test.ts, cluster-examples.integration.test.ts,
- * security-examples.integration.test.ts, and those of `backup compare` in test/backup/compare.
+ * security-examples.integration.test.ts, and those of `backup compare` and `archive` beside their other tests.
  */
 import t from 'tap'
 import { RingMQ } from '../../src/index.ts'
@@ -141,7 +141,9 @@ const preparations: ReadonlyArray<[start: RegExp, prepare: Preparation]> = [
 ]
 
 for (
-  const example of examples(/^(?!(backup compare|bench|broker|cluster|log|security|whoami|user|acl|quota|profile)\b)/)
+  const example of examples(
+    /^(?!(archive|backup compare|bench|broker|cluster|log|security|whoami|user|acl|quota|profile)\b)/
+  )
 ) {
   t.test(example, async t => {
     await run('create-topic --topic demo')

@@ -95,6 +95,8 @@ t.test('a tiered topic is archived, described, backed up, replayed and restored'
   await until(async () => /^ringmq_topic_archive_bytes\{.*topic="history".*\} [1-9]/m.test(await metrics()))
   t.match(await metrics(), /^ringmq_topic_archive_backlog_bytes\{.*topic="history"/m)
 
+  // A backup has history only once a message has left the disk. Without any, the restore below would make no archive.
+  await until(async () => (await admin.getTopicStorage(topic))[0]!.localBytes < lines.length)
   const [whole, partial] = [join(folder, 'whole'), join(folder, 'partial')]
   await t.resolves(ringmq(t, `backup create --store ${whole} --archive ${archiveStore}`))
   const { id } = JSON.parse(await ringmq(t, `backup create --store ${partial} --without-archive --json`))

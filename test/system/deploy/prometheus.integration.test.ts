@@ -89,8 +89,8 @@ t.test('Prometheus', needs('prometheus', 'promtool'), async t => {
 
   const rules = async (): Promise<any[]> => (await get('rules')).groups[0].rules
   const selectors = (await rules()).flatMap(({ query }) => query.match(/ringmq_\w+(\{[^}]*\})?/g))
-    // These series exist only while something depends on one rack.
-    .filter(selector => !selector.includes('_rack_exposed'))
+    // These series exist only while something depends on one rack, or while the brokers' retentions differ.
+    .filter(selector => !/_rack_exposed|_retention_differs/.test(selector))
   t.same(await withoutData([...new Set<string>(selectors)]), [], 'the brokers have every series that a rule reads')
   const active = async () => (await rules()).filter(({ state }) => state !== 'inactive').map(({ name }) => name)
   await until(async () => (await active()).includes('RingMQJobsBuried'))
