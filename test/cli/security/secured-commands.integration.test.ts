@@ -257,8 +257,13 @@ t.test('the broker takes a renewed certificate, a revocation and a new secret wh
   await succeed(`security revoke ${dir} ${join(paths.clients, 'mailer', 'cert.pem')}`)
   const [, fingerprints] = /shows "(\w+, \w+)"/.exec(await succeed(`security rotate-secret ${dir} add`))!
   t.match(fingerprints, `${before.secrets[0]}, `)
-  let status = ''
-  await until(async () => (status = await succeed('security status')).includes(fingerprints!))
+  // A reload that is under way may have passed the certificate or the revocation list before it changed.
+  await until(async () => {
+    const [{ certificates, revocations, secrets }] = await json('security status')
+    return certificates[0].serial !== before.certificates[0].serial && revocations.length > 0 && secrets.length === 2
+  })
+  const status = await succeed('security status')
+  t.match(status, fingerprints)
   t.match(status, /cert.pem .* expires on/)
   t.match(await json('security status'), [{ revocations: [{ issuer: /^RingMQ CA/, digests: [String] }] }])
   t.notMatch(status, before.certificates[0].serial)
