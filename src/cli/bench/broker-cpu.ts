@@ -13,15 +13,20 @@ const responseTimeoutMs = 3000
 /** The unit of CPU times in /proc (USER_HZ). It is 100 on every architecture of Linux that Node.js runs on. */
 const ticksPerSecond = 100
 
-/** Returns a function that reads these brokers' total CPU time, or undefined if any of them cannot be measured. */
+/**
+ * Returns a function that reads these brokers' total CPU time, or undefined if any of them cannot be measured. A
+ * reading is NaN if it fails, as when a broker under full load is too slow with its metrics.
+ */
 export async function brokersCpu (
   addresses: readonly HostPort[],
   credentials: Credentials
 ): Promise<(() => Promise<number>) | undefined> {
   const readers = await Promise.all(addresses.map(async address => await brokerCpu(address, credentials)))
   if (readers.includes(undefined)) return undefined
-  return async () =>
-    (await Promise.all(readers.map(async read => await read!()))).reduce((sum, seconds) => sum + seconds, 0)
+  return async () => {
+    const readings = await Promise.all(readers.map(async read => await read!().catch(() => NaN)))
+    return readings.reduce((sum, seconds) => sum + seconds, 0)
+  }
 }
 
 async function brokerCpu (address: HostPort, credentials: Credentials): Promise<(() => Promise<number>) | undefined> {
@@ -91,8 +96,16 @@ function listenerOf ({ host, port }: HostPort): string | undefined {
 
 function holdsOne (pid: string, sockets: ReadonlySet<string>): boolean {
   try {
-    return readdirSync(`/proc/${pid}/fd`).some(descriptor => sockets.has(readlinkSync(`/proc/${pid}/fd/${descriptor}`)))
+    return readdirSync(`/proc/${pid}/fd`).some(descriptor => sockets.has(targetOf(pid, descriptor)))
   } catch {
     return false // The process has exited, or belongs to another user.
+  }
+}
+
+function targetOf (pid: string, descriptor: string): string {
+  try {
+    return readlinkSync(`/proc/${pid}/fd/${descriptor}`)
+  } catch {
+    return '' // The descriptor was closed after the folder was listed.
   }
 }

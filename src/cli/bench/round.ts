@@ -187,7 +187,8 @@ async function run (
     observer?.start()
     const [counted, measuredMs] = await pass(warmUpMs, durationMs, messagesMax).finally(() => observer?.end())
     const seconds = measuredMs / 1000
-    const cores = cpu === undefined ? null : (await cpu() - cpuBefore!) / seconds
+    const cpuSeconds = cpu === undefined ? NaN : await cpu() - cpuBefore!
+    const cores = Number.isNaN(cpuSeconds) ? null : cpuSeconds / seconds
     const messagesPerSecond = counted.messages / seconds
     const measured = {
       messagesPerSecond,
