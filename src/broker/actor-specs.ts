@@ -98,6 +98,8 @@ export interface ReactorInit {
   readonly linkWindows: SharedArrayBuffer
   /** The memory that the broker may use, if it is known. */
   readonly memoryBytes?: number
+  /** The measurement and the claims of the memory budget; see runtime/memory-board.ts. */
+  readonly memoryBoard: SharedArrayBuffer
   /** The private interfaces of Node.js that no thread may use, each with the reason. */
   readonly avoidedInterfaces?: ReadonlyMap<PrivateInterface, string>
   /** Whether the main thread has found that io_uring may be used. */

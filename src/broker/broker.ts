@@ -42,6 +42,7 @@ import { ConsoleProcess } from '../net/http/console/console-process.ts'
 import { newLocalSocket } from '../net/local-socket.ts'
 import { batchedSendsProblem } from './reactor/batched-sends.ts'
 import { createShares } from '../base/fair-share.ts'
+import { MemoryBoard } from '../runtime/memory-board.ts'
 import { createLoadBoard } from '../runtime/threads/load-board.ts'
 import { avoidedInterfaces } from '../base/private-interfaces.ts'
 import { chooseInterfaces, logInterfaces } from './main/check-interfaces.ts'
@@ -492,6 +493,7 @@ function reactorInit (
     linkWindows: createLinkWindows(threads),
     readBuckets: createBuckets(),
     memoryBytes,
+    memoryBoard: MemoryBoard.create(threads, memoryBytes, memoryBytes / 4).buffer,
     avoidedInterfaces,
     batchesSends: batchedSendsProblem(config) === undefined,
     movesConnections: threads > 1 && directIoProblem(config) === undefined,

@@ -51,7 +51,9 @@ import type { MainRequest } from '../../src/broker/main-request.ts'
 import { JournalIndexes } from '../../src/log/journal/journal-indexes.ts'
 import { scanFile } from '../../src/log/recovery/scan.ts'
 import { LocalRuntime } from '../../src/runtime/local-runtime.ts'
-import type { ActorSpec, Placer } from '../../src/runtime/program.ts'
+import { MemoryBoard } from '../../src/runtime/memory-board.ts'
+import { MemoryBudget } from '../../src/runtime/memory-budget.ts'
+import type { ActorSpec, Placer, ThreadContext } from '../../src/runtime/program.ts'
 import type { Scheduler } from '../../src/runtime/actors/scheduler.ts'
 import { SecurityFiles } from '../../src/security/security-files.ts'
 import { FaultyDisk } from '../disk/faulty-disk.ts'
@@ -354,6 +356,7 @@ export class SimBroker {
       metrics: createMetrics(1 + threads),
       topicMetrics: createTopicMetrics(threads, 0),
       loadBoard: createLoadBoard(threads),
+      memoryBoard: MemoryBoard.create(threads).buffer,
       shares: createShares(threads),
       clockWords: createClockWords(),
       cleanerSlots: createSharedSlots(1),
@@ -397,7 +400,7 @@ export class SimBroker {
   async #startRuntime (incarnation: Incarnation, init: ReactorInit): Promise<NonNullable<SimBroker['runtime']>> {
     this.#init = init
     const archive = this.#archiveService(incarnation, init)
-    const program = reactorProgram(() => this.#ports(incarnation, archive), async () => simSecurity)
+    const program = reactorProgram(context => this.#ports(incarnation, archive, context), async () => simSecurity)
     const common = { program, init, scheduler: this.#scheduler(incarnation), actorsMax, limits: { asksMax } }
     if (this.#threads === undefined) {
       const runtime = await LocalRuntime.start({ ...common, gateway: { type: 'network' } })
@@ -442,13 +445,18 @@ export class SimBroker {
     }
   }
 
-  #ports (incarnation: Incarnation, archive: ArchiveService): ReactorPorts {
+  #ports (
+    incarnation: Incarnation,
+    archive: ArchiveService,
+    { init, thread }: ThreadContext<ReactorInit>
+  ): ReactorPorts {
     const later = (delayMs: number, callback: () => void): () => void => this.#later(incarnation, delayMs, callback)
     return {
       clock: this.clock,
       random: this.#random,
       disk: this.disk,
       diskIsShared: false,
+      memory: new MemoryBudget(new MemoryBoard(init.memoryBoard), thread, this.#scheduler(incarnation)),
       zones: this.#zones,
       log: simLogger(this.#world, this.number),
       transport: this.#peers.transport(incarnation),

@@ -23,6 +23,8 @@ import { reportingDisk } from '../../disk/reporting-disk.ts'
 import { avoidedInterfaces } from '../../base/private-interfaces.ts'
 import { openBatchPolicy } from '../../linux/batch-policy.ts'
 import { fairShare } from '../../base/fair-share.ts'
+import { MemoryBoard } from '../../runtime/memory-board.ts'
+import { MemoryBudget } from '../../runtime/memory-budget.ts'
 import { MemoryPressure } from '../../runtime/threads/memory-pressure.ts'
 import { watchStarvation } from '../../runtime/threads/thread-times.ts'
 import { IdleCores } from '../../linux/idle-cores.ts'
@@ -96,6 +98,7 @@ export interface ReactorPorts {
   /** Calls back every `periodMs`, until the returned function is called. The timer does not keep the process alive. */
   every(periodMs: number, callback: () => void): () => void
   sleep(delayMs: number): Promise<void>
+  readonly memory: MemoryBudget
   /** Returns freed memory to the operating system. Absent if the setting `io` is `portable`. */
   readonly trimMemory?: (() => void) | undefined
   /** Set if the broker has a process of its own, and little memory. */
@@ -186,6 +189,7 @@ export function nodePorts (context: ThreadContext<ReactorInit>, clock: Clock = s
       return () => realTimers.clearInterval(timer)
     },
     sleep: async delayMs => await new Promise(resolve => realTimers.setTimeout(resolve, delayMs)),
+    memory: new MemoryBudget(new MemoryBoard(init.memoryBoard), thread),
     trimMemory: config.io === 'portable' ? undefined : trimMemory,
     memoryPressure: watchMemory(init),
     openBatchPolicy: config.io === 'portable' ? undefined : openBatchPolicy,

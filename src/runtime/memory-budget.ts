@@ -1,0 +1,283 @@
+/**
+ * One thread's access to the memory budget of its broker. Memory that stays is measured, and decides whether the broker
+ * is full. Bursts outrun the measurement, so an allocation beyond the pools first claims its bytes here.
+ */
+import { assert } from '../base/assert.ts'
+import type { MemoryUse } from '../base/metrics/memory-uses.ts'
+import { nodeScheduler, type Scheduler } from './actors/scheduler.ts'
+import { type Fullness, fullnessLevels, MemoryBoard } from './memory-board.ts'
+
+export type { Fullness, MemoryUse }
+
+/** Claims get this much even on a full broker, whose clients must be able to drain it. */
+export const roomBytesMin = 16 * 2 ** 20
+/** Other threads do not announce their releases, so a waiting claim is tried again this often. */
+export const claimRetryMs = 10
+/** A claim that has waited this long stops new claims on the other threads. */
+export const claimOverdueMs = 1000
+/** The most waiting claims that one turn grants, because their work must not keep the thread from its sockets. */
+const grantsMax = 64
+
+/** The party that takes turns with others: a user's name or, without security, the connection. */
+export type ClaimOwner = string | number | object
+
+export interface Claim {
+  readonly bytes: number
+  /** Corrects the claim once the real size is known. It never fails or waits, and does nothing after the release. */
+  resize(bytes: number): void
+  /** Further calls do nothing. */
+  release(): void
+}
+
+export interface WaitingClaim {
+  /** Does nothing once the claim has been granted. */
+  cancel(): void
+}
+
+interface Waiter {
+  readonly bytes: number
+  readonly use: MemoryUse
+  readonly owner: ClaimOwner
+  readonly sinceMs: number
+  readonly onGranted: (claim: Claim) => void
+}
+
+export class MemoryBudget {
+  readonly #board: MemoryBoard
+  readonly #thread: number
+  readonly #scheduler: Scheduler
+  readonly #byOwner = new Map<ClaimOwner, number>()
+  readonly #byUse = new Map<MemoryUse, number>()
+  /** The owners in the order of their turns. Each waiter stands for a request, so the limits of requests bound them. */
+  readonly #waiters = new Map<ClaimOwner, Set<Waiter>>()
+  readonly #reports = new Set<{ readonly use: MemoryUse, readonly bytes: () => number }>()
+  readonly #fullnessListeners = new Set<(fullness: Fullness) => void>()
+  readonly #pressureListeners = new Set<() => void>()
+  #claimedBytes = 0
+  #expectedBytes = 0
+  #fullness: Fullness = 'room'
+  #fullSinceMs: number | undefined
+  #pressures = 0
+  #cancelRetry: (() => void) | undefined
+  #isServingSoon = false
+
+  /** Without arguments, the budget has no limit. */
+  constructor (board = MemoryBoard.create(1), thread = 0, scheduler = nodeScheduler) {
+    this.#board = board
+    this.#thread = thread
+    this.#scheduler = scheduler
+    board.clear(thread)
+    this.refresh()
+  }
+
+  /** It changes only between turns. */
+  get fullness (): Fullness {
+    return this.#fullness
+  }
+
+  /** The monotonic time since which the broker has been full or critical, or undefined while it has room. */
+  get fullSinceMs (): number | undefined {
+    return this.#fullSinceMs
+  }
+
+  get limitBytes (): number {
+    return this.#board.bytes('limit')
+  }
+
+  /** What the latest measurement leaves of the limit, including the reserve. */
+  get leftBytes (): number {
+    return Math.max(0, this.limitBytes - this.#board.bytes('used'))
+  }
+
+  /** What the claims of all threads together may hold now. */
+  get roomBytes (): number {
+    const board = this.#board
+    return Math.max(roomBytesMin, board.bytes('budget') - board.bytes('used') - board.totalBytes('expected'))
+  }
+
+  /** The bytes of this thread's claims. */
+  get claimedBytes (): number {
+    return this.#claimedBytes
+  }
+
+  /** The number of this thread's waiting claims. */
+  get waiting (): number {
+    return this.#waiters.values().reduce((sum, waiters) => sum + waiters.size, 0)
+  }
+
+  /** Whether the present claims block others: one waits on this thread, or is overdue on another. */
+  get isContended (): boolean {
+    return this.#waiters.size > 0 || !this.#hasTurn()
+  }
+
+  heldBy (owner: ClaimOwner): number {
+    return this.#byOwner.get(owner) ?? 0
+  }
+
+  /** Returns undefined if there is no room, or if a waiting claim comes first. A lone claim of any size has room. */
+  tryClaim (bytes: number, use: MemoryUse, owner: ClaimOwner): Claim | undefined {
+    const next = this.#nextWaiter()
+    if (next !== undefined && this.heldBy(next.owner) <= this.heldBy(owner)) return undefined
+    return this.#reserve(bytes) ? this.forceClaim(bytes, use, owner) : undefined
+  }
+
+  /**
+   * Waits for room. `onGranted` is never called within this or another call, so try {@link tryClaim} first. The caller
+   * must hold neither credit nor a claim that it can release only after this one.
+   */
+  claim (bytes: number, use: MemoryUse, owner: ClaimOwner, onGranted: (claim: Claim) => void): WaitingClaim {
+    const waiter = { bytes, use, owner, onGranted, sinceMs: this.#scheduler.clock.monotonicMs() }
+    this.#waiters.set(owner, (this.#waiters.get(owner) ?? new Set<Waiter>()).add(waiter))
+    this.#serveSoon()
+    return {
+      cancel: () => {
+        this.#serveSoon()
+        const waiters = this.#waiters.get(owner)
+        if (waiters?.delete(waiter) === true && waiters.size === 0) this.#waiters.delete(owner)
+      }
+    }
+  }
+
+  /** Claims whether or not there is room, for memory that exists already or that progress needs. */
+  forceClaim (bytes: number, use: MemoryUse, owner: ClaimOwner): Claim {
+    let isReleased = false
+    const claim = {
+      bytes: 0,
+      resize: (wanted: number) => {
+        if (isReleased) return
+        this.#add(Math.ceil(wanted) - claim.bytes, use, owner)
+        claim.bytes = Math.ceil(wanted)
+      },
+      release: () => {
+        claim.resize(0)
+        isReleased = true
+      }
+    }
+    claim.resize(bytes)
+    return claim
+  }
+
+  /** Counts a coming step of growth as if it had been measured. A negative number takes it back. */
+  expect (bytes: number): void {
+    this.#expectedBytes += bytes
+    this.#board.setBytes(this.#thread, 'expected', this.#expectedBytes)
+  }
+
+  /** Calls back after each change of {@link fullness}, until the returned function is called. */
+  onFullness (listener: (fullness: Fullness) => void): () => void {
+    return enlist(this.#fullnessListeners, listener)
+  }
+
+  /** Calls back whenever caches should drop their idle memory, until the returned function is called. */
+  onPressure (shrink: () => void): () => void {
+    return enlist(this.#pressureListeners, shrink)
+  }
+
+  /** Adds unclaimed memory to the gauge of a use, until the returned function is called. `bytes` must be cheap. */
+  report (use: MemoryUse, bytes: () => number): () => void {
+    return enlist(this.#reports, { use, bytes })
+  }
+
+  /** Returns this thread's claimed and reported bytes. */
+  uses (): Map<MemoryUse, number> {
+    const uses = new Map(this.#byUse)
+    for (const { use, bytes } of this.#reports) addTo(uses, use, bytes())
+    return uses
+  }
+
+  /** Follows what the main thread has published. */
+  refresh (): void {
+    const pressures = this.#board.fact('pressures')
+    if (pressures !== this.#pressures) this.#pressureListeners.forEach(shrink => shrink())
+    this.#pressures = pressures
+    const fullness = fullnessLevels[this.#board.fact('fullness')]!
+    if (fullness === this.#fullness) return
+    this.#fullness = fullness
+    this.#fullSinceMs = fullness === 'room' ? undefined : this.#fullSinceMs ?? this.#scheduler.clock.monotonicMs()
+    for (const listener of this.#fullnessListeners) listener(fullness)
+  }
+
+  checkInvariants (): void {
+    for (const parts of [this.#byOwner, this.#byUse]) {
+      assert(parts.values().reduce((sum, bytes) => sum + bytes, 0) === this.#claimedBytes, 'the claims add up')
+    }
+    assert(this.#expectedBytes >= 0, 'only expected growth is taken back')
+    assert(this.#waiters.values().every(waiters => waiters.size > 0), 'only waiting owners have a turn')
+  }
+
+  #add (bytes: number, use: MemoryUse, owner: ClaimOwner): void {
+    this.#claimedBytes += bytes
+    this.#board.setBytes(this.#thread, 'claimed', this.#claimedBytes)
+    addTo(this.#byOwner, owner, bytes)
+    addTo(this.#byUse, use, bytes)
+    if (bytes < 0) this.#serveSoon()
+  }
+
+  /** Writes before it reads, so that of two threads that want the same room at least one sees the other. */
+  #reserve (bytes: number): boolean {
+    if (!this.#hasTurn()) return false
+    this.#board.setBytes(this.#thread, 'claimed', this.#claimedBytes + bytes)
+    const total = this.#board.totalBytes('claimed')
+    if (total <= this.roomBytes || (this.#claimedBytes === 0 && total < bytes + 1024)) return true
+    this.#board.setBytes(this.#thread, 'claimed', this.#claimedBytes)
+    return false
+  }
+
+  /** Threads with an overdue claim draw tickets, and only the one with the lowest may claim. */
+  #hasTurn (): boolean {
+    const own = this.#board.cell(this.#thread, 'ticket') || Infinity
+    for (let thread = 0; thread < this.#board.threads; thread++) {
+      if ((this.#board.cell(thread, 'ticket') || Infinity) < own) return false
+    }
+    return true
+  }
+
+  /** Returns the oldest waiter of the owner that holds least. */
+  #nextWaiter (): Waiter | undefined {
+    let next: Set<Waiter> | undefined
+    let least = Infinity
+    for (const [owner, waiters] of this.#waiters) {
+      if (this.heldBy(owner) < least) [next, least] = [waiters, this.heldBy(owner)]
+      if (least === 0) break
+    }
+    return next?.values().next().value
+  }
+
+  #serveSoon (): void {
+    if (this.#isServingSoon || this.#waiters.size === 0) return
+    this.#isServingSoon = true
+    this.#scheduler.afterTurn(() => {
+      this.#isServingSoon = false
+      this.#serve()
+    })
+  }
+
+  #serve (): void {
+    this.#cancelRetry?.()
+    let ticket = this.#board.cell(this.#thread, 'ticket')
+    let next = this.#nextWaiter()
+    for (let left = grantsMax; next !== undefined && left > 0 && this.#reserve(next.bytes); left--) {
+      const waiters = this.#waiters.get(next.owner)!
+      waiters.delete(next)
+      this.#waiters.delete(next.owner)
+      if (waiters.size > 0) this.#waiters.set(next.owner, waiters)
+      ticket = 0
+      next.onGranted(this.forceClaim(next.bytes, next.use, next.owner))
+      next = this.#nextWaiter()
+    }
+    const isOverdue = next !== undefined && this.#scheduler.clock.monotonicMs() - next.sinceMs >= claimOverdueMs
+    this.#board.set(this.#thread, 'ticket', isOverdue ? ticket || this.#board.count('tickets') : 0)
+    this.#cancelRetry = next && this.#scheduler.later(claimRetryMs, () => this.#serve())
+  }
+}
+
+function enlist<Entry> (entries: Set<Entry>, entry: Entry): () => void {
+  entries.add(entry)
+  return () => entries.delete(entry)
+}
+
+function addTo<Key> (sums: Map<Key, number>, key: Key, bytes: number): void {
+  const sum = (sums.get(key) ?? 0) + bytes
+  if (sum === 0) sums.delete(key)
+  else sums.set(key, sum)
+}

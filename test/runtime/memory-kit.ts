@@ -1,0 +1,50 @@
+/** A memory budget whose measurement and fullness a test sets. */
+import type { Scheduler } from '../../src/runtime/actors/scheduler.ts'
+import { type Fullness, fullnessLevels, MemoryBoard } from '../../src/runtime/memory-board.ts'
+import { type Claim, MemoryBudget } from '../../src/runtime/memory-budget.ts'
+
+export class MemoryKit {
+  readonly board: MemoryBoard
+  readonly threads: readonly MemoryBudget[]
+  /** The budget of thread 0. */
+  readonly memory: MemoryBudget
+
+  /** Waiting claims are granted by `scheduler`, which is the real event loop by default. */
+  constructor (
+    { limitBytes = 512 * 2 ** 20, budgetBytes = limitBytes * 7 / 8, threads = 1, scheduler }: {
+      limitBytes?: number
+      budgetBytes?: number
+      threads?: number
+      scheduler?: Scheduler
+    } = {}
+  ) {
+    this.board = MemoryBoard.create(threads, limitBytes, budgetBytes)
+    this.threads = Array.from({ length: threads }, (_, thread) => new MemoryBudget(this.board, thread, scheduler))
+    this.memory = this.threads[0]!
+  }
+
+  get expectedBytes (): number {
+    return this.board.totalBytes('expected')
+  }
+
+  /** Sets the measurement, which decides the room for claims. The fullness stays as it is. */
+  measure (usedBytes: number): void {
+    this.board.publishBytes('used', usedBytes)
+  }
+
+  /** Claims all the room but `leftBytes` for another owner. */
+  exhaust (leftBytes = 0): Claim {
+    return this.memory.forceClaim(this.memory.roomBytes - this.board.totalBytes('claimed') - leftBytes, 'other', this)
+  }
+
+  setFullness (fullness: Fullness): void {
+    this.board.publish('fullness', fullnessLevels.indexOf(fullness))
+    for (const memory of this.threads) memory.refresh()
+  }
+
+  /** Asks the caches to shrink. */
+  press (): void {
+    this.board.count('pressures')
+    for (const memory of this.threads) memory.refresh()
+  }
+}
