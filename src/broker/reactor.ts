@@ -464,6 +464,7 @@ class Reactor {
       openRights: this.#security?.openRights,
       loadQuotas: () => this.#loadQuotas(gateway),
       audit: this.#security?.audit ?? noAudit,
+      memory: this.#ports.memory,
       credits: new Credits({ countMax: creditRequests(threads), bytesMax: creditBytesMax })
     })
     const memoryBytes = requestMemoryBytes(init)

@@ -11,6 +11,8 @@ export type { Fullness, MemoryUse }
 
 /** Claims get this much even on a full broker, whose clients must be able to drain it. */
 export const roomBytesMin = 16 * 2 ** 20
+/** A broker with this much left is not short of memory, however large its limit. */
+const shortBytesMax = 512 * 2 ** 20
 /** Other threads do not announce their releases, so a waiting claim is tried again this often. */
 export const claimRetryMs = 10
 /** A claim that has waited this long stops new claims on the other threads. */
@@ -87,6 +89,16 @@ export class MemoryBudget {
   /** What the latest measurement leaves of the limit, including the reserve. */
   get leftBytes (): number {
     return Math.max(0, this.limitBytes - this.#board.bytes('used'))
+  }
+
+  /** Whether buffers should hold less. It follows each measurement, garbage included, and so precedes fullness. */
+  get isShort (): boolean {
+    return this.leftBytes < Math.min(this.limitBytes / 4, shortBytesMax)
+  }
+
+  /** The limit divided by the threads, from which a thread sizes its buffers. */
+  get threadShareBytes (): number {
+    return this.limitBytes / this.#board.threads
   }
 
   /** What the claims of all threads together may hold now. */

@@ -25,6 +25,7 @@ import type { Actor, Outbox } from '../../src/runtime/actor.ts'
 import { ActorSystem } from '../../src/runtime/actors/actor-system.ts'
 import { Codecs } from '../../src/runtime/codec.ts'
 import { Credits } from '../../src/runtime/credit.ts'
+import type { MemoryBudget } from '../../src/runtime/memory-budget.ts'
 import { createPlacement, Placement } from '../../src/runtime/actors/placement.ts'
 import type { RuntimeEvent } from '../../src/runtime/runtime-event.ts'
 import { RawClient } from '../support/raw-client.ts'
@@ -129,6 +130,7 @@ export class NetworkKit {
     network?: Partial<KafkaServerOptions>
     security?: Pick<ReactorSecurity, 'openRights' | 'secure'>
     listener?: ListenerConfig
+    memory?: MemoryBudget
   }): Promise<NetworkKit> {
     const kit = new NetworkKit()
     await kit.#open(options)
@@ -179,6 +181,7 @@ export class NetworkKit {
         links: options.links ?? linksId,
         runtime: this.system,
         openRights: options.security?.openRights,
+        memory: options.memory,
         credits: new Credits({ countMax: 8192, bytesMax: 8 << 20 })
       })
       const kafka = new KafkaServer({

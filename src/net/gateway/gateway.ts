@@ -30,6 +30,7 @@ import {
 import type { ActorSystem } from '../../runtime/actors/actor-system.ts'
 import { ActorState } from '../../runtime/actors/placement.ts'
 import type { Credits, CreditWanted } from '../../runtime/credit.ts'
+import { MemoryBudget } from '../../runtime/memory-budget.ts'
 import { type Audit, noAudit } from '../../security/audit.ts'
 import type { Connection } from '../connection.ts'
 import type { WriteBatch } from '../write-batch.ts'
@@ -86,6 +87,7 @@ export interface GatewayOptions {
   /** Leads to a call of {@link Gateway.enforce}. It is repeated while quotas exist that are not enforced. */
   readonly loadQuotas?: () => void
   readonly audit?: Audit
+  readonly memory?: MemoryBudget | undefined
 }
 
 /** The server of one client protocol on this thread. */
@@ -147,6 +149,7 @@ export class Gateway implements Actor {
   readonly controller: ActorId
   readonly links: ActorId
   readonly audit: Audit
+  readonly memory: MemoryBudget
   readonly metadata = new MetadataCache()
   readonly newPartitions = new NewPartitions()
   /** The users, ACLs and quotas. Undefined if security is off. */
@@ -196,6 +199,7 @@ export class Gateway implements Actor {
     this.controller = controller
     this.links = links
     this.audit = audit ?? noAudit
+    this.memory = options.memory ?? new MemoryBudget()
     const secured = openRights?.(this.securitySource())
     this.#loadQuotas = options.loadQuotas
     this.security = this.#cache = secured?.security
