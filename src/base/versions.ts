@@ -214,6 +214,9 @@ export const archiveRepairLevel = 17
 /** From this level on, tiered logs say why they delete, and the archive's store has notes, which count its grace. */
 export const graceLevel = 17
 
+/** From this level on, brokers tell each other when they are short of memory, and which puts come from workers. */
+export const fullnessLevel = 17
+
 /** The feature level of a cluster whose metadata log records none. */
 export const firstFeatureLevel = 1
 
@@ -259,6 +262,7 @@ export const featureLevels: Readonly<Record<number, string>> = {
   17: 'the longest default retention of any broker applies to tiered topics; ' +
     'brokers compare their stores, and one that cannot use the archive gives way; ' +
     'backups skip unchanged partitions; ' +
+    'leaders refuse new state while any replica is short of memory; ' +
     'the grace before archived objects are removed; notes of topics and deletions in the archive; ' +
     'a returning broker deletes by the date of the majority; brokers remember the folder of their archive'
 }

@@ -25,6 +25,7 @@ import type {
   SyncSecurity
 } from './messages.ts'
 import type { PartitionsPlaced, PartitionsRemoved, PartitionsStopped, PlacementFailed } from './placement-messages.ts'
+import type { FullnessChanged } from './degraded/full-brokers.ts'
 
 interface ControllerTick extends Message {
   readonly kind: 'controller-tick'
@@ -56,6 +57,7 @@ export type ControllerMessage =
   NameTopics |
   CreateExpired |
   JoinAttempted |
+  FullnessChanged |
   ShutdownHandoverStep |
   PartitionDrained |
   ControllerTick |

@@ -55,6 +55,7 @@ import { SelfRegistration } from './self-registration.ts'
 import { PeerList } from './peer-list.ts'
 import { Publisher } from './publisher.ts'
 import { isReplaced, memberWith } from './registration.ts'
+import { FullBrokers } from './degraded/full-brokers.ts'
 
 export type { ControllerOptions } from './options.ts'
 
@@ -82,6 +83,7 @@ export class Controller implements Actor<ControllerMessage> {
   readonly #peers: PeerList
   readonly #broker: SelfRegistration
   readonly #fitness: Fitness
+  readonly #fullBrokers: FullBrokers
   readonly #clocks: ClockExchange
   readonly #rejoin: Rejoin
   readonly #cuts: MetadataCuts
@@ -128,9 +130,9 @@ export class Controller implements Actor<ControllerMessage> {
       security: this.#security,
       sources: { state, leaders, self: nodeId, actorOf: ({ id }, partition) => replicas.actorOf(id, partition) },
       cluster: () =>
-        this.#fitness.mark(
+        this.#fullBrokers.mark(this.#fitness.mark(
           clusterImage(state, { nodeId, member: self, registration, lag, replica }, this.#leader, this.#threadPorts)
-        )
+        ))
     })
     this.#gossip = new Gossip({
       self,
@@ -156,6 +158,7 @@ export class Controller implements Actor<ControllerMessage> {
     const links = { state, others: () => this.#others(), send: this.#send.bind(this) }
     const changed = (): void => this.#publisher.cluster(this.#out)
     this.#fitness = new Fitness({ ...links, options, isReady: () => this.#broker.isReady, changed })
+    this.#fullBrokers = new FullBrokers({ ...links, options, changed })
     this.#clocks = new ClockExchange({ ...links, clock: options.clock })
     this.#rejoin = new Rejoin(options, state)
     this.#cuts = new MetadataCuts(options, this.#metadata, leaders)
@@ -207,6 +210,7 @@ export class Controller implements Actor<ControllerMessage> {
     }
     this.#peers.tell(out)
     this.#host.started(out)
+    out.effect(this.#fullBrokers.watch)
     if (this.#isClustered) out.timer(this.#options.timing.beatMs, controllerTick)
   }
 
@@ -295,6 +299,8 @@ export class Controller implements Actor<ControllerMessage> {
       case 'clearing-step':
         this.#active?.clearing.receive(message, out, now)
         break
+      case 'fullness-changed':
+        return this.#fullBrokers.report()
       case 'controller-tick':
         this.#tick()
         break
@@ -311,6 +317,7 @@ export class Controller implements Actor<ControllerMessage> {
   }
 
   async close (): Promise<void> {
+    this.#fullBrokers.close()
     await this.#host.close()
   }
 
@@ -358,6 +365,7 @@ export class Controller implements Actor<ControllerMessage> {
       host: this.#host,
       unfitCause: this.#fitness.causeOf,
       isFull: this.#fitness.isFull,
+      fullBrokers: this.#fullBrokers,
       isSilent: this.#fitness.isSilent,
       isShaky: this.#fitness.isShaky,
       peers: () => this.#peers.all(),
@@ -492,6 +500,8 @@ export class Controller implements Actor<ControllerMessage> {
         return this.#clocks.receive(from, body)
       case 'capacity-report':
         return this.#options.capacities?.learn(from, body)
+      case 'fullness-report':
+        return this.#fullBrokers.learn(from, body.fullness)
       case 'metadata-wanted':
       case 'metadata-copy':
         return this.#copies.receive(from, body)
@@ -547,6 +557,7 @@ export class Controller implements Actor<ControllerMessage> {
     if (nodeId !== undefined && !this.#state.isRetired(member)) this.#active?.link(nodeId, up)
     if (up) this.#clocks.ask(member, this.#now)
     if (up) this.#tellCapacity([member])
+    if (up) this.#fullBrokers.report()
     if (up) this.#gossip.sendAllTo(member, this.#out)
     else this.#forwards.lost(member, this.#out)
     if (up && member === this.#leader) this.#report()
@@ -624,6 +635,7 @@ export class Controller implements Actor<ControllerMessage> {
     this.#report()
     this.#clocks.tick(this.#now)
     this.#fitness.tick()
+    this.#fullBrokers.tick()
     const cause = this.#fitness.causeOf(this.#options.member)
     this.#shutdownHandover.resign(cause, this.#out, this.#now)
     if (this.#options.capacities?.tick() === true) this.#tellCapacity(this.#others())

@@ -17,6 +17,7 @@ import type { BrokerRegistration } from './messages.ts'
 import type { PartitionSpec } from './partition-spec.ts'
 import type { Metadata } from './metadata/metadata.ts'
 import type { MetadataRecord } from './metadata/record.ts'
+import type { MemoryBudget } from '../../runtime/memory-budget.ts'
 
 /** The metadata log is stored among the partition logs, under an id that no topic can get. */
 export const metadataTopicId = '0'.repeat(31) + '1' as TopicId
@@ -113,6 +114,7 @@ export interface ControllerOptions {
   readonly shortageFor?: (partitions: number) => string | undefined
   /** Undefined if the limits of the process are unknown, as in a simulation. */
   readonly capacities?: Capacities | undefined
+  readonly memory?: MemoryBudget | undefined
   readonly archive?: ControllerArchive | undefined
   readonly timing: ControllerTiming
   /** Returns the size of all partitions on this broker, which the active controller uses to place new ones. */

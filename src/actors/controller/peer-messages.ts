@@ -7,6 +7,7 @@ import type { FitnessReport } from './fitness/messages.ts'
 import type { Message } from '../../base/effect.ts'
 import type { MemberId, Offset, PartitionIndex, Term, TopicId } from '../../base/ids.ts'
 import type { LeaderReport } from './leaders-table.ts'
+import type { Fullness } from '../../runtime/memory-budget.ts'
 
 /** A request that an inactive controller forwards to the active one. The reply is {@link ForwardReply}. */
 export interface Forward extends Message {
@@ -77,6 +78,12 @@ export interface CapacityReport extends Message {
   readonly remedy: string
 }
 
+/** Says that the sender is short of memory, or has recovered. Since feature level 17. */
+export interface FullnessReport extends Message {
+  readonly kind: 'fullness-report'
+  readonly fullness: Fullness
+}
+
 /** Asks the active controller for a {@link MetadataCopy}, because the sender's metadata log is full. */
 export interface MetadataWanted extends Message {
   readonly kind: 'metadata-wanted'
@@ -98,6 +105,7 @@ export type BetweenMessage =
   LeadersAnnounced |
   BrokerBeat |
   FitnessReport |
+  FullnessReport |
   HandOver |
   MetadataWanted |
   MetadataCopy |

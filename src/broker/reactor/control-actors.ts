@@ -179,6 +179,7 @@ export async function openController (
     controllerVoters: config.controllerVoters,
     partitionsMax,
     shortageFor: partitions => descriptors?.shortageFor(raftAddress === undefined ? partitions : 1),
+    memory: ports.memory,
     capacities: descriptors && new Capacities(membership.member, () => {
       const connections = rows.reduce((sum, row) => sum + row.at(metrics.connections), 0)
       return capacityOf({ ...init, descriptors, connections, heapBytes: heapBytesMax() })

@@ -11,6 +11,7 @@ import type { ThreadLinks } from '../../replica/pacing/thread-links.ts'
 import type { ThreadContext } from '../../runtime/program.ts'
 import type { ReactorInit } from '../actor-specs.ts'
 import type { GuardedClock } from '../../clock/guarded-clock.ts'
+import type { MemoryBudget } from '../../runtime/memory-budget.ts'
 
 export interface ReactorParts {
   readonly context: ThreadContext<ReactorInit>
@@ -19,6 +20,7 @@ export interface ReactorParts {
     readonly clock: GuardedClock
     readonly random: RandomSource
     readonly disk: Disk
+    readonly memory: MemoryBudget
     readonly descriptors?: Descriptors
     readonly transport: Transport
     readonly calls: PeerCalls

@@ -3,14 +3,15 @@ import { printable } from '../../base/text/printable.ts'
 
 /** Why a broker can neither take a new replica nor count for a majority. */
 export type Trouble = 'down' | 'lost' | 'full' | 'disk' | 'cut' | 'stalled'
-export type WaitCause = Trouble | 'unfit' | 'leader' | 'broker' | 'place'
+export type WaitCause = Trouble | 'memory' | 'unfit' | 'leader' | 'broker' | 'place'
 
 /** Why a move does not advance. */
 export interface MoveWait {
   /**
    * The broker is `down`, has `lost` its data folder, is `full` or otherwise refuses writes, has a stalled `disk` or a
    * `cut` link, is otherwise `unfit`, or has `stalled` for an unknown reason. Or the move waits for a `leader`, for a
-   * further `broker`, or for a `place` among the moves that run at a time. Later versions may add causes.
+   * further `broker`, or for a `place` among the moves that run at a time. A move to a broker that is short of
+   * `memory` does not start. Later versions may add causes.
    */
   readonly cause: string
   /** The broker that the move waits for, or -1 if the cause concerns none. */
@@ -29,6 +30,7 @@ const texts: Readonly<Record<WaitCause, string>> = {
   disk: 'whose disk is stalled',
   cut: 'which cannot reach another broker',
   stalled: 'whose replica makes no progress',
+  memory: 'which is short of memory',
   unfit: 'which is unfit to lead',
   leader: 'a leader',
   broker: 'a broker that could take the replica',

@@ -24,6 +24,7 @@ import type { Cluster } from './cluster-kit.ts'
 import type { FakeGroup, FakePartition } from './fake-groups.ts'
 import { FakeReplica } from './fake-replica.ts'
 import { registration } from './records.ts'
+import { MemoryKit } from '../../runtime/memory-kit.ts'
 
 export type AnyMessage = Message & Record<string, any>
 
@@ -63,6 +64,7 @@ export class BrokerNode {
   notes: string[] = []
   /** The jobs on the archive that the controller waits for. */
   readonly removals: Array<{ job: string, request: any, folder: string, end: (outcome: object) => void }> = []
+  readonly memory = new MemoryKit()
   readonly disk = {
     isFull: false,
     slowestMs: 0,
@@ -169,7 +171,7 @@ export class BrokerNode {
         this.notes.push(text)
       }
     }
-    const controller = new Controller(options)
+    const controller = new Controller({ ...options, memory: this.memory.memory })
     this.kit = new ActorKit(controller as never, { self: controllerId, now: cluster.now })
     this.#take(this.kit.start())
     // Links that begin: everything they are told has to come again.

@@ -58,6 +58,7 @@ import {
   decideDeleteTopics
 } from './topic-decisions.ts'
 import { topicNotes } from './topic-notes.ts'
+import type { FullBrokers } from '../degraded/full-brokers.ts'
 
 /** The maximum number of partitions that one periodic leader balance check moves to their preferred leaders. */
 const handOversMax = 20
@@ -70,6 +71,7 @@ export interface ActiveParts {
   readonly unfitCause: (member: MemberId) => UnfitCause | undefined
   /** Whether a broker has no space, or refuses writes for another reason. */
   readonly isFull: (member: MemberId) => boolean
+  readonly fullBrokers: FullBrokers
   /** Whether a broker's controller has missed some beats. It can then neither report a fault nor open a replica. */
   readonly isSilent: (member: MemberId) => boolean
   /** Whether the link to a broker has been too unsteady to return its partitions to it yet. */
@@ -143,6 +145,7 @@ export class Active {
       defaultReplicas: options.defaultReplicas,
       partitionsMax: options.partitionsMax,
       capacities: options.capacities,
+      fullBrokers: parts.fullBrokers,
       archive: options.archive,
       shortageFor: options.shortageFor
     }
@@ -635,7 +638,8 @@ export class Active {
     const { state } = this
     const { leaders, unfitCause } = this.#parts
     const isUnfit = (member: MemberId): boolean => unfitCause(member) !== undefined
-    const pace = new Pace({ state, leaders, troubleOf: this.#troubleOf, isUnfit })
+    const lacksMemory = (member: MemberId): boolean => this.#parts.fullBrokers.fullnessOf(member) !== 'room'
+    const pace = new Pace({ state, leaders, troubleOf: this.#troubleOf, isUnfit, lacksMemory })
     return { state, candidates: this.#candidates(true), pace }
   }
 }

@@ -14,6 +14,7 @@ import { type Candidate, currentFolders, planBrokers } from './candidates.ts'
 import type { Members } from '../metadata/record.ts'
 import type { MetadataState } from '../metadata/state.ts'
 import type { TieringContext } from './tiering-decisions.ts'
+import type { FullBrokers } from '../degraded/full-brokers.ts'
 
 export interface TopicContext extends Pick<TieringContext, 'archive'> {
   readonly state: MetadataState
@@ -30,6 +31,7 @@ export interface TopicContext extends Pick<TieringContext, 'archive'> {
   /** Returns why this broker cannot open this many more partitions, or undefined if it can. */
   readonly shortageFor?: ((partitions: number) => string | undefined) | undefined
   readonly capacities?: Capacities | undefined
+  readonly fullBrokers?: FullBrokers
 }
 
 export interface Problem {
@@ -77,12 +79,13 @@ export class Draft {
   }
 
   /** Counts these replicas against their brokers' files and memory, or returns why a broker has no room for them. */
-  reserve (assignments: readonly Members[]): Problem | undefined {
-    const { state, capacities } = this.#context
+  reserve (assignments: readonly Members[], drains = false): Problem | undefined {
+    const { state, capacities, fullBrokers } = this.#context
     const added = Map.groupBy(assignments.flat(), member => member)
     for (const [member, { length }] of added) {
       const held = state.loadOf(member).replicas + (this.#reserved.get(member) ?? 0) + partitionsToCome(state)
-      const shortage = capacities?.shortage(member, held, length, state)
+      const shortage = capacities?.shortage(member, held, length, state) ??
+        fullBrokers?.shortage(member, held, length, drains)
       if (shortage !== undefined) return problem(ErrorCode.INVALID_PARTITIONS, shortage)
     }
     for (const [member, { length }] of added) this.#reserved.set(member, (this.#reserved.get(member) ?? 0) + length)

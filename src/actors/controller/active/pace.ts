@@ -31,6 +31,7 @@ export interface PaceSources {
   readonly leaders: Pick<LeadersTable, 'get'>
   readonly troubleOf: (member: MemberId) => Trouble | undefined
   readonly isUnfit: (member: MemberId) => boolean
+  readonly lacksMemory?: (member: MemberId) => boolean
 }
 
 export class Pace {
@@ -68,7 +69,10 @@ export class Pace {
     const { id, partition, assignment, target } = move
     const member = addedBy(move).find(this.troubleOf) ?? this.#missedBy(target) ?? this.#missedBy(originOf(assignment))
     if (member !== undefined) return { cause: this.troubleOf(member)!, member }
-    const { leaders, isUnfit } = this.#sources
+    const { leaders, isUnfit, lacksMemory } = this.#sources
+    // A replica that has begun to copy goes on, because followers never refuse.
+    const short = addedBy(move).find(member => lacksMemory?.(member) === true && !assignment.replicas.includes(member))
+    if (short !== undefined) return { cause: 'memory', member: short }
     // A broker that is unfit for another cause still copies, but the leader wants a dependable majority of the target.
     const doubtful = target.filter(member => isUnfit(member) || this.troubleOf(member))
     if (2 * doubtful.length >= target.length) return { cause: 'unfit', member: doubtful.find(isUnfit)! }
@@ -90,6 +94,7 @@ export class Pace {
     const { assignment } = move
     if (!isUrgent && this.reliesOnFullDisk(move)) return false
     const wait = this.waitOf(move)
+    if (wait?.cause === 'memory') return false
     const isMoving = assignment.origin !== null
     if (wait !== undefined) {
       const isFutile = wait.cause === 'down' || wait.cause === 'lost' || addedBy(move).includes(wait.member!)

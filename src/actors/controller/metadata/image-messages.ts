@@ -9,6 +9,7 @@ import type { UnfitCause } from '../../../domain/unfitness.ts'
 import type { Message, Reply } from '../../../runtime/actor.ts'
 import type { SecurityRecord } from '../../../security/records.ts'
 import type { PlacementImage } from '../rebalance-messages.ts'
+import type { Fullness } from '../../../runtime/memory-budget.ts'
 
 /** The range of feature levels that a broker's version supports. Both ends are inclusive. */
 export interface FeatureRange {
@@ -62,6 +63,8 @@ export interface BrokerImage extends Omit<BrokerRegistration, 'directoryId' | 'f
   readonly fenced: boolean
   /** Why the broker is unfit to lead; omitted if it is fit. An unfit broker's own metadata may be stale. */
   readonly unfit?: UnfitCause
+  /** Set while another broker reports that it is short of memory. */
+  readonly fullness?: Fullness
 }
 
 export interface ClusterImage {
