@@ -320,6 +320,8 @@ class Reactor {
       schedules: ports.schedules,
       zones: ports.zones,
       featureLevel,
+      memory: ports.memory,
+      brokers: () => this.#gateway?.metadata.cluster.brokers,
       catalog: topicCatalog(() => this.#gateway),
       tubeRights: config.securityMode === 'off' ? undefined : tubeRights(() => this.#gateway),
       ownerRights: config.securityMode === 'off' ? undefined : topic => ownerRights(() => this.#gateway, topic)

@@ -142,6 +142,8 @@ export interface AppendRejection {
   readonly problem: AppendProblem
   /** The indexes in the batch of the records that have the problem. Empty if the batch as a whole is at fault. */
   readonly badRecords: readonly number[]
+  /** The message of a rejection that has no `problem`, because its text varies. */
+  readonly text?: string
 }
 
 export const appendRejection = (problem: AppendProblem, badRecords: readonly number[] = []): AppendRejection => ({

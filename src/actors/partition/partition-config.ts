@@ -2,7 +2,7 @@
 import { letterFenceLevel } from '../../base/versions.ts'
 import { agreedRetention, graceOf } from '../../config/agreed-retention.ts'
 import type { BrokerConfig } from '../../config/config.ts'
-import { holdsDeadLetters } from '../../domain/dead-letters.ts'
+import { claimSetting, holdsDeadLetters } from '../../domain/dead-letters.ts'
 import { heldBy, isInternal, jobsTopic } from '../../domain/internal-topics.ts'
 import { dedupMessagesMax, hasCleanupPolicy, topicSetting } from '../../config/topic-config.ts'
 import { suspendsExpiry } from '../../config/suspended-expiry.ts'
@@ -134,6 +134,7 @@ export function partitionConfig (config: BrokerConfig, topic: TopicConfig, featu
     waitingCodec: (Codec as Partial<Record<string, Codec>>)[topic['compression.type'] ?? 'producer'],
     checkRecords: config.logCheckRecords,
     delaysByHeaders: topic['ringmq.delay'] === 'true',
+    holdsFailures: Boolean(topic[claimSetting]),
     delayMsMax: number(config, topic, 'ringmq.delay.max'),
     pendingRowsMax: number(config, topic, 'ringmq.pending.max'),
     halfTimeoutMs: number(config, topic, 'ringmq.half.timeout.ms'),

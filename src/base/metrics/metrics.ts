@@ -180,6 +180,7 @@ export const metrics = {
   appendedBatches: counter('appended_batches_total', 'Record batches appended', { perThread: true }),
   appendedRecords: counter('appended_records_total', 'Records appended', { perThread: true }),
   appendedBytes: counter('appended_bytes_total', 'Bytes of record batches appended', { perThread: true }),
+  memoryRefusals: counter('memory_refusals_total', 'Writes refused because a replica is short of memory'),
   duplicateBatches: counter('duplicate_batches_total', 'Duplicate batches from idempotent producers'),
   repeatedRecords: counter(
     'repeated_records_total',

@@ -56,6 +56,7 @@ import type { MovedScrub, Scans } from '../../maintenance/scans.ts'
 import { ShareSupport, type ShareSupportOptions } from './share-support.ts'
 import { type Service, StallWatch } from '../../health/stall-watch.ts'
 import { jobHeapBytes } from '../reactor/thread-budgets.ts'
+import { StateMemory, type StateMemoryOptions } from '../../actors/common/state-memory.ts'
 
 /** A partition with more unflushed bytes rejects appends. This is several times one thread's limit in flight. */
 const pendingBytesMax = 64 * 1024 * 1024
@@ -99,6 +100,7 @@ export interface PartitionFactoryOptions extends RetentionReportOptions, ShareSu
   /** The ACL checks for tubes, and (below) for the owners of schedules. Both are undefined if security is off. */
   readonly tubeRights: TubeRights | undefined
   readonly catalog: TopicCatalog
+  readonly brokers: StateMemoryOptions['brokers']
   readonly ownerRights: ((topic: string) => OwnerRights) | undefined
 }
 
@@ -120,6 +122,7 @@ export class PartitionFactory {
   readonly #share: TurnShare
   readonly #joinCapacity: JoinCapacity
   readonly #shareGroups: ShareSupport
+  readonly #stateMemory: StateMemory
   /** The number of running partitions. */
   #count = 0
   /** The number of partitions that are being opened. */
@@ -136,11 +139,20 @@ export class PartitionFactory {
     this.#share = deliveryShare(options.context)
     this.#joinCapacity = new JoinCapacity(joinBytesMax)
     this.#shareGroups = new ShareSupport(options)
+    const { context: { init }, memory, brokers, clock } = options
+    this.#stateMemory = new StateMemory({
+      self: { member: init.membership.member, name: init.config.nodeId },
+      memory,
+      brokers,
+      monotonicMs: () => clock.monotonicMs(),
+      onRefusal: () => options.metrics.add(metrics.memoryRefusals)
+    })
   }
 
   /** Updates the gauges of the partitions. Call it once a second. */
   measure (): void {
     const { context: { system: { unrecoveredCount, postponedCount } }, metrics: row } = this.#options
+    this.#stateMemory.refresh()
     row.set(metrics.stalledPartitions, this.#stalls.check())
     row.add(metrics.refusingPartitions, unrecoveredCount - this.#unrecovered)
     this.#unrecovered = unrecoveredCount
@@ -375,6 +387,7 @@ export class PartitionFactory {
       partition,
       replica,
       controller: controllerId(context.threads),
+      stateMemory: this.#stateMemory.of(replica),
       metrics: this.#metricsOf(spec, () => closes),
       wallMs: () => clock.wallMs(),
       expiryMs: clock.expiryMs

@@ -11,11 +11,13 @@ import { AcknowledgeType } from '../../record/acknowledge-type.ts'
 import type { SegmentReader } from '../../log/reading/segment-reader.ts'
 import { RateLimitedLogger } from '../../net/rate-limited-logger.ts'
 import type { Actor } from '../../runtime/actor.ts'
+import type { MemoryBudget } from '../../runtime/memory-budget.ts'
 
 export interface ShareSupportOptions {
   readonly shareGroups: () => Promise<typeof ShareGroups>
   readonly reader: SegmentReader
   readonly clock: Clock
+  readonly memory: MemoryBudget
   readonly logger: Logger
   readonly metrics: MetricRow
 }
@@ -28,7 +30,7 @@ const skipTexts = {
 
 export class ShareSupport {
   readonly #options: ShareSupportOptions
-  readonly #memory = new ShareMemory()
+  readonly #memory = new ShareMemory(() => this.#options.memory.fullness)
   readonly #warnings: RateLimitedLogger
 
   constructor (options: ShareSupportOptions) {

@@ -27,6 +27,7 @@ import { BrokerError } from '../errors/broker-error.ts'
 import { publishRetry } from '../tracing/diagnostics.ts'
 import { isRejection, type JobRequests, levelOf, unknownOutcome } from './job-requests.ts'
 import { type RetryTokens, retryTokens } from './retry-tokens.ts'
+import { currentJob } from '../loop-stop.ts'
 
 export interface NewJob extends JobOptions {
   /** The name of the tube, up to 200 bytes. */
@@ -52,6 +53,8 @@ type Response = ResponseToRead<typeof jobPut>
 
 interface Call {
   readonly jobs: readonly NewJob[]
+  /** Whether a job's handler made the call. */
+  readonly isFollowUp: boolean
   readonly resolve: (jobs: PutJob[]) => void
   readonly reject: (error: unknown) => void
 }
@@ -118,7 +121,8 @@ export class JobPuts {
     return new Promise((resolve, reject) => {
       const bytes = jobs.reduce((sum, job) => sum + sharedBytes(job), 0)
       const deadlineMs = systemClock.monotonicMs() + this.#requests.cluster.timeoutMs
-      this.#unsent.push(this.#newPut({ jobs, resolve, reject }, bytes, deadlineMs))
+      const isFollowUp = currentJob.getStore()?.isRunning === true
+      this.#unsent.push(this.#newPut({ jobs, isFollowUp, resolve, reject }, bytes, deadlineMs))
       // A put waits for the end of the turn only if it can hope for company.
       if (bytes > sharedBytesMax || (this.#inFlight === 0 && !this.#isFlushDue)) this.#flush()
       else if (!this.#isFlushDue) {
@@ -245,7 +249,8 @@ export class JobPuts {
     put.canRepeat = level >= jobControlLevel ||
       jobs.every(({ uniqueId = '', parent }) => uniqueId !== '' || parent !== undefined)
     if (put.doubts > 0 && !put.canRepeat) throw doubtError()
-    const request = { jobs: jobs.map(wireJob), retry: put.tokens(put.isAged), follows }
+    const { isFollowUp } = put.calls[0]!
+    const request = { jobs: jobs.map(wireJob), retry: put.tokens(put.isAged), follows, isFollowUp }
     put.bytes = Infinity
     put.isAged = true
     put.doubts++
@@ -273,7 +278,7 @@ function merged (puts: readonly Put[], bytesMax: number, spanMs: number): Put[] 
   return puts.filter(put => {
     if (
       last !== undefined && last.bytes + put.bytes <= bytesMax && levelOf(last) === levelOf(put) &&
-      put.deadlineMs - last.deadlineMs < spanMs
+      put.deadlineMs - last.deadlineMs < spanMs && put.calls[0]!.isFollowUp === last.calls[0]!.isFollowUp
     ) {
       last.calls.push(...put.calls)
       last.bytes += put.bytes

@@ -36,6 +36,7 @@ import type {
 } from '../storage/storage.ts'
 import { atomicBytesMax } from '../queue/relations.ts'
 import { TurnBatch } from '../queue/turn-batch.ts'
+import { isMemoryShortage } from '../../base/text/memory-shortage.ts'
 
 /** Options of `new BrokerStorage()`, which are the same as those of `new RingMQ()`. */
 export type BrokerStorageOptions = RingMQOptions
@@ -371,7 +372,7 @@ function failure (error: unknown, { full, opens = false }: CallOptions): unknown
   if (!(error instanceof RingMQError) || ownErrors.has(error.code)) return error
   const { code, message, canRetry } = error
   if (code === 'UNSUPPORTED_VERSION' && !opens) return new RingMQError('NOT_SUPPORTED', message, { cause: error })
-  if (full?.has(code) === true) {
+  if (full?.has(code) === true || isMemoryShortage(message)) {
     return new RingMQError('QUEUE_FULL', `the brokers accept no more jobs: ${message}`, {
       canRetry: true,
       cause: error

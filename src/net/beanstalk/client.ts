@@ -19,6 +19,7 @@ import type { Line } from './line.ts'
 import { Reservations } from './reservations.ts'
 import type { ClientHost } from './client-host.ts'
 import { dependsOnReferences } from './tube-references.ts'
+import { isMemoryShortage } from '../../base/text/memory-shortage.ts'
 
 /** The most commands that one client may have in flight; further commands wait. A power of two. */
 const commandsMax = 64
@@ -71,6 +72,8 @@ export class Client implements JobRequester {
   #ttrMs = 0
   #isProducer = false
   #isWorker = false
+  /** Whether a put was refused for lack of memory since the last reserve. If not, it may be a worker that puts. */
+  #wasRefused = false
   /** Whether `reserve` commands may wait for a job. False once the client has stopped sending or has disconnected. */
   #mayWait = true
   #hasLeft = false
@@ -164,7 +167,8 @@ export class Client implements JobRequester {
       ownId: '',
       body: memory.subarray(0, size)
     }
-    this.#send(part, { kind: 'put-jobs', jobs: [job] }, 0)
+    const origin = this.#reservations.count > 0 ? 'worker' : this.#wasRefused ? 'producer' : undefined
+    this.#send(part, { kind: 'put-jobs', jobs: [job], ...origin && { origin } }, 0)
   }
 
   put (command: Command, line: Line): boolean {
@@ -412,7 +416,9 @@ export class Client implements JobRequester {
     if (errorCode === ErrorCode.TOPIC_AUTHORIZATION_FAILED) this.#respond(part, responses.notPermitted)
     else if (errorCode !== ErrorCode.NONE) {
       this.#recover(open)
-      const isFull = command.name === 'put' && errorCode === ErrorCode.KAFKA_STORAGE_ERROR
+      const lacksMemory = isMemoryShortage((reply as JobDone | undefined)?.errorMessage)
+      this.#wasRefused ||= lacksMemory
+      const isFull = lacksMemory || (command.name === 'put' && errorCode === ErrorCode.KAFKA_STORAGE_ERROR)
       this.#respond(part, isFull ? responses.outOfMemory : responses.internalError)
     } else if (reply!.kind === 'jobs-claimed') {
       this.#claimed(part, open, (reply as JobsClaimed).jobs[0])
@@ -444,6 +450,7 @@ export class Client implements JobRequester {
     if (job !== undefined) {
       if (this.#hasLeft) this.#abandon([open.token], false)
       else this.#reservations.add(job.id, open.token, job.ttrMs, now)
+      this.#wasRefused = false
       this.#queue.write(part).job(words.reserved, job.id, job.body)
       this.#close(part)
     } else if (open.command.name === 'reserve-job') this.#respond(part, responses.notFound)

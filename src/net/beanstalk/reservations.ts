@@ -29,6 +29,10 @@ export class Reservations {
     this.#soonestMs = Math.min(this.#soonestMs, now + ttrMs)
   }
 
+  get count (): number {
+    return this.#byId.size
+  }
+
   get (id: number): Reservation | undefined {
     return this.#byId.get(id)
   }

@@ -50,7 +50,9 @@ export const jobPut = defineApi({
      * The `sequence` of the sender's previous put, if that has no response yet. Unless the leader has accepted that
      * put, it rejects this one with OUT_OF_ORDER_SEQUENCE_NUMBER. Older brokers ignore this field.
      */
-    follows: int64().tagged(1)
+    follows: int64().tagged(1),
+    /** Whether a job's handler puts these jobs, which a broker then accepts although it is short of memory. */
+    isFollowUp: bool().tagged(2)
   },
   response: {
     ...jobsError,

@@ -78,7 +78,13 @@ const status = struct<JobStatus>({
 const statusPage = { ...reply, hasMore: flag, jobs: list(status) }
 
 export const jobCodecs = [
-  codec<PutJobs>('put-jobs', 30, { ...request, jobs: list(newJob), retry, follows: numberUnlessZero }),
+  codec<PutJobs>('put-jobs', 30, {
+    ...request,
+    jobs: list(newJob),
+    retry,
+    follows: numberUnlessZero,
+    origin: optional(oneOf('worker', 'producer'))
+  }),
   codec<JobsPut>('jobs-put', 31, { ...reply, ids: list(float64), known: list(int32), errorMessage: optional(text) }),
   codec<ClaimJobs>('claim-jobs', 32, {
     ...request,

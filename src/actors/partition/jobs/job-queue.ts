@@ -89,7 +89,9 @@ export interface JobSettings {
   readonly onDebouncedKick?: ((tube: string, count: number) => void) | undefined
 }
 
-export interface JobQueueOptions extends JobSettings, Pick<NewJobsOptions, 'replica' | 'state' | 'limits'> {
+export interface JobQueueOptions
+  extends JobSettings, Pick<NewJobsOptions, 'replica' | 'state' | 'limits' | 'stateMemory'>
+{
   readonly reads: PendingReads
 }
 
@@ -210,7 +212,8 @@ export class JobQueue {
       results,
       flowCancels,
       receipts,
-      respond
+      respond,
+      stateMemory: options.stateMemory
     })
     this.runs = new JobRuns({ replica, access, tables, time, bodies, state, newJobs })
     const pauses = this.#pauses = new Pauses(

@@ -317,7 +317,9 @@ export const jobRequests = {
     jobs: areNewJobs,
     retry,
     /** The sequence number of a put by the same sender that must have been accepted. Other brokers never send it. */
-    follows: optional(isCount)
+    follows: optional(isCount),
+    /** Whether a worker or a mere producer puts the jobs, if that is known. Other brokers send it from level 17 on. */
+    origin: optional(oneOf('worker', 'producer'))
   }),
   /**
    * Reserves ready jobs. The response, {@link JobsClaimed}, is sent as soon as there are jobs, after an

@@ -35,6 +35,7 @@ import type { PendingReplica, PendingState } from './ports.ts'
 import type { Outbox } from '../../../runtime/actor.ts'
 import { dueAfter, type UnconfirmedJump } from '../../../pending/schedule.ts'
 import type { Signals } from './signals.ts'
+import { type ReplicaMemory, unlimitedMemory } from '../../common/state-memory.ts'
 
 const unpackedBytesMax = 32 * 1024 * 1024
 /**
@@ -53,6 +54,7 @@ export interface IntakeLimits {
   readonly delayMsMax: number
   /** The maximum number of pending messages. */
   readonly pendingRowsMax: number
+  readonly holdsFailures?: boolean
   /** How long a prepared message waits by default before producers are asked whether to commit or roll it back. */
   readonly halfTimeoutMs: number
   /** The compression codec for storing delayed messages until they are due. The default is that of the producer. */
@@ -90,6 +92,7 @@ export class Intake {
   readonly #replica: PendingReplica
   readonly #state: PendingState
   readonly #signals: Signals
+  readonly #memory: ReplicaMemory
   readonly #entries = new EntryWriter()
   readonly #batch = new DelayedBatch(this.#entries)
   #inFlight: InFlight[] = []
@@ -98,7 +101,8 @@ export class Intake {
   /** The cluster's feature level; 0 until this thread knows it. */
   featureLevel = 0
 
-  constructor (replica: PendingReplica, state: PendingState, signals: Signals) {
+  constructor (replica: PendingReplica, state: PendingState, signals: Signals, memory = unlimitedMemory) {
+    this.#memory = memory
     this.#signals = signals
     this.#replica = replica
     this.#state = state
@@ -164,7 +168,8 @@ export class Intake {
       return rejection(ErrorCode.MESSAGE_TOO_LARGE, AppendProblem.tooLarge)
     }
     this.#settle(store)
-    const free = limits.pendingRowsMax - (store?.rows.count ?? 0) - this.#rows
+    const held = (store?.rows.count ?? 0) + this.#rows
+    const free = limits.pendingRowsMax - held
     if (batch.delayed > Math.max(0, free)) return rejection(ErrorCode.POLICY_VIOLATION, AppendProblem.tooMany)
     if (this.#entries.count > free + extraSignalsMax) {
       return rejection(ErrorCode.POLICY_VIOLATION, AppendProblem.tooManySignals)
@@ -175,6 +180,18 @@ export class Intake {
       const rejected = (prepares ? undefined : this.#checkSignals(records, store)) ??
         this.#checkKeys(records, prepares, store)
       if (rejected !== undefined) return rejected
+    }
+    if (this.#memory.shortage() !== undefined) {
+      // A partition whose log is still being replayed looks smaller than it is.
+      if (!isReady && store !== undefined) return rejection(ErrorCode.LEADER_NOT_AVAILABLE)
+      const drains = batch.delayed === 0 || limits.holdsFailures === true
+      const refusal = this.#memory.refusal('waiting messages', {
+        table: this,
+        held,
+        added: this.#entries.count,
+        drains
+      })
+      if (refusal !== undefined) return { ...rejection(refusal.errorCode), ...refusal }
     }
     const mayCompress = this.featureLevel >= schedulesLevel && !prepares
     return this.#append(records, mayCompress ? limits.waitingCodec ?? codec as Codec : Codec.none, nowMs, out)

@@ -112,7 +112,7 @@ export class PendingMessages extends Pending {
       store: () => this.store!,
       unblocked: row => this.#alarms.set(row)
     })
-    this.#intake = new Intake(options.replica, options.state, this.#signals)
+    this.#intake = new Intake(options.replica, options.state, this.#signals, options.stateMemory)
     this.#deliveries = new Deliveries(options, this.busy, this.space, this.#signals)
     this.#halves = new HalfMessages(options, this.busy)
     this.#alarms = new Alarms(options.wheel, () => this.store!.rows)

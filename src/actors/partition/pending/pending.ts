@@ -31,6 +31,7 @@ import { DiskSpace, type DiskSpaceMessage } from './disk-space.ts'
 import type { DeliveryAwaited } from './due-appends.ts'
 import { LateCopies } from './late-copies.ts'
 import type { ScheduleEvent, Schedules, SchedulesOptions, ScheduleStatus } from './schedules/schedules.ts'
+import { type ReplicaMemory, unlimitedMemory } from '../../common/state-memory.ts'
 
 /** An empty store, for partitions that never had a pending message, job or schedule. */
 export const noStore = new PendingStore(Infinity)
@@ -57,6 +58,7 @@ export interface PendingOptions extends RelocationOptions, Dates {
   /** If the wall clock has jumped and the new time is not trusted yet, returns that jump. Defaults to no jump. */
   readonly clockJump?: (now: number) => UnconfirmedJump | undefined
   readonly schedules?: ScheduleSupport
+  readonly stateMemory?: ReplicaMemory
 }
 
 export abstract class Pending implements RowsWatcher {
@@ -396,7 +398,7 @@ export abstract class Pending implements RowsWatcher {
    */
   #openSchedules (out: Outbox): Schedules | undefined {
     const { replica, busy, space } = this
-    const { schedules: support, reads, share } = this.#options
+    const { schedules: support, reads, share, stateMemory: memory = unlimitedMemory } = this.#options
     if (support === undefined) return undefined
     const Loaded = support.loaded()
     if (Loaded === undefined && !this.#hasRequestedCode) {
@@ -411,7 +413,7 @@ export abstract class Pending implements RowsWatcher {
     if (Loaded === undefined || this.term === 0 || replica.role !== 'leader' || !replica.established) return undefined
     this.#schedules ??= new Loaded({
       ...support,
-      ...{ replica, reads, share, busy, space },
+      ...{ replica, reads, share, busy, space, memory },
       store: () => this.store ?? noStore,
       runs: this.scheduleRuns()
     })

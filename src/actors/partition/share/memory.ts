@@ -4,11 +4,15 @@ import { BufferPool } from './buffer-pool.ts'
 import type { Chunk } from './chunk.ts'
 import { shareLimits } from './limits.ts'
 import type { PaceQueue } from './parking/pace.ts'
+import type { Fullness } from '../../../runtime/memory-budget.ts'
 
 interface ChunkOwner {
   /** Drops the chunk, and calls {@link ShareMemory.forget}. */
   evict(chunk: Chunk): void
 }
+
+/** The limits shrink by this factor on a broker that is short of memory. */
+const shortageDivisor = 8
 
 export class ShareMemory {
   windowBytes = 0
@@ -19,15 +23,20 @@ export class ShareMemory {
   /** The least recently used chunk comes first. */
   readonly #cached = new Map<Chunk, ChunkOwner>()
   #newest: Chunk | undefined
+  readonly #fullness: () => Fullness
+
+  constructor (fullness = (): Fullness => 'room') {
+    this.#fullness = fullness
+  }
 
   /** Whether windows must stay small. */
   get isShort (): boolean {
-    return this.windowBytes >= shareLimits.shortWindowBytes
+    return this.windowBytes >= shareLimits.shortWindowBytes || this.#fullness() !== 'room'
   }
 
   /** Whether no further state may open. */
   get isFull (): boolean {
-    return this.windowBytes >= shareLimits.windowBytesMax
+    return this.windowBytes >= shareLimits.windowBytesMax / (this.#fullness() === 'critical' ? shortageDivisor : 1)
   }
 
   /** Counts a chunk as the most recently used one. It is kept whatever its size, so that its reader makes progress. */
@@ -35,7 +44,7 @@ export class ShareMemory {
     if (chunk === this.#newest) return
     this.#newest = chunk
     if (!this.#cached.delete(chunk)) this.cacheBytes += chunk.bytes
-    if (this.cacheBytes > shareLimits.cacheBytesMax) this.#evict()
+    if (this.cacheBytes > this.#cacheBytesMax) this.#evict()
     this.#cached.set(chunk, owner)
   }
 
@@ -54,10 +63,14 @@ export class ShareMemory {
     this.buffers.checkInvariants()
   }
 
+  get #cacheBytesMax (): number {
+    return shareLimits.cacheBytesMax / (this.#fullness() === 'room' ? 1 : shortageDivisor)
+  }
+
   #evict (): void {
     for (const [oldest, owner] of this.#cached) {
       owner.evict(oldest)
-      if (this.cacheBytes <= shareLimits.cacheBytesMax) return
+      if (this.cacheBytes <= this.#cacheBytesMax) return
     }
   }
 }

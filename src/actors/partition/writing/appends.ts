@@ -45,6 +45,8 @@ import type { Tiering } from '../archive/tiering.ts'
 import type { Maintenance } from '../maintenance.ts'
 import { UnpackQueue } from './unpack-queue.ts'
 import { WaitingAppends } from './waiting-appends.ts'
+import type { ReplicaMemory } from '../../common/state-memory.ts'
+import { batchRefusal } from './batch-admission.ts'
 
 export interface AppendsOptions extends Omit<JoinsOptions, 'append' | 'reject'>, Dates {
   readonly placed: PlacedReplica
@@ -54,6 +56,7 @@ export interface AppendsOptions extends Omit<JoinsOptions, 'append' | 'reject'>,
   readonly tiering: Tiering
   readonly rejections: ConfirmedRejections
   readonly check: BatchCheck
+  readonly memory: ReplicaMemory
   readonly metrics: AppendMetrics & TransactionMetrics
   readonly limits: () => PartitionConfig
   /** The maximum number of unflushed bytes. Further batches are rejected with a retriable error. */
@@ -68,6 +71,9 @@ export interface AppendsOptions extends Omit<JoinsOptions, 'append' | 'reject'>,
  * because they gain more from large writes.
  */
 const earlyWriteBytes = 256 * 1024
+
+/** How long the batches that were sent behind a refused one may still arrive. */
+const overtakingMs = 120_000
 
 interface StoredRecords {
   readonly baseOffset: number
@@ -90,6 +96,8 @@ export class Appends {
     reject: (append, errorCode, out) => this.#reject(append, errorCode, out)
   })
   #out: Outbox | undefined
+  /** When a batch was last refused for lack of memory. */
+  #refusedAt = -Infinity
 
   constructor (options: AppendsOptions) {
     this.#options = options
@@ -153,6 +161,7 @@ export class Appends {
     }
     const appendTimeMs = limits.usesAppendTime === true ? this.#stampAppendTime(records, now) : -1
     const delayed = mayBePending ? this.#options.pending.take(records, prepares, now, out) : undefined
+    if (delayed?.text !== undefined) this.#refusedAt = now
     if (delayed !== undefined && delayed.errorCode !== ErrorCode.NONE) return this.#reject(append, delayed, out)
 
     const baseOffset = delayed?.baseOffset ?? this.#replica.log.logEndOffset
@@ -182,7 +191,7 @@ export class Appends {
   #passesSequenceAndFence (append: Append, mayBePending: boolean, out: Outbox, now: number): boolean {
     const { records } = append
     const id = producerIdOf(records, 0)
-    if (id < 0) return true
+    if (id < 0) return this.#hasMemory(append, out, now)
     const delta = lastOffsetDeltaOf(records, 0)
     const check = this.#state.producers.check(id, producerEpochOf(records, 0), baseSequenceOf(records, 0), delta)
     if (check.kind === 'duplicate') {
@@ -196,8 +205,27 @@ export class Appends {
     const fenced = this.#state.slotFence?.errorFor(records, this.#replica.highWatermark) ?? ErrorCode.NONE
     if (fenced !== ErrorCode.NONE) this.#reject(append, fenced, out)
     else if (check.kind === 'old-epoch') this.#reject(append, ErrorCode.INVALID_PRODUCER_EPOCH, out)
-    else return check.kind === 'next' || this.#startsAnyway(append, out)
+    else if (!this.#hasMemory(append, out, now)) return false
+    else if (check.kind !== 'next') return this.#startsAnyway(append, out)
+    else return !this.#mayOvertake(records, now) || this.#isRetried(append, out)
     return false
+  }
+
+  /** Returns whether the replicas have memory for the batch's state. If not, this method sends the rejection. */
+  #hasMemory (append: Append, out: Outbox, now: number): boolean {
+    const { memory, limits } = this.#options
+    if (memory.shortage() === undefined) return true
+    const refusal = batchRefusal(append.records, this.#state, memory, limits().holdsFailures)
+    if (refusal === undefined) return true
+    this.#refusedAt = now
+    this.#reject(append, { ...appendRejection(AppendProblem.none), ...refusal }, out)
+    return false
+  }
+
+  /** A producer that may have been forgotten can start at any sequence, even if its previous batch was refused. */
+  #mayOvertake (records: Uint8Array, now: number): boolean {
+    return now - this.#refusedAt < overtakingMs && baseSequenceOf(records, 0) !== 0 &&
+      !this.#state.producers.hasSequence(producerIdOf(records, 0))
   }
 
   #stampAppendTime (records: Uint8Array, now: number): number {
@@ -233,14 +261,20 @@ export class Appends {
    * Handles a batch with an unexpected sequence number. Returns true if it is accepted as its producer's first batch in
    * this partition. Otherwise it sends the rejection, and returns false.
    */
-  #startsAnyway ({ records, transaction, replyTo, correlation }: Append, out: Outbox): boolean {
+  #startsAnyway (append: Append, out: Outbox): boolean {
+    const { records, transaction, replyTo, correlation } = append
     const id = producerIdOf(records, 0)
     // `adds` marks the newer transaction protocol, which requires every transaction to start at sequence number 0.
     if (!this.#returning.has(id) || this.#state.producers.hasSequence(id) || transaction?.adds === true) {
       this.#options.rejections.reject({ kind: 'append', replyTo, correlation }, out)
       return false
     }
-    const isAccepted = this.#returning.accepts(id, baseSequenceOf(records, 0))
+    return this.#isRetried(append, out)
+  }
+
+  /** Accepts a producer's first batch here only when it is retried, by which time any earlier one has arrived. */
+  #isRetried ({ records, replyTo, correlation }: Append, out: Outbox): boolean {
+    const isAccepted = this.#returning.accepts(producerIdOf(records, 0), baseSequenceOf(records, 0))
     if (!isAccepted) this.#respond(out, replyTo, correlation, ErrorCode.NOT_ENOUGH_REPLICAS, -1)
     return isAccepted
   }
@@ -415,7 +449,8 @@ export class Appends {
       logAppendTimeMs,
       logStartOffset: this.#options.offsets.reportedStart,
       problem: rejected?.problem,
-      badRecords: rejected?.badRecords
+      badRecords: rejected?.badRecords,
+      text: rejected?.text
     })
   }
 

@@ -102,6 +102,13 @@ export class Deduplication {
     return this.#table.count
   }
 
+  /** Returns the entries that the table would allocate for so many messages, or undefined if they fit. */
+  growthBy (messages: number): { readonly held: number, readonly added: number } | undefined {
+    const { count, capacity } = this.#table
+    const needed = Math.min(count + messages, this.#config.messagesMax)
+    return needed <= capacity ? undefined : { held: capacity, added: Math.max(capacity, needed - capacity) }
+  }
+
   configure (config: DedupConfig): void {
     const { by, messagesMax } = this.#config
     this.#config = config

@@ -51,9 +51,10 @@ const statuses: JobStatuses['jobs'] = [
 const messages: readonly Hot[] = [
   { kind: 'job-statuses', ...responded, jobs: statuses, hasMore: true },
   { kind: 'children-listed', ...responded, jobs: statuses, counts: [3, 0, 1], hasMore: false },
-  { kind: 'put-jobs', follows: 7, ...requested, jobs: [], retry: undefined },
+  { kind: 'put-jobs', origin: 'worker', follows: 7, ...requested, jobs: [], retry: undefined },
   {
     kind: 'put-jobs',
+    origin: undefined,
     follows: undefined,
     ...requested,
     retry,
@@ -66,6 +67,7 @@ const messages: readonly Hot[] = [
   },
   {
     kind: 'put-jobs',
+    origin: undefined,
     follows: undefined,
     ...requested,
     retry,

@@ -80,8 +80,8 @@ export class JobRuns implements Runs {
 
   fits (row: number, payload: Uint8Array): boolean {
     const { newJobs } = this.#options
-    const scheduled = this.#jobsOf(row, payload)
-    return newJobs.hasCapacity && (scheduled.jobs.length === 1 || newJobs.hasCapacityFor(newJobsOf(scheduled)))
+    const jobs = newJobsOf(this.#jobsOf(row, payload))
+    return newJobs.hasCapacity && (jobs.length === 1 || newJobs.hasCapacityFor(jobs)) && newJobs.hasMemoryFor(jobs)
   }
 
   countReceipts (count: number): void {

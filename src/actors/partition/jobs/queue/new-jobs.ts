@@ -19,6 +19,8 @@ import type { NewJob, PauseTube, PutJobs, RetryToken, SetLimits } from '../messa
 import { type Receipts, wasDone } from './receipts.ts'
 import type { FlowCancels } from '../flows/flow-cancels.ts'
 import type { Results } from '../flows/results.ts'
+import { type ReplicaMemory, unlimitedMemory } from '../../../common/state-memory.ts'
+import { countByTube, JobAdmission, type JobsByTube } from './job-admission.ts'
 
 /** The approximate size of a job in the log, not counting its body, tube name and idempotency key. */
 const entryBytes = 64
@@ -45,6 +47,8 @@ interface PutInFlight extends Put {
   readonly newJobs: number
   readonly newTubes: number
   readonly newKeys: number
+  /** Set if the put was accepted while a replica was short of memory. */
+  readonly byTube?: JobsByTube | undefined
   readonly bytes: number
   /** The log offset just after these jobs. They are committed once the job store has applied the log up to here. */
   end: number
@@ -57,6 +61,7 @@ export interface NewJobsOptions extends Parts {
   /** The partition's state, which every replica derives from the log. `highestJob` is the highest job id so far. */
   readonly state: { highestJob: number, pendingFrom: Offset | undefined }
   readonly limits: () => { readonly pendingRowsMax: number }
+  readonly stateMemory?: ReplicaMemory | undefined
   readonly results: Results
   readonly flowCancels: FlowCancels
   readonly receipts: Receipts
@@ -67,6 +72,7 @@ export class NewJobs {
   /** The number of records kept only to detect retried schedule changes. They do not count toward the job limit. */
   scheduleReceipts = 0
   readonly #options: NewJobsOptions
+  readonly #admission: JobAdmission
   #ofTurn: PutInFlight[] = []
   #inFlight: PutInFlight[] = []
   /** The number of new jobs that the store has not applied yet. */
@@ -82,6 +88,7 @@ export class NewJobs {
 
   constructor (options: NewJobsOptions) {
     this.#options = options
+    this.#admission = new JobAdmission(options.stateMemory ?? unlimitedMemory, options.tables)
   }
 
   /** Whether new jobs are waiting to be appended at the end of the event loop turn. */
@@ -107,10 +114,7 @@ export class NewJobs {
     const newKeys = this.#newKeysOf(jobs)
     const excess = this.#excessOf(jobs, newKeys)
     // If all jobs are duplicates of existing ones, nothing needs to be stored, so these errors do not apply.
-    if (
-      (problem !== ErrorCode.NONE || excess !== undefined) &&
-      jobs.some(job => job.parent === undefined && !this.#exists(job))
-    ) {
+    if ((problem !== ErrorCode.NONE || excess !== undefined) && this.#hasNew(jobs)) {
       if (problem !== ErrorCode.NONE) return responses.reject(request, problem, out)
       return responses.reject(request, ErrorCode.POLICY_VIOLATION, out, excess)
     }
@@ -128,13 +132,16 @@ export class NewJobs {
         this.put(request, hasSpace, dateMs, out, own)
       })
     }
+    const byTube = this.#admission.isShort && this.#hasNew(jobs) ? countByTube(jobs) : undefined
+    const refusal = byTube && this.#admission.refusal(byTube, request.origin, this.#count)
+    if (refusal !== undefined) return responses.reject(request, refusal.errorCode, out, refusal.text)
     // A put of duplicates gets here even if the log accepts no appends. It then adds nothing to the batch.
     if (entries.isFull(allBytes) && replica.canAppend) this.flush(dateMs, out)
     const numbers = numberJobs(jobs, rows, state.highestJob)
     const { ids, known, keys } = numbers
     const newJobs = this.#write(jobs, numbers, request.retry, dateMs)
     for (const key of keys) this.#waiting.set(key, [])
-    const put = { request, ids, known, newJobs, newTubes, newKeys, bytes: allBytes, keys, end: 0 }
+    const put = { request, ids, known, newJobs, newTubes, newKeys, byTube, bytes: allBytes, keys, end: 0 }
     const hasReceipt = request.retry !== undefined && hasSpace && replica.canAppend
     if (hasReceipt) receipts.write(request, { ids, known })
     else if (newJobs === 0) return responses.confirm(out, () => respond(put, out))
@@ -205,6 +212,10 @@ export class NewJobs {
     return isFull ? `at most ${debounceIdsMax} debounce ids may have unfinished jobs: let workers catch up` : undefined
   }
 
+  #hasNew (jobs: readonly NewJob[]): boolean {
+    return jobs.some(job => job.parent === undefined && !this.#exists(job))
+  }
+
   #exists ({ tube, ownId }: NewJob): boolean {
     return ownId !== '' && this.#options.tables.rows.jobs!.findByKey(tube, ownId) !== -1
   }
@@ -212,6 +223,11 @@ export class NewJobs {
   /** Whether a schedule may put one more job. It assumes that the job's tube and fairness key already exist. */
   get hasCapacity (): boolean {
     return this.#limitError([anyRun], 0) === ErrorCode.NONE
+  }
+
+  /** Whether the replicas have memory for the jobs of a schedule's run. */
+  hasMemoryFor (jobs: readonly NewJob[]): boolean {
+    return !this.#admission.isShort || this.#admission.refusal(countByTube(jobs), 'producer', this.#count) === undefined
   }
 
   /** Whether the limits allow the jobs of a scheduled flow. */
@@ -277,7 +293,8 @@ export class NewJobs {
     return this.#bytes >= putsBytesMax ? ErrorCode.THROTTLING_QUOTA_EXCEEDED : ErrorCode.NONE
   }
 
-  #add ({ newJobs, newTubes, newKeys, bytes }: PutInFlight, times: 1 | -1): void {
+  #add ({ newJobs, newTubes, newKeys, byTube, bytes }: PutInFlight, times: 1 | -1): void {
+    if (byTube !== undefined) this.#admission.count(byTube, times)
     this.#count += times * newJobs
     this.#tubes += times * newTubes
     this.#keys += times * newKeys
@@ -357,6 +374,7 @@ export class NewJobs {
     this.#ofTurn = []
     this.#inFlight = []
     this.#waiting.clear()
+    this.#admission.inFlight.clear()
     this.#count = this.#tubes = this.#keys = 0
     this.#bytes = 0
   }
@@ -372,6 +390,8 @@ export class NewJobs {
     assert(this.#inFlight.every(({ end }, i) => end >= (this.#inFlight[i - 1]?.end ?? 1)), 'puts commit in order')
     assert(this.#tubes === sum(put => put.newTubes), 'the new tubes are those of the puts in flight')
     assert(this.#keys === sum(put => put.newKeys), 'the new keys are those of the puts in flight')
+    const total = (jobs?: JobsByTube): number => jobs?.values().reduce((all, count) => all + count, 0) ?? 0
+    assert(total(this.#admission.inFlight) === sum(put => total(put.byTube)), 'tubes count only the jobs in flight')
     // Each run of a schedule reserves one idempotency key, and has at least one job.
     const [runs, runJobs] = [this.#waiting.size - sum(put => put.keys.length), this.#count - sum(put => put.newJobs)]
     assert(runs === 0 ? runJobs === 0 : runJobs >= runs, 'the new jobs are those of the puts and runs in flight')

@@ -144,6 +144,11 @@ export class Tube implements HeapItem {
     return countsOf(this.#counts)
   }
 
+  get unfinishedCount (): number {
+    const { ready, delayed, reserved, buried, blocked, failed } = this.counts
+    return ready + delayed + reserved + buried + blocked + failed
+  }
+
   /** Why none of the tube's ready jobs is handed out. Undefined if one can be, or if there is none. */
   get heldBy (): TubeCounts['heldBy'] {
     if (this.ready.count === 0) return undefined

@@ -13,6 +13,7 @@ import type { PendingReplica } from '../ports.ts'
 import type { PendingReads } from '../reads.ts'
 import type { TurnShare } from '../turn-share.ts'
 import type { Rejection, Runs } from './runs.ts'
+import type { ReplicaMemory } from '../../../common/state-memory.ts'
 
 /** Receives the scheduler's events, for the broker's metrics and log output. */
 export interface ScheduleEvents {
@@ -40,6 +41,7 @@ export interface ScheduleParts {
   readonly share: TurnShare
   readonly busy: BusyRows
   readonly space: DiskSpace
+  readonly memory: ReplicaMemory
   readonly zones: ZoneTable
   readonly events: ScheduleEvents
   readonly runs: Runs

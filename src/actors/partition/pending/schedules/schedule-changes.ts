@@ -105,11 +105,11 @@ export class ScheduleChanges {
 
   /** Runs a schedule now, at a client's request. The caller has already locked the schedule to read its payload. */
   trigger (call: Call, schedule: Schedule, payload: Uint8Array): Rejection | undefined {
-    const { runs, space, entries, events } = this.#parts
+    const { runs, space, memory, entries, events } = this.#parts
     const { dateMs } = call
     const row = this.#table.rowOf(schedule)
     if (space.isShort) return [ErrorCode.KAFKA_STORAGE_ERROR, 'the disk is too full to store a run']
-    const problem = runs.fits(row, payload) ? runs.pauseReason : 'the job queue is full'
+    const problem = runs.fits(row, payload) ? runs.pauseReason : memory.shortage()?.text ?? 'the job queue is full'
     if (problem !== undefined) return [ErrorCode.POLICY_VIOLATION, problem]
     const rejection = this.#table.owners.admitTrigger(schedule, row, payload, call.request.sender)
     if (rejection !== undefined) return rejection
@@ -141,7 +141,7 @@ export class ScheduleChanges {
   }
 
   #setProblem ({ name }: SetSchedule, existing: Schedule | undefined): Rejection | undefined {
-    const { space } = this.#parts
+    const { space, memory } = this.#parts
     // Updating a schedule requires less free disk space than creating one. Workers set their schedules at startup, and
     // must be able to start on a nearly full disk to clear the backlog.
     const isShort = existing === undefined ? space.isShort : space.isShortForClaims
@@ -153,6 +153,8 @@ export class ScheduleChanges {
         `a partition or job queue has at most ${schedulesMax} schedules: delete some, or use delays for single events`
       ]
     }
+    const refusal = memory.refusal('schedules', { table: this, held: this.#table.count, added: 1 })
+    if (refusal !== undefined) return [refusal.errorCode, refusal.text]
     if (this.#table.named(name).size === 0) return undefined
     return levelRejection(this.#parts, 'schedules with the same name in several tubes')
   }

@@ -99,7 +99,7 @@ export class Ticks {
         this.#putBack(picked, dateMs + retryMs, out)
       } else if (runs.fits(picked.row, payload)) written.push(this.#write(picked, payload, dateMs))
       else {
-        this.#table.warn(picked.schedule, 'capacity', 'its flow waits until the job queue has capacity for it', dateMs)
+        this.#table.warn(picked.schedule, 'capacity', 'its run waits until the job queue has capacity for it', dateMs)
         this.#putBack(picked, dateMs + retryMs, out)
       }
     }

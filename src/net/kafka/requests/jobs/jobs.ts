@@ -55,12 +55,18 @@ import {
 } from './job-leader.ts'
 import { handleJobChildren, handleJobWait } from './job-statuses.ts'
 import { undeliverableCode } from '../undeliverable.ts'
+import { isMemoryShortage } from '../../../../base/text/memory-shortage.ts'
+import { noteFinish, noteRefusal, originOf } from './put-origins.ts'
 
 const tubesMax = 100_000
 /** The leader visits each tube of a reserve in one step. */
 const watchedMax = 50_000
 
-export const handleJobPut: JobHandler<'jobPut'> = (exchange, { jobs: requested, retry, follows }, context) => {
+export const handleJobPut: JobHandler<'jobPut'> = (
+  exchange,
+  { jobs: requested, retry, follows, isFollowUp },
+  context
+) => {
   const isValid = requested.length <= requestJobsMax && isValidRetry(retry) &&
     requested.every(({ tube, priority, delayMs, ttrMs, ownId, onChildFailure }) =>
       isTubeName(tube) && Buffer.byteLength(ownId) <= idempotencyKeyBytesMax && priority >= 0 &&
@@ -76,11 +82,15 @@ export const handleJobPut: JobHandler<'jobPut'> = (exchange, { jobs: requested, 
     const problem = problemOfJobs(jobs)
     if (problem !== undefined) return reject(exchange, ErrorCode.INVALID_REQUEST, problem)
   }
+  const origin = originOf(exchange.session, isFollowUp)
   return askLeader<JobsPut>(
     exchange,
     context,
-    { kind: 'put-jobs', jobs, retry: retryOf(retry, exchange, context), follows: follows || undefined },
-    reply => reply
+    { kind: 'put-jobs', jobs, retry: retryOf(retry, exchange, context), follows: follows || undefined, origin },
+    reply => {
+      if (isMemoryShortage(reply.errorMessage)) noteRefusal(exchange.session)
+      return reply
+    }
   )
 }
 
@@ -132,6 +142,7 @@ const handleJobReserve: JobHandler<'jobReserve'> = (exchange, request, context) 
 
 export const handleJobFinish: JobHandler<'jobFinish'> = (exchange, request, context) => {
   const { jobs } = request
+  noteFinish(exchange.session)
   const isValid = jobs.length <= requestJobsMax &&
     jobs.every(({ to, from, delayMs, priority, retry }) =>
       isValidRetry(retry) && to in finishActions && (from === -1 || from in jobStates) && delayMs >= 0 &&

@@ -244,6 +244,7 @@ class ProduceRequest implements Requester {
       result.logStartOffset = appended.logStartOffset
       if (this.#request.countsDuplicates) result.duplicateCount = appended.duplicateCount ?? 0
       if (appended.problem) describeProblem(appended.problem, appended.badRecords ?? none, result)
+      else if (appended.text !== undefined) result.errorMessage = appended.text
     } else {
       result.errorCode = undeliverableCode(reply as Undeliverable)
     }

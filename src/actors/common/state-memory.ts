@@ -1,0 +1,154 @@
+/**
+ * Decides whether a leader may add state that every replica must keep in memory. Followers cannot refuse, so the
+ * fullest broker among the replicas decides.
+ *
+ * | the state is added | full | critical |
+ * |---|---|---|
+ * | by work that drains a backlog, or to a small table | accepted | within an allowance |
+ * | to a large table that may belong to a healthy client | within an allowance | within an allowance |
+ * | to any other large table | refused | refused |
+ *
+ * An allowance is spent only when a table exceeds the largest size that it has had during the shortage. So work that
+ * replaces one entry by another never stops, and each cause of growth has its own allowance, which no other can spend.
+ */
+import type { MemberId } from '../../base/ids.ts'
+import { ErrorCode } from '../../domain/error-code.ts'
+import { memoryShortageText } from '../../base/text/memory-shortage.ts'
+import type { Configuration } from '../../raft/configuration.ts'
+import type { Fullness } from '../../runtime/memory-budget.ts'
+
+/** The allowances count entries, for one thread. */
+export const stateLimits = { smallTableMax: 1000, allowance: 2000, drainingAllowance: 10_000, retriedMs: 10_000 }
+
+type Backlog = 'waiting messages' | 'jobs' | 'schedules'
+export type StateKind = Backlog | 'producers' | 'deduplication keys' | 'transactions' | 'groups'
+/** Their refusal becomes final, because endless retries would block the cancels that wait behind them. */
+const backlogs: ReadonlySet<StateKind> = new Set<Backlog>(['waiting messages', 'jobs', 'schedules'])
+
+export interface Growth {
+  /** Identifies the table. Without it, each addition counts as growth. */
+  readonly table?: object
+  readonly held: number
+  readonly added: number
+  /** Replaces the judgement by `held` and `added`, for a table that several tubes share. */
+  readonly isSmall?: boolean
+  /** Whether the entries come from work that drains a backlog. */
+  readonly drains?: boolean | 'perhaps'
+}
+
+export interface MemoryRefusal {
+  readonly errorCode: ErrorCode
+  readonly text: string
+}
+
+export interface Shortage {
+  readonly isCritical: boolean
+  /** Names the broker and the remedy. */
+  readonly text: string
+}
+
+/** The memory of one partition's replicas. */
+export interface ReplicaMemory {
+  /** Returns undefined, at next to no cost, if all replicas have room. */
+  shortage(): Shortage | undefined
+  /** Returns undefined if the entries may be added, and then counts them. */
+  refusal(kind: StateKind, growth: Growth): MemoryRefusal | undefined
+}
+export const unlimitedMemory: ReplicaMemory = { shortage: () => undefined, refusal: () => undefined }
+
+interface Allowance {
+  left: number
+  readonly peaks: WeakMap<object, number>
+}
+
+interface BrokerShortage extends Shortage {
+  readonly member: MemberId
+  readonly sinceMs: number
+  readonly allowances: Map<string, Allowance>
+}
+
+interface Broker {
+  readonly member: MemberId
+  readonly name: string
+  readonly fullness?: Fullness | undefined
+}
+
+export interface StateMemoryOptions {
+  readonly self: Broker
+  readonly memory: { readonly fullness: Fullness }
+  /** Returns the cluster's brokers, as the same list until it changes. */
+  readonly brokers: () => readonly Broker[] | undefined
+  readonly monotonicMs: () => number
+  readonly onRefusal: () => void
+}
+
+export class StateMemory {
+  readonly #options: StateMemoryOptions
+  #fullness: Fullness = 'room'
+  #brokers: readonly Broker[] | undefined
+  /** The critical ones come first. */
+  #shortages: readonly BrokerShortage[] = []
+
+  constructor (options: StateMemoryOptions) {
+    this.#options = options
+  }
+
+  of (replica: { readonly configuration: Configuration }): ReplicaMemory {
+    const isReplica = ({ member }: BrokerShortage): boolean => {
+      const { voters, outgoing, learners } = replica.configuration
+      return voters.includes(member) || outgoing.includes(member) || learners.includes(member)
+    }
+    const shortage = (): BrokerShortage | undefined => {
+      this.refresh()
+      return this.#shortages.find(isReplica)
+    }
+    return { shortage, refusal: (kind, growth) => this.#refusal(shortage(), kind, growth) }
+  }
+
+  /** Call it every second, so that shortages begin and end on time while no client asks. */
+  refresh (): void {
+    const { self, memory: { fullness }, monotonicMs } = this.#options
+    const brokers = this.#options.brokers()
+    if (fullness === this.#fullness && brokers === this.#brokers) return
+    this.#fullness = fullness
+    this.#brokers = brokers
+    this.#shortages = [{ ...self, fullness }, ...brokers?.filter(({ member }) => member !== self.member) ?? []]
+      .filter(({ fullness = 'room' }) => fullness !== 'room')
+      .map(({ member, name, fullness }): BrokerShortage => {
+        const before = this.#shortages.find(shortage => shortage.member === member)
+        const isCritical = fullness === 'critical'
+        if (before?.isCritical === isCritical) return before
+        const sinceMs = before?.sinceMs ?? monotonicMs()
+        return { member, isCritical, sinceMs, text: memoryShortageText(name), allowances: new Map() }
+      })
+      .sort((a, b) => Number(b.isCritical) - Number(a.isCritical))
+  }
+
+  #refusal (shortage: BrokerShortage | undefined, kind: StateKind, growth: Growth): MemoryRefusal | undefined {
+    if (shortage === undefined || admits(shortage, kind, growth)) return undefined
+    this.#options.onRefusal()
+    const isFinal = backlogs.has(kind) && growth.drains !== true &&
+      this.#options.monotonicMs() - shortage.sinceMs >= stateLimits.retriedMs
+    return {
+      errorCode: isFinal ? ErrorCode.POLICY_VIOLATION : ErrorCode.NOT_ENOUGH_REPLICAS,
+      text: `further ${kind} are refused, because ${shortage.text}`
+    }
+  }
+}
+
+function admits ({ isCritical, allowances }: BrokerShortage, kind: StateKind, growth: Growth): boolean {
+  const { table = growth, held, added, isSmall = held + added <= stateLimits.smallTableMax, drains = false } = growth
+  const cause = drains === true ? 'draining' : isSmall ? 'small' : 'large'
+  if (cause !== 'large' && !isCritical) return true
+  if (cause === 'large' && backlogs.has(kind) && drains === false) return false
+  const key = `${cause} ${kind}`
+  const allowance = allowances.get(key) ??
+    { left: cause === 'draining' ? stateLimits.drainingAllowance : stateLimits.allowance, peaks: new WeakMap() }
+  allowances.set(key, allowance)
+  const peak = allowance.peaks.get(table) ?? held
+  const excess = Math.max(0, held + added - peak)
+  const fits = excess <= allowance.left
+  if (fits) allowance.left -= excess
+  allowance.peaks.set(table, fits ? peak + excess : peak)
+  return fits
+}
