@@ -8,7 +8,9 @@
  * | the response is still on its way, or names no limit | the lowest limit that a broker can have applies |
  * | the question fails | the next large request asks again |
  */
+import { ErrorCode } from '../../domain/error-code.ts'
 import { apiVersions, ownSoftware } from '../../protocol/apis/api-versions.ts'
+import { BrokerError } from '../errors/broker-error.ts'
 import type { Connection } from './connection.ts'
 
 /** The lowest valid `max_request_bytes`. */
@@ -17,7 +19,8 @@ const lowestLimit = 1024
 const headerBytes = 11
 
 interface Limit {
-  bytes: number
+  /** It is 0 if the broker names no limit, and undefined until the broker has responded. */
+  bytes: number | undefined
   asked: Promise<void> | undefined
   readonly headerBytes: number
 }
@@ -28,16 +31,32 @@ export class RequestSizes {
   /** Whether the broker is known to accept a request body of this size. If not, its limit is fetched for later. */
   accepts (connection: Connection, bodyBytes: number): boolean {
     const limit = this.#limitOf(connection)
-    if (limit.headerBytes + bodyBytes <= limit.bytes) return true
+    if (limit.headerBytes + bodyBytes <= (limit.bytes || lowestLimit)) return true
     this.learn(connection)
     return false
+  }
+
+  /** Whether {@link refusal} needs the broker's response to judge a request body of this size. */
+  isUncertain (connection: Connection, bodyBytes: number): boolean {
+    return bodyBytes > lowestLimit && this.#limitOf(connection).bytes === undefined
+  }
+
+  /** Returns an error if the broker is known to close the connection at a request body of this size. */
+  refusal (connection: Connection, bodyBytes: number): BrokerError | undefined {
+    const { bytes = 0, headerBytes } = this.#limitOf(connection)
+    if (bytes === 0 || headerBytes + bodyBytes <= bytes) return undefined
+    return new BrokerError(
+      ErrorCode.MESSAGE_TOO_LARGE,
+      `the request needs ${headerBytes + bodyBytes} bytes, but the broker's max_request_bytes is ${bytes}; ` +
+        'send less at once, or raise that setting'
+    )
   }
 
   /** Asks the broker for its maximum request size, once for each connection. It never rejects. */
   learn (connection: Connection): Promise<void> {
     const limit = this.#limitOf(connection)
     limit.asked ??= connection.request(apiVersions, 3, ownSoftware).then(({ requestBytesMax }) => {
-      limit.bytes = Math.max(requestBytesMax, lowestLimit)
+      limit.bytes = requestBytesMax
     }, () => {
       limit.asked = undefined
     })
@@ -48,7 +67,7 @@ export class RequestSizes {
     let limit = this.#limits.get(connection)
     if (limit === undefined) {
       limit = {
-        bytes: lowestLimit,
+        bytes: undefined,
         asked: undefined,
         headerBytes: headerBytes + Buffer.byteLength(connection.clientId)
       }

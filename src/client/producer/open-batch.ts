@@ -102,6 +102,8 @@ export const unconfirmed = ({ topic, partition }: { topic: string, partition: nu
   new RingMQError(
     'OUTCOME_UNKNOWN',
     `partition ${partition} of topic ${topic} did not confirm the message: it may or may not be stored` +
-      (isShutOut(cause) ? ` (${cause.message})` : ''),
+      (isShutOut(cause) || (cause instanceof BrokerError && cause.code === 'MESSAGE_TOO_LARGE')
+        ? ` (${cause.message})`
+        : ''),
     { cause }
   )

@@ -6,6 +6,7 @@
  * |---|---|
  * | a second batch of a partition is ready | it starts the next request, because Kafka takes one for each partition |
  * | the request would exceed a batch's `sharedBytesMax` or the broker's limit | that batch starts the next request |
+ * | a batch alone exceeds the broker's limit | it fails unsent; a large or repeated one first waits to learn the limit |
  * | one topic is named and another has an id | they take separate requests, whose versions differ |
  * | the response has another order | results are matched by topic and partition |
  * | the response omits a partition | only that batch gets no result |
@@ -68,6 +69,8 @@ export class SharedRequests<Result extends { readonly index: number }> {
   readonly #send: Send<Result>
   readonly #overhead: number
   readonly #open = new Map<Connection, OpenRequest<Result>>()
+  /** The requests that wait for a broker to name its limit. The writers count their batches as in flight. */
+  readonly #held = new Map<Connection, Array<OpenRequest<Result>>>()
   /** The callbacks to run at the end of this event loop turn, or undefined if no send is scheduled for then. */
   #steps: Array<() => void> | undefined
 
@@ -134,13 +137,29 @@ export class SharedRequests<Result extends { readonly index: number }> {
 
   #dispatch (connection: Connection, request: OpenRequest<Result>): void {
     this.#open.delete(connection)
+    const { bytes, bytesMax } = request
+    if (this.#held.has(connection)) this.#held.get(connection)!.push(request)
+    else if ((bytes > requestBytesMax || bytesMax === 0) && this.#sizes.isUncertain(connection, bytes)) {
+      const held = [request]
+      this.#held.set(connection, held)
+      this.#sizes.learn(connection).then(() => {
+        this.#held.delete(connection)
+        for (const each of held) this.#transmit(connection, each)
+      })
+    } else this.#transmit(connection, request)
+  }
+
+  #transmit (connection: Connection, request: OpenRequest<Result>): void {
     const topics: Array<TopicPart<Entry<Result>>> = []
     for (const entries of request.topics.values()) {
       const partitions = [...entries.values()]
       const { topic, topicId } = partitions[0]!
       topics.push({ name: request.isById ? '' : topic, topicId, partitions })
     }
-    this.#send(connection, topics).then(response => {
+    // `request.bytes` is an upper bound, by which a request that just fits would be refused.
+    const refusal = this.#sizes.refusal(connection, topics[0]!.partitions[0]!.records.length + batchOverhead)
+    const sent = refusal === undefined ? this.#send(connection, topics) : Promise.reject(refusal)
+    sent.then(response => {
       // The results below let the partition writers queue more batches. This microtask sends those before the
       // application's code resumes, to keep the broker busy.
       Promise.resolve().then(this.#dispatchAll)

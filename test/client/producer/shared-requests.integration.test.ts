@@ -184,6 +184,23 @@ for (const maxRequestBytes of [1024, 3000]) {
   })
 }
 
+t.test('a message beyond max_request_bytes fails with its cause, and the next one is stored', async t => {
+  const broker = await openBroker(t, { maxRequestBytes: 100_000 })
+  const connect = (): RingMQ => {
+    const client = new RingMQ({ brokers: broker.address })
+    t.teardown(async () => await client.close())
+    return client
+  }
+  await connect().admin().createTopic({ name: 'scans', partitions: 1, config: { 'max.message.bytes': '4000000' } })
+  const scan = (bytes: number) => ({ topic: 'scans', value: Buffer.alloc(bytes) })
+  const message = /max_request_bytes is 100000/
+  const producer = connect().producer()
+  const [large, small] = [producer.send(scan(2_000_000)), producer.send(scan(1))]
+  await t.rejects(large, { code: 'MESSAGE_TOO_LARGE', message })
+  t.equal((await small).offset, 0)
+  await t.rejects(connect().producer().send(scan(200_000)), { message }, 'if it was sent before the limit was known')
+})
+
 t.test('a broker that tells no limit gets shared requests of at most 1 KiB', async t => {
   const { requests, send } = await fake(t, results => results)
   for (const value of ['a', 'b']) await Promise.all(partitions.map(async index => await send(index, value.repeat(300))))
