@@ -7,12 +7,13 @@ import { isSameKey } from '../sasl/scram-keys.ts'
 import { correctSystemClock } from '../base/clock.ts'
 import { delegationHeader, keyHeader, readDelegation } from '../security/delegation.ts'
 import { ClientCache } from './client-cache.ts'
+import { heapBytes } from './memory-pool.ts'
 import type { RouteContext, RouteEnv } from './route-context.ts'
 import { RequestSlots } from './request-slots.ts'
 import { SharedPool } from '../base/shared-pool.ts'
 
 /** The memory for the bodies of all open requests. Short bodies do not count, so that uploads cannot block them. */
-const bodyPoolBytes = 128 * 1024 * 1024
+const bodyPoolBytes = Math.min(128 * 1024 * 1024, heapBytes / 3)
 const bodyShareBytesMin = 4 * 1024 * 1024
 const shortBodyBytes = 64 * 1024
 /** A new connection has this long to send the secret key which proves that it comes from the broker. */

@@ -16,12 +16,6 @@ import { descriptorOf } from './socket-internals.ts'
 import type { WriteJoiner } from './write-joiner.ts'
 
 /**
- * The largest buffer that is allocated for a request before all of it has arrived. A request with several full batches
- * fits, so it need not be copied to a larger buffer.
- */
-const claimBytesMax = 16 * 1024 * 1024
-
-/**
  * A partial frame holds memory that other connections may be waiting for. It gets a grace period of a minute, because a
  * lost packet can cost half a minute. After that, the frame must arrive at the rate of the slowest usable network link,
  * or the connection is closed.
@@ -165,7 +159,7 @@ export class Connection implements CutterOwner {
       owner: this,
       frameBytesMin: 0,
       frameBytesMax: options.limits.requestBytesMax,
-      claimBytesMax
+      trustsLengths: true
     })
     this.#joiner = options.joiner
     this.#sockets = options.sockets ?? nodeSockets
@@ -261,7 +255,7 @@ export class Connection implements CutterOwner {
    */
   limitFrames (bytesMax = Infinity): void {
     this.#cutter.frameBytesMax = Math.min(bytesMax, this.#limits.requestBytesMax)
-    this.#cutter.claimBytesMax = bytesMax === Infinity ? claimBytesMax : 0
+    this.#cutter.trustsLengths = bytesMax === Infinity
   }
 
   /** Stops reading from the client until {@link resume}. */
@@ -445,14 +439,14 @@ export class Connection implements CutterOwner {
           'turn TLS off in the client (security.protocol=PLAINTEXT, no ssl option)'
         : this.#limits.requestBytesMax === 0
         ? 'this listener serves only HTTP'
-        : this.#cutter.claimBytesMax === 0
+        : !this.#cutter.trustsLengths
         ? `a frame of ${size} bytes before the login`
         : `a frame of ${size} bytes (max_request_bytes is ${this.#limits.requestBytesMax})`
     )
   }
 
-  starved (): void {
-    this.destroy('no memory left for the request: too many clients send large requests at once')
+  starved (reason = 'no memory left for the request: too many clients send large requests at once'): void {
+    this.destroy(reason)
   }
 
   // ---- output

@@ -11,10 +11,9 @@
  *         --read-----------------------------> [ partial frame ........... ]  from the frame pool
  * ```
  * When the pool is exhausted, the connection waits with a copy of the bytes received so far. It holds no pool memory
- * meanwhile, so waiting connections cannot deadlock each other. The copy is small, except for frames above
- * `claimBytesMax`, which therefore take turns.
+ * meanwhile, so waiting connections cannot deadlock each other.
  */
-import type { FrameMemory, FramePool, FrameWaiter } from './frame-pool.ts'
+import type { FrameMemory, Upload } from './frame-pool.ts'
 
 const lengthBytes = 4
 /**
@@ -38,8 +37,8 @@ export interface CutterOwner {
   frame(bytes: Uint8Array, start: number, end: number): FrameResult
   /** Called when a frame declares an invalid length. `bytes` is valid only until this returns. No calls follow. */
   invalidLength(size: number, bytes: Uint8Array, start: number, end: number): void
-  /** Called when there is no memory for a frame and too many connections already wait for memory. No calls follow. */
-  starved(): void
+  /** Called when there is no memory for a frame, or the pool needs it for others. No calls follow. */
+  starved(reason?: string): void
   /** Called when the cutter has got the memory that it waited for, so that reading can resume. */
   resume(): void
 }
@@ -52,18 +51,17 @@ export interface CutterOptions {
   /** The minimum frame size, without the length prefix. */
   readonly frameBytesMin: number
   readonly frameBytesMax: number
-  readonly claimBytesMax: number
+  readonly trustsLengths: boolean
 }
 
-export class FrameCutter implements FrameWaiter {
+export class FrameCutter implements Upload {
   /** The maximum frame size, without the length prefix. */
   frameBytesMax: number
   /**
-   * The largest buffer that is allocated for a frame before all of it has arrived, so that a typical request is not
-   * copied again. The buffer of a larger frame doubles each time it fills up. With 0, the buffer grows only as bytes
-   * arrive.
+   * Whether a frame gets its whole buffer before all of it has arrived, so that it is not copied again. Otherwise the
+   * buffer grows only as bytes arrive.
    */
-  claimBytesMax: number
+  trustsLengths: boolean
   readonly #frameBytesMin: number
   readonly #shared: Uint8Array
   readonly #pool: FrameMemory
@@ -78,18 +76,15 @@ export class FrameCutter implements FrameWaiter {
   #stalledAt = 0
   /** Holds a partial frame until the buffer pool has memory for it. The socket is not read in the meantime. */
   #unpooled: Uint8Array | undefined
-  /** The pool whose turn for a very large frame this connection has or awaits; see {@link FramePool.turns}. */
-  #turns: FramePool | undefined
-  #turn: Uint8Array | undefined
   #ended = false
 
-  constructor ({ shared, pool, owner, frameBytesMin, frameBytesMax, claimBytesMax }: CutterOptions) {
+  constructor ({ shared, pool, owner, frameBytesMin, frameBytesMax, trustsLengths }: CutterOptions) {
     this.#shared = shared
     this.#pool = pool
     this.#owner = owner
     this.#frameBytesMin = frameBytesMin
     this.frameBytesMax = frameBytesMax
-    this.claimBytesMax = claimBytesMax
+    this.trustsLengths = trustsLengths
   }
 
   /** The buffer for the next read. */
@@ -130,17 +125,16 @@ export class FrameCutter implements FrameWaiter {
    */
   take (count: number, buffer: Uint8Array): boolean {
     if (this.#ended) return false
-    if (this.#turn !== undefined && this.#filled + count >= this.#frameBytes) this.#endTurn()
     const assembly = this.#assembly
     this.#assembly = undefined
     if (assembly === undefined) {
       this.#cut(buffer, 0, count, false)
-    } else if (buffer !== this.#shared) {
+    } else if (buffer !== this.#shared || this.#filled + count <= assembly.length) {
+      // The first read after a pause still goes to the shared buffer, although the frame now has a buffer of its own.
+      if (buffer === this.#shared) assembly.set(buffer.subarray(0, count), this.#filled)
       this.#cut(assembly, 0, this.#filled + count, true)
       if (this.#assembly !== assembly) this.#release(assembly)
     } else {
-      // This is the first read after a pause. The socket still read into the shared buffer, although the start of the
-      // frame has since moved to a buffer of its own, so copy the two parts together.
       const joined = new Uint8Array(this.#filled + count)
       joined.set(assembly.subarray(0, this.#filled))
       joined.set(buffer.subarray(0, count), this.#filled)
@@ -171,14 +165,15 @@ export class FrameCutter implements FrameWaiter {
     const assembly = this.#assembly
     this.#assembly = undefined
     if (assembly !== undefined) this.#release(assembly)
-    this.#endTurn()
   }
 
-  #endTurn (): void {
-    const [turns, turn] = [this.#turns, this.#turn]
-    this.#turns = this.#turn = undefined
-    if (turn === undefined) turns?.leave(this)
-    else turns!.release(turn)
+  arrivedIn (buffer: Uint8Array): number | undefined {
+    return buffer === this.#assembly && !this.#stalled ? this.#filled : undefined
+  }
+
+  evict (reason?: string): void {
+    this.#ended = true
+    this.#owner.starved(reason)
   }
 
   memoryFree (): void {
@@ -245,36 +240,24 @@ export class FrameCutter implements FrameWaiter {
       this.#assembly = bytes
       return
     }
-    if (wanted > believedBytes && frameBytes > Math.max(kept, this.claimBytesMax) && this.claimBytesMax > 0) {
-      this.#turns ??= this.#pool.turns
-      this.#turn ??= this.#turns.acquire(1)
-      if (this.#turn === undefined) return this.#wait(this.#turns, 1, bytes.subarray(start, end))
-    }
-    const assembly = wanted <= stubBytes && !this.#stalled ? new Uint8Array(stubBytes) : this.#pool.acquire(wanted)
-    if (assembly === undefined) return this.#wait(this.#pool, wanted, bytes.subarray(start, end))
+    const assembly = wanted <= stubBytes && !this.#stalled
+      ? new Uint8Array(stubBytes)
+      : this.#pool.acquire(wanted, this)
+    if (assembly === undefined) return this.#wait(wanted, bytes.subarray(start, end))
     assembly.set(bytes.subarray(start, end))
     this.#assembly = assembly
   }
 
-  #wait (pool: FrameMemory, wantedBytes: number, kept: Uint8Array): void {
-    if (pool.wait(this, wantedBytes, kept.length)) this.#unpooled = kept.slice()
-    else {
-      this.#ended = true
-      this.#owner.starved()
-    }
+  #wait (wantedBytes: number, kept: Uint8Array): void {
+    if (this.#pool.wait(this, wantedBytes, kept.length)) this.#unpooled = kept.slice()
+    else this.evict()
   }
 
   /** Returns the size of the buffer for a frame of which `kept` bytes have arrived. */
   #wantedBytes (kept: number, frameBytes: number): number {
-    if (kept < stubBytes || this.claimBytesMax === 0) return kept + 1
-    const isBelieved = kept >= believedBytes
-    if (frameBytes <= this.claimBytesMax && (isBelieved || frameBytes <= kept * advanceFactorMax)) {
-      return Math.max(kept + 1, frameBytes)
-    }
-    const advance = isBelieved
-      ? Math.max(this.claimBytesMax / 2, kept * 2)
-      : Math.min(believedBytes, kept * advanceFactorMax)
-    return Math.max(kept + 1, Math.min(frameBytes, advance))
+    if (kept < stubBytes || !this.trustsLengths) return kept + 1
+    const isBelieved = kept >= believedBytes || frameBytes <= kept * advanceFactorMax
+    return Math.max(kept + 1, isBelieved ? frameBytes : Math.min(believedBytes, kept * advanceFactorMax))
   }
 
   #release (assembly: Uint8Array): void {

@@ -7,6 +7,9 @@
  * has received more than a MiB, or more than `bytesMax`, may wait.
  *
  * A share is a sub-pool with a lower limit and its own queue, so connections that exhaust it delay no others.
+ *
+ * The pools of clients have a {@link PoolWatch}. They shrink while the broker is short of memory, prefer small requests
+ * under overload, and lend buffers above 16 MiB one at a time, in their exact size and outside their limit.
  */
 import { assert } from '../base/assert.ts'
 
@@ -22,10 +25,32 @@ const idleBytesMaxDefault = 16 * 1024 * 1024
  */
 const passesMax = 1000
 const oversizedBytes = 1024 * 1024
+const pooledBytesMax = 16 * 1024 * 1024
+/** Buffers up to this size may exceed a watched pool's limit by an eighth, so that large ones do not block them. */
+const smallBytesMax = 64 * 1024
 
 export interface FrameWaiter {
   /** Called when the pool can lend a buffer of the size that this waiter asked for. */
   memoryFree(): void
+  /** Closes the connection, because others need its memory. `reason` is for the log. */
+  evict?(reason?: string): void
+}
+
+export interface Upload extends Required<FrameWaiter> {
+  /** Returns the bytes that `buffer` has received, or undefined if it does not wait for the client. */
+  arrivedIn(buffer: Uint8Array): number | undefined
+}
+
+/** See upload-watch.ts. */
+export interface PoolWatch {
+  readonly isShort: boolean
+  /** Returns undefined while the broker lacks the memory. */
+  allocateLarge(bytes: number): Uint8Array | undefined
+  lent(buffer: Uint8Array, pool: FramePool, upload: Upload): void
+  /** Returns false if the buffer has been written off. */
+  returned(buffer: Uint8Array): boolean
+  /** Called when a connection begins to wait. */
+  awaited(): void
 }
 
 interface Wait {
@@ -42,6 +67,8 @@ interface Kept {
    * out of `bytes`, because it alone would use up the limit of all connections.
    */
   oversized: FrameWaiter | undefined
+  /** The pools in which connections wait. */
+  readonly pools: Set<FramePool>
 }
 
 /** The idle buffers of one size. The most recently used is last. */
@@ -52,7 +79,7 @@ interface Idle {
   unusedBefore: number
 }
 
-export type FrameMemory = Pick<FramePool, 'acquire' | 'release' | 'wait' | 'leave' | 'turns'>
+export type FrameMemory = Pick<FramePool, 'acquire' | 'release' | 'wait' | 'leave'>
 
 export class FramePool {
   readonly #bytesMax: number
@@ -62,7 +89,9 @@ export class FramePool {
   readonly #waits = new Map<FrameWaiter, Wait>()
   /** The parent pool that supplies the buffers, if this is a sub-pool created by {@link share}. */
   #whole: FramePool | undefined
-  #turns: FramePool | undefined
+  /** Lends the buffers above {@link pooledBytesMax}, if the pool is watched. */
+  #large: FramePool | undefined
+  #watch: PoolWatch | undefined
   #kept: Kept
   #idleBytes = 0
   #lentBytes = 0
@@ -75,7 +104,7 @@ export class FramePool {
   constructor (bytesMax: number, idleBytesMax = idleBytesMaxDefault) {
     this.#bytesMax = bytesMax
     this.#idleBytesMax = idleBytesMax
-    this.#kept = { bytesMax, bytes: 0, oversized: undefined }
+    this.#kept = { bytesMax, bytes: 0, oversized: undefined, pools: new Set() }
   }
 
   /** Returns a pool that lends at most `bytesMax` of this pool's buffers at a time, or one larger buffer. */
@@ -83,18 +112,26 @@ export class FramePool {
     const share = new FramePool(bytesMax)
     share.#whole = this
     share.#kept = this.#kept
+    share.#large = this.#large
+    share.#watch = this.#watch
     return share
   }
 
-  /**
-   * A pool that lends one small buffer, which stands for the turn to receive a very large frame. Such a frame may have
-   * to wait for memory when much of it has arrived, and several of them could not all keep their bytes meanwhile.
-   */
-  get turns (): FramePool {
-    if (this.#whole !== undefined) return this.#whole.turns
-    this.#turns ??= new FramePool(classBytesMin)
-    this.#turns.#kept = this.#kept
-    return this.#turns
+  /** Call it before the pool is used. */
+  watchWith (watch: PoolWatch): void {
+    this.#large = new FramePool(0, 0)
+    this.#large.#kept = this.#kept
+    this.#watch = this.#large.#watch = watch
+  }
+
+  /** The lent and idle buffers, and what the waiting connections keep. */
+  get heldBytes (): number {
+    return this.#lentBytes + (this.#large?.lentBytes ?? 0) + this.#idleBytes + this.#kept.bytes
+  }
+
+  /** Whether a connection waits for the memory that this pool has lent. */
+  get isAwaited (): boolean {
+    return this.#waits.size > 0 || this.#whole?.isAwaited === true
   }
 
   get lentBytes (): number {
@@ -105,16 +142,20 @@ export class FramePool {
    * Lends a buffer of at least `bytes`, or returns undefined while the pool is exhausted. A buffer larger than
    * `bytesMax` is lent when no other buffer is, so that a large request is delayed rather than impossible.
    */
-  acquire (bytes: number): Uint8Array | undefined {
+  acquire (bytes: number, upload?: Upload): Uint8Array | undefined {
+    if (bytes > pooledBytesMax && this.#large !== undefined) return this.#large.acquire(bytes, upload)
     if (!this.#mayLend(bytes)) return undefined
-    const buffer = this.#whole === undefined ? this.#allocate(classBytes(bytes)) : this.#whole.acquire(bytes)
+    const buffer = this.#whole === undefined ? this.#allocate(bytes) : this.#whole.acquire(bytes)
     if (buffer === undefined) return undefined
     if (this.#waits.size > 0) this.#passes++
     this.#lentBytes += buffer.length
+    if (upload !== undefined) this.#watch?.lent(buffer, this, upload)
     return buffer
   }
 
-  #allocate (size: number): Uint8Array {
+  #allocate (bytes: number): Uint8Array | undefined {
+    if (bytes > pooledBytesMax && this.#watch !== undefined) return this.#watch.allocateLarge(bytes)
+    const size = classBytes(bytes)
     const idle = this.#idle.get(size)
     if (idle === undefined || idle.buffers.length === 0) return new Uint8Array(Buffer.allocUnsafeSlow(size).buffer)
     const buffer = idle.buffers.pop()!
@@ -137,9 +178,40 @@ export class FramePool {
     }
   }
 
+  dropIdle (): void {
+    this.#idle.clear()
+    this.#idleBytes = 0
+  }
+
+  /** Stops counting a lent buffer against the limit. {@link serveAll} must follow. */
+  writeOff (bytes: number): void {
+    this.#lentBytes -= bytes
+    this.#whole?.writeOff(bytes)
+  }
+
+  /**
+   * Serves the waiters of this pool and its sub-pools, and returns whether some remain.
+   * @param hasStalls  whether uploads have stalled. Those that came with them probably have too, and each would hold
+   *   up the queue again, so the newest waiter goes first, and then the smallest.
+   */
+  serveAll (hasStalls: boolean): boolean {
+    for (const pool of [...this.#kept.pools]) {
+      if (hasStalls) {
+        const waits = [...pool.#waits].reverse()
+        waits.push(...waits.splice(1).sort(([, a], [, b]) => a.wantedBytes - b.wantedBytes))
+        pool.#waits.clear()
+        for (const [waiter, wait] of waits) pool.#waits.set(waiter, wait)
+      }
+      pool.#serve()
+    }
+    return this.#kept.pools.size > 0
+  }
+
   /** Takes back a buffer from {@link acquire}. Its holder must not touch it again. */
   release (buffer: Uint8Array): void {
     const size = buffer.length
+    if (size > pooledBytesMax && this.#large !== undefined) return this.#large.release(buffer)
+    if (this.#watch?.returned(buffer) === false) return
     this.#lentBytes -= size
     assert(this.#lentBytes >= 0, 'a frame buffer came back twice')
     if (this.#whole !== undefined) {
@@ -164,8 +236,10 @@ export class FramePool {
     this.#serving = true
     while (this.#again) {
       this.#again = false
+      // A waiter rejoins the queue if the broker lacks the memory for its buffer, and must not be called again then.
+      let left = this.#waits.size
       for (const [waiter, { wantedBytes }] of this.#waits) {
-        if (!this.#hasCapacity(classBytesMin)) break
+        if (left-- === 0 || !this.#hasCapacity(classBytesMin)) break
         // Once the oldest waiter has been overtaken too often, the next buffer is reserved for it. Do not wake the
         // others then: they would get no buffer and rejoin the queue, so this loop would never end.
         if (this.#isOverdue() && waiter !== this.#first()) break
@@ -185,16 +259,38 @@ export class FramePool {
    * @returns false if the waiters already keep too many bytes, so that the request must be dropped
    */
   wait (waiter: FrameWaiter, wantedBytes: number, keptBytes: number): boolean {
+    if (wantedBytes > pooledBytesMax && this.#large !== undefined) {
+      return this.#large.wait(waiter, wantedBytes, keptBytes)
+    }
     if (this.#whole !== undefined && this.#mayLend(wantedBytes)) return this.#whole.wait(waiter, wantedBytes, keptBytes)
     const kept = this.#kept
     const isOversized = keptBytes > Math.min(kept.bytesMax, oversizedBytes) && kept.oversized === undefined
     const counted = isOversized ? 0 : keptBytes
-    if (kept.bytes + counted > kept.bytesMax) return false
+    if (counted > 0 && !this.#fits(kept.bytes + counted, kept.bytesMax) && !this.#evictFor(wantedBytes, counted)) {
+      return false
+    }
     assert(!this.#waits.has(waiter), 'a connection waits for one request at a time')
     if (isOversized) kept.oversized = waiter
     kept.bytes += counted
     this.#waits.set(waiter, { wantedBytes, keptBytes: counted })
+    kept.pools.add(this)
+    this.#watch?.awaited()
     return true
+  }
+
+  /** Frees `keptBytes` for a waiter by evicting those with larger requests. Returns false if there are too few. */
+  #evictFor (wantedBytes: number, keptBytes: number): boolean {
+    if (this.#watch === undefined) return false
+    const size = classBytes(wantedBytes)
+    for (const pool of this.#kept.pools) {
+      for (const [waiter, wait] of pool.#waits) {
+        if (wait.wantedBytes <= size) continue
+        pool.#remove(waiter)
+        waiter.evict?.()
+        if ((keptBytes -= wait.keptBytes) <= 0) return true
+      }
+    }
+    return false
   }
 
   /** Removes `waiter` from the queue, if it is there, and serves the waiters that it was blocking. */
@@ -203,6 +299,7 @@ export class FramePool {
     this.#remove(waiter)
     if (heldUp && !this.#isOverdue()) this.#serve()
     this.#whole?.leave(waiter)
+    this.#large?.leave(waiter)
   }
 
   #remove (waiter: FrameWaiter): void {
@@ -210,6 +307,7 @@ export class FramePool {
     if (this.#kept.oversized === waiter) this.#kept.oversized = undefined
     this.#kept.bytes -= this.#waits.get(waiter)?.keptBytes ?? 0
     this.#waits.delete(waiter)
+    if (this.#waits.size === 0) this.#kept.pools.delete(this)
   }
 
   #first (): FrameWaiter | undefined {
@@ -225,7 +323,13 @@ export class FramePool {
   }
 
   #hasCapacity (bytes: number): boolean {
-    return this.#lentBytes === 0 || this.#lentBytes + classBytes(bytes) <= this.#bytesMax
+    const factor = bytes <= smallBytesMax && this.#watch !== undefined ? 1.125 : 1
+    return this.#lentBytes === 0 || this.#fits(this.#lentBytes + classBytes(bytes), factor * this.#bytesMax)
+  }
+
+  /** While the broker is short of memory, only a quarter of each limit applies. */
+  #fits (bytes: number, bytesMax: number): boolean {
+    return bytes <= bytesMax / 4 || (bytes <= bytesMax && this.#watch?.isShort !== true)
   }
 }
 

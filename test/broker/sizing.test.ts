@@ -36,7 +36,7 @@ t.test('the defaults follow cores and memory', async t => {
 
 t.test('the largest request follows a small memory, unless it or the largest message is given', async t => {
   const largest = (limit: number, given = {}): number => size(machine(4, limit), given).config.maxRequestBytes / mib
-  t.same([256, 512, 1024, 2048, 8192].map(limit => largest(limit)), [20, 20, 48, 100, 100])
+  t.same([256, 512, 1024, 2048, 8192].map(limit => largest(limit)), [25, 25, 48, 100, 100])
   t.same([largest(512, { maxRequestBytes: '120MiB' }), largest(512, { messageMaxBytes: '40MiB' })], [120, 41])
 })
 

@@ -25,7 +25,7 @@ class Reader {
       sharedBytes = 1000,
       poolBytes = 1 << 20,
       frameBytesMax = 100 << 20,
-      claimBytesMax = 100 << 20,
+      trustsLengths = true,
       pool = new FramePool(poolBytes)
     } = {}
   ) {
@@ -35,7 +35,7 @@ class Reader {
       pool: this.pool,
       frameBytesMin: 8,
       frameBytesMax,
-      claimBytesMax,
+      trustsLengths,
       owner: {
         frame: (bytes, start, end) => {
           if (this.rejections > 0) {
@@ -143,7 +143,7 @@ t.test('memory for a frame that does not go on is given back with its connection
 })
 
 t.test('an unauthenticated client gets memory for the bytes received, not for the announced length', async t => {
-  const reader = new Reader({ frameBytesMax: openingBytesMax, claimBytesMax: 0 })
+  const reader = new Reader({ frameBytesMax: openingBytesMax, trustsLengths: false })
   const whole = frame(openingBytesMax, 5)
   for (const [at, lentBytes] of [[5, 0], [4095, 4096], [5000, 8192], [40_000, 65_536]] as const) {
     t.ok(reader.readAll(whole.subarray(reader.taken, at)))
@@ -157,7 +157,7 @@ t.test('an unauthenticated client gets memory for the bytes received, not for th
 t.test('connections that stop at the start of a frame do not hold up the requests of others', async t => {
   const stalled = frame(50 << 20, 1)
   for (const [sentBytes, requestBytes] of [[4, 40 << 20], [200, 40 << 20], [5000, 4 << 20]] as const) {
-    const options = { pool: new FramePool(32 << 20), claimBytesMax: 8 << 20, sharedBytes: 256 << 10 }
+    const options = { pool: new FramePool(32 << 20), sharedBytes: 256 << 10 }
     for (let i = 0; i < 64; i++) new Reader(options).readAll(stalled.subarray(0, sentBytes))
     const reader = new Reader(options)
     const request = frame(requestBytes, 2)
@@ -258,7 +258,7 @@ t.test('an owner that wants no more gets no more', async t => {
 
 t.test('many large requests at once all wait for their turn, even if the first one disconnects', async t => {
   for (const frameBytes of [1_900_000, 2_500_000, 9_000_000]) {
-    const options = { pool: new FramePool(4 << 20), claimBytesMax: 2 << 20, sharedBytes: 64 << 10 }
+    const options = { pool: new FramePool(4 << 20), sharedBytes: 64 << 10 }
     const readers = Array.from({ length: 10 }, () => new Reader(options))
     const large = frame(frameBytes, 3)
     for (let round = 0; round < 5000; round++) {
@@ -271,6 +271,6 @@ t.test('many large requests at once all wait for their turn, even if the first o
       }
     }
     t.same(readers.map(({ frames, broke }) => broke ?? frames[0]?.equals(large.subarray(4))), Array(9).fill(true))
-    t.equal(options.pool.lentBytes + options.pool.turns.lentBytes, 0)
+    t.equal(options.pool.lentBytes, 0)
   }
 })

@@ -16,8 +16,8 @@ const allowanceBytes = 128 * mib
 const threadWriteCacheBytes = 4 * mib
 const threadReadCacheBytes = 16 * mib
 const cleanerBytesMin = 32 * mib
-/** A request of this size can hold the largest job. */
-const requestBytesMin = 20 * mib
+/** A request of this size can hold the largest job, or a message or flow of 24 MiB. */
+const requestBytesMin = 25 * mib
 /** Nearly all objects die within milliseconds, so V8's default young generation of 48 MiB would waste memory. */
 const maxYoungGenerationSizeMb = 12
 
@@ -97,7 +97,7 @@ function fitCaches (usual: BrokerConfig, threads: number, memoryBytes: number): 
   }
 }
 
-/** With its copies and garbage, a request can take five times its size, and several threads can each have one. */
+/** With its copies and garbage, a request can take five times its size, and each thread can be receiving another. */
 function fitRequests ({ messageMaxBytes }: BrokerConfig, memoryBytes: number): number {
   const fitting = Math.floor((memoryBytes - 2 * allowanceBytes) / 16 / mib) * mib
   return Math.min(usualRequestBytes, Math.max(fitting, requestBytesMin, messageMaxBytes + mib))

@@ -13,7 +13,7 @@ import type { ClientSockets } from '../../net/client-socket.ts'
 
 /**
  * Each thread's memory limit for job bodies that are being received or sent to the leader, allocated on demand. It is
- * not divided by the number of threads, because the clients that need it may all be on one thread.
+ * lower only where memory is scarce, because the clients that need it may all be on one thread.
  */
 const memoryBytes = 64 << 20
 
@@ -62,7 +62,7 @@ export function openJobs (
       wallMs: () => clock.wallMs(),
       total
     },
-    { port: leader, metrics, logger, sockets, admit }
+    { port: leader, metrics, logger, sockets, admit, memory: gateway.memory }
   )
   gateway.security?.onChange(({ acls }) => {
     if (acls) server.checkRights()

@@ -6,7 +6,7 @@
  * |---|---|
  * | a second batch of a partition is ready | it starts the next request, because Kafka takes one for each partition |
  * | the request would exceed a batch's `sharedBytesMax` or the broker's limit | that batch starts the next request |
- * | a batch alone exceeds the broker's limit | it fails unsent; a large or repeated one first waits to learn the limit |
+ * | a batch alone exceeds the broker's limit | it fails unsent; a large or repeated one waits to learn the limit |
  * | one topic is named and another has an id | they take separate requests, whose versions differ |
  * | the response has another order | results are matched by topic and partition |
  * | the response omits a partition | only that batch gets no result |

@@ -1,7 +1,7 @@
 /** The state and services that all beanstalkd clients of a thread share. */
 import type { MetricRow } from '../../base/metrics/metrics.ts'
+import type { Backlog } from '../backlog.ts'
 import type { FramePool } from '../frame-pool.ts'
-import type { Backlog } from './input.ts'
 import type { JobsPort } from './jobs-port.ts'
 import type { ProcessStats } from './stats.ts'
 import type { TubeReferences } from './tube-references.ts'

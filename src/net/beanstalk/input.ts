@@ -10,7 +10,8 @@
  * yet, the input keeps the unhandled bytes and waits.
  */
 import { assert } from '../../base/assert.ts'
-import type { FramePool, FrameWaiter } from '../frame-pool.ts'
+import type { Backlog } from '../backlog.ts'
+import type { FramePool, Upload } from '../frame-pool.ts'
 
 const lineBytesMax = 224
 /**
@@ -51,31 +52,10 @@ export interface InputOwner {
   /** Called when the input can accept more bytes, so that the owner resumes reading. */
   resume(): void
   /** Called when there is no memory for bytes that must be kept. No further calls follow. */
-  starved(): void
+  starved(reason?: string): void
 }
 
-/** Limits the unhandled bytes that are buffered for all clients of a thread. Bodies in the pool do not count. */
-export class Backlog {
-  readonly #bytesMax: number
-  #bytes = 0
-
-  constructor (bytesMax: number) {
-    this.#bytesMax = bytesMax
-  }
-
-  /** @returns false if the bytes would exceed the limit */
-  add (bytes: number): boolean {
-    if (this.#bytes + bytes > this.#bytesMax) return false
-    this.#bytes += bytes
-    return true
-  }
-
-  remove (bytes: number): void {
-    this.#bytes -= bytes
-  }
-}
-
-export class Input implements FrameWaiter {
+export class Input implements Upload {
   readonly #pool: FramePool
   readonly #backlog: Backlog
   readonly #owner: InputOwner
@@ -173,8 +153,17 @@ export class Input implements FrameWaiter {
     this.resume()
   }
 
-  #claim (): void {
-    this.#body = this.#pool.acquire(this.#bodyBytes)
+  arrivedIn (buffer: Uint8Array): number | undefined {
+    return buffer === this.#body && !this.isBehind ? this.#bodyEnd : undefined
+  }
+
+  evict (reason?: string): void {
+    this.#owner.starved(reason)
+  }
+
+  /** @param isWhole  whether all of the body has arrived, so that it cannot stall */
+  #claim (isWhole = false): void {
+    this.#body = this.#pool.acquire(this.#bodyBytes, isWhole ? undefined : this)
     if (this.#body === undefined) {
       this.#waitsForMemory = true
       if (!this.#pool.wait(this, this.#bodyBytes, 0)) this.#owner.starved()
@@ -187,11 +176,11 @@ export class Input implements FrameWaiter {
   /** Copies `chunk` from `start` on, to handle it later. This happens only if the client pipelines its commands. */
   #keep (chunk: Uint8Array, start: number): void {
     const size = chunk.length - start
-    if (!this.#backlog.add(size)) {
+    const before = this.#keptEnd - this.#keptStart
+    if (!this.#backlog.add(size, before)) {
       this.#owner.starved()
       return
     }
-    const before = this.#keptEnd - this.#keptStart
     if (this.#kept === undefined || this.#keptEnd + size > this.#kept.length) {
       const kept = new Uint8Array(Math.max(before + size, 2 * before))
       if (this.#kept !== undefined) kept.set(this.#kept.subarray(this.#keptStart, this.#keptEnd))
@@ -279,7 +268,9 @@ export class Input implements FrameWaiter {
 
   #fill (bytes: Uint8Array, at: number, end: number): number {
     const next = Math.min(end, at + this.#bodyBytes - this.#bodyEnd)
-    if (this.#body === undefined && this.#bodyEnd + next - at >= Math.min(this.#bodyBytes, stubBytes)) this.#claim()
+    const arrived = this.#bodyEnd + next - at
+    const isWhole = arrived === this.#bodyBytes
+    if (this.#body === undefined && (isWhole || arrived >= stubBytes)) this.#claim(isWhole)
     if (this.#waitsForMemory) return at
     const body = this.#body ?? (this.#stub ??= new Uint8Array(Math.min(this.#bodyBytes, stubBytes)))
     body.set(bytes.subarray(at, next), this.#bodyEnd)

@@ -10,6 +10,7 @@ import type { ListenerConfig } from '../../config/listeners.ts'
 import type { Logger } from '../../base/logging/logger.ts'
 import { metrics, type Metric, type MetricRow } from '../../base/metrics/metrics.ts'
 import { anonymousCaller, originOf } from '../../security/caller.ts'
+import { Backlog } from '../backlog.ts'
 import { type ConnectionCapacity, logClosed, rejectionOf, stopReason } from '../client-policy.ts'
 import { channelOf, type ClientSockets } from '../client-socket.ts'
 import { RateLimitedLogger } from '../rate-limited-logger.ts'
@@ -18,11 +19,12 @@ import { FramePool } from '../frame-pool.ts'
 import { countedCommands } from './commands.ts'
 import type { ConnectedClient } from '../gateway/client-reports.ts'
 import type { Quotas } from '../gateway/quotas.ts'
-import type { ProtocolServer } from '../gateway/gateway.ts'
+import type { Gateway, ProtocolServer } from '../gateway/gateway.ts'
 import { TrafficMeter } from '../traffic-meter.ts'
+import { nodeSockets } from '../node-sockets.ts'
+import { UploadWatch } from '../upload-watch.ts'
 import { WriteJoiner } from '../write-joiner.ts'
 import type { Admit } from './admission.ts'
-import { Backlog } from './input.ts'
 import type { JobsPort } from './jobs-port.ts'
 import { Session, type SessionHost } from './session.ts'
 import type { ProcessStats } from './stats.ts'
@@ -57,6 +59,7 @@ export interface JobsServerParts {
   readonly metrics: MetricRow
   readonly logger: Logger
   readonly sockets?: ClientSockets
+  readonly memory: Gateway['memory']
   /** Undefined if security is off. */
   readonly admit?: Admit | undefined
 }
@@ -73,6 +76,7 @@ export class JobsServer implements ProtocolServer, SessionHost {
   readonly jobBytesMax: number
   isDraining = false
   readonly #options: JobsServerOptions
+  readonly #uploads: UploadWatch
   readonly #warnings: RateLimitedLogger
   readonly #sockets: ClientSockets | undefined
   readonly #admit: Admit | undefined
@@ -86,8 +90,10 @@ export class JobsServer implements ProtocolServer, SessionHost {
 
   constructor (options: JobsServerOptions, parts: JobsServerParts) {
     this.port = parts.port
-    this.pool = new FramePool(options.memoryBytes)
-    this.backlog = new Backlog(backlogShare * options.memoryBytes)
+    const { memory } = parts
+    this.pool = new FramePool(Math.min(options.memoryBytes, memory.threadShareBytes / 8))
+    this.#uploads = new UploadWatch(this.pool, memory, parts.sockets ?? nodeSockets)
+    this.backlog = new Backlog(backlogShare * options.memoryBytes, memory)
     this.tubes = new TubeReferences(parts.port)
     this.metrics = parts.metrics
     this.jobBytesMax = options.jobBytesMax
@@ -192,6 +198,7 @@ export class JobsServer implements ProtocolServer, SessionHost {
   end (): boolean {
     const { size } = this.#sessions
     for (const session of this.#sessions.keys()) session.end(stopReason)
+    this.#uploads.close()
     return size > 0
   }
 

@@ -134,8 +134,8 @@ export class Session implements ConnectionOwner, FirstReceiver, InputOwner, Clie
     if (this.#hasEnded) this.dirty()
   }
 
-  starved (): void {
-    this.connection.destroy('no memory left for the input: too many clients send a lot at once')
+  starved (reason = 'no memory left for the input: too many clients send a lot at once'): void {
+    this.connection.destroy(reason)
   }
 
   /** Called when the client has closed its side. The client may still be waiting for responses. */

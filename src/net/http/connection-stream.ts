@@ -7,6 +7,7 @@ import { Duplex } from 'node:stream'
 import { realTimers } from '../../base/host/real-timers.ts'
 import type { ListenerConfig } from '../../config/listeners.ts'
 import type { Caller } from '../../security/caller.ts'
+import type { Backlog } from '../backlog.ts'
 import type { Connection, Receiver } from '../connection.ts'
 
 /** The size limit for HTTP headers. It is high, because access tokens and company-wide cookies can take tens of KiB. */
@@ -15,10 +16,19 @@ export const headerBytesMax = 64 * 1024
 const headBytesMax = 2 * headerBytesMax
 /** The most bytes that the parser gets at once. */
 const sliceBytes = 16 * 1024
+/** A body is streamed, so a connection holds about this much of it at most. */
+const heldBytesMax = 512 * 1024
 /** The idle timeout. Load balancers keep idle connections for a minute, and should be the side that closes first. */
 const idleMsMax = 75_000
 /** The connection is closed if the client reads nothing of a response for this long. */
 const stalledMsMax = 60_000
+
+const overloaded = JSON.stringify({
+  type: 'about:blank',
+  title: 'Too Many Requests',
+  status: 429,
+  detail: 'too many large requests are open on this broker; retry'
+})
 
 export interface HttpClient {
   readonly connection: Connection
@@ -29,6 +39,8 @@ export interface HttpClient {
   readonly restartLogin?: (extraMs: number) => void
   /** Whether this connection is over a connection limit. If so, only the administrator may use it for the API. */
   readonly isSurplus?: boolean
+  /** Counts the input of all HTTP connections of the thread, until it has its response. */
+  readonly backlog?: Backlog | undefined
 }
 
 export interface HttpExchange {
@@ -49,6 +61,8 @@ export class ConnectionStream extends Duplex implements Receiver {
   readonly #backlog: Buffer[] = []
   #timer: NodeJS.Timeout | undefined
   #wantsBytes = true
+  /** What this connection has added to the thread's backlog. */
+  #heldBytes = 0
   /** The bytes that the parser has got since the last request ended. */
   #headBytes = 0
   /** The number of requests not yet fully answered. The oldest is being served, and the others wait behind it. */
@@ -108,6 +122,7 @@ export class ConnectionStream extends Duplex implements Receiver {
     else if (this.#openCount === 0) {
       this.limit(idleMsMax, '')
       this.#isIdle = true
+      if (!this.waits) this.#releaseInput()
     }
     this.#resume()
   }
@@ -121,13 +136,16 @@ export class ConnectionStream extends Duplex implements Receiver {
 
   /** Ends the connection of a client that sent invalid HTTP. An earlier, complete request still gets its response. */
   reject (errorCode: string | undefined): void {
+    this.#refuse(errorCode === 'HPE_HEADER_OVERFLOW' ? '431 Request Header Fields Too Large' : '400 Bad Request')
+  }
+
+  #refuse (status: string, headers = '', body = ''): void {
     this.#isInvalid = true
     if (this.#dropsInput || !this.writable) return
     this.dropInput()
     const newest = this.#newest
     if (this.#openCount > 1 || (this.#openCount === 1 && (newest!.req.complete || newest!.headersSent))) return
-    const status = errorCode === 'HPE_HEADER_OVERFLOW' ? '431 Request Header Fields Too Large' : '400 Bad Request'
-    this.end(`HTTP/1.1 ${status}\r\ncontent-length: 0\r\nconnection: close\r\n\r\n`)
+    this.end(`HTTP/1.1 ${status}\r\n${headers}content-length: ${body.length}\r\nconnection: close\r\n\r\n${body}`)
   }
 
   // ---- input
@@ -137,13 +155,24 @@ export class ConnectionStream extends Duplex implements Receiver {
   }
 
   receive (chunk: Uint8Array): void {
-    if (this.#dropsInput) return
+    if (this.#dropsInput || this.destroyed) return
     if (this.#isIdle) this.#limitRequest()
+    const added = Math.min(chunk.length, heldBytesMax - this.#heldBytes)
+    if (added > 0 && this.client.backlog?.add(added, this.#heldBytes) === false) {
+      const headers = 'content-type: application/problem+json\r\nretry-after: 1\r\n'
+      return this.#refuse('429 Too Many Requests', headers, overloaded)
+    }
+    this.#heldBytes += added
     // Copy the slices, because the chunk's buffer is reused after this call.
     for (let at = 0; at < chunk.length; at += sliceBytes) {
       this.#backlog.push(Buffer.from(chunk.subarray(at, at + sliceBytes)))
     }
     this.#feed()
+  }
+
+  #releaseInput (): void {
+    this.client.backlog?.remove(this.#heldBytes)
+    this.#heldBytes = 0
   }
 
   #feed (): void {
@@ -195,6 +224,7 @@ export class ConnectionStream extends Duplex implements Receiver {
 
   override _destroy (error: Error | null, done: (error?: Error | null) => void): void {
     realTimers.clearTimeout(this.#timer)
+    this.#releaseInput()
     this.#connection.destroy('')
     done(error)
   }

@@ -109,7 +109,7 @@ export class HttpServer {
     connection: Connection,
     first: Uint8Array,
     listener: ListenerConfig,
-    admission?: Pick<HttpClient, 'admit' | 'restartLogin' | 'isSurplus'>
+    admission?: Pick<HttpClient, 'admit' | 'restartLogin' | 'isSurplus' | 'backlog'>
   ): void {
     const stream = new ConnectionStream({ connection, listener, ...admission }, this.#limits.requestMsMax)
     connection.takeOver(stream)

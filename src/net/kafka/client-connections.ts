@@ -12,6 +12,7 @@ import { type FrameMemory, FramePool } from '../frame-pool.ts'
 import type { Gateway } from '../gateway/gateway.ts'
 import type { Quotas } from '../gateway/quotas.ts'
 import type { Throttle } from '../gateway/throttle.ts'
+import { UploadWatch } from '../upload-watch.ts'
 import { WriteJoiner } from '../write-joiner.ts'
 import type { KafkaLogins } from './login/kafka-logins.ts'
 import { ConnectionMoves, type MoveOptions, type Parcel } from './moves/connection-moves.ts'
@@ -56,6 +57,7 @@ export class ClientConnections {
   readonly #parts: ConnectionParts
   readonly #host: SessionHost
   readonly #pool: FramePool
+  readonly #uploads: UploadWatch
   readonly #shared = new Uint8Array(Buffer.allocUnsafeSlow(sharedReadBytes).buffer)
   readonly #joiner = new WriteJoiner(joinedBytesMax)
   readonly #writer = new Writer(undefined, 'cut')
@@ -70,7 +72,8 @@ export class ClientConnections {
     this.#parts = parts
     this.#host = host
     this.#warnings = new RateLimitedLogger(parts.logger)
-    this.#pool = new FramePool(options.requestMemoryBytes)
+    this.#pool = parts.logins?.pool ?? new FramePool(options.requestMemoryBytes)
+    this.#uploads = new UploadWatch(this.#pool, parts.gateway.memory, parts.sockets ?? nodeSockets)
     this.#surplus = new SurplusConnections({
       host,
       countMax: options.surplusMax,
@@ -232,6 +235,7 @@ export class ClientConnections {
   /** Closes all connections after the responses that are already encoded. */
   end (): void {
     for (const { connection } of this.#sessions) connection.end(stopReason)
+    this.#uploads.close()
     // Cancelling a move to another thread starts the session's queued requests, so do it only after closing.
     this.moves?.stop()
   }

@@ -21,12 +21,14 @@ import { readRequest, readRequestHeader, type RequestHeader } from '../../protoc
 import { ProtocolError } from '../../protocol/protocol-error.ts'
 import { Reader } from '../../protocol/reader.ts'
 import type { Caller } from '../../security/caller.ts'
+import { Backlog } from '../backlog.ts'
 import type { PreparedHandle } from '../client-socket.ts'
 import type { Connection } from '../connection.ts'
 import type { ConnectedClient } from '../gateway/client-reports.ts'
 import type { Gateway, ProtocolServer } from '../gateway/gateway.ts'
 import type { Quotas } from '../gateway/quotas.ts'
 import type { MetadataCache } from '../gateway/metadata-cache.ts'
+import { nodeSockets } from '../node-sockets.ts'
 import { RateLimitedLogger } from '../rate-limited-logger.ts'
 import { ClientConnections, type ConnectionOptions, type ConnectionParts } from './client-connections.ts'
 import { detach, DetachedShareSessions, type ShareSessionDetached } from './detached-share-sessions.ts'
@@ -34,12 +36,15 @@ import type { FetchReader } from './fetch-reader.ts'
 import { LargeRequests, putWeightMax, type WeightLimits } from './large-requests.ts'
 import { MetadataPrompts, promptable, promptsAtRequest } from './metadata-prompts.ts'
 import { isWork } from './moves/affinity.ts'
+import { claimedBytesMin, RequestClaims } from './request-claims.ts'
 import type { RequestContext, RequestOptions } from './request-context.ts'
 import { describeFeatures } from './requests/admin/features.ts'
 import type { ShareRequest } from './requests/share/share-request.ts'
 import { routedApis, routes, type Guard, type Handler, type Routes } from './routes.ts'
 import { Exchange, type Session, type SessionHost } from './session.ts'
 import { handleWithQuotas } from './throttling.ts'
+
+const httpBacklogBytes = 256 * 2 ** 20
 
 export interface KafkaServerOptions extends RequestOptions, ConnectionOptions {
   readonly weights: WeightLimits
@@ -55,6 +60,7 @@ export interface HttpPort {
       readonly admit: (caller: Caller) => void
       readonly restartLogin: (extraMs: number) => void
       readonly isSurplus: boolean
+      readonly backlog: Backlog
     }
   ): void
 }
@@ -76,6 +82,8 @@ export class KafkaServer implements ProtocolServer, SessionHost, RequestContext 
   readonly #prompts = new MetadataPrompts()
   readonly #detached = new DetachedShareSessions()
   readonly #large: LargeRequests
+  readonly #claims: RequestClaims
+  readonly #httpBacklog: Backlog
   #fetchSessionNext = 1
   #closing = false
 
@@ -96,6 +104,8 @@ export class KafkaServer implements ProtocolServer, SessionHost, RequestContext 
       if (acls) guard!.reviewSessions(this.connections.sessions, this)
     })
     this.#large = new LargeRequests(gateway, options.weights)
+    this.#claims = new RequestClaims(gateway.memory, parts.sockets ?? nodeSockets)
+    this.#httpBacklog = new Backlog(httpBacklogBytes, gateway.memory)
     this.#http = parts.http
     this.#warnings = new RateLimitedLogger(parts.logger)
   }
@@ -167,6 +177,7 @@ export class KafkaServer implements ProtocolServer, SessionHost, RequestContext 
 
   handleClosed (session: Session): void {
     this.connections.closed(session, this.gateway.now)
+    this.#claims.closed(session)
     if (session.shareSession === undefined || this.#closing) return
     const message = detach(session.shareSession)
     for (const actor of this.options.security?.networkActors ?? [this.gateway.self]) {
@@ -185,7 +196,12 @@ export class KafkaServer implements ProtocolServer, SessionHost, RequestContext 
     }
     const restartLogin = (extraMs: number): void => session.login?.restartDeadline(extraMs)
     const isSurplus = this.connections.isSurplus(session)
-    this.#http.serve(session.connection, first, session.listener, { admit, restartLogin, isSurplus })
+    this.#http.serve(session.connection, first, session.listener, {
+      admit,
+      restartLogin,
+      isSurplus,
+      backlog: this.#httpBacklog
+    })
   }
 
   // ---- requests
@@ -220,8 +236,11 @@ export class KafkaServer implements ProtocolServer, SessionHost, RequestContext 
     if (!session.admitsAnother(api)) return false
     if (api === apis.jobPut) frame.weightMax = Math.max(frame.weightMax, putWeightMax)
     const request = readRequest(frame, codec)
-    const weight = this.#large.chargeOf(request, frame.weight, end - start)
+    const weight = this.#large.chargeOf(request, frame.weight)
     if (!this.#large.admits(session, weight)) return false
+    const mayClaim = weight >= claimedBytesMin || end - start >= claimedBytesMin
+    const turn = mayClaim ? this.#claims.admit(session, api, end - start, weight) : 'granted'
+    if (turn === 'waiting') return false
     if (session.promptable !== undefined && promptsAtRequest(session, api, request)) return false
     session.login?.limitWait(request)
     // This precedes the handler, whose guard checks the rights for the session's topics.
@@ -230,7 +249,9 @@ export class KafkaServer implements ProtocolServer, SessionHost, RequestContext 
     }
     const exchange = new Exchange(session, api, apiVersion, correlationId, this.gateway.now)
     const affinity = this.gateway.tally = isWork(api) ? session.affinity : undefined
-    const isTaken = session.throttle?.select(header.clientId ?? '') === true
+    const isTaken = turn === 'refused'
+      ? this.#claims.refuse(exchange, request, end - start)
+      : session.throttle?.select(header.clientId ?? '') === true
       ? handleWithQuotas(handler, exchange, request, this, end - start)
       : handler(exchange, request, this)
     if (!isTaken) {
@@ -238,6 +259,7 @@ export class KafkaServer implements ProtocolServer, SessionHost, RequestContext 
       return false
     }
     this.#large.add(exchange, weight)
+    if (mayClaim) this.#claims.begin(exchange)
     session.begin(exchange)
     const wanted = affinity?.choose(this.gateway.now)
     if (wanted !== undefined) this.connections.moves!.consider(session, wanted)

@@ -8,8 +8,6 @@ import type { Exchange, Session } from './session.ts'
 
 /** A request is large from this weight on, which is about 1,000 partitions or 400 names. */
 const weightMin = 64 * 1024
-/** A larger request weighs at least its bytes, because actors hold copies of them until it is answered. */
-const ordinaryBytesMax = 8 * 2 ** 20
 /** A request that is older than this and keeps others waiting loses its connection. Its client may never read. */
 const blockingMsMax = 30_000
 /**
@@ -49,8 +47,7 @@ export class LargeRequests {
    * Returns the weight that counts against the user's limit. Long polls of ordinary size have none: a user's consumers
    * all wait at once, and would keep each other from new records. A fetch session holds as much without any request.
    */
-  chargeOf (request: { readonly maxWaitMs?: number }, weight: number, frameBytes: number): number {
-    if (frameBytes > ordinaryBytesMax) weight = Math.max(weight, frameBytes)
+  chargeOf (request: { readonly maxWaitMs?: number }, weight: number): number {
     if (weight < weightMin) return 0
     this.#limits.onLarge?.()
     const { requestMax } = this.#limits

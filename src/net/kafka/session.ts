@@ -20,6 +20,8 @@ import { throttleResponse } from './throttling.ts'
 
 /** The most requests that one client may have in flight; above it, the socket is not read. A power of two. */
 const exchangesMax = 128
+/** The same while the broker is short of memory. It is enough for a producer's five batches. */
+const shortExchangesMax = 8
 /**
  * The most fetches of one client that are in flight or have an unsent response. Each may hold megabytes, whether or not
  * the client reads it.
@@ -201,7 +203,9 @@ export class Session implements ConnectionOwner, Flushable, Waiter {
   /** Whether one more request may begin. If not, the connection is resumed when one can. */
   admits (): boolean {
     if (this.isThrottled) return false
-    if (this.#exchanges.count < exchangesMax && !this.#largeResponse && this.#onProgress === undefined) return true
+    const { count } = this.#exchanges
+    const hasPlace = count < shortExchangesMax || (count < exchangesMax && !this.#gateway.memory.isShort)
+    if (hasPlace && !this.#largeResponse && this.#onProgress === undefined) return true
     this.#stalled = true
     return false
   }
@@ -329,6 +333,12 @@ export class Session implements ConnectionOwner, Flushable, Waiter {
   end (reason: string): void {
     this.flush()
     this.connection.end(reason)
+  }
+
+  /** Begins no request after the current one, and ends the connection when all have their responses. */
+  endAfterResponses (reason: string): void {
+    this.endsWhenIdle = reason
+    this.holdForLargeResponse()
   }
 
   /** Holds back new requests until {@link carryOn}. Meanwhile, calls `onProgress` whenever responses are sent. */

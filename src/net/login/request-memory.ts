@@ -2,7 +2,7 @@
  * Divides up the memory in which a thread buffers partly received requests. Clients that have not logged in (strangers)
  * get a separate pool, and each user gets a limited share, so that none of them can starve the others.
  */
-import { type FrameMemory, FramePool, type FrameWaiter } from '../frame-pool.ts'
+import { type FrameMemory, FramePool, type FrameWaiter, type Upload } from '../frame-pool.ts'
 
 const strangerBytesMax = 4 * 1024 * 1024
 const strangerIdleBytesMax = 64 * 1024
@@ -57,12 +57,8 @@ export class ConnectionMemory implements FrameMemory {
     this.pool = pool
   }
 
-  get turns (): FramePool {
-    return this.pool.turns
-  }
-
-  acquire (bytes: number): Uint8Array | undefined {
-    const buffer = this.pool.acquire(bytes)
+  acquire (bytes: number, upload?: Upload): Uint8Array | undefined {
+    const buffer = this.pool.acquire(bytes, upload)
     if (buffer !== undefined) this.#lenders.set(buffer, this.pool)
     return buffer
   }

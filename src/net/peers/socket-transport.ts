@@ -128,7 +128,7 @@ class SocketConnection implements FrameConnection, CutterOwner {
       owner: this,
       frameBytesMin: headerBytes,
       frameBytesMax: openingBytesMax,
-      claimBytesMax: 0
+      trustsLengths: false
     })
   }
 
@@ -259,7 +259,7 @@ class SocketConnection implements FrameConnection, CutterOwner {
    */
   set frameBytesMax (bytes: number) {
     this.#cutter.frameBytesMax = bytes
-    this.#cutter.claimBytesMax = bytes > openingBytesMax ? bytes : 0
+    this.#cutter.trustsLengths = bytes > openingBytesMax
   }
 
   get unsentBytes (): number {

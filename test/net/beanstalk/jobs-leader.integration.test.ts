@@ -72,6 +72,7 @@ async function listen (t: Test, kit: NetworkKit): Promise<number> {
     },
     {
       port: new JobsLeader(kit.kafka.gateway, seededRandom(1), silentLogger),
+      memory: kit.kafka.gateway.memory,
       metrics: kit.metrics,
       logger: silentLogger
     }

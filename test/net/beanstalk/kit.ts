@@ -12,6 +12,7 @@ import { decode, encode } from '../../../src/base/encoding/msgpack.ts'
 import { JobsServer, type JobsServerOptions } from '../../../src/net/beanstalk/jobs-server.ts'
 import type { JobsPort } from '../../../src/net/beanstalk/jobs-port.ts'
 import type { Flushable } from '../../../src/net/gateway/gateway.ts'
+import { MemoryBudget } from '../../../src/runtime/memory-budget.ts'
 import { Listener } from '../../../src/net/listener.ts'
 import { isValidRemoteMessage } from '../../../src/net/peers/partition-frames.ts'
 import type { Message, Reply } from '../../../src/runtime/actor.ts'
@@ -124,7 +125,7 @@ export async function startServer (
       total: (metric, index) => row.at(metric, index),
       ...options
     },
-    { port, metrics: row, logger: openLog({ level: 'silent', file: undefined }).logger }
+    { port, memory: new MemoryBudget(), metrics: row, logger: openLog({ level: 'silent', file: undefined }).logger }
   )
   const listener = await Listener.listen({
     host: '127.0.0.1',

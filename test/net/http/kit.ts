@@ -2,6 +2,7 @@
 import net from 'node:net'
 import { once } from 'node:events'
 import type { Test } from 'tap'
+import type { Backlog } from '../../../src/net/backlog.ts'
 import { Connection, type ConnectionOwner } from '../../../src/net/connection.ts'
 import { FramePool } from '../../../src/net/frame-pool.ts'
 import { HttpServer, type HttpLimits, type HttpPages, type OpenConsole } from '../../../src/net/http/http-server.ts'
@@ -27,6 +28,7 @@ export class Server implements ConnectionOwner {
   readonly connections: Connection[] = []
   readonly closed: Array<string | undefined> = []
   readonly listener: Listener
+  backlog: Backlog | undefined
   readonly #http: HttpServer
 
   private constructor (http: HttpServer, listener: Listener) {
@@ -73,7 +75,7 @@ export class Server implements ConnectionOwner {
   }
 
   handleHttp (connection: Connection, first: Uint8Array): void {
-    this.#http.serve(connection, first, plainListener, { admit: () => {} })
+    this.#http.serve(connection, first, plainListener, { admit: () => {}, backlog: this.backlog })
     first.fill(0) // as the next read would
   }
 

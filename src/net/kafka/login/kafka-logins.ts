@@ -1,6 +1,6 @@
 /** Gives each Kafka connection of a thread its login. This module is loaded only if security is not off. */
 import { ConnectionMemory, RequestMemory } from '../../login/request-memory.ts'
-import type { FrameMemory } from '../../frame-pool.ts'
+import type { FrameMemory, FramePool } from '../../frame-pool.ts'
 import type { SavedLogin, Session } from '../session.ts'
 import { messageBytesMax, SaslLogin, type SaslParts } from './sasl-login.ts'
 import { type StrangerLimits, Strangers } from './strangers.ts'
@@ -16,6 +16,11 @@ export class KafkaLogins {
   constructor ({ requestMemoryBytes, limits, ...parts }: KafkaLoginOptions) {
     const strangers = new Strangers(limits, parts.gateway, parts.metrics)
     this.#parts = { ...parts, strangers, memory: new RequestMemory(requestMemoryBytes) }
+  }
+
+  /** The memory for the requests of all clients that have logged in. */
+  get pool (): FramePool {
+    return this.#parts.memory.whole
   }
 
   /**

@@ -53,6 +53,8 @@ function errorFor (exchange: Exchange, errorCode: number): number {
 
 /** The longest wait for a partition's reply. It also applies if the client's timeout is not positive. */
 const timeoutMsMax = 120_000
+/** The shortest such wait while the broker is short of memory. */
+const shortTimeoutMsMin = 10_000
 
 /** @returns false if too much is in flight to the partitions; the request is then offered again later */
 export function handleProduce (exchange: Exchange, request: Request, context: RequestContext): boolean {
@@ -162,7 +164,10 @@ class ProduceRequest implements Requester {
 
   dispatch (): void {
     const { acks, timeoutMs, transactionalId } = this.#request
-    const deadlineMs = Math.min(timeoutMs > 0 ? timeoutMs : timeoutMsMax, timeoutMsMax)
+    // An early reply returns the credit for a batch that a slow disk has not taken yet, so such batches would pile up.
+    const keepsCredit = (acks === 0 || timeoutMs < shortTimeoutMsMin) && this.#context.gateway.memory.isShort
+    const wantedMs = Math.min(timeoutMs > 0 ? timeoutMs : timeoutMsMax, timeoutMsMax)
+    const deadlineMs = keepsCredit ? Math.max(wantedMs, shortTimeoutMsMin) : wantedMs
     const { delays, prepares } = this.#use
     const isOwn = delays || prepares
     const problem = isOwn && this.#context.metadata.cluster.featureLevel < pendingLevel
@@ -221,7 +226,7 @@ class ProduceRequest implements Requester {
             kind: 'append' as const,
             replyTo: 0,
             correlation: 0,
-            acks,
+            acks: keepsCredit && acks === 0 ? 1 : acks,
             records: stored,
             delays,
             prepares,

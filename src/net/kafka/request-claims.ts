@@ -1,0 +1,132 @@
+/**
+ * Makes the large requests of all users and threads take turns at the broker's memory. A request claims what its copies
+ * and garbage will take once its last byte has arrived, because a slow upload would otherwise block every thread.
+ */
+import { formatBytes } from '../../base/text/units.ts'
+import { ErrorCode } from '../../domain/error-code.ts'
+import type { AnyApi, RequestOf } from '../../protocol/api.ts'
+import { apis } from '../../protocol/apis.ts'
+import type { ClientSockets } from '../client-socket.ts'
+import type { Lender } from '../connection.ts'
+import type { Gateway } from '../gateway/gateway.ts'
+import type { Exchange, Session } from './session.ts'
+
+/** Requests with fewer bytes and less weight claim nothing. */
+export const claimedBytesMin = 256 * 1024
+/** Up to this size, batches claim nothing because credit bounds them, and neither do the results that end jobs. */
+const ordinaryBytesMax = 8 * 2 ** 20
+/** By then the request's memory has been measured. A request that awaits a lost majority must not block others. */
+const lapseMs = 1000
+/** A request that does not fit is looked at again this often and this many times, since garbage may be in its way. */
+export const claimLimits = { recheckMs: 200, rechecksMax: 15 }
+const batchApis: ReadonlySet<AnyApi> = new Set([apis.produce, apis.delayedProduce, apis.halfPrepare])
+
+/** A request that has not begun. */
+interface Turn {
+  state: 'waiting' | 'granted' | 'refused'
+  /** Ends the wait or the claim. */
+  end: () => void
+}
+
+export class RequestClaims {
+  readonly #memory: Gateway['memory']
+  readonly #timers: Pick<ClientSockets, 'later'>
+  readonly #turns = new Map<Session, Turn>()
+
+  constructor (memory: Gateway['memory'], timers: Pick<ClientSockets, 'later'>) {
+    this.#memory = memory
+    this.#timers = timers
+  }
+
+  /** Decides on a session's next request. After `waiting`, the connection is resumed when that has changed. */
+  admit (session: Session, api: AnyApi, frameBytes: number, weight: number): Turn['state'] {
+    const known = this.#turns.get(session)
+    if (known !== undefined) return known.state
+    const bytes = frameBytes <= ordinaryBytesMax && (batchApis.has(api) || api === apis.jobFinish) ? 0 : frameBytes
+    if (Math.max(bytes, weight) < claimedBytesMin) return 'granted'
+    const turn: Turn = { state: 'waiting', end: () => {} }
+    this.#turns.set(session, turn)
+    const owner = session.caller.mechanism === 'none' ? session : session.caller.principal
+    const wantedBytes = 5 * bytes + 20 * weight
+    let rechecks = 0
+    const ask = (): void => {
+      turn.end = this.#memory.claim(wantedBytes, 'requests', owner, claim => {
+        decide(claim)
+        if (turn.state !== 'waiting') session.connection.resume()
+      }).cancel
+    }
+    const decide = (claim: Lender): void => {
+      // A lone claim is granted whatever its size.
+      if (3 * bytes <= this.#memory.leftBytes) return this.#grant(session, turn, claim)
+      claim.release()
+      if (rechecks++ < claimLimits.rechecksMax) turn.end = this.#timers.later(claimLimits.recheckMs, ask)
+      else turn.state = 'refused'
+    }
+    const claim = this.#memory.tryClaim(wantedBytes, 'requests', owner)
+    if (claim === undefined) ask()
+    else decide(claim)
+    return turn.state
+  }
+
+  #grant (session: Session, turn: Turn, claim: Lender): void {
+    const cancelLapse = this.#timers.later(lapseMs, () => turn.end())
+    turn.state = 'granted'
+    turn.end = () => {
+      cancelLapse()
+      claim.release()
+      // A request that still waits for credit has to claim again.
+      if (this.#turns.get(session) === turn) this.#turns.delete(session)
+    }
+  }
+
+  /** Passes the claim to the request, which has begun, until its response has been sent. */
+  begin (exchange: Exchange): void {
+    const { session, charge } = exchange
+    const turn = this.#turns.get(session)
+    if (turn === undefined) return
+    this.#turns.delete(session)
+    exchange.charge = {
+      release: () => {
+        charge?.release()
+        turn.end()
+      }
+    }
+  }
+
+  /** Takes the place of the handler of a refused request. */
+  refuse (exchange: Exchange, request: unknown, frameBytes: number): true {
+    const { api, session } = exchange
+    const errorMessage = `the broker is short of memory for a request of ${formatBytes(frameBytes)}: only ` +
+      `${
+        formatBytes(this.#memory.leftBytes)
+      } of its memory limit are free; retry, send less at once, or raise the limit`
+    const error = { errorCode: ErrorCode.NOT_ENOUGH_REPLICAS, errorMessage }
+    const { acks, topics } = request as RequestOf<typeof apis.produce>
+    if (api === apis.jobPut || api === apis.jobFinish) exchange.respond(error)
+    else if (batchApis.has(api) && acks !== 0) {
+      const result = { ...error, baseOffset: -1, logAppendTimeMs: -1, logStartOffset: -1 }
+      exchange.respond({
+        topics: topics.map(topic => ({
+          ...topic,
+          partitions: topic.partitions.map(({ index }) => ({ index, ...result }))
+        }))
+      })
+      // A partition that has not seen a producer's first batch may accept its second, so nothing more is read.
+      if (topics.some(({ partitions }) => partitions.some(isFirstBatch))) session.endAfterResponses(errorMessage)
+    } else {
+      exchange.pass()
+      session.endAfterResponses(errorMessage)
+    }
+    return true
+  }
+
+  closed (session: Session): void {
+    this.#turns.get(session)?.end()
+    this.#turns.delete(session)
+  }
+}
+
+/** The position of the first sequence number in a batch's header. It is -1 without idempotence. */
+const baseSequenceAt = 53
+const isFirstBatch = ({ records }: { readonly records: Uint8Array | null }): boolean =>
+  records !== null && records.subarray(baseSequenceAt, baseSequenceAt + 4).every(byte => byte === 0)

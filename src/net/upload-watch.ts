@@ -1,0 +1,107 @@
+/**
+ * Fits a pool of clients' requests to the broker's memory, and keeps slow uploads from blocking it.
+ *
+ * A socket reads straight into its buffer, so the pool cannot take a buffer back. While others wait, a buffer that has
+ * been out for a second is therefore set aside: it counts against a separate allowance, and the pool lends another.
+ * Once that allowance is used up, an upload that has stalled loses its connection.
+ */
+import type { MemoryBudget } from '../runtime/memory-budget.ts'
+import type { ClientSockets } from './client-socket.ts'
+import type { FramePool, PoolWatch, Upload } from './frame-pool.ts'
+
+/** Time is counted in checks, so that a pause of this thread is not held against its clients. */
+const checkMs = 500
+export const asideChecks = 2
+/** An upload has stalled if it has not advanced by `advanceBytes` in this many checks. */
+export const stallChecks = 4
+const advanceBytes = 16 * 1024
+const asideBytesMax = 256 * 2 ** 20
+/** New memory shows in the measurement within this time. */
+const measuredMs = 150
+
+interface Loan {
+  readonly pool: FramePool
+  readonly upload: Upload
+  checks: number
+  quietChecks: number
+  arrivedBytes: number
+}
+
+export class UploadWatch implements PoolWatch {
+  readonly #pool: FramePool
+  readonly #memory: MemoryBudget
+  readonly #timers: Pick<ClientSockets, 'later'>
+  readonly #loans = new Map<Uint8Array, Loan>()
+  readonly #aside = new Set<Uint8Array>()
+  readonly #registrations: Array<() => void>
+  #asideBytes = 0
+  #cancelCheck: (() => void) | undefined
+
+  constructor (pool: FramePool, memory: MemoryBudget, timers: Pick<ClientSockets, 'later'>) {
+    this.#pool = pool
+    this.#memory = memory
+    this.#timers = timers
+    pool.watchWith(this)
+    this.#registrations = [
+      memory.report('requests', () => pool.heldBytes + this.#asideBytes),
+      memory.onPressure(() => pool.dropIdle())
+    ]
+  }
+
+  get isShort (): boolean {
+    return this.#memory.isShort
+  }
+
+  allocateLarge (bytes: number): Uint8Array | undefined {
+    const { leftBytes } = this.#memory
+    if (leftBytes >= 8 * bytes) return new Uint8Array(Buffer.allocUnsafeSlow(bytes).buffer)
+    const claim = leftBytes >= 1.25 * bytes ? this.#memory.tryClaim(bytes, 'requests', this) : undefined
+    if (claim === undefined) return undefined
+    // Filled pages show in the measurement, so the claim need not last as long as a slow upload.
+    this.#timers.later(measuredMs, () => claim.release())
+    return new Uint8Array(bytes).fill(1)
+  }
+
+  lent (buffer: Uint8Array, pool: FramePool, upload: Upload): void {
+    this.#loans.set(buffer, { pool, upload, checks: 0, quietChecks: 0, arrivedBytes: 0 })
+  }
+
+  returned (buffer: Uint8Array): boolean {
+    if (this.#loans.delete(buffer) || !this.#aside.delete(buffer)) return true
+    this.#asideBytes -= buffer.length
+    return false
+  }
+
+  awaited (): void {
+    this.#cancelCheck ??= this.#timers.later(checkMs, () => this.#check())
+  }
+
+  close (): void {
+    this.#cancelCheck?.()
+    for (const end of this.#registrations) end()
+  }
+
+  #check (): void {
+    const allowedBytes = this.isShort ? 0 : Math.min(asideBytesMax, this.#memory.threadShareBytes / 16)
+    const stalled: Upload[] = []
+    let hasQuiet = false
+    for (const [buffer, loan] of this.#loans) {
+      const arrivedBytes = loan.upload.arrivedIn(buffer)
+      if (arrivedBytes !== undefined && arrivedBytes < loan.arrivedBytes + advanceBytes) loan.quietChecks++
+      else [loan.arrivedBytes, loan.quietChecks] = [arrivedBytes ?? 0, 0]
+      if (++loan.checks < asideChecks || !loan.pool.isAwaited) continue
+      if (this.#asideBytes + buffer.length > allowedBytes) {
+        if (loan.quietChecks < stallChecks) continue
+        stalled.push(loan.upload)
+      }
+      hasQuiet ||= loan.quietChecks > 0
+      this.#loans.delete(buffer)
+      this.#aside.add(buffer)
+      this.#asideBytes += buffer.length
+      loan.pool.writeOff(buffer.length)
+    }
+    for (const upload of stalled) upload.evict('the client stalled within a request while others waited for its memory')
+    this.#cancelCheck = undefined
+    if (this.#pool.serveAll(hasQuiet)) this.awaited()
+  }
+}
