@@ -10,6 +10,7 @@ import { override } from '../../support/override.ts'
 import { jobOf, open } from './jobs/kit.ts'
 import type { PartitionClusterOptions } from './replicated-kit.ts'
 import { done, setUp } from './transactions-kit.ts'
+import { criticalLimits } from '../../../src/actors/partition/jobs/job-limits.ts'
 
 const { NONE, NOT_ENOUGH_REPLICAS: RETRY, POLICY_VIOLATION } = ErrorCode
 const [small, allowance, drainingAllowance] = [4, 2, 3]
@@ -190,6 +191,17 @@ for (const fullness of ['full', 'critical'] as const) {
     })
   }
 }
+
+t.test('a critical queue lowers its limits on empty tubes and reservations', async t => {
+  override(t, criticalLimits, { reservationsMax: 1, emptyTubesMax: 1 })
+  const { memory, jobs } = await queue(t, 'critical')
+  const throttled = { errorCode: ErrorCode.THROTTLING_QUOTA_EXCEEDED }
+  t.has(await jobs.call(jobs.claimRequest({ tubes: ['a', 'b'] })), throttled)
+  t.equal((await jobs.claim()).length, 1)
+  t.has(await jobs.call(jobs.claimRequest()), throttled)
+  memory.fullness = 'full'
+  t.equal((await jobs.claim()).length, 1)
+})
 
 t.test('workers that only add jobs are refused by a critical queue', async t => {
   const { put } = await queue(t, 'critical')

@@ -1,5 +1,6 @@
 /** Limits on what the job leader keeps on the JavaScript heap. The jobs themselves are stored outside the heap. */
 import { jobBounds } from '../../../domain/job-bounds.ts'
+import { unlimitedMemory } from '../../common/state-memory.ts'
 
 export interface JobLimits {
   /** The maximum number of tubes with jobs. Each takes about 1 KiB. */
@@ -39,6 +40,8 @@ export interface JobLimits {
   /** The most client sessions that wait for job results, and the most jobs in them (about 150 bytes each). */
   readonly waitsMax: number
   readonly awaitedJobsMax: number
+  /** A further limit on the tubes without jobs. */
+  readonly emptyTubesMax?: number
 }
 
 /** Returns the job limits, scaled to `heapBytes`, the maximum size of the thread's JavaScript heap. */
@@ -66,8 +69,31 @@ export function jobLimitsOf (heapBytes = 2 ** 31): JobLimits {
   }
 }
 
+/** Workers are never refused for lack of memory, so what they add has lower limits while a replica is critical. */
+export const criticalLimits = {
+  reservationsMax: 10_000,
+  awaitedJobsMax: 10_000,
+  emptyTubesMax: 2000,
+  progressBytesMax: 1 << 20,
+  errorsBytesMax: 2 << 20,
+  stacksBytesMax: 1 << 20,
+  tracesBytesMax: 1 << 20
+} satisfies Partial<JobLimits>
+
+/** Returns limits that fall to {@link criticalLimits} and rise again, so their users must not cache them. */
+export function followMemory (limits: JobLimits, memory = unlimitedMemory): JobLimits {
+  const following: JobLimits = Object.create(limits)
+  for (const name of Object.keys(criticalLimits) as Array<keyof typeof criticalLimits>) {
+    const get = () =>
+      Math.min(limits[name] ?? Infinity, memory.shortage()?.isCritical ? criticalLimits[name] : Infinity)
+    Object.defineProperty(following, name, { get })
+  }
+  return following
+}
+
 /**
  * Returns the maximum number of tubes, including empty ones that clients only use, watch or wait for. It is higher than
  * `tubesMax`, so that workers can still wait on an empty tube when no more tubes with jobs are allowed.
  */
-export const allTubesMax = ({ tubesMax }: JobLimits): number => 1.5 * tubesMax
+export const allTubesMax = ({ tubesMax, emptyTubesMax = Infinity }: JobLimits, withJobs = 0): number =>
+  Math.min(1.5 * tubesMax, withJobs + emptyTubesMax)

@@ -33,7 +33,7 @@ import { JobChanges } from './queue/job-changes.ts'
 import { JobCommands } from './queue/job-commands.ts'
 import { JobEntries } from './queue/job-entries.ts'
 import { JobHistories } from './queue/job-histories.ts'
-import { type JobLimits, jobLimitsOf } from './job-limits.ts'
+import { followMemory, type JobLimits, jobLimitsOf } from './job-limits.ts'
 import { QueueTime } from './queue-time.ts'
 import type { UnconfirmedJump } from '../../../pending/schedule.ts'
 import type { JobTables, QueueHost } from './job-parts.ts'
@@ -134,7 +134,8 @@ export class JobQueue {
   #timer: TimerId | undefined
 
   constructor (options: JobQueueOptions, busy: BusyRows, { isDiskFull, isDiskLow, expiryMs }: QueueHost) {
-    const { replica, reads, state, limits, featureLevel = () => featureRange.max, jobLimits = jobLimitsOf() } = options
+    const { replica, reads, state, limits, featureLevel = () => featureRange.max } = options
+    const jobLimits = followMemory(options.jobLimits ?? jobLimitsOf(), options.stateMemory)
     const { onDebouncedKick = () => {} } = options
     this.#replica = replica
     this.#busy = busy
@@ -147,7 +148,7 @@ export class JobQueue {
     const bodies = this.#bodies = new JobBodies(replica, reads)
     const responses = this.#responses = new JobResponses(replica)
     const histories = this.#histories = new JobHistories(jobLimits.historiesMax)
-    const progress = this.#progress = new Progress(jobLimits.progressBytesMax)
+    const progress = this.#progress = new Progress(() => jobLimits.progressBytesMax)
     const receipts = this.#receipts = new Receipts(
       { busy, jobLimits, tables, time, featureLevel, responses, entries, bodies, isDiskFull }
     )

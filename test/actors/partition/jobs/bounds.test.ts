@@ -12,7 +12,7 @@ import { complete, countsOf, hourMs, leaves, putTree, statuses, take, waitReques
 const retryOf = (sequence: number, more = {}): object => ({ sender: 's', sequence, ageMs: 0, timeoutMs: 1000, ...more })
 
 t.test('progress that exceeds its budget frees an eighth of it', async t => {
-  const progress = new Progress(8 * 250)
+  const progress = new Progress(() => 8 * 250)
   const kept = (): number[] => [0, 1, 2, 3, 4, 5, 6, 7, 8].filter(row => progress.of(row) !== undefined)
   for (let row = 0; row < 8; row++) progress.set(row, new Uint8Array(50))
   t.equal(kept().length, 8)

@@ -8,12 +8,12 @@ import { assert } from '../../../../base/assert.ts'
 const overheadBytes = 200
 
 export class Progress {
-  readonly #bytesMax: number
+  readonly #bytesMax: () => number
   /** Each job's latest report, oldest first. The key is the job's index in the store, which is fixed while reserved. */
   readonly #reports = new Map<number, Uint8Array>()
   #bytes = 0
 
-  constructor (bytesMax: number) {
+  constructor (bytesMax: () => number) {
     this.#bytesMax = bytesMax
   }
 
@@ -26,11 +26,12 @@ export class Progress {
     this.delete(row)
     this.#reports.set(row, report)
     this.#bytes += overheadBytes + report.length
-    if (this.#bytes <= this.#bytesMax) return
+    const bytesMax = this.#bytesMax()
+    if (this.#bytes <= bytesMax) return
     // Free an eighth of the budget at once. Evicting one report per call would be slow, because each new Map iterator
     // has to step over the keys that were deleted before.
     for (const oldest of this.#reports.keys()) {
-      if (this.#bytes <= 0.875 * this.#bytesMax) break
+      if (this.#bytes <= 0.875 * bytesMax) break
       this.delete(oldest)
     }
   }
@@ -49,7 +50,7 @@ export class Progress {
 
   checkInvariants (isReserved: (row: number) => boolean): void {
     const bytes = this.#reports.values().reduce((sum, { length }) => sum + overheadBytes + length, 0)
-    assert(this.#bytes === bytes && bytes <= this.#bytesMax, 'the reports are counted, and within their budget')
+    assert(this.#bytes === bytes, 'the reports are counted')
     assert(this.#reports.keys().every(isReserved), 'only a reserved job has progress')
   }
 }

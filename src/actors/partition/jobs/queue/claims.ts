@@ -256,8 +256,9 @@ export class Claims {
     const { reservations, jobLimits } = this.#options
     if (this.#open.size > jobLimits.claimsMax || reservations.count >= jobLimits.reservationsMax) return true
     // A claim creates any missing tubes that it names, so it must respect the limit on the number of tubes.
-    const tubes = this.#options.tables.tubes
-    return tubes.count + names.length > allTubesMax(jobLimits) && names.some(name => tubes.find(name) === undefined)
+    const { tubes, rows } = this.#options.tables
+    return tubes.count + names.length > allTubesMax(jobLimits, rows.jobs!.tubeCount) &&
+      names.some(name => tubes.find(name) === undefined)
   }
 
   /**

@@ -82,7 +82,7 @@ export class JobViews {
    */
   use ({ from, tubes: reported }: UseTubes, now: number): void {
     const known = this.#options.tables.tubes
-    let room = allTubesMax(this.#options.jobLimits) - known.count
+    let room = allTubesMax(this.#options.jobLimits, this.#options.tables.rows.jobs!.tubeCount) - known.count
     const tubes = reported.filter(([name]) => known.find(name) !== undefined || --room >= 0)
     this.#count(tubes, 1)
     this.#forget(from)
