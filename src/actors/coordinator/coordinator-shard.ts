@@ -136,6 +136,10 @@ export class CoordinatorShard<Entry, Machine extends Table<Entry>, Coordinator e
     return this.#coordinator
   }
 
+  get table (): Machine {
+    return this.#options.entries.machine
+  }
+
   started (out: Outbox, now: number): void {
     this.#host.started(out)
     this.#placed.started(out, now)

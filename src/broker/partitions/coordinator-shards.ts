@@ -20,6 +20,8 @@ import type { BrokerConfig } from '../../config/config.ts'
 import type { ActorId } from '../../base/ids.ts'
 import type { RandomSource } from '../../base/prng.ts'
 import type { LogEntries } from '../../replica/log-entries.ts'
+import type { ReplicaMemory } from '../../actors/common/state-memory.ts'
+import type { MemoryBudget } from '../../runtime/memory-budget.ts'
 
 // The partition factory loads this file on demand, and must not load the coordinators before.
 export { coordinatedEntries } from '../../actors/coordinator/coordinated-entries.ts'
@@ -34,12 +36,13 @@ export interface ShardParts {
   readonly clock: GuardedClock
   readonly network: ActorId
   readonly catalog: TopicCatalog
+  readonly stateMemory: ReplicaMemory
 }
 
 export function openShard (
   entries: CoordinatedEntries,
   options: Omit<CoordinatorShardOptions<never, never, never>, 'entries' | 'coordinate' | 'takes' | 'needsNoLog'>,
-  { config, random, clock, network, catalog }: ShardParts
+  { config, random, clock, network, catalog, stateMemory }: ShardParts
 ): Shard {
   const { controller, partition, replica, topicId } = options
   const dates = { wallMs: () => clock.wallMs(), dueMs: clock.dueMs, expiryMs: clock.expiryMs }
@@ -56,6 +59,7 @@ export function openShard (
         place: { topicId, partition, network },
         catalog,
         countFinished,
+        stateMemory,
         canDecide: () => host.canDecide,
         table: host.machine,
         decisions: host
@@ -72,6 +76,7 @@ export function openShard (
       controller,
       network,
       term: replica.term,
+      stateMemory,
       config: { timeoutMsMax: config.transactionTimeoutMsMax },
       ...dates,
       inheritedAtMs,
@@ -86,6 +91,16 @@ export function openShard (
 
 function isOfGroups (entries: CoordinatedEntries): entries is LogEntries<GroupEntry, GroupTable> {
   return entries.machine instanceof GroupTable
+}
+
+/** Adds the shard's estimated size to the gauge of memory, until the returned function is called. */
+export function reportMemory (shard: Shard, memory: MemoryBudget): () => void {
+  const { table } = shard
+  if (!(table instanceof GroupTable)) return memory.report('transactions', () => table.bytes)
+  return memory.report('groups', () => {
+    const { usage } = shard.coordinator instanceof GroupCoordinator ? shard.coordinator : table
+    return usage.bytes + table.shares.bytes
+  })
 }
 
 const noTransactions: TransactionCounts = { open: 0, oldestAt: Infinity, committed: 0, aborted: 0 }

@@ -382,12 +382,13 @@ export class PartitionFactory {
       }
     )
     let closes = false
+    const stateMemory = this.#stateMemory.of(replica)
     const common = {
       topicId,
       partition,
       replica,
       controller: controllerId(context.threads),
-      stateMemory: this.#stateMemory.of(replica),
+      stateMemory,
       metrics: this.#metricsOf(spec, () => closes),
       wallMs: () => clock.wallMs(),
       expiryMs: clock.expiryMs
@@ -398,7 +399,7 @@ export class PartitionFactory {
       ? this.#coordinators.openShard(
         derived,
         { ...common, configOf, restartedAtMs },
-        { ...this.#options, config: context.init.config, network: networkId(context.thread) }
+        { ...this.#options, config: context.init.config, network: networkId(context.thread), stateMemory }
       )
       : new Partition({
         ...common,
@@ -429,6 +430,9 @@ export class PartitionFactory {
         loadArchive: async parts => (await this.#options.archive.load())?.open(topic, parts),
         joinCapacity: this.#joinCapacity
       })
+    const endReport = actor instanceof CoordinatorShard
+      ? this.#coordinators.reportMemory(actor, this.#options.memory)
+      : undefined
     if (actor instanceof CoordinatorShard) this.#shards.add(actor)
     else {
       const handOver = actor.handOver.bind(actor)
@@ -463,6 +467,7 @@ export class PartitionFactory {
       this.#open.delete(replica)
       this.#options.archive.closedLogs.add(topicId, partition, replica)
       if (actor instanceof CoordinatorShard) this.#shards.delete(actor)
+      endReport?.()
       // These gauges also cover the topic's other partitions on this thread. The next `measure` adds those back.
       counts.set(topicMetrics.logBytes, 0)
       counts.set(topicMetrics.pendingMessages, 0)

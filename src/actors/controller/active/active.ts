@@ -258,7 +258,7 @@ export class Active {
         return [decisions.flatMap(({ records }) => records), { kind: 'configs-altered', results }]
       }
       case 'alter-security': {
-        const { records, ...decided } = decideSecurity(request, state)
+        const { records, ...decided } = decideSecurity(request, state, this.#parts.fullBrokers)
         return [records, { kind: 'security-altered', ...decided }]
       }
       case 'alter-silence': {

@@ -18,6 +18,7 @@ import type { AlterSecurity, SecurityResult } from '../messages.ts'
 import type { Outcome } from '../outcome.ts'
 import type { MetadataState } from '../metadata/state.ts'
 import { problem, type Problem } from './draft.ts'
+import type { FullBrokers } from '../degraded/full-brokers.ts'
 
 export interface SecurityDecided extends Outcome {
   readonly records: readonly SecurityRecord[]
@@ -33,7 +34,8 @@ const done: Outcome = { errorCode: ErrorCode.NONE, errorMessage: null }
 
 export function decideSecurity (
   { author, edits }: Pick<AlterSecurity, 'author' | 'edits'>,
-  { featureLevel, security }: Pick<MetadataState, 'featureLevel' | 'security'>
+  { featureLevel, security }: Pick<MetadataState, 'featureLevel' | 'security'>,
+  fullBrokers?: FullBrokers
 ): SecurityDecided {
   const rejected = (errorCode: number, errorMessage: string): SecurityDecided => ({
     errorCode,
@@ -51,7 +53,7 @@ export function decideSecurity (
   if (scans * security.acls.size > comparisonsMax) {
     return rejected(ErrorCode.INVALID_REQUEST, 'too many filters for this number of ACLs; split the request')
   }
-  const draft = new SecurityDraft(security, author)
+  const draft = new SecurityDraft(security, author, fullBrokers)
   const results: SecurityResult[] = []
   for (const edit of edits) {
     results.push(draft.add(edit))
@@ -71,14 +73,16 @@ class SecurityDraft {
   readonly records: SecurityRecord[] = []
   readonly #tables: SecurityTables
   readonly #author: string
+  readonly #fullBrokers: FullBrokers | undefined
   /** The keys of the ACLs that this request already creates or removes, so that none gets a second record. */
   readonly #aclKeys = new Set<string>()
   readonly #added = { users: 0, acls: 0, quotas: 0, bytes: 0 }
   readonly #matched = { count: 0, bytes: 0 }
 
-  constructor (tables: SecurityTables, author: string) {
+  constructor (tables: SecurityTables, author: string, fullBrokers: FullBrokers | undefined) {
     this.#tables = tables
     this.#author = author
+    this.#fullBrokers = fullBrokers
   }
 
   get matchesTooMany (): boolean {
@@ -163,6 +167,8 @@ class SecurityDraft {
         `users, ACLs and quotas take at most ${limits.bytes >> 20} MiB together; delete some first`
       )
     }
+    const shortage = isNew && this.#fullBrokers?.securityShortage(this.#tables.bytes, this.#added.bytes + bytes)
+    if (typeof shortage === 'string') return problem(ErrorCode.NOT_ENOUGH_REPLICAS, shortage)
     if (isNew) this.#added[table]++
     this.#added.bytes += bytes
     this.records.push(record)

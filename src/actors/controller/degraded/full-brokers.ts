@@ -17,6 +17,8 @@ import type { FullnessReport } from '../peer-messages.ts'
 export const fullnessReportMs = 30_000
 /** The further replicas that a full broker takes. Retry and dead-letter topics get as many again. */
 export const spareReplicas = 64
+/** Lets an operator add the quota or the ACL that stops a flood. */
+export const spareSecurityBytes = 128 * 1024
 
 export interface FullnessChanged extends Message {
   readonly kind: 'fullness-changed'
@@ -40,6 +42,7 @@ export class FullBrokers {
   readonly #reports = new Map<MemberId, { readonly fullness: Fullness, readonly heardAt: number }>()
   /** How many replicas each full broker had when it was first asked for more. */
   readonly #replicasBefore = new Map<MemberId, number>()
+  #securityBytesBefore: number | undefined
   /** Times count beats, so that a pause of this process lets no report expire. */
   #now = 0
   #shortAt = -Infinity
@@ -111,8 +114,23 @@ export class FullBrokers {
     }`
   }
 
+  /** Returns why users, ACLs and quotas, which every thread of every broker holds, cannot grow by `added` bytes. */
+  securityShortage (held: number, added: number): string | undefined {
+    const member = this.#anyFull
+    if (member === undefined) return undefined
+    this.#securityBytesBefore ??= held
+    if (held + added <= this.#securityBytesBefore + spareSecurityBytes) return undefined
+    const name = this.#parts.state.nameOf(member) ?? `${member}`
+    return `further users, ACLs and quotas are refused, because ${memoryShortageText(name)}`
+  }
+
+  get #anyFull (): MemberId | undefined {
+    return [this.#parts.options.member, ...this.#reports.keys()].find(member => this.fullnessOf(member) !== 'room')
+  }
+
   #forget (member: MemberId): void {
     this.#reports.delete(member)
     this.#replicasBefore.delete(member)
+    if (this.#anyFull === undefined) this.#securityBytesBefore = undefined
   }
 }

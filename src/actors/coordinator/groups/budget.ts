@@ -5,6 +5,9 @@
 import { isDeepStrictEqual } from 'node:util'
 import { assert } from '../../../base/assert.ts'
 import type { GroupConfig } from './group-config.ts'
+import type { GroupTable } from './group-table.ts'
+import type { ReplicaMemory } from '../../common/state-memory.ts'
+import { MemoryGate, routineBytes } from '../memory-gate.ts'
 
 export class Usage {
   groups = 0
@@ -33,12 +36,14 @@ export class Budget {
    * add the same offset, it is counted each time.
    */
   readonly undecided = new Usage()
-  readonly #saved: { readonly usage: Readonly<Usage> }
+  readonly #saved: GroupTable
+  readonly #gate: MemoryGate
 
   /** @param saved The groups' committed state, whose usage also counts against the limits. */
-  constructor (config: GroupConfig, saved: { readonly usage: Readonly<Usage> }) {
+  constructor (config: GroupConfig, saved: GroupTable, memory?: ReplicaMemory) {
     this.config = config
     this.#saved = saved
+    this.#gate = new MemoryGate('groups', memory)
   }
 
   get groups (): number {
@@ -54,6 +59,16 @@ export class Budget {
   /** Whether memory use may grow by `bytes`. Always true without growth, so groups can rebalance at the limit. */
   hasCapacityFor (bytes: number): boolean {
     return bytes <= 0 || this.bytes + bytes <= this.config.bytesMax
+  }
+
+  /**
+   * Returns why the replicas have no memory for a group to grow by `bytes`, or undefined if they have.
+   * @param routineMax  the growth that is routine if the group exists already
+   */
+  memoryRefusal (groupId: string, bytes: number, routineMax = routineBytes): string | undefined {
+    if (bytes <= 0) return undefined
+    const { groups, shares } = this.#saved
+    return this.#gate.refusal(this.bytes + shares.bytes, bytes, bytes <= routineMax && groups.has(groupId))
   }
 
   /**

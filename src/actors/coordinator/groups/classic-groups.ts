@@ -16,6 +16,7 @@ import { joinBytes, newMemberId, objectBytes, textBytes } from './member.ts'
 import type { GroupRequest, Heartbeat, JoinGroup, LeaveGroup, SyncGroup } from './messages.ts'
 import type { ReplacedMembers } from './replaced-members.ts'
 import { HeldReplies, rejectSync, type ReplySink, respond } from './replies.ts'
+import { routineBytes } from '../memory-gate.ts'
 
 export interface ClassicGroupsOptions {
   readonly table: GroupTable
@@ -27,6 +28,8 @@ export interface ClassicGroupsOptions {
   readonly wallMs: (now: number) => number
 }
 
+type Part = 'joinBytes' | 'assignmentBytes'
+
 /**
  * A classic group that has members, or clients that were told their member id and are about to join. All other classic
  * groups exist only in the table of committed state.
@@ -37,6 +40,8 @@ interface LiveGroup {
   isUnsaved: boolean
   /** The bytes that the group currently counts against the memory limit, on top of the size of its committed state. */
   countedBytes: number
+  /** The largest sizes that the group has had. A rebalance may always regain them, even if memory is short. */
+  readonly peaks: Record<Part, number>
 }
 
 export class ClassicGroups {
@@ -178,7 +183,18 @@ export class ClassicGroups {
     const namesBytes = (members?.size ?? 0) > 0 ? 0 : textBytes(groupId, request.protocolType)
     if (!this.#budget.hasCapacityFor(growth + namesBytes)) return ErrorCode.COORDINATOR_NOT_AVAILABLE
     const isTooLarge = growth > 0 && (members?.joinBytes ?? 0) + growth + namesBytes > entryBytesMax
-    return isTooLarge ? ErrorCode.GROUP_MAX_SIZE_REACHED : ErrorCode.NONE
+    if (isTooLarge) return ErrorCode.GROUP_MAX_SIZE_REACHED
+    // A member's metadata grows in a rebalance, because it lists the partitions that the member owns.
+    if (present !== undefined && joinBytes(request) <= routineBytes) return ErrorCode.NONE
+    return this.#hasMemoryFor(groupId, 'joinBytes', growth + namesBytes)
+      ? ErrorCode.NONE
+      : ErrorCode.COORDINATOR_NOT_AVAILABLE
+  }
+
+  #hasMemoryFor (groupId: string, part: Part, bytes: number, routineMax?: number): boolean {
+    const live = this.#live.get(groupId)
+    const spareBytes = live === undefined ? 0 : live.peaks[part] - live.group.members[part]
+    return this.#budget.memoryRefusal(groupId, bytes - spareBytes, routineMax) === undefined
   }
 
   /** Lets a member join, once {@link checkJoin} has accepted the request. */
@@ -197,7 +213,9 @@ export class ClassicGroups {
     else if (live === undefined) rejectSync(request, ErrorCode.UNKNOWN_MEMBER_ID, out)
     else if (!this.#budget.hasCapacityFor(growth)) rejectSync(request, ErrorCode.COORDINATOR_NOT_AVAILABLE, out)
     else if (bytes > this.#budget.config.entryBytesMax) rejectSync(request, ErrorCode.UNKNOWN_SERVER_ERROR, out)
-    else this.#step(live, replies => live.group.sync(request, replies, now), out, now)
+    else if (!this.#hasMemoryFor(request.groupId, 'assignmentBytes', growth, live.group.members.size * routineBytes)) {
+      rejectSync(request, ErrorCode.COORDINATOR_NOT_AVAILABLE, out)
+    } else this.#step(live, replies => live.group.sync(request, replies, now), out, now)
   }
 
   heartbeat (request: Heartbeat, out: Outbox, now: number): void {
@@ -274,7 +292,8 @@ export class ClassicGroups {
     const live: LiveGroup = {
       group: new Group(groupId, this.#context),
       isUnsaved: saved === undefined,
-      countedBytes: 0
+      countedBytes: 0,
+      peaks: { joinBytes: 0, assignmentBytes: 0 }
     }
     if (saved?.changed !== undefined) live.group.restore(saved.changed, now)
     this.#live.set(groupId, live)
@@ -293,5 +312,7 @@ export class ClassicGroups {
     const bytes = objectBytes + Math.max(0, ownBytes - (this.#table.groups.get(groupId)?.bytes ?? 0))
     this.#budget.live.bytes += bytes - live.countedBytes
     live.countedBytes = bytes
+    live.peaks.joinBytes = Math.max(live.peaks.joinBytes, members.joinBytes)
+    live.peaks.assignmentBytes = Math.max(live.peaks.assignmentBytes, members.assignmentBytes)
   }
 }

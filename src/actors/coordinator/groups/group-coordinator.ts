@@ -53,6 +53,7 @@ import { LockHolders } from './share/lock-holders.ts'
 import type { ShareMembership, SharePorts } from './share/ports.ts'
 import { ShareStateRequests } from './share/state-requests.ts'
 import { type GroupsPlace, type JoinedCommit, TransactionOffsets } from './transaction-offsets.ts'
+import type { ReplicaMemory } from '../../common/state-memory.ts'
 
 const groupTimer: GroupTimer = { kind: 'group-timer' }
 /** The most heartbeats whose changes are committed together. They are handled without a pause. */
@@ -80,6 +81,7 @@ export interface GroupCoordinatorOptions extends Dates {
    */
   readonly inheritedAtMs?: number
   readonly config?: Partial<GroupConfig>
+  readonly stateMemory?: ReplicaMemory
 }
 
 export class GroupCoordinator implements Actor<GroupMessage> {
@@ -106,7 +108,7 @@ export class GroupCoordinator implements Actor<GroupMessage> {
     this.#options = options
     this.#table = table
     this.#config = { ...groupConfigDefaults, ...options.config }
-    this.#budget = new Budget(this.#config, table)
+    this.#budget = new Budget(this.#config, table, options.stateMemory)
     this.#busy = new BusyKeys(decisions, this.#config.waitingMax)
     this.#offsets = new OffsetRequests(table, decisions, this.#budget)
     const { waitingMax } = this.#config

@@ -36,6 +36,9 @@ export class Membership {
   get joinBytes (): number {
     return this.#joinBytes
   }
+  get assignmentBytes (): number {
+    return this.#assignmentBytes
+  }
   get bytes (): number {
     return this.#joinBytes + this.#assignmentBytes
   }

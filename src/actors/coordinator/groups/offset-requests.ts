@@ -16,14 +16,19 @@ import type { CommittedGroup, GroupReply, ListCommitted, OffsetCommit, OffsetDel
 import { stagedOffsetBytes } from './staged-offsets.ts'
 import type { JoinedCommit } from './transaction-offsets.ts'
 import { RecentLosses } from './share/recent-losses.ts'
+import { routineBytes } from '../memory-gate.ts'
 
 const nothing = new Usage()
+/** An offset that replaces another is never refused for lack of memory if its metadata is this short. */
+const shortMetadataBytes = 64
 
 /** The size of one offset commit. */
 interface Size {
   /** The amounts by which the commit increases the coordinator's resource usage. */
   readonly added: Usage
   entryBytes: number
+  /** The growth that needs free memory. */
+  newBytes: number
 }
 
 export class OffsetRequests {
@@ -43,7 +48,7 @@ export class OffsetRequests {
     const { groupId, correlation } = request
     const transaction = 'transaction' in request ? request.transaction : undefined
     const added = new Usage()
-    const size: Size = { added, entryBytes: 0 }
+    const size: Size = { added, entryBytes: 0, newBytes: 0 }
     const group = this.#table.groups.get(groupId)
     const errorCodes: number[] = []
     const committed: Array<[TopicId, SavedOffset[]]> = []
@@ -68,6 +73,13 @@ export class OffsetRequests {
     if (group === undefined) {
       added.groups = 1
       added.bytes += objectBytes + textBytes(groupId)
+    }
+    // A member's first commit covers all its partitions.
+    const routineMax = routineBytes + (request.generation < 0 ? 0 : errorCodes.length * shortMetadataBytes)
+    const newBytes = group === undefined ? added.bytes : size.newBytes
+    if (this.#budget.memoryRefusal(groupId, newBytes, routineMax) !== undefined) {
+      const refused = errorCodes.map(errorCode => errorCode || ErrorCode.COORDINATOR_NOT_AVAILABLE)
+      return out.tell<GroupReply>(request.replyTo, { ...reply, errorCodes: refused })
     }
     const fields = { id: groupId, at, topics: committed }
     if (transaction === undefined) {
@@ -112,6 +124,7 @@ export class OffsetRequests {
     }
     size.entryBytes = entryBytes
     added.bytes += stored
+    if (isNew || metadataBytes > shortMetadataBytes) size.newBytes += growth
     if (isNew || isStaged) added.committedPartitions++
     return ErrorCode.NONE
   }

@@ -39,8 +39,10 @@ import { identified, joined, reject, rejection, tellDecided } from './replies.ts
 import { Timeouts } from './timeouts.ts'
 import { type TransactionConfig, transactionConfigDefaults } from './transaction-config.ts'
 import type { EndCause, Identity, TransactionEntry } from './transaction-entry.ts'
-import { participantBytes, type TransactionRow, type TransactionTable } from './transaction-table.ts'
+import { participantBytes, rowBytes, type TransactionRow, type TransactionTable } from './transaction-table.ts'
 import { type HeldRequest, WaitingRequests } from './waiting-requests.ts'
+import type { ReplicaMemory } from '../../common/state-memory.ts'
+import { MemoryGate, routineBytes } from '../memory-gate.ts'
 
 /**
  * How long a request may wait for earlier requests of the same transactional id. Waiting is better than a retriable
@@ -69,6 +71,7 @@ export interface TransactionCoordinatorOptions extends Dates {
   readonly inheritedAtMs?: number
   readonly config?: Partial<TransactionConfig>
   readonly limits?: Partial<EndingLimits>
+  readonly stateMemory?: ReplicaMemory
 }
 
 export interface TransactionCounts {
@@ -103,6 +106,7 @@ export class TransactionCoordinator {
   /** The partitions that are being added to transactions, by transactional id. */
   readonly #joining = new Map<string, Joining>()
   readonly #fence: ConnectionFence
+  readonly #gate: MemoryGate
   #endedCounts = { committed: 0, aborted: 0 }
   /** How many partitions are being added to transactions, but do not show in the table yet. */
   #joiningCount = 0
@@ -123,6 +127,7 @@ export class TransactionCoordinator {
       timedOut: (row, out, now) => this.#abortOverdue(row, out, now)
     })
     this.#fence = new ConnectionFence(options.inheritedAtMs ?? 0)
+    this.#gate = new MemoryGate('transactions', options.stateMemory)
     this.#producerIds = new NewProducerIds(controller)
     this.#endings = new Endings({
       network,
@@ -378,7 +383,9 @@ export class TransactionCoordinator {
       return this.#waiting.wait(held, ErrorCode.CONCURRENT_TRANSACTIONS, out, true)
     }
     const { next, previous } = initialize(requester, row ?? noOwners, this.#config.epochMax)
-    if (row === undefined && !this.#maintenance.ensureCapacity(out, now)) {
+    if (
+      row === undefined && !(this.#hasMemoryFor(rowBytes + id.length) && this.#maintenance.ensureCapacity(out, now))
+    ) {
       return reject(request, ErrorCode.COORDINATOR_NOT_AVAILABLE, out)
     }
     const identity = next ?? this.#newIdentity(id, out)
@@ -396,6 +403,11 @@ export class TransactionCoordinator {
       out,
       now
     )
+  }
+
+  #hasMemoryFor (bytes: number, isRoutine = false): boolean {
+    const comingBytes = this.#maintenance.idsComing * rowBytes + this.#joiningCount * participantBytes
+    return this.#gate.refusal(this.#table.bytes + comingBytes, bytes, isRoutine) === undefined
   }
 
   /** Returns a new producer id, or undefined if none is available. The waiting request resumes when one arrives. */
@@ -440,7 +452,10 @@ export class TransactionCoordinator {
       return reject(request, ErrorCode.TRANSACTION_ABORTABLE, out)
     }
     const bytes = this.#table.bytes + (this.#joiningCount + count) * participantBytes
-    if (bytes > this.#config.bytesMax) return reject(request, ErrorCode.COORDINATOR_NOT_AVAILABLE, out)
+    const isRoutine = (participants.count + joining.partitions + count) * participantBytes <= routineBytes
+    if (bytes > this.#config.bytesMax || !this.#hasMemoryFor(count * participantBytes, isRoutine)) {
+      return reject(request, ErrorCode.COORDINATOR_NOT_AVAILABLE, out)
+    }
     this.#joining.set(id, joining)
     this.#countJoining(id, joining, 1, count)
     this.#busy.decide(

@@ -26,7 +26,7 @@ import type {
 type Phase = 'none' | 'open' | 'ending' | 'ended'
 
 /** The estimated bytes per transactional id, without its name and partitions, and (below) per partition. */
-const rowBytes = 400
+export const rowBytes = 400
 export const participantBytes = 20
 
 /** A transactional id, with its newest transaction. */

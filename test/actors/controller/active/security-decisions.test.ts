@@ -9,6 +9,12 @@ import { securityLevel } from '../../../../src/base/versions.ts'
 import type { SecurityEdit } from '../../../../src/security/edit.ts'
 import { securityLimits } from '../../../../src/security/tables.ts'
 import { aclOf, verifier } from '../../../security/acls.ts'
+import {
+  FullBrokers,
+  type FullBrokersParts,
+  spareSecurityBytes
+} from '../../../../src/actors/controller/degraded/full-brokers.ts'
+import type { MemberId } from '../../../../src/base/ids.ts'
 
 const { NONE, POLICY_VIOLATION, INVALID_REQUEST, UNSUPPORTED_VERSION } = ErrorCode
 const createAcl = (name: unknown): SecurityEdit => ({ kind: 'create-acl', acl: aclOf({ resourceName: String(name) }) })
@@ -29,12 +35,14 @@ const setQuota = (name: unknown): SecurityEdit => ({
 function open (level = securityLevel) {
   const metadata = new Metadata([])
   metadata.apply({ kind: 'feature-finalized', level })
+  const parts = { options: { member: 1 }, state: metadata.state, changed: () => {} }
+  const fullBrokers = new FullBrokers(parts as FullBrokersParts)
   const alter = (...edits: SecurityEdit[]) => {
-    const decided = decideSecurity({ author: 'User:admin', edits }, metadata.state)
+    const decided = decideSecurity({ author: 'User:admin', edits }, metadata.state, fullBrokers)
     for (const record of decided.records) metadata.apply(record)
     return { ...decided, codes: decided.results.map(({ errorCode }) => errorCode) }
   }
-  return { metadata, alter }
+  return { metadata, alter, fullBrokers }
 }
 
 t.test('below the feature level nothing is stored, and snapshots keep their form', async t => {
@@ -86,4 +94,15 @@ t.test('long names reach the limit in bytes first', async t => {
   const { codes } = alter(...Array.from({ length: 6000 }, (_, i) => createAcl('€'.repeat(1000) + i)))
   t.same([codes[0], codes.at(-1)], [NONE, POLICY_VIOLATION])
   t.ok(metadata.state.security.bytes <= securityLimits.bytes)
+})
+
+t.test('while a broker is short of memory, a few entries are added and a flood is refused', async t => {
+  const { alter, fullBrokers } = open()
+  fullBrokers.learn(2 as MemberId, 'full')
+  t.same(alter(setQuota('a'), setUser('a')).codes, [NONE, NONE])
+  const flood = Array.from({ length: spareSecurityBytes / 512 }, (_, index) => createAcl(`${index}`.padEnd(512)))
+  t.match(alter(...flood).results.at(-1), { errorCode: ErrorCode.NOT_ENOUGH_REPLICAS, errorMessage: /short of memory/ })
+  t.same(alter(setUser('a')).codes, [NONE], 'a password can still change')
+  fullBrokers.learn(2 as MemberId, 'room')
+  t.equal(alter(...flood).codes.at(-1), NONE)
 })

@@ -33,7 +33,9 @@ const network = 9 as ActorId
 
 type Fields<M> = M extends TransactionRequest ? Omit<M, 'replyTo' | 'correlation'> : never
 type ReplyOf<K extends TransactionReply['kind']> = Extract<TransactionReply, { kind: K }>
-export type Coordinators = Partial<Pick<TransactionCoordinatorOptions, 'config' | 'limits' | 'dueMs' | 'expiryMs'>>
+export type Coordinators = Partial<
+  Pick<TransactionCoordinatorOptions, 'config' | 'stateMemory' | 'limits' | 'dueMs' | 'expiryMs'>
+>
 
 /** A request to a participant that has no reply yet. */
 export interface MarkerRequest {

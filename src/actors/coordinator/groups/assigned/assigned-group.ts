@@ -56,6 +56,8 @@ export class AssignedGroup {
   readonly #context: AssignedContext
   /** The members whose last heartbeat lacked the partitions that they must revoke, but had an older epoch. */
   readonly #reportedEarly = new Set<string>()
+  /** The largest size that the roster has had. A rebalance may always regain it, even if memory is short. */
+  #peakBytes = 0
 
   constructor (groupId: string, type: AssignedType, context: AssignedContext, now: number) {
     this.groupId = groupId
@@ -170,9 +172,11 @@ export class AssignedGroup {
     const after = step()
     const growth = ownershipBytes(after) - ownershipBytes(present)
     const { bytes, config } = this.#context.budget
-    if (growth > 0 && bytes + growth > config.bytesMax + assignmentReserveBytes) {
+    const isFull = growth > 0 && bytes + growth > config.bytesMax + assignmentReserveBytes
+    const problem = isFull ? full : this.#checkMemory(growth, Infinity)
+    if (problem !== undefined) {
       target.discard()
-      return full
+      return problem
     }
     target.track(after)
     return after
@@ -180,6 +184,7 @@ export class AssignedGroup {
 
   /** Applies a change to the roster, and returns its log entries. */
   propose ({ before, after }: Change, at: number): RosterEntry[] {
+    this.#peakBytes = Math.max(this.#peakBytes, this.roster.bytes)
     const fields = { id: this.groupId, type: this.type, at }
     const gone = before.filter(({ memberId }) => memberId !== after?.memberId)
       .map(({ memberId }): RosterEntry => ({ kind: 'member-gone', ...fields, memberId }))
@@ -261,7 +266,14 @@ export class AssignedGroup {
     if (bytes > config.entryBytesMax) return rejection(ErrorCode.INVALID_REQUEST, 'the subscription is too large')
     if (present === undefined && budget.live.members >= config.allMembersMax) return full
     if (this.isNew && budget.groups >= config.groupsMax) return full
-    return budget.hasCapacityFor(bytes - profileBytes(present)) ? undefined : full
+    const growth = bytes - profileBytes(present)
+    return budget.hasCapacityFor(growth) ? this.#checkMemory(growth) : full
+  }
+
+  #checkMemory (growth: number, routineMax?: number): Rejection | undefined {
+    const spareBytes = Math.max(0, this.#peakBytes - this.roster.bytes)
+    const text = this.#context.budget.memoryRefusal(this.groupId, growth - spareBytes, routineMax)
+    return text === undefined ? undefined : rejection(ErrorCode.COORDINATOR_NOT_AVAILABLE, text)
   }
 
   #checkPattern ({ pattern }: RosterMember, present: RosterMember | undefined): Rejection | undefined {

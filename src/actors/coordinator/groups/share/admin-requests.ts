@@ -138,6 +138,8 @@ export class GroupAdminRequests {
     added.bytes = Math.max(0, settings.growth(groupId, values))
     if (!budget.hasCapacityFor(added.bytes)) return full
     if (validateOnly || isDeepStrictEqual(before, values)) return done
+    const shortage = budget.memoryRefusal(groupId, added.bytes)
+    if (shortage !== undefined) return refusal(ErrorCode.COORDINATOR_NOT_AVAILABLE, shortage)
     return { entries: [{ kind: 'settings', id: groupId, values }], added }
   }
 
@@ -157,6 +159,8 @@ export class GroupAdminRequests {
       added.bytes += objectBytes + textBytes(groupId)
     }
     if (!budget.hasCapacityFor(added.bytes)) return full
+    const shortage = budget.memoryRefusal(groupId, added.bytes)
+    if (shortage !== undefined) return refusal(ErrorCode.COORDINATOR_NOT_AVAILABLE, shortage)
     const fields = { id: groupId, at: wallMs(now) }
     // The type is logged even for an existing group, because the group's deletion may be in flight.
     return {

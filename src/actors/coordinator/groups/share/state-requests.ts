@@ -55,7 +55,8 @@ export class ShareStateRequests {
     if (firstCount === undefined) return out.tell(replyTo, this.#unopened(request, ErrorCode.GROUP_ID_NOT_FOUND))
     const growth = table.shares.get(groupId, topicId, partition) === undefined ? shareStateBytes(0) : 0
     // The budget of the other state matters too, because the first save adds a committed offset.
-    if (growth > 0 && (this.#isFull || !budget.hasCapacityFor(growth))) {
+    const isFull = growth > 0 && (this.#isFull || !budget.hasCapacityFor(growth))
+    if (isFull || budget.memoryRefusal(groupId, growth) !== undefined) {
       return out.tell(replyTo, this.#unopened(request, ErrorCode.COORDINATOR_NOT_AVAILABLE))
     }
     const stateEpoch = this.nextEpoch(now)

@@ -8,6 +8,7 @@ import type { GroupConfig } from '../../../../../src/actors/coordinator/groups/g
 import type { TopicId } from '../../../../../src/base/ids.ts'
 import { seededRandom } from '../../../../../src/base/prng.ts'
 import { LogKit } from '../log-kit.ts'
+import type { CoordinatorOptions } from '../group-kit.ts'
 
 export type Fields = Partial<Omit<MemberHeartbeat, 'replyTo' | 'correlation'>>
 
@@ -24,9 +25,10 @@ class Surroundings {
 export class MemberKit extends LogKit {
   readonly world: Surroundings
 
-  constructor (config: Partial<GroupConfig> = {}) {
+  constructor (config: Partial<GroupConfig> = {}, more: Partial<CoordinatorOptions> = {}) {
     const world = new Surroundings()
     super(config, {
+      ...more,
       canDecide: () => !world.isDiskFull,
       catalog: {
         revision: () => world.topics,
