@@ -42,7 +42,7 @@ import { ConsoleProcess } from '../net/http/console/console-process.ts'
 import { newLocalSocket } from '../net/local-socket.ts'
 import { batchedSendsProblem } from './reactor/batched-sends.ts'
 import { createShares } from '../base/fair-share.ts'
-import { MemoryBoard } from '../runtime/memory-board.ts'
+import { createMemoryBoard, shareHostMemory, watchMemory } from './main/memory-watch.ts'
 import { createLoadBoard } from '../runtime/threads/load-board.ts'
 import { avoidedInterfaces } from '../base/private-interfaces.ts'
 import { chooseInterfaces, logInterfaces } from './main/check-interfaces.ts'
@@ -167,7 +167,9 @@ export async function startBroker (options: BrokerOptions = {}, hooks: BrokerHoo
   const refusal = permissionProblem(wanted.dataDir)
   if (refusal !== undefined) throw new Error(refusal)
   const isGiven = (name: keyof typeof wanted): boolean => hooks.sources?.has(name) ?? settings[name] !== undefined
-  const sizing = sizeBroker(wanted, isGiven, thisMachine())
+  const machine = thisMachine()
+  const sizing = sizeBroker(wanted, isGiven, machine)
+  const memoryBoard = createMemoryBoard(sizing, machine)
   const { config, threads, resourceLimits, memoryBytes } = sizing
   const clock = openClock(clockOption, config)
   const logging = { ...loggerOptions(config), sharedLevel: createSharedLevel(config.loggingLevel) }
@@ -178,6 +180,7 @@ export async function startBroker (options: BrokerOptions = {}, hooks: BrokerHoo
   const logEvent = logRuntimeEvents(log.logger, new MetricRow(words, 0))
   const onEvent: OnRuntimeEvent = event => {
     logEvent(event)
+    if (event.kind === 'thread-exited') memoryBoard.clear(event.thread)
     if (event.kind === 'thread-silent' && new MetricRow(words, 1 + event.thread).at(metrics.diskBlockedThreads) > 0) {
       log.logger.error({ thread: event.thread, path: config.dataDir }, 'the disk is stalled: it blocks a thread')
     }
@@ -239,6 +242,7 @@ export async function startBroker (options: BrokerOptions = {}, hooks: BrokerHoo
   const init = Promise.all([place, consoleListens]).then(async ([found]) => ({
     ...reactorInit(sizing, words, logging, found),
     clockWords,
+    memoryBoard: memoryBoard.buffer,
     consoleSocket,
     choosesReplicas: !isGiven('defaultReplicationFactor'),
     ownsProcess: hooks.ownsProcess === true,
@@ -264,6 +268,9 @@ export async function startBroker (options: BrokerOptions = {}, hooks: BrokerHoo
     const { SharedScans } = await import('../maintenance/shared-scans.ts')
     return await (scans ??= new SharedScans(config.dataDir, threads, flags)).run(request)
   }
+  const endMemory = hooks.ownsProcess === true
+    ? watchMemory(memoryBoard, { rows: metricRows(words), logger: log.logger, consoleProcess })
+    : shareHostMemory(memoryBoard, mainMetrics)
   try {
     const local = inMemory || hooks.runsHere === true ? await startHere(await init, clock) : undefined
     const runtime = local ??
@@ -332,6 +339,7 @@ export async function startBroker (options: BrokerOptions = {}, hooks: BrokerHoo
           const clean = raftAddress === undefined
             ? await runtime.close()
             : await closeRuntime(runtime, metricRows(words), hooks.onStopProgress)
+          endMemory()
           await scans?.close()
           await archive?.close()
           if (archive?.isEnding) log.logger.warn({}, "the archive's store does not respond; stopping without it")
@@ -374,6 +382,7 @@ export async function startBroker (options: BrokerOptions = {}, hooks: BrokerHoo
     return running
   } catch (error) {
     stopped.abort(error)
+    endMemory()
     await scans?.close()
     await archive?.close()
     await consoleListens
@@ -475,7 +484,7 @@ function reactorInit (
   words: SharedArrayBuffer,
   logger: LoggerOptions,
   { directory, listeners, membership }: Place
-): Omit<ReactorInit, 'clockWords'> {
+): Omit<ReactorInit, 'clockWords' | 'memoryBoard'> {
   const [first, ...others] = listeners.filter(({ config }) => config.protocol === 'kafka').map(advertisedAddresses)
   const { host, port, threadPorts } = first!
   return {
@@ -493,7 +502,6 @@ function reactorInit (
     linkWindows: createLinkWindows(threads),
     readBuckets: createBuckets(),
     memoryBytes,
-    memoryBoard: MemoryBoard.create(threads, memoryBytes, memoryBytes / 4).buffer,
     avoidedInterfaces,
     batchesSends: batchedSendsProblem(config) === undefined,
     movesConnections: threads > 1 && directIoProblem(config) === undefined,

@@ -70,6 +70,7 @@ import { CrashWatch } from '../health/crash-watch.ts'
 import { DiskWatch } from '../health/disk-watch.ts'
 import { StalledReads } from '../health/stalled-reads.ts'
 import { BulkWatch } from '../linux/bulk-watch.ts'
+import { followMemory } from './reactor/thread-memory.ts'
 import { CleanerQueue } from '../maintenance/cleaner-queue.ts'
 import { SharedSlots } from '../runtime/threads/shared-slots.ts'
 import { Scans } from '../maintenance/scans.ts'
@@ -333,8 +334,8 @@ class Reactor {
     this.#monitor = monitor?.({ init: this.#context.init, clock, disk, gateway: () => this.#gateway }, this.#logger)
     const crashes = new CrashWatch()
     const logEvent = logRuntimeEvents(this.#logger, this.#metrics)
-    const { memoryPressure } = this.#ports
-    const endPressure = memoryPressure && this.#ports.every(memoryPressure.periodMs, () => memoryPressure.check())
+    const holders = { logs: this.#logs, partitions: this.#partitions }
+    const memory = followMemory(this.#context.init, this.#ports, this.#metrics, holders)
     let seconds = 0
     const endWatch = watchLoop(this.#ports, this.#context.system, this.#metrics, load => {
       this.#balance(load)
@@ -358,6 +359,7 @@ class Reactor {
       this.#keeping?.tick(this.#featureLevel())
       this.#partitions.measure()
       this.#archive.tick()
+      memory.tick()
       this.#metrics.set(metrics.wheelEntries, this.#wheel?.entries ?? 0)
       this.#metrics.set(metrics.groupMembers, (this.#groups?.memberCount ?? 0) + this.#partitions.groupMembers)
       this.#leaders.writeLost()
@@ -411,7 +413,7 @@ class Reactor {
       drain: async () => await this.#drain(),
       close: async () => {
         endWatch()
-        endPressure?.()
+        memory.close()
         await this.#keeping?.close(this.#featureLevel())
         await this.#diskWatch.close()
         await this.#monitor?.close()

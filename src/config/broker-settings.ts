@@ -214,6 +214,13 @@ export const settings = {
     'Total memory for data that is read from disk for clients. ' +
       'The default rises to 16 MiB per thread, within an eighth of the memory'
   ),
+  memoryReserveBytes: setting(
+    'memory_reserve',
+    '256MiB',
+    size(0, 2 ** 40),
+    'Memory that the broker keeps free by refusing new jobs, delayed messages and producers; 0 turns these refusals ' +
+      'off. The default is at most an eighth of the memory, and no more than half is ever kept free'
+  ),
   connectionIdleTimeoutMs: setting(
     'performance.connection_idle_timeout',
     '10m',

@@ -21,9 +21,6 @@ export function logRuntimeEvents (logger: Logger, row: MetricRow): OnRuntimeEven
         row.add(metrics.threadRestarts)
         logger.warn(fields, 'thread replaced')
         break
-      case 'memory-high':
-        logger.warn(fields, 'memory is high')
-        break
       default:
         logger.error(fields, kind.replace('-', ' '))
     }

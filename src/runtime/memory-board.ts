@@ -2,13 +2,27 @@
  * The shared memory through which a broker's threads keep to one budget. The main thread writes the facts about the
  * process, and each other thread writes its own cells.
  */
+import { realTimers } from '../base/host/real-timers.ts'
 
 /** A full broker refuses new state. It is critical once half of its reserve is gone too. */
 export const fullnessLevels = ['room', 'full', 'critical'] as const
 export type Fullness = typeof fullnessLevels[number]
 
-const facts = { limit: 0, budget: 1, used: 2, fullness: 3, pressures: 4, tickets: 5 } as const
-const cells = { claimed: 0, expected: 1, ticket: 2 } as const
+const facts = {
+  limit: 0,
+  budget: 1,
+  used: 2,
+  fullness: 3,
+  /** The use above which threads collect their garbage early. */
+  early: 4,
+  /** These count the requests to shrink caches, and to collect garbage. */
+  pressures: 5,
+  collections: 6,
+  tickets: 7,
+  bell: 8
+} as const
+/** `live` is the size of a thread's heap and buffers, and `collections` the latest request that it has fulfilled. */
+const cells = { claimed: 0, expected: 1, ticket: 2, live: 3, heapPercent: 4, collections: 5 } as const
 /** A row fills a cache line. */
 const rowWords = 16
 /** Sizes are stored in KiB, so that they fit into the words on which atomic operations need no allocation. */
@@ -23,6 +37,7 @@ export class MemoryBoard {
     const board = new MemoryBoard(new SharedArrayBuffer(4 * rowWords * (1 + threads)))
     board.publishBytes('limit', limitBytes)
     board.publishBytes('budget', budgetBytes)
+    board.publishBytes('early', Infinity)
     return board
   }
 
@@ -65,10 +80,43 @@ export class MemoryBoard {
     this.set(thread, name, toKib(bytes))
   }
 
+  column (name: keyof typeof cells): number[] {
+    return Array.from({ length: this.threads }, (_, thread) => this.cell(thread, name))
+  }
+
   totalBytes (name: keyof typeof cells): number {
     let total = 0
     for (let thread = 0; thread < this.threads; thread++) total += this.cell(thread, name)
     return 1024 * total
+  }
+
+  /** What the budget leaves. It is negative above the budget. */
+  get spareBytes (): number {
+    return this.bytes('budget') - this.bytes('used') - this.totalBytes('expected')
+  }
+
+  /** Wakes the listening threads, which therefore need no fast timers of their own. */
+  ring (): void {
+    Atomics.notify(this.#words, facts.bell)
+  }
+
+  /** Calls back after a {@link ring}, until the returned function is called. */
+  listen (onRing: () => void): () => void {
+    let isListening = true
+    let pending: NodeJS.Immediate | undefined
+    const wait = (): void => {
+      Promise.resolve(Atomics.waitAsync(this.#words, facts.bell, 0).value).then(() => {
+        if (!isListening) return
+        wait()
+        // The next ring may come before a slow callback ends, and the thread's sockets must have their turn in between.
+        pending ??= realTimers.setImmediate(() => {
+          pending = undefined
+          onRing()
+        })
+      })
+    }
+    wait()
+    return () => (isListening = false)
   }
 
   /** Forgets the claims and the turn of a thread that has exited. */

@@ -103,8 +103,7 @@ export class MemoryBudget {
 
   /** What the claims of all threads together may hold now. */
   get roomBytes (): number {
-    const board = this.#board
-    return Math.max(roomBytesMin, board.bytes('budget') - board.bytes('used') - board.totalBytes('expected'))
+    return Math.max(roomBytesMin, this.#board.spareBytes)
   }
 
   /** The bytes of this thread's claims. */
@@ -117,9 +116,9 @@ export class MemoryBudget {
     return this.#waiters.values().reduce((sum, waiters) => sum + waiters.size, 0)
   }
 
-  /** Whether the present claims block others: one waits on this thread, or is overdue on another. */
+  /** Whether the present claims are in the way: of a waiting one, or of a broker that is full. */
   get isContended (): boolean {
-    return this.#waiters.size > 0 || !this.#hasTurn()
+    return this.#waiters.size > 0 || !this.#hasTurn() || this.#fullness !== 'room'
   }
 
   heldBy (owner: ClaimOwner): number {
@@ -231,6 +230,8 @@ export class MemoryBudget {
     this.#board.setBytes(this.#thread, 'claimed', this.#claimedBytes + bytes)
     const total = this.#board.totalBytes('claimed')
     if (total <= this.roomBytes || (this.#claimedBytes === 0 && total < bytes + 1024)) return true
+    // A claim that needs all the room would otherwise stop all others for as long as one slow client holds a little.
+    if (this.#board.cell(this.#thread, 'ticket') > 0 && total - bytes <= roomBytesMin / 2) return true
     this.#board.setBytes(this.#thread, 'claimed', this.#claimedBytes)
     return false
   }

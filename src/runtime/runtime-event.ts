@@ -40,7 +40,6 @@ export type RuntimeEvent =
   } |
   { readonly kind: 'thread-given-up', readonly thread: ThreadIndex, readonly attempt: number } |
   /** Reports how many actors have closed so far during shutdown. */
-  { readonly kind: 'actors-closed', readonly actors: number } |
-  { readonly kind: 'memory-high', readonly rssBytes: number, readonly rssBytesMax: number }
+  { readonly kind: 'actors-closed', readonly actors: number }
 
 export type OnRuntimeEvent = (event: RuntimeEvent) => void

@@ -20,7 +20,6 @@ function secondsToReport (timesAt: (nowMs: number) => ThreadTimes | undefined, g
   mock.method(systemClock, 'monotonicMs', () => nowMs)
   const watch = new ThreadWatch({
     silentMs: 5000,
-    rssBytesMax: Infinity,
     threads: () => [thread],
     onEvent: () => {},
     onSilent: () => reported.push(nowMs / 1000)

@@ -1,4 +1,6 @@
 /** The uses by which metrics, alerts and the log divide a broker's memory. `other` is what no part has reported. */
+import { formatBytes } from '../text/units.ts'
+
 export const memoryUses = [
   'requests',
   'responses',
@@ -18,3 +20,8 @@ export const memoryUses = [
 ] as const
 
 export type MemoryUse = typeof memoryUses[number]
+
+/** Names the three largest uses with their sizes. */
+export const largestUses = (bytesOf: (use: MemoryUse) => number): string =>
+  memoryUses.filter(use => bytesOf(use) > 0).sort((a, b) => bytesOf(b) - bytesOf(a)).slice(0, 3)
+    .map(use => `${use.replace('_', ' ')} ${formatBytes(Math.round(bytesOf(use)))}`).join(', ')

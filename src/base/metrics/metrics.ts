@@ -10,6 +10,8 @@
  * rows. A reader may see a slightly stale value but never a torn one, because an aligned 64-bit word is written
  * atomically on every platform that Node runs on.
  */
+import { memoryUses } from './memory-uses.ts'
+
 export type MetricKind = 'counter' | 'gauge' | 'histogram'
 
 export interface Metric {
@@ -483,6 +485,20 @@ export const metrics = {
   unknownTokenKeys: counter('oauth_unknown_keys_total', "Tokens that asked for a reload of their issuer's keys"),
   tokenKeyFailures: counter('oauth_key_failures_total', "Failed attempts to load the token issuer's keys"),
   auditLost: counter('audit_lost_total', 'Events missing from the audit log, because of a flood or a failed write'),
+
+  memoryLimitBytes: gauge('memory_limit_bytes', "The hard memory limit of the process, or else the machine's memory"),
+  memoryBudgetBytes: gauge('memory_budget_bytes', 'The memory limit less `memory_reserve`'),
+  memoryUsedBytes: gauge('memory_used_bytes', 'Memory of the broker and its console; 0 for an embedded broker'),
+  memoryUseBytes: declare('gauge', 'memory_use_bytes', 'Estimated memory, by its use', memoryUses.length, {
+    label: { name: 'use', values: memoryUses }
+  }),
+  memoryClaimedBytes: gauge('memory_claimed_bytes', 'Memory that large requests and responses have claimed'),
+  memoryWaitingClaims: gauge('memory_waiting_claims', 'Requests and responses that wait for memory'),
+  memoryFillRatio: gauge('memory_fill_ratio', 'How near the broker is to refusing new state, which it does at about 1'),
+  memoryFullness: gauge(
+    'memory_fullness',
+    '1 while the broker refuses new state, and 2 if half its reserve is gone too'
+  ),
 
   loopLagSeconds: gauge('event_loop_lag_seconds', 'Event loop lag of the thread in the latest sample', {
     perThread: true

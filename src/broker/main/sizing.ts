@@ -93,6 +93,7 @@ function fitCaches (usual: BrokerConfig, threads: number, memoryBytes: number): 
   return {
     performanceWriteCacheBytes: Math.min(writeBytes, part(16)),
     performanceReadCacheBytes: Math.min(readBytes, part(8)),
+    memoryReserveBytes: Math.min(usual.memoryReserveBytes, part(8)),
     logCleanerMemoryBytes: Math.min(usual.logCleanerMemoryBytes, Math.max(cleanerBytesMin, part(8)))
   }
 }

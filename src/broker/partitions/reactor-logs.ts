@@ -155,6 +155,14 @@ export class ReactorLogs {
     this.#pool.trim()
   }
 
+  get cacheBytes (): number {
+    return this.#pool.bytes - this.#pool.pinnedBytes
+  }
+
+  shrinkCache (): void {
+    this.#pool.shrink()
+  }
+
   /** Returns a partition's folder. It avoids `path.join`, which would cost more than the rest of a fetch from disk. */
   directory (topicId: string, partition: number): string {
     return `${this.topicsDirectory}/${topicId}-${partition}`

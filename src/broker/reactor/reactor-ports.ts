@@ -54,7 +54,7 @@ import type { ThreadContext } from '../../runtime/program.ts'
 import { nodeScheduler } from '../../runtime/actors/scheduler.ts'
 import type { Audit } from '../../security/audit.ts'
 import { SecurityFiles } from '../../security/security-files.ts'
-import { peerAssemblyBytes, peerIdleBytes } from './thread-budgets.ts'
+import { peerAssemblyBytes, peerIdleBytes, smallMemoryBytes } from './thread-budgets.ts'
 
 /** Decompresses a batch's records, up to `bytesMax`. It is the type of `decompress` in record/compression.ts. */
 export type Decompress = (codec: number, bytes: Uint8Array, bytesMax: number) => Uint8Array
@@ -101,7 +101,7 @@ export interface ReactorPorts {
   readonly memory: MemoryBudget
   /** Returns freed memory to the operating system. Absent if the setting `io` is `portable`. */
   readonly trimMemory?: (() => void) | undefined
-  /** Set if the broker has a process of its own, and little memory. */
+  /** Set if the broker has a process of its own. */
   readonly memoryPressure?: MemoryPressure | undefined
   /** Returns a function that toggles Linux's `SCHED_BATCH` for this thread. Absent if `io` is set to `portable`. */
   readonly openBatchPolicy?: typeof openBatchPolicy | undefined
@@ -191,7 +191,7 @@ export function nodePorts (context: ThreadContext<ReactorInit>, clock: Clock = s
     sleep: async delayMs => await new Promise(resolve => realTimers.setTimeout(resolve, delayMs)),
     memory: new MemoryBudget(new MemoryBoard(init.memoryBoard), thread),
     trimMemory: config.io === 'portable' ? undefined : trimMemory,
-    memoryPressure: watchMemory(init),
+    memoryPressure: openPressure(init, thread),
     openBatchPolicy: config.io === 'portable' ? undefined : openBatchPolicy,
     idleCores: () => idleCores.measure(),
     starvedShare: watchStarvation(() => systemClock.monotonicMs()),
@@ -203,9 +203,10 @@ export function nodePorts (context: ThreadContext<ReactorInit>, clock: Clock = s
   }
 }
 
-function watchMemory ({ config, ownsProcess, memoryBytes = Infinity }: ReactorInit): MemoryPressure | undefined {
-  if (ownsProcess !== true || memoryBytes > 2 ** 30) return undefined
-  if (config.io === 'portable') return new MemoryPressure(memoryBytes, undefined)
-  mapLargeBlocks()
-  return new MemoryPressure(memoryBytes, trimMemory)
+function openPressure (init: ReactorInit, thread: number): MemoryPressure | undefined {
+  const { config, ownsProcess, memoryBytes = Infinity } = init
+  if (ownsProcess !== true) return undefined
+  const isPortable = config.io === 'portable'
+  if (!isPortable && memoryBytes <= smallMemoryBytes) mapLargeBlocks()
+  return new MemoryPressure(new MemoryBoard(init.memoryBoard), thread, isPortable ? undefined : trimMemory)
 }

@@ -15,6 +15,8 @@ export const usualRequestBytes = 100 * mib
 /** What the process and each of its threads need under load, without caches and state. */
 export const processBytes = 112 * 2 ** 20
 export const threadBytes = 48 * 2 ** 20
+/** With no more memory than this, a broker spends CPU on returning its garbage early. */
+export const smallMemoryBytes = 1024 * mib
 
 interface Resources {
   readonly threads: number

@@ -22,6 +22,8 @@ import { type Share, wholeShare } from '../../base/fair-share.ts'
 const extraBytesMin = 2048
 /** The pool remembers its most pinned blocks for one or two periods of this many seconds. */
 const periodTicks = 10
+/** What the pool keeps when memory is short, so that followers and consumers that keep up need no disk. */
+const shrunkBytes = 4 * 2 ** 20
 
 export interface PoolLimits {
   /** This thread's part of the memory. */
@@ -92,6 +94,8 @@ export class BlockPool {
   #peak = 0
   #previousPeak = 0
   #ticks = 0
+  /** A further limit on the blocks after {@link shrink}, which doubles in each period. */
+  #ceiling = Infinity
 
   /**
    * @param bytesMax  the memory for the newest bytes of all logs of the broker: `performance.write_cache_size`
@@ -162,14 +166,25 @@ export class BlockPool {
       this.#blocks -= this.#free.splice(this.#peak).length
       this.#previousPeak = this.#peak
       this.#peak = 0
+      this.#ceiling *= 2
     }
+    this.#dropExcess()
+  }
+
+  /** Gives way to a shortage of memory. */
+  shrink (): void {
+    this.#ceiling = Math.ceil(shrunkBytes / this.blockBytes)
+    this.#dropExcess()
+  }
+
+  #dropExcess (): void {
     this.#updateLimit()
     while (this.#blocks > this.#blocksMax && (this.#free.pop() ?? this.#takeOldest()) !== undefined) this.#blocks--
   }
 
   #updateLimit (): void {
     const { share, burstFactor } = this.#limits
-    const usual = Math.max(2, Math.floor(share(this.#bytesMax, this.bytes) / this.blockBytes))
+    const usual = Math.max(2, Math.min(this.#ceiling, Math.floor(share(this.#bytesMax, this.bytes) / this.blockBytes)))
     this.#blocksMax = Math.min(burstFactor * usual, Math.max(usual, 2 * this.#peak, 2 * this.#previousPeak))
   }
 

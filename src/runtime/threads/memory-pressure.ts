@@ -1,46 +1,75 @@
 /**
- * Collects a thread's garbage early while the process is short of memory. V8 judges each thread's heap alone, so the
- * garbage that large requests leave on several threads could add up to more than a small container has.
+ * Collects a thread's garbage while the process is short of memory. V8 judges each thread's heap alone, so the garbage
+ * of several threads could add up to more than a container has.
  */
 import { getHeapStatistics } from 'node:v8'
-import { collectGarbage } from './start-garbage.ts'
+import { resourceLimits } from 'node:worker_threads'
+import type { MemoryBoard } from '../memory-board.ts'
+import { beginCollection, collectGarbage } from './start-garbage.ts'
 
 const garbageBytesMax = 16 * 2 ** 20
-/** Collecting more live objects in one go would stop the thread for too long. */
-const liveHeapBytesMax = 128 * 2 ** 20
+/** Collecting more live objects in one go could stop the thread for long enough to cause an election. */
+const liveHeapBytesMax = 64 * 2 ** 20
 
 export class MemoryPressure {
-  /** How often {@link check} should be called. */
-  readonly periodMs = 50
-  readonly #residentBytesMax: number
+  /** The thread's heap and buffers at the last check. */
+  bytes = 0
+  readonly #board: MemoryBoard
+  readonly #thread: number | undefined
   readonly #trim: (() => void) | undefined
+  /** Learns of the end of a collection from the death of an object that was dropped at its beginning. */
+  readonly #ends = new FinalizationRegistry<number>(asked => this.#collected(asked))
   /** The least that the thread has used since its last collection, in all and in its heap. */
   #liveBytes = 0
   #liveHeapBytes = 0
+  /** The number of the latest collection that the main thread has asked for and this thread has ended. */
+  #ended = 0
   #hasCollected = false
 
-  /** @param trim  returns freed memory to the system */
-  constructor (memoryBytes: number, trim: (() => void) | undefined) {
-    this.#residentBytesMax = memoryBytes / 2
+  /**
+   * @param thread  undefined for a helper thread, for which the main thread does not wait
+   * @param trim  returns freed memory to the system
+   */
+  constructor (board: MemoryBoard, thread: number | undefined, trim: (() => void) | undefined) {
+    this.#board = board
+    this.#thread = thread
     this.#trim = trim
   }
 
   check (): void {
+    const board = this.#board
     // Buffers are freed in the background, a moment after their collection.
     if (this.#hasCollected) this.#trim?.()
-    this.#hasCollected = this.#measure() >= garbageBytesMax && this.#liveHeapBytes < liveHeapBytesMax &&
-      process.memoryUsage.rss() > this.#residentBytesMax
-    if (!this.#hasCollected) return
-    collectGarbage()
+    this.#hasCollected = false
+    this.#measure()
+    if (this.#thread !== undefined) board.set(this.#thread, 'collections', this.#ended)
+    const asked = board.fact('collections')
+    const isEarly = board.bytes('used') > board.bytes('early') &&
+      this.bytes - this.#liveBytes >= Math.max(garbageBytesMax, this.#liveHeapBytes / 4)
+    if (isEarly && this.#liveHeapBytes < liveHeapBytesMax) {
+      collectGarbage()
+      this.#collected(this.#ended)
+    }
+    if (asked === this.#ended && (!isEarly || this.#hasCollected)) return
+    this.#ends.register({}, asked)
+    beginCollection()
+  }
+
+  #collected (asked: number): void {
+    this.#ended = Math.max(this.#ended, asked)
+    this.#hasCollected = true
     this.#liveBytes = this.#liveHeapBytes = Infinity
     this.#measure()
   }
 
-  /** Returns the bytes that may be garbage. */
-  #measure (): number {
-    const { used_heap_size: heap, external_memory: buffers } = getHeapStatistics()
+  #measure (): void {
+    const { used_heap_size: heap, external_memory: buffers, heap_size_limit: limit } = getHeapStatistics()
+    this.bytes = heap + buffers
     this.#liveHeapBytes = Math.min(this.#liveHeapBytes, heap)
-    this.#liveBytes = Math.min(this.#liveBytes, heap + buffers)
-    return heap + buffers - this.#liveBytes
+    this.#liveBytes = Math.min(this.#liveBytes, this.bytes)
+    if (this.#thread === undefined) return
+    const heapBytesMax = Math.min(limit, (resourceLimits.maxOldGenerationSizeMb ?? Infinity) * 2 ** 20)
+    this.#board.set(this.#thread, 'heapPercent', Math.ceil(100 * heap / heapBytesMax))
+    this.#board.setBytes(this.#thread, 'live', this.bytes)
   }
 }

@@ -27,6 +27,27 @@ export function collectGarbage (flavor: 'regular' | 'last-resort' = 'regular'): 
   gc!({ type: 'major', flavor })
 }
 
+/**
+ * Begins or advances a collection that runs in steps between the thread's other work. V8 has no call for that, but does
+ * it when buffers have grown by 64 MiB. This buffer is never touched, so it takes no memory.
+ */
+export function beginCollection (): void {
+  try {
+    new ArrayBuffer(65 * 2 ** 20).transfer(0)
+  } catch {
+    // The system has no address space left, and V8 has already collected all it could before it gave up.
+  }
+}
+
+/** While this is on, such collections on any thread also compact the heap, and return its free pages to the system. */
+export function favourMemory (isOn: boolean): void {
+  // Compaction first copies, by default 12 MiB on each thread. Other versions would complain of an unknown flag.
+  if (process.versions.node.startsWith('26.')) {
+    setFlagsFromString('--compaction-max-evacuated-bytes-mb-for-reduce-memory=4')
+  }
+  setFlagsFromString(isOn ? '--optimize-for-size' : '--no-optimize-for-size')
+}
+
 let isGarbageLimited = false
 
 /**

@@ -35,8 +35,6 @@ export const supervisorDefaults = {
   ringFirstSequence: 0,
   /** Each thread's event loop increments a heartbeat counter. If that stops for this long, the thread is terminated. */
   silentMs: 5000,
-  /** Above this resident size, high memory use is reported and hung threads are terminated four times sooner. */
-  rssBytesMax: Infinity,
   /** The timeout for quick control calls. */
   callMs: 10_000,
   /**
@@ -334,11 +332,10 @@ export class Supervisor implements SupervisorControl {
     if (this.#startFailure !== undefined) throw this.#startFailure
     this.#started = true
     for (const slot of this.#slots) this.#becomeRunning(slot)
-    const { silentMs, rssBytesMax, spawn } = this.#options
+    const { silentMs, spawn } = this.#options
     if (spawn !== undefined) return
     this.#watch = new ThreadWatch({
       silentMs,
-      rssBytesMax,
       onEvent: this.#onEvent,
       threads: () => this.#slots.flatMap(({ running, thread }) => running && thread !== undefined ? [thread] : []),
       onSilent: thread => {

@@ -1,6 +1,5 @@
-/** Watches the threads' heartbeats, to detect hung threads, and the memory use of the process. */
+/** Watches the threads' heartbeats, to detect hung threads. */
 import { systemClock } from '../../base/clock.ts'
-import { residentBytes } from '../../base/metrics/resident-memory.ts'
 import { realTimers } from '../../base/host/real-timers.ts'
 import type { OnRuntimeEvent } from '../runtime-event.ts'
 import { starvedMs, type ThreadTimes } from './thread-times.ts'
@@ -9,8 +8,6 @@ import type { ThreadHandle } from './thread.ts'
 export interface ThreadWatchOptions {
   /** A thread counts as hung when its heartbeat stops for this long, not counting time spent waiting for a core. */
   readonly silentMs: number
-  /** Above this memory use (RSS), a warning is raised and the timeout for hung threads drops to `silentMs / 4`. */
-  readonly rssBytesMax: number
   readonly onEvent: OnRuntimeEvent
   /** Returns the threads that are running, and whose heartbeats must therefore be checked. */
   readonly threads: () => readonly ThreadHandle[]
@@ -42,7 +39,6 @@ export class ThreadWatch {
   readonly #timer: NodeJS.Timeout
   #seen = new Map<ThreadHandle, Seen>()
   #checkedAt = systemClock.monotonicMs()
-  #memoryHigh = false
 
   constructor (options: ThreadWatchOptions) {
     this.#options = options
@@ -62,7 +58,6 @@ export class ThreadWatch {
     // Their earlier time without a heartbeat still counts, or a busy machine could hide an endless loop for ever.
     const late = elapsedMs > this.#checkIntervalMs * 2
     this.#checkedAt = now
-    const silentMsMax = silentMs / (this.#isMemoryHigh() ? 4 : 1)
     const seen = new Map<ThreadHandle, Seen>()
     for (const thread of threads()) {
       const before = this.#seen.get(thread)
@@ -77,19 +72,10 @@ export class ThreadWatch {
         continue
       }
       before.starvedMs += starvedMs(times, before.times, elapsedMs)
-      if (now - since < Math.min(silentMsMax + before.starvedMs, silentMsMax * stretchMax)) continue
+      if (now - since < Math.min(silentMs + before.starvedMs, silentMs * stretchMax)) continue
       onEvent({ kind: 'thread-silent', thread: thread.thread, silentMs: now - since, actor: thread.currentActor })
       onSilent(thread)
     }
     this.#seen = seen
-  }
-
-  #isMemoryHigh (): boolean {
-    const { onEvent, rssBytesMax } = this.#options
-    const rssBytes = residentBytes()
-    const high = rssBytes > rssBytesMax
-    if (high && !this.#memoryHigh) onEvent({ kind: 'memory-high', rssBytes, rssBytesMax })
-    this.#memoryHigh = high
-    return high
   }
 }

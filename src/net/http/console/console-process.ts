@@ -77,6 +77,18 @@ export class ConsoleProcess {
     await run?.exited
   }
 
+  get pid (): number | undefined {
+    return this.#run?.child.pid
+  }
+
+  /** Ends the process for lack of memory, because the kernel would kill the broker, which is the larger of the two. */
+  evict (): void {
+    if (this.#run === undefined) return
+    this.#options.logger.warn({}, "the console's process was ended for lack of memory; give the broker more memory")
+    this.#end()
+    this.#pause()
+  }
+
   #accept (socket: net.Socket): void {
     socket.on('error', () => {})
     const run = this.#isPaused ? undefined : this.#run ??= this.#start()
@@ -143,9 +155,13 @@ export class ConsoleProcess {
 
   #failed (reason: string): void {
     this.#options.logger.warn({ reason }, "the console's process could not start")
+    this.#withPreloads = !this.#withPreloads
+    this.#pause()
+  }
+
+  #pause (): void {
     this.#isPaused = true
     realTimers.setTimeout(() => (this.#isPaused = false), this.#options.limits.pauseMs).unref()
-    this.#withPreloads = !this.#withPreloads
   }
 }
 

@@ -1,0 +1,126 @@
+/** The main thread's part of the memory budget: it measures the process, and tells the threads and the operator. */
+import { totalmem } from 'node:os'
+import { systemClock } from '../../base/clock.ts'
+import { realTimers } from '../../base/host/real-timers.ts'
+import type { Logger } from '../../base/logging/logger.ts'
+import { largestUses, type MemoryUse, memoryUses } from '../../base/metrics/memory-uses.ts'
+import { type MetricRow, metrics } from '../../base/metrics/metrics.ts'
+import { formatBytes } from '../../base/text/units.ts'
+import { anonymousBytes, watchKernelMemory, watchOwnMemory } from '../../linux/process-memory.ts'
+import { hardMemoryLimit } from '../../linux/soft-memory-limit.ts'
+import type { ConsoleProcess } from '../../net/http/console/console-process.ts'
+import { MemoryBoard } from '../../runtime/memory-board.ts'
+import { judgeLimits, MemoryJudge } from '../../runtime/memory-judge.ts'
+import { favourMemory, limitGarbage } from '../../runtime/threads/start-garbage.ts'
+import { smallMemoryBytes } from '../reactor/thread-budgets.ts'
+import type { Machine, Sizing } from './sizing.ts'
+
+const periodMsMin = 50
+const periodMsMax = 1000
+/** The next measurement comes before memory that grows this fast could need attention. */
+const growthBytesPerMs = 2 * 2 ** 20
+
+export function createMemoryBoard ({ config, threads }: Sizing, { limit, memoryBytes }: Machine): MemoryBoard {
+  // A process may exceed a soft limit, so that is no reason to refuse anything.
+  const limitBytes = limit === 'soft' ? Math.min(hardMemoryLimit(), totalmem() || Infinity) : memoryBytes
+  const board = MemoryBoard.create(threads, limitBytes)
+  board.publishBytes('budget', Math.max(board.bytes('limit') / 2, board.bytes('limit') - config.memoryReserveBytes))
+  if (memoryBytes <= smallMemoryBytes) board.publishBytes('early', memoryBytes / 2)
+  return board
+}
+
+const embedded = new Map<MemoryBoard, MetricRow>()
+
+/**
+ * Embedded brokers cannot tell their memory from their host's, so their claims share a quarter of the limit.
+ * @returns a function that gives up this broker's share
+ */
+export function shareHostMemory (board: MemoryBoard, row: MetricRow): () => void {
+  const divide = (): void => {
+    for (const [board, row] of embedded) {
+      board.publishBytes('budget', board.bytes('limit') / 4 / embedded.size)
+      showLimits(board, row)
+    }
+  }
+  embedded.set(board, row)
+  divide()
+  return () => {
+    embedded.delete(board)
+    divide()
+  }
+}
+
+function showLimits (board: MemoryBoard, row: MetricRow): void {
+  row.set(metrics.memoryLimitBytes, board.bytes('limit'))
+  row.set(metrics.memoryBudgetBytes, board.bytes('budget'))
+}
+
+interface WatchParts {
+  /** The main thread's row comes first. */
+  readonly rows: readonly MetricRow[]
+  readonly logger: Logger
+  readonly consoleProcess: Pick<ConsoleProcess, 'pid' | 'evict'> | undefined
+}
+
+/** @returns a function that ends the measurements */
+export function watchMemory (board: MemoryBoard, { rows, logger, consoleProcess }: WatchParts): () => void {
+  const row = rows[0]!
+  const [limitBytes, budgetBytes] = [board.bytes('limit'), board.bytes('budget')]
+  const [ownBytes, readKernel] = [watchOwnMemory(), watchKernelMemory(limitBytes)]
+  const judge = new MemoryJudge(board)
+  const bytesOf = (use: MemoryUse): number =>
+    rows.reduce((sum, row) => sum + row.at(metrics.memoryUseBytes, memoryUses.indexOf(use)), 0)
+  const setUse = (use: MemoryUse, bytes: number): void =>
+    row.set(metrics.memoryUseBytes, bytes, memoryUses.indexOf(use))
+  let kernel = { sockets: 0, other: 0, atMs: -Infinity }
+  let timer: NodeJS.Timeout
+
+  function measure (): void {
+    const nowMs = systemClock.monotonicMs()
+    if (nowMs - kernel.atMs >= periodMsMax) kernel = { ...readKernel(), atMs: nowMs }
+    const consoleBytes = consoleProcess?.pid === undefined ? 0 : anonymousBytes(consoleProcess.pid)
+    const usedBytes = ownBytes() + consoleBytes + kernel.sockets + kernel.other
+    const { fullness, isCollecting } = judge
+    judge.observe(nowMs, usedBytes, kernel.sockets)
+    if (judge.isCollecting !== isCollecting) favourMemory(judge.isCollecting)
+    if (judge.isCollecting) limitGarbage()
+    if (budgetBytes < limitBytes && limitBytes - usedBytes < (limitBytes - budgetBytes) / 8) consoleProcess?.evict()
+    show(consoleBytes)
+    if (judge.fullness !== fullness) logChange()
+
+    const isBusy = judge.isCollecting || judge.fullness !== fullness || usedBytes > board.bytes('early') ||
+      judge.reading.heapPercent > judgeLimits.heap.watched
+    if (isBusy) board.ring()
+    const calmMs = isBusy ? 0 : (Math.min(board.bytes('early'), budgetBytes) - usedBytes) / growthBytesPerMs
+    timer = realTimers.setTimeout(measure, Math.max(periodMsMin, Math.min(periodMsMax, Math.floor(calmMs)))).unref()
+  }
+
+  function show (consoleBytes: number): void {
+    const { usedBytes, keptBytes, heapPercent } = judge.reading
+    setUse('console', consoleBytes)
+    setUse('connections', kernel.sockets)
+    setUse(
+      'other',
+      Math.max(0, memoryUses.reduce((rest, use) => rest - (use === 'other' ? 0 : bytesOf(use)), usedBytes))
+    )
+    row.set(metrics.memoryUsedBytes, usedBytes)
+    row.set(metrics.memoryFullness, board.fact('fullness'))
+    const share = (keptBytes - bytesOf('caches')) / budgetBytes
+    row.set(metrics.memoryFillRatio, Math.max(share, heapPercent / judgeLimits.heap.full))
+  }
+
+  function logChange (): void {
+    const { fullness, reading: { usedBytes, heapPercent } } = judge
+    const fields = { used: formatBytes(usedBytes), limit: formatBytes(limitBytes), heapPercent }
+    if (fullness === 'room') return logger.info(fields, 'the broker has enough memory again')
+    logger.warn(
+      { ...fields, largest: largestUses(bytesOf) },
+      `the broker is ${fullness === 'critical' ? 'critically ' : ''}short of memory, and refuses new state; ` +
+        'drain the backlog, or give it more memory'
+    )
+  }
+
+  showLimits(board, row)
+  measure()
+  return () => realTimers.clearTimeout(timer)
+}

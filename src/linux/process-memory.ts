@@ -1,0 +1,30 @@
+/** Reads the memory that the kernel cannot reclaim, and for which it would therefore kill the process. */
+import { residentBytes } from '../base/metrics/resident-memory.ts'
+import { readText } from './soft-memory-limit.ts'
+
+const field = (text: string, name: string): number =>
+  Number(new RegExp(`^${name}:?\\s+(\\d+)`, 'm').exec(text)?.[1] ?? 0)
+
+/** Returns 0 if the process has ended, if no file descriptor is free, or outside Linux. */
+export const anonymousBytes = (pid: number | 'self', read = readText): number =>
+  1024 * field(read(`/proc/${pid}/status`), 'RssAnon')
+
+/** Returns a function that measures this process. Outside Linux, all of its resident memory counts. */
+export function watchOwnMemory (read = readText): () => number {
+  let last = anonymousBytes('self', read)
+  return last === 0 ? residentBytes : () => (last = anonymousBytes('self', read) || last)
+}
+
+/**
+ * Returns a function that reads what the kernel charges to the cgroup with this limit, if that has version 2. Version 1
+ * limits socket buffers separately, and does not tell the kernel's other memory from its caches.
+ */
+export function watchKernelMemory (limitBytes: number, read = readText): () => { sockets: number, other: number } {
+  const folder = `/sys/fs/cgroup${/^0::(.*)$/m.exec(read('/proc/self/cgroup'))?.[1] ?? ''}`
+  if (Number.parseInt(read(`${folder}/memory.max`)) !== limitBytes) return () => ({ sockets: 0, other: 0 })
+  return () => {
+    const text = read(`${folder}/memory.stat`)
+    const other = field(text, 'slab_unreclaimable') + field(text, 'pagetables') + field(text, 'kernel_stack')
+    return { sockets: field(text, 'sock'), other }
+  }
+}
