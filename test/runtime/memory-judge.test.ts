@@ -75,7 +75,7 @@ t.test('claims do not make it full, but state cannot grow into the memory that t
   run(5000, budget + reserve / 2)
   t.same(levels, [])
   run(5000, budget + reserve / 2 + 1)
-  t.same(levels, ['critical'])
+  t.same(levels, ['full', 'critical'])
 })
 
 t.test('a coming step of growth makes it full before it is taken, but not critical', async t => {
