@@ -45,6 +45,8 @@ export interface ArchiveHelper {
 export interface ArchiveServiceOptions extends GuardedStoreOptions, Omit<JobPorts, 'store'> {
   /** The path of the {@link FolderNote}, if `archive.store` names a folder. */
   readonly notePath?: string | undefined
+  /** While this holds, each kind of job has only one chunk in memory. */
+  readonly isMemoryShort?: () => boolean
 }
 
 type Ports = JobPorts & { readonly markers: Markers, readonly sharers: Sharers | undefined }
@@ -54,18 +56,23 @@ type Jobs = {
     readonly work: (ports: Ports, request: ArchiveRequests[Job]) => Promise<ArchiveResults[Job]>
     /** When the markers are checked, if the job would succeed in a wrong store too. */
     readonly checks?: 'around' | 'after'
+    readonly holdsChunks?: true
     /** The part of a slot that the job takes, so that more small ones overlap within the same memory. Default: 1. */
     readonly share?: (request: ArchiveRequests[Job]) => number
   }
 }
 
 const jobs: Jobs = {
-  upload: { work: upload, checks: 'around' },
-  check: { work: check, checks: 'around' },
+  upload: { work: upload, holdsChunks: true, checks: 'around' },
+  check: { work: check, holdsChunks: true, checks: 'around' },
   remove: { work: remove, checks: 'around' },
   note: { work: note, checks: 'around' },
   look: { work: look, checks: 'after' },
-  thaw: { work: thaw, share: ({ chunk }) => Math.min(1, Math.ceil(4 * chunk.bytes / archiveLimits.chunkBytes) / 4) },
+  thaw: {
+    work: thaw,
+    holdsChunks: true,
+    share: ({ chunk }) => Math.min(1, Math.ceil(4 * chunk.bytes / archiveLimits.chunkBytes) / 4)
+  },
   index: {
     work: async (ports, request) => {
       const chunks = await readIndex(ports, request)
@@ -89,7 +96,7 @@ export class ArchiveService implements ArchiveHelper {
 
   constructor (options: ArchiveServiceOptions) {
     const store = new GuardedStore(options)
-    this.#ports = { ...options, store, window: new UploadWindow(options.clock) }
+    this.#ports = { ...options, store, window: new UploadWindow(options.clock, options.isMemoryShort) }
     this.#markers = new Markers(
       store,
       options.folderRequestsMax !== undefined,
@@ -100,11 +107,12 @@ export class ArchiveService implements ArchiveHelper {
 
   async run<Job extends ArchiveJob> ({ job, request, sharers }: ArchiveCall<Job>): Promise<ArchiveOutcome<Job>> {
     try {
-      const { work, checks, share }: Jobs[Job] = jobs[job]
+      const { work, checks, share, holdsChunks }: Jobs[Job] = jobs[job]
       const markers = this.#markers
       // A wrong store fails a job at once. A folder may also be unmounted while the job waits or runs.
       if (sharers && checks === 'around') await markers.check(sharers)
-      const result = await this.#inSlot(job, share?.(request) ?? 1, async () => {
+      const slots = holdsChunks && this.#ports.isMemoryShort?.() ? serviceLimits.slots[job] : 1
+      const result = await this.#inSlot(job, slots * (share?.(request) ?? 1), async () => {
         if (sharers && checks === 'around') await markers.checkMount(sharers)
         const checkLatest = sharers && markers.checkLatest.bind(markers, sharers)
         return await work({ ...this.#ports, markers, sharers, checkLatest }, request)

@@ -10,16 +10,19 @@ export const windowLimits = {
 
 export class UploadWindow {
   readonly #clock: Clock
+  readonly #isMemoryShort: () => boolean
   readonly #places = new Semaphore(windowLimits.chunks)
   /** Whether the latest chunk was slow or has failed. Chunks that share a slow link would all miss their deadline. */
   #isStrained = false
 
-  constructor (clock: Clock) {
+  constructor (clock: Clock, isMemoryShort = () => false) {
+    this.#isMemoryShort = isMemoryShort
     this.#clock = clock
   }
 
   /**
-   * Resolves when the caller may prepare its next chunk: once `send` has begun, or on a strained store, has ended.
+   * Resolves when the caller may prepare its next chunk: once `send` has begun or, if the store is strained or memory
+   * is short, has ended.
    * @param send  resolves to whether it has succeeded, and never rejects
    */
   async admit (send: () => Promise<boolean>): Promise<void> {
@@ -29,6 +32,6 @@ export class UploadWindow {
       this.#isStrained = !hasSucceeded || this.#clock.monotonicMs() - beganMs > windowLimits.quickMs
       this.#places.release()
     })
-    if (this.#isStrained) await sending
+    if (this.#isStrained || this.#isMemoryShort()) await sending
   }
 }

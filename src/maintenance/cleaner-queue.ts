@@ -8,11 +8,15 @@ import { entryUrl } from '../base/package-files.ts'
 import type { RandomSource } from '../base/prng.ts'
 import { Cleaning, type CleaningLimits, type CleaningPorts } from '../log/compaction/cleaning.ts'
 import type { Cleaner, CleanerTurn, StopFlag } from '../log/compaction/round.ts'
+import { MemoryBudget } from '../runtime/memory-budget.ts'
 import type { Offload } from '../runtime/threads/offload.ts'
 import type { SharedSlots } from '../runtime/threads/shared-slots.ts'
 import type { ErrorLine } from './cleaner-job.ts'
 
 const pollMs = 50
+/** A key map of this size holds the largest key. A smaller map only makes a log take more rounds. */
+const mapBytesMin = 20 * 2 ** 20
+const typicalKeyBytes = 64
 /** The helper thread idles between the steps of a compaction but must keep its state, so its timeout is long. */
 const offloadLimits = { threadsMax: 1, queueMax: 1, idleMs: 120_000 }
 
@@ -22,6 +26,7 @@ export interface CleanerQueueOptions extends Pick<CleaningLimits, 'memoryBytes' 
     readonly diskIsShared: boolean
     readonly random: RandomSource
     readonly log: LogOutput
+    readonly memory?: MemoryBudget
   }
   readonly slots: SharedSlots
   /** Whether the files that the compaction thread writes are readable only by their owner. */
@@ -35,14 +40,18 @@ interface Waiting {
 
 export class CleanerQueue {
   readonly #options: CleanerQueueOptions
+  readonly #memory: MemoryBudget
   /** The compaction rounds that wait to run, at most one for each log. */
   #waiting: Waiting[] = []
   #isPolling = false
   #isBusy = false
+  #mapBytes = 0
   #pool: Offload | undefined
 
   constructor (options: CleanerQueueOptions) {
     this.#options = options
+    this.#memory = options.ports.memory ?? new MemoryBudget()
+    this.#memory.report('compaction', () => this.#mapBytes)
   }
 
   readonly cleaner: Cleaner = async stop =>
@@ -66,14 +75,20 @@ export class CleanerQueue {
   #admit (): void {
     for (const { stop, resolve } of this.#waiting) if (stop[0] === 1) resolve(undefined)
     this.#waiting = this.#waiting.filter(({ stop }) => stop[0] !== 1)
+    if (this.#memory.fullness === 'critical') return
     if (this.#isBusy || this.#waiting.length === 0 || !this.#options.slots.take()) return
     this.#isBusy = true
     const { stop, resolve } = this.#waiting.shift()!
-    const { memoryBytes, bytesPerSecond, ports } = this.#options
+    const { bytesPerSecond, ports } = this.#options
+    // A claim would block clients for the whole round, so the round adapts to the room, and is then measured.
+    const memoryBytes = Math.min(this.#options.memoryBytes, Math.max(mapBytesMin, this.#memory.roomBytes / 2))
     const limits = { memoryBytes, bytesPerSecond, seed: ports.random.uint32(), stop }
     const steps = ports.diskIsShared ? this.#offloaded(limits) : new Cleaning(limits, ports)
     resolve({
-      map: request => steps.map(request),
+      map: request => {
+        this.#mapBytes = Math.min(memoryBytes, (request.to - request.from) * typicalKeyBytes)
+        return steps.map(request)
+      },
       copy: inputs => steps.copy(inputs),
       end: async () => {
         // A failure can be ignored: if the helper thread has died, the memory of its key map is already freed.
@@ -87,6 +102,7 @@ export class CleanerQueue {
     const { slots, ports } = this.#options
     const isContended = slots.areAllTaken
     slots.release()
+    this.#mapBytes = 0
     // Other threads may be polling for the slot, and must get their chance before this one takes it again.
     if (isContended) await ports.sleep(2 * pollMs)
     this.#isBusy = false

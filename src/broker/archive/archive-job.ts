@@ -4,11 +4,14 @@ import type { ArchiveJob, ArchiveOutcome } from '../../archive/requests.ts'
 import { isBucketUrl, openStore } from '../../store/open-store.ts'
 import type { S3Retries } from '../../store/s3-store.ts'
 import { systemClock } from '../../base/clock.ts'
-import { MetricRow } from '../../base/metrics/metrics.ts'
+import { memoryUses } from '../../base/metrics/memory-uses.ts'
+import { MetricRow, metrics } from '../../base/metrics/metrics.ts'
 import { checkVersion } from '../load-late.ts'
 import { cryptoRandom } from '../../base/prng.ts'
 import { RealDisk } from '../../disk/real-disk.ts'
 import { nodeScheduler } from '../../runtime/actors/scheduler.ts'
+import { MemoryBoard } from '../../runtime/memory-board.ts'
+import { MemoryPressure } from '../../runtime/threads/memory-pressure.ts'
 import { lowerThreadPriority } from '../../runtime/threads/low-priority.ts'
 
 /** Every call carries this, because it may be the first one of a thread that replaces a dead one. */
@@ -21,32 +24,46 @@ export interface HelperSetup {
   readonly poolSize: number
   readonly isPrivate: boolean
   readonly metrics: SharedArrayBuffer
+  readonly memoryBoard: SharedArrayBuffer
 }
 
 /** Partitions repeat what has failed, so the store gives up soon and lets them report the cause. */
 const retries: S3Retries = { attemptsMax: 3, backOff: { firstMs: 100, msMax: 1000 }, idleMs: 10_000 }
 
+/** What the chunks of all slots can take. Claims would block clients while a store hangs, so jobs adapt instead. */
+const chunksBytesMax = 160 * 2 ** 20
+
 let service: ArchiveService | undefined
+let checkMemory: (() => void) | undefined
 
 export async function run (
   { setup, call }: { readonly setup: HelperSetup, readonly call: ArchiveCall }
 ): Promise<ArchiveOutcome<ArchiveJob>> {
-  return await (service ??= openService(setup)).run(call)
+  return await (service ??= openService(setup)).run(call).finally(checkMemory)
 }
 
 function openService (
-  { version, url, notePath, clusterId, poolSize, isPrivate, metrics }: HelperSetup
+  { version, url, notePath, clusterId, poolSize, isPrivate, metrics: words, memoryBoard }: HelperSetup
 ): ArchiveService {
   checkVersion(version)
   lowerThreadPriority()
+  // The main thread never writes the archive's metrics, so each word of its row still has one writer.
+  const row = new MetricRow(words, 0)
+  const board = new MemoryBoard(memoryBoard)
+  const pressure = new MemoryPressure(board, undefined, undefined)
+  checkMemory = () => {
+    pressure.check()
+    row.set(metrics.memoryUseBytes, pressure.bytes, memoryUses.indexOf('archive'))
+  }
+  board.listen(checkMemory)
   return new ArchiveService({
     openStore: signal => openStore(url, { create: true, retries, signal }),
     clusterId,
     folderRequestsMax: isBucketUrl(url) ? undefined : Math.max(1, Math.floor(poolSize / 4)),
     notePath: isBucketUrl(url) ? undefined : notePath,
     later: nodeScheduler.later,
-    // The main thread never writes the store's counters, so each word of its row still has one writer.
-    metrics: new MetricRow(metrics, 0),
+    metrics: row,
+    isMemoryShort: () => board.spareBytes < chunksBytesMax,
     disk: new RealDisk({ syncsMax: 1, readsMax: 1, restMax: 1 }, undefined, { isPrivate }),
     random: cryptoRandom,
     clock: systemClock

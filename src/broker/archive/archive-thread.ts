@@ -24,10 +24,20 @@ export class ArchiveThread implements ArchiveHelper {
   readonly #failures = new WeakMap<Offload, Error>()
 
   /** The broker must have a store. */
-  constructor ({ config, broker: { clusterId }, poolSize, metrics }: ReactorInit, flags: NodeFlags = threadFlags()) {
+  constructor (init: ReactorInit, flags: NodeFlags = threadFlags()) {
+    const { config, broker: { clusterId }, poolSize, metrics, memoryBoard } = init
     const isPrivate = config.securityMode !== 'off'
     const notePath = config.archiveStore === '' ? undefined : archiveNoteOf(config.dataDir)
-    this.#setup = { version, url: archiveUrlOf(config)!, notePath, clusterId, poolSize, isPrivate, metrics }
+    this.#setup = {
+      version,
+      url: archiveUrlOf(config)!,
+      notePath,
+      clusterId,
+      poolSize,
+      isPrivate,
+      metrics,
+      memoryBoard
+    }
     this.#flags = flags
     this.#pool = this.#openPool()
   }
