@@ -107,6 +107,23 @@ groups:
         annotations:
           summary: The disk of the data folder is more than 90 % full
           description: Enlarge the disk, or lower the retention of the largest topics.
+      - alert: RingMQMemoryNearlyFull
+        expr: ringmq_memory_fill_ratio > 0.85
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: A broker uses more than 85 % of its memory budget
+          description: The metric ringmq_memory_use_bytes shows what grows. Drain that backlog, stop the client that causes it, or
+            give the broker more memory; see docs/operations/memory.md.
+      - alert: RingMQMemoryFull
+        expr: ringmq_memory_fullness > 0
+        labels:
+          severity: critical
+        annotations:
+          summary: A broker is short of memory, and refuses new jobs, delayed messages and producers
+          description: Start workers, delete what is no longer needed, or give the broker more memory. It accepts again by itself,
+            and a restart does not shrink a backlog; see docs/operations/memory.md.
       - alert: RingMQArchiveBacklog
         expr: ringmq_archive_backlog_seconds > 900
         labels:

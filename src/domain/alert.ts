@@ -13,6 +13,8 @@ export const ruleNames = [
   'VotersDependOnRack',
   'QuarantinedPartitions',
   'DiskFull',
+  'MemoryNearlyFull',
+  'MemoryFull',
   'ArchiveBacklog',
   'ArchiveUnavailable',
   'ArchiveUnverified',

@@ -1,5 +1,6 @@
 /** Turns two readings of the threads' shared counters into rates, percentiles and sizes. */
 import type { TopicId } from '../base/ids.ts'
+import { memoryUses } from '../base/metrics/memory-uses.ts'
 import {
   archiveProblems,
   loginOutcomes,
@@ -69,6 +70,11 @@ export function sampleBroker (sample: Sample, before: Counters, after: Counters,
   if (!Number.isNaN(late)) sample.set('broker.lateP99', late)
 
   sample.set('diskWait', gauge(metrics.diskWaitSeconds))
+  sample.set('memoryFill', gauge(metrics.memoryFillRatio))
+  sample.set('memoryFullness', gauge(metrics.memoryFullness))
+  for (const [index, use] of memoryUses.entries()) {
+    sample.set('memory.use', after.totals[metrics.memoryUseBytes.slot + index]!, use)
+  }
   sample.set('clockDifference', gauge(metrics.clockDifferenceSeconds))
   sample.set('crashingActors', gauge(metrics.crashingActors))
   sample.set('quarantined', gauge(metrics.quarantinedPartitions))

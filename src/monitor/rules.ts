@@ -3,6 +3,7 @@
  * and as PromQL over /metrics for the Prometheus rules file. Both take their thresholds from the same settings.
  */
 import { type archiveProblems, outageCauses } from '../base/metrics/metrics.ts'
+import { largestUses } from '../base/metrics/memory-uses.ts'
 import { clockToleranceMs } from '../base/timing/dates.ts'
 import { diskStalledSeconds, unfitCauses, unfitReasons } from '../domain/unfitness.ts'
 import type { MonitorConfig } from '../config/monitor-settings.ts'
@@ -18,6 +19,9 @@ const outageReasons = {
   full: 'the store is full',
   unset: 'archive.store is not set'
 }
+
+const memoryPercent = 85
+const usesOf = (sample: Sample): string => `the largest uses are ${largestUses(use => sample.get('memory.use', use))}`
 
 export interface Rule {
   readonly severity: 'critical' | 'warning'
@@ -199,6 +203,29 @@ export function alertRules (config: MonitorConfig): Readonly<Record<RuleName, Ru
       promql: `ringmq_disk_used_ratio > ${alertsDiskPercent / 100}`,
       check: above('broker.diskUsed', alertsDiskPercent / 100),
       summary: (broker, share) => `The disk of broker ${broker} is ${Math.round(100 * share)} % full`
+    },
+    MemoryNearlyFull: {
+      ...own,
+      severity: 'warning',
+      condition: `A broker uses more than ${memoryPercent} % of its memory budget`,
+      remedy: 'The metric ringmq_memory_use_bytes shows what grows. Drain that backlog, stop the client that causes ' +
+        'it, or give the broker more memory; see docs/operations/memory.md.',
+      promql: `ringmq_memory_fill_ratio > ${memoryPercent / 100}`,
+      check: above('memoryFill', memoryPercent / 100),
+      summary: (broker, share, sample) =>
+        `Broker ${broker} uses ${Math.round(100 * share)} % of its memory budget; ${usesOf(sample)}`
+    },
+    MemoryFull: {
+      ...own,
+      severity: 'critical',
+      condition: 'A broker is short of memory, and refuses new jobs, delayed messages and producers',
+      remedy: 'Start workers, delete what is no longer needed, or give the broker more memory. It accepts again by ' +
+        'itself, and a restart does not shrink a backlog; see docs/operations/memory.md.',
+      forMs: 0,
+      promql: 'ringmq_memory_fullness > 0',
+      check: above('memoryFullness', 0),
+      summary: (broker, _level, sample) =>
+        `Broker ${broker} is short of memory, and refuses new state; ${usesOf(sample)}`
     },
     ArchiveBacklog: {
       ...own,

@@ -9,6 +9,9 @@ type RuleInput =
   // 0 for a fit broker, else 1 + the index in `unfitCauses`.
   'unfit.broker' |
   'diskWait' |
+  'memoryFill' |
+  'memoryFullness' |
+  'memory.use' |
   'clockDifference' |
   'crashingActors' |
   'behind.broker' |

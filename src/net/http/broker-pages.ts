@@ -66,6 +66,7 @@ export class BrokerPages implements HttpPages {
       crashingActors: total(metrics.crashingActors),
       diskWaitSeconds: this.#options.disk.waitSeconds,
       isDiskFull: total(metrics.diskFull) > 0,
+      isMemoryFull: total(metrics.memoryFullness) > 0,
       stalledPartitions: total(metrics.stalledPartitions)
     })
   }

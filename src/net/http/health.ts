@@ -21,6 +21,7 @@ export interface HealthFacts {
   readonly diskWaitSeconds?: number
   /** A partition notices a full disk only when a write fails, and a job queue then begins none. */
   readonly isDiskFull?: boolean
+  readonly isMemoryFull?: boolean
 }
 
 interface ReadinessFacts extends Pick<HealthFacts, 'node' | 'metadata' | 'admitsUsers'> {
@@ -62,7 +63,9 @@ export function healthOf (facts: HealthFacts): Health {
     quarantinedPartitions + refusingPartitions + Object.keys(faults).length === 0 && isLed
   const counts = { quarantinedPartitions, refusingPartitions, leaderlessPartitions }
   const waiting = admitsUsers ? {} : { waitsFor: 'controller' }
-  return { healthy, text: { status: healthy ? 'ok' : 'degraded', node, ...counts, ...faults, ...waiting } }
+  // This is no fault, because workers must still reach the broker to drain it, and a restart would not help.
+  const memory = facts.isMemoryFull === true && { memoryFull: true }
+  return { healthy, text: { status: healthy ? 'ok' : 'degraded', node, ...counts, ...faults, ...memory, ...waiting } }
 }
 
 /**
