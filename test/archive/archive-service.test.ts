@@ -331,6 +331,19 @@ t.test('four small downloads share a slot, and none overtakes a large one', asyn
   await service.close()
 })
 
+t.test('while memory is short, one large download runs at a time', async t => {
+  const { store, calls } = hanging('get')
+  const { service } = open(store, { isMemoryShort: () => true })
+  for (const name of ['a', 'b']) {
+    service.run(
+      { job: 'thaw', request: { folder: '', chunk: { name, bytes: archiveLimits.chunkBytes } } } as ArchiveCall
+    )
+  }
+  await nextTurn()
+  t.equal(calls.length, 1)
+  await service.close()
+})
+
 t.test('retries do not pile up on a hung folder, and its writes leave room for reads', async t => {
   const { store, calls } = hanging('remove')
   await store.put('c/t/object', [])

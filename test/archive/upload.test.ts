@@ -34,7 +34,7 @@ async function open (t: Test, damaged = -1) {
   await file.close()
 
   const store = new MemoryStore()
-  const link = { nowMs: 0, roundMs: 0, refuses: (_offset: number): boolean => false }
+  const link = { nowMs: 0, roundMs: 0, isMemoryShort: false, refuses: (_offset: number): boolean => false }
   const held: Array<() => void> = []
   store.put = async (name, parts) => {
     if (name.endsWith('.log')) {
@@ -44,7 +44,13 @@ async function open (t: Test, damaged = -1) {
     await MemoryStore.prototype.put.call(store, name, parts)
   }
   const clock = { ...systemClock, monotonicMs: () => link.nowMs }
-  const ports = { store, disk, clock, random: seededRandom(1), window: new UploadWindow(clock) }
+  const ports = {
+    store,
+    disk,
+    clock,
+    random: seededRandom(1),
+    window: new UploadWindow(clock, () => link.isMemoryShort)
+  }
   const segments = [{ base: start, end: count as Offset, size: count * chunkBytes, aborted: [] }]
   const request = {
     folder: '',
@@ -75,6 +81,12 @@ t.test('one upload fills the window, and three together do not exceed it', async
   const { run } = await open(t)
   t.same((await run()).rounds, Array(count / windowLimits.chunks).fill(windowLimits.chunks))
   t.equal(Math.max(...(await run(3)).rounds), windowLimits.chunks)
+})
+
+t.test('while memory is short, an upload stores one chunk after the other', async t => {
+  const { link, run } = await open(t)
+  link.isMemoryShort = true
+  t.same((await run()).rounds, Array(count).fill(1))
 })
 
 t.test('the row is the same as if its chunks had been stored one by one', async t => {

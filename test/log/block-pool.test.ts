@@ -81,3 +81,19 @@ t.test('one of many threads has the whole cache, shares it with a second, and fr
   first!.write(8, 5)
   t.same([first!.blocks, second!.blocks], [32, 0])
 })
+
+t.test('a large cache gives way to a shortage of memory, and grows back step by step', async t => {
+  const mib = 2 ** 20
+  const pool = new BlockPool(16 * mib, mib)
+  const fill = (): number => {
+    for (let i = 0; i < 16; i++) pool.retire(pool.take(holder))
+    return pool.bytes / mib
+  }
+  t.equal(fill(), 16)
+  pool.shrink()
+  t.equal(pool.bytes / mib, 4)
+  t.equal(fill(), 4)
+  for (let second = 0; second < 10; second++) pool.trim()
+  t.equal(fill(), 2 * 4)
+  pool.checkInvariants()
+})

@@ -9,11 +9,16 @@ import { MemoryDisk } from '../../src/disk/memory-disk.ts'
 import { createSharedSlots, SharedSlots } from '../../src/runtime/threads/shared-slots.ts'
 import { closeSegment, compact, directory, keyed, rowsOf, stored } from '../log/compaction-kit.ts'
 import { LogHost } from '../log/kit.ts'
+import { MemoryKit } from '../runtime/memory-kit.ts'
 
 function queueOf (
   disk: Disk,
-  { slots = new SharedSlots(createSharedSlots(2), 0), bytesPerSecond = Infinity, onSleep = (_delayMs: number) => {} } =
-    {}
+  {
+    slots = new SharedSlots(createSharedSlots(2), 0),
+    bytesPerSecond = Infinity,
+    memory = new MemoryKit().memory,
+    onSleep = (_delayMs: number) => {}
+  } = {}
 ): CleanerQueue {
   let nowMs = 0
   const sleep = async (delayMs: number): Promise<void> => {
@@ -23,7 +28,7 @@ function queueOf (
   }
   const clock = { ...systemClock, monotonicMs: () => nowMs }
   const log = { logger: silentLogger, flush: () => {}, close: async () => {} }
-  const ports = { disk, log, diskIsShared: disk instanceof RealDisk, clock, random: seededRandom(1), sleep }
+  const ports = { disk, log, diskIsShared: disk instanceof RealDisk, clock, random: seededRandom(1), sleep, memory }
   return new CleanerQueue({ ports, slots, memoryBytes: 1 << 20, bytesPerSecond })
 }
 
@@ -73,4 +78,13 @@ t.test('the throttle counts reads and writes', async t => {
   await closeSegment(host)
   await compact(host)
   t.equal(Math.round(sleptMs / 1000), 5, 'two reads of 200 kB, and one write of 100 kB')
+})
+
+t.test('no round begins while memory is critical', async t => {
+  const kit = new MemoryKit()
+  kit.setFullness('critical')
+  const turn = queueOf(new MemoryDisk(), { memory: kit.memory }).cleaner(new Uint8Array(1))
+  t.equal(await Promise.race([turn, new Promise(resolve => setImmediate(resolve, 'wait'))]), 'wait')
+  kit.setFullness('full')
+  t.ok(await turn)
 })
