@@ -112,6 +112,7 @@ const rows: Readonly<Record<string, readonly Plot[]>> = {
       byBroker(`${rate('process_cpu_user_seconds_total')} + ${rate('process_cpu_system_seconds_total')}`)
     ],
     ['Memory', 'bytes', byBroker(of('process_resident_memory_bytes'))],
+    ['Memory budget used', 'percentunit', byBroker(of('memory_fill_ratio'))],
     ['Disk used', 'percentunit', byBroker(of('disk_used_ratio'))],
     ['Sync time', 's', percentiles('sync_seconds')],
     ['Partitions led', 'short', byBroker(of('leader_partitions'))]
