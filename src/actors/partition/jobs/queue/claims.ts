@@ -32,6 +32,8 @@ import { OpenRequests } from '../open-requests.ts'
 
 /** The maximum total size of the job bodies in one response. A job with a larger body is returned alone. */
 const claimBytesMax = 1 << 20
+/** Further bodies are read only while those that await their responses take less than this. */
+export const readLimits = { bytesMax: 16 << 20 }
 const claimJobsMax = 1000
 /** The longest that a claim waits for jobs. The worker must then ask again, so jobs do not go to dead workers. */
 const waitMsMax = 60_000
@@ -89,6 +91,9 @@ export class Claims {
   readonly #open = new OpenRequests<ClaimJobs | ClaimJob>()
   readonly #lateCopies = new LateCopies()
   #picked: Array<{ readonly claim: Claim, readonly row: number }> = []
+  /** The claims whose bodies are being read or held, and the sum of their `bytes`. */
+  readonly #reading = new Set<Claim>()
+  #readingBytes = 0
   /** A {@link RateDue} timer for each tube in which claims are waiting because of the rate limit. */
   readonly #rateTimers = new Map<string, TimerId>()
 
@@ -101,7 +106,7 @@ export class Claims {
   }
   /** Whether {@link advance} has work to do at the end of this event loop turn. */
   get isDue (): boolean {
-    return this.#fresh.size > 0 || this.#picked.length > 0
+    return this.#fresh.size > 0 || (this.#picked.length > 0 && this.#readingBytes < readLimits.bytesMax)
   }
 
   /** Whether the claim with this token still waits for jobs, or for their commit. */
@@ -221,9 +226,17 @@ export class Claims {
     const fresh = this.#fresh
     this.#fresh = new Set()
     for (const tube of fresh) for (const claim of tube.waiting) if (!this.#fill(claim, out)) break
-    if (this.#picked.length === 0) return
-    const picked = this.#picked
-    this.#picked = []
+    let count = 0
+    for (const { claim } of this.#picked) {
+      if (!this.#reading.has(claim)) {
+        if (this.#readingBytes >= readLimits.bytesMax) break
+        this.#reading.add(claim)
+        this.#readingBytes += claim.bytes
+      }
+      count++
+    }
+    if (count === 0) return
+    const picked = this.#picked.splice(0, count)
     bodies.read(picked.map(({ row }) => row), tables.store, out, read => {
       for (const [i, { claim, row }] of picked.entries()) this.#bodyRead(claim, row, jobBytes(read[i]), out)
       out.turnEnd()
@@ -236,6 +249,8 @@ export class Claims {
     this.#byToken.clear()
     this.#fresh.clear()
     this.#picked = []
+    this.#reading.clear()
+    this.#readingBytes = 0
     for (const { timer } of claims) if (timer !== undefined) out.cancel(timer)
     for (const timer of this.#rateTimers.values()) out.cancel(timer)
     this.#rateTimers.clear()
@@ -461,6 +476,10 @@ export class Claims {
   /** Once none of a claim's reservations is in flight, responds to the worker or goes back to waiting for jobs. */
   #resume (claim: Claim, out: Outbox): void {
     if (claim.open > 0) return
+    if (this.#reading.delete(claim)) {
+      this.#readingBytes -= claim.bytes
+      out.turnEnd()
+    }
     const { request } = claim
     if (claim.jobs.length > 0 || claim.isEnded || request.kind !== 'claim-jobs') return this.#settle(claim, out)
     // The request got no job and must keep waiting. Look up its tubes again, in case they were recreated meanwhile.
@@ -513,6 +532,8 @@ export class Claims {
   checkInvariants (): void {
     const { tables: { tubes }, busy } = this.#options
     const claims = this.#byToken.values()
+    const readingBytes = this.#reading.values().reduce((sum, { bytes }) => sum + bytes, 0)
+    assert(readingBytes === this.#readingBytes, 'the bodies that are being read add up')
     for (const claim of claims) {
       assert(this.#byToken.get(claim.request.token) === claim, 'a claim is kept under its token')
       assert(this.#open.has(claim.request), 'a claim lasts only until its response')
