@@ -209,6 +209,8 @@ class Reactor {
       filesMax: this.#keptOpenMax,
       bufferBytesMax: Math.floor(config.performanceReadCacheBytes / threads)
     })
+    ports.memory.report('caches', () => this.#reader.bufferBytes)
+    ports.memory.onPressure(() => this.#reader.dropIdleBuffers())
     const { askMain } = context
     this.#scans = new Scans({
       disk,

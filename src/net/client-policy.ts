@@ -1,5 +1,7 @@
 /** The connection policy that all client protocols share: which connections to reject, and which closes to log. */
-import { descriptorIn } from './client-socket.ts'
+import { formatBytes } from '../base/text/units.ts'
+import type { MemoryBudget } from '../runtime/memory-budget.ts'
+import { channelOf, connectionBytes, descriptorIn } from './client-socket.ts'
 import type { RateLimitedLogger } from './rate-limited-logger.ts'
 import type { Connection } from './connection.ts'
 
@@ -24,6 +26,16 @@ export function rejectionOf (
   if (count >= connectionsMax) return `max_connections is reached: ${connectionsMax} ${scope}`
   const fd = descriptorIn(handle)
   return fd === undefined ? undefined : descriptorShortage?.(fd)
+}
+
+/** So many clients always get in, since only they can drain a full broker. */
+export const connectionsMin = 128
+
+/** Returns why the memory allows no further client beside `count` others of all protocols, or undefined if it does. */
+export function memoryShortageOf (handle: unknown, count: number, memory: MemoryBudget): string | undefined {
+  if (count < connectionsMin || count * connectionBytes(channelOf(handle).isTls) < memory.leftBytes) return undefined
+  return `the broker is short of memory for more than ${count} connections; close idle clients, or raise its memory ` +
+    `limit of ${formatBytes(memory.limitBytes)}`
 }
 
 /** Logs why the broker closed a connection. Reasons that differ only in their numbers share one log rate limit. */

@@ -76,6 +76,9 @@ export class PreparedHandle {
 export const descriptorIn = (handle: unknown): number | undefined =>
   handle instanceof net.Socket ? -1 : (handle as { readonly fd?: number }).fd
 
+/** About what a connection takes at rest. It can take as much again at any moment, without asking. */
+export const connectionBytes = (isTls: boolean): number => (isTls ? 56 : 12) * 1024
+
 const plaintext: Channel = { isTls: false }
 
 /** Returns the security properties, such as TLS and the client certificate, of a socket that a listener accepted. */

@@ -12,7 +12,9 @@ import { nodeSockets } from './node-sockets.ts'
 import { type FileRange, FileSocket } from './file-socket.ts'
 import { type CutterOwner, type FrameResult, FrameCutter } from './frame-cutter.ts'
 import type { FrameMemory } from './frame-pool.ts'
-import { descriptorOf } from './socket-internals.ts'
+import { ResponseAccount } from './responses/response-account.ts'
+import type { ResponseMemory } from './responses/response-memory.ts'
+import { descriptorOf, partlySentBytes } from './socket-internals.ts'
 import type { WriteJoiner } from './write-joiner.ts'
 
 /**
@@ -79,6 +81,8 @@ export interface ConnectionOwner {
    * owner that only uses {@link Connection.send} can omit this.
    */
   handleDirty?(connection: Connection): void
+  /** Called when memory is short, and responses have long been held up by a request that waits. */
+  hurry?(): void
 }
 
 export interface ConnectionLimits {
@@ -92,6 +96,8 @@ export class Connection implements CutterOwner {
   readonly id: number
   readonly remote: string
   readonly channel: Channel
+  /** Counts the memory of the responses. Undefined if nothing bounds it across connections. */
+  readonly account: ResponseAccount | undefined
   /** The monotonic time at which the periodic check for idle connections last saw traffic in either direction. */
   lastActiveMs = 0
   closed = false
@@ -121,7 +127,9 @@ export class Connection implements CutterOwner {
   #bytesRead = 0
   #bytesWritten = 0
   readonly #out: Array<Uint8Array | FileRange> = []
-  #hasRanges = false
+  /** The bytes in `#out` that are sent from files. */
+  #rangeBytes = 0
+  #totalWritten = 0
   /** The thread sends socket writes in batches. This is the number of the batch with this socket's last write, or 0. */
   #batchNumber = 0
   #lenders: Lender[] = []
@@ -144,12 +152,14 @@ export class Connection implements CutterOwner {
     pool: FrameMemory
     joiner: WriteJoiner
     receiver?: FirstReceiver
+    responses?: ResponseMemory | undefined
     /** Defaults to Node's sockets. */
     sockets?: ClientSockets | undefined
   }) {
     this.id = options.id
     this.remote = options.remote
     this.channel = channelOf(options.handle)
+    this.account = options.responses && new ResponseAccount(options.responses, this)
     this.#owner = options.owner
     this.#limits = options.limits
     this.#pool = options.pool
@@ -182,10 +192,18 @@ export class Connection implements CutterOwner {
     return this.#tcp !== undefined
   }
 
+  get sentBytes (): number {
+    return this.#totalWritten - this.#socket.writableLength + (this.#tcp === undefined ? 0 : partlySentBytes(this.#tcp))
+  }
+
+  hurry (): void {
+    this.#owner.hurry?.()
+  }
+
   /** Queues bytes for the next {@link flush}. The bytes must not change until they have been sent. */
   write (bytes: Uint8Array | FileRange): void {
     if (this.closed || this.#ending) return
-    if (!isUint8Array(bytes)) this.#hasRanges = true
+    if (!isUint8Array(bytes)) this.#rangeBytes += bytes.length
     this.#out.push(bytes)
     this.#owner.handleDirty!(this)
   }
@@ -211,8 +229,10 @@ export class Connection implements CutterOwner {
     let bytes = 0
     for (let i = 0; i < out.length; i++) bytes += out[i]!.length
     this.#bytesWritten += bytes
+    this.#totalWritten += bytes
+    const memoryBytes = bytes - this.#rangeBytes
     this.#sendBatched()
-    if (this.#hasRanges) this.#writeWithRanges(bytes)
+    if (this.#rangeBytes > 0) this.#writeWithRanges(bytes)
     else if (!this.#addToBatch(out, bytes)) this.#writeBuffers(out, bytes)
     out.length = 0
     if (this.#socket.writableLength === 0) {
@@ -220,6 +240,8 @@ export class Connection implements CutterOwner {
       return true
     }
     if (this.#lenders.length > 0) this.#lenders.push(this.#watchUnsent())
+    if (this.account !== undefined) this.#lenders.push(this.account.addUnsent(memoryBytes))
+    if (this.account?.isBehind === true) this.#lenders.push({ release: this.#beginDrain() })
     this.#releaseWhenWritten()
     if (this.#socket.writableLength > this.#limits.unsentBytesMax && !this.#isOverLimit) {
       this.#isOverLimit = true
@@ -240,10 +262,12 @@ export class Connection implements CutterOwner {
   send (bytes: Uint8Array, lender: Lender): boolean {
     if (!this.#canWrite() || this.#ending) return true
     this.#bytesWritten += bytes.length
+    this.#totalWritten += bytes.length
     this.#sendBatched()
     if (this.#addToBatch([bytes], bytes.length)) return true
     this.#socket.write(bytes)
     if (this.#socket.writableLength === 0) return true
+    if (this.account !== undefined) this.#lenders.push(this.account.addUnsent(bytes.buffer.byteLength))
     this.#lenders.push(lender)
     this.#releaseWhenWritten()
     return false
@@ -512,7 +536,7 @@ export class Connection implements CutterOwner {
     }
     const socket = this.#socket
     assert(socket instanceof FileSocket, 'only a plain connection sends files')
-    this.#hasRanges = false
+    this.#rangeBytes = 0
     socket.cork()
     for (const part of this.#out) socket.write(part)
     socket.uncork()
@@ -538,6 +562,7 @@ export class Connection implements CutterOwner {
   #handleClose (): void {
     assert(!this.closed, 'a socket closes once')
     this.closed = true
+    this.account?.close()
     this.#out.length = 0
     this.#releaseAll()
     this.#cutter.close()

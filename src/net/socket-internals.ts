@@ -12,6 +12,7 @@ type OnRead = net.OnReadOpts & { readonly buffer: () => Uint8Array }
 /** The part of Node's TCP handle that the broker uses. A thread that ends closes its handles. */
 export interface RawHandle {
   readonly fd: number
+  readonly writeQueueSize?: number
   close(): void
 }
 
@@ -19,6 +20,14 @@ type Holder = { _handle: RawHandle | null }
 
 /** Returns the file descriptor, or -1 if the socket is destroyed. Never cache the result: descriptors are reused. */
 export const descriptorOf = (socket: net.Socket): number => (socket as unknown as Holder)._handle?.fd ?? -1
+
+/** Returns how much of the write in flight the kernel has taken, which `writableLength` ignores, or 0 if unknown. */
+export function partlySentBytes (socket: net.Socket): number {
+  const { _handle: handle, _writableState: state } = socket as unknown as Holder & {
+    _writableState?: { writelen?: number }
+  }
+  return Math.max(0, (state?.writelen ?? 0) - (handle?.writeQueueSize ?? Infinity))
+}
 
 /** Takes the handle out of a socket that is not reading, so that the socket will not close it. */
 export function takeHandle (socket: net.Socket): RawHandle {

@@ -96,6 +96,10 @@ export class MemoryBudget {
     return this.leftBytes < Math.min(this.limitBytes / 4, shortBytesMax)
   }
 
+  get threads (): number {
+    return this.#board.threads
+  }
+
   /** The limit divided by the threads, from which a thread sizes its buffers. */
   get threadShareBytes (): number {
     return this.limitBytes / this.#board.threads

@@ -62,7 +62,7 @@ export function openJobs (
       wallMs: () => clock.wallMs(),
       total
     },
-    { port: leader, metrics, logger, sockets, admit, memory: gateway.memory }
+    { port: leader, metrics, logger, sockets, admit, memory: gateway.memory, responses: gateway.responses }
   )
   gateway.security?.onChange(({ acls }) => {
     if (acls) server.checkRights()

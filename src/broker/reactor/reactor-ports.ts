@@ -131,6 +131,7 @@ export function nodePorts (context: ThreadContext<ReactorInit>, clock: Clock = s
     idleBytesMax: peerIdleBytes(init),
     onAcceptError: error => log.logger.warn({ reason: error.message }, 'cannot accept a connection of another broker')
   })
+  const memory = new MemoryBudget(new MemoryBoard(init.memoryBoard), thread)
   const idleCores = new IdleCores()
   let last = performance.eventLoopUtilization()
   return {
@@ -169,7 +170,7 @@ export function nodePorts (context: ThreadContext<ReactorInit>, clock: Clock = s
         descriptorShortage: (descriptor: number) => descriptors.shortageAt(descriptor)
       }
       secureLinks(transport, config, parts)
-      return openClientTls(parts)
+      return openClientTls({ ...parts, memory })
     },
     http: (pages, openConsole) => new HttpServer(pages, httpLimits, openConsole, pathPrefixOf(config.httpPublicUrl)),
     loadMonitor: thread > 0 || config.monitorIntervalMs === 0
@@ -189,7 +190,7 @@ export function nodePorts (context: ThreadContext<ReactorInit>, clock: Clock = s
       return () => realTimers.clearInterval(timer)
     },
     sleep: async delayMs => await new Promise(resolve => realTimers.setTimeout(resolve, delayMs)),
-    memory: new MemoryBudget(new MemoryBoard(init.memoryBoard), thread),
+    memory,
     trimMemory: config.io === 'portable' ? undefined : trimMemory,
     memoryPressure: openPressure(init, thread),
     openBatchPolicy: config.io === 'portable' ? undefined : openBatchPolicy,

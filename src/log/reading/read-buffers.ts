@@ -71,7 +71,7 @@ export class ReadBuffers {
     const size = power + quarters * power / 4
     const free = this.#free[sizeClass]?.pop()
     if (free !== undefined) return free
-    if (this.#bytes + size > this.#bytesMax) this.#dropFree(this.#bytes + size - this.#bytesMax)
+    if (this.#bytes + size > this.#bytesMax) this.dropFree(this.#bytes + size - this.#bytesMax)
     if (this.#bytes + size > this.#bytesMax) {
       return { bytes: new Uint8Array(exactly ? wanted : Math.min(wanted, smallBytes)), sizeClass: -1 }
     }
@@ -80,6 +80,10 @@ export class ReadBuffers {
   }
 
   lease (buffer: ReadBuffer, start: number, end: number): ReadLease {
+    // Responses are counted by their bytes, so a few of them must not keep a whole buffer outside the pool alive.
+    if (buffer.sizeClass < 0 && 2 * (end - start) < buffer.bytes.length) {
+      return unpooledLease(buffer.bytes.slice(start, end))
+    }
     return new Lease(this, buffer, buffer.bytes.subarray(start, end))
   }
 
@@ -90,7 +94,7 @@ export class ReadBuffers {
   }
 
   /** Drops unused buffers, largest first, until `bytes` have been freed. */
-  #dropFree (bytes: number): void {
+  dropFree (bytes = Infinity): void {
     for (let sizeClass = this.#free.length - 1; sizeClass >= 0; sizeClass--) {
       for (let free = this.#free[sizeClass]?.pop(); free !== undefined; free = this.#free[sizeClass]!.pop()) {
         this.#bytes -= free.bytes.length

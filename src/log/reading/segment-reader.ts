@@ -105,6 +105,10 @@ export class SegmentReader {
     return this.#files.size
   }
 
+  dropIdleBuffers (): void {
+    this.#buffers.dropFree()
+  }
+
   get bufferBytes (): number {
     return this.#buffers.bytes
   }

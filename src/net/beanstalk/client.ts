@@ -37,6 +37,9 @@ const put = 1
 const ownDelete = 2
 const other = 4
 
+/** The commands that return a job or visit all tubes, and do not wait. */
+const lookups = new Set(['peek', 'peek-ready', 'peek-delayed', 'peek-buried', 'reserve-job', 'list-tubes', 'stats'])
+
 const defaultTube = 'default'
 const initiallyWatched: readonly string[] = [defaultTube]
 
@@ -45,6 +48,10 @@ export interface ClientLine {
   expectBody(bytes: number): void
   /** Announces a job body that must be discarded; see {@link Client.takeSkipped}. */
   skipBody(bytes: number): void
+  /** Whether a command whose response may be large can begin. If not, it is offered again when it can. */
+  admitsResponse(name: string, isLookup: boolean): boolean
+  /** Whether there is memory for watching so many tubes. */
+  keepsTubes(count: number): boolean
   /** Signals that there are responses to send. */
   dirty(): void
   /** Signals that the client has sent `quit`. */
@@ -327,7 +334,8 @@ export class Client implements JobRequester {
     if (!this.#begin(command, 0, put | ownDelete)) return false
     if (this.#rights?.allows(command, tube) === false) return this.respondNow(responses.notPermitted)
     if (!this.#watched.includes(tube)) {
-      if (this.#watched.length === watchedMax || !this.#host.tubes.hasCapacity(tube)) {
+      const count = this.#watched.length + 1
+      if (count > watchedMax || !this.#host.tubes.hasCapacity(tube) || !this.#connection.keepsTubes(count)) {
         return this.respondNow(responses.outOfMemory)
       }
       this.#watched = [...this.#watched, tube]
@@ -346,6 +354,7 @@ export class Client implements JobRequester {
       const watched = this.#watched.with(index, this.#watched.at(-1)!)
       watched.pop()
       this.#watched = watched
+      this.#connection.keepsTubes(watched.length)
       this.#host.tubes.change(tube, 0, -1)
     }
     return this.#respondWatching()
@@ -379,8 +388,11 @@ export class Client implements JobRequester {
     return (this.#kinds & ~besides) === 0
   }
 
-  #begin ({ index }: Command, kind: number, besides: number): boolean {
+  #begin (command: Command, kind: number, besides: number): boolean {
     if (!this.#mayBegin(besides)) return false
+    const { name, index } = command
+    const mayBeLarge = kind === other && (isReserve(command) || lookups.has(name))
+    if (mayBeLarge && !this.#connection.admitsResponse(name, !isReserve(command))) return false
     this.#kinds |= kind
     this.#host.metrics.add(metrics.jobCommands, 1, index)
     return true

@@ -11,7 +11,7 @@ import type { Logger } from '../../base/logging/logger.ts'
 import { metrics, type Metric, type MetricRow } from '../../base/metrics/metrics.ts'
 import { anonymousCaller, originOf } from '../../security/caller.ts'
 import { Backlog } from '../backlog.ts'
-import { type ConnectionCapacity, logClosed, rejectionOf, stopReason } from '../client-policy.ts'
+import { type ConnectionCapacity, logClosed, memoryShortageOf, rejectionOf, stopReason } from '../client-policy.ts'
 import { channelOf, type ClientSockets } from '../client-socket.ts'
 import { RateLimitedLogger } from '../rate-limited-logger.ts'
 import { Connection } from '../connection.ts'
@@ -60,6 +60,7 @@ export interface JobsServerParts {
   readonly logger: Logger
   readonly sockets?: ClientSockets
   readonly memory: Gateway['memory']
+  readonly responses?: Gateway['responses']
   /** Undefined if security is off. */
   readonly admit?: Admit | undefined
 }
@@ -76,6 +77,7 @@ export class JobsServer implements ProtocolServer, SessionHost {
   readonly jobBytesMax: number
   isDraining = false
   readonly #options: JobsServerOptions
+  readonly #parts: JobsServerParts
   readonly #uploads: UploadWatch
   readonly #warnings: RateLimitedLogger
   readonly #sockets: ClientSockets | undefined
@@ -98,6 +100,7 @@ export class JobsServer implements ProtocolServer, SessionHost {
     this.metrics = parts.metrics
     this.jobBytesMax = options.jobBytesMax
     this.#options = options
+    this.#parts = parts
     this.#warnings = new RateLimitedLogger(parts.logger)
     this.#sockets = parts.sockets
     this.#admit = parts.admit
@@ -107,11 +110,13 @@ export class JobsServer implements ProtocolServer, SessionHost {
   accept (handle: unknown, remote: string, listener: ListenerConfig): void {
     const admission = this.#admit?.({ remote, channel: channelOf(handle) }, listener, this.port, () => session.dirty())
     const admitted = admission?.rejection ?? this.#quotas?.openAnonymous(remote, () => session.dirty())
+    const count = this.#options.total(metrics.jobConnections)
     const rejection = this.isDraining
       ? stopReason
       : typeof admitted === 'string'
       ? admitted
-      : rejectionOf(handle, this.#options.total(metrics.jobConnections), this.#options, 'for jobs')
+      : rejectionOf(handle, count, this.#options, 'for jobs') ??
+        memoryShortageOf(handle, count + this.#options.total(metrics.connections), this.#parts.memory)
     const session: Session = new Session(this, admission, owner => new Connection({
       id: this.#next++,
       handle,
@@ -122,6 +127,7 @@ export class JobsServer implements ProtocolServer, SessionHost {
       shared: this.#shared,
       pool: this.pool,
       joiner: this.#joiner,
+      responses: this.#parts.responses,
       sockets: this.#sockets
     }))
     if (typeof admitted === 'object') session.throttle = admitted

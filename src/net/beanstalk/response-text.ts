@@ -80,6 +80,8 @@ export class ResponseText {
 
   /** Writes `<word> <id> <bytes>` and the body of a job. */
   job (word: Uint8Array, id: number, body: Uint8Array): this {
+    // Without room for the numbers and line ends, the last two bytes would double the buffer.
+    this.#reserve(body.length + 64)
     return this.bytes(word).number(id).space().number(body.length).end().bytes(body).end()
   }
 

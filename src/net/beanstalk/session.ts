@@ -4,6 +4,7 @@
  */
 import type { Connection, ConnectionOwner, FirstReceiver, Lender } from '../connection.ts'
 import type { Throttle } from '../gateway/throttle.ts'
+import type { ResponseKind } from '../responses/response-memory.ts'
 import type { Admission } from './admission.ts'
 import { Client, type ClientLine } from './client.ts'
 import { startCommand } from './commands.ts'
@@ -13,6 +14,8 @@ import type { ClientHost } from './client-host.ts'
 
 /** No further command begins while this many response bytes wait to be sent at the end of the event loop turn. */
 const textBytesMax = 1024 * 1024
+/** The memory of a watched tube with a long name. */
+const tubeBytes = 256
 
 export interface SessionHost extends ClientHost {
   closed(session: Session): void
@@ -36,6 +39,10 @@ export class Session implements ConnectionOwner, FirstReceiver, InputOwner, Clie
   #ignoresInput: boolean
   /** Whether responses are charged to the client's read quota. That begins with its first reserve or peek. */
   #reads = false
+  /** Set while a command whose response may be large is in flight. There is at most one. */
+  #kind: ResponseKind | undefined
+  /** The bytes of the responses that count against the thread's memory until the flush. */
+  #heldBytes = 0
 
   /**
    * @param admission  undefined if security is off
@@ -88,7 +95,8 @@ export class Session implements ConnectionOwner, FirstReceiver, InputOwner, Clie
   }
 
   get hasCapacity (): boolean {
-    return this.#unsent === 0 && this.#client.text.size < textBytesMax && this.#client.hasCapacity
+    return this.#unsent === 0 && this.#client.text.size < textBytesMax && this.#client.hasCapacity &&
+      this.connection.account?.isBehind !== true
   }
 
   takeLine (bytes: Uint8Array, start: number, end: number): boolean {
@@ -169,7 +177,32 @@ export class Session implements ConnectionOwner, FirstReceiver, InputOwner, Clie
     this.dirty()
   }
 
+  admitsResponse (name: string, isLookup: boolean): boolean {
+    const { account } = this.connection
+    if (account === undefined) return true
+    const kind = account.memory.kind(name)
+    if (!account.admitsNext(kind, this.#input)) return false
+    if (isLookup) kind.open.add(this)
+    this.#kind = kind
+    return true
+  }
+
+  keepsTubes (count: number): boolean {
+    return this.connection.account?.keep('tubes', count * tubeBytes) !== false
+  }
+
+  #hold (bytes: number): void {
+    this.connection.account?.add(bytes - this.#heldBytes)
+    this.#heldBytes = bytes
+  }
+
   dirty (): void {
+    this.#hold(this.#client.text.size)
+    if (this.#kind !== undefined && this.openCommands === 0) {
+      this.#kind.open.delete(this)
+      this.connection.account!.responded(this.#kind, this.#heldBytes)
+      this.#kind = undefined
+    }
     if (this.#isDirty) return
     this.#isDirty = true
     this.#host.port.flushAtTurnEnd(this)
@@ -178,6 +211,7 @@ export class Session implements ConnectionOwner, FirstReceiver, InputOwner, Clie
   /** Sends the responses that were produced during this event loop turn. */
   flush (): void {
     this.#isDirty = false
+    this.#hold(0)
     const { text } = this.#client
     if (text.size > 0) {
       if (this.#reads) this.throttle!.chargeRead(text.size)

@@ -33,6 +33,7 @@ import type { Credits, CreditWanted } from '../../runtime/credit.ts'
 import { MemoryBudget } from '../../runtime/memory-budget.ts'
 import { type Audit, noAudit } from '../../security/audit.ts'
 import type { Connection } from '../connection.ts'
+import { ResponseMemory } from '../responses/response-memory.ts'
 import type { WriteBatch } from '../write-batch.ts'
 import type { Logins } from '../login/logins.ts'
 import type { ActorRequest, ReportTubes } from './actor-request.ts'
@@ -150,6 +151,7 @@ export class Gateway implements Actor {
   readonly links: ActorId
   readonly audit: Audit
   readonly memory: MemoryBudget
+  readonly responses: ResponseMemory
   readonly metadata = new MetadataCache()
   readonly newPartitions = new NewPartitions()
   /** The users, ACLs and quotas. Undefined if security is off. */
@@ -200,6 +202,7 @@ export class Gateway implements Actor {
     this.links = links
     this.audit = audit ?? noAudit
     this.memory = options.memory ?? new MemoryBudget()
+    this.responses = new ResponseMemory(this.memory, (delayMs, timeUp) => this.onTimer(delayMs, { timeUp }))
     const secured = openRights?.(this.securitySource())
     this.#loadQuotas = options.loadQuotas
     this.security = this.#cache = secured?.security
@@ -314,6 +317,7 @@ export class Gateway implements Actor {
 
   /** Closes all connections. Responses not yet encoded are dropped, in case encoding one is what crashed the actor. */
   async close (): Promise<void> {
+    this.responses.close()
     for (const server of this.#servers) server.end()
   }
 

@@ -46,6 +46,7 @@ export class BrokerPages implements HttpPages {
   readonly #options: PageOptions
   readonly #groupLag: GroupLagReader
   #wasReady = false
+  #rendering: Promise<MetricsPage> | undefined
 
   constructor (gateway: Gateway, options: PageOptions) {
     this.#gateway = gateway
@@ -94,7 +95,12 @@ export class BrokerPages implements HttpPages {
     return await guard(request, { logins: logins!, rights: rights!, audit })
   }
 
+  /** Simultaneous requests share a page, because each would otherwise hold the figures of all groups and tubes. */
   async metrics (): Promise<MetricsPage> {
+    return await (this.#rendering ??= this.#renderMetrics().finally(() => (this.#rendering = undefined)))
+  }
+
+  async #renderMetrics (): Promise<MetricsPage> {
     const { config, broker, threads, metrics: counters, topicMetrics } = this.#options
     const { metadata } = this.#gateway
     const topics = new Map<string, readonly number[]>()

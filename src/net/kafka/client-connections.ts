@@ -3,7 +3,14 @@ import type { ListenerConfig } from '../../config/listeners.ts'
 import type { Logger } from '../../base/logging/logger.ts'
 import { type Metric, type MetricRow, metrics } from '../../base/metrics/metrics.ts'
 import { Writer } from '../../protocol/writer.ts'
-import { type ConnectionCapacity, idleReason, logClosed, rejectionOf, stopReason } from '../client-policy.ts'
+import {
+  type ConnectionCapacity,
+  idleReason,
+  logClosed,
+  memoryShortageOf,
+  rejectionOf,
+  stopReason
+} from '../client-policy.ts'
 import { channelOf, type ClientSockets } from '../client-socket.ts'
 import { nodeSockets } from '../node-sockets.ts'
 import { RateLimitedLogger } from '../rate-limited-logger.ts'
@@ -147,12 +154,16 @@ export class ClientConnections {
   #findPlace (handle: unknown): string | undefined {
     const { elsewhere } = this.#options
     const count = this.#placesTaken
-    if (rejectionOf(handle, count, this.#options) === undefined) return undefined
+    const jobClients = this.#parts.metrics.at(metrics.jobConnections) + elsewhere(metrics.jobConnections)
+    const rejectionAt = (taken: number): string | undefined =>
+      rejectionOf(handle, taken, this.#options) ??
+        memoryShortageOf(handle, taken + jobClients, this.#parts.gateway.memory)
+    if (rejectionAt(count) === undefined) return undefined
     // Make room by closing a client that has not logged in. With a count of 0, only file descriptors are checked.
     if (this.#parts.logins?.makeRoom() === true) return rejectionOf(handle, 0, this.#options)
     // This thread cannot close other threads' clients that have not logged in. Leave them out of the count, so that
     // they cannot lock out new clients here.
-    return rejectionOf(handle, count - elsewhere(metrics.pendingLogins), this.#options)
+    return rejectionAt(count - elsewhere(metrics.pendingLogins))
   }
 
   get #placesTaken (): number {
@@ -200,6 +211,7 @@ export class ClientConnections {
         shared: this.#shared,
         pool,
         joiner: this.#joiner,
+        responses: gateway.responses,
         sockets: this.#parts.sockets
       }))
       if (moved !== undefined) restoreSession(session, moved, gateway)

@@ -15,6 +15,8 @@ import { FetchPart, type FetchTopic } from './fetch-part.ts'
 type Request = Pick<RequestOf<typeof fetch>, 'topics' | 'forgottenTopics'>
 
 export const sessionPartitionsMax = 100_000
+/** The memory of a partition or a topic in a session, with its watch and its entry in a response. */
+export const entryBytes = 512
 const epochMax = 2 ** 31 - 1
 
 /** The settings of a fetch on which the replies of all its partitions depend. */
@@ -53,6 +55,7 @@ export class FetchSession {
   #mode: FetchMode | undefined
   #fetch: SessionFetch | undefined
   #rankNext = 0
+  #nameBytes = 0
   #isClosed = false
 
   constructor (metadata: MetadataCache) {
@@ -76,6 +79,10 @@ export class FetchSession {
   /** Whether further fetches may follow, so that watches are worth keeping. */
   get isLasting (): boolean {
     return this.id !== 0 && !this.#isClosed
+  }
+
+  get bytes (): number {
+    return (this.size + this.#topics.size) * entryBytes + this.#nameBytes
   }
 
   get isFetching (): boolean {
@@ -162,6 +169,7 @@ export class FetchSession {
       if (topic === undefined) {
         topic = { name, topicId, image: this.#metadata.find(name, topicId), parts: new Map() }
         this.#topics.set(name || topicId, topic)
+        this.#nameBytes += (name || topicId).length
       }
       topic.parts.set(index, part = new FetchPart(this, topic, index))
       this.size++
@@ -184,7 +192,7 @@ export class FetchSession {
         parts.delete(index)
         this.size--
       }
-      if (parts.size === 0) this.#topics.delete(name || topicId)
+      if (parts.size === 0 && this.#topics.delete(name || topicId)) this.#nameBytes -= (name || topicId).length
     }
     this.due = this.due.filter(part => part.isDue)
   }

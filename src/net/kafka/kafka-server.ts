@@ -40,6 +40,7 @@ import { claimedBytesMin, RequestClaims } from './request-claims.ts'
 import type { RequestContext, RequestOptions } from './request-context.ts'
 import { describeFeatures } from './requests/admin/features.ts'
 import type { ShareRequest } from './requests/share/share-request.ts'
+import { pacingOf } from './response-sizes.ts'
 import { routedApis, routes, type Guard, type Handler, type Routes } from './routes.ts'
 import { Exchange, type Session, type SessionHost } from './session.ts'
 import { handleWithQuotas } from './throttling.ts'
@@ -238,6 +239,9 @@ export class KafkaServer implements ProtocolServer, SessionHost, RequestContext 
     const request = readRequest(frame, codec)
     const weight = this.#large.chargeOf(request, frame.weight)
     if (!this.#large.admits(session, weight)) return false
+    const pacing = pacingOf(api, apiVersion, request, this.metadata)
+    const kind = pacing && this.gateway.responses.kind(pacing === 'counted' ? pacing : api.name)
+    if (kind !== undefined && !session.admitsResponse(kind, pacing!)) return false
     const mayClaim = weight >= claimedBytesMin || end - start >= claimedBytesMin
     const turn = mayClaim ? this.#claims.admit(session, api, end - start, weight) : 'granted'
     if (turn === 'waiting') return false
@@ -248,6 +252,7 @@ export class KafkaServer implements ProtocolServer, SessionHost, RequestContext 
       session.shareSession ??= this.#detached.resume(request as ShareRequest)
     }
     const exchange = new Exchange(session, api, apiVersion, correlationId, this.gateway.now)
+    exchange.kind = kind
     const affinity = this.gateway.tally = isWork(api) ? session.affinity : undefined
     const isTaken = turn === 'refused'
       ? this.#claims.refuse(exchange, request, end - start)
@@ -258,6 +263,7 @@ export class KafkaServer implements ProtocolServer, SessionHost, RequestContext 
       this.metrics.add(metrics.readsPaused)
       return false
     }
+    if (pacing === 'lookup') kind!.open.add(exchange)
     this.#large.add(exchange, weight)
     if (mayClaim) this.#claims.begin(exchange)
     session.begin(exchange)

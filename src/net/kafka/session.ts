@@ -1,7 +1,6 @@
 /** The state of one connected Kafka client: its connection, its requests in order, and its fetch session. */
 import type { ListenerConfig } from '../../config/listeners.ts'
 import type { AnyApi } from '../../protocol/api.ts'
-import { apis } from '../../protocol/apis.ts'
 import { writeResponse } from '../../protocol/frame.ts'
 import type { Writer } from '../../protocol/writer.ts'
 import { Mailbox } from '../../runtime/mailbox.ts'
@@ -10,10 +9,13 @@ import type { Connection, ConnectionOwner, Lender } from '../connection.ts'
 import type { ConnectedClient } from '../gateway/client-reports.ts'
 import type { Flushable, Gateway, Waiter } from '../gateway/gateway.ts'
 import type { Throttle } from '../gateway/throttle.ts'
+import type { ResponseAccount } from '../responses/response-account.ts'
+import { ordinaryBytesMax, type ResponseKind } from '../responses/response-memory.ts'
 import { TrafficMeter } from '../traffic-meter.ts'
 import type { FetchSession } from './fetch-session.ts'
 import type { Affinity } from './moves/affinity.ts'
 import { RedirectedFetches } from './redirected-fetches.ts'
+import { lookups, type Pacing, weigh } from './response-sizes.ts'
 import type { ShareSession } from './share-session.ts'
 import type { ThreadAddresses } from './thread-addresses.ts'
 import { throttleResponse } from './throttling.ts'
@@ -29,11 +31,6 @@ const shortExchangesMax = 8
 const fetchesMax = 2
 /** The most requests of one API that a client may have in flight, if the API returns stored data of any size. */
 const lookupsMax = 4
-const lookups: ReadonlySet<AnyApi> = new Set([
-  ...Object.values(apis).filter(({ name }) => /describe|list(?!Offsets)/i.test(name)),
-  ...(['offsetFetch', 'syncGroup', 'halfState', 'delayedQuery'] as const).map(name => apis[name]),
-  ...(['jobFind', 'jobChildren', 'jobWait'] as const).map(name => apis[name])
-])
 
 /**
  * A client library that misparses responses with nested tagged fields, so it must get no leader hints. It sends
@@ -183,6 +180,7 @@ export class Session implements ConnectionOwner, Flushable, Waiter {
     this.login?.closed()
     // Free the resources of finished requests and cancel the others. Responses that complete later are dropped.
     for (let exchange; (exchange = this.#exchanges.shift()) !== undefined;) {
+      exchange.letGo()
       exchange.charge?.release()
       if (exchange.done) exchange.work?.release()
       else if (!exchange.outlivesClient) exchange.work?.abandoned()
@@ -222,7 +220,30 @@ export class Session implements ConnectionOwner, Flushable, Waiter {
     return false
   }
 
+  get account (): ResponseAccount {
+    return this.connection.account!
+  }
+
+  /** Whether a request whose response may be large can begin. If not, the connection is resumed when it can. */
+  admitsResponse (kind: ResponseKind, pacing: Pacing): boolean {
+    if (this.account.isBehind && this.exchanges().some(({ done, heldBytes }) => done && heldBytes > 0)) {
+      this.#stalled = true
+      return false
+    }
+    return pacing === 'counted' || this.account.admitsNext(kind, this.connection)
+  }
+
+  hurry (): void {
+    const [oldest, ...others] = this.exchanges()
+    if (oldest === undefined || oldest.done) return
+    if (oldest.work?.interrupt !== undefined) oldest.work.interrupt()
+    else if (others.reduce((sum, { heldBytes }) => sum + heldBytes, 0) > ordinaryBytesMax) {
+      this.connection.destroy('large responses wait behind a slow request while the broker is short of memory')
+    }
+  }
+
   endFetchSession (): void {
+    this.account.keep('fetch', 0)
     this.fetchSession?.close()
     this.fetchSession = undefined
   }
@@ -306,12 +327,15 @@ export class Session implements ConnectionOwner, Flushable, Waiter {
     const { connection, throttle } = this
     const startedMs = throttle?.beginWork()
     for (let exchange; (exchange = this.#exchanges.peek()) !== undefined && exchange.done; this.#exchanges.shift()) {
+      exchange.letGo()
       if (exchange.charge !== undefined) connection.lend(exchange.charge)
       if (exchange.silent || connection.closed) {
         exchange.work?.release()
       } else {
         if (throttle !== undefined) throttleResponse(throttle, exchange)
         writeResponse(this.#writer, exchange.api, exchange.version, exchange.correlationId, exchange.response as never)
+        // The work refers to its exchange until the client has read the bytes.
+        exchange.response = undefined
         if (exchange.work !== undefined) connection.lend(exchange.work)
       }
     }
@@ -408,6 +432,9 @@ export class Exchange {
   deniedElements = 0
   /** Whether the request is completed even if the client disconnects, because the audit log needs its outcome. */
   outlivesClient = false
+  /** Set if the response may be much larger than the request. */
+  kind: ResponseKind | undefined
+  heldBytes = 0
   #amend: ((response: unknown) => unknown) | undefined
 
   constructor (session: Session, api: AnyApi, version: number, correlationId: number, startedAt: number) {
@@ -416,6 +443,17 @@ export class Exchange {
     this.version = version
     this.correlationId = correlationId
     this.startedAt = startedAt
+  }
+
+  /** Sets the memory that counts for this request until its response is encoded. */
+  hold (bytes: number): void {
+    if (bytes !== this.heldBytes) this.session.account.add(bytes - this.heldBytes)
+    this.heldBytes = bytes
+  }
+
+  letGo (): void {
+    this.kind?.open.delete(this)
+    this.hold(0)
   }
 
   /** Passes the response through `change` once there is one. The change that is added last is applied first. */
@@ -438,6 +476,10 @@ export class Exchange {
     }
     this.response = response
     this.done = true
+    if (this.kind !== undefined) {
+      this.hold(weigh(response))
+      this.session.account.responded(this.kind, this.heldBytes)
+    }
     this.session.advance()
   }
 

@@ -6,6 +6,7 @@ import type { RequestOf } from '../../protocol/api.ts'
 import type { shareFetch } from '../../protocol/apis/share-fetch.ts'
 
 export const shareSessionPartitionsMax = 10_000
+export const initialRecordBytes = 128 * 1024
 
 export interface SessionPartition {
   readonly key: string
@@ -63,7 +64,7 @@ export function openShareSession (groupId: string, memberId: string): ShareSessi
     partitions: new Map(),
     openResponses: [],
     lockMs: 30_000,
-    recordBytes: 128 * 1024,
+    recordBytes: initialRecordBytes,
     bytesMax: Infinity,
     retryTickets: 0,
     retriesLed: false

@@ -14,8 +14,9 @@ import type { Logger } from '../../base/logging/logger.ts'
 import { type MetricRow, metrics } from '../../base/metrics/metrics.ts'
 import { avoidedInterfaces } from '../../base/private-interfaces.ts'
 import type { Scheduler } from '../../runtime/actors/scheduler.ts'
+import type { MemoryBudget } from '../../runtime/memory-budget.ts'
 import { hostOf } from '../../security/caller.ts'
-import { type Channel, descriptorIn, PreparedHandle, type ReadInto } from '../client-socket.ts'
+import { type Channel, connectionBytes, descriptorIn, PreparedHandle, type ReadInto } from '../client-socket.ts'
 import { tcpSocket } from '../node-sockets.ts'
 import { ByAddress } from '../by-address.ts'
 import { FirstReader } from '../first-reader.ts'
@@ -50,6 +51,7 @@ export interface AcceptorParts {
   readonly scheduler: Scheduler
   readonly metrics: MetricRow
   readonly logger: Logger
+  readonly memory?: MemoryBudget | undefined
   /** Returns a reason if this file descriptor's number shows that the process is running out of descriptors. */
   readonly descriptorShortage?: ((descriptor: number) => string | undefined) | undefined
 }
@@ -85,7 +87,10 @@ export class Acceptor {
 
   /** Takes over a new connection. `handle` comes from a listener, and must not have been read from yet. */
   accept (handle: unknown, remote: string, port: TlsPort, accept: Accept): void {
-    const { connectionsMax, openMsMax } = this.#limits
+    const { openMsMax } = this.#limits
+    const { leftBytes = Infinity, threads = 1 } = this.#parts.memory ?? {}
+    const fittingCount = Math.max(reservedConnectionsMax, Math.floor(leftBytes / 3 / threads / connectionBytes(true)))
+    const connectionsMax = Math.min(this.#limits.connectionsMax, fittingCount)
     const fd = descriptorIn(handle)
     const shortage = fd === undefined ? undefined : this.#parts.descriptorShortage?.(fd)
     const group = shortage === undefined ? this.#ordinary : this.#reserved

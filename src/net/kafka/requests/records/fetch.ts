@@ -17,9 +17,10 @@
  * some clients take an empty response for the end. Java's fetches and incremental ones do not, since their clients omit
  * busy partitions, which would wait too.
  */
-import { noActor, noNode } from '../../../../actors/controller/messages.ts'
+import { noActor, noNode, type TopicImage } from '../../../../actors/controller/messages.ts'
 import type { Fetch, Fetched } from '../../../../actors/partition/messages.ts'
 import { ErrorCode } from '../../../../domain/error-code.ts'
+import { isUint8Array } from '../../../../base/host/realms.ts'
 import { metrics } from '../../../../base/metrics/metrics.ts'
 import { topicMetrics } from '../../../../base/metrics/topic-metrics.ts'
 import type { NodeId } from '../../../../base/ids.ts'
@@ -29,11 +30,19 @@ import type { Reply, TimerId, Undeliverable } from '../../../../runtime/actor.ts
 import { noPartition, openPartition, seemsEmpty } from '../../../gateway/metadata-cache.ts'
 import type { Exchange, Polled, Work } from '../../session.ts'
 import type { FetchPart } from '../../fetch-part.ts'
-import { type FetchMode, FetchSession, type SessionFetch, sessionPartitionsMax } from '../../fetch-session.ts'
+import {
+  entryBytes,
+  type FetchMode,
+  FetchSession,
+  type SessionFetch,
+  sessionPartitionsMax
+} from '../../fetch-session.ts'
 import { onListener } from '../../listener-addresses.ts'
 import type { RequestContext } from '../../request-context.ts'
 import { type TimeWaiter, unwatchedMsMax } from '../../../gateway/gateway.ts'
 import type { Requester } from '../../../gateway/requests-in-flight.ts'
+import { ownBytes } from '../../../responses/response-account.ts'
+import { ordinaryBytesMax } from '../../../responses/response-memory.ts'
 import type { FetchReader } from '../../fetch-reader.ts'
 import { LeaderHints } from './leader-hints.ts'
 import { isRuledOut, leaderInstead, preferredReplica } from './read-replica.ts'
@@ -47,6 +56,8 @@ type Lease = NonNullable<FetchPart['lease']>
 const fetchWaitMsMax = 300_000
 /** The maximum response size, whatever the client requests. It limits the read memory that one response holds. */
 const responseBytesMax = 8 * 1024 * 1024
+/** The same while the thread's memory for responses is more than half used. */
+const scarceBytesMax = 256 * 1024
 /** The delay before a partition that is moving to another thread, or replacing a file, is asked again. */
 const retryMs = 5
 /** The timeout for asking a partition where its records are stored. The reply normally comes immediately. */
@@ -71,6 +82,11 @@ export function handleFetch (exchange: Exchange, request: Request, context: Requ
   const { session } = exchange
   const { sessionId, sessionEpoch } = request
   const incremental = sessionEpoch !== -1 && sessionEpoch !== 0
+  const { account } = session
+  if (!incremental && !account.memory.isAmple) {
+    const count = request.topics.reduce((sum, { partitions }) => sum + partitions.length, 0)
+    if (count * entryBytes > ordinaryBytesMax && !session.admitsResponse(account.memory.large, 'poll')) return false
+  }
   if (!session.beginFetch(incremental)) return false
   if (incremental) {
     const errorCode = session.fetchSession?.id !== sessionId
@@ -86,10 +102,12 @@ export function handleFetch (exchange: Exchange, request: Request, context: Requ
   } else if (sessionEpoch === 0 || sessionId !== 0) session.endFetchSession()
   const fetchSession = incremental ? session.fetchSession! : new FetchSession(context.metadata)
   fetchSession.update(request)
-  if (sessionEpoch === 0 && fetchSession.size <= sessionPartitionsMax) {
+  if (sessionEpoch === 0 && fetchSession.size <= sessionPartitionsMax && account.keep('fetch', fetchSession.bytes)) {
     fetchSession.id = context.nextFetchSessionId()
     session.fetchSession = fetchSession
   }
+  // A session that has outgrown the memory ends with this fetch, and the client goes on without one.
+  if (incremental && !account.keep('fetch', fetchSession.bytes)) session.endFetchSession()
   new FetchRequest(exchange, request, context, fetchSession, incremental).plan()
   return true
 }
@@ -104,6 +122,9 @@ function modeOf (
   const replicaOk = asksFollower && !metadata.isInDoubt && !metadata.broker(metadata.cluster.self)?.unfit
   return { committedOnly: isolationLevel === 1, rack, replicaOk }
 }
+
+const batchBytesMax = ({ config }: TopicImage, { options }: RequestContext): number =>
+  Number(config['max.message.bytes'] ?? options.brokerSettings.get('message.max.bytes')?.value) || 2 ** 20
 
 class FetchRequest implements Requester, SessionFetch, TimeWaiter, Work {
   readonly #exchange: Exchange
@@ -138,6 +159,11 @@ class FetchRequest implements Requester, SessionFetch, TimeWaiter, Work {
   #hasRecords = false
   /** The time at which this fetch began to skip batches or retry reads, which it may do only for a limited time. */
   #skippingSince: number | undefined
+  /** The memory of the reads from files. For those in flight, it is the most that they can take. */
+  #readBytes = 0
+  /** Whether the fetch may take more than the connection's own few bytes. It asks only once memory is scarce. */
+  #hasTurn: boolean | undefined
+  #cancelWait: (() => void) | undefined
 
   constructor (
     exchange: Exchange,
@@ -160,6 +186,7 @@ class FetchRequest implements Requester, SessionFetch, TimeWaiter, Work {
 
   plan (): void {
     this.#session.begin(this, this.#mode)
+    this.#hold()
     const mayWait = this.#waitMs > 0 && this.#bytesMin > 0
     for (let i = 0, count = this.#parts.length; i < count; i++) {
       const part = this.#parts[i]!
@@ -279,6 +306,13 @@ class FetchRequest implements Requester, SessionFetch, TimeWaiter, Work {
       part.errorCode = ErrorCode.NOT_LEADER_OR_FOLLOWER
     }
     this.#count(part)
+    this.#hold()
+  }
+
+  #hold (): void {
+    const bytes = this.#copiedBytes + this.#readBytes + (this.#session.isLasting ? 0 : this.#session.bytes)
+    // Idle consumers must not use up the memory for responses.
+    this.#exchange.hold(bytes > ownBytes ? bytes : 0)
   }
 
   #readReplica ({ topic, index }: FetchPart): NodeId {
@@ -312,7 +346,8 @@ class FetchRequest implements Requester, SessionFetch, TimeWaiter, Work {
   #copy (part: FetchPart, plan: NonNullable<FetchPart['plan']>, memory: Uint8Array): void {
     // The first batch may exceed the limit, but not a run of batches that was cut to an earlier fetch's higher limit.
     const mayExceed = this.#copiedBytes === 0 && part.askedBytesMax <= this.#bytesMax
-    if (mayExceed || this.#copiedBytes + memory.length <= this.#bytesMax) {
+    const total = this.#copiedBytes + memory.length
+    if ((mayExceed || total <= this.#bytesMax) && (total <= ownBytes || this.#context.gateway.responses.isAmple)) {
       part.lease = this.#context.reader.copy(memory)
     }
     if (part.lease === undefined) part.plan = { ...plan, memory: undefined }
@@ -372,6 +407,7 @@ class FetchRequest implements Requester, SessionFetch, TimeWaiter, Work {
   /** Ends the wait. A cancelled timer may still fire, so late calls are ignored. */
   timeUp (): void {
     if (this.#phase === 'watch' || this.#phase === 'gather') this.#read()
+    else if (this.#cancelWait !== undefined) this.#endWaitForTurn(false)
   }
 
   abandoned (): void {
@@ -424,7 +460,13 @@ class FetchRequest implements Requester, SessionFetch, TimeWaiter, Work {
     const { plan } = part
     if (plan === null || part.errorCode !== ErrorCode.NONE) return
     const isFiller = plan.fillerTerm !== undefined
-    const isFirst = isFiller || (this.#first ??= part) === part
+    const isScarce = part.lease === undefined && !this.#context.gateway.responses.isAmple
+    if (isScarce) {
+      const { account } = this.#exchange.session
+      this.#hasTurn ??= account.admits(account.memory.large)
+      this.#bytesLeft = Math.min(this.#bytesLeft, this.#hasTurn ? scarceBytesMax : ownBytes)
+    }
+    const isFirst = isFiller || ((this.#first ??= part) === part && this.#hasTurn !== false)
     const bytes = Math.max(0, Math.min(plan.bytes, part.bytesMax, this.#bytesLeft))
     if (part.lease !== undefined) {
       if (!isFirst && part.lease.bytes.length > bytes) return this.#dropCopy(part)
@@ -434,15 +476,23 @@ class FetchRequest implements Requester, SessionFetch, TimeWaiter, Work {
     }
     if (!isFirst && bytes === 0) return
     this.#open++
-    this.#bytesLeft -= bytes
+    // A read takes a buffer however little it asks for, and a first batch can have any size that its topic allows.
+    const assignedBytes = isScarce ? Math.max(bytes, Math.min(plan.bytes, ownBytes)) : bytes
+    const batchBytes = isFirst && plan.bytes > bytes ? batchBytesMax(part.topic.image!, this.#context) : 0
+    const expectedBytes = Math.min(plan.bytes, Math.max(bytes + ownBytes, batchBytes))
+    this.#bytesLeft -= assignedBytes
+    this.#readBytes += expectedBytes
+    this.#hold()
     const reader: FetchReader = this.#context.reader
     const method = this.#exchange.session.connection.sendsFiles ? 'readOrLend' : 'read'
     const directory = part.directory ??= this.#context.options.partitionDirectory(part.topic.image!.id, part.index)
     reader[method](directory, plan, bytes, isFirst, (error, lease, position = 0) => {
+      this.#readBytes += (isUint8Array(lease?.bytes) ? lease.bytes.length : 0) - expectedBytes
+      this.#hold()
       // The log file was replaced or removed, so ask the partition again where to read. An empty response would make
       // some clients think that they have reached the end of the log.
-      if (position < 0) return this.#planAgain(i, bytes, retryMs)
-      if (lease?.passed !== undefined) return this.#skip(i, lease, bytes)
+      if (position < 0) return this.#planAgain(i, assignedBytes, retryMs)
+      if (lease?.passed !== undefined) return this.#skip(i, lease, assignedBytes)
       part.lease = lease
       if (lease !== undefined) this.#hasRecords = true
       if (error !== undefined) part.errorCode = ErrorCode.KAFKA_STORAGE_ERROR
@@ -498,8 +548,34 @@ class FetchRequest implements Requester, SessionFetch, TimeWaiter, Work {
     return true
   }
 
+  /** Waits for memory if the response would be empty only because its first batch is too large. */
+  #waitForTurn (): boolean {
+    if (this.#hasTurn !== false || this.#hasRecords || this.#isUrgent || this.#isInterrupted) return false
+    const { session, startedAt } = this.#exchange
+    const { gateway } = this.#context
+    const waitMs = Math.max(this.#waitMs, this.#incremental || session.isJava ? unwatchedMsMax : thawWaitMsMax)
+    this.#timer = gateway.onTimer(Math.max(0, Math.ceil(startedAt + waitMs - gateway.now)), this)
+    this.#cancelWait = session.account.wait(gateway.responses.large, () => this.#endWaitForTurn(true))
+    return true
+  }
+
+  #endWaitForTurn (hasTurn: boolean): void {
+    this.#cancelWait!()
+    this.#cancelWait = undefined
+    this.#context.gateway.cancelTimer(this.#timer!)
+    this.#hasTurn = true
+    this.#open = 1
+    const first = this.#first
+    if (hasTurn && first?.plan != null) {
+      first.plan = { ...first.plan, memory: undefined }
+      this.#bytesLeft = this.#bytesMax
+      this.#readPart(this.#parts.indexOf(first))
+    }
+    this.#settle()
+  }
+
   #settle (): void {
-    if (--this.#open > 0 || this.#waitForThaw()) return
+    if (--this.#open > 0 || this.#waitForTurn() || this.#waitForThaw()) return
     const topics: Array<{ name: string, topicId: string, partitions: PartitionResponse[] }> = []
     let hints: LeaderHints | undefined
     for (const part of this.#parts) {

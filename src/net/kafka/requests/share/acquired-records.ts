@@ -52,6 +52,7 @@ export class AcquiredRecords {
     this.#knowsSuspects = knowsSuspects
     this.#session = session
     this.#context = context
+    if (!context.gateway.responses.isAmple) session.bytesMax = scarceBytesMax
     this.#bytesMax = Math.min(Math.max(0, requestedBytes), responseBytesMax, session.bytesMax)
     session.bytesMax *= 2
   }

@@ -1,6 +1,7 @@
 /** ShareFetch: checks the request, and opens or updates the connection's share session. */
 import { ErrorCode } from '../../../../domain/error-code.ts'
 import { ShareSessionEpoch } from '../../../../protocol/group-fields.ts'
+import { entryBytes } from '../../fetch-session.ts'
 import type { RequestContext } from '../../request-context.ts'
 import type { Exchange, Session } from '../../session.ts'
 import {
@@ -52,7 +53,13 @@ function sessionFor (request: ShareFetchRequest, session: Session, now: number):
     return { errorCode: ErrorCode.SHARE_SESSION_NOT_FOUND, errorMessage }
   }
   updateShareSession(shareSession, request, now)
-  if (shareSession.partitions.size <= shareSessionPartitionsMax) return shareSession
+  const { size } = shareSession.partitions
+  if (size <= shareSessionPartitionsMax && session.account.keep('share', size * entryBytes)) return shareSession
   session.shareSession = undefined
+  session.account.keep('share', 0)
+  if (size <= shareSessionPartitionsMax) {
+    const errorMessage = 'the broker is short of memory for share sessions; retry, or raise its memory limit'
+    return { errorCode: ErrorCode.SHARE_SESSION_LIMIT_REACHED, errorMessage }
+  }
   return invalid(`a share session may have at most ${shareSessionPartitionsMax} partitions`)
 }

@@ -21,7 +21,13 @@ import { type Flushable, type TimeWaiter, unwatchedMsMax } from '../../../gatewa
 import type { Requester } from '../../../gateway/requests-in-flight.ts'
 import type { RequestContext } from '../../request-context.ts'
 import type { Exchange, Polled, Work } from '../../session.ts'
-import { type DeliveredRecords, rotate, type SessionPartition, type ShareSession } from '../../share-session.ts'
+import {
+  type DeliveredRecords,
+  initialRecordBytes,
+  rotate,
+  type SessionPartition,
+  type ShareSession
+} from '../../share-session.ts'
 import { hasMoved } from '../undeliverable.ts'
 import { AcquiredRecords, countOf } from './acquired-records.ts'
 import { divide } from './division.ts'
@@ -98,11 +104,14 @@ export class SharePoll implements Requester, TimeWaiter, Flushable, Work {
     if (this.#request.shareSessionEpoch === ShareSessionEpoch.open) this.#announceSession()
     this.#acknowledgements.send(this.#exchange, false)
     // A client over its quota gets no records, but its connection is not paused, or its locks would expire meanwhile.
-    const quotaDelayMs = this.#exchange.session.throttle?.readDelayMs() ?? 0
-    this.#mayAcquire = quotaDelayMs === 0
+    // The same holds for one that expects large records while there is no memory for them.
+    const { throttle, account } = this.#exchange.session
+    const lacksMemory = this.#session.recordBytes > initialRecordBytes && !account.admits(account.memory.large)
+    const delayMs = Math.max(throttle?.readDelayMs() ?? 0, lacksMemory ? repeatedErrorMs : 0)
+    this.#mayAcquire = delayMs === 0
     if (this.#parts.length === 0) this.#waitAtMost(0)
     else if (this.#mayAcquire) this.#acquire()
-    else this.#waitAtMost(quotaDelayMs)
+    else this.#waitAtMost(delayMs)
     this.#busy--
     this.#advance()
   }
