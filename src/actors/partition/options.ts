@@ -80,6 +80,8 @@ export interface PartitionOptions extends JobSettings, Omit<PendingMessagesOptio
    * flow control normally keeps this limit from being reached.
    */
   readonly pendingBytesMax: number
+  /** The thread's memory budget. */
+  readonly budget?: { readonly isShort: boolean }
   readonly traffic: Traffic
   readonly handover?: PartitionHandover | undefined
   /** Whether clients see each thread as a broker, and so take a move for a change of leader. */

@@ -408,6 +408,7 @@ export class PartitionFactory {
         configOf,
         awaitsSettings: context.init.raftAddress !== undefined,
         pendingBytesMax,
+        budget: this.#options.memory,
         returningIdEnd: spec.returningIdEnd,
         traffic,
         handover,

@@ -15,9 +15,10 @@ const growing = batchOf(Codec.zstd, zeros)
 const ordinary = batchOf(Codec.zstd, compress(Codec.zstd, Buffer.from('an ordinary message')))
 const plain = batchOf(Codec.none, new Uint8Array(10))
 
-function setUp () {
+function setUp (awaitsDisk = () => false) {
   const events: Array<[correlation: number, errorCode: number]> = []
   const queue = new UnpackQueue({
+    awaitsDisk,
     append: ({ correlation }) => events.push([correlation, ErrorCode.NONE]),
     reject: ({ correlation }, errorCode) => events.push([correlation, errorCode])
   })
@@ -40,6 +41,19 @@ function exhaust (now: number): void {
     decompress(Codec.zstd, zeros, 8 * mebibyte)
   }
 }
+
+t.test('a compressed batch waits while it would pile up in front of the disk', async t => {
+  let awaitsDisk = true
+  const { queue, events, out, takes } = setUp(() => awaitsDisk)
+  const now = -20_000
+  t.notOk(takes(1, plain, now))
+  t.ok(takes(2, ordinary, now))
+  queue.resume(out, now + 1)
+  t.same(events, [])
+  awaitsDisk = false
+  queue.resume(out, now + 2)
+  t.same(events, [[2, ErrorCode.NONE]])
+})
 
 t.test('a growing batch waits for the next turn, with later ones behind it, within bounds of time and size', async t => {
   const { queue, events, kit, out, takes } = setUp()

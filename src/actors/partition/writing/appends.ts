@@ -61,6 +61,7 @@ export interface AppendsOptions extends Omit<JoinsOptions, 'append' | 'reject'>,
   readonly limits: () => PartitionConfig
   /** The maximum number of unflushed bytes. Further batches are rejected with a retriable error. */
   readonly pendingBytesMax: number
+  readonly budget?: { readonly isShort: boolean } | undefined
   /** Producers with a lower id may have written to a deleted topic of the same name; see {@link ReturningProducers}. */
   readonly returningIdEnd?: number
 }
@@ -92,6 +93,9 @@ export class Appends {
   readonly #joins: Joins
   readonly #returning: ReturningProducers
   readonly #toUnpack = new UnpackQueue({
+    awaitsDisk: () =>
+      this.#options.limits().storesUncompressed === true && this.#replica.log.unflushedBytes > 0 &&
+      this.#options.budget?.isShort === true,
     append: (append, out, now) => this.#check(append, out, now),
     reject: (append, errorCode, out) => this.#reject(append, errorCode, out)
   })

@@ -38,6 +38,8 @@ export interface UnpackDue {
 }
 
 interface Owner {
+  /** Whether compressed batches must wait, because they would pile up uncompressed. Credit counts only their input. */
+  awaitsDisk(): boolean
   append(append: Append, out: Outbox, now: number): void
   reject(append: Append, errorCode: number, out: Outbox): void
 }
@@ -56,7 +58,7 @@ export class UnpackQueue {
 
   /** Returns false if the batch may be appended now. Otherwise the queue has the owner append or reject it. */
   takes (append: Append, out: Outbox, now: number): boolean {
-    if (this.count === 0 && mayUnpack(append.records, now)) return false
+    if (this.count === 0 && !this.#awaitsDisk(append) && mayUnpack(append.records, now)) return false
     if (waitingBytes + memoryOf(append) > waitingBytesMax) {
       this.#owner.reject(append, ErrorCode.NOT_ENOUGH_REPLICAS, out)
     } else {
@@ -70,8 +72,9 @@ export class UnpackQueue {
 
   resume (out: Outbox, now: number): void {
     while (this.count > 0) {
-      if (hasBudget(now)) this.#owner.append(this.#shift(), out, now)
-      else if (now >= this.#waiting[0]!.untilMs) this.rejectAll(ErrorCode.NOT_ENOUGH_REPLICAS, out)
+      const { append, untilMs } = this.#waiting[0]!
+      if (hasBudget(now) && !this.#awaitsDisk(append)) this.#owner.append(this.#shift(), out, now)
+      else if (now >= untilMs) this.rejectAll(ErrorCode.NOT_ENOUGH_REPLICAS, out)
       else break
     }
     if (this.count > 0) out.timer<UnpackDue>(1, { kind: 'unpack-due' })
@@ -83,6 +86,10 @@ export class UnpackQueue {
 
   close (): void {
     while (this.count > 0) this.#shift()
+  }
+
+  #awaitsDisk ({ records }: Append): boolean {
+    return codecOf(records, 0) !== Codec.none && this.#owner.awaitsDisk()
   }
 
   #shift (): Append {
