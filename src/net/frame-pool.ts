@@ -191,20 +191,28 @@ export class FramePool {
 
   /**
    * Serves the waiters of this pool and its sub-pools, and returns whether some remain.
-   * @param hasStalls  whether uploads have stalled. Those that came with them probably have too, and each would hold
-   *   up the queue again, so the newest waiter goes first, and then the smallest.
+   * @param hasStalls  whether uploads have stalled
    */
   serveAll (hasStalls: boolean): boolean {
     for (const pool of [...this.#kept.pools]) {
-      if (hasStalls) {
-        const waits = [...pool.#waits].reverse()
-        waits.push(...waits.splice(1).sort(([, a], [, b]) => a.wantedBytes - b.wantedBytes))
-        pool.#waits.clear()
-        for (const [waiter, wait] of waits) pool.#waits.set(waiter, wait)
-      }
+      pool.#reorder(hasStalls)
       pool.#serve()
     }
     return this.#kept.pools.size > 0
+  }
+
+  /**
+   * Moves the requests that are smaller than the first waiter's right behind it. After stalls, the newest waiter goes
+   * first and then the smallest, because the older ones have probably stalled too, and would each hold up the queue.
+   */
+  #reorder (hasStalls: boolean): void {
+    const [first, ...rest] = hasStalls ? [...this.#waits].reverse() : this.#waits
+    if (first === undefined) return
+    const rankOf = ({ wantedBytes }: Wait): number =>
+      hasStalls ? wantedBytes : Number(wantedBytes > first[1].wantedBytes / 2)
+    rest.sort(([, a], [, b]) => rankOf(a) - rankOf(b))
+    this.#waits.clear()
+    for (const [waiter, wait] of [first, ...rest]) this.#waits.set(waiter, wait)
   }
 
   /** Takes back a buffer from {@link acquire}. Its holder must not touch it again. */

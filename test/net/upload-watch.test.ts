@@ -129,6 +129,15 @@ t.test('beside a flood, a small request is served at once, and a middling one ma
   t.equal(countOf(flood, 'closed'), 2)
 })
 
+t.test('a smaller request overtakes all waiters but the first', async t => {
+  const { pool, check, stall } = open()
+  const flood = stall(20)
+  const healthy = new Sender(pool, 300 * kib).send()
+  check(1)
+  for (const sender of flood.slice(0, 2)) sender.send()
+  t.equal(healthy.send().state, 'served')
+})
+
 t.test('a waiter keeps the buffer that it has got, although others wait', async t => {
   const senders = open().stall(8)
   senders[0]!.send()
