@@ -93,8 +93,8 @@ export class Appends {
   readonly #joins: Joins
   readonly #returning: ReturningProducers
   readonly #toUnpack = new UnpackQueue({
-    awaitsDisk: () =>
-      this.#options.limits().storesUncompressed === true && this.#replica.log.unflushedBytes > 0 &&
+    awaitsDisk: ({ prepares = false }) =>
+      (prepares || this.#options.limits().storesUncompressed === true) && this.#replica.log.unflushedBytes > 0 &&
       this.#options.budget?.isShort === true,
     append: (append, out, now) => this.#check(append, out, now),
     reject: (append, errorCode, out) => this.#reject(append, errorCode, out)

@@ -38,8 +38,8 @@ export interface UnpackDue {
 }
 
 interface Owner {
-  /** Whether compressed batches must wait, because they would pile up uncompressed. Credit counts only their input. */
-  awaitsDisk(): boolean
+  /** Whether a compressed batch must wait, because such batches pile up uncompressed. Credit counts only the input. */
+  awaitsDisk(append: Append): boolean
   append(append: Append, out: Outbox, now: number): void
   reject(append: Append, errorCode: number, out: Outbox): void
 }
@@ -88,8 +88,8 @@ export class UnpackQueue {
     while (this.count > 0) this.#shift()
   }
 
-  #awaitsDisk ({ records }: Append): boolean {
-    return codecOf(records, 0) !== Codec.none && this.#owner.awaitsDisk()
+  #awaitsDisk (append: Append): boolean {
+    return codecOf(append.records, 0) !== Codec.none && this.#owner.awaitsDisk(append)
   }
 
   #shift (): Append {
