@@ -98,7 +98,7 @@ function fitCaches (usual: BrokerConfig, threads: number, memoryBytes: number): 
   }
 }
 
-/** With its copies and garbage, a request can take five times its size, and each thread can be receiving another. */
+/** With its copies and garbage, a request takes many times its size, and each thread can be receiving another. */
 function fitRequests ({ messageMaxBytes }: BrokerConfig, memoryBytes: number): number {
   const fitting = Math.floor((memoryBytes - 2 * allowanceBytes) / 16 / mib) * mib
   return Math.min(usualRequestBytes, Math.max(fitting, requestBytesMin, messageMaxBytes + mib))

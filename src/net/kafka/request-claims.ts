@@ -15,9 +15,11 @@ import type { Exchange, Session } from './session.ts'
 export const claimedBytesMin = 256 * 1024
 /** Up to this size, batches claim nothing because credit bounds them, and neither do the results that end jobs. */
 const ordinaryBytesMax = 8 * 2 ** 20
+/** How many times its bytes a request takes. A put is also serialized for its thread, cached, and put in a batch. */
+const [batchCopies, otherCopies] = [5, 9]
 /** By then the request's memory has been measured. A request that awaits a lost majority must not block others. */
 const lapseMs = 1000
-/** A request that does not fit is looked at again this often and this many times, since garbage may be in its way. */
+/** A request that does not fit is looked at again this often and this many times. */
 export const claimLimits = { recheckMs: 200, rechecksMax: 15 }
 const batchApis: ReadonlySet<AnyApi> = new Set([apis.produce, apis.delayedProduce, apis.halfPrepare])
 
@@ -47,7 +49,7 @@ export class RequestClaims {
     const turn: Turn = { state: 'waiting', end: () => {} }
     this.#turns.set(session, turn)
     const owner = session.caller.mechanism === 'none' ? session : session.caller.principal
-    const wantedBytes = 5 * bytes + 20 * weight
+    const wantedBytes = (batchApis.has(api) ? batchCopies : otherCopies) * bytes + 20 * weight
     let rechecks = 0
     const ask = (): void => {
       turn.end = this.#memory.claim(wantedBytes, 'requests', owner, claim => {
@@ -56,8 +58,10 @@ export class RequestClaims {
       }).cancel
     }
     const decide = (claim: Lender): void => {
-      // A lone claim is granted whatever its size.
-      if (3 * bytes <= this.#memory.leftBytes) return this.#grant(session, turn, claim)
+      // A lone claim is granted whatever its size. So it first waits for the garbage of earlier requests to go, and
+      // settles step by step for the least that the request can do with.
+      const patience = 1 - rechecks / claimLimits.rechecksMax
+      if ((3 + otherCopies * patience) * bytes <= this.#memory.leftBytes) return this.#grant(session, turn, claim)
       claim.release()
       if (rechecks++ < claimLimits.rechecksMax) turn.end = this.#timers.later(claimLimits.recheckMs, ask)
       else turn.state = 'refused'

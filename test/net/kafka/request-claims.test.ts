@@ -15,7 +15,7 @@ const putBytes = 22 * mib
 /** Returns two threads with room for one large put. */
 function twoThreads () {
   const kit = new MemoryKit({ threads: 2 })
-  kit.measure(300 * mib)
+  kit.measure(200 * mib)
   const timers = new Set<() => void>()
   const later = (_delayMs: number, callback: () => void) => {
     timers.add(callback)
@@ -39,7 +39,7 @@ t.test('large puts on different threads take turns', async t => {
   const { kit, first, second } = twoThreads()
   t.equal(first.put(), 'granted')
   first.claims.begin(first.exchange)
-  t.equal(kit.memory.claimedBytes, 5 * putBytes)
+  t.equal(kit.memory.claimedBytes, 9 * putBytes)
   t.equal(second.put(), 'waiting')
   first.exchange.charge!.release()
   await until(() => second.resumes === 1)
@@ -52,6 +52,16 @@ t.test('a large put awaits a lost majority, and its claim lapses', async t => {
   first.claims.begin(first.exchange)
   for (const timer of timers) timer()
   t.equal(kit.memory.claimedBytes, 0)
+})
+
+t.test('a lone put waits while garbage may be in its way', async t => {
+  const { kit, timers, first } = twoThreads()
+  kit.measure(400 * mib)
+  t.equal(first.put(), 'waiting')
+  kit.measure(200 * mib)
+  for (const timer of timers) timer()
+  await until(() => first.resumes === 1)
+  t.equal(first.put(), 'granted')
 })
 
 t.test('a closed connection gives up its claim or its wait', async t => {
