@@ -200,6 +200,11 @@ export const trials: Readonly<Record<string, Program>> = {
     short: '--partitions 10',
     needs: ['kcat', 'the right to mount']
   },
+  growth: {
+    about: 'grows everything that clients can make a broker hold, within a memory limit and beside a healthy client',
+    command: 'test/trials/growth/run.ts',
+    short: '--part alone --load keyed-delays,unread-fetches --threads 1'
+  },
   'rolling-upgrade': {
     about: 'upgrades three brokers of the last version under load, with a way back before the last one',
     command: 'test/trials/rolling-upgrade/run.ts',

@@ -103,6 +103,10 @@ export class BrokerProcess {
     return this.#child.pid!
   }
 
+  get hasEnded (): boolean {
+    return this.#child.exitCode !== null || this.#child.signalCode !== null
+  }
+
   get output (): string {
     return this.#stdout + this.#stderr
   }
