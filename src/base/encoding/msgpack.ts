@@ -1,11 +1,13 @@
 /** MessagePack, for control messages between threads, metadata records and snapshots. No hot path uses it. */
-import { decode as decodeAny, Encoder } from '@msgpack/msgpack'
+import { decode as decodeAny, Decoder, Encoder } from '@msgpack/msgpack'
+import { bufferOf } from '../buffers.ts'
 import { isWholeMessagePack } from './msgpack-walk.ts'
 
 const options = { ignoreUndefined: true }
 /** An encoder keeps the buffer of its largest value, so it is replaced after a larger one. */
 const keptBytesMax = 4 * 2 ** 20
 let encoder = new Encoder(options)
+const decoder = new Decoder()
 
 /** Returns the value as MessagePack bytes. `undefined` fields are left out; Uint8Array fields stay binary. */
 export function encode (value: unknown): Uint8Array<ArrayBuffer> {
@@ -26,6 +28,37 @@ export function encodeInPlace (value: unknown): Uint8Array {
  */
 export function decode<T> (bytes: Uint8Array): T {
   return decodeAny(new Uint8Array(bytes)) as T
+}
+
+/** Like {@link decode}, but without the copy: binary fields are views of `bytes`. */
+export const decodeInPlace = <T>(bytes: Uint8Array): T => decoder.decode(bytes) as T
+
+/** Encodes an array from its encoded elements, each of which needs to be valid only until the next is asked for. */
+export function encodeArray (elements: Iterable<Uint8Array>): Uint8Array {
+  const headBytesMax = 5
+  let [bytes, end, count] = [Buffer.alloc(64), headBytesMax, 0]
+  for (const element of elements) {
+    if (end + element.length > bytes.length) bytes = Buffer.concat([bytes], 2 * (end + element.length))
+    bytes.set(element, end)
+    end += element.length
+    count++
+  }
+  bytes.writeUInt32BE(count, 1)
+  const [start, type] = count < 16 ? [4, 0x90 + count] : count < 2 ** 16 ? [2, 0xdc] : [0, 0xdd]
+  bytes[start] = type
+  return new Uint8Array(bytes.buffer, bytes.byteOffset + start, end - start)
+}
+
+/** Decodes the elements of an array one at a time, so that they need not all be in memory. @throws if it is malformed */
+export function* decodeArray<T> (bytes: Uint8Array): Generator<T> {
+  const [view, type] = [bufferOf(bytes), bytes[0]!]
+  const countBytes = type === 0xdd ? 4 : type === 0xdc ? 2 : 0
+  let left = countBytes === 0 ? type - 0x90 : view.readUIntBE(1, countBytes)
+  for (const element of new Decoder().decodeMulti(bytes.subarray(1 + countBytes))) {
+    left--
+    yield element as T
+  }
+  if (left !== 0) throw new RangeError('the bytes are not a whole array')
 }
 
 /**

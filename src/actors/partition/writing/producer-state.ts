@@ -4,14 +4,17 @@
  * the log alone, so the leader, the followers and a restarted leader agree on it.
  */
 import { assert } from '../../../base/assert.ts'
-import { decode, encode } from '../../../base/encoding/msgpack.ts'
+import { decodeArray, decodeInPlace, encodeArray, encodeInPlace } from '../../../base/encoding/msgpack.ts'
 import type { DescribedProducer } from '../messages.ts'
+import { type Packing, ProducerTable } from './producer-table.ts'
 
 /** The number of batches per producer whose retries are recognised. Clients have at most this many in flight. */
 const batchesKept = 5
 const sequenceModulus = 2 ** 31
 /** The default limit on the producers that one partition remembers. */
 export const producersMaxDefault = 50_000
+/** A producer with more commit and abort records stays an object, because packing it again and again would be slow. */
+const packedMarkersMax = 64
 
 interface Producer {
   epoch: number
@@ -130,6 +133,60 @@ type Row = [
   appendTimes?: number[]
 ]
 
+function rowOf (id: number, { epoch, lastTimestamp, batches, floor, ended: newest }: Producer): Row {
+  const last = floor === undefined ? [] : [floor.epoch, floor.lastSequence, floor.lastOffset]
+  const ended: number[] = []
+  for (let one = newest; one !== undefined; one = one.before) {
+    ended.push(one.number, one.epoch, one.coordinatorTerm, one.offset)
+  }
+  const numbers: number[] = []
+  for (const b of batches) numbers.push(b.baseSequence, b.lastSequence, b.baseOffset, b.lastOffset)
+  const row: Row = [id, epoch, lastTimestamp, numbers, last]
+  if (batches.some(b => b.appendTimeMs !== undefined)) row.push(ended, batches.map(b => b.appendTimeMs ?? -1))
+  else if (ended.length > 0) row.push(ended)
+  return row
+}
+
+function producerOf ([, epoch, lastTimestamp, numbers, last = [], markers = [], times = []]: Row): Producer {
+  const batches: Batch[] = []
+  for (let i = 0; i + 3 < numbers.length; i += 4) {
+    batches.push({
+      baseSequence: numbers[i]!,
+      lastSequence: numbers[i + 1]!,
+      baseOffset: numbers[i + 2]!,
+      lastOffset: numbers[i + 3]!,
+      appendTimeMs: times[i / 4] === -1 ? undefined : times[i / 4]
+    })
+  }
+  const floor = last.length === 3 ? { epoch: last[0]!, lastSequence: last[1]!, lastOffset: last[2]! } : undefined
+  let ended: Ended | undefined
+  for (let i = markers.length - 4; i >= 0; i -= 4) {
+    ended = {
+      number: markers[i]!,
+      epoch: markers[i + 1]!,
+      coordinatorTerm: markers[i + 2]!,
+      offset: markers[i + 3]!,
+      before: ended
+    }
+  }
+  return { epoch, batches, lastTimestamp, floor, ended, settledEnd: 0 }
+}
+
+const packing: Packing<Producer> = {
+  pack (id, producer) {
+    let markers = 0
+    for (let one = producer.ended; one !== undefined; one = one.before) {
+      if (++markers > packedMarkersMax) return undefined
+    }
+    return encodeInPlace(rowOf(id, producer))
+  },
+  unpack: bytes => producerOf(decodeInPlace(bytes)),
+  stableFrom: ({ batches, ended }) =>
+    batches.length === 0 || ended?.before !== undefined
+      ? Infinity
+      : Math.max(batches.at(-1)!.baseOffset, ended?.offset ?? -1) + 1
+}
+
 /** The result of checking an incoming batch against the state at the log's end. */
 export type SequenceCheck =
   { readonly kind: 'next' } |
@@ -147,7 +204,7 @@ export function lastSequence (baseSequence: number, lastOffsetDelta: number): nu
 }
 
 export class ProducerState {
-  readonly #producers = new Map<number, Producer>()
+  #producers = new ProducerTable(packing)
   readonly #producersMax: number
   readonly #isOpen: (producerId: number) => boolean
   /**
@@ -173,6 +230,9 @@ export class ProducerState {
 
   get size (): number {
     return this.#producers.size
+  }
+  get memoryBytes (): number {
+    return this.#producers.memoryBytes
   }
 
   /**
@@ -269,7 +329,7 @@ export class ProducerState {
    */
   keptOffsets (settledEnd: number): Map<number, number[]> {
     return new Map(
-      this.#producers.entries().map(([id, { floor, batches, ended }]) => {
+      this.#entries().map(([id, { floor, batches, ended }]) => {
         const offsets = (floor === undefined ? batches : [floor, ...batches]).map(({ lastOffset }) => lastOffset)
         const marker = lastBelow(ended, settledEnd)
         return [id, marker === undefined ? offsets : [...offsets, marker.offset]]
@@ -297,12 +357,15 @@ export class ProducerState {
   #add (producerId: number, epoch: number, timestamp: number): Producer {
     if (this.#producers.size >= this.#producersMax) this.#forgetOldest()
     const producer = { epoch, batches: [], lastTimestamp: timestamp, floor: undefined, ended: undefined, settledEnd: 0 }
-    this.#producers.set(producerId, producer)
-    return producer
+    return this.#producers.add(producerId, producer)
+  }
+
+  *#entries (): Generator<[id: number, Producer]> {
+    for (let slot = 0; slot < this.size; slot++) yield [this.#producers.id(slot), this.#producers.peek(slot)]
   }
 
   describe (): Array<Omit<DescribedProducer, 'transactionStart'>> {
-    return Array.from(this.#producers, ([producerId, producer]) => ({
+    return Array.from(this.#entries(), ([producerId, producer]) => ({
       producerId,
       producerEpoch: Math.max(producer.epoch, producer.ended?.epoch ?? -1),
       lastSequence: lastOf(producer)?.lastSequence ?? -1,
@@ -313,34 +376,43 @@ export class ProducerState {
 
   /** Forgets the batches, commits and aborts at or above `endOffset`, where the log was truncated. */
   truncate (endOffset: number): void {
-    for (const [id, producer] of this.#producers) {
+    const table = this.#producers
+    const gone: number[] = []
+    for (let slot = 0; slot < table.size; slot++) {
+      if (table.isStable(slot, endOffset)) continue
+      const producer = table.peek(slot)
       const before = producerBefore(producer, endOffset)
-      if (isLost(producer, before)) this.#forgottenMax = Math.max(this.#forgottenMax, id)
-      if (before === undefined) this.#producers.delete(id)
-      else this.#producers.set(id, before)
+      if (isLost(producer, before)) this.#forgottenMax = Math.max(this.#forgottenMax, table.id(slot))
+      if (before === undefined) gone.push(slot)
+      else if (before !== producer) table.set(slot, before)
     }
+    table.remove(gone)
   }
 
   /**
-   * Forgets producers whose newest batch is older than `timestamp` (milliseconds since 1970).
+   * Forgets producers whose newest batch is older than `timestamp` (milliseconds since 1970), and packs idle ones.
    * @param recentFrom  batches from this offset on arrived recently, whatever their timestamps say, and may be retried
    */
   expire (timestamp: number, recentFrom = Infinity): void {
-    for (const [id, producer] of this.#producers) {
-      if (producer.lastTimestamp >= timestamp || this.#isOpen(id)) continue
-      if ((lastOf(producer)?.lastOffset ?? -1) < recentFrom) this.#forget(id)
+    const table = this.#producers
+    const gone: number[] = []
+    for (let slot = 0; slot < table.size; slot++) {
+      if (table.lastTimestamp(slot) >= timestamp || this.#isOpen(table.id(slot))) continue
+      if ((lastOf(table.peek(slot))?.lastOffset ?? -1) < recentFrom) gone.push(slot)
     }
+    this.#forget(gone)
+    table.packIdle()
   }
 
   /** Call it when this replica has skipped part of the log, because any producer's state may be outdated then. */
   forgetAll (): void {
-    this.#producers.clear()
+    this.#producers = new ProducerTable(packing)
     this.#forgottenMax = Infinity
   }
 
-  #forget (id: number): void {
-    this.#producers.delete(id)
-    if (id > this.#forgottenMax) this.#forgottenMax = id
+  #forget (slots: readonly number[]): void {
+    for (const slot of slots) this.#forgottenMax = Math.max(this.#forgottenMax, this.#producers.id(slot))
+    this.#producers.remove(slots)
   }
 
   /**
@@ -348,85 +420,67 @@ export class ProducerState {
    * @param settledEnd  the log is never truncated below this offset
    */
   snapshot (below = Infinity, settledEnd = 0): Uint8Array {
-    const rows: unknown[] = []
+    const table = this.#producers
     let forgottenMax = this.#forgottenMax
-    for (const [id, producer] of this.#producers) {
-      if (settledEnd > producer.settledEnd) forgetSettled(producer, settledEnd)
-      const before = producerBefore(producer, below)
-      if (isLost(producer, before)) forgottenMax = Math.max(forgottenMax, id)
-      if (before === undefined) continue
-      const { epoch, lastTimestamp, batches, floor } = before
-      const last = floor === undefined ? [] : [floor.epoch, floor.lastSequence, floor.lastOffset]
-      const ended: number[] = []
-      for (let one = before.ended; one !== undefined; one = one.before) {
-        ended.push(one.number, one.epoch, one.coordinatorTerm, one.offset)
+    for (let slot = 0; slot < table.size; slot++) {
+      if (table.isStable(slot, below)) continue
+      const producer = table.peek(slot)
+      if (settledEnd > producer.settledEnd && lastBelow(producer.ended, settledEnd)?.before !== undefined) {
+        forgetSettled(producer, settledEnd)
+        table.set(slot, producer)
       }
-      const row = [
-        id,
-        epoch,
-        lastTimestamp,
-        batches.flatMap(b => [b.baseSequence, b.lastSequence, b.baseOffset, b.lastOffset]),
-        last
-      ]
-      if (batches.some(b => b.appendTimeMs !== undefined)) row.push(ended, batches.map(b => b.appendTimeMs ?? -1))
-      else if (ended.length > 0) row.push(ended)
-      rows.push(row)
+      if (isLost(producer, producerBefore(producer, below))) forgottenMax = Math.max(forgottenMax, table.id(slot))
     }
-    return encode([forgottenMax, ...rows])
+    return encodeArray(this.#snapshotElements(forgottenMax, below))
+  }
+
+  *#snapshotElements (forgottenMax: number, below: number): Generator<Uint8Array> {
+    const table = this.#producers
+    yield encodeInPlace(forgottenMax)
+    for (let slot = 0; slot < table.size; slot++) {
+      if (table.isStable(slot, below)) yield table.packed(slot)
+      else {
+        const before = producerBefore(table.peek(slot), below)
+        if (before !== undefined) yield encodeInPlace(rowOf(table.id(slot), before))
+      }
+    }
   }
 
   /** Replaces the state with one that {@link snapshot} returned. @throws if the bytes are not a snapshot */
   restore (bytes: Uint8Array): void {
-    this.#producers.clear()
-    const rows = decode<Array<number | Row>>(bytes)
+    this.#producers = new ProducerTable(packing)
     // Older snapshots lack the highest forgotten producer id, so assume that any producer may have been forgotten.
-    this.#forgottenMax = typeof rows[0] === 'number' ? rows.shift() as number : Infinity
-    for (const [id, epoch, lastTimestamp, numbers, last = [], markers = [], times = []] of rows as Row[]) {
-      const batches: Batch[] = []
-      for (let i = 0; i + 3 < numbers.length; i += 4) {
-        batches.push({
-          baseSequence: numbers[i]!,
-          lastSequence: numbers[i + 1]!,
-          baseOffset: numbers[i + 2]!,
-          lastOffset: numbers[i + 3]!,
-          appendTimeMs: times[i / 4] === -1 ? undefined : times[i / 4]
-        })
-      }
-      const floor = last.length === 3 ? { epoch: last[0]!, lastSequence: last[1]!, lastOffset: last[2]! } : undefined
-      let ended: Ended | undefined
-      for (let i = markers.length - 4; i >= 0; i -= 4) {
-        ended = {
-          number: markers[i]!,
-          epoch: markers[i + 1]!,
-          coordinatorTerm: markers[i + 2]!,
-          offset: markers[i + 3]!,
-          before: ended
-        }
-      }
-      this.#producers.set(id, { epoch, lastTimestamp, batches, floor, ended, settledEnd: 0 })
+    this.#forgottenMax = Infinity
+    for (const row of decodeArray<number | Row>(bytes)) {
+      if (typeof row === 'number') this.#forgottenMax = row
+      else this.#producers.add(row[0], producerOf(row))
     }
   }
 
   /** Evicts the least recently active tenth of the producers, so that many new ones share the cost of the search. */
   #forgetOldest (): void {
-    const [ids, timestamps] = [new Float64Array(this.size), new Float64Array(this.size)]
+    const table = this.#producers
+    const [slots, timestamps] = [new Uint32Array(this.size), new Float64Array(this.size)]
     let count = 0
-    this.#producers.forEach(({ lastTimestamp }, id) => {
-      if (this.#isOpen(id)) return
-      ids[count] = id
-      timestamps[count++] = lastTimestamp
-    })
+    for (let slot = 0; slot < table.size; slot++) {
+      if (this.#isOpen(table.id(slot))) continue
+      slots[count] = slot
+      timestamps[count++] = table.lastTimestamp(slot)
+    }
     const evicted = timestamps.slice(0, count).sort().subarray(0, Math.ceil(this.#producersMax / 10))
     const newest = evicted.at(-1)!
     // Many producers may share that timestamp. Those that came first go.
     let ties = evicted.length - evicted.indexOf(newest)
+    const gone: number[] = []
     for (let at = 0; at < count; at++) {
-      if (timestamps[at]! < newest || (timestamps[at] === newest && ties-- > 0)) this.#forget(ids[at]!)
+      if (timestamps[at]! < newest || (timestamps[at] === newest && ties-- > 0)) gone.push(slots[at]!)
     }
+    this.#forget(gone)
   }
 
   checkInvariants (logEnd: number): void {
-    for (const { batches, floor, ended } of this.#producers.values()) {
+    this.#producers.checkInvariants()
+    for (const [, { batches, floor, ended }] of this.#entries()) {
       assert(batches.length > 0 || floor !== undefined || ended !== undefined, 'a known producer has written something')
       assert(batches.length <= batchesKept, 'only the last batches of a producer are kept')
       let lastOffset = floor?.lastOffset ?? -1
