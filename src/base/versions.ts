@@ -196,6 +196,9 @@ export const tieredLevel = 16
 /** From this level on, a backup can ask a broker for the status of many logs at once. */
 export const surveyLevel = 17
 
+/** From this level on, a large `.rows` file is written in parts. Earlier versions skip it, and replay the log. */
+export const rowsInPartsLevel = 17
+
 /** From this level on, brokers tell each other the dates by which they delete. */
 export const sharedExpiryLevel = 17
 
@@ -261,6 +264,7 @@ export const featureLevels: Readonly<Record<number, string>> = {
     'restores that follow racks; one replica by default in new clusters of two brokers',
   17: 'the longest default retention of any broker applies to tiered topics; ' +
     'brokers compare their stores, and one that cannot use the archive gives way; ' +
+    'large backlogs are saved without a copy in memory; ' +
     'backups skip unchanged partitions; ' +
     'leaders refuse new state while any replica is short of memory; ' +
     'the grace before archived objects are removed; notes of topics and deletions in the archive; ' +

@@ -11,7 +11,7 @@ import { briefly, type Disk, type DiskFile, isMissing } from './disk.ts'
 import { dirname } from 'node:path'
 
 const magic = 0x524d5166
-const headerBytes = 16
+export const headerBytes = 16
 
 /** A promise version of `DiskFile.read`, not for hot paths. Node's errors lack the file's path, so this adds it. */
 export function readAt (file: DiskFile, into: Uint8Array, position: number): Promise<number> {
@@ -120,7 +120,15 @@ export async function readChecked (
   versionMax: number
 ): Promise<Uint8Array<ArrayBuffer> | undefined> {
   const bytes = await readWhole(disk, path)
-  if (bytes === undefined || bytes.length < headerBytes) return undefined
+  return bytes && checkedContent(bytes, versionMax)
+}
+
+/** Like {@link readChecked}, for bytes that begin with the result of {@link checkedParts}. */
+export function checkedContent (
+  bytes: Uint8Array<ArrayBuffer>,
+  versionMax: number
+): Uint8Array<ArrayBuffer> | undefined {
+  if (bytes.length < headerBytes) return undefined
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength)
   const length = view.getUint32(8)
   if (view.getUint32(0) !== magic || view.getUint32(4) > versionMax || bytes.length < headerBytes + length) {

@@ -163,6 +163,6 @@ export const replacingStateOf = ({ optional }: Rows, row: number): RowState =>
 export const afterReleaseMsOf = ({ optional }: Rows, row: number): number => optional.number(row, 'afterReleaseMs') - 1
 
 export function priorityOf (rows: Rows, row: number): number {
-  const { priority } = rows.rare(row)
+  const priority = rows.priority(row)
   return priority === 0 ? defaultMessagePriority : priority - 1
 }

@@ -1,27 +1,30 @@
 /**
- * Stores the idempotency keys of jobs, and finds a job's row (its index in the job table) by key. The data lives
- * outside the JavaScript heap, because ten million strings would exhaust the heap.
+ * Stores the idempotency keys of jobs or messages, and finds a row by its key within a *scope*, such as a tube.
+ * The data lives outside the JavaScript heap, because ten million strings would exhaust the heap.
  *
  * ```
- *  record   row u32 | next row of the chain + 1, u32 | hash u32 | length u8 | UTF-8, padded to 16 bytes
+ *  record   row u32 | next row of the chain + 1, u32 | hash u32 | length u8 | UTF-8, padded to 8 bytes
  *  slab     the records of one size, without gaps: the last record takes the place of a removed one
- *  index    256 tables of chains, so that resizing one of them does not stall the thread
+ *  index    many tables of chains, so that resizing one of them does not stall the thread
  * ```
  * A key may briefly be present twice, while the log is replayed on top of a snapshot.
  */
+import { grownLength, resized } from '../base/collections/columns.ts'
+
 const [rowAt, nextAt, hashAt, lengthAt, textAt] = [0, 4, 8, 12, 13]
-const unitBytes = 16
+const unitBytes = 8
 /**
  * The location of a job's key is packed into one number: `record index * sizesMax + record size`, with the size in
- * 16-byte units. The number 0 means that the job has no key.
+ * 8-byte units. The number 0 means that the job has no key.
  */
-const sizesMax = 32
+const sizesMax = 64
 const recordsMin = 16
-const tableBits = 8
 const chainsMin = 4
 
 interface Slab {
   memory: Buffer
+  /** A view of the same memory. */
+  words: Uint32Array
   count: number
 }
 /** A hash table with chaining. `chains` holds the row number plus 1 of each bucket's first job, or 0 if empty. */
@@ -32,10 +35,25 @@ interface Table {
 
 export class IdempotencyKeys {
   #places = new Uint32Array(0)
-  /** The buffers that hold the keys' records: one for each record size, indexed by that size in 16-byte units. */
+  /** The buffers that hold the keys' records: one for each record size, indexed by that size in 8-byte units. */
   readonly #slabs: Slab[] = []
   readonly #tables: Table[] = []
+  readonly #tableBits: number
+  #capacity = 0
+  #count = 0
   #bytes = 0
+
+  constructor (tableBits = 8) {
+    this.#tableBits = tableBits
+  }
+
+  get count (): number {
+    return this.#count
+  }
+  /** An estimate, which includes each key's padding, place and share of the index. */
+  get memoryBytes (): number {
+    return this.#bytes + (textAt + 14) * this.#count
+  }
 
   /** The total length of all keys, in bytes of UTF-8. */
   get bytes (): number {
@@ -44,15 +62,15 @@ export class IdempotencyKeys {
 
   /** Returns the row's key, or '' if it has none. */
   of (row: number): string {
-    if (this.#places[row] === 0) return ''
+    if (this.#count === 0 || !this.#places[row]) return ''
     const { memory } = this.#slabOf(row)
     const start = this.#startOf(row)
     return memory.toString('utf8', start + textAt, start + textAt + memory[start + lengthAt]!)
   }
 
-  /** Looks up a job by its tube's number and its idempotency key (`id`). Returns the job's row number, or -1. */
-  find (tube: number, id: string): number {
-    const hash = hashOf(tube, id)
+  /** Returns the row that has this key in this scope, or -1. */
+  find (scope: number, id: string): number {
+    const hash = hashOf(scope, id)
     const { chains } = this.#tableOf(hash)
     for (let row = chains[hash & chains.length - 1]! - 1; row !== -1; row = this.#read(row, nextAt) - 1) {
       if (this.#read(row, hashAt) === hash && this.of(row) === id) return row
@@ -64,14 +82,17 @@ export class IdempotencyKeys {
    * Sets the key of a row that has none.
    * @param id  the key, 1 to 255 bytes
    */
-  add (row: number, tube: number, id: string): void {
+  add (row: number, scope: number, id: string): void {
     const length = Buffer.byteLength(id)
     const units = Math.ceil((textAt + length) / unitBytes)
-    const slab = this.#slabs[units] ??= { memory: Buffer.alloc(recordsMin * units * unitBytes), count: 0 }
+    const slab = this.#slabs[units] ??= { memory: Buffer.alloc(0), words: new Uint32Array(0), count: 0 }
     const start = slab.count * units * unitBytes
-    if (start === slab.memory.length) resizeSlab(slab, 2 * start)
+    const end = start + units * unitBytes
+    if (end > slab.memory.length) resizeSlab(slab, grownLength(end), start)
+    if (this.#places.length === 0) this.#places = resized(this.#places, this.#capacity)
+    this.#count++
     this.#places[row] = slab.count++ * sizesMax + units
-    const hash = hashOf(tube, id)
+    const hash = hashOf(scope, id)
     this.#write(row, rowAt, row)
     this.#write(row, hashAt, hash)
     slab.memory[start + lengthAt] = length
@@ -83,8 +104,9 @@ export class IdempotencyKeys {
   }
 
   remove (row: number): void {
-    const place = this.#places[row]!
+    const place = this.#count === 0 ? 0 : this.#places[row]!
     if (place === 0) return
+    this.#count--
     this.#unlink(row)
     const slab = this.#slabOf(row)
     const { memory } = slab
@@ -93,16 +115,15 @@ export class IdempotencyKeys {
     const last = --slab.count * recordBytes
     this.#bytes -= memory[start + lengthAt]!
     memory.copyWithin(start, last, last + recordBytes)
-    this.#places[memory.readUInt32LE(start + rowAt)] = place
+    this.#places[slab.words[(start + rowAt) / 4]!] = place
     this.#places[row] = 0
-    if (slab.count >= recordsMin / 2 && last <= memory.length / 4) resizeSlab(slab, memory.length / 2)
+    if (slab.count >= recordsMin / 2 && last <= memory.length / 4) resizeSlab(slab, 2 * last, last)
   }
 
   /** Sets the capacity in rows. No row at or above it may have a key. */
   resize (size: number): void {
-    const places = new Uint32Array(size)
-    if (this.#bytes > 0) places.set(this.#places.subarray(0, size))
-    this.#places = places
+    this.#capacity = size
+    this.#places = resized(this.#places, this.#count === 0 ? 0 : size)
   }
 
   #link ({ chains }: Table, row: number): void {
@@ -136,7 +157,7 @@ export class IdempotencyKeys {
   }
 
   #tableOf (hash: number): Table {
-    return (this.#tables[hash >>> 32 - tableBits] ??= { chains: new Uint32Array(chainsMin), count: 0 })
+    return (this.#tables[hash >>> 32 - this.#tableBits] ??= { chains: new Uint32Array(chainsMin), count: 0 })
   }
 
   #slabOf (row: number): Slab {
@@ -145,30 +166,29 @@ export class IdempotencyKeys {
 
   #startOf (row: number): number {
     const place = this.#places[row]!
-    return Math.floor(place / sizesMax) * (place % sizesMax) * unitBytes
+    return (place / sizesMax | 0) * (place % sizesMax) * unitBytes
   }
 
   #read (row: number, field: number): number {
-    return this.#slabOf(row).memory.readUInt32LE(this.#startOf(row) + field)
+    return this.#slabOf(row).words[(this.#startOf(row) + field) >>> 2]!
   }
 
   #write (row: number, field: number, value: number): void {
-    this.#slabOf(row).memory.writeUInt32LE(value, this.#startOf(row) + field)
+    this.#slabOf(row).words[(this.#startOf(row) + field) >>> 2] = value
   }
 }
 
-function resizeSlab (slab: Slab, bytes: number): void {
-  const memory = Buffer.alloc(bytes)
-  slab.memory.copy(memory)
-  slab.memory = memory
+function resizeSlab (slab: Slab, bytes: number, usedBytes: number): void {
+  slab.words = resized(slab.words, Math.ceil(bytes / 4), usedBytes / 4)
+  slab.memory = Buffer.from(slab.words.buffer, 0, slab.words.byteLength)
 }
 
 /**
- * FNV-1a seeded with the tube's number, followed by MurmurHash3's final mix. Every step is reversible, so the same key
- * has a different hash in each tube, and a record need not store its tube.
+ * FNV-1a seeded with the scope, followed by MurmurHash3's final mix. Every step is reversible, so the same key
+ * has a different hash in each scope, and a record need not store its scope.
  */
-function hashOf (tube: number, id: string): number {
-  let hash = Math.imul(tube + 1, 0x9e3779b1)
+function hashOf (scope: number, id: string): number {
+  let hash = Math.imul(scope + 1, 0x9e3779b1)
   for (let i = 0; i < id.length; i++) hash = Math.imul(hash ^ id.charCodeAt(i), 0x01000193)
   hash = Math.imul(hash ^ hash >>> 16, 0x85ebca6b)
   hash = Math.imul(hash ^ hash >>> 13, 0xc2b2ae35)

@@ -3,6 +3,7 @@
  * is stored once. Idempotency keys are stored separately.
  */
 import { assert } from '../base/assert.ts'
+import { resized } from '../base/collections/columns.ts'
 import { Numbered } from '../base/collections/numbered.ts'
 import type { JobColumns } from './entries.ts'
 import { IdempotencyKeys } from './idempotency-keys.ts'
@@ -39,6 +40,9 @@ export class JobTable {
   }
   get idempotencyKeysBytes (): number {
     return this.#idempotencyKeys.bytes
+  }
+  get keysMemoryBytes (): number {
+    return this.#idempotencyKeys.memoryBytes
   }
 
   hasTube (name: string): boolean {
@@ -112,24 +116,30 @@ export class JobTable {
     this.#tubesByName.delete(tube.name)
   }
 
-  /** Registers the tubes of a snapshot. The table must be empty, so that each tube's number is its index in `names`. */
+  /** Registers the next tubes of a snapshot. The table must have no others, so that it numbers them alike. */
   beginLoad (names: readonly string[]): void {
     for (const name of names) this.#addTube(name)
   }
 
-  /** Copies the jobs at indexes `start` to `end` (exclusive) from a snapshot to the same indexes in this table. */
-  load (from: JobArrays, start: number, end: number): void {
-    copyArrays(from, this.#arrays, start, end)
+  /** Copies the jobs at indexes `start` to `end` (exclusive) of a snapshot's part, whose first job gets row `base`. */
+  load (from: JobArrays, start: number, end: number, base: number): void {
+    for (const name of ['tokens', 'priorities', 'ttrs', 'tubes', 'attempts'] as const) {
+      this.#arrays[name].set(from[name].subarray(start, end), base + start)
+    }
     for (let row = start; row < end; row++) this.#tubes.get(from.tubes[row]!)!.count++
   }
 
   /** Resizes the arrays to hold `size` jobs. When shrinking, no job may be left at index `size` or above. */
   resize (size: number): void {
-    const [arrays, crashes] = [arraysOf(size), new Uint8Array(size)]
-    copyArrays(this.#arrays, arrays, 0, size)
-    crashes.set(this.#crashes.subarray(0, size))
-    this.#arrays = arrays
-    this.#crashes = crashes
+    const { tokens, ttrs, priorities, tubes, attempts } = this.#arrays
+    this.#arrays = {
+      tokens: resized(tokens, size),
+      ttrs: resized(ttrs, size),
+      priorities: resized(priorities, size),
+      tubes: resized(tubes, size),
+      attempts: resized(attempts, size)
+    }
+    this.#crashes = resized(this.#crashes, size)
     this.#idempotencyKeys.resize(size)
   }
 
@@ -157,11 +167,5 @@ function arraysOf (size: number): JobArrays {
     priorities: new Uint32Array(size),
     tubes: new Uint32Array(size),
     attempts: new Uint16Array(size)
-  }
-}
-
-function copyArrays (from: JobArrays, to: JobArrays, start: number, end: number): void {
-  for (const name of ['tokens', 'priorities', 'ttrs', 'tubes', 'attempts'] as const) {
-    to[name].set(from[name].subarray(start, end), start)
   }
 }

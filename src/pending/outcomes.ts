@@ -3,7 +3,7 @@
  * this number of outcomes, the oldest is evicted.
  */
 import { OffsetTable } from './offset-table.ts'
-import { copied } from '../base/collections/index-heap.ts'
+import { resized } from '../base/collections/columns.ts'
 
 const outcomesMax = 262_144
 const sizeMin = 64
@@ -13,7 +13,7 @@ export class Outcomes {
   #ids = new Float64Array(sizeMin)
   #outcomes = new Uint8Array(sizeMin)
   #offsets = new Float64Array(sizeMin)
-  readonly #byId = new OffsetTable(slot => this.#ids[slot]!)
+  #byId = new OffsetTable(slot => this.#ids[slot]!)
   /** The index in the ring buffer at which the next outcome is stored. */
   #next = 0
   #highestId = -1
@@ -51,7 +51,7 @@ export class Outcomes {
       return
     }
     const slot = this.#next
-    if (slot === this.#ids.length && slot < this.#max) this.#grow()
+    if (slot === this.#ids.length && slot < this.#max) this.#resize(Math.min(this.#max, 2 * slot))
     if (this.#byId.count === this.#max) this.#byId.remove(this.#ids[slot]!)
     this.#highestId = Math.max(this.#highestId, id)
     this.#ids[slot] = id
@@ -71,10 +71,22 @@ export class Outcomes {
     }
   }
 
-  #grow (): void {
-    const size = Math.min(this.#max, 2 * this.#ids.length)
-    this.#ids = copied(this.#ids, new Float64Array(size))
-    this.#outcomes = copied(this.#outcomes, new Uint8Array(size))
-    this.#offsets = copied(this.#offsets, new Float64Array(size))
+  /** Frees the memory of all other outcomes. */
+  keepNewest (count: number): void {
+    if (this.count <= count) return
+    const slots = Uint32Array.from({ length: count }, (_, i) => (this.#next - count + i + this.#max) % this.#max)
+    const [ids, outcomes, offsets] = [this.#ids, this.#outcomes, this.#offsets].map(column =>
+      Float64Array.from(slots, slot => column[slot]!)
+    )
+    this.#byId = new OffsetTable(slot => this.#ids[slot]!)
+    this.#next = 0
+    this.#resize(count)
+    for (let i = 0; i < count; i++) this.add(ids![i]!, outcomes![i]!, offsets![i]!)
+  }
+
+  #resize (size: number): void {
+    this.#ids = resized(this.#ids, size)
+    this.#outcomes = resized(this.#outcomes, size)
+    this.#offsets = resized(this.#offsets, size)
   }
 }

@@ -15,10 +15,13 @@
  * ```
  * Each `index, tag, value` is an optional column. A text value is an index into the texts of all pieces so far.
  *
+ * A large store is written in *parts*, so that its file is never all in memory. Each part has this layout and one
+ * piece. Its segments and tubes continue the lists of the earlier parts, and only the last part has outcomes.
+ *
  * Numbers are little-endian, the processors' native order. Writing and loading both proceed in pieces, because a
  * million rows at once would block the thread for a second.
  */
-import { decode, encode } from '../base/encoding/msgpack.ts'
+import { decode, encode, encodeInPlace } from '../base/encoding/msgpack.ts'
 import { isArrayBuffer } from '../base/host/realms.ts'
 import { type JobArrays, jobArrayBytes, type JobTable } from './job-table.ts'
 import { isTextTag } from './optional-columns.ts'
@@ -98,9 +101,11 @@ export class RowsWriter {
   readonly #start: number
   readonly #capacity: number
   readonly #columns: Columns
+  /** The segments, tubes and pieces that are new in this part. */
   readonly #segments: number[] = []
-  readonly #fileOf = new Map<number, number>()
+  readonly #newTubes: string[] = []
   readonly #pieces: Uint8Array[] = []
+  readonly #fileOf = new Map<number, number>()
   #rare: Rare[] = []
   #optional: number[] = []
   /** Maps each string to its index in the file's string table. `#texts` has the strings new in this `step` call. */
@@ -111,14 +116,18 @@ export class RowsWriter {
   #next = 0
   #count = 0
 
-  /** @param isMoving  includes the rows of open transactions, for {@link PendingStore.reopen} on another thread */
-  constructor (store: PendingStore, isMoving = false) {
+  /**
+   * @param isMoving  includes the rows of open transactions, for {@link PendingStore.reopen} on another thread
+   * @param isInParts  the caller calls {@link finish} after every step
+   */
+  constructor (store: PendingStore, isMoving = false, isInParts = false) {
     this.#store = store
     this.#isMoving = isMoving
     this.#start = isMoving ? store.appliedEnd : store.settledEnd
     this.#capacity = store.rows.end
     const holdsJobs = store.rows.jobs !== undefined
-    this.#columns = new Columns(new ArrayBuffer(columnsBytes(this.#capacity, holdsJobs)), 0, this.#capacity, holdsJobs)
+    const rows = isInParts ? stepRows : this.#capacity
+    this.#columns = new Columns(new ArrayBuffer(columnsBytes(rows, holdsJobs)), 0, rows, holdsJobs)
   }
 
   /** Serializes the next `stepRows` rows. @returns whether all rows are done */
@@ -140,15 +149,12 @@ export class RowsWriter {
     return end === this.#capacity
   }
 
-  /** Returns the snapshot's bytes. After loading them, the log must be replayed up to where the store is now. */
+  /** Returns the snapshot or its next part. After loading, the log must be replayed up to where the store is now. */
   finish (): Uint8Array {
     const { outcomes } = this.#store
-    const { count } = outcomes
-    const rest = encode(
-      (this.#tubes.size === 0
-        ? [this.#segments, this.#pieces]
-        : [this.#segments, this.#pieces, [...this.#tubes.keys()]]) satisfies Rest
-    )
+    const count = this.#next === this.#capacity ? outcomes.count : 0
+    const [segments, pieces, tubes] = [this.#segments.splice(0), this.#pieces.splice(0), this.#newTubes.splice(0)]
+    const rest = encodeInPlace((tubes.length === 0 ? [segments, pieces] : [segments, pieces, tubes]) satisfies Rest)
     const holdsJobs = this.#columns.jobs !== undefined
     const outcomesStart = headNumbers * 8 + columnsBytes(this.#count, holdsJobs)
     const restStart = outcomesStart + upTo8(outcomeBytes * count)
@@ -161,12 +167,13 @@ export class RowsWriter {
     }
     const numbers = new Float64Array(bytes.buffer, outcomesStart, 2 * count)
     let i = 0
-    for (const [id, outcome, offset] of outcomes.entries()) {
+    for (const [id, outcome, offset] of count === 0 ? [] : outcomes.entries()) {
       numbers[i] = id
       numbers[count + i] = offset
       bytes[outcomesStart + 16 * count + i++] = outcome
     }
     bytes.set(rest, restStart)
+    this.#count = 0
     return bytes
   }
 
@@ -176,8 +183,8 @@ export class RowsWriter {
     const { segment, position, bytes } = rows.place(row)
     let file = this.#fileOf.get(segment)
     if (file === undefined) {
-      file = this.#segments.push(segment) - 1
-      this.#fileOf.set(segment, file)
+      this.#fileOf.set(segment, file = this.#fileOf.size)
+      this.#segments.push(segment)
     }
     columns.ids[index] = rows.id(row)
     columns.dueTimes[index] = rows.due(row)
@@ -211,7 +218,10 @@ export class RowsWriter {
   #addJob (jobs: JobTable, row: number, { tokens, priorities, ttrs, tubes, attempts }: JobArrays, index: number): void {
     const name = jobs.tube(row)
     let tube = this.#tubes.get(name)
-    if (tube === undefined) this.#tubes.set(name, tube = this.#tubes.size)
+    if (tube === undefined) {
+      this.#tubes.set(name, tube = this.#tubes.size)
+      this.#newTubes.push(name)
+    }
     tubes[index] = tube
     tokens[index] = jobs.token(row)
     priorities[index] = jobs.priority(row)
@@ -227,12 +237,17 @@ export class RowsReader {
   readonly #pieces: readonly Uint8Array[]
   readonly #outcomeNumbers: Float64Array
   readonly #outcomes: Uint8Array
-  readonly #texts: string[] = []
+  readonly #texts: string[]
+  /** The row of this part's first message or job. */
+  readonly #base: number
   #nextPiece = 0
   #nextOutcome = 0
 
-  /** @throws if the content is not a valid rows file */
-  constructor (content: Uint8Array, holdsJobs = false) {
+  /**
+   * @param previous  the reader that has loaded the previous part
+   * @throws if the content is not a valid rows file
+   */
+  constructor (content: Uint8Array, holdsJobs = false, previous?: RowsReader) {
     // Copy the content if necessary, because the columns need 8-byte alignment.
     const { buffer, byteOffset: base, length } = content.byteOffset % 8 === 0 && isArrayBuffer(content.buffer)
       ? content as Uint8Array<ArrayBuffer>
@@ -250,11 +265,13 @@ export class RowsReader {
     this.#outcomes = new Uint8Array(buffer, outcomesStart + 16 * outcomes, outcomes)
     const [segments, pieces, tubes = []] = decode<Rest>(new Uint8Array(buffer, restStart, base + length - restStart))
     this.#pieces = pieces
-    this.store = new PendingStore(start, holdsJobs)
+    this.store = previous?.store ?? new PendingStore(start, holdsJobs)
+    this.#texts = previous === undefined ? [] : previous.#texts
+    this.#base = this.store.rows.end
     this.store.rows.beginLoad(count, segments, tubes)
   }
 
-  /** Loads the next piece of the snapshot. @returns whether the whole snapshot is loaded */
+  /** Loads the next piece of the snapshot. @returns whether the whole part is loaded */
   step (): boolean {
     const piece = this.#pieces[this.#nextPiece++]
     if (piece !== undefined) this.#addRows(decode<Piece>(piece))
@@ -264,15 +281,15 @@ export class RowsReader {
 
   #addRows ([end, rare, optional = [], texts = []]: Piece): void {
     const { rows } = this.store
-    rows.load(this.#columns, end)
-    for (const [row, idempotencyKey, priority, attempts, token, crashes = 0] of rare) {
-      rows.setRare(row, { idempotencyKey, priority, attempts, token })
-      rows.jobs?.change(row, { crashes })
+    rows.load(this.#columns, end, this.#base)
+    for (const [index, idempotencyKey, priority, attempts, token, crashes = 0] of rare) {
+      rows.setRare(this.#base + index, { idempotencyKey, priority, attempts, token })
+      rows.jobs?.change(this.#base + index, { crashes })
     }
     for (const text of texts) this.#texts.push(text)
     for (let at = 0; at < optional.length; at += 3) {
       const [tag, value] = [optional[at + 1]!, optional[at + 2]!]
-      rows.optional.set(optional[at]!, tag, isTextTag(tag) ? this.#texts[value]! : value)
+      rows.optional.set(this.#base + optional[at]!, tag, isTextTag(tag) ? this.#texts[value]! : value)
     }
   }
 

@@ -6,9 +6,11 @@
  * When a row is removed, its number is reused. Only {@link Rows.compact} changes the number of a live row.
  */
 import { assert } from '../base/assert.ts'
+import { grownLength, resized } from '../base/collections/columns.ts'
+import { KeyIndex, MessageColumns, type Rare } from './message-columns.ts'
 import { OffsetTable } from './offset-table.ts'
 import type { Columns, JobColumns } from './entries.ts'
-import { type JobArrays, JobTable } from './job-table.ts'
+import { jobArrayBytes, type JobArrays, JobTable } from './job-table.ts'
 import { OptionalTable } from './optional-table.ts'
 import { unpackedBytesOf } from './packs.ts'
 
@@ -48,6 +50,7 @@ export const RowState = {
 export type RowState = typeof RowState[keyof typeof RowState]
 
 const sizeMin = 64
+const [rowBytes, optionalBytes] = [36, 16]
 /** The limits for shrinking a nearly empty table. They are mutable so that tests and simulations can lower them. */
 export const shrinkLimits = {
   /** A table with at most this capacity in rows is never shrunk. */
@@ -57,6 +60,8 @@ export const shrinkLimits = {
 }
 /** A table shrinks when its capacity exceeds its row count by this factor. */
 const sparseRatio = 8
+/** If memory is short, it shrinks whenever the rows that it has used exceed its row count by this factor. */
+const urgentRatio = 1.25
 
 /** Lets code that holds row numbers veto a renumbering by {@link Rows.compact}, and learn the new number. */
 export interface RowMover {
@@ -64,15 +69,6 @@ export interface RowMover {
   /** Called when the row has moved to `to`. `from` is now free. */
   moved(from: number, to: number): void
 }
-
-/** The columns that are empty for most rows. */
-interface Rare {
-  idempotencyKey: string
-  priority: number
-  attempts: number
-  token: number
-}
-const plain: Readonly<Rare> = { idempotencyKey: '', priority: 0, attempts: 0, token: 0 }
 
 /** Where the body of a message or job is on disk. `segment` identifies the log file by its first offset. */
 export interface BodyPlace {
@@ -105,14 +101,13 @@ export class Rows {
   #positions = new Uint32Array(sizeMin)
   #sizes = new Uint32Array(sizeMin)
   #states = new Uint8Array(sizeMin)
-  readonly #rare = new Map<number, Rare>()
-  readonly #byIdempotencyKey = new Map<string, number>()
-  /** Messages awaiting their producer's commit get their own index, out of reach of cancel, release and replace. */
-  readonly #halfByKey = new Map<string, number>()
+  readonly #rare = new MessageColumns()
   readonly #byId = new OffsetTable(row => this.#ids[row]!)
   /** How many array slots are in use or freed. The freed slots form a linked list, stored in {@link #positions}. */
   #used = 0
   #free = -1
+  /** How many slots took memory at the last {@link compact}, including those above `#used`. */
+  #touched = 0
   /** The log segments that hold bodies. `#files` maps each message or job to an index here. Gaps are undefined. */
   readonly #bodyFiles: Array<BodyFile | undefined> = []
   readonly #fileOf = new Map<number, number>()
@@ -124,6 +119,7 @@ export class Rows {
   readonly optional = new OptionalTable()
 
   constructor (holdsJobs = false) {
+    this.#rare.keys.resize(sizeMin)
     if (!holdsJobs) return
     this.jobs = new JobTable()
     this.jobs.resize(sizeMin)
@@ -132,9 +128,16 @@ export class Rows {
   get count (): number {
     return this.#byId.count
   }
-  /** The number of messages with an idempotency key or other rare values. */
-  get rareCount (): number {
-    return this.#rare.size
+  /** The number of messages with an idempotency key. */
+  get keyCount (): number {
+    return this.#rare.keys.count
+  }
+  /** An estimate. Free rows count until the table shrinks. */
+  get memoryBytes (): number {
+    const rest = this.jobs === undefined
+      ? this.#rare.keys.memoryBytes
+      : jobArrayBytes * this.#used + this.jobs.keysMemoryBytes
+    return rowBytes * this.#used + optionalBytes * this.optional.count + rest
   }
   /** The total size of all bodies on disk, after any compression. */
   get bytes (): number {
@@ -151,10 +154,10 @@ export class Rows {
   }
   /** Finds the delayed or held message with this key, even in an open transaction. Returns its row number, or -1. */
   findByKey (idempotencyKey: string): number {
-    return this.#byIdempotencyKey.get(idempotencyKey) ?? -1
+    return this.#rare.keys.find(KeyIndex.delayed, idempotencyKey)
   }
   findHalf (idempotencyKey: string): number {
-    return this.#halfByKey.get(idempotencyKey) ?? -1
+    return this.#rare.keys.find(KeyIndex.half, idempotencyKey)
   }
 
   id (row: number): number {
@@ -174,8 +177,11 @@ export class Rows {
   bodyBytes (row: number): number {
     return (this.optional.has(row) && unpackedBytesOf(this.optional.number(row, 'pack'))) || this.#sizes[row]!
   }
+  priority (row: number): number {
+    return this.jobs?.priority(row) ?? this.#rare.priorities.get(row)
+  }
   rare (row: number): Readonly<Rare> {
-    return this.jobs?.get(row) ?? this.#rare.get(row) ?? plain
+    return this.jobs?.get(row) ?? this.#rare.get(row)
   }
   columns (row: number): Columns {
     return { ...this.rare(row), due: this.due(row), state: this.state(row), optional: this.optional.of(row) }
@@ -224,35 +230,26 @@ export class Rows {
     this.#sizes[row] = bytes
     this.#enterFile(row, segment)
     if (columns.optional !== undefined) this.optional.change(row, columns.optional)
-    if (this.jobs !== undefined) {
-      this.jobs.add(row, columns as JobColumns)
-      return row
-    }
-    const { idempotencyKey, priority, attempts, token } = columns
-    if (idempotencyKey !== '' || priority !== 0 || attempts !== 0 || token !== 0) {
-      this.setRare(row, { idempotencyKey, priority, attempts, token })
-    }
+    if (this.jobs !== undefined) this.jobs.add(row, columns as JobColumns)
+    else this.#rare.change(row, columns, keyIndexOf(columns.state))
     return row
   }
 
   /**
-   * Prepares the table for loading a snapshot.
+   * Prepares the table for loading the next part of a snapshot, whose lists continue those of the earlier parts.
    * @param segments  the base offsets of the segments with bodies, indexed by {@link RowColumns.files}
    * @param tubes     the tube names, indexed by {@link JobArrays.tubes}
    */
   beginLoad (rows: number, segments: readonly number[], tubes: readonly string[]): void {
     this.jobs?.beginLoad(tubes)
-    this.#resize(sizeFor(rows))
-    this.#byId.reserve(rows)
-    for (const [number, segment] of segments.entries()) {
-      this.#bodyFiles.push({ segment, rows: 0, bytes: 0 })
-      this.#fileOf.set(segment, number)
-    }
+    if (this.#used + rows > this.#ids.length) this.#resize(Math.max(this.#used + rows, grownLength(this.#used)))
+    if (this.#used === 0) this.#byId.reserve(rows)
+    for (const segment of segments) this.#fileOf.set(segment, this.#bodyFiles.push({ segment, rows: 0, bytes: 0 }) - 1)
   }
 
-  /** Copies the next messages or jobs from a snapshot, stopping before index `end`. Each keeps its index. */
-  load (from: RowColumns, end: number): void {
-    const start = this.#used
+  /** Copies the next messages or jobs from a snapshot's part, stopping before index `end`. Index 0 gets row `base`. */
+  load (from: RowColumns, end: number, base: number): void {
+    const start = this.#used - base
     for (
       const [to, column] of [
         [this.#ids, from.ids],
@@ -262,10 +259,10 @@ export class Rows {
         [this.#sizes, from.sizes],
         [this.#states, from.states]
       ] as const
-    ) to.set(column.subarray(start, end), start)
-    this.#used = end
-    if (from.jobs !== undefined) this.jobs!.load(from.jobs, start, end)
-    for (let row = start; row < end; row++) {
+    ) to.set(column.subarray(start, end), base + start)
+    this.#used = base + end
+    if (from.jobs !== undefined) this.jobs!.load(from.jobs, start, end, base)
+    for (let row = base + start; row < base + end; row++) {
       this.#byId.add(this.#ids[row]!, row)
       this.#counts[this.#states[row]!]!++
       const file = this.#bodyFiles[this.#files[row]!]!
@@ -282,33 +279,20 @@ export class Rows {
     this.#counts[this.#states[row]!]!--
     this.#counts[state]!++
     this.#states[row] = state
-    if (this.#rare.size > 0) this.#index(row)
+    this.#index(row)
   }
 
   setRare (row: number, values: Partial<Rare>): void {
     if (this.jobs !== undefined) return this.jobs.change(row, values)
-    this.#rare.set(row, { ...this.rare(row), ...values })
-    this.#index(row)
+    this.#rare.change(row, values, keyIndexOf(this.state(row)))
+    if (values.idempotencyKey === undefined) this.#index(row)
   }
 
-  /**
-   * Adds a message to the index of idempotency keys or removes it, depending on the message's state. Does nothing for a
-   * message in an open transaction. If two messages share a key, the one indexed last wins, because replaying the log
-   * on top of a snapshot can bring them in any order.
-   */
+  /** Moves a message's idempotency key to the index for its state. In an open transaction, it stays where it is. */
   #index (row: number): void {
-    const { idempotencyKey } = this.rare(row)
-    const state = this.state(row)
-    if (idempotencyKey === '' || state === RowState.open) return
-    if (state === RowState.waiting || state === RowState.held) this.#byIdempotencyKey.set(idempotencyKey, row)
-    else if (state === RowState.prepared || state === RowState.inDoubt) this.#halfByKey.set(idempotencyKey, row)
-    else this.#unindex(row, idempotencyKey)
-  }
-
-  /** Removes a message's idempotency key from the index, unless a replacement message has taken over the key. */
-  #unindex (row: number, idempotencyKey: string): void {
-    if (this.findByKey(idempotencyKey) === row) this.#byIdempotencyKey.delete(idempotencyKey)
-    else if (this.findHalf(idempotencyKey) === row) this.#halfByKey.delete(idempotencyKey)
+    const idempotencyKey = this.#rare.keys.of(row)
+    if (idempotencyKey === '' || this.state(row) === RowState.open) return
+    this.#rare.change(row, { idempotencyKey }, keyIndexOf(this.state(row)))
   }
 
   remove (row: number): void {
@@ -324,9 +308,11 @@ export class Rows {
    * slots at the start. Messages in open transactions are not moved.
    * @returns how many were moved; call this method again until it returns 0
    */
-  compact (mover: RowMover): number {
+  compact (mover: RowMover, isMemoryShort = false): number {
     const { count } = this
-    if (this.#ids.length <= Math.max(shrinkLimits.keptSizeMax, sparseRatio * count)) return 0
+    const touched = this.#touched = Math.max(this.#touched, this.#used)
+    const isUrgent = isMemoryShort && touched > Math.max(shrinkLimits.keptSizeMax, urgentRatio * count)
+    if (!isUrgent && this.#ids.length <= Math.max(shrinkLimits.keptSizeMax, sparseRatio * count)) return 0
     let moves = 0
     for (let from = this.#used - 1, to = 0; from >= count && moves < shrinkLimits.stepMoves; from--) {
       if (this.#states[from] === 0 || this.#states[from] === RowState.open || !mover.canMove(from)) continue
@@ -339,7 +325,8 @@ export class Rows {
     // Rebuild the free list from the top down, so that the lowest slots are reused first.
     this.#free = -1
     for (let row = this.#used - 1; row >= 0; row--) if (this.#states[row] === 0) this.#addFree(row)
-    if (sizeFor(this.#used) < this.#ids.length) this.#resize(sizeFor(this.#used))
+    if (isUrgent && touched > urgentRatio * this.#used) this.#resize(Math.max(sizeMin, this.#used))
+    else if (!isUrgent && sizeFor(this.#used) < this.#ids.length) this.#resize(sizeFor(this.#used))
     return moves
   }
 
@@ -372,10 +359,7 @@ export class Rows {
       assert(this.#states[row] === 0 && ++freeCount <= this.#used, 'the list of free rows has only free rows')
     }
     assert(freeCount + used.length === this.#used, 'every row is in use or in the list of free rows')
-    for (const row of this.#rare.keys()) assert(this.#states[row] !== 0, 'a free row has no columns')
-    for (const index of [this.#byIdempotencyKey, this.#halfByKey]) {
-      for (const [key, row] of index) assert(this.rare(row).idempotencyKey === key, 'a key leads to a row that has it')
-    }
+    this.#rare.checkInvariants(used)
     this.jobs?.checkInvariants(used)
   }
 
@@ -397,7 +381,7 @@ export class Rows {
     if (row !== -1) this.#free = this.#positions[row]! - 1
     else {
       row = this.#used++
-      if (row === this.#ids.length) this.#resize(2 * row)
+      if (row === this.#ids.length) this.#resize(grownLength(row))
     }
     this.#ids[row] = id
     this.#byId.add(id, row)
@@ -432,25 +416,25 @@ export class Rows {
   #forgetRare (row: number): void {
     this.optional.remove(row)
     if (this.jobs !== undefined) return this.jobs.remove(row)
-    const { idempotencyKey } = this.rare(row)
-    if (idempotencyKey !== '') this.#unindex(row, idempotencyKey)
-    this.#rare.delete(row)
+    this.#rare.remove(row)
   }
 
-  /** Reallocates the arrays with `size` slots. The OS maps pages lazily, so unused slots cost only address space. */
   #resize (size: number): void {
-    const copied = <T extends Float64Array | Uint32Array | Uint8Array>(from: T, to: T): T => {
-      to.set(from.subarray(0, size))
-      return to
-    }
-    this.#ids = copied(this.#ids, new Float64Array(size))
-    this.#dueTimes = copied(this.#dueTimes, new Float64Array(size))
-    this.#files = copied(this.#files, new Uint32Array(size))
-    this.#positions = copied(this.#positions, new Uint32Array(size))
-    this.#sizes = copied(this.#sizes, new Uint32Array(size))
-    this.#states = copied(this.#states, new Uint8Array(size))
+    this.#touched = Math.min(this.#touched, size)
+    this.#rare.keys.resize(size)
+    this.#ids = resized(this.#ids, size)
+    this.#dueTimes = resized(this.#dueTimes, size)
+    this.#files = resized(this.#files, size)
+    this.#positions = resized(this.#positions, size)
+    this.#sizes = resized(this.#sizes, size)
+    this.#states = resized(this.#states, size)
     this.jobs?.resize(size)
   }
 }
 
 const sizeFor = (rows: number): number => Math.max(sizeMin, 2 ** Math.ceil(Math.log2(rows)))
+
+function keyIndexOf (state: number): KeyIndex | undefined {
+  if (state === RowState.waiting || state === RowState.held) return KeyIndex.delayed
+  return state === RowState.prepared || state === RowState.inDoubt ? KeyIndex.half : undefined
+}

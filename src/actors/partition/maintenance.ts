@@ -24,6 +24,7 @@ import type { Compaction } from './cleanup/compaction.ts'
 import type { Deletions } from './cleanup/deletions.ts'
 import type { PartitionConfig } from './messages.ts'
 import type { PartitionState } from './partition-state.ts'
+import type { TableMemory } from './table-memory.ts'
 import type { RetentionGuard } from './cleanup/retention-guard.ts'
 import type { MetadataRead } from '../controller/messages.ts'
 
@@ -71,6 +72,7 @@ export interface MaintenanceOptions extends Dates {
   readonly tiering: Tiering
   readonly check: BatchCheck
   readonly checkpoints: CheckpointPace | undefined
+  readonly tableMemory?: TableMemory | undefined
   readonly limits: () => PartitionConfig
   /** Omitted if the settings cannot be outdated, as on a standalone broker or in the partition of jobs. */
   readonly guard: RetentionGuard | undefined
@@ -193,8 +195,7 @@ export class Maintenance {
     this.#bytesSinceCheckpoint += bytes
     this.#bytesSinceSnapshot += bytes
     this.#options.tiering.archiver?.space.took(bytes)
-    // Do not replace a snapshot that still waits for its commit, or under constant load none might ever be saved.
-    if (this.#bytesSinceSnapshot >= snapshotBytes && this.#snapshot === undefined) this.#takeSnapshot()
+    if (this.#bytesSinceSnapshot >= snapshotBytes) this.#takeRoutineSnapshot()
   }
 
   /** Called when the log is truncated. Discards the unsaved snapshot, which may cover batches that are now gone. */
@@ -317,6 +318,12 @@ export class Maintenance {
     return log.logStartOffset > savedEnd && log.readableSegments[0]!.base > savedEnd
   }
 
+  #takeRoutineSnapshot (): void {
+    const { tableMemory, state } = this.#options
+    // Do not replace a snapshot that still waits for its commit, or under constant load none might ever be saved.
+    if (this.#snapshot === undefined && tableMemory?.admitSnapshot(state) !== false) this.#takeSnapshot()
+  }
+
   /** Captures the state at the log end offset. The snapshot is saved once that offset is committed. */
   #takeSnapshot (): void {
     this.#bytesSinceSnapshot = 0
@@ -411,7 +418,7 @@ export class Maintenance {
     log.applyRetention(wallMs(now), out, limit, this.#pending.hiddenBytes, expiryMs, tiering.localRetention(now))
     const [first, second = first] = log.readableSegments
     const isCovered = neededFrom === Infinity && second!.base <= log.snapshotOffset
-    if (!isCovered && this.#snapshot === undefined) this.#takeSnapshot()
+    if (!isCovered) this.#takeRoutineSnapshot()
     return isCovered
   }
 

@@ -1,4 +1,5 @@
 /** What the actor of a partition is created with, and what it receives. */
+import type { TableMemory } from './table-memory.ts'
 import type { CheckpointPace } from './checkpoint-pace.ts'
 import type { Effect } from '../../base/effect.ts'
 import type { ActorId, Offset, PartitionIndex, ThreadIndex, TopicId } from '../../base/ids.ts'
@@ -64,6 +65,7 @@ export interface PartitionOptions extends JobSettings, Omit<PendingMessagesOptio
   readonly replica: Replica
   readonly config: PartitionConfig
   readonly checkpoints?: CheckpointPace
+  readonly tableMemory?: TableMemory
   /** The state derived from the log. It is the same object that the replica's {@link ReplicaState} was created with. */
   readonly state: PartitionState
   /** Returns the configuration for a topic's settings, with the broker's defaults for the rest. */

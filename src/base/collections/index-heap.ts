@@ -1,5 +1,6 @@
 /** A binary heap of indexes into the caller's arrays. It uses typed arrays to avoid allocating an object per item. */
 import { assert } from '../assert.ts'
+import { resized } from './columns.ts'
 
 /** The position of each index in its heap. Heaps can share one table if an index is in at most one of them. */
 export class Places {
@@ -7,7 +8,7 @@ export class Places {
 
   /** Sets the capacity: all indexes must be below it. */
   resize (size: number): void {
-    this.of = copied(this.of, new Uint32Array(size))
+    this.of = resized(this.of, size)
   }
 }
 
@@ -64,7 +65,7 @@ export class IndexHeap {
 
   add (index: number): void {
     if (this.#count === this.#indexes.length) {
-      this.#indexes = copied(this.#indexes, new Uint32Array(Math.max(sizeMin, 2 * this.#count)))
+      this.#indexes = resized(this.#indexes, Math.max(sizeMin, 2 * this.#count))
     }
     this.#up(index, this.#count++)
   }
@@ -73,7 +74,9 @@ export class IndexHeap {
   remove (index: number): void {
     const last = this.#indexes[--this.#count]!
     const { length } = this.#indexes
-    if (length > this.#shrinkAbove && this.#count <= length / 8) this.#indexes = this.#indexes.slice(0, length / 2)
+    if (length > this.#shrinkAbove && this.#count <= length / 8) {
+      this.#indexes = resized(this.#indexes, length / 2, this.#count)
+    }
     if (last === index) return
     const place = this.#places?.of[index] ?? 0
     if (place > 0 && this.#isBefore(last, this.#indexes[(place - 1) >> 1]!)) this.#up(last, place)

@@ -49,7 +49,7 @@ export function encodeArray (elements: Iterable<Uint8Array>): Uint8Array {
   return new Uint8Array(bytes.buffer, bytes.byteOffset + start, end - start)
 }
 
-/** Decodes the elements of an array one at a time, so that they need not all be in memory. @throws if it is malformed */
+/** Decodes an array's elements one at a time, so that they need not all be in memory. @throws if it is malformed */
 export function* decodeArray<T> (bytes: Uint8Array): Generator<T> {
   const [view, type] = [bufferOf(bytes), bytes[0]!]
   const countBytes = type === 0xdd ? 4 : type === 0xdc ? 2 : 0

@@ -317,6 +317,7 @@ export const metrics = {
   discoveryFailures: counter('discovery_failures_total', 'Failed rounds of discovery requests to etcd'),
   quarantinedPartitions: gauge('quarantined_partitions', 'Partitions not served because their log is damaged'),
 
+  producers: gauge('producers', 'Idempotent producers that this broker remembers, counted once in each partition'),
   pendingMessages: gauge('pending_messages', 'Delayed and half messages waiting in partitions that this broker leads'),
   halfMessagesInDoubt: gauge(
     'half_messages_in_doubt',

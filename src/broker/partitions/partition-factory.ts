@@ -1,4 +1,5 @@
 /** Creates the partitions of a reactor thread: opens and replays each log, and wires it to the thread's services. */
+import { TableMemory } from '../../actors/partition/table-memory.ts'
 import { CheckpointPace } from '../../actors/partition/checkpoint-pace.ts'
 import type { PartitionSpec } from '../../actors/controller/partition-spec.ts'
 import type { TopicCatalog } from '../../actors/coordinator/groups/assigned/topic-index.ts'
@@ -123,6 +124,7 @@ export class PartitionFactory {
   readonly #joinCapacity: JoinCapacity
   readonly #shareGroups: ShareSupport
   readonly #stateMemory: StateMemory
+  readonly #tableMemory: TableMemory
   /** The number of running partitions. */
   #count = 0
   /** The number of partitions that are being opened. */
@@ -140,6 +142,11 @@ export class PartitionFactory {
     this.#joinCapacity = new JoinCapacity(joinBytesMax)
     this.#shareGroups = new ShareSupport(options)
     const { context: { init }, memory, brokers, clock } = options
+    this.#tableMemory = new TableMemory(
+      memory,
+      options.context.threads,
+      () => this.#open.values().flatMap(({ actor }) => actor instanceof Partition ? [actor.tables] : [])
+    )
     this.#stateMemory = new StateMemory({
       self: { member: init.membership.member, name: init.config.nodeId },
       memory,
@@ -153,6 +160,7 @@ export class PartitionFactory {
   measure (): void {
     const { context: { system: { unrecoveredCount, postponedCount } }, metrics: row } = this.#options
     this.#stateMemory.refresh()
+    this.#tableMemory.renew()
     row.set(metrics.stalledPartitions, this.#stalls.check())
     row.add(metrics.refusingPartitions, unrecoveredCount - this.#unrecovered)
     this.#unrecovered = unrecoveredCount
@@ -224,6 +232,8 @@ export class PartitionFactory {
     row.set(metrics.pendingBytes, sum.bytes)
     row.set(metrics.pendingKeptBytes, sum.keptBytes)
     row.set(metrics.transactionsHanging, sum.hanging)
+    this.#tableMemory.measure()
+    row.set(metrics.producers, this.#tableMemory.producerCount)
     this.#measureSchedules(dateMs)
     this.#measureTransactions()
     this.#shareGroups.measure(this.#open.values().map(({ actor }) => actor))
@@ -425,6 +435,7 @@ export class PartitionFactory {
         schedules,
         reads: readsOf(this.#options.reader, logs.directory(topicId, partition)),
         checkpoints: this.#checkpoints,
+        tableMemory: this.#tableMemory,
         share: this.#share,
         leaders: networkId(context.thread),
         loadShareGroups: this.#shareGroups.loaderOf(topic, logs.directory(topicId, partition)),

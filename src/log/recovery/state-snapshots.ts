@@ -6,7 +6,8 @@
 import { join } from 'node:path'
 import type { Offset } from '../../base/ids.ts'
 import { checkedParts, createWhole, readChecked, writeChecked } from '../../disk/checked-file.ts'
-import type { Disk } from '../../disk/disk.ts'
+import { type Disk, isMissing } from '../../disk/disk.ts'
+import { type ReadPart, readPart, writePart } from '../../disk/parted-file.ts'
 import { offsetName, offsetOfName } from '../segments/segment.ts'
 
 const formatVersion = 1
@@ -22,6 +23,13 @@ export interface ProducerStates {
   readonly offset: Offset
   readonly bytes: Uint8Array
 }
+
+/** A snapshot of pending messages, or a part of a large one. The last part's offset counts. */
+export interface RowsPart extends ProducerStates {
+  /** Makes the next part, or returns undefined to give the snapshot up. The last part has none. */
+  readonly following?: () => RowsPart | undefined
+}
+export type SavedRows = ProducerStates & ReadPart
 
 export class StateSnapshots {
   readonly #disk: Disk
@@ -64,6 +72,17 @@ export class StateSnapshots {
     return undefined
   }
 
+  /** Like {@link newest}, but reads and checks only the first part. */
+  async newestInParts (): Promise<SavedRows | undefined> {
+    for (const offset of this.#offsets.toReversed()) {
+      const part = await readPart(this.#disk, this.#path(offset)).catch((error: unknown) => {
+        if (!isMissing(error)) throw error
+      })
+      if (part) return { ...part, offset }
+    }
+    return undefined
+  }
+
   /** Returns the size of a snapshot's file, or 0 if there is none. */
   async bytesOf (offset: Offset): Promise<number> {
     return (await this.#disk.stat(this.#path(offset)))?.size ?? 0
@@ -83,6 +102,27 @@ export class StateSnapshots {
       if (!this.#offsets.includes(offset)) await this.#disk.remove(this.#path(offset)).catch(() => {})
       throw error
     })
+    await this.#added(offset)
+  }
+
+  /** Like {@link save}, but asks for each part only when the previous one is written. */
+  async saveInParts (first: RowsPart): Promise<void> {
+    if (first.following === undefined) return await this.save(first.offset, first.bytes)
+    const [disk, fresh] = [this.#disk, `${this.#path(first.offset)}.new`]
+    try {
+      for (let part: RowsPart | undefined = first, position = 0; part !== undefined; part = part.following?.()) {
+        position = await writePart(disk, fresh, position, part.bytes, part.following === undefined)
+        if (part.following !== undefined) continue
+        await disk.rename(fresh, this.#path(part.offset))
+        await this.#added(part.offset)
+        await disk.syncFolder(this.#directory)
+      }
+    } finally {
+      await disk.remove(fresh)
+    }
+  }
+
+  async #added (offset: Offset): Promise<void> {
     this.#offsets = [...this.#offsets.filter(other => other !== offset), offset].sort((a, b) => a - b)
     if (this.#offsets.length > keptMax) await this.removeBelow(this.#offsets.at(-keptMax)!)
   }

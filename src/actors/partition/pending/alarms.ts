@@ -9,8 +9,13 @@
  *            |   rows here are in the wheel        |  rows here are only in the store
  * ```
  * The scan is started by a timer in the same wheel, so it runs on time even if the wall clock jumps.
+ *
+ * A due message takes several times the memory of its row. If memory is short, a scan therefore times only a *portion*
+ * of the earliest messages, and the next scan follows when those are due and their delivery keeps up.
  */
 import type { ActorId } from '../../../base/ids.ts'
+import { defaultMessagePriority } from '../../../domain/conditions.ts'
+import { priorityOf } from '../../../pending/conditions.ts'
 import { RowState, type Rows } from '../../../pending/rows.ts'
 import type { Outbox } from '../../../runtime/actor.ts'
 import type { WheelAdd, WheelForget, WheelWatch } from '../../timing-wheel/messages.ts'
@@ -23,6 +28,22 @@ const scanItem = 2 ** 32 - 1
 const staleMax = 65_536
 /** The timeout of the request that is kept open at the timing wheel to detect its crash. It is then sent again. */
 const watchMs = 600_000
+/** A portion is this fraction of the store, but not smaller than the minimum, because each takes a whole scan. */
+export const [portions, portionMin] = [128, 256]
+/** A portion's end is estimated from one in this many messages. */
+const sampleEvery = 61
+const portionWaitMs = 5
+
+/** The last message of a portion, in the order of delivery. */
+interface PortionEnd {
+  readonly due: number
+  readonly id: number
+}
+
+/** Whether a message is left to a later portion. Urgent ones never are, because they overtake earlier messages. */
+const isDeferred = (rows: Rows, row: number, end: PortionEnd | undefined): boolean =>
+  end !== undefined && (rows.due(row) - end.due || rows.id(row) - end.id) > 0 &&
+  priorityOf(rows, row) >= defaultMessagePriority
 
 /** Whether a stored item in this state needs a timer in the timing wheel. Schedules use a separate timer. */
 const isTimed = (state: number): boolean =>
@@ -32,8 +53,12 @@ const isTimed = (state: number): boolean =>
 export class Alarms {
   readonly #wheel: ActorId
   readonly #rows: () => Rows
-  /** All messages that are due up to this time (inclusive) are registered with the timing wheel. */
+  readonly #isCrowded: () => boolean
+  /** All messages that are due up to this time (inclusive) are in the timing wheel, unless they are deferred. */
   #until = -Infinity
+  #portionEnd: PortionEnd | undefined
+  /** The timers that {@link set} has added since the memory was last checked. */
+  #unchecked = 0
   #isScanScheduled = false
   /** The timers that {@link flush} has yet to send to the wheel: each message's store index and due time. */
   #items: number[] = []
@@ -44,7 +69,8 @@ export class Alarms {
   #watch = 0
   #hasEnded = false
 
-  constructor (wheel: ActorId, rows: () => Rows) {
+  constructor (wheel: ActorId, rows: () => Rows, isCrowded = (): boolean => false) {
+    this.#isCrowded = isCrowded
     this.#wheel = wheel
     this.#rows = rows
   }
@@ -59,10 +85,12 @@ export class Alarms {
 
   /** Registers a message with the timing wheel if it is due soon, and otherwise leaves it to a later scan. */
   set (row: number): void {
-    if (!isTimed(this.#rows().state(row))) return
+    if (!isTimed(this.#rows().state(row)) || isDeferred(this.#rows(), row, this.#portionEnd)) return
     const due = this.#rows().due(row)
-    if (due <= this.#until) this.#add(row, due)
-    else if (!this.#isScanScheduled) this.#scheduleNextScan()
+    if (due <= this.#until) {
+      this.#add(row, due)
+      this.#unchecked++
+    } else if (!this.#isScanScheduled) this.#scheduleNextScan()
   }
 
   /** Counts a timer whose message has ended or changed. With too many such timers, all are registered anew. */
@@ -72,12 +100,16 @@ export class Alarms {
 
   /**
    * Called with the timers that have fired. If the scan's timer is among them, looks for messages that are due soon.
+   * @param queued  how many due messages wait for their delivery
    * @returns false if no scan had run since {@link begin}. The caller must then ignore all timers that have fired so
    *   far, because the scan sets new timers for those messages.
    */
-  rang (items: readonly number[], nowMs: number): boolean {
+  rang (items: readonly number[], nowMs: number, queued = 0): boolean {
     const hasScanned = this.#until !== -Infinity
-    if (items.includes(scanItem)) this.#scan(nowMs)
+    if (!items.includes(scanItem)) return hasScanned
+    if (this.#portionEnd !== undefined && queued + items.length > this.#portion) {
+      this.#scheduleScan(nowMs + portionWaitMs)
+    } else this.#scan(nowMs)
     return hasScanned
   }
 
@@ -85,6 +117,10 @@ export class Alarms {
   flush (out: Outbox): void {
     // Entries of cancelled messages stay in the timing wheel. If there are too many, clear and refill it.
     if (this.#stale > this.#rows().count + staleMax) this.begin(out)
+    if (this.#unchecked > 4 * this.#portion) {
+      this.#unchecked = 0
+      if (this.#isCrowded()) this.begin(out)
+    }
     if (this.#items.length === 0 || this.#hasEnded) return
     out.tell<WheelAdd>(this.#wheel, {
       kind: 'wheel-add',
@@ -101,6 +137,7 @@ export class Alarms {
     this.#items = []
     this.#dueTimes = []
     this.#until = -Infinity
+    this.#portionEnd = undefined
     this.#isScanScheduled = false
   }
 
@@ -126,6 +163,10 @@ export class Alarms {
     return this.#watch !== 0
   }
 
+  get #portion (): number {
+    return Math.max(portionMin, this.#rows().count / portions)
+  }
+
   #add (item: number, due: number): void {
     this.#items.push(item)
     this.#dueTimes.push(due)
@@ -140,18 +181,35 @@ export class Alarms {
   #scan (nowMs: number): void {
     this.#isScanScheduled = false
     const rows = this.#rows()
-    const scheduledUntil = this.#until
+    const [scheduledUntil, scheduledEnd] = [this.#until, this.#portionEnd]
     // Messages due by `#until` are already in the wheel. Never lower it, even if the wall clock was set back, or a
     // later scan would add them again.
     const until = this.#until = Math.max(scheduledUntil, nowMs + aheadMs)
+    const lacksTimer = (row: number): boolean =>
+      isTimed(rows.state(row)) && (rows.due(row) > scheduledUntil || isDeferred(rows, row, scheduledEnd))
+    const end = this.#portionEnd = this.#endOfPortion(lacksTimer)
     let isMore = false
     for (let row = 0; row < rows.end; row++) {
-      const due = rows.due(row)
-      if (due <= scheduledUntil || !isTimed(rows.state(row))) continue
-      if (due <= until) this.#add(row, due)
+      if (!lacksTimer(row) || isDeferred(rows, row, end)) continue
+      if (rows.due(row) <= until) this.#add(row, rows.due(row))
       else isMore = true
     }
-    if (isMore) this.#scheduleNextScan()
+    if (end !== undefined) this.#scheduleScan(end.due)
+    else if (isMore) this.#scheduleNextScan()
+  }
+
+  /** Returns undefined if all messages up to `#until` can get a timer. */
+  #endOfPortion (lacksTimer: (row: number) => boolean): PortionEnd | undefined {
+    const rows = this.#rows()
+    if (rows.count <= portionMin) return undefined
+    const sample: number[] = []
+    for (let row = 0, count = 0; row < rows.end; row++) {
+      if (rows.due(row) <= this.#until && lacksTimer(row) && ++count % sampleEvery === 0) sample.push(row)
+    }
+    const place = Math.floor(this.#portion / sampleEvery)
+    if (place >= sample.length || !this.#isCrowded()) return undefined
+    const last = sample.sort((a, b) => rows.due(a) - rows.due(b) || rows.id(a) - rows.id(b))[place]!
+    return { due: rows.due(last), id: rows.id(last) }
   }
 
   /** Schedules the next scan. Scans are half of {@link aheadMs} apart, because each must read the whole store. */

@@ -127,6 +127,9 @@ export class Deliveries {
   get isBusy (): boolean {
     return this.#due.count + this.#committed.length + this.#open.length > 0
   }
+  get dueCount (): number {
+    return this.#due.count
+  }
   get hasCommits (): boolean {
     return this.#committed.length > 0
   }

@@ -12,6 +12,8 @@ import { assert } from '../../../base/assert.ts'
 import type { Message } from '../../../base/effect.ts'
 import type { Offset } from '../../../base/ids.ts'
 import { isUint8Array } from '../../../base/host/realms.ts'
+import { rowsInPartsLevel } from '../../../base/versions.ts'
+import type { RowsPart, SavedRows } from '../../../log/recovery/state-snapshots.ts'
 import type { ReadPlan } from '../../../log/reading/read-plan.ts'
 import { FreshEntries } from '../../../pending/fresh-entries.ts'
 import { RowsReader, RowsWriter } from '../../../pending/rows-file.ts'
@@ -45,7 +47,9 @@ export const replayLimits = {
   /** A clean stop writes a snapshot of the store if the next start would otherwise replay at least this many bytes. */
   unsavedBytesMax: 1 << 20,
   /** At shutdown, stores with at most this many items are saved in parallel, so that their fsyncs overlap. */
-  smallRowsMax: 8192
+  smallRowsMax: 8192,
+  /** A larger store is saved in parts. */
+  wholeRowsMax: 8192
 }
 const stepMs = 1
 /** Writing and loading a row's idempotency key takes as long as this many rows without one. */
@@ -69,6 +73,9 @@ export interface PendingRowsRead extends Message {
   readonly from: Uint8Array | RowsReader | undefined
   /** The snapshot reflects the log up to this offset (exclusive). */
   readonly end: number
+  /** If the snapshot has parts, these are the reader of the previous one, and the way to the next. */
+  readonly previous?: RowsReader | undefined
+  readonly next?: SavedRows['next']
 }
 export interface PendingRowsStep extends Message {
   readonly kind: 'pending-rows-step'
@@ -113,6 +120,7 @@ export class LogReplay {
    */
   #truncatedTo = Infinity
   readonly #holdsJobs: boolean
+  readonly #featureLevel: () => number
 
   /**
    * @param from the offset of the log's first entry about pending messages or jobs
@@ -125,8 +133,10 @@ export class LogReplay {
     from: number,
     holdsJobs: boolean,
     out: Outbox,
-    moved?: MovedStore
+    moved?: MovedStore,
+    featureLevel = (): number => 0
   ) {
+    this.#featureLevel = featureLevel
     this.#holdsJobs = holdsJobs
     this.#replica = replica
     this.#reads = reads
@@ -137,14 +147,14 @@ export class LogReplay {
       this.appendedBytes += batch.length
       this.#fresh.add(batch, offset, term, segment, position)
     }
-    if (moved === undefined) this.#readFile(out)
+    if (moved === undefined) this.#readFile(() => replica.log.newestRows(), out)
     else this.#takeOver(moved)
   }
 
   /** The size of the store's rows, in units of one message without a key. */
   get weight (): number {
     const { rows } = this.store
-    return rows.count + keyWeight * rows.rareCount + rows.optional.count
+    return rows.count + keyWeight * rows.keyCount + rows.optional.count
   }
 
   /** Estimates a move's work in the same units. It includes what the store has yet to apply. */
@@ -165,7 +175,7 @@ export class LogReplay {
     const { log, highWatermark } = this.#replica
     const end = Math.min(highWatermark, log.durableEndOffset) as Offset
     if (
-      this.#writer === undefined &&
+      !this.#isSaving &&
       this.#bytes >= Math.max(replayLimits.fileEveryBytes, replayLimits.fileTimes * this.#fileBytes)
     ) this.#save(out)
     while (this.store.end < end && this.#plan === undefined && !this.#awaitsRetry) {
@@ -214,11 +224,11 @@ export class LogReplay {
    * Frees memory by moving messages or jobs to the front of the store; see {@link Rows.compact}. If the last snapshot
    * is much larger than the store is now, a new one is written, so that the next startup has less to load.
    */
-  compact (mover: RowMover, out: Outbox): number {
+  compact (mover: RowMover, out: Outbox, isMemoryShort = false): number {
     // Move nothing while a snapshot is in progress. It is written front to back, and would miss the moved items.
-    if (this.#isLoading || this.#writer !== undefined) return 0
+    if (this.#isLoading || this.#isSaving) return 0
     const { rows } = this.store
-    const moves = rows.compact(mover)
+    const moves = rows.compact(mover, isMemoryShort)
     const isFileLarge = this.#fileRows > Math.max(shrinkLimits.keptSizeMax, 4 * rows.count)
     if (moves === 0 && isFileLarge) this.#save(out)
     return moves
@@ -226,7 +236,7 @@ export class LogReplay {
 
   /** Writes a snapshot if a restart would otherwise forget the outcomes once the files below `end` are gone. */
   keepOutcomes (end: number, out: Outbox): void {
-    if (!this.#isLoading && this.#writer === undefined && this.#wouldForget(end)) this.#save(out)
+    if (!this.#isLoading && !this.#isSaving && this.#wouldForget(end)) this.#save(out)
   }
 
   /** Returns the store for the partition's next thread, which also takes on the writing of the next rows file. */
@@ -260,17 +270,43 @@ export class LogReplay {
     assert(!this.#isLoading || this.#plan === undefined, 'the replay waits for the snapshot')
   }
 
+  get #isSaving (): boolean {
+    return this.#writer !== undefined || (this.#needsParts && this.#replica.log.isSavingRows)
+  }
+
+  get #needsParts (): boolean {
+    return this.store.rows.end > replayLimits.wholeRowsMax && this.#featureLevel() >= rowsInPartsLevel
+  }
+
   #wouldForget (end: number): boolean {
     return this.store.outcomes.count > 0 && this.#fileStart < Math.max(end, this.#replica.log.firstOffset)
   }
 
   #save (out: Outbox): void {
     this.#fileStart = this.store.settledEnd
-    this.#write(this.#writer = new RowsWriter(this.store), out)
+    if (this.#needsParts) this.#replica.log.saveRows(this.#firstPart(), out)
+    else this.#write(this.#writer = new RowsWriter(this.store), out)
   }
 
   async #saveLast (): Promise<void> {
-    await this.#replica.log.saveLastRows({ offset: this.store.end as Offset, bytes: this.#wholeFile() })
+    await this.#replica.log.saveLastRows(
+      this.#needsParts ? this.#firstPart() : { offset: this.store.end as Offset, bytes: this.#wholeFile() }
+    )
+  }
+
+  /** The log asks for the other parts between the partition's messages. A reset of the store ends the snapshot. */
+  #firstPart (): RowsPart {
+    const { store } = this
+    const writer = new RowsWriter(store, false, true)
+    this.#bytes = this.#fileBytes = 0
+    this.#fileRows = store.rows.count
+    const makePart = (): RowsPart => {
+      const isLast = writer.step()
+      const part = { offset: store.end as Offset, bytes: writer.finish() }
+      this.#fileBytes += part.bytes.length
+      return isLast ? part : { ...part, following: () => store === this.store ? makePart() : undefined }
+    }
+    return makePart()
   }
 
   #wholeFile (isMoving = false): Uint8Array {
@@ -290,21 +326,29 @@ export class LogReplay {
     this.#fileStart = 0
   }
 
-  #readFile (out: Outbox): void {
+  #readFile (read: () => Promise<SavedRows | undefined>, out: Outbox, previous?: RowsReader): void {
     out.effect({
       run: post => {
-        const done = (from?: Uint8Array, end = 0): void =>
-          post<PendingRowsRead>({ kind: 'pending-rows-read', from, end })
-        this.#replica.log.newestRows().then(rows => done(rows?.bytes, rows?.offset), () => done())
+        const done = (rows?: SavedRows): void =>
+          post<PendingRowsRead>({
+            kind: 'pending-rows-read',
+            from: rows?.bytes,
+            end: rows?.offset ?? 0,
+            next: rows?.next,
+            previous
+          })
+        read().then(done, () => done())
       }
     })
   }
 
-  #load ({ from, end }: PendingRowsRead, out: Outbox): void {
+  #load (message: PendingRowsRead, out: Outbox): void {
+    const { from, end, previous, next } = message
     try {
-      const reader = isUint8Array(from) ? new RowsReader(from, this.#holdsJobs) : from
-      if (reader?.step() === false) out.timer<PendingRowsRead>(stepMs, { kind: 'pending-rows-read', from: reader, end })
-      else this.#begin(end > this.#truncatedTo ? undefined : reader?.store)
+      const reader = isUint8Array(from) ? new RowsReader(from, this.#holdsJobs, previous) : from
+      if (reader?.step() === false) out.timer<PendingRowsRead>(stepMs, { ...message, from: reader })
+      else if (next === undefined) this.#begin(end > this.#truncatedTo ? undefined : reader?.store)
+      else this.#readFile(() => next().then(part => part && { ...part, offset: end as Offset }), out, reader)
     } catch {
       // An unreadable snapshot is ignored, because replaying the log gives the same state.
       this.#begin(undefined)

@@ -75,8 +75,6 @@ export const nothingPending: PendingSize = { messages: 0, inDoubt: 0, held: 0, s
 export type PendingMessagesOptions = PendingOptions & Omit<DeliveriesOptions, 'limits'> & {
   /** The thread's timing wheel. */
   readonly wheel: ActorId
-  /** Returns the cluster's feature level as this broker knows it. The default is the highest level. */
-  readonly featureLevel?: () => number
   readonly limits: () => HalfLimits & IntakeLimits & DeliverySettings
 }
 
@@ -115,7 +113,7 @@ export class PendingMessages extends Pending {
     this.#intake = new Intake(options.replica, options.state, this.#signals, options.stateMemory)
     this.#deliveries = new Deliveries(options, this.busy, this.space, this.#signals)
     this.#halves = new HalfMessages(options, this.busy)
-    this.#alarms = new Alarms(options.wheel, () => this.store!.rows)
+    this.#alarms = new Alarms(options.wheel, () => this.store!.rows, () => options.tableMemory?.isCrowded === true)
     this.#contents = new Contents(options.replica, options.reads, () => this.store!)
     this.#queries = new Queries(options.replica, this.busy, this.#signals, this.#contents, options.limits, row => {
       // A prepared message is being committed, so the timer for asking its producer about it is no longer needed.
@@ -381,7 +379,7 @@ export class PendingMessages extends Pending {
   }
 
   #due ({ items: rows, nowMs, isPartial }: WheelDue, out: Outbox): void {
-    if (!this.#alarms.rang(rows, nowMs)) return this.#deliveries.forgetDue()
+    if (!this.#alarms.rang(rows, nowMs, this.#deliveries.dueCount)) return this.#deliveries.forgetDue()
     this.#deliveries.expectMore(isPartial)
     this.#deliveries.due(rows, nowMs, this.store!)
     this.#halves.due(rows, nowMs, this.store!, out)

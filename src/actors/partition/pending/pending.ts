@@ -21,6 +21,7 @@ import type { Outbox } from '../../../runtime/actor.ts'
 import type { ArchiveList } from '../archive/archive-list.ts'
 import { rejection, type ScheduleRequest } from '../messages.ts'
 import type { UnconfirmedJump } from '../../../pending/schedule.ts'
+import type { TableMemory } from '../table-memory.ts'
 import { BusyRows } from './busy-rows.ts'
 import { Relocation, type RelocationMessage, type RelocationOptions } from './relocation.ts'
 import type { Taken } from './intake.ts'
@@ -59,6 +60,9 @@ export interface PendingOptions extends RelocationOptions, Dates {
   readonly clockJump?: (now: number) => UnconfirmedJump | undefined
   readonly schedules?: ScheduleSupport
   readonly stateMemory?: ReplicaMemory
+  /** Returns the cluster's feature level as this broker knows it. */
+  readonly featureLevel?: () => number
+  readonly tableMemory?: Pick<TableMemory, 'isFull' | 'isCrowded'> | undefined
 }
 
 export abstract class Pending implements RowsWatcher {
@@ -234,8 +238,8 @@ export abstract class Pending implements RowsWatcher {
     const { replayFrom } = this
     this.out = out
     if (this.replay === undefined && replayFrom !== undefined) {
-      const { reads, holdsJobs = false } = this.#options
-      this.replay = new LogReplay(this.replica, reads, replayFrom, holdsJobs, out, moved)
+      const { reads, holdsJobs = false, featureLevel } = this.#options
+      this.replay = new LogReplay(this.replica, reads, replayFrom, holdsJobs, out, moved, featureLevel)
       this.replay.store.watcher = this
     }
     if (this.#isReset) this.stop(out)
@@ -349,7 +353,8 @@ export abstract class Pending implements RowsWatcher {
 
   /** Moves unlocked items to the front of a nearly empty store, so that it can shrink. Returns whether any moved. */
   protected moveRows ({ canMove, moved }: RowMover, out: Outbox): boolean {
-    this.#isCompacting = this.replay!.compact({ canMove: row => !this.busy.has(row) && canMove(row), moved }, out) > 0
+    const mover: RowMover = { canMove: row => !this.busy.has(row) && canMove(row), moved }
+    this.#isCompacting = this.replay!.compact(mover, out, this.#options.tableMemory?.isFull) > 0
     return this.#isCompacting
   }
 

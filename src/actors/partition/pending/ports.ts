@@ -23,6 +23,7 @@ export interface PendingLog extends
     'freeBytes' |
     'newestRows' |
     'saveRows' |
+    'isSavingRows' |
     'saveLastRows' |
     'onAppend'
   >

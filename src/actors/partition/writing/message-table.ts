@@ -10,6 +10,7 @@
  * in snapshots: `hash 4 × u32 | offset f64 | time f64`, little-endian.
  */
 import { assert } from '../../../base/assert.ts'
+import { columnBuffer, resized } from '../../../base/collections/columns.ts'
 
 const entryBytes = 32
 const wordsEach = entryBytes / 4
@@ -131,18 +132,23 @@ export class MessageTable {
 
   #allocate (capacity: number): void {
     this.#capacity = capacity
-    this.#words = new Uint32Array(capacity * wordsEach)
-    this.#numbers = new Float64Array(this.#words.buffer)
-    this.#newest = new Uint32Array(capacity)
-    this.#older = new Uint32Array(capacity)
+    this.#words = new Uint32Array(columnBuffer(capacity * entryBytes), 0, capacity * wordsEach)
+    this.#numbers = new Float64Array(this.#words.buffer, 0, capacity * numbersEach)
+    this.#newest = resized(this.#newest, capacity, 0)
+    this.#older = resized(this.#older, capacity, 0)
     this.#end = 1
     this.#count = 0
   }
 
   #resize (capacity: number): void {
-    const entries = this.toBytes(Infinity)
+    const [words, numbers, mask, end] = [this.#words, this.#numbers, this.#capacity - 1, this.#end]
+    const first = end - this.#count
     this.#allocate(capacity)
-    this.addBytes(entries)
+    for (let number = first; number < end; number++) {
+      const at = (number & mask) * numbersEach
+      this.add(words.subarray(2 * at, 2 * at + 4), numbers[at + 2]!, numbers[at + 3]!)
+    }
+    resized(words, 0)
   }
 
   checkInvariants (logEnd: number): void {

@@ -25,7 +25,7 @@ export const activationsMax = 1024
 const newWeight = 32
 export const activeBytes = 700
 /**
- * How many more producers may return on this thread without counting towards {@link activationsMax}. It is renewed while
+ * How many producers may return on this thread without counting towards {@link activationsMax}. It is renewed while
  * memory allows, so that thousands of busy producers of one partition do not have each other packed.
  */
 export const freeReturns = { left: 0 }

@@ -1,6 +1,6 @@
 /** Registering rows with the timing wheel: each row fires once it is due, whatever happens to rows and the clock. */
 import t from 'tap'
-import { Alarms } from '../../../../src/actors/partition/pending/alarms.ts'
+import { Alarms, portionMin } from '../../../../src/actors/partition/pending/alarms.ts'
 import { TimingWheelActor } from '../../../../src/actors/timing-wheel/timing-wheel.ts'
 import type { ActorId } from '../../../../src/base/ids.ts'
 import { Rows, RowState } from '../../../../src/pending/rows.ts'
@@ -15,7 +15,8 @@ class Leader {
   nowMs = 100 * hourMs
   readonly rows = new Rows()
   readonly wheel = new TimingWheelActor(() => this.nowMs, 0)
-  readonly alarms = new Alarms(2 as ActorId, () => this.rows)
+  isCrowded = false
+  readonly alarms = new Alarms(2 as ActorId, () => this.rows, () => this.isCrowded)
   readonly rang: number[] = []
   checks = 0
   #id = 0
@@ -183,5 +184,30 @@ t.test('a row that no time can make due gets no timer, and causes no scan', asyn
     }
     leader.settle()
     t.equal(leader.wheel.entries, 0)
+  }
+})
+
+t.test('a backlog that crowds the memory falls due in portions, in order but for urgent messages', async t => {
+  for (const dueTimes of [1, 7]) {
+    const [leader, count] = [new Leader(), 10 * portionMin]
+    leader.isCrowded = true
+    leader.settle()
+    for (let id = 0; id < count; id++) leader.put(leader.nowMs + 1000 + id % dueTimes)
+    const urgent = count - 1
+    leader.rows.setRare(urgent, { priority: 1 })
+    for (let turn = 0; turn < 3; turn++) leader.settle()
+    t.ok(leader.wheel.entries < 3 * portionMin)
+    const byDue = (a: number, b: number): number => a % dueTimes - b % dueTimes || a - b
+    const portions: number[][] = []
+    while (leader.rows.count > 0 && portions.length < count) {
+      leader.nowMs += 2000
+      leader.settle()
+      portions.push(leader.rang.splice(0).sort(byDue))
+    }
+    t.ok(portions[0]!.includes(urgent))
+    t.equal(
+      portions.flat().filter(id => id !== urgent).join(),
+      Array.from({ length: urgent }, (_, id) => id).sort(byDue).join()
+    )
   }
 })

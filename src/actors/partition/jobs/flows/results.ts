@@ -7,7 +7,7 @@
  * results before anyone had read them. A job with an unfinished parent or child is never removed.
  */
 import { assert } from '../../../../base/assert.ts'
-import { copied } from '../../../../base/collections/index-heap.ts'
+import { resized } from '../../../../base/collections/columns.ts'
 import { PagedNumbers } from '../../../../base/collections/paged-numbers.ts'
 import { bodyHeadBytes } from '../../../../pending/body.ts'
 import { RowState } from '../../../../pending/rows.ts'
@@ -296,8 +296,8 @@ export class Results {
   }
 
   #resize (size = 2 ** Math.ceil(Math.log2(this.#options.tables.rows.end))): void {
-    this.#statuses = copied(this.#statuses, new Uint8Array(size))
-    this.#sizes = copied(this.#sizes, new Uint32Array(size))
+    this.#statuses = resized(this.#statuses, size)
+    this.#sizes = resized(this.#sizes, size)
     this.#expiring.resize(size)
   }
 

@@ -9,8 +9,9 @@
  * wait in a separate heap, so every operation takes logarithmic time however many of them there are.
  */
 import { assert } from '../../../../base/assert.ts'
+import { resized } from '../../../../base/collections/columns.ts'
 import { Heap, type HeapItem } from '../../../../base/collections/heap.ts'
-import { copied, type IndexHeap } from '../../../../base/collections/index-heap.ts'
+import type { IndexHeap } from '../../../../base/collections/index-heap.ts'
 import { Numbered } from '../../../../base/collections/numbered.ts'
 import type { KeyCounts } from '../messages.ts'
 
@@ -79,7 +80,7 @@ export class RowKeys {
 
   resize (size: number): void {
     this.#size = size
-    if (this.#numbers.length > 0) this.#numbers = copied(this.#numbers, new Uint32Array(size))
+    if (this.#numbers.length > 0) this.#numbers = resized(this.#numbers, size)
   }
 }
 

@@ -14,8 +14,9 @@
  * of its reservation commits. Counting it that early stops two workers from both taking the last place.
  */
 import { assert } from '../../../../base/assert.ts'
+import { resized } from '../../../../base/collections/columns.ts'
 import { Heap, type HeapItem } from '../../../../base/collections/heap.ts'
-import { copied, IndexHeap, type IndexOrder, Places } from '../../../../base/collections/index-heap.ts'
+import { IndexHeap, type IndexOrder, Places } from '../../../../base/collections/index-heap.ts'
 import { Numbered } from '../../../../base/collections/numbered.ts'
 import type { JobTable } from '../../../../pending/job-table.ts'
 import { type Rows, RowState } from '../../../../pending/rows.ts'
@@ -527,9 +528,9 @@ export class Tubes {
   resize (): void {
     const size = 2 ** Math.ceil(Math.log2(Math.max(sizeMin, this.#rows.end)))
     if (size === this.#statuses.length) return
-    this.#statuses = copied(this.#statuses, new Uint8Array(size))
-    this.#tubeOf = copied(this.#tubeOf, new Uint32Array(size))
-    this.#readySince = copied(this.#readySince, new Uint32Array(size))
+    this.#statuses = resized(this.#statuses, size)
+    this.#tubeOf = resized(this.#tubeOf, size)
+    this.#readySince = resized(this.#readySince, size)
     this.#places.resize(size)
     this.#rowKeys.resize(size)
   }

@@ -152,6 +152,9 @@ export class SiteLog implements PendingLog {
   newestRows (): ReturnType<PendingLog['newestRows']> {
     return atOnce(this.rows)
   }
+  get isSavingRows (): boolean {
+    return false
+  }
   saveRows (rows: RowsFile): void {
     this.rows = rows
   }

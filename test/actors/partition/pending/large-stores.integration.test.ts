@@ -1,0 +1,85 @@
+/** The sequences of events of a rows file that is written in parts. */
+import t, { type Test } from 'tap'
+import { replayLimits } from '../../../../src/actors/partition/pending/log-replay.ts'
+import { rowsInPartsLevel } from '../../../../src/base/versions.ts'
+import { readChecked } from '../../../../src/disk/checked-file.ts'
+import { directory } from '../../../replica/kit.ts'
+import { override } from '../../../support/override.ts'
+import { ask, done, later, put, setUp } from './kit.ts'
+
+const count = replayLimits.wholeRowsMax + 100
+
+async function filled (t: Test, featureLevel = rowsInPartsLevel) {
+  override(t, replayLimits, { unsavedBytesMax: 0 })
+  const { cluster, leader } = await setUp({ initial: [1], featureLevel })
+  const ids = await put(
+    cluster,
+    leader,
+    ...Array.from({ length: count }, (_, i) => later('x', 3_600_000, i % 100 === 0 ? `key-${i}` : undefined))
+  )
+  const store = () => cluster.partitions.get(leader.member)!.tables.store
+  const files = async (): Promise<string[]> =>
+    (await cluster.within(leader.disk.list(directory))).filter(name => name.includes('.rows')).map(name =>
+      `${directory}/${name}`
+    )
+  async function start (): Promise<number> {
+    leader.start()
+    await cluster.elected()
+    await cluster.until(() => store()?.end === leader.log.logEndOffset, 'the store is loaded')
+    return store()!.rows.count
+  }
+  async function beginSaving (): Promise<void> {
+    const { fileEveryBytes } = replayLimits
+    override(t, replayLimits, { fileEveryBytes: 1 })
+    cluster.ask(leader, ask('cancel', ids[0]!))
+    for (let step = 0; step < 1000 && !leader.log.isSavingRows; step++) await cluster.run(0.05)
+    t.ok(leader.log.isSavingRows)
+    override(t, replayLimits, { fileEveryBytes })
+  }
+  t.teardown(async () => await done(cluster))
+  return { cluster, leader, ids, store, files, start, beginSaving }
+}
+
+t.test('a message ends while the parts are written, and then the power fails', async t => {
+  const { cluster, leader, store, files, start, beginSaving } = await filled(t)
+  await beginSaving()
+  await cluster.until(() => !leader.log.isSavingRows && store()!.rows.count < count, 'both have ended')
+  leader.crash(true)
+  t.equal(await start(), count - 1)
+  t.match(await files(), [/\.rows$/])
+})
+
+t.test('the broker dies before the last part', async t => {
+  const { leader, files, start, beginSaving } = await filled(t)
+  await beginSaving()
+  leader.crash(false)
+  t.ok(await start() >= count - 1)
+  t.same(await files(), [])
+})
+
+t.test('a start uses all parts, but replays the log if a later one is damaged or missing', async t => {
+  const { cluster, leader, ids, store, files, start } = await filled(t)
+  await cluster.call(leader, ask('cancel', ids[0]!))
+  const damages = {
+    none: (bytes: Uint8Array) => bytes,
+    flipped: (bytes: Uint8Array) => bytes.with(-100, bytes.at(-100)! ^ 1),
+    cut: (bytes: Uint8Array) => bytes.slice(0, 16 + Buffer.from(bytes).readUInt32BE(8))
+  }
+  for (const [name, damage] of Object.entries(damages)) {
+    await leader.stop()
+    for (const path of await files()) leader.disk.poke(path, damage(new Uint8Array(leader.disk.peek(path))))
+    t.equal(await start(), count - 1, name)
+    const { rows } = store()!
+    t.equal(rows.end, name === 'none' ? count - 1 : count, 'only a replay sees the cancelled message')
+    t.equal(rows.id(rows.findByKey('key-8200')), ids[8200])
+  }
+})
+
+t.test('earlier versions can read the file until the feature level rises', async t => {
+  for (const level of [rowsInPartsLevel - 1, rowsInPartsLevel]) {
+    const { cluster, leader, files } = await filled(t, level)
+    await leader.stop()
+    const [path] = await files()
+    t.equal(await cluster.within(readChecked(leader.disk, path!, 1)) !== undefined, level < rowsInPartsLevel)
+  }
+})
