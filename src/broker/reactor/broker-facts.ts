@@ -1,7 +1,8 @@
 /** Collects what a broker reports about itself in response to DescribeBroker. */
 import { systemClock } from '../../base/clock.ts'
 import { ErrorCode } from '../../domain/error-code.ts'
-import { metricRows, metrics } from '../../base/metrics/metrics.ts'
+import { memoryUses } from '../../base/metrics/memory-uses.ts'
+import { type Metric, metricRows, metrics } from '../../base/metrics/metrics.ts'
 import { version } from '../../base/package-version.ts'
 import type { Disk } from '../../disk/disk.ts'
 import type { ResponseOf } from '../../protocol/api.ts'
@@ -11,14 +12,23 @@ import type { ReactorInit } from '../actor-specs.ts'
 export async function brokerFacts (init: ReactorInit, disk: Disk): Promise<ResponseOf<typeof describeBroker>> {
   const { dataDir } = init.config
   const usage = dataDir === 'memory' ? undefined : await disk.usage?.(dataDir).catch(() => undefined)
+  const rows = metricRows(init.metrics)
+  const total = (metric: Metric, index = 0): number =>
+    Math.round(rows.reduce((sum, row) => sum + row.at(metric, index), 0))
   return {
     errorCode: ErrorCode.NONE,
     version,
     startedMs: Math.round(systemClock.wallMs() - process.uptime() * 1000),
     // The first row of metrics is the main thread's, which has no connections.
-    threads: metricRows(init.metrics).slice(1).map(row => ({ connections: row.at(metrics.connections) })),
+    threads: rows.slice(1).map(row => ({ connections: row.at(metrics.connections) })),
     dataDir,
     ...usage && { totalBytes: usage.usedBytes + usage.freeBytes, freeBytes: usage.freeBytes },
+    memory: {
+      limitBytes: total(metrics.memoryLimitBytes),
+      budgetBytes: total(metrics.memoryBudgetBytes),
+      usedBytes: total(metrics.memoryUsedBytes),
+      uses: memoryUses.map((use, index) => ({ use, bytes: total(metrics.memoryUseBytes, index) }))
+    },
     settings: init.shownSettings
   }
 }

@@ -62,7 +62,16 @@ export function openJobs (
       wallMs: () => clock.wallMs(),
       total
     },
-    { port: leader, metrics, logger, sockets, admit, memory: gateway.memory, responses: gateway.responses }
+    {
+      port: leader,
+      metrics,
+      logger,
+      sockets,
+      admit,
+      memory: gateway.memory,
+      responses: gateway.responses,
+      traffic: gateway.traffic
+    }
   )
   gateway.security?.onChange(({ acls }) => {
     if (acls) server.checkRights()

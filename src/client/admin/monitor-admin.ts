@@ -3,6 +3,7 @@ import { systemClock } from '../../base/clock.ts'
 import { type Silence, silenceLimits } from '../../domain/alert.ts'
 import { ErrorCode } from '../../domain/error-code.ts'
 import { brokerIdOf } from '../../domain/thread-node.ts'
+import { mergeTraffic } from '../../base/metrics/traffic.ts'
 import type { HistoryRange, SeriesName } from '../../base/metrics/series.ts'
 import { cryptoRandom, uuidHex } from '../../base/prng.ts'
 import { consoleLevel } from '../../base/versions.ts'
@@ -11,6 +12,7 @@ import { alterSilence } from '../../protocol/apis/alter-silence.ts'
 import { describeAlerts } from '../../protocol/apis/describe-alerts.ts'
 import { describeCluster } from '../../protocol/apis/describe-cluster.ts'
 import { describeHistory } from '../../protocol/apis/describe-history.ts'
+import { listConnections } from '../../protocol/apis/list-connections.ts'
 import { testWebhooks } from '../../protocol/apis/test-webhooks.ts'
 import type { Cluster } from '../cluster/cluster.ts'
 import { type OwnFeature, requestExtension } from '../cluster/extension-apis.ts'
@@ -105,6 +107,21 @@ export class MonitorAdmin {
     const { silences, rules } = all[0]!
     const alerts = mergeAlerts(all.flatMap(({ alerts }) => alerts))
     return { ...alerts, silences, rules, webhooks: all.flatMap(webhooksOf), incomplete }
+  }
+
+  /** Returns the busiest users, client ids and hosts of the last minute. */
+  async traffic (search = '', broker?: number) {
+    const request = { search, limit: 0, trafficOnly: true }
+    const { responses, incomplete } = await this.#askAll(
+      async id => await requestExtension(await this.#cluster.to(id), listConnections, request, feature),
+      { cluster: 'Describe' },
+      broker
+    )
+    for (const [id, { traffic }] of responses) {
+      if (traffic !== null) continue
+      incomplete.push({ code: 'UNSUPPORTED_VERSION', detail: `broker ${id}: upgrade it to see its traffic by client` })
+    }
+    return { ...mergeTraffic([...responses.values()].flatMap(({ traffic }) => traffic ?? [])), incomplete }
   }
 
   async silence ({ durationMs, ...matching }: NewSilence): Promise<Silence> {

@@ -9,7 +9,7 @@
 import type { ListenerConfig } from '../../config/listeners.ts'
 import type { Logger } from '../../base/logging/logger.ts'
 import { metrics, type Metric, type MetricRow } from '../../base/metrics/metrics.ts'
-import { anonymousCaller, originOf } from '../../security/caller.ts'
+import { anonymousCaller, type Caller, originOf } from '../../security/caller.ts'
 import { Backlog } from '../backlog.ts'
 import { type ConnectionCapacity, logClosed, memoryShortageOf, rejectionOf, stopReason } from '../client-policy.ts'
 import { channelOf, type ClientSockets } from '../client-socket.ts'
@@ -17,10 +17,10 @@ import { RateLimitedLogger } from '../rate-limited-logger.ts'
 import { Connection } from '../connection.ts'
 import { FramePool } from '../frame-pool.ts'
 import { countedCommands } from './commands.ts'
-import type { ConnectedClient } from '../gateway/client-reports.ts'
+import type { ConnectedClient } from '../gateway/connected-client.ts'
 import type { Quotas } from '../gateway/quotas.ts'
 import type { Gateway, ProtocolServer } from '../gateway/gateway.ts'
-import { TrafficMeter } from '../traffic-meter.ts'
+import type { RecentTraffic } from '../gateway/recent-traffic.ts'
 import { nodeSockets } from '../node-sockets.ts'
 import { UploadWatch } from '../upload-watch.ts'
 import { WriteJoiner } from '../write-joiner.ts'
@@ -59,6 +59,7 @@ export interface JobsServerParts {
   readonly metrics: MetricRow
   readonly logger: Logger
   readonly sockets?: ClientSockets
+  readonly traffic?: RecentTraffic
   readonly memory: Gateway['memory']
   readonly responses?: Gateway['responses']
   /** Undefined if security is off. */
@@ -66,7 +67,16 @@ export interface JobsServerParts {
 }
 
 /** What the list of connections shows of a session. */
-type Client = Pick<ConnectedClient, 'caller' | 'meter'>
+const describe = ({ connection, meter, openCommands, throttle }: Session, caller: Caller): ConnectedClient => ({
+  protocol: 'beanstalk',
+  connection,
+  meter,
+  caller,
+  clientId: null,
+  openedAtMs: meter.startedAtMs,
+  requestsInFlight: openCommands,
+  throttleMs: throttle?.remainingMs ?? 0
+})
 
 export class JobsServer implements ProtocolServer, SessionHost {
   readonly port: JobsPort
@@ -81,11 +91,12 @@ export class JobsServer implements ProtocolServer, SessionHost {
   readonly #uploads: UploadWatch
   readonly #warnings: RateLimitedLogger
   readonly #sockets: ClientSockets | undefined
+  readonly #traffic: RecentTraffic | undefined
   readonly #admit: Admit | undefined
   readonly #shared = new Uint8Array(Buffer.allocUnsafeSlow(sharedReadBytes).buffer)
   /** `Connection` requires a buffer for merging small writes. Sessions have nothing to merge, so this one is empty. */
   readonly #joiner = new WriteJoiner(0)
-  readonly #sessions = new Map<Session, Client>()
+  readonly #sessions = new Map<Session, Caller>()
   /** Set only without security, because `admit` applies the quotas otherwise. */
   #quotas: Quotas | undefined
   #next = 1
@@ -103,6 +114,7 @@ export class JobsServer implements ProtocolServer, SessionHost {
     this.#parts = parts
     this.#warnings = new RateLimitedLogger(parts.logger)
     this.#sockets = parts.sockets
+    this.#traffic = parts.traffic
     this.#admit = parts.admit
   }
 
@@ -132,7 +144,7 @@ export class JobsServer implements ProtocolServer, SessionHost {
     }))
     if (typeof admitted === 'object') session.throttle = admitted
     const caller = admission?.caller ?? anonymousCaller(originOf(session.connection, listener.name))
-    this.#sessions.set(session, { caller, meter: new TrafficMeter(this.port.now) })
+    this.#sessions.set(session, caller)
     this.metrics.add(metrics.jobConnectionsOpened)
     this.metrics.add(metrics.jobConnections)
     if (rejection !== undefined) session.connection.destroy(rejection)
@@ -140,28 +152,21 @@ export class JobsServer implements ProtocolServer, SessionHost {
 
   enforce (quotas: Quotas): void {
     this.#quotas = quotas
-    for (const [session, { caller }] of this.#sessions) {
+    for (const [session, caller] of this.#sessions) {
       session.throttle = quotas.reopen(caller, 0, () => session.dirty())
     }
   }
 
   closed (session: Session): void {
+    const caller = this.#sessions.get(session)
+    if (caller !== undefined) this.#traffic?.collect(describe(session, caller), this.port.now)
     this.#sessions.delete(session)
     this.metrics.add(metrics.jobConnections, -1)
     logClosed(this.#warnings, session.connection, this.port.now, 'connection of a job client closed')
   }
 
   clients (): ConnectedClient[] {
-    return Array.from(this.#sessions, ([{ connection, openCommands, throttle }, { caller, meter }]) => ({
-      protocol: 'beanstalk',
-      connection,
-      meter,
-      caller,
-      clientId: null,
-      openedAtMs: meter.startedAtMs,
-      requestsInFlight: openCommands,
-      throttleMs: throttle?.remainingMs ?? 0
-    }))
+    return Array.from(this.#sessions, ([session, caller]) => describe(session, caller))
   }
 
   /** Applies changed ACLs to the reserves that are waiting. */
@@ -175,8 +180,8 @@ export class JobsServer implements ProtocolServer, SessionHost {
 
   /** Closes slow connections and tells the leader again which tubes are in use. Call it every few seconds. */
   sweep (elapsedMs: number): void {
-    for (const [session, { meter }] of this.#sessions) {
-      meter.add(session.connection.takeTraffic(), this.port.now)
+    for (const session of this.#sessions.keys()) {
+      session.meter.add(session.connection.takeTraffic(), this.port.now)
       session.sweep(elapsedMs)
     }
     if (this.#sessions.size > 0) this.tubes.resend()

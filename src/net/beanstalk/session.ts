@@ -5,6 +5,7 @@
 import type { Connection, ConnectionOwner, FirstReceiver, Lender } from '../connection.ts'
 import type { Throttle } from '../gateway/throttle.ts'
 import type { ResponseKind } from '../responses/response-memory.ts'
+import { TrafficMeter } from '../traffic-meter.ts'
 import type { Admission } from './admission.ts'
 import { Client, type ClientLine } from './client.ts'
 import { startCommand } from './commands.ts'
@@ -23,6 +24,7 @@ export interface SessionHost extends ClientHost {
 
 export class Session implements ConnectionOwner, FirstReceiver, InputOwner, ClientLine, Lender {
   readonly connection: Connection
+  readonly meter: TrafficMeter
   /** Applies the client's quotas. Undefined while the gateway has none. */
   throttle: Throttle | undefined
   readonly #host: SessionHost
@@ -50,6 +52,7 @@ export class Session implements ConnectionOwner, FirstReceiver, InputOwner, Clie
    */
   constructor (host: SessionHost, admission: Admission | undefined, open: (session: Session) => Connection) {
     this.#host = host
+    this.meter = new TrafficMeter(host.port.now)
     this.#admission = admission
     this.throttle = admission?.throttle
     this.#ignoresInput = admission?.rejection !== undefined
@@ -103,7 +106,7 @@ export class Session implements ConnectionOwner, FirstReceiver, InputOwner, Clie
     this.checkLine(bytes, start, end)
     if (this.#ignoresInput) return true
     const { throttle } = this
-    if (throttle?.select('') !== true) return startCommand(this.#client, this.#line.reset(bytes, start, end))
+    if (throttle?.select('') !== true) return this.#start(bytes, start, end)
     // The beanstalkd protocol cannot tell a client that it is over its quota, so the command is just delayed.
     if (isPut(bytes, start)) throttle.holdIfExhausted('producer_byte_rate')
     else if (isRead(bytes, start)) {
@@ -112,8 +115,14 @@ export class Session implements ConnectionOwner, FirstReceiver, InputOwner, Clie
     }
     if (!throttle.admits()) return false
     const startedMs = throttle.beginWork()
-    const isTaken = startCommand(this.#client, this.#line.reset(bytes, start, end))
+    const isTaken = this.#start(bytes, start, end)
     throttle.endWork(startedMs)
+    return isTaken
+  }
+
+  #start (bytes: Uint8Array, start: number, end: number): boolean {
+    const isTaken = startCommand(this.#client, this.#line.reset(bytes, start, end))
+    if (isTaken) this.meter.requests++
     return isTaken
   }
 

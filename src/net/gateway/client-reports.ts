@@ -1,22 +1,10 @@
-/** Messages that let a thread list or close other threads' connections, and read their recent audit log entries. */
+/** Messages that let a thread list or close other threads' connections, and read their traffic and audit entries. */
+import type { TrafficReport } from '../../base/metrics/traffic.ts'
 import type { Reply, Request } from '../../runtime/actor.ts'
 import type { Audit } from '../../security/audit.ts'
-import type { Caller } from '../../security/caller.ts'
-import type { Connection } from '../connection.ts'
-import type { TrafficMeter } from '../traffic-meter.ts'
-
-/** A client connection of any protocol, with the details shown in a list of connections. */
-export interface ConnectedClient {
-  readonly protocol: 'kafka' | 'http' | 'beanstalk' | 'console'
-  readonly connection: Connection
-  readonly meter: TrafficMeter
-  readonly caller: Caller
-  readonly clientId: string | null
-  /** The monotonic time at which the broker accepted the connection. */
-  readonly openedAtMs: number
-  readonly requestsInFlight: number
-  readonly throttleMs: number
-}
+import { shortName } from '../traffic-meter.ts'
+import type { ConnectedClient } from './connected-client.ts'
+import type { RecentTraffic } from './recent-traffic.ts'
 
 export interface Selection {
   readonly search: string
@@ -34,7 +22,11 @@ export interface ListAudit extends Request, Selection {
   readonly kind: 'list-audit'
   readonly event: string | null
 }
-export type ClientsRequest = ListConnections | CloseConnection | ListAudit
+export interface ListTraffic extends Request {
+  readonly kind: 'list-traffic'
+  readonly search: string
+}
+export type ClientsRequest = ListConnections | CloseConnection | ListAudit | ListTraffic
 
 export interface ConnectionsListed extends Reply {
   readonly kind: 'connections-listed'
@@ -50,12 +42,13 @@ export interface AuditListed extends Reply {
   readonly kind: 'audit-listed'
   readonly lines: readonly string[]
 }
-export type ClientsReply = ConnectionsListed | ConnectionClosed | AuditListed
+export interface TrafficListed extends Reply {
+  readonly kind: 'traffic-listed'
+  readonly traffic: TrafficReport
+}
+export type ClientsReply = ConnectionsListed | ConnectionClosed | AuditListed | TrafficListed
 
 export type ConnectionRow = ReturnType<typeof rowOf>
-
-/** Client ids are cut to this length in the list of connections, because a client can send one of 32 KiB. */
-const clientIdLengthMax = 255
 
 export const busiestFirst = (a: ConnectionRow, b: ConnectionRow): number =>
   b.bytesInPerSecond + b.bytesOutPerSecond - a.bytesInPerSecond - a.bytesOutPerSecond || a.ageMs - b.ageMs
@@ -63,7 +56,7 @@ export const busiestFirst = (a: ConnectionRow, b: ConnectionRow): number =>
 export function respondAboutClients (
   request: ClientsRequest,
   clients: () => readonly ConnectedClient[],
-  audit: Audit,
+  { audit, traffic }: { readonly audit: Audit, readonly traffic: RecentTraffic },
   nowMs: number
 ): ClientsReply {
   const { correlation } = request
@@ -71,6 +64,10 @@ export function respondAboutClients (
     const client = clients().find(one => idOf(one) === request.id)
     client?.connection.destroy('an administrator has disconnected the client')
     return { kind: 'connection-closed', correlation, ...client && { connection: rowOf(client, nowMs) } }
+  }
+  if (request.kind === 'list-traffic') {
+    for (const client of clients()) traffic.collect(client, nowMs)
+    return { kind: 'traffic-listed', correlation, traffic: traffic.report(request.search, nowMs) }
   }
   const search = request.search.toLowerCase()
   const matches = (text: string | null): boolean => text?.toLowerCase().includes(search) === true
@@ -99,7 +96,7 @@ function rowOf (client: ConnectedClient, nowMs: number) {
     address: protocol === 'console' ? caller.host : connection.remote,
     listener: caller.listener,
     isTls: caller.isTls,
-    clientId: clientId?.slice(0, clientIdLengthMax) ?? null,
+    clientId: clientId && shortName(clientId),
     ageMs: Math.round(nowMs - openedAtMs),
     ...meter.describe(connection.latestTraffic, nowMs),
     requestsInFlight,

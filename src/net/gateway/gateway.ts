@@ -37,7 +37,8 @@ import { ResponseMemory } from '../responses/response-memory.ts'
 import type { WriteBatch } from '../write-batch.ts'
 import type { Logins } from '../login/logins.ts'
 import type { ActorRequest, ReportTubes } from './actor-request.ts'
-import { type ClientsReply, type ClientsRequest, type ConnectedClient, respondAboutClients } from './client-reports.ts'
+import { type ClientsReply, type ClientsRequest, respondAboutClients } from './client-reports.ts'
+import type { ConnectedClient } from './connected-client.ts'
 import { CoordinatorTopic } from './coordinator-topic.ts'
 import { Coordinators } from './coordinators.ts'
 import { forwardToLeader } from './leader-requests.ts'
@@ -46,6 +47,7 @@ import { MetadataCache } from './metadata-cache.ts'
 import { NewPartitions } from './new-partitions.ts'
 import type { MonitorQuery, MonitorResponded, QueryMonitor } from './monitor-queries.ts'
 import type { QuotaReport, Quotas } from './quotas.ts'
+import { RecentTraffic } from './recent-traffic.ts'
 import { type Requester, RequestsInFlight } from './requests-in-flight.ts'
 import type { Rights } from './rights.ts'
 import type { SecurityCache, SecuritySource } from './security-cache.ts'
@@ -153,6 +155,7 @@ export class Gateway implements Actor {
   readonly memory: MemoryBudget
   readonly responses: ResponseMemory
   readonly metadata = new MetadataCache()
+  readonly traffic = new RecentTraffic()
   readonly newPartitions = new NewPartitions()
   /** The users, ACLs and quotas. Undefined if security is off. */
   readonly security: SecurityCache | undefined
@@ -276,6 +279,7 @@ export class Gateway implements Actor {
       case 'sweep':
         for (const server of this.#servers) server.sweep(sweepMs)
         if (this.metadata.ready) this.#syncSecurity()
+        for (const client of this.#clients()) this.traffic.collect(client, this.now)
         this.quotas?.sweep()
         this.newPartitions.sweep(this.now)
         this.#out.timer(sweepMs, sweep)
@@ -298,6 +302,7 @@ export class Gateway implements Actor {
         break
       case 'list-connections':
       case 'close-connection':
+      case 'list-traffic':
       case 'list-audit':
         this.#respondAboutClients(message as ClientsRequest)
         break
@@ -355,9 +360,10 @@ export class Gateway implements Actor {
     this.#out.tell<SecurityReported>(replyTo, { kind: 'security-reported', correlation, ...report, warnings })
   }
 
+  readonly #clients = (): ConnectedClient[] => this.#servers.flatMap(server => server.clients?.() ?? [])
+
   #respondAboutClients (request: ClientsRequest): void {
-    const clients = (): ConnectedClient[] => this.#servers.flatMap(server => server.clients?.() ?? [])
-    this.#out.tell<ClientsReply>(request.replyTo, respondAboutClients(request, clients, this.audit, this.now))
+    this.#out.tell<ClientsReply>(request.replyTo, respondAboutClients(request, this.#clients, this, this.now))
   }
 
   #queryMonitor ({ query, replyTo, correlation }: QueryMonitor): void {

@@ -9,6 +9,7 @@ import type { ListenerConfig } from '../../config/listeners.ts'
 import type { Caller } from '../../security/caller.ts'
 import type { Backlog } from '../backlog.ts'
 import type { Connection, Receiver } from '../connection.ts'
+import type { TrafficMeter } from '../traffic-meter.ts'
 
 /** The size limit for HTTP headers. It is high, because access tokens and company-wide cookies can take tens of KiB. */
 export const headerBytesMax = 64 * 1024
@@ -33,6 +34,7 @@ const overloaded = JSON.stringify({
 export interface HttpClient {
   readonly connection: Connection
   readonly listener: ListenerConfig
+  readonly meter?: TrafficMeter
   /** Records who the client is, and cancels the deadline by which it had to log in. */
   readonly admit?: ((caller: Caller) => void) | undefined
   /** Starts the client's time to log in again, and adds `extraMs` to it. */

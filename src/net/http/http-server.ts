@@ -109,7 +109,7 @@ export class HttpServer {
     connection: Connection,
     first: Uint8Array,
     listener: ListenerConfig,
-    admission?: Pick<HttpClient, 'admit' | 'restartLogin' | 'isSurplus' | 'backlog'>
+    admission?: Pick<HttpClient, 'admit' | 'restartLogin' | 'isSurplus' | 'meter' | 'backlog'>
   ): void {
     const stream = new ConnectionStream({ connection, listener, ...admission }, this.#limits.requestMsMax)
     connection.takeOver(stream)
@@ -126,6 +126,7 @@ export class HttpServer {
     const { createServer } = await import('node:http')
     const onRequest = (expectsContinue: boolean): http.RequestListener => (request, response) => {
       const stream = streamOf(request.socket)
+      if (stream.client.meter !== undefined) stream.client.meter.requests++
       request.url = withoutPrefix(request.url!, this.#pathPrefix)
       const exchange = { request, response, stream, path: request.url.split('?')[0]!, expectsContinue }
       stream.enqueue(response, () => {

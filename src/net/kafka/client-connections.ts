@@ -232,6 +232,7 @@ export class ClientConnections {
     this.moves?.closed(session)
     this.#parts.metrics.set(metrics.connections, this.#sessions.size)
     this.#countTraffic(session, now)
+    this.#parts.gateway.traffic.collect(session.describe(), now)
     logClosed(this.#warnings, connection, now, 'connection closed')
   }
 

@@ -24,12 +24,13 @@ import type { Caller } from '../../security/caller.ts'
 import { Backlog } from '../backlog.ts'
 import type { PreparedHandle } from '../client-socket.ts'
 import type { Connection } from '../connection.ts'
-import type { ConnectedClient } from '../gateway/client-reports.ts'
+import type { ConnectedClient } from '../gateway/connected-client.ts'
 import type { Gateway, ProtocolServer } from '../gateway/gateway.ts'
 import type { Quotas } from '../gateway/quotas.ts'
 import type { MetadataCache } from '../gateway/metadata-cache.ts'
 import { nodeSockets } from '../node-sockets.ts'
 import { RateLimitedLogger } from '../rate-limited-logger.ts'
+import { shortName, type TrafficMeter } from '../traffic-meter.ts'
 import { ClientConnections, type ConnectionOptions, type ConnectionParts } from './client-connections.ts'
 import { detach, DetachedShareSessions, type ShareSessionDetached } from './detached-share-sessions.ts'
 import type { FetchReader } from './fetch-reader.ts'
@@ -61,6 +62,7 @@ export interface HttpPort {
       readonly admit: (caller: Caller) => void
       readonly restartLogin: (extraMs: number) => void
       readonly isSurplus: boolean
+      readonly meter: TrafficMeter
       readonly backlog: Backlog
     }
   ): void
@@ -201,6 +203,7 @@ export class KafkaServer implements ProtocolServer, SessionHost, RequestContext 
       admit,
       restartLogin,
       isSurplus,
+      meter: session.meter,
       backlog: this.#httpBacklog
     })
   }
@@ -278,7 +281,9 @@ export class KafkaServer implements ProtocolServer, SessionHost, RequestContext 
    * Handles ApiVersions, a client's first request. An unsupported version gets a response in version 0, so that the
    * client can retry with a supported one.
    */
-  #respondWithVersions (session: Session, { apiVersion, correlationId, codec }: RequestHeader, frame: Reader): boolean {
+  #respondWithVersions (session: Session, header: RequestHeader, frame: Reader): boolean {
+    const { apiVersion, correlationId, codec, clientId } = header
+    session.meter.firstClientId = shortName(clientId ?? '')
     const api: AnyApi = apis.apiVersions
     const known = api.serves(apiVersion)
     const software: string = known ? codec!.readRequest(frame).clientSoftwareName : ''

@@ -6,7 +6,7 @@ import type { Writer } from '../../protocol/writer.ts'
 import { Mailbox } from '../../runtime/mailbox.ts'
 import { anonymousCaller, type Caller, originOf } from '../../security/caller.ts'
 import type { Connection, ConnectionOwner, Lender } from '../connection.ts'
-import type { ConnectedClient } from '../gateway/client-reports.ts'
+import type { ConnectedClient } from '../gateway/connected-client.ts'
 import type { Flushable, Gateway, Waiter } from '../gateway/gateway.ts'
 import type { Throttle } from '../gateway/throttle.ts'
 import type { ResponseAccount } from '../responses/response-account.ts'
@@ -292,6 +292,7 @@ export class Session implements ConnectionOwner, Flushable, Waiter {
       caller: connection.channel.delegated ?? caller,
       clientId,
       openedAtMs,
+      isInHandshake: this.handshakeMs === undefined && !this.#speaksHttp && !connection.closed,
       requestsInFlight,
       throttleMs
     }
@@ -313,6 +314,7 @@ export class Session implements ConnectionOwner, Flushable, Waiter {
     if (this.doubtedSince !== undefined && ['produce', 'fetch'].includes(exchange.api.name)) {
       this.doubtedSince = undefined
     }
+    this.meter.requests++
     this.#exchanges.push(exchange)
     this.advance()
   }

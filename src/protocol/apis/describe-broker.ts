@@ -1,6 +1,6 @@
 /** Returns the version, threads, disk space and settings of the broker that receives the request. */
 import { defineApi } from '../api.ts'
-import { array, bool, int16, int32, int64, string } from '../schema.ts'
+import { array, bool, int16, int32, int64, string, struct } from '../schema.ts'
 
 export const describeBroker = defineApi({
   key: 10058,
@@ -30,6 +30,13 @@ export const describeBroker = defineApi({
       source: string(),
       fallback: string(),
       description: string()
-    }).or([])
+    }).or([]),
+    /** The values of the gauges `ringmq_memory_*`. Brokers before 0.6.0 leave them out. */
+    memory: struct({
+      limitBytes: int64(),
+      budgetBytes: int64(),
+      usedBytes: int64(),
+      uses: array({ use: string(), bytes: int64() })
+    }).nullable().tagged(0)
   }
 })

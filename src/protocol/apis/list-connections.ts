@@ -1,6 +1,18 @@
 /** Lists the connections of one broker's clients, the busiest first. It needs Describe on the cluster. */
 import { defineApi } from '../api.ts'
-import { array, bool, int16, int32, int64, string } from '../schema.ts'
+import { array, bool, int16, int32, int64, string, struct } from '../schema.ts'
+
+/** The busiest 100 sources of traffic. A text is null if the source has several values of it. */
+const sources = array({
+  principal: string().nullable(),
+  clientId: string().nullable(),
+  protocol: string().nullable(),
+  host: string().nullable(),
+  bytesIn: int64(),
+  bytesOut: int64(),
+  requests: int64(),
+  newConnections: int64()
+})
 
 export const listConnections = defineApi({
   key: 10054,
@@ -11,7 +23,9 @@ export const listConnections = defineApi({
     /** Selects the connections whose principal, client id or address contains this text, ignoring case. */
     search: string(),
     /** The maximum number of connections, at most 5,000. */
-    limit: int32()
+    limit: int32(),
+    /** Asks for `traffic` instead of the connections. */
+    trafficOnly: bool().tagged(0)
   },
   response: {
     throttleTimeMs: int32().or(0),
@@ -41,6 +55,8 @@ export const listConnections = defineApi({
       requestsInFlight: int32(),
       /** The time for which a quota still holds the client back. */
       throttleMs: int32()
-    }).or([])
+    }).or([]),
+    /** The traffic of the last minute, including closed connections. Brokers before 0.6.0 leave it out. */
+    traffic: struct({ users: sources, clients: sources, hosts: sources }).nullable().tagged(0)
   }
 })

@@ -234,6 +234,8 @@ const isTubeCounts = shapeOf({
   blocked: optional(isCount),
   failed: optional(isCount),
   done: optional(isCount),
+  /** The size of the bodies and results. Older leaders omit it, and older brokers ignore it. */
+  bytes: optional(isCount),
   /** Absent if the tube has no limits. */
   limits: optional(isTubeLimits),
   /** What keeps the tube's ready jobs from being given to workers. Absent if a job can be reserved now. */

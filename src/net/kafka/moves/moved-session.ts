@@ -62,6 +62,7 @@ export function saveSession (session: Session, { security }: Gateway): MovedSess
 export function restoreSession (session: Session, moved: MovedSession, { security, quotas, metadata }: Gateway): void {
   const { caller, fetchSession } = moved
   session.caller = caller
+  session.meter.isNew = false
   session.throttle = quotas?.reopen(caller, moved.throttleMs, () => session.connection.resume())
   session.openedAt = moved.openedAt
   session.handshakeMs = moved.handshakeMs

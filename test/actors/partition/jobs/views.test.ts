@@ -94,6 +94,7 @@ t.test('a tube shows its counts, its users and its pause', async t => {
   t.strictSame(await jobs.tubes('default'), [{
     name: 'default',
     ...states,
+    bytes: options.length * 'x'.length + 'younger'.length,
     oldestReadyMs,
     ...users,
     ...totals,

@@ -272,6 +272,7 @@ export class JobViews {
     return {
       name,
       ...counts,
+      bytes: tube.bytes,
       oldestReadyMs: tables.tubes.oldestReadyMs(tube, ages, dateMs),
       ...limitsView(tube, isAlone),
       waiting: waiting.size,

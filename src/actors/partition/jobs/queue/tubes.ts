@@ -18,6 +18,7 @@ import { resized } from '../../../../base/collections/columns.ts'
 import { Heap, type HeapItem } from '../../../../base/collections/heap.ts'
 import { IndexHeap, type IndexOrder, Places } from '../../../../base/collections/index-heap.ts'
 import { Numbered } from '../../../../base/collections/numbered.ts'
+import { bodyHeadBytes } from '../../../../pending/body.ts'
 import type { JobTable } from '../../../../pending/job-table.ts'
 import { type Rows, RowState } from '../../../../pending/rows.ts'
 import type { TimerId } from '../../../../runtime/actor.ts'
@@ -107,6 +108,8 @@ export class Tube implements HeapItem {
   /** Enforces the tube's rate and concurrency limits. Undefined if the tube has no limits. */
   limiter: Limiter | undefined = undefined
   running = 0
+  /** The size of the bodies and results of the tube's jobs, before compression. */
+  bytes = 0
   /** For each state, the last job that was taken out of that state's heap to be changed, or -1 if none was. */
   readonly picks = { ready: -1, delayed: -1, buried: -1 }
   /** The index of the tube's pause record in the job store, or -1 if the tube is not paused. */
@@ -238,6 +241,8 @@ export class Tubes {
   #tubeOf = new Uint32Array(0)
   /** When each row became ready, in seconds since 1970. */
   #readySince = new Uint32Array(0)
+  /** What each row adds to its tube's `bytes`. The store has already forgotten it when a job ends. */
+  #sizes = new Uint32Array(0)
   readonly #rowKeys = new RowKeys()
   readonly #keysOptions: KeysOptions
   readonly #byName = new Map<string, Tube>()
@@ -361,6 +366,7 @@ export class Tubes {
     this.#statuses[row] = status
     if (isReady(status) && !wasReady) this.#readySince[row] = dateMs / 1000
     this.#count(tube, status, 1)
+    tube.bytes += this.#sizes[row] = this.#sizeOf(row)
     this.#heapOf(tube, status)?.add(row)
     if (status === StatusInTube.reserved) tube.countRunning(row, 1)
     if (status === StatusInTube.done) tube.keys?.leave(row)
@@ -403,6 +409,7 @@ export class Tubes {
     if (tube === undefined) return undefined
     const status = this.#statuses[row]!
     this.#count(tube, status % picked, -1)
+    tube.bytes -= this.#sizes[row]!
     if (status >= taken || status % picked === StatusInTube.reserved) tube.countRunning(row, -1)
     this.#statuses[row] = 0
     return tube
@@ -419,6 +426,7 @@ export class Tubes {
     if (this.isNew(from)) return
     this.#heapOf(this.#tube(from), this.#statuses[from]!)!.replace(from, to)
     this.#rowKeys.move(from, to)
+    this.#sizes[to] = this.#sizes[from]!
     for (const column of [this.#statuses, this.#tubeOf, this.#readySince]) column[to] = column[from]!
     this.#statuses[from] = 0
   }
@@ -483,6 +491,10 @@ export class Tubes {
     this.#counts[status]! += change
   }
 
+  #sizeOf (row: number): number {
+    return this.#rows.state(row) === RowState.pause ? 0 : Math.max(0, this.#rows.bodyBytes(row) - bodyHeadBytes)
+  }
+
   #statusOf (row: number, dateMs: number): number {
     const state = this.#rows.state(row)
     if (state === RowState.pause) return StatusInTube.pause
@@ -531,6 +543,7 @@ export class Tubes {
     this.#statuses = resized(this.#statuses, size)
     this.#tubeOf = resized(this.#tubeOf, size)
     this.#readySince = resized(this.#readySince, size)
+    this.#sizes = resized(this.#sizes, size)
     this.#places.resize(size)
     this.#rowKeys.resize(size)
   }
@@ -558,6 +571,9 @@ export class Tubes {
       assert(status < picked || status >= taken || busy.has(row), 'a job is picked only while it is locked')
       counts[status % picked]!++
       members.get(tube)!.push(row)
+    }
+    for (const [tube, own] of members) {
+      assert(tube.bytes === own.reduce((sum, row) => sum + this.#sizeOf(row), 0), 'a tube knows the size of its jobs')
     }
     assert(counts.every((count, status) => count === this.#counts[status]), 'the totals count the jobs of all tubes')
     let [timed, keyCount] = [0, 0]

@@ -1,6 +1,7 @@
 /** The APIs that list and close the connections of this broker, and read its recent audit entries. */
 import { clusterResource, resourceText, ResourceType } from '../../../../domain/acl.ts'
 import { ErrorCode } from '../../../../domain/error-code.ts'
+import { mergeTraffic } from '../../../../base/metrics/traffic.ts'
 import type { RequestOf } from '../../../../protocol/api.ts'
 import type { closeConnection } from '../../../../protocol/apis/close-connection.ts'
 import type { listAudit } from '../../../../protocol/apis/list-audit.ts'
@@ -11,7 +12,8 @@ import {
   busiestFirst,
   type ClientsRequest,
   type ConnectionClosed,
-  type ConnectionsListed
+  type ConnectionsListed,
+  type TrafficListed
 } from '../../../gateway/client-reports.ts'
 import type { RequestContext } from '../../request-context.ts'
 import type { Exchange } from '../../session.ts'
@@ -56,6 +58,11 @@ export function handleListConnections (
   request: RequestOf<typeof listConnections>,
   context: RequestContext
 ): boolean {
+  if (request.trafficOnly) {
+    return askThreads<TrafficListed>(exchange, context, { kind: 'list-traffic', search: request.search }, replies => ({
+      traffic: mergeTraffic(replies.map(({ traffic }) => traffic))
+    }))
+  }
   const limit = bounded(request.limit, connectionsMax)
   const body = { kind: 'list-connections', search: request.search, limit } as const
   return askThreads<ConnectionsListed>(exchange, context, body, replies => ({
