@@ -188,6 +188,7 @@ t.test('commands do not fail for a part that they can leave out', async t => {
       /leaves out team-hidden/
     ],
     [`transactions describe ${transactionalId}`, [describesId], /team-outside/, /^$/],
+    ['topic list', [onTopic('Describe')], /team-inside .*│ +│\n/, /^$/],
     [`topic describe ${blue}`, [onTopic('Describe')], /2 partitions/, /settings are left out/],
     [`topic alter ${blue} --set cleanup.policy=delete`, [onTopic('AlterConfigs')], /changed/, /^$/],
     [

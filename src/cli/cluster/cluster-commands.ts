@@ -17,6 +17,7 @@ import {
   statusAsJson,
   statusAsText
 } from './cluster-view.ts'
+import { disksOf } from '../disk-sizes.ts'
 import { CliError, exitCode } from '../failure.ts'
 import { printLine, printNote, printResult } from '../terminal/output.ts'
 import { type Coverage, Rebalancer } from '../../client/admin/rebalancer.ts'
@@ -48,10 +49,11 @@ export async function showStatus ({ cluster, config }: Session, flags: ClusterFl
   const moving = await admin.moving()
   const placed = await admin.placed(moving)
   const placement = await new Rebalancer(cluster, status).placement(placed)
+  const disks = await disksOf(cluster, status.brokers)
   console.log(
     flags.json === true
-      ? JSON.stringify({ ...statusAsJson(status, placed, moving), ...placement }, undefined, 2)
-      : [statusAsText(status, placed, moving, flags.internal), ...placementLines(placement, config)].join('\n')
+      ? JSON.stringify({ ...statusAsJson(status, placed, moving, disks), ...placement }, undefined, 2)
+      : [statusAsText(status, placed, moving, flags.internal, disks), ...placementLines(placement, config)].join('\n')
   )
 }
 

@@ -13,6 +13,7 @@ import {
 } from '../../client/admin/rebalancer.ts'
 import { type MoveWait, waitText } from '../../domain/placement/move-waits.ts'
 import { commandLine, type TargetFlags } from '../command-line.ts'
+import { type Disks, sizeAsText } from '../disk-sizes.ts'
 import { plural, Table } from '../terminal/table.ts'
 
 /** The maximum number of partitions in a table. Further ones are only counted. */
@@ -29,7 +30,12 @@ function underReplicated (placed: readonly Placed[]): Placed[] {
 
 const leaderless = (placed: readonly Placed[]): Placed[] => placed.filter(({ leader }) => leader < 0)
 
-export function statusAsJson (status: ClusterStatus, placed: readonly Placed[], moving: readonly Moving[]): object {
+export function statusAsJson (
+  status: ClusterStatus,
+  placed: readonly Placed[],
+  moving: readonly Moving[],
+  disks?: Disks
+): object {
   const { throttleTimeMs, errorCode, errorMessage, controllerId, voters, observers, brokers, ...rest } = status
   return {
     ...rest,
@@ -38,7 +44,7 @@ export function statusAsJson (status: ClusterStatus, placed: readonly Placed[], 
       voters: voters.map(member => withLag(member, status)),
       observers: observers.map(member => withLag(member, status))
     },
-    brokers: brokers.map(broker => ({ ...broker, state: stateOf(broker) })),
+    brokers: brokers.map(broker => ({ ...broker, state: stateOf(broker), disk: disks?.get(broker.nodeId) ?? null })),
     leaderlessPartitions: leaderless(placed),
     underReplicatedPartitions: underReplicated(placed),
     moving
@@ -50,7 +56,8 @@ export function statusAsText (
   status: ClusterStatus,
   allPlaced: readonly Placed[],
   allMoving: readonly Moving[],
-  listsInternal = false
+  listsInternal = false,
+  disks?: Disks
 ): string {
   const { clusterId, controllerId, term, highWatermark, featureLevel, brokers, voters, observers } = status
   const internalTopics = new Set(allPlaced.filter(({ internal }) => internal).map(({ topic }) => topic))
@@ -67,7 +74,7 @@ export function statusAsText (
       ? []
       : [countsAsText(' of internal topics', select(true)) + (listsInternal ? '' : ' (--internal lists them)')],
     ...backupLines(status),
-    brokerTable(brokers),
+    brokerTable(brokers, disks),
     'members of the metadata group'
   ]
   const members = new Table(['broker', 'member', 'part', 'end offset', 'lag', 'last heard'])
@@ -135,7 +142,7 @@ function backupLines ({ lastBackup }: ClusterStatus): string[] {
   return [printable(`last backup ${id}  ${age} ago  ${formatBytes(bytes)}`)]
 }
 
-function brokerTable (brokers: readonly BrokerStatus[]): string {
+function brokerTable (brokers: readonly BrokerStatus[], disks: Disks | undefined): string {
   const table = new Table([
     'id',
     'name',
@@ -146,7 +153,8 @@ function brokerTable (brokers: readonly BrokerStatus[]): string {
     'partitions',
     'leads',
     'behind',
-    'last heard'
+    'last heard',
+    'disk free'
   ])
   for (const broker of brokers) {
     const { nodeId, name, host, port, raftHost, raftPort, rack, replicas, leaders, behind, silentMs } = broker
@@ -160,7 +168,8 @@ function brokerTable (brokers: readonly BrokerStatus[]): string {
       replicas,
       leaders,
       behind,
-      lastContactText(silentMs)
+      lastContactText(silentMs),
+      sizeAsText(disks?.get(nodeId)?.freeBytes)
     ])
   }
   return table.toString()

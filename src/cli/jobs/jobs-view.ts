@@ -43,7 +43,8 @@ export const tubesAsText = (tubes: readonly TubeCounts[], nowMs: number): string
   { title: 'waiting', cell: tube => tube.waiting },
   { title: 'paused until', cell: ({ pauseLeftMs }) => pauseLeftMs === 0 ? notPaused : pauseAsText(pauseLeftMs, nowMs) },
   { title: 'limits', cell: ({ limits }) => limits === null ? '' : limitsAsText(limits), isRare: true },
-  { title: 'held by', cell: ({ heldBy }) => heldBy === undefined ? '' : heldTexts[heldBy], isRare: true }
+  { title: 'held by', cell: ({ heldBy }) => heldBy === undefined ? '' : heldTexts[heldBy], isRare: true },
+  { title: 'size', cell: ({ bytes }) => bytes < 0 ? '' : formatBytes(bytes), isRare: true }
 ])
 
 export const keysAsText = ({ busiestKeys, keys }: TubeCounts): string => tableOf(busiestKeys, [
@@ -56,7 +57,8 @@ export function tubeAsJson (tube: TubeCounts): object {
   const { name, ready, delayed, reserved, buried, blocked, failed, done, waiting, pauseLeftMs } = tube
   const { limits, heldBy = null, keys, keysAtLimit, busiestKeys } = tube
   const counts = { ready, delayed, reserved, buried, blocked, failed, done, waiting }
-  return { tube: name, ...counts, pauseLeftMs, limits, heldBy, keys, keysAtLimit, busiestKeys }
+  const bytes = tube.bytes < 0 ? null : tube.bytes
+  return { tube: name, ...counts, pauseLeftMs, limits, heldBy, keys, keysAtLimit, busiestKeys, bytes }
 }
 
 /** Formats the end of a pause, and the time until then. */

@@ -3,6 +3,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { MonitorAdmin } from '../../client/admin/monitor-admin.ts'
 import { isDenial } from '../../client/errors/broker-error.ts'
 import { RingMQError } from '../../client/errors/error.ts'
+import { mergeTraffic } from '../../base/metrics/traffic.ts'
 import type { ClientFlags, Session } from '../client-session.ts'
 import { printJson, printNote } from '../terminal/output.ts'
 import { StopSignal } from '../terminal/stop-signal.ts'
@@ -18,14 +19,15 @@ const viewKeys: Readonly<Record<string, SectionName | undefined>> = {
   a: undefined,
   t: 'topics',
   g: 'groups',
-  j: 'tubes'
+  j: 'tubes',
+  c: 'clients'
 }
 /** In raw mode, Ctrl-C and Ctrl-D arrive as characters. */
 const quitKeys = ['q', '\x03', '\x04']
 /** Escape codes that enter and leave the terminal's alternate screen, with the cursor and line wrapping off. */
 const [enter, leave] = ['\x1b[?1049h\x1b[?25l\x1b[?7l', '\x1b[?7h\x1b[?25h\x1b[?1049l']
 
-/** Alerts and threads need the right to describe the cluster. Users without it still see their own topics. */
+/** Alerts, threads and clients need the right to describe the cluster. Users without it still see their own topics. */
 function ignoreDenial (error: unknown): undefined {
   if (!isDenial(error)) throw error
 }
@@ -35,12 +37,18 @@ export async function top ({ cluster }: Session, { interval = '2s', once, json }
   if (intervalMs < 100 || intervalMs > 3_600_000) reject('--interval', interval, 'from 100ms to 1h')
   const admin = new MonitorAdmin(cluster)
   const read = async (): Promise<Snapshot> => {
-    const [{ series, incomplete }, alerts, threads] = await Promise.all([
+    const [{ series, incomplete }, alerts, threads, traffic] = await Promise.all([
       admin.history({ names: shownSeries, range: 'now' }),
       admin.alerts().catch(ignoreDenial),
-      admin.history({ names: ['broker.activeThreads'], range: 'now' }).catch(ignoreDenial)
+      admin.history({ names: ['broker.activeThreads'], range: 'now' }).catch(ignoreDenial),
+      admin.traffic().catch((error: unknown) => {
+        if (!(error instanceof RingMQError)) throw error
+        return isDenial(error)
+          ? undefined
+          : { ...mergeTraffic([]), incomplete: [{ code: error.code, detail: error.message }] }
+      })
     ])
-    return snapshotOf([...series, ...threads?.series ?? []], alerts?.firing ?? [], incomplete)
+    return snapshotOf([...series, ...threads?.series ?? []], alerts?.firing ?? [], incomplete, traffic)
   }
   const first = await read()
   if (json === true) return printJson(first)

@@ -3,7 +3,7 @@ import type { Command } from 'commander'
 import { addClientCommand } from '../client-command.ts'
 
 export function addTopCommand (program: Command): void {
-  addClientCommand(program, 'top', 'show the busiest topics, groups and tubes, live', [
+  addClientCommand(program, 'top', 'show the busiest topics, groups, tubes and clients, live', [
     'top',
     'top --json'
   ], async (session, flags) => await (await import('./top-command.ts')).top(session, flags))
@@ -12,6 +12,7 @@ export function addTopCommand (program: Command): void {
     .addHelpText(
       'after',
       '\nThe columns lag and read/s count offsets, which include transaction markers.' +
-        '\nKeys: t, g and j show only topics, groups or job tubes; a shows all; q quits.'
+        '\nUsers, client ids and hosts show the last minute, and need Describe on the cluster.' +
+        '\nKeys: t, g, j and c show only topics, groups, job tubes or clients; a shows all; q quits.'
     )
 }

@@ -5,6 +5,7 @@ import { printable } from '../../base/text/printable.ts'
 import { formatBytes } from '../../base/text/units.ts'
 import type { MissingPart } from '../../client/admin/monitor-admin.ts'
 import type { ListedAlert, MergedSeries } from '../../client/admin/monitor-merge.ts'
+import { type Grouping, groupings, type TrafficReport, type TrafficRow } from '../../base/metrics/traffic.ts'
 import { plural } from '../terminal/table.ts'
 import { spanAsText } from '../terminal/times.ts'
 
@@ -43,18 +44,21 @@ const sections = {
   ]
 } as const satisfies Record<string, readonly Column[]>
 
-export type SectionName = keyof typeof sections
-const sectionNames = Object.keys(sections) as SectionName[]
+type SeriesSection = keyof typeof sections
+export type SectionName = SeriesSection | 'clients'
+const sectionNames = Object.keys(sections) as SeriesSection[]
 export const shownSeries: readonly SeriesName[] = sectionNames.flatMap(name => sections[name].map(([series]) => series))
 
 /** A topic, group or tube: its `name`, and its metrics by short name (`lag` for `group.lag`), null if unknown. */
 type Row = Readonly<Record<string, string | number | null>>
 
-export interface Snapshot extends Readonly<Record<SectionName, readonly Row[]>> {
+export interface Snapshot extends Readonly<Record<SeriesSection, readonly Row[]>> {
   /** The sum over the brokers; null if none of them tells. */
   readonly activeThreads: number | null
   readonly alerts: readonly ListedAlert[]
   readonly incomplete: readonly MissingPart[]
+  /** Null without Describe on the cluster. */
+  readonly traffic: TrafficReport & { readonly incomplete: readonly MissingPart[] } | null
 }
 
 export interface Screen {
@@ -69,7 +73,8 @@ const fieldOf = (series: SeriesName): string => series.split('.')[1]!
 export function snapshotOf (
   series: readonly MergedSeries[],
   alerts: readonly ListedAlert[],
-  incomplete: readonly MissingPart[]
+  incomplete: readonly MissingPart[],
+  traffic: Snapshot['traffic'] = null
 ): Snapshot {
   const rowsOf = (columns: readonly Column[]): Row[] => {
     const byKey = Map.groupBy(series.filter(({ name }) => columns.some(([own]) => own === name)), ({ key }) => key)
@@ -87,8 +92,46 @@ export function snapshotOf (
   }
   const { topics, groups, tubes } = sections
   const activeThreads = series.find(({ name }) => name === 'broker.activeThreads')?.values[0] ?? null
-  return { topics: rowsOf(topics), groups: rowsOf(groups), tubes: rowsOf(tubes), activeThreads, alerts, incomplete }
+  return {
+    topics: rowsOf(topics),
+    groups: rowsOf(groups),
+    tubes: rowsOf(tubes),
+    activeThreads,
+    alerts,
+    incomplete,
+    traffic
+  }
 }
+
+interface Section {
+  readonly title: string
+  readonly heads: readonly string[]
+  readonly rows: ReadonlyArray<{ readonly name: string, readonly cells: readonly string[] }>
+}
+
+function seriesSection (title: SeriesSection, snapshot: Snapshot): Section {
+  const own: readonly Column[] = sections[title]
+  const cellsOf = (row: Row): string[] =>
+    own.map(([series, , format]) => row[fieldOf(series)] === null ? '-' : format(Number(row[fieldOf(series)])))
+  const rows = snapshot[title].map(row => ({ name: String(row['name']), cells: cellsOf(row) }))
+  return { title, heads: own.map(([, head]) => head), rows }
+}
+
+/** The user comes first, so that a client id can neither pass for another user nor for the row of a topic. */
+const sourceNames: Readonly<Record<Grouping, (row: TrafficRow) => string>> = {
+  users: ({ principal }) => principal!,
+  clients: ({ principal, clientId, protocol }) => `${principal} ${clientId || `(${protocol})`}`,
+  hosts: ({ host }) => host!
+}
+
+const trafficSection = (title: Grouping, traffic: TrafficReport): Section => ({
+  title,
+  heads: ['recv/min', 'sent/min', 'reqs/min', 'conns/min'],
+  rows: traffic[title].map(row => ({
+    name: sourceNames[title](row),
+    cells: [bytes(row.bytesIn), bytes(row.bytesOut), count(row.requests), count(row.newConnections)]
+  }))
+})
 
 const cellWidth = 10
 const nameWidthMin = 20
@@ -99,7 +142,7 @@ export function screenOf (snapshot: Snapshot, screen?: Screen): string[] {
   const { columns = Infinity, rows = Infinity, only } = screen ?? {}
   const style = (format: Parameters<typeof styleText>[0], line: string): string =>
     screen === undefined ? line : styleText(format, cut(line, columns))
-  const { alerts, incomplete } = snapshot
+  const { alerts, incomplete, traffic } = snapshot
   const shownAlerts = screen === undefined ? alerts : alerts.slice(0, alertLinesMax)
   const problems = screen === undefined ? [] : [
     ...screen.failure === undefined ? [] : [`Not updated: ${screen.failure}`],
@@ -112,35 +155,43 @@ export function screenOf (snapshot: Snapshot, screen?: Screen): string[] {
       style(severity === 'critical' ? 'red' : 'yellow', printable(`${rule}: ${summary}`))
     )
   ]
-  const names = only === undefined ? sectionNames : [only]
-  const heights = share(rows - head.length - 2 * names.length - 1, names.map(name => snapshot[name].length || 1))
-  const longest = names.flatMap(name => snapshot[name]).reduce(
-    (most, { name }) => Math.max(most, widthOf(printable(String(name)))),
-    0
-  )
-  const cellsMax = Math.max(...names.map(name => sections[name].length))
-  const nameWidth = Math.max(nameWidthMin, Math.min(longest, columns - cellsMax * cellWidth))
-  const lineOf = (name: string, cells: readonly string[]): string =>
-    padded(cut(printable(name), screen === undefined ? Infinity : nameWidth), nameWidth) +
-    cells.slice(0, Math.max(1, (columns - nameWidth) / cellWidth)).map(cell => cell.padStart(cellWidth)).join('')
-  const body = names.flatMap((name, index) => {
-    const [all, own] = [snapshot[name], sections[name] as readonly Column[]]
-    const shown = all.slice(0, heights[index])
-    const title = `${name.toUpperCase()}${shown.length < all.length ? ` ${shown.length}/${all.length}` : ''}`
-    const heads = lineOf(title, own.map(([, head]) => head))
-    const lines = shown.map(row =>
-      lineOf(
-        String(row['name']),
-        own.map(([series, , format]) => row[fieldOf(series)] === null ? '-' : format(Number(row[fieldOf(series)])))
-      )
-    )
+  const ofSeries = sectionNames.filter(name => (only ?? name) === name).map(name => seriesSection(name, snapshot))
+  const showsTraffic = traffic !== null && (only ?? 'clients') === 'clients'
+  // A terminal that shows everything has too few lines for the hosts.
+  const ofTraffic = !showsTraffic ? [] : groupings.filter(name => name !== 'hosts' || screen === undefined || only)
+    .map(name => trafficSection(name, traffic))
+  const notes = showsTraffic
+    ? traffic.incomplete.map(({ detail }) => `Clients are missing: ${detail}`)
+    : only === 'clients'
+    ? ['Seeing the clients needs Describe on the cluster.']
+    : []
+  const all = [...ofSeries, ...ofTraffic]
+  const heights = share(rows - head.length - notes.length - 2 * all.length - 1, all.map(({ rows }) => rows.length || 1))
+  const body = all.flatMap((section, index) => {
+    const nameWidth = nameWidthOf(index < ofSeries.length ? ofSeries : ofTraffic, columns)
+    const lineOf = (name: string, cells: readonly string[]): string =>
+      padded(cut(printable(name), screen === undefined ? Infinity : nameWidth), nameWidth) +
+      cells.slice(0, Math.max(1, (columns - nameWidth) / cellWidth)).map(cell => cell.padStart(cellWidth)).join('')
+    const lines = section.rows.slice(0, heights[index]).map(({ name, cells }) => lineOf(name, cells))
+    const part = lines.length < section.rows.length ? ` ${lines.length}/${section.rows.length}` : ''
+    const heads = lineOf(section.title.toUpperCase() + part, section.heads)
     const bar = screen === undefined ? heads : style('inverse', heads.padEnd(columns))
-    return ['', bar, ...all.length === 0 ? [style('dim', '(none)')] : lines]
-  })
+    return ['', bar, ...lines.length === 0 ? [style('dim', '(none)')] : lines]
+  }).concat(notes.map(line => style('yellow', printable(line))))
   if (screen === undefined) return [...head, ...body]
   const lines = [...head, ...body].slice(0, rows - 1)
-  const keys = style('dim', 'a all   t topics   g groups   j job tubes   q quit')
+  const keys = style('dim', 'a all   t topics   g groups   j job tubes   c clients   q quit')
   return [...lines, ...Array<string>(rows - 1 - lines.length).fill(''), keys]
+}
+
+/** Returns the width of the first column, for sections whose columns line up. */
+function nameWidthOf (aligned: readonly Section[], columns: number): number {
+  const longest = aligned.flatMap(({ rows }) => rows).reduce(
+    (most, { name }) => Math.max(most, widthOf(printable(name))),
+    0
+  )
+  const cellsMax = Math.max(...aligned.map(({ heads }) => heads.length))
+  return Math.max(nameWidthMin, Math.min(longest, columns - cellsMax * cellWidth))
 }
 
 function totalsOf ({ topics, groups, activeThreads, alerts }: Snapshot): string {

@@ -9,6 +9,7 @@ import { type ClientFlags, requireTopic, type Session } from '../client-session.
 import { printJson, printLine, printNote, printResult } from '../terminal/output.ts'
 import { plural, Table } from '../terminal/table.ts'
 import { commandLine } from '../command-line.ts'
+import { partitionSizes, sizeAsText, topicSize } from '../disk-sizes.ts'
 import { hasPolicy, warnOfExposedKeys } from './exposed-keys.ts'
 import { storageOf } from '../../client/admin/topic-storage.ts'
 import { noteTiering, printStorage, tieringOf } from './tiering.ts'
@@ -114,6 +115,8 @@ export async function listTopics ({ config, cluster }: Session, { json, internal
   const all = (await cluster.topics(null)).sort((a, b) => a.name < b.name ? -1 : 1)
   const topics = internal === true ? all : all.filter(topic => !topic.internal)
   const hidden = all.length - topics.length
+  const sizes = await partitionSizes(cluster, topics)
+  const totals = new Map(topics.map(topic => [topic.name, topicSize(topic, sizes.get(topic.name)!)]))
   if (json === true) {
     return printJson(
       topics.map(({ name, id, internal, partitions }) => ({
@@ -121,7 +124,8 @@ export async function listTopics ({ config, cluster }: Session, { json, internal
         id,
         internal,
         partitions: partitions.length,
-        replicas: partitions[0]?.replicas.length ?? 0
+        replicas: partitions[0]?.replicas.length ?? 0,
+        localBytes: totals.get(name)
       }))
     )
   }
@@ -129,9 +133,9 @@ export async function listTopics ({ config, cluster }: Session, { json, internal
     const scope = cluster.isSecured ? 'that this client may see' : 'yet'
     console.log(`no topics ${scope}; make one with: ${commandLine('topic create NAME', config)}`)
   } else {
-    const table = new Table(['topic', 'partitions', 'replicas', 'id'])
+    const table = new Table(['topic', 'partitions', 'replicas', 'id', 'on disk'])
     for (const { name, partitions, id } of topics) {
-      table.push([name, partitions.length, partitions[0]?.replicas.length ?? 0, id])
+      table.push([name, partitions.length, partitions[0]?.replicas.length ?? 0, id, sizeAsText(totals.get(name))])
     }
     console.log(table.toString())
   }
@@ -152,12 +156,19 @@ export async function describeTopic ({ config, cluster }: Session, { json }: Cli
     printNote(`note: the archive is left out: ${error.message}`)
     return []
   })
+  const isCompacted = json !== true && offsets.size > 0 && settings !== undefined &&
+    hasPolicy(await policyOf(cluster, topic.name) ?? '', 'compact')
+  const local = isTiered
+    ? new Map(storage.map(({ partition, localBytes }) => [partition, localBytes]))
+    : (await partitionSizes(cluster, [topic])).get(topic.name)!
+  const localBytes = topicSize(topic, local)
   if (json === true) {
     const sizes = new Map(storage.map(one => [one.partition, one]))
     return printJson({
       name: topic.name,
       id: topic.id,
       internal: topic.internal,
+      localBytes,
       settings: settings === undefined ? null : Object.fromEntries(settings.map(({ name, value }) => [name, value])),
       partitions: topic.partitions.map(({ index, leader, ...rest }) => ({
         partition: index,
@@ -165,6 +176,7 @@ export async function describeTopic ({ config, cluster }: Session, { json }: Cli
         ...rest,
         firstOffset: offsets.get(index)?.start ?? null,
         endOffset: offsets.get(index)?.end ?? null,
+        localBytes: local.get(index) ?? null,
         ...sizes.get(index)
       }))
     })
@@ -201,7 +213,12 @@ export async function describeTopic ({ config, cluster }: Session, { json }: Cli
   }
   console.log(table.toString())
   if (storage.length > 0) printStorage(storage)
-  if (offsets.size > 0 && settings !== undefined && hasPolicy(await policyOf(cluster, topic.name) ?? '', 'compact')) {
+  else if (localBytes !== null) {
+    const [index, bytes] = local.entries().reduce((largest, one) => one[1] > largest[1] ? one : largest)
+    const largest = local.size > 1 && bytes > 0 ? `; partition ${index} is the largest, with ${sizeAsText(bytes)}` : ''
+    printLine(`one replica takes ${sizeAsText(localBytes)} on disk${largest}`)
+  }
+  if (isCompacted) {
     printNote('note: the offsets include those of messages that compaction has removed')
   }
 }

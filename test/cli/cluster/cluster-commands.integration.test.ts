@@ -7,6 +7,7 @@ import {
   type AnyMessage,
   brokerImage,
   clusterImage,
+  networkId,
   NetworkKit,
   partitionImage,
   topic,
@@ -159,6 +160,10 @@ async function play (
       }
     }
   })
+  // `status` asks each broker for its disk, so all of them get this server's address.
+  const [host, port] = kit.address.split(':') as [string, string]
+  const cluster = clusterImage(brokers.map(broker => ({ ...broker, host, port: Number(port) })))
+  kit.system.tell(networkId, { kind: 'metadata-changed', topics: [], deleted: [], cluster } as unknown as Message)
   return {
     run: async (...args) => await runHere(t, ['cluster', ...args, '--broker', kit.address]),
     requested,

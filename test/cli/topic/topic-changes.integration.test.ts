@@ -3,6 +3,8 @@ import t from 'tap'
 import { openBroker, openClient } from '../../broker/kit.ts'
 import { append, batchOf, createTopic, readAll } from '../../broker/requests.ts'
 import { type Output, runHere } from '../in-process.ts'
+import { sizeLimits } from '../../../src/cli/disk-sizes.ts'
+import { override } from '../../support/override.ts'
 
 t.setTimeout(600_000)
 
@@ -15,6 +17,7 @@ t.test('both names do the same', async t => {
     code: 0,
     stdout: 'created topic both: 2 partitions, 1 replica\n'
   })
+  override(t, sizeLimits, { waitMsMax: 60_000 })
   for (const names of [['list-topics', 'list'], ['describe-topic', 'describe']] as const) {
     const [old, inGroup] = [
       await run(names[0], '--topic', 'both', '--json'),

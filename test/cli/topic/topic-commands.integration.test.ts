@@ -19,6 +19,8 @@ import { openBroker } from '../../broker/kit.ts'
 import { serveApis } from '../../client/kit.ts'
 import { type Output, runHere } from '../in-process.ts'
 import { ringmq } from '../kit.ts'
+import { sizeLimits } from '../../../src/cli/disk-sizes.ts'
+import { override } from '../../support/override.ts'
 
 t.setTimeout(600_000)
 
@@ -59,8 +61,10 @@ async function open (
 }
 
 t.test('describe-topic shows partitions that nobody leads as well', async t => {
+  override(t, sizeLimits, { waitMsMax: 200 })
   const run = await open(t, () => ({}))
   const { code, stdout, stderr } = await run('describe-topic', '--topic', topic)
+  t.notMatch(stdout, 'on disk', 'the partition never tells its size')
   t.strictSame([code, stderr], [0, ''])
   t.match(stdout, new RegExp(`^topic t {2}id ${topicId.slice(0, 8)}.* {2}3 partitions\n`))
   t.match(stdout, /│ 0 +│ 1 +│ 4 +│ 1 2 \(down\) │ 1 +│ 2 +│ 12 +│ 10 +│/)
