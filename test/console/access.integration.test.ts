@@ -79,7 +79,9 @@ t.test('a secured cluster', async t => {
     const { json: me } = await api('/me', { headers })
     t.match(me, { principal: 'User:alice', hasCookie: true, isRestricted: true, acls: [acl] })
     t.equal(me.acls.length, 1)
-    for (const [path, operation] of [['/connections', 'Describe'], ['/audit', 'Alter']] as const) {
+    for (
+      const [path, operation] of [['/connections', 'Describe'], ['/traffic', 'Describe'], ['/audit', 'Alter']] as const
+    ) {
       t.match(await api(path, { headers }), { status: 403, json: { missingRight: { operation } } }, path)
     }
     // The request has gone to every broker, so each has checked it.
@@ -150,6 +152,7 @@ t.test('a secured cluster', async t => {
     const { items: [found], total, incomplete } = await list()
     t.match(found, { protocol: 'kafka', principal: 'User:admin', mechanism: 'SCRAM-SHA-256', isTls: true })
     t.same([total, incomplete, found.bytesIn > 0, found.bytesOutPerSecond > 0], [1, [], true, true])
+    t.match((await asAdmin('/traffic?search=billing')).json.clients, [{ principal: 'User:admin', clientId: 'Billing' }])
     const protocols = (await asAdmin('/connections')).json.items.map(({ protocol }: typeof found) => protocol)
     t.same(new Set(protocols), new Set(['kafka', 'http', 'console']))
     const close = async () => (await asAdmin(`/connections/${found.id}`, { method: 'DELETE' })).status

@@ -52,6 +52,8 @@ const rowPixels = 44
 const wholeRowsMax = 100
 const collator = new Intl.Collator('en', { numeric: true })
 
+export const noMatch = <Empty icon='search' title='Nothing matches the filter'>Shorten or clear it.</Empty>
+
 export function Table<Row> (props: TableProps<Row>): VNode {
   const { label, keyOf, textOf } = props
   const columns = props.columns.filter(column => column !== false)
@@ -70,10 +72,8 @@ export function Table<Row> (props: TableProps<Row>): VNode {
   const spacer = (rowCount: number): VNode | false =>
     rowCount > 0 && <tr aria-hidden='true' style={{ height: `${rowCount * rowPixels}px` }} />
 
-  if (props.rows.length === 0 && props.empty !== undefined) return <>{props.empty}</>
-  if (rows.length === 0 && filter !== '') {
-    return <Empty icon='search' title='Nothing matches the filter'>Shorten or clear it.</Empty>
-  }
+  if (props.rows.length === 0 && filter === '' && props.empty !== undefined) return <>{props.empty}</>
+  if (rows.length === 0 && filter !== '') return noMatch
   return <div class='table' ref={scroller} tabIndex={0} role='group' aria-label={label}>
     <table
       aria-label={label}

@@ -6,17 +6,15 @@ import { Badge, Card, Empty, Facts } from '../components/basics.tsx'
 import { Loaded, Page } from '../components/page.tsx'
 import { actionsColumn, Filter, numberColumn, Table } from '../components/table.tsx'
 import { api } from '../state/api.ts'
-import { usePolled } from '../state/polling.ts'
+import { useSearchedList } from '../state/search.ts'
 import { byteRate, bytes, count, duration, plural, unknown } from '../text/format.ts'
+import { Traffic } from './traffic.tsx'
 
 export function Connections (): VNode {
-  const connections = usePolled(api('GET /connections', { query: { limit: 5000 } }))
-  return <Page title='Connections'>
-    <Card>
-      <div class='toolbar'>
-        <Filter label='Filter connections' />
-        {connections.data && <span class='muted'>{plural(connections.data.total, 'connection')}</span>}
-      </div>
+  const connections = useSearchedList(api('GET /connections', { query: { limit: 5000 } }))
+  return <Page title='Connections' actions={<Filter label='Filter connections' />}>
+    <Traffic />
+    <Card title='Open connections' hint={connections.data && plural(connections.data.total, 'connection')}>
       <Loaded from={connections}>
         {({ items, total }) =>
           <>

@@ -8,10 +8,11 @@ import { Code } from '../components/code.tsx'
 import { Dialog } from '../components/dialog.tsx'
 import { Loaded, Page } from '../components/page.tsx'
 import { Pager } from '../components/pager.tsx'
-import { numberColumn, Table } from '../components/table.tsx'
+import { numberColumn, noMatch, Filter, Table } from '../components/table.tsx'
 import { useAddress } from '../state/address.ts'
 import { api, type Body, link } from '../state/api.ts'
-import { useList, usePolled } from '../state/polling.ts'
+import { usePolled } from '../state/polling.ts'
+import { useSearch, useSearchedList } from '../state/search.ts'
 import { queryString } from '../text/command.ts'
 import { count, dateTime, plural } from '../text/format.ts'
 
@@ -23,13 +24,17 @@ const nothingFailed = <Empty icon='good' title='No dead letters'>
 </Empty>
 
 export function DeadLetters (): VNode {
-  const boxes = useList(api('GET /dead-letters'))
-  return <Page title='Dead letters' about='Messages that failed on every attempt, grouped by their error.'>
+  const filter = useSearch()?.toLowerCase() ?? ''
+  const boxes = useSearchedList(api('GET /dead-letters'))
+  return <Page
+    title='Dead letters'
+    about='Messages that failed on every attempt, grouped by their error.'
+    actions={<Filter label='Filter dead letters' />}>
     <Loaded from={boxes}>
       {({ items }) => {
-        const filled = items.filter(box => box.count > 0)
+        const filled = items.filter(box => box.count > 0 && `${box.topic}/${box.group}`.toLowerCase().includes(filter))
         return filled.length === 0
-          ? <Card>{nothingFailed}</Card>
+          ? <Card>{filter === '' ? nothingFailed : noMatch}</Card>
           : filled.map(box => <Errors key={box.deadLetterTopic} box={box} errorsMax={5} />)
       }}
     </Loaded>

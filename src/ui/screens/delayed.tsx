@@ -9,10 +9,11 @@ import { AddressForm, Input, momentOf, Row, Select } from '../components/fields.
 import { History } from '../components/history.tsx'
 import { Loaded, Page } from '../components/page.tsx'
 import { Pager } from '../components/pager.tsx'
-import { actionsColumn, numberColumn, Table } from '../components/table.tsx'
+import { actionsColumn, numberColumn, Filter, Table } from '../components/table.tsx'
 import { useAddress } from '../state/address.ts'
 import { api, link } from '../state/api.ts'
-import { useList, usePolled } from '../state/polling.ts'
+import { usePolled } from '../state/polling.ts'
+import { useSearchedList } from '../state/search.ts'
 import { bytes, count, dateTime, duration, sentence } from '../text/format.ts'
 import { delayedPlots } from './plots.ts'
 
@@ -27,15 +28,19 @@ const isPending = ({ state }: { state: string }): boolean => state === 'waiting'
 const dueLabel = (state: string): string => state === 'held' ? 'Expires at' : 'Due at'
 
 export function DelayedTopics (): VNode {
-  const totals = useList(api('GET /delayed'))
+  const totals = useSearchedList(api('GET /delayed'))
   return <Page title='Delayed messages' about='Open a topic to cancel, reschedule or release its messages.'>
     <Card>
+      <div class='toolbar'>
+        <Filter label='Filter topics' />
+      </div>
       <Loaded from={totals}>
         {({ items }) =>
           <Table<DelayedTotals>
             label='Topics with delayed messages'
             rows={items}
             keyOf={row => row.topic}
+            textOf={row => row.topic}
             sort='Topic'
             empty={noneWaiting}
             columns={[

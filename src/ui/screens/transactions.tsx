@@ -6,24 +6,29 @@ import { Badge, Card, Empty, Facts, Segments, Time } from '../components/basics.
 import { Dialog } from '../components/dialog.tsx'
 import { Loaded, Page } from '../components/page.tsx'
 import { Pager } from '../components/pager.tsx'
-import { actionsColumn, numberColumn, Table } from '../components/table.tsx'
+import { actionsColumn, numberColumn, Filter, Table } from '../components/table.tsx'
 import { useAddress } from '../state/address.ts'
 import { api, link, type Result } from '../state/api.ts'
-import { useList, usePolled } from '../state/polling.ts'
+import { usePolled } from '../state/polling.ts'
+import { useSearchedList } from '../state/search.ts'
 import { bytes, dateTime, duration } from '../text/format.ts'
 import { PendingExcerpt } from './delayed.tsx'
 
 export function Transactions (): VNode {
   const { query, hrefWith } = useAddress()
-  const open = useList(api('GET /transactions'))
+  const open = useSearchedList(api('GET /transactions'))
   return <Page title='Transactions'>
-    <Card title='Open transactions' hint='Read-committed consumers wait at the first message of an open transaction.'>
+    <Card
+      title='Open transactions'
+      hint='Read-committed consumers wait at the first message of an open transaction.'
+      actions={<Filter label='Filter by id' />}>
       <Loaded from={open}>
         {({ items }) =>
           <Table<Transaction>
             label='Open transactions'
             rows={items}
             keyOf={row => row.id}
+            textOf={row => row.id}
             sort='Started'
             empty={
               <Empty icon='good' title='No transaction is open'>

@@ -1,6 +1,8 @@
 /** Loads the data of a view, and refreshes it while the view is visible. */
 import { useLayoutEffect, useMemo } from 'preact/hooks'
+import type { Gap } from '../../console/api/schemas/common.ts'
 import type { Call } from '../text/command.ts'
+import { count } from '../text/format.ts'
 import { nowMs } from './clock.ts'
 import { loginsOffered, Problem, send } from './request.ts'
 import { Store, useStore } from './store.ts'
@@ -12,10 +14,19 @@ export interface Polled<Data> {
   readonly loadedMs?: number | undefined
 }
 
+export interface List {
+  readonly items: readonly unknown[]
+  readonly cursor?: string | null
+  readonly total?: number
+  readonly incomplete?: readonly Gap[]
+}
+
 export const refreshMs = 5000
 const slowMs = 8000
-/** The most pages of a list that are loaded. If more exist, the result keeps a cursor, so the screen can tell. */
+/** The most pages of a list that are loaded. If more exist, the result has a gap with the code `CUT`. */
 const pagesMax = 20
+/** A longer list is cut after its first page, because the broker collects the whole list again for each page. */
+const wholeItemsMax = 5000
 
 /** The active polls. The page uses them for its Live/Stale indicator and to show the view as curl commands. */
 export const polls = new Store<ReadonlyArray<Poll<unknown>>>([])
@@ -83,14 +94,24 @@ class Poll<Data> {
 
   async #load (signal: AbortSignal): Promise<Data> {
     if (!this.options.isWholeList) return await send(this.call, signal)
-    const call = this.call as Call<{ items: unknown[], cursor: string | null }>
-    let list = await send(call, signal)
-    for (let pages = 1; list.cursor && pages < pagesMax; pages++) {
-      const page = await send({ ...call, query: { ...call.query, cursor: list.cursor } }, signal)
-      list = { ...page, items: [...list.items, ...page.items] }
-    }
-    return list as Data
+    return await loadList(this.call as Call<List>, signal) as Data
   }
+}
+
+async function loadList (call: Call<List>, signal: AbortSignal): Promise<List> {
+  let page = await send(call, signal)
+  const [items, incomplete] = [[...page.items], [...page.incomplete ?? []]]
+  for (let pages = 1; page.cursor && pages < pagesMax && (page.total ?? 0) <= wholeItemsMax; pages++) {
+    page = await send({ ...call, query: { ...call.query, cursor: page.cursor } }, signal)
+    items.push(...page.items)
+    incomplete.push(...page.incomplete ?? [])
+  }
+  // A route without pages cuts its list at the limit.
+  if (page.cursor === undefined ? items.length === call.query?.limit && items.length !== page.total : page.cursor) {
+    const ofTotal = page.total === undefined ? '' : ` of ${count(page.total)}`
+    incomplete.unshift({ code: 'CUT', detail: `the list is cut after ${count(items.length)}${ofTotal} entries` })
+  }
+  return { ...page, items, incomplete }
 }
 
 /** Sends `call` periodically and returns its latest result. If `call` is undefined, the result stays empty. */
@@ -109,7 +130,7 @@ export function usePolled<Data> (call: Call<Data> | undefined, options: PollOpti
 }
 
 /** Polls all pages of a list. */
-export function useList<Data extends { cursor: string | null }> (call: Call<Data> | undefined): Polled<Data> {
+export function useList<Data extends List> (call: Call<Data> | undefined): Polled<Data> {
   return usePolled(call, { isWholeList: true })
 }
 

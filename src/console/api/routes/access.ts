@@ -21,9 +21,9 @@ export const accessRoutes = [
 
   route(schemas.deleteUser, async (context, { params }) => await admin(context).deleteUser(params.name)),
 
-  route(schemas.listAcls, async (context, { query: { limit, cursor, ...filter } }) => {
+  route(schemas.listAcls, async (context, { query: { limit, cursor, search, ...filter } }) => {
     const acls = await admin(context).listAcls(filter) as schemas.Acl[]
-    return { ...pageOf(acls, acl => JSON.stringify(Object.values(acl)), { limit, cursor }), incomplete: [] }
+    return { ...pageOf(acls, acl => JSON.stringify(Object.values(acl)), { limit, cursor, search }), incomplete: [] }
   }),
 
   route(schemas.createAcls, async (context, { body }) => await admin(context).createAcls(body.acls)),

@@ -1,6 +1,7 @@
 /** The routes for the caller's own login, the open connections and the audit log. */
 import { version } from '../../../base/package-version.ts'
 import { decodeAcl } from '../../../client/admin/acls.ts'
+import { MonitorAdmin } from '../../../client/admin/monitor-admin.ts'
 import { check, isDenial } from '../../../client/errors/broker-error.ts'
 import { RingMQError } from '../../../client/errors/error.ts'
 import { closeConnection as closeApi } from '../../../protocol/apis/close-connection.ts'
@@ -17,6 +18,7 @@ import {
   type ClientConnection,
   closeConnection,
   getMe,
+  getTraffic,
   listAudit,
   listConnections,
   logIn,
@@ -73,6 +75,10 @@ export const clientRoutes = [
       Number(broker)
     )
     check(errorCode, errorMessage, { cluster: 'Alter' })
+  }),
+
+  route(getTraffic, async ({ cluster }, { query: { search, broker } }) => {
+    return await new MonitorAdmin(cluster).traffic(search, broker)
   }),
 
   route(listAudit, async (context, { query: { search = '', event = null, broker: only, limit } }) => {

@@ -149,7 +149,7 @@ export const clusterRoutes = [
   })
 ]
 
-type Member = Omit<schemas.Broker, 'version' | 'startedMs' | 'threads' | 'disk'>
+type Member = Omit<schemas.Broker, 'version' | 'startedMs' | 'threads' | 'disk' | 'memory'>
 
 interface Members extends Pick<ClusterStatus, 'lastBackup'> {
   /** Undefined if the controller did not respond. */
@@ -238,6 +238,7 @@ async function describe (
       connections,
       busy: sample!('thread.utilization', String(index))
     })) ?? [],
+    memory: own?.memory ?? null,
     disk: own === undefined || own.totalBytes < 0
       ? null
       : { path: own.dataDir, totalBytes: own.totalBytes, freeBytes: own.freeBytes }

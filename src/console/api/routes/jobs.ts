@@ -165,7 +165,16 @@ function showTube (tube: TubeCounts, sample: Samples): schemas.Tube {
   const { urgent, using, watching, pauses, pauseMs, ...counts } = tube
   const [inRate, outRate] = [sample('tube.put', tube.name), sample('tube.deleted', tube.name)]
   const isPauseEndless = tube.pauseLeftMs === endlessPauseMs
-  return { ...counts, isPauseEndless, heldBy: tube.heldBy ?? null, inRate, outRate, findings: tubeFindings(tube) }
+  const bytes = tube.bytes < 0 ? null : tube.bytes
+  return {
+    ...counts,
+    bytes,
+    isPauseEndless,
+    heldBy: tube.heldBy ?? null,
+    inRate,
+    outRate,
+    findings: tubeFindings(tube)
+  }
 }
 
 const textsOf = ({ key, runKey, trace }: ClaimedJob): Pick<schemas.Job, 'key' | 'runKey' | 'trace'> => ({

@@ -79,7 +79,7 @@ export const listAcls = endpoint({
   path: '/acls',
   summary: 'List ACLs',
   right: 'Describe on the cluster',
-  query: { ...aclFilter, ...paging() },
+  query: { ...aclFilter, search, ...paging() },
   response: page(acl, { total: v.number() })
 })
 
@@ -135,7 +135,7 @@ export const listQuotas = endpoint({
   path: '/quotas',
   summary: 'List quotas',
   right: 'DescribeConfigs on the cluster',
-  query: paging(),
+  query: { search, ...paging() },
   response: page(quota, { total: v.number() })
 })
 

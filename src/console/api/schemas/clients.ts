@@ -101,6 +101,34 @@ export const closeConnection = endpoint({
   params: { id: v.pipe(v.string(), v.regex(/^\d{1,9}-\d{1,4}-[a-z0-9.]{1,40}$/, 'expected the id of a connection')) }
 })
 
+export const trafficSource = v.object({
+  principal: doc(v.nullable(v.string()), 'Like the next three fields, it is null if the source has several.'),
+  clientId: doc(v.nullable(v.string()), 'The first 255 characters. It is empty for beanstalkd and HTTP.'),
+  protocol: v.nullable(v.string()),
+  host: v.nullable(v.string()),
+  bytesIn: v.number(),
+  bytesOut: v.number(),
+  requests: v.number(),
+  newConnections: v.number()
+})
+export type TrafficSource = Shape<typeof trafficSource>
+
+const sources = v.array(trafficSource)
+
+export const getTraffic = endpoint({
+  method: 'GET',
+  path: '/traffic',
+  summary: 'Show the busiest 100 users, client ids and hosts',
+  description: 'The counts cover the last 50 to 60 s, and include closed connections. In a list with more than 100 ' +
+    'sources, those of the quieter ones can be too low.',
+  right: 'Describe on the cluster',
+  query: {
+    search: v.optional(doc(text(), 'Lists only the users, client ids and hosts that contain this text, in any case.')),
+    broker
+  },
+  response: v.object({ users: sources, clients: sources, hosts: sources, incomplete })
+})
+
 const maybe = v.optional(v.string())
 
 export const auditEntry = v.object({

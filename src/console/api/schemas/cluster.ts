@@ -1,6 +1,6 @@
 /** The endpoints for the cluster, its brokers, and the placement of replicas. */
 import * as v from 'valibot'
-import { doc, dryRun, incomplete, int32, known, page, paging, setting, whole } from './common.ts'
+import { doc, dryRun, incomplete, int32, known, page, paging, search, setting, whole } from './common.ts'
 import { endpoint, type Shape } from './endpoint.ts'
 import { ofPartition } from './topics.ts'
 
@@ -25,6 +25,12 @@ const brokerFields = {
   version: v.nullable(v.string()),
   startedMs: known,
   threads: v.array(v.object({ index: v.number(), connections: v.number(), busy: doc(known, 'From 0 to 1.') })),
+  memory: v.nullable(v.object({
+    limitBytes: v.number(),
+    budgetBytes: doc(v.number(), 'Above this, the broker refuses new state.'),
+    usedBytes: doc(v.number(), 'It is 0 for an embedded broker, which does not measure its memory.'),
+    uses: doc(v.array(v.object({ use: v.string(), bytes: v.number() })), 'Estimates, as in `ringmq_memory_use_bytes`.')
+  })),
   disk: v.nullable(v.object({ path: v.string(), totalBytes: v.number(), freeBytes: v.number() }))
 }
 export const broker = v.object(brokerFields)
@@ -213,7 +219,7 @@ export const listMoves = endpoint({
   path: '/moves',
   summary: 'List the partitions that are moving',
   right: 'Describe on the cluster',
-  query: paging(),
+  query: { search, ...paging() },
   response: page(listedMove, { total: v.number() })
 })
 

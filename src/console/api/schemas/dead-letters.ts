@@ -1,6 +1,6 @@
 /** The endpoints for dead letters, which are the messages that a consumer group has given up on. */
 import * as v from 'valibot'
-import { doc, dryRun, incomplete, known, page, paging, showing, text, topicName } from './common.ts'
+import { doc, dryRun, incomplete, known, page, paging, search, showing, text, topicName } from './common.ts'
 import { endpoint, type Shape } from './endpoint.ts'
 import { content } from './messages.ts'
 
@@ -51,7 +51,7 @@ export const listBoxes = endpoint({
   path: '/dead-letters',
   summary: 'Count the dead letters of each topic and group, by error',
   right: 'Read and DescribeConfigs on the dead-letter topic',
-  query: paging(100),
+  query: { search, ...paging(100) },
   response: page(deadLetterBox, { total: v.number() })
 })
 

@@ -83,6 +83,7 @@ export const tube = v.object({
   blocked: doc(v.number(), 'The jobs that wait for their children. Each job counts in one state only.'),
   failed: doc(v.number(), 'The jobs that wait for a buried descendant.'),
   done: doc(v.number(), 'The jobs that have ended, and are kept for their results.'),
+  bytes: doc(v.nullable(v.number()), 'The size of the bodies and results, before compression.'),
   limits: doc(v.nullable(limits), 'A limit of 0 does not apply.'),
   heldBy: doc(
     v.nullable(v.picklist(['pause', 'concurrency', 'rate', 'keyConcurrency'])),

@@ -10,6 +10,7 @@ import {
   moment,
   page,
   paging,
+  search,
   showing,
   text,
   topicName
@@ -70,7 +71,7 @@ export const countDelayed = endpoint({
   path: '/delayed',
   summary: 'List the topics that have delayed messages',
   right: 'Read on the topic',
-  query: paging(),
+  query: { search, ...paging() },
   response: page(delayedTotals, { total: v.number() })
 })
 
@@ -200,7 +201,7 @@ export const listTransactions = endpoint({
   path: '/transactions',
   summary: 'List open transactions',
   right: 'Describe on the transactional id',
-  query: { all: flag('Includes ids without an open transaction.'), topic: v.optional(topicName), ...paging() },
+  query: { all: flag('Includes ids without an open transaction.'), topic: v.optional(topicName), search, ...paging() },
   response: page(transaction, { total: v.number() })
 })
 

@@ -9,7 +9,8 @@ import { actionsColumn, Filter, Table } from '../../components/table.tsx'
 import { useAddress } from '../../state/address.ts'
 import { api } from '../../state/api.ts'
 import { useMe } from '../../state/me.ts'
-import { useList, usePolled } from '../../state/polling.ts'
+import { usePolled } from '../../state/polling.ts'
+import { useSearchedList } from '../../state/search.ts'
 import { plural, sentence } from '../../text/format.ts'
 
 const operations = [
@@ -47,7 +48,7 @@ const principalOf = (name: string): string => name.includes(':') ? name : `User:
 export function Acls ({ topic }: { topic?: string }): VNode {
   const query = topic === undefined ? {} : { resourceType: 'Topic', resourceName: topic, patternType: 'match' } as const
   const isOff = useMe().mode === 'off'
-  const acls = useList(isOff ? undefined : api('GET /acls', { query }))
+  const acls = useSearchedList(isOff ? undefined : api('GET /acls', { query }))
   if (isOff) {
     return <Card>
       <Empty icon='shield' title='ACLs need security'>Turn it on, then say here who may read and write what.</Empty>

@@ -6,7 +6,7 @@ import { Loaded } from '../../components/page.tsx'
 import { Filter, Table } from '../../components/table.tsx'
 import { useAddress } from '../../state/address.ts'
 import { api } from '../../state/api.ts'
-import { usePolled } from '../../state/polling.ts'
+import { useSearchedList } from '../../state/search.ts'
 import { dateTime } from '../../text/format.ts'
 
 const events = { all: 'All', login: 'Logins', access: 'Refusals', change: 'Changes' }
@@ -14,7 +14,7 @@ const events = { all: 'All', login: 'Logins', access: 'Refusals', change: 'Chang
 export function Audit (): VNode {
   const { query, change } = useAddress()
   const event = (['login', 'access', 'change'] as const).find(event => event === query.event)
-  const entries = usePolled(api('GET /audit', { query: { event, limit: 1000 } }))
+  const entries = useSearchedList(api('GET /audit', { query: { event, limit: 1000 } }))
   return <Card>
     <div class='toolbar'>
       <Filter label='Filter entries' />

@@ -8,7 +8,7 @@ import { Loaded } from '../../components/page.tsx'
 import { actionsColumn, Filter, numberColumn, Table } from '../../components/table.tsx'
 import { api } from '../../state/api.ts'
 import { useMe } from '../../state/me.ts'
-import { useList } from '../../state/polling.ts'
+import { useSearchedList } from '../../state/search.ts'
 import { byteRate, type Known, percent, rate } from '../../text/format.ts'
 
 const entityTypes = { user: 'User', clientId: 'Client id', ip: 'Address' }
@@ -40,7 +40,7 @@ const limits = [
 ]
 
 export function Quotas (): VNode {
-  const quotas = useList(api('GET /quotas'))
+  const quotas = useSearchedList(api('GET /quotas'))
   return <Card>
     <div class='toolbar'>
       <Filter label='Filter quotas' />

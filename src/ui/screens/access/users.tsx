@@ -7,12 +7,12 @@ import { Checkbox, Input } from '../../components/fields.tsx'
 import { Loaded } from '../../components/page.tsx'
 import { actionsColumn, Filter, Table } from '../../components/table.tsx'
 import { api, link } from '../../state/api.ts'
-import { useList } from '../../state/polling.ts'
+import { useSearchedList } from '../../state/search.ts'
 import { queryString } from '../../text/command.ts'
 import { AclTable, AddAcl } from './acls.tsx'
 
 export function Users (): VNode {
-  const users = useList(api('GET /users'))
+  const users = useSearchedList(api('GET /users'))
   const names = users.data?.items.map(user => user.name) ?? []
   return <Card>
     <div class='toolbar'>

@@ -4,9 +4,10 @@ import type { Broker, ListedMove } from '../../../console/api/schemas/cluster.ts
 import { Action, onCluster, Opener } from '../../components/action.tsx'
 import { Badge, Card, Empty, Meter, Stat, Stats } from '../../components/basics.tsx'
 import { Loaded, Page } from '../../components/page.tsx'
-import { actionsColumn, numberColumn, Table } from '../../components/table.tsx'
+import { actionsColumn, numberColumn, Filter, Table } from '../../components/table.tsx'
 import { api, link } from '../../state/api.ts'
 import { useList, usePolled } from '../../state/polling.ts'
+import { useSearchedList } from '../../state/search.ts'
 import { count, sum, unknown } from '../../text/format.ts'
 import { moveColumns } from './broker-actions.tsx'
 import { Placement, Rebalance } from './placement.tsx'
@@ -94,7 +95,7 @@ export function Usage ({ share }: { share: number }): VNode {
 }
 
 function Moves (): VNode {
-  const moves = useList(api('GET /moves'))
+  const moves = useSearchedList(api('GET /moves'))
   const cancel = (topic: string, partition: number): VNode =>
     <Action
       title={`Cancel the move of partition ${partition} of ${topic}`}
@@ -104,13 +105,14 @@ function Moves (): VNode {
       done={() => 'The move is cancelled.'}>
       <p>The partition stays on the brokers that had it before the move.</p>
     </Action>
-  return <Card title='Moving partitions'>
+  return <Card title='Moving partitions' actions={<Filter label='Filter by topic' />}>
     <Loaded from={moves}>
       {({ items }) =>
         <Table<ListedMove>
           label='Moving partitions'
           rows={items}
           keyOf={move => `${move.topic} ${move.partition}`}
+          textOf={move => move.topic}
           empty={
             <Empty icon='transactions' title='No partition is moving'>
               Open a broker to drain or fill it, or move one partition from its topic's page.

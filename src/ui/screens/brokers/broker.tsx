@@ -1,5 +1,6 @@
-/** One broker: its load, threads, disk and settings. */
+/** One broker: its load, threads, memory, disk and settings. */
 import type { VNode } from 'preact'
+import type { Broker as BrokerDetails } from '../../../console/api/schemas/cluster.ts'
 import { Card, Stat, Stats, Time } from '../../components/basics.tsx'
 import { History } from '../../components/history.tsx'
 import { Loaded, Page, Tabs } from '../../components/page.tsx'
@@ -49,6 +50,7 @@ export function Broker ({ id, tab = 'load' }: { id: number, tab: string | undefi
           <Tabs tabs={{ load: 'Load', settings: 'Settings' }} current={tab} hrefOf={tab => link('brokers', id, tab)} />
           {tab === 'settings' ? <Settings settings={broker.settings} /> : <>
             <History plots={brokerPlots} broker={id} />
+            {broker.memory && <Memory {...broker.memory} />}
             {threads.length > 0 && <Card title='Threads' hint='By default, a light load runs on few threads.'>
               <Table<(typeof threads)[number]>
                 label='Threads'
@@ -64,4 +66,20 @@ export function Broker ({ id, tab = 'load' }: { id: number, tab: string | undefi
         </>}
     </Loaded>
   </Page>
+}
+
+function Memory ({ usedBytes, budgetBytes, limitBytes, uses }: NonNullable<BrokerDetails['memory']>): VNode {
+  const total = `${bytes(usedBytes)} of ${bytes(limitBytes)} are in use, and the budget is ${bytes(budgetBytes)}. `
+  return <Card title='Memory by use' hint={`${usedBytes > 0 ? total : ''}The parts are estimates.`}>
+    <Table<(typeof uses)[number]>
+      label='Memory by use'
+      rows={uses.filter(row => row.bytes > 0)}
+      keyOf={row => row.use}
+      sort='-Size'
+      columns={[
+        { title: 'Use', width: 150, value: row => row.use.replace('_', ' ') },
+        { title: 'Share of the limit', isMinor: true, cell: row => <Usage share={row.bytes / limitBytes} /> },
+        numberColumn('Size', row => row.bytes, { format: bytes })
+      ]} />
+  </Card>
 }

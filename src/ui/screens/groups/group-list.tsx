@@ -6,7 +6,7 @@ import { lagColumns, lagTone } from '../../components/lag.tsx'
 import { Loaded, Page } from '../../components/page.tsx'
 import { type Column, Filter, numberColumn, Table } from '../../components/table.tsx'
 import { api, link } from '../../state/api.ts'
-import { useList } from '../../state/polling.ts'
+import { useSearchedList } from '../../state/search.ts'
 import { rate } from '../../text/format.ts'
 
 export const groupName: Column<GroupSummary> = {
@@ -21,7 +21,7 @@ export const noGroups = <Empty icon='groups' title='No consumer groups yet'>
 </Empty>
 
 export function GroupList (): VNode {
-  const groups = useList(api('GET /groups', { query: { count: true } }))
+  const groups = useSearchedList(api('GET /groups', { query: { count: true } }))
   return <Page title='Consumer groups' about='Open a group to see why it lags.'>
     <Card>
       <div class='toolbar'>

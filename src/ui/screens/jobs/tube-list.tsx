@@ -6,13 +6,13 @@ import { Badge, Card, Empty, Stat, Stats } from '../../components/basics.tsx'
 import { Loaded, Page } from '../../components/page.tsx'
 import { Filter, type Column, numberColumn, Table } from '../../components/table.tsx'
 import { api, link } from '../../state/api.ts'
-import { useList } from '../../state/polling.ts'
+import { useSearchedList } from '../../state/search.ts'
 import { count, duration, type Known, rate, sum } from '../../text/format.ts'
 import { PutJob } from './job-actions.tsx'
 import { Hold } from './limits.tsx'
 
 export function TubeList (): VNode {
-  const tubes = useList(api('GET /tubes'))
+  const tubes = useSearchedList(api('GET /tubes'))
   const items = tubes.data?.items
   const hasFailed = items?.some(tube => tube.failed > 0) ?? false
   return <Page title='Jobs' actions={<Opener kind='primary' icon='plus' dialog={<PutJob />}>Put job</Opener>}>

@@ -8,7 +8,7 @@ import { Loaded, Page } from '../../components/page.tsx'
 import { Filter, numberColumn, Table } from '../../components/table.tsx'
 import { useAddress } from '../../state/address.ts'
 import { api, link } from '../../state/api.ts'
-import { useList, usePolled } from '../../state/polling.ts'
+import { useSearchedList } from '../../state/search.ts'
 import { bytes, count, duration } from '../../text/format.ts'
 import { LastRun, RunState } from './last-run.tsx'
 import { ControlSchedule, DeleteSchedule, SetSchedule, type Target } from './schedule-actions.tsx'
@@ -32,7 +32,7 @@ export function AllSchedules (): VNode {
 
 export function Schedules ({ of }: { of?: Target }): VNode {
   const { query, hrefWith } = useAddress()
-  const list = useList(
+  const list = useSearchedList(
     of === undefined
       ? api('GET /schedules')
       : of.kind === 'topic'

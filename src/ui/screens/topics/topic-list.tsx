@@ -9,14 +9,14 @@ import { Loaded, Page } from '../../components/page.tsx'
 import { Filter, numberColumn, Table } from '../../components/table.tsx'
 import { useAddress } from '../../state/address.ts'
 import { api, link } from '../../state/api.ts'
-import { useList } from '../../state/polling.ts'
+import { useSearchedList } from '../../state/search.ts'
 import { bytes, count, rate, sum } from '../../text/format.ts'
 import { CreateTopic } from './topic-actions.tsx'
 
 export function TopicList (): VNode {
   const { query, change } = useAddress()
   const internal = query.internal === undefined ? undefined : true
-  const topics = useList(api('GET /topics', { query: { internal, count: true } }))
+  const topics = useSearchedList(api('GET /topics', { query: { internal, count: true } }))
   const items = topics.data?.items
   return <Page
     title='Topics'
@@ -74,6 +74,7 @@ export function TopicList (): VNode {
               numberColumn('Replicas', topic => topic.replicas, { width: 84, isMinor: true }),
               { ...countColumn<TopicSummary>('Messages', topic => topic.stored), isMinor: true },
               numberColumn('Size', topic => topic.totalBytes, { width: 92, format: bytes, isMinor: true }),
+              numberColumn('On disk', topic => topic.bytes, { width: 92, format: bytes, isMinor: true }),
               numberColumn('In', topic => topic.inRate, { width: 84, format: rate, isMinor: true }),
               numberColumn('Groups', topic => topic.groups.length, { width: 78, isMinor: true }),
               ...lagColumns<TopicSummary>()
