@@ -1,9 +1,9 @@
 /**
- * Stores the fields that jobs need in addition to the fields of messages. Each job takes 31 bytes, and each tube's name
+ * Stores the fields that jobs need in addition to those of messages. Each job takes 21 to 27 bytes, and a tube's name
  * is stored once. Idempotency keys are stored separately.
  */
 import { assert } from '../base/assert.ts'
-import { resized } from '../base/collections/columns.ts'
+import { type Column, resized, withValues } from '../base/collections/columns.ts'
 import { Numbered } from '../base/collections/numbered.ts'
 import type { JobColumns } from './entries.ts'
 import { IdempotencyKeys } from './idempotency-keys.ts'
@@ -19,6 +19,7 @@ export interface JobArrays {
 /** The number of bytes that one row takes in all {@link JobArrays} together. */
 export const jobArrayBytes = 26
 
+const arrayNames = ['tokens', 'priorities', 'ttrs', 'tubes', 'attempts'] as const
 const attemptsMax = 0xffff
 
 interface TubeRows {
@@ -28,7 +29,14 @@ interface TubeRows {
 }
 
 export class JobTable {
-  #arrays: JobArrays = arraysOf(0)
+  /** `ttrs` and `tubes` are widened when a value does not fit. */
+  readonly #arrays: Record<keyof JobArrays, Column> = {
+    tokens: new Float64Array(0),
+    ttrs: new Uint32Array(0),
+    priorities: new Uint32Array(0),
+    tubes: new Uint16Array(0),
+    attempts: new Uint16Array(0)
+  }
   #crashes = new Uint8Array(0)
   readonly #tubes = new Numbered<TubeRows>()
   readonly #tubesByName = new Map<string, TubeRows>()
@@ -89,11 +97,15 @@ export class JobTable {
     }
   }
 
-  add (row: number, columns: JobColumns): void {
+  /** @param end  all rows in use are below it */
+  add (row: number, columns: JobColumns, end = Infinity): void {
     const tube = this.#tubesByName.get(columns.tube) ?? this.#addTube(columns.tube)
     tube.count++
-    this.#arrays.tubes[row] = tube.number
-    this.#arrays.ttrs[row] = columns.ttrMs
+    const { tubes, ttrs } = this.#arrays
+    tubes[row] = tube.number
+    ttrs[row] = columns.ttrMs
+    if (tubes[row] !== tube.number) this.#arrays.tubes = withValues(tubes, row, Uint32Array.of(tube.number), end)
+    if (ttrs[row] !== columns.ttrMs) this.#arrays.ttrs = withValues(ttrs, row, Float64Array.of(columns.ttrMs), end)
     this.change(row, columns)
   }
 
@@ -123,22 +135,15 @@ export class JobTable {
 
   /** Copies the jobs at indexes `start` to `end` (exclusive) of a snapshot's part, whose first job gets row `base`. */
   load (from: JobArrays, start: number, end: number, base: number): void {
-    for (const name of ['tokens', 'priorities', 'ttrs', 'tubes', 'attempts'] as const) {
-      this.#arrays[name].set(from[name].subarray(start, end), base + start)
+    for (const name of arrayNames) {
+      this.#arrays[name] = withValues(this.#arrays[name], base + start, from[name].subarray(start, end), base + start)
     }
     for (let row = start; row < end; row++) this.#tubes.get(from.tubes[row]!)!.count++
   }
 
   /** Resizes the arrays to hold `size` jobs. When shrinking, no job may be left at index `size` or above. */
   resize (size: number): void {
-    const { tokens, ttrs, priorities, tubes, attempts } = this.#arrays
-    this.#arrays = {
-      tokens: resized(tokens, size),
-      ttrs: resized(ttrs, size),
-      priorities: resized(priorities, size),
-      tubes: resized(tubes, size),
-      attempts: resized(attempts, size)
-    }
+    for (const name of arrayNames) this.#arrays[name] = resized(this.#arrays[name], size)
     this.#crashes = resized(this.#crashes, size)
     this.#idempotencyKeys.resize(size)
   }
@@ -157,15 +162,5 @@ export class JobTable {
     const tube = this.#tubes.add(number => ({ number, name, count: 0 }))
     this.#tubesByName.set(name, tube)
     return tube
-  }
-}
-
-function arraysOf (size: number): JobArrays {
-  return {
-    tokens: new Float64Array(size),
-    ttrs: new Float64Array(size),
-    priorities: new Uint32Array(size),
-    tubes: new Uint32Array(size),
-    attempts: new Uint16Array(size)
   }
 }

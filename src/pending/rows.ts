@@ -1,16 +1,16 @@
 /**
  * The in-memory table of pending messages or jobs. Each field is an array (a *column*), and each message or job is an
- * index into the arrays (a *row*). Bodies stay in the log, so a row costs about 36 bytes, including the index by id.
+ * index into the arrays (a *row*). Bodies stay in the log, so a row costs 28 to 37 bytes, including the index by id.
  * Rarely used fields, such as idempotency keys and the fields of half messages and jobs, are stored separately.
  *
  * When a row is removed, its number is reused. Only {@link Rows.compact} changes the number of a live row.
  */
 import { assert } from '../base/assert.ts'
-import { grownLength, resized } from '../base/collections/columns.ts'
+import { type Column, grownLength, resized, withValues } from '../base/collections/columns.ts'
 import { KeyIndex, MessageColumns, type Rare } from './message-columns.ts'
 import { OffsetTable } from './offset-table.ts'
 import type { Columns, JobColumns } from './entries.ts'
-import { jobArrayBytes, type JobArrays, JobTable } from './job-table.ts'
+import { type JobArrays, JobTable } from './job-table.ts'
 import { OptionalTable } from './optional-table.ts'
 import { unpackedBytesOf } from './packs.ts'
 
@@ -50,7 +50,7 @@ export const RowState = {
 export type RowState = typeof RowState[keyof typeof RowState]
 
 const sizeMin = 64
-const [rowBytes, optionalBytes] = [36, 16]
+const [rowBytes, jobBytes, optionalBytes] = [28, 21, 16]
 /** The limits for shrinking a nearly empty table. They are mutable so that tests and simulations can lower them. */
 export const shrinkLimits = {
   /** A table with at most this capacity in rows is never shrunk. */
@@ -95,11 +95,12 @@ interface BodyFile {
 }
 
 export class Rows {
-  #ids = new Float64Array(sizeMin)
+  /** The three columns of this type are widened when a value does not fit; see {@link withValues}. */
+  #ids: Column = new Uint32Array(sizeMin)
   #dueTimes = new Float64Array(sizeMin)
-  #files = new Uint32Array(sizeMin)
+  #files: Column = new Uint8Array(sizeMin)
   #positions = new Uint32Array(sizeMin)
-  #sizes = new Uint32Array(sizeMin)
+  #sizes: Column = new Uint16Array(sizeMin)
   #states = new Uint8Array(sizeMin)
   readonly #rare = new MessageColumns()
   readonly #byId = new OffsetTable(row => this.#ids[row]!)
@@ -136,7 +137,7 @@ export class Rows {
   get memoryBytes (): number {
     const rest = this.jobs === undefined
       ? this.#rare.keys.memoryBytes
-      : jobArrayBytes * this.#used + this.jobs.keysMemoryBytes
+      : jobBytes * this.#used + this.jobs.keysMemoryBytes
     return rowBytes * this.#used + optionalBytes * this.optional.count + rest
   }
   /** The total size of all bodies on disk, after any compression. */
@@ -228,9 +229,10 @@ export class Rows {
     this.setState(row, columns.state)
     this.#positions[row] = position
     this.#sizes[row] = bytes
+    if (this.#sizes[row] !== bytes) this.#sizes = withValues(this.#sizes, row, Uint32Array.of(bytes), this.#used)
     this.#enterFile(row, segment)
     if (columns.optional !== undefined) this.optional.change(row, columns.optional)
-    if (this.jobs !== undefined) this.jobs.add(row, columns as JobColumns)
+    if (this.jobs !== undefined) this.jobs.add(row, columns as JobColumns, this.#used)
     else this.#rare.change(row, columns, keyIndexOf(columns.state))
     return row
   }
@@ -250,16 +252,13 @@ export class Rows {
   /** Copies the next messages or jobs from a snapshot's part, stopping before index `end`. Index 0 gets row `base`. */
   load (from: RowColumns, end: number, base: number): void {
     const start = this.#used - base
-    for (
-      const [to, column] of [
-        [this.#ids, from.ids],
-        [this.#dueTimes, from.dueTimes],
-        [this.#files, from.files],
-        [this.#positions, from.positions],
-        [this.#sizes, from.sizes],
-        [this.#states, from.states]
-      ] as const
-    ) to.set(column.subarray(start, end), base + start)
+    const at = this.#used
+    this.#ids = withValues(this.#ids, at, from.ids.subarray(start, end), at)
+    this.#files = withValues(this.#files, at, from.files.subarray(start, end), at)
+    this.#sizes = withValues(this.#sizes, at, from.sizes.subarray(start, end), at)
+    this.#dueTimes.set(from.dueTimes.subarray(start, end), at)
+    this.#positions.set(from.positions.subarray(start, end), at)
+    this.#states.set(from.states.subarray(start, end), at)
     this.#used = base + end
     if (from.jobs !== undefined) this.jobs!.load(from.jobs, start, end, base)
     for (let row = base + start; row < base + end; row++) {
@@ -384,6 +383,7 @@ export class Rows {
       if (row === this.#ids.length) this.#resize(grownLength(row))
     }
     this.#ids[row] = id
+    if (this.#ids[row] !== id) this.#ids = withValues(this.#ids, row, Float64Array.of(id), this.#used)
     this.#byId.add(id, row)
     return row
   }
@@ -401,6 +401,7 @@ export class Rows {
     file.bytes += this.#sizes[row]!
     this.#bytes += this.#sizes[row]!
     this.#files[row] = number
+    if (this.#files[row] !== number) this.#files = withValues(this.#files, row, Uint32Array.of(number), this.#used)
   }
 
   #leaveFile (row: number): void {

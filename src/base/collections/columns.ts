@@ -5,7 +5,7 @@
  */
 import { untouchedBuffer } from '../buffers.ts'
 
-type Column = Uint8Array | Uint16Array | Uint32Array | Float64Array
+export type Column = Uint8Array | Uint16Array | Uint32Array | Float64Array
 
 /** Smaller arrays come from malloc, because a process may have only some 65,000 mappings. */
 export const mappedBytesMin = 64 * 1024
@@ -32,4 +32,21 @@ export function resized<T extends Column> (from: T, length: number, used = from.
     if (source.resizable) source.resize(start)
   }
   return new (from.constructor as new(buffer: ArrayBuffer, start: number, length: number) => T)(target, 0, length)
+}
+
+/**
+ * Stores values from index `at` on, and returns the column. A column may begin with a narrow type, and is replaced by
+ * one of the values' type when one of them does not fit. Only its first `used` elements are kept then.
+ */
+export function withValues (column: Column, at: number, values: Column, used: number): Column {
+  column.set(values, at)
+  if (column.constructor === values.constructor) return column
+  let fitting = 0
+  while (fitting < values.length && column[at + fitting] === values[fitting]) fitting++
+  if (fitting === values.length) return column
+  const wide = resized(values.slice(0, 0), column.length)
+  wide.set(column.subarray(0, used))
+  wide.set(values, at)
+  resized(column, 0)
+  return wide
 }

@@ -110,6 +110,22 @@ t.test('later parts of a snapshot refer to the tubes, segments and texts of earl
   rows.checkInvariants()
 })
 
+t.test('narrow columns are widened for large values, also when they are loaded', async t => {
+  const store = storeWith(1, true)
+  const ids = [...range(300), 2 ** 40]
+  const placeOf = (id: number) => ({ segment: id, position: 0, bytes: id % 1000 * 1000 })
+  for (const id of ids) {
+    store.rows.set(id, { ...store.rows.columns(0), ...{ idempotencyKey: '', ttrMs: id } }, placeOf(id))
+  }
+  const writer = new RowsWriter(store)
+  writer.step()
+  const reader = new RowsReader(writer.finish(), true)
+  reader.step()
+  const { rows } = reader.store
+  t.same(ids.map(id => rows.place(rows.find(id))), ids.map(placeOf))
+  t.same(ids.map(id => rows.jobs!.ttrMs(rows.find(id))), ids)
+})
+
 t.test('the tables are reported, and a follower of the job queue keeps room to lead', async t => {
   const [kit, count] = [new MemoryKit(), 1024]
   const tables = { state: stateWith(3), store: storeWith(count, true), leads: false }
