@@ -16,7 +16,9 @@ import { smallMemoryBytes } from '../reactor/thread-budgets.ts'
 import type { Machine, Sizing } from './sizing.ts'
 
 const periodMsMin = 50
-const periodMsMax = 1000
+/** Heaps have their own limit, so the measurements are rare only while all of them are nearly empty. */
+const periodMsMax = (heapPercent: number): number => heapPercent < 10 ? 5000 : 1000
+const kernelEveryMs = 1000
 /** The next measurement comes before memory that grows this fast could need attention. */
 const growthBytesPerMs = 2 * 2 ** 20
 
@@ -77,7 +79,7 @@ export function watchMemory (board: MemoryBoard, { rows, logger, consoleProcess 
 
   function measure (): void {
     const nowMs = systemClock.monotonicMs()
-    if (nowMs - kernel.atMs >= periodMsMax) kernel = { ...readKernel(), atMs: nowMs }
+    if (nowMs - kernel.atMs >= kernelEveryMs) kernel = { ...readKernel(), atMs: nowMs }
     const consoleBytes = consoleProcess?.pid === undefined ? 0 : anonymousBytes(consoleProcess.pid)
     const usedBytes = ownBytes() + consoleBytes + kernel.sockets + kernel.other
     const { fullness, isCollecting } = judge
@@ -92,7 +94,8 @@ export function watchMemory (board: MemoryBoard, { rows, logger, consoleProcess 
       judge.reading.heapPercent > judgeLimits.heap.watched
     if (isBusy) board.ring()
     const calmMs = isBusy ? 0 : (Math.min(board.bytes('early'), budgetBytes) - usedBytes) / growthBytesPerMs
-    timer = realTimers.setTimeout(measure, Math.max(periodMsMin, Math.min(periodMsMax, Math.floor(calmMs)))).unref()
+    const delayMs = Math.min(periodMsMax(judge.reading.heapPercent), Math.floor(calmMs))
+    timer = realTimers.setTimeout(measure, Math.max(periodMsMin, delayMs)).unref()
   }
 
   function show (consoleBytes: number): void {
