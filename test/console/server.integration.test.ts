@@ -284,6 +284,17 @@ t.test('when the process dies, open requests fail and the next one starts anothe
   t.ok(hasEnded(second), 'which ends with the broker')
 })
 
+t.test('a process that is ended for lack of memory does not start again at once', async t => {
+  const { child, socket, warnings } = await openProcess(t, './echo-main.ts', { pauseMs: 600_000 })
+  const { address } = await openGate(t, socket)
+  const { json: pid } = await send(address, '/api/pid')
+  t.equal(child.pid, pid)
+  child.evict()
+  await until(() => hasEnded(pid))
+  t.equal((await send(address, '/api/pid')).status, 503)
+  t.match(warnings, [/for lack of memory/])
+})
+
 t.test('an idle process ends, but never under a request', async t => {
   const { socket, warnings } = await openProcess(t, './echo-main.ts', { idleMs: 1 })
   const delegation = writeDelegation({ caller: admin, hasCookie: false, broker, dialAt: socket })
