@@ -61,7 +61,7 @@ export interface JobsServerParts {
   readonly sockets?: ClientSockets
   readonly traffic?: RecentTraffic
   readonly memory: Gateway['memory']
-  readonly responses?: Gateway['responses']
+  readonly responses?: Gateway['responses'] | undefined
   /** Undefined if security is off. */
   readonly admit?: Admit | undefined
 }

@@ -31,7 +31,7 @@ export interface Holder {
 export class ResponseKind {
   /** The largest recent response. It fades while no request waits. */
   recentBytes: number | undefined
-  /** The lookups that have begun since the last check. An older one may await a leader, and must not block others. */
+  /** The lookups in flight. Checks forget them, because one that awaits a leader must not block the others. */
   readonly open = new Set<object>()
   /** For each lane, the callbacks of the waiting requests. A connection has at most three. */
   readonly queues = Object.values(Lane).map(lane => ({ lane, turns: 0, waiters: [] as Array<() => void> }))
@@ -56,6 +56,7 @@ export class ResponseMemory {
   readonly #awaited = new Set<ResponseKind>()
   readonly #laneBytes: [number, number, number] = [0, 0, 0]
   readonly #reports: Array<() => void>
+  #checks = 0
   #isServing = false
   #willServe = false
   #willCheck = false
@@ -167,6 +168,7 @@ export class ResponseMemory {
 
   #check (): void {
     this.#willCheck = false
+    this.#checks++
     const isWanted = this.bytes >= this.allowedBytes
     for (const holder of this.holders) {
       holder.age()
@@ -174,7 +176,10 @@ export class ResponseMemory {
       else if (!this.isAmple) holder.yieldAfter(responseLimits.patientChecks)
     }
     for (const kind of this.#kinds.values()) {
-      kind.open.clear()
+      // A slow disk must not let large lookups pile up.
+      if ((kind.recentBytes ?? 0) <= lookupBytes.min || this.#checks % responseLimits.stallChecks === 0) {
+        kind.open.clear()
+      }
       if (kind.recentBytes === undefined || kind.isAwaited) continue
       kind.recentBytes = kind.recentBytes > ordinaryBytesMax ? kind.recentBytes * 0.75 : undefined
       this.checkLater()

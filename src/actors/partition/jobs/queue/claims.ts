@@ -33,7 +33,7 @@ import { OpenRequests } from '../open-requests.ts'
 /** The maximum total size of the job bodies in one response. A job with a larger body is returned alone. */
 const claimBytesMax = 1 << 20
 /** Further bodies are read only while those that await their responses take less than this. */
-export const readLimits = { bytesMax: 16 << 20 }
+export const readLimits = { bytesMax: 8 << 20 }
 const claimJobsMax = 1000
 /** The longest that a claim waits for jobs. The worker must then ask again, so jobs do not go to dead workers. */
 const waitMsMax = 60_000
