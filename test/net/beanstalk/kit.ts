@@ -9,7 +9,7 @@ import type { ActorId } from '../../../src/base/ids.ts'
 import { createMetrics, MetricRow } from '../../../src/base/metrics/metrics.ts'
 import { openLog } from '../../../src/base/logging/logger.ts'
 import { decode, encode } from '../../../src/base/encoding/msgpack.ts'
-import { JobsServer, type JobsServerOptions } from '../../../src/net/beanstalk/jobs-server.ts'
+import { JobsServer, type JobsServerOptions, type JobsServerParts } from '../../../src/net/beanstalk/jobs-server.ts'
 import type { JobsPort } from '../../../src/net/beanstalk/jobs-port.ts'
 import type { Flushable } from '../../../src/net/gateway/gateway.ts'
 import { MemoryBudget } from '../../../src/runtime/memory-budget.ts'
@@ -76,7 +76,7 @@ function sent<M extends object> (message: M): M {
 
 /** @param isFar  the leader is on another broker: it looks at a question in a later turn */
 export async function startServer (
-  options: Partial<JobsServerOptions> & { isFar?: boolean } = {}
+  options: Partial<JobsServerOptions> & Pick<JobsServerParts, 'responses'> & { isFar?: boolean } = {}
 ): Promise<TestServer> {
   const time = new VirtualTime()
   const { leader } = time
@@ -125,7 +125,13 @@ export async function startServer (
       total: (metric, index) => row.at(metric, index),
       ...options
     },
-    { port, memory: new MemoryBudget(), metrics: row, logger: openLog({ level: 'silent', file: undefined }).logger }
+    {
+      port,
+      memory: new MemoryBudget(),
+      responses: options.responses,
+      metrics: row,
+      logger: openLog({ level: 'silent', file: undefined }).logger
+    }
   )
   const listener = await Listener.listen({
     host: '127.0.0.1',

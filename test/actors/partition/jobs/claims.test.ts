@@ -1,7 +1,10 @@
 /** What a claim gets and when, also if bodies cannot be read or the leader cannot write. */
 import t, { type Test } from 'tap'
+import { readLimits } from '../../../../src/actors/partition/jobs/queue/claims.ts'
+import { JobBodies } from '../../../../src/actors/partition/jobs/queue/job-bodies.ts'
 import { ErrorCode } from '../../../../src/domain/error-code.ts'
 import { bodyHeadBytes } from '../../../../src/pending/body.ts'
+import { override } from '../../../support/override.ts'
 import { finishRequest, jobOf, type Jobs, limitsRequest, open, textsOf } from './kit.ts'
 import { waitRequest } from './results-kit.ts'
 
@@ -160,4 +163,16 @@ t.test('claims and waits that have ended leave no timer behind', async t => {
   jobs.leader.tell({ kind: 'end-wait', token: 9 })
   await jobs.call(limitsRequest({}))
   t.equal(await timers(), before)
+})
+
+t.test('claims take turns at the memory for bodies, and each gets its job', async t => {
+  override(t, readLimits, { bytesMax: 1 })
+  const jobs = await open(t)
+  for (const text of 'xyz') await jobs.put(text)
+  await jobs.restart()
+  const reads = t.capture(JobBodies.prototype, 'read', JobBodies.prototype.read)
+  const claims = [1, 2, 3].map(token => jobs.send(jobs.claimRequest({ token, limit: 1 })))
+  await jobs.cluster.run(500)
+  t.same(claims.map(claimed => idsOf(claimed().jobs)), [[1], [2], [3]])
+  t.equal(reads().length, 3)
 })
