@@ -484,7 +484,8 @@ function setInt64 (view: DataView, at: number, value: number): number {
 }
 
 function grown (bytes: Uint8Array, end: number, more: number): Uint8Array<ArrayBuffer> {
-  const larger = new Uint8Array(Math.max(end + more, 2 * bytes.length, bytesMin))
+  // The spare bytes keep the entries that follow a large body from copying it again.
+  const larger = new Uint8Array(Math.max(end + more + (more >> 6), 2 * bytes.length, bytesMin))
   larger.set(bytes.subarray(0, end))
   return larger
 }

@@ -57,6 +57,7 @@ export class MemoryBudget {
   readonly #pressureListeners = new Set<() => void>()
   #claimedBytes = 0
   #expectedBytes = 0
+  #writingBytes = 0
   #fullness: Fullness = 'room'
   #fullSinceMs: number | undefined
   #pressures = 0
@@ -176,6 +177,15 @@ export class MemoryBudget {
   expect (bytes: number): void {
     this.#expectedBytes += bytes
     this.#board.setBytes(this.#thread, 'expected', this.#expectedBytes)
+  }
+
+  /** The bytes of all threads' large writes that have no response yet. Only further large writes give way to them. */
+  get writingBytes (): number {
+    return this.#board.totalBytes('writing')
+  }
+
+  addWriting (bytes: number): void {
+    this.#board.setBytes(this.#thread, 'writing', this.#writingBytes += bytes)
   }
 
   /** Calls back after each change of {@link fullness}, until the returned function is called. */

@@ -17,14 +17,18 @@ export const claimedBytesMin = 256 * 1024
 const ordinaryBytesMax = 8 * 2 ** 20
 /** How many times its bytes a request takes. A put is also serialized for its thread, cached, and put in a batch. */
 const [batchCopies, otherCopies] = [5, 9]
-/** By then the request's memory has been measured. A request that awaits a lost majority must not block others. */
+/** A claim ends after this time, because a request that awaits a lost majority must not block fetches. */
 const lapseMs = 1000
 /** A request that does not fit is looked at again this often and this many times. */
 export const claimLimits = { recheckMs: 200, rechecksMax: 15 }
+/** Behind other large writes, a request waits this many times as long. */
+const queueFactor = 8
 const batchApis: ReadonlySet<AnyApi> = new Set([apis.produce, apis.delayedProduce, apis.halfPrepare])
 
 /** A request that has not begun. */
 interface Turn {
+  /** Its size if it stores batches or jobs, and otherwise 0. */
+  readonly writtenBytes: number
   state: 'waiting' | 'granted' | 'refused'
   /** Ends the wait or the claim. */
   end: () => void
@@ -46,10 +50,12 @@ export class RequestClaims {
     if (known !== undefined) return known.state
     const bytes = frameBytes <= ordinaryBytesMax && (batchApis.has(api) || api === apis.jobFinish) ? 0 : frameBytes
     if (Math.max(bytes, weight) < claimedBytesMin) return 'granted'
-    const turn: Turn = { state: 'waiting', end: () => {} }
+    const writtenBytes = batchApis.has(api) || api === apis.jobPut ? bytes : 0
+    const turn: Turn = { writtenBytes, state: 'waiting', end: () => {} }
     this.#turns.set(session, turn)
     const owner = session.caller.mechanism === 'none' ? session : session.caller.principal
-    const wantedBytes = (batchApis.has(api) ? batchCopies : otherCopies) * bytes + 20 * weight
+    const copies = batchApis.has(api) ? batchCopies : otherCopies
+    const wantedBytes = copies * bytes + 20 * weight
     let rechecks = 0
     const ask = (): void => {
       turn.end = this.#memory.claim(wantedBytes, 'requests', owner, claim => {
@@ -60,10 +66,15 @@ export class RequestClaims {
     const decide = (claim: Lender): void => {
       // A lone claim is granted whatever its size. So it first waits for the garbage of earlier requests to go, and
       // settles step by step for the least that the request can do with.
-      const patience = 1 - rechecks / claimLimits.rechecksMax
-      if ((3 + otherCopies * patience) * bytes <= this.#memory.leftBytes) return this.#grant(session, turn, claim)
+      const patience = Math.max(0, 1 - rechecks / claimLimits.rechecksMax)
+      const neededBytes = (Math.ceil(copies / 2) + copies * patience) * bytes
+      // A write whose claim has lapsed may still wait for a busy thread, which has yet to make its copies.
+      const aheadBytes = writtenBytes === 0 ? 0 : batchCopies * this.#memory.writingBytes
+      const fits = aheadBytes + neededBytes <= this.#memory.leftBytes && (aheadBytes === 0 || !this.#memory.isShort)
+      if (fits) return this.#grant(session, turn, claim)
       claim.release()
-      if (rechecks++ < claimLimits.rechecksMax) turn.end = this.#timers.later(claimLimits.recheckMs, ask)
+      rechecks += aheadBytes === 0 ? 1 : 1 / queueFactor
+      if (patience > 0) turn.end = this.#timers.later(claimLimits.recheckMs, ask)
       else turn.state = 'refused'
     }
     const claim = this.#memory.tryClaim(wantedBytes, 'requests', owner)
@@ -89,9 +100,18 @@ export class RequestClaims {
     const turn = this.#turns.get(session)
     if (turn === undefined) return
     this.#turns.delete(session)
+    let writtenBytes = exchange.done ? 0 : turn.writtenBytes
+    this.#memory.addWriting(writtenBytes)
+    const endWrite = (response?: unknown): unknown => {
+      this.#memory.addWriting(-writtenBytes)
+      writtenBytes = 0
+      return response
+    }
+    exchange.amend(endWrite)
     exchange.charge = {
       release: () => {
         charge?.release()
+        endWrite()
         turn.end()
       }
     }

@@ -2,7 +2,7 @@
 import t, { type Test } from 'tap'
 import { ErrorCode } from '../../../src/domain/error-code.ts'
 import { claimLimits, RequestClaims } from '../../../src/net/kafka/request-claims.ts'
-import type { Exchange, Session } from '../../../src/net/kafka/session.ts'
+import { Exchange, type Session } from '../../../src/net/kafka/session.ts'
 import { apis } from '../../../src/protocol/apis.ts'
 import { MemoryKit } from '../../runtime/memory-kit.ts'
 import { override } from '../../support/override.ts'
@@ -15,7 +15,7 @@ const putBytes = 22 * mib
 /** Returns two threads with room for one large put. */
 function twoThreads () {
   const kit = new MemoryKit({ threads: 2 })
-  kit.measure(200 * mib)
+  kit.measure(180 * mib)
   const timers = new Set<() => void>()
   const later = (_delayMs: number, callback: () => void) => {
     timers.add(callback)
@@ -28,7 +28,7 @@ function twoThreads () {
       caller: { mechanism: 'none' },
       connection: { resume: (): number => client.resumes++ }
     } as never as Session
-    const exchange = { session } as Exchange
+    const exchange = new Exchange(session, apis.jobPut, 1, 0, 0)
     const client = { resumes: 0, claims, session, exchange, put: () => claims.admit(session, apis.jobPut, putBytes, 0) }
     return client
   }
@@ -46,19 +46,22 @@ t.test('large puts on different threads take turns', async t => {
   t.equal(second.put(), 'granted')
 })
 
-t.test('a large put awaits a lost majority, and its claim lapses', async t => {
-  const { kit, timers, first } = twoThreads()
+t.test('a large put awaits a lost majority, and soon delays only other large writes', async t => {
+  const { kit, timers, first, second } = twoThreads()
   first.put()
   first.claims.begin(first.exchange)
   for (const timer of timers) timer()
   t.equal(kit.memory.claimedBytes, 0)
+  t.equal(second.put(), 'waiting')
+  first.exchange.charge!.release()
+  t.equal(kit.memory.writingBytes, 0)
 })
 
 t.test('a lone put waits while garbage may be in its way', async t => {
   const { kit, timers, first } = twoThreads()
   kit.measure(400 * mib)
   t.equal(first.put(), 'waiting')
-  kit.measure(200 * mib)
+  kit.measure(180 * mib)
   for (const timer of timers) timer()
   await until(() => first.resumes === 1)
   t.equal(first.put(), 'granted')
