@@ -671,7 +671,8 @@ class Reactor {
     const usedBytes = (): number => this.#total(metrics.logBytes)
     try {
       const parts = { ...this.#parts, logs: this.#logs, replicas: this.#replicas, clock: this.#keeping!.keeper }
-      return await openController({ ...parts, disk, usedBytes, archive: this.#archive.forController() })
+      const { limits } = this.#partitions
+      return await openController({ ...parts, disk, usedBytes, limits, archive: this.#archive.forController() })
     } catch (error) {
       if (error instanceof Unstartable) this.#unfit = error
       throw error

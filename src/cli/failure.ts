@@ -188,8 +188,10 @@ function describeRejection (error: BrokerError, place: FailurePlace): string {
       return 'a message is larger than the broker accepts; see message_max_bytes in its configuration'
     case 'CORRUPT_MESSAGE':
       return `${error.message} (${error.code})`
-    case 'COORDINATOR_LOAD_IN_PROGRESS':
     case 'COORDINATOR_NOT_AVAILABLE':
+      return `no coordinator was available within ${timeoutMs} ms (${error.code}); it may be full, which ` +
+        `${commandLine('alerts list')} shows; otherwise try again, or use a longer --timeout`
+    case 'COORDINATOR_LOAD_IN_PROGRESS':
     case 'NOT_COORDINATOR':
       return `no coordinator was available within ${timeoutMs} ms (${error.code}); try again, or use a longer --timeout`
     default:

@@ -40,6 +40,7 @@ export const ruleNames = [
   'JobsBuried',
   'HalfMessagesInDoubt',
   'HangingTransactions',
+  'LimitNear',
   'IncompleteChain',
   'CertificateExpires',
   'SecurityReloadFailed',
@@ -56,9 +57,9 @@ export interface Alert {
   readonly rule: string
   /** `critical` or `warning`. */
   readonly severity: string
-  /** The kind of `subject`: `cluster`, `broker`, `topic`, `group` or `tube`. */
+  /** The kind of `subject`: `cluster`, `broker`, `topic`, `group`, `tube` or `limit`. */
   readonly resource: string
-  /** The name of the broker, topic, group or tube; empty for the cluster. */
+  /** The name of the broker, topic, group, tube or limit; empty for the cluster. */
   readonly subject: string
   /** The broker on which the condition holds, for the rules that each broker checks for itself; otherwise empty. */
   readonly broker: string

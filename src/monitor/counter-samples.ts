@@ -12,6 +12,7 @@ import {
 } from '../base/metrics/metrics.ts'
 import { topicMetricList, topicMetrics } from '../base/metrics/topic-metrics.ts'
 import type { Sample } from './sample.ts'
+import { sharedLimitNames } from '../base/metrics/shared-limits.ts'
 
 export interface Counters {
   readonly monotonicMs: number
@@ -84,6 +85,9 @@ export function sampleBroker (sample: Sample, before: Counters, after: Counters,
   }
   for (const [index, cause] of outageCauses.entries()) {
     sample.set(`archiveOutage-${cause}`, after.totals[metrics.archiveUnavailable.slot + index]!)
+  }
+  for (const [index, limit] of sharedLimitNames.entries()) {
+    sample.set('used.limit', after.totals[metrics.limitUsed.slot + index]!, limit)
   }
   sample.set('routingFailures', rate(metrics.orderedRoutingFailures))
   sample.set('scheduleOverdue', gauge(metrics.scheduleOverdueSeconds))

@@ -11,6 +11,7 @@ import type { RuleName } from '../domain/alert.ts'
 import { exactDuration } from '../base/text/units.ts'
 import { blockageAsText } from './blocked-keys.ts'
 import type { Sample, Signal, Values } from './sample.ts'
+import { nearLimitRatio, type SharedLimit, sharedLimits } from '../base/metrics/shared-limits.ts'
 
 const outageReasons = {
   denied: 'access to the store is refused; check the key, its rights and any certificate',
@@ -26,7 +27,7 @@ const usesOf = (sample: Sample): string => `the largest uses are ${largestUses(u
 export interface Rule {
   readonly severity: 'critical' | 'warning'
   /** What an alert is about. In PromQL the label has the same name, except `consumergroup` for a group. */
-  readonly resource: 'cluster' | 'broker' | 'topic' | 'group' | 'tube'
+  readonly resource: 'cluster' | 'broker' | 'topic' | 'group' | 'tube' | 'limit'
   /**
    * Which broker reports the alert: the active `controller`, the `leader` of the group or tube, or `each` broker for
    * itself. In Prometheus the last kind keeps the label `instance`.
@@ -501,6 +502,18 @@ export function alertRules (config: MonitorConfig): Readonly<Record<RuleName, Ru
       promql: 'ringmq_transactions_hanging > 0',
       check: above('hanging', 0),
       summary: (broker, count) => `Broker ${broker} has ${counted(count, 'hanging transaction')}`
+    },
+    LimitNear: {
+      ...own,
+      severity: 'warning',
+      resource: 'limit',
+      condition: `More than ${100 * nearLimitRatio} % of a limit that all clients share is in use`,
+      remedy: `The line "the limit on" in the broker's log says what uses it. Delete what is unused, or stop the ` +
+        'client that adds it; see docs/operations/troubleshooting.md.',
+      promql: `ringmq_limit_used_ratio > ${nearLimitRatio}`,
+      check: above('used.limit', nearLimitRatio),
+      summary: (limit, ratio) =>
+        `${Math.floor(100 * ratio)} % of the limit on ${sharedLimits[limit as SharedLimit]} is in use`
     },
     IncompleteChain: {
       ...own,

@@ -38,6 +38,7 @@ type RuleInput =
   'suspendedSchedules' |
   'inDoubt' |
   'hanging' |
+  'used.limit' |
   'certificateLeft' |
   'incompleteChains' |
   'loginsUnavailable' |

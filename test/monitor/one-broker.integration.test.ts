@@ -205,6 +205,23 @@ t.test('a half message in doubt, and a hanging transaction', async t => {
   t.same(rulesIn(receiver), ['HalfMessagesInDoubt', 'HangingTransactions'])
 })
 
+t.test('a shared limit that is nearly reached', async t => {
+  const { receiver, client, run, metrics } = await open(t, { threads: 2 })
+  await createTopic(client, 'orders', 1, { 'ringmq.pending.max': '10' })
+  await run('produce orders --message hello --count 9 --delay 1h')
+  t.match(await receiver.sees('firing', 'LimitNear', { limit: 'waiting_messages' }), {
+    annotations: { summary: /^90 % of the limit on the delayed/ }
+  })
+  await run('jobs put emails hello')
+  await run('produce orders --message now')
+  await run('consume orders --group billing')
+  for (const limit of ['waiting_messages', 'jobs', 'tubes', 'groups', 'connections', 'partitions']) {
+    await shows(metrics, new RegExp(`^ringmq_limit_used_ratio\\{limit="${limit}"\\} (?!0$)`, 'm'))
+  }
+  await run('topic alter orders --set ringmq.pending.max=100')
+  await receiver.sees('resolved', 'LimitNear')
+})
+
 t.test('a damaged partition; history, alerts and silences outlast a restart', async t => {
   const dataDir = await temporaryFolder(t)
   const { receiver, broker, client, sdk } = await open(t, { dataDir, threads: 2 })

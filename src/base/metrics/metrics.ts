@@ -11,6 +11,7 @@
  * atomically on every platform that Node runs on.
  */
 import { memoryUses } from './memory-uses.ts'
+import { sharedLimitNames } from './shared-limits.ts'
 
 export type MetricKind = 'counter' | 'gauge' | 'histogram'
 
@@ -442,6 +443,13 @@ export const metrics = {
   }),
   ringMessages: counter('ring_messages_total', 'Messages sent to another thread', { perThread: true }),
   doorbellRings: counter('doorbell_rings_total', 'Times a sleeping thread was woken', { perThread: true }),
+  limitUsed: declare(
+    'gauge',
+    'limit_used_ratio',
+    'Used share of a limit that clients share, at the fullest coordinator or partition',
+    sharedLimitNames.length,
+    { label: { name: 'limit', values: sharedLimitNames }, isMax: true }
+  ),
   groupMembers: gauge('group_members', 'Members of consumer groups'),
 
   transactionsOpen: gauge('transactions_open', 'Open transactions that this broker coordinates'),

@@ -58,6 +58,7 @@ import { ShareSupport, type ShareSupportOptions } from './share-support.ts'
 import { type Service, StallWatch } from '../../health/stall-watch.ts'
 import { jobHeapBytes } from '../reactor/thread-budgets.ts'
 import { StateMemory, type StateMemoryOptions } from '../../actors/common/state-memory.ts'
+import { LimitWatch } from '../../health/limit-watch.ts'
 
 /** A partition with more unflushed bytes rejects appends. This is several times one thread's limit in flight. */
 const pendingBytesMax = 64 * 1024 * 1024
@@ -106,6 +107,7 @@ export interface PartitionFactoryOptions extends RetentionReportOptions, ShareSu
 }
 
 export class PartitionFactory {
+  readonly limits: LimitWatch
   readonly #options: PartitionFactoryOptions
   readonly #open = new Map<Replica, { readonly topic: string, readonly counts: TopicCounts, readonly actor: Actor }>()
   readonly #retention: RetentionReport
@@ -137,6 +139,7 @@ export class PartitionFactory {
   constructor (options: PartitionFactoryOptions) {
     this.#options = options
     this.#retention = new RetentionReport(options)
+    this.limits = new LimitWatch(options)
     this.#stalls = new StallWatch(options.logger)
     this.#share = deliveryShare(options.context)
     this.#joinCapacity = new JoinCapacity(joinBytesMax)
@@ -236,6 +239,7 @@ export class PartitionFactory {
     row.set(metrics.producers, this.#tableMemory.producerCount)
     this.#measureSchedules(dateMs)
     this.#measureTransactions()
+    this.#measureLimits()
     this.#shareGroups.measure(this.#open.values().map(({ actor }) => actor))
     row.set(metrics.archiveReplicas, this.#open.values().filter(({ actor }) => hasHistory(actor)).toArray().length)
     this.#options.archive.support?.gauges.measure(this.#open)
@@ -262,6 +266,16 @@ export class PartitionFactory {
     row.set(metrics.schedulesSuspended, suspended)
     if (this.#options.clock.monotonicMs() > this.#missedAt + missedTicksShownMs) row.set(metrics.scheduleMissedTicks, 0)
     row.set(metrics.scheduleOverdueSeconds, (dateMs - nextTickMs) / 1000)
+  }
+
+  #measureLimits (): void {
+    this.limits.measure(note => {
+      for (const { topic, actor } of this.#open.values()) {
+        if (actor instanceof Partition) actor.measureLimits(note, () => [[topic, 1]])
+      }
+      for (const { coordinator } of this.#shards) coordinator?.measureLimits(note)
+      this.#shareGroups.measureLimits(note)
+    })
   }
 
   #measureTransactions (): void {

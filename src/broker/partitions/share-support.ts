@@ -12,6 +12,8 @@ import type { SegmentReader } from '../../log/reading/segment-reader.ts'
 import { RateLimitedLogger } from '../../net/rate-limited-logger.ts'
 import type { Actor } from '../../runtime/actor.ts'
 import type { MemoryBudget } from '../../runtime/memory-budget.ts'
+import type { NoteLimit } from '../../base/metrics/shared-limits.ts'
+import { shareLimits } from '../../actors/partition/share/limits.ts'
 
 export interface ShareSupportOptions {
   readonly shareGroups: () => Promise<typeof ShareGroups>
@@ -71,6 +73,10 @@ export class ShareSupport {
     row.set(metrics.shareWindowsFull, fullCount)
     row.set(metrics.shareFailingSeconds, failingMs / 1000)
     row.set(metrics.shareMemoryBytes, windowBytes + cacheBytes)
+  }
+
+  measureLimits (note: NoteLimit): void {
+    note('share_windows', this.#memory.windowBytes, shareLimits.windowBytesMax)
   }
 
   #eventsOf (topic: string, partition: number): ShareEvents {

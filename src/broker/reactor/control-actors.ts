@@ -1,6 +1,6 @@
 /** Creates the actors that a broker has only once. Threads other than theirs never load this code. */
 import { join } from 'node:path'
-import { metricRows, metrics } from '../../base/metrics/metrics.ts'
+import { type Metric, metricRows, metrics } from '../../base/metrics/metrics.ts'
 import { heapBytesMax } from '../../runtime/threads/heap-guard.ts'
 import { capacityOf } from '../main/capacity.ts'
 import { Capacities } from '../../actors/controller/capacities.ts'
@@ -41,9 +41,12 @@ import type { ReactorLogs } from '../partitions/reactor-logs.ts'
 import type { ReactorParts } from './reactor-parts.ts'
 import type { ReplicaFactory } from '../partitions/replica-factory.ts'
 import { reachableThreads } from './request-settings.ts'
+import { measureClusterLimits, topicsOf } from '../../actors/controller/metadata/cluster-limits.ts'
+import type { LimitWatch } from '../../health/limit-watch.ts'
 
 export interface ControllerParts extends ReactorParts {
   readonly logs: ReactorLogs
+  readonly limits: LimitWatch
   readonly replicas: ReplicaFactory
   readonly disk: DiskHealth
   readonly clock: ComparedClock
@@ -84,7 +87,7 @@ const lackedStore = ({ dataDir, nodeId }: Readonly<Record<'dataDir' | 'nodeId', 
 
 /** @throws Unstartable  this version of the broker is too old for its cluster */
 export async function openController (
-  { context, ports, logger, logs, replicas, disk, clock, usedBytes, archive }: ControllerParts
+  { context, ports, logger, logs, replicas, disk, clock, usedBytes, archive, limits }: ControllerParts
 ): Promise<Actor> {
   const { init, thread, threads } = context
   const { config, membership, broker, raftAddress, directoryId } = init
@@ -120,8 +123,20 @@ export async function openController (
     })
   const { descriptors } = ports
   const rows = metricRows(init.metrics)
+  const total = (metric: Metric): number => rows.reduce((sum, row) => sum + row.at(metric), 0)
+  const capacity = descriptors &&
+    (() => capacityOf({ ...init, descriptors, connections: total(metrics.connections), heapBytes: heapBytesMax() }))
+  const replica = replicas.make(metadataGroupKey, log, state, { amnesia: await notes.read(), notes })
+  limits.surveyBroker = note => {
+    const { state: metadata } = entries.machine
+    const replicasMax = capacity?.().replicasMax ?? Infinity
+    note('connections', total(metrics.connections), config.maxConnections)
+    note('job_connections', total(metrics.jobConnections), config.maxConnections)
+    note('replicas', metadata.loadOf(membership.member).replicas, replicasMax, topicsOf(metadata))
+    if (replica.role === 'leader') measureClusterLimits(metadata, note)
+  }
   return new Controller({
-    replica: replicas.make(metadataGroupKey, log, state, { amnesia: await notes.read(), notes }),
+    replica,
     entries,
     compaction: {
       changesMax: Math.min(
@@ -180,10 +195,7 @@ export async function openController (
     partitionsMax,
     shortageFor: partitions => descriptors?.shortageFor(raftAddress === undefined ? partitions : 1),
     memory: ports.memory,
-    capacities: descriptors && new Capacities(membership.member, () => {
-      const connections = rows.reduce((sum, row) => sum + row.at(metrics.connections), 0)
-      return capacityOf({ ...init, descriptors, connections, heapBytes: heapBytesMax() })
-    }),
+    capacities: capacity && new Capacities(membership.member, capacity),
     archive: {
       lacks: archiveUrlOf(config) === undefined ? lackedStore(config) : undefined,
       defaults: { 'retention.ms': config.logRetentionMs, 'retention.bytes': config.logRetentionBytes },

@@ -160,11 +160,12 @@ const sum = (metric: Metric, rows: readonly MetricRow[], index: number): number 
 
 function sumSamples (metric: Metric, rows: readonly MetricRow[], names: LabelNames): Sample[] {
   const { label } = metric
-  if (metric.isMax) return [{ labels: {}, value: Math.max(...rows.map(row => row.at(metric))) }]
-  if (label === undefined) return [{ labels: {}, value: sum(metric, rows, 0) }]
+  const valueAt = (index: number): number =>
+    metric.isMax ? Math.max(...rows.map(row => row.at(metric, index))) : sum(metric, rows, index)
+  if (label === undefined) return [{ labels: {}, value: valueAt(0) }]
   return label.values.flatMap((text, index) => {
     const name = label.name in names ? names[label.name]!(Number(text)) : text
-    const value = sum(metric, rows, index)
+    const value = valueAt(index)
     return name === undefined && value === 0 ? [] : [{ labels: { [label.name]: name ?? text }, value }]
   })
 }

@@ -33,7 +33,7 @@ import { type GroupConfig, groupConfigDefaults } from './group-config.ts'
 import { GroupDescriptions } from './group-descriptions.ts'
 import type { GroupChanged, GroupEntry } from './group-entry.ts'
 import { GroupExpiry } from './group-expiry.ts'
-import type { GroupTable } from './group-table.ts'
+import type { GroupTable, TableGroup } from './group-table.ts'
 import type {
   ContinueGroup,
   DeleteGroups,
@@ -51,9 +51,10 @@ import { ReplacedMembers } from './replaced-members.ts'
 import { GroupAdminRequests } from './share/admin-requests.ts'
 import { LockHolders } from './share/lock-holders.ts'
 import type { ShareMembership, SharePorts } from './share/ports.ts'
-import { ShareStateRequests } from './share/state-requests.ts'
+import { shareStateLimits, ShareStateRequests } from './share/state-requests.ts'
 import { type GroupsPlace, type JoinedCommit, TransactionOffsets } from './transaction-offsets.ts'
 import type { ReplicaMemory } from '../../common/state-memory.ts'
+import type { Holders, NoteLimit } from '../../../base/metrics/shared-limits.ts'
 
 const groupTimer: GroupTimer = { kind: 'group-timer' }
 /** The most heartbeats whose changes are committed together. They are handled without a pause. */
@@ -155,6 +156,18 @@ export class GroupCoordinator implements Actor<GroupMessage> {
   get usage (): Pick<Usage, 'bytes' | 'committedPartitions' | 'members'> {
     const { bytes, committedPartitions, live: { members } } = this.#budget
     return { bytes, committedPartitions, members }
+  }
+
+  measureLimits (note: NoteLimit): void {
+    const { groups, bytes, live, config } = this.#budget
+    const by = (amountOf: (group: TableGroup) => number): Holders => () =>
+      this.#table.groups.entries().map(([groupId, group]) => [groupId, amountOf(group)] as const)
+    note('groups', groups, config.groupsMax, by(() => 1))
+    note('group_members', live.members, config.allMembersMax, by(group => group.memberCount))
+    note('group_patterns', this.#assigned.patternCount, config.allPatternsMax)
+    // Offsets reach this limit before the one on their number.
+    note('group_bytes', bytes, config.bytesMax, by(group => group.bytes + group.offsets.bytes))
+    note('share_progress', this.#table.shares.bytes, shareStateLimits.fullBytes)
   }
 
   /** Restores the groups that have members. Called once, when the replica leads and has applied its whole log. */

@@ -11,6 +11,7 @@ import { Deadline, type Deadlines } from '../../../runtime/deadlines.ts'
 import type { TransactionConfig } from './transaction-config.ts'
 import type { ProducerGone, TransactionEnded, TransactionEntry } from './transaction-entry.ts'
 import type { TransactionRow, TransactionTable } from './transaction-table.ts'
+import type { NoteLimit } from '../../../base/metrics/shared-limits.ts'
 
 /**
  * How long to wait before recording in the log that a transaction has ended. If its producer begins the next
@@ -85,6 +86,13 @@ export class Maintenance {
     if (oldest === undefined || dueMsOf(this.#options, now) - oldest.at <= evictableAfterMs) return false
     this.#remove(oldest, out, now)
     return true
+  }
+
+  measureLimits (note: NoteLimit): void {
+    const { config: { bytesMax, idsMax }, table } = this.#options
+    const ids = () => table.rows.keys().map(id => [id, 1] as const)
+    note('transactional_ids', table.rows.size, idsMax, ids)
+    note('transaction_bytes', table.bytes, idsShare * bytesMax, ids)
   }
 
   /** Removes expired ids. Returns false if more may be left for the next call. */

@@ -43,6 +43,7 @@ import { participantBytes, rowBytes, type TransactionRow, type TransactionTable 
 import { type HeldRequest, WaitingRequests } from './waiting-requests.ts'
 import type { ReplicaMemory } from '../../common/state-memory.ts'
 import { MemoryGate, routineBytes } from '../memory-gate.ts'
+import type { NoteLimit } from '../../../base/metrics/shared-limits.ts'
 
 /**
  * How long a request may wait for earlier requests of the same transactional id. Waiting is better than a retriable
@@ -225,6 +226,10 @@ export class TransactionCoordinator {
     const counts = { open: this.#timeouts.openCount, oldestAt: this.#timeouts.oldestAt, ...this.#endedCounts }
     this.#endedCounts = { committed: 0, aborted: 0 }
     return counts
+  }
+
+  measureLimits (note: NoteLimit): void {
+    this.#maintenance.measureLimits(note)
   }
 
   /** Sends the commit and abort markers that were queued during this event loop turn. */

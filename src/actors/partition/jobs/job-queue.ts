@@ -53,6 +53,7 @@ import { Results } from './flows/results.ts'
 import { Statuses } from './flows/statuses.ts'
 import { type JobCounts, Tubes } from './queue/tubes.ts'
 import { Waiters, type WaitOver } from './flows/waiters.ts'
+import type { NoteLimit } from '../../../base/metrics/shared-limits.ts'
 
 /** The maximum number of expired reservations that are ended in one pass, so that other work is not held up. */
 const overduePerTurn = 8192
@@ -481,6 +482,11 @@ export class JobQueue {
     if (this.#timer !== undefined) out.cancel(this.#timer)
     this.#timeAt = this.#time.now + waitMs
     this.#timer = out.timer<JobsTime>(waitMs, { kind: 'jobs-time' })
+  }
+
+  measureLimits (note: NoteLimit): void {
+    if (!this.#isReady) return
+    for (const part of [this.#newJobs, this.#claims, this.#waiters, this.#limitRows]) part.measureLimits(note)
   }
 
   checkInvariants (): void {

@@ -13,6 +13,7 @@ import type { PendingRetry } from '../pending/row-bodies.ts'
 import { type JobEvent, JobQueue, type JobQueueOptions, type QueueCounts } from './job-queue.ts'
 import type { JobRuns } from './queue/job-runs.ts'
 import { isJobMessage, reject, type JobMessage } from './messages.ts'
+import type { NoteLimit } from '../../../base/metrics/shared-limits.ts'
 
 export class PendingJobs extends Pending {
   readonly #queue: JobQueue
@@ -31,6 +32,9 @@ export class PendingJobs extends Pending {
   /** The job counts for the broker's metrics. Undefined unless this replica leads and has loaded its jobs. */
   get counts (): QueueCounts | undefined {
     return this.isReady ? this.#queue.counts : undefined
+  }
+  measureLimits (note: NoteLimit): void {
+    if (this.isReady) this.#queue.measureLimits(note)
   }
   get isIdle (): boolean {
     return this.#queue.isIdle

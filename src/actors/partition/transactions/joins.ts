@@ -32,7 +32,7 @@ const coordinatorMs = 4000
 /** The time allowed for the round trip to the coordinator. */
 const travelMs = 1000
 /** The maximum number of aborted transactions in a partition's memory. At the limit, no transaction may begin. */
-const abortedMax = 100_000
+export const abortedMax = 100_000
 
 export interface JoinsOptions {
   readonly topicId: TopicId

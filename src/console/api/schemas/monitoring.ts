@@ -45,7 +45,7 @@ export const alert = v.object({
   fingerprint: doc(v.string(), 'The same each time that this rule fires for this subject.'),
   rule: v.string(),
   severity: doc(v.string(), '`critical` or `warning`.'),
-  resource: doc(v.string(), 'The kind of `subject`: `cluster`, `broker`, `topic`, `group` or `tube`.'),
+  resource: doc(v.string(), 'The kind of `subject`: `cluster`, `broker`, `topic`, `group`, `tube` or `limit`.'),
   subject: doc(v.string(), 'The name of the broker, topic, group or tube; empty for the cluster.'),
   broker: doc(v.string(), 'The name of the broker, for a rule that each broker checks for itself; otherwise empty.'),
   summary: v.string(),

@@ -25,7 +25,10 @@ import type { TopicIndex } from './topic-index.ts'
 
 /** Assignments may exceed the memory limit by this much, so that groups can still rebalance at the limit. */
 const assignmentReserveBytes = 1024 * 1024
-const full = rejection(ErrorCode.COORDINATOR_NOT_AVAILABLE, 'the coordinator has reached one of its limits')
+const full = rejection(
+  ErrorCode.COORDINATOR_NOT_AVAILABLE,
+  "the coordinator has reached one of its limits, which the broker's log names; delete unused groups"
+)
 
 export interface AssignedContext {
   readonly table: GroupTable

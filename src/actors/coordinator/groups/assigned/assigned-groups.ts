@@ -71,6 +71,10 @@ export class AssignedGroups {
     )
   }
 
+  get patternCount (): number {
+    return this.#index.patternCount
+  }
+
   hasMembers (groupId: string): boolean {
     return this.#groups.has(groupId)
   }

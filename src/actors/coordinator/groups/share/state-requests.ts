@@ -26,7 +26,7 @@ import { shareStateBytes, storedBytes, type StoredShareState } from './share-sta
  * The limits on the share states of one coordinator. With the 16 MiB of its other state, they must fit into a snapshot
  * of 32 MiB.
  */
-const shareStateLimits = {
+export const shareStateLimits = {
   /** From this size on, no state is created, and the leaders keep the existing ones small. */
   fullBytes: 8 << 20,
   /** Beyond this size, no state may grow. The difference leaves room for the records that are already in flight. */

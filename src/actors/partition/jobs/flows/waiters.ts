@@ -20,6 +20,7 @@ import {
   type WaitJobs
 } from '../messages.ts'
 import { type Statuses, StatusPage, unknownJob } from './statuses.ts'
+import type { NoteLimit } from '../../../../base/metrics/shared-limits.ts'
 
 const waitMsMax = 60_000
 
@@ -245,6 +246,11 @@ export class Waiters {
     for (const id of wait.ids) this.#leave(wait, id)
     if (wait.timer !== undefined) out.cancel(wait.timer)
     this.#byToken.delete(wait.token)
+  }
+
+  measureLimits (note: NoteLimit): void {
+    note('result_waits', this.#byToken.size, this.#options.jobLimits.waitsMax)
+    note('awaited_jobs', this.#idCount, this.#options.jobLimits.awaitedJobsMax)
   }
 
   checkInvariants (): void {

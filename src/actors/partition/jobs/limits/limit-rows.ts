@@ -17,6 +17,7 @@ import type { SetLimits, TubeLimits } from '../messages.ts'
 import type { NewJobs } from '../queue/new-jobs.ts'
 import type { Receipts } from '../queue/receipts.ts'
 import type { Tube } from '../queue/tubes.ts'
+import type { NoteLimit } from '../../../../base/metrics/shared-limits.ts'
 
 /** Tube limits are stored alongside jobs and pauses, so they need their own range of ids. That range starts here. */
 const firstId = 2 ** 52 + 2 ** 50
@@ -162,6 +163,10 @@ export class LimitRows {
     const optional = this.#columnsOf(limits, undefined)
     newJobs.putSetting(this.#nextId++, request, { state: RowState.limits, due: 0, optional }, time.dateMs)
     this.#waiting.set(request.tube, [])
+  }
+
+  measureLimits (note: NoteLimit): void {
+    note('limited_tubes', this.#limited.size, this.#options.jobLimits.limitedTubesMax)
   }
 
   checkInvariants (): void {

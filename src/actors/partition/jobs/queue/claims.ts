@@ -29,6 +29,7 @@ import type { Limiter } from '../limits/limiter.ts'
 import type { ClaimedJob, ClaimJob, ClaimJobs, EndClaim, JobsClaimed } from '../messages.ts'
 import type { Claim, Tube } from './tubes.ts'
 import { OpenRequests } from '../open-requests.ts'
+import type { NoteLimit } from '../../../../base/metrics/shared-limits.ts'
 
 /** The maximum total size of the job bodies in one response. A job with a larger body is returned alone. */
 const claimBytesMax = 1 << 20
@@ -527,6 +528,12 @@ export class Claims {
 
   #leave (claim: Claim): void {
     for (const tube of claim.tubes) tube.waiting.delete(claim)
+  }
+
+  measureLimits (note: NoteLimit): void {
+    const { jobLimits, reservations } = this.#options
+    note('waiting_reserves', this.#open.size, jobLimits.claimsMax)
+    note('reserved_jobs', reservations.count, jobLimits.reservationsMax)
   }
 
   checkInvariants (): void {

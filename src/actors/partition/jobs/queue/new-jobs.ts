@@ -21,6 +21,7 @@ import type { FlowCancels } from '../flows/flow-cancels.ts'
 import type { Results } from '../flows/results.ts'
 import { type ReplicaMemory, unlimitedMemory } from '../../../common/state-memory.ts'
 import { countByTube, JobAdmission, type JobsByTube } from './job-admission.ts'
+import type { NoteLimit } from '../../../../base/metrics/shared-limits.ts'
 
 /** The approximate size of a job in the log, not counting its body, tube name and idempotency key. */
 const entryBytes = 64
@@ -279,14 +280,27 @@ export class NewJobs {
     return keys?.size ?? 0
   }
 
+  measureLimits (note: NoteLimit): void {
+    const { tables: { rows, tubes, debounces }, limits, jobLimits } = this.#options
+    const byJobs = () => tubes.all.map(tube => [tube.name, tube.unfinishedCount] as const)
+    note('jobs', this.#limitedCount, limits().pendingRowsMax, byJobs)
+    note('tubes', rows.jobs!.tubeCount, jobLimits.tubesMax, () => tubes.all.map(({ name }) => [name, 1] as const))
+    note('job_key_bytes', rows.jobs!.idempotencyKeysBytes, jobLimits.idempotencyKeysBytesMax)
+    note('fairness_keys', tubes.keyCount, jobLimits.keysMax)
+    note('debounce_ids', debounces.count, jobLimits.debounceIdsMax)
+    note('paused_tubes', rows.countIn(RowState.pause), jobLimits.pausedTubesMax)
+  }
+
+  /** The rows that count against the limit on jobs. */
+  get #limitedCount (): number {
+    const { tables: { rows }, results } = this.#options
+    return rows.count - rows.countIn(RowState.receipt) - this.scheduleReceipts - results.expiringCount + this.#count
+  }
+
   #limitError (jobs: readonly NewJob[], newTubes: number): number {
-    const { tables, limits, results, jobLimits: { tubesMax, idempotencyKeysBytesMax, putsBytesMax } } = this.#options
-    const { rows } = tables
-    const { tubeCount, idempotencyKeysBytes } = rows.jobs!
-    const isFull =
-      rows.count - rows.countIn(RowState.receipt) - this.scheduleReceipts - results.expiringCount + this.#count +
-          jobs.length >
-        limits().pendingRowsMax ||
+    const { tables, limits, jobLimits: { tubesMax, idempotencyKeysBytesMax, putsBytesMax } } = this.#options
+    const { tubeCount, idempotencyKeysBytes } = tables.rows.jobs!
+    const isFull = this.#limitedCount + jobs.length > limits().pendingRowsMax ||
       (newTubes > 0 && tubeCount + this.#tubes + newTubes > tubesMax) ||
       (idempotencyKeysBytes >= idempotencyKeysBytesMax && jobs.some(({ ownId }) => ownId !== ''))
     if (isFull) return ErrorCode.POLICY_VIOLATION

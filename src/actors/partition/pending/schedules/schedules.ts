@@ -25,6 +25,7 @@ import type { Runs } from './runs.ts'
 import { ScheduleRequests } from './schedule-requests.ts'
 import { ScheduleTable } from './schedule-table.ts'
 import { type ScheduleBodiesRead, Ticks } from './ticks.ts'
+import { schedulesMax } from '../../../../base/timing/timing.ts'
 
 /** The timer fires at least this often, even if nothing is due, because the wall clock may be changed meanwhile. */
 const sleepMsMax = 5000
@@ -43,6 +44,7 @@ export interface SchedulesOptions extends Omit<ScheduleParts, 'zones' | 'runs' |
 
 export interface ScheduleStatus {
   readonly count: number
+  readonly countMax: number
   /** The number of schedules that are due but cannot run, because their owner lacks the permission. */
   readonly suspended: number
   /** The time of the earliest scheduled run that is not being written already, or Infinity if there is none. */
@@ -92,6 +94,7 @@ export class Schedules {
   get status (): ScheduleStatus {
     return {
       count: this.#table.count,
+      countMax: schedulesMax,
       suspended: this.#table.owners.suspendedCount,
       nextTickMs: this.#table.first?.rank ?? Infinity,
       ownerWarnings: topic => this.#ownerWarnings(topic)
