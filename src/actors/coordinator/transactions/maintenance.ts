@@ -49,6 +49,11 @@ export class Maintenance {
   idsComing = 0
   /** The number of ids whose removal is proposed but not yet applied to the table. */
   #leaving = 0
+  /**
+   * The rows that were idle when the table was last sorted, with the oldest last. Any use replaces an id's row by a
+   * newer one, so the order of the others stays valid.
+   */
+  #byAge: TransactionRow[] = []
 
   constructor (options: MaintenanceOptions) {
     this.#options = options
@@ -78,10 +83,7 @@ export class Maintenance {
   ensureCapacity (out: Outbox, now: number): boolean {
     const { config: { bytesMax, idsMax }, table } = this.#options
     if (table.rows.size + this.idsComing - this.#leaving < idsMax && table.bytes < idsShare * bytesMax) return true
-    const oldest = this.#idle().reduce<TransactionRow | undefined>(
-      (oldest, row) => oldest === undefined || row.at < oldest.at ? row : oldest,
-      undefined
-    )
+    const oldest = this.#oldestIdle()
     // Never evict a recently used id: its producer is likely to use it again, and would then get a fatal error.
     if (oldest === undefined || dueMsOf(this.#options, now) - oldest.at <= evictableAfterMs) return false
     this.#remove(oldest, out, now)
@@ -98,6 +100,8 @@ export class Maintenance {
   /** Removes expired ids. Returns false if more may be left for the next call. */
   expire (out: Outbox, now: number): boolean {
     const { config: { expirationMs }, deadlines } = this.#options
+    // This frees replaced rows, and corrects the order after a jump of the clock.
+    this.#byAge = []
     const expiryMs = expiryMsOf(this.#options, now)
     const unused = [...this.#idle().filter(({ at }) => expiryMs - at >= expirationMs).take(entriesMax)]
     for (const row of unused) this.#remove(row, out, now)
@@ -117,6 +121,14 @@ export class Maintenance {
       if (phase !== 'ending') continue
       assert(lacksMarkers(id) || this.#ended.get(id)?.number === number, 'a decided transaction is being completed')
     }
+  }
+
+  #oldestIdle (): TransactionRow | undefined {
+    const { busy, table } = this.#options
+    const index = this.#byAge.findLastIndex(row => table.rows.get(row.id) === row && !busy.isBusy(row.id))
+    if (index >= 0) this.#byAge.length = index + 1
+    else this.#byAge = this.#idle().toArray().sort((a, b) => a.at - b.at).reverse()
+    return this.#byAge.at(-1)
   }
 
   /** Returns the state of each transactional id that has no unfinished transaction and no operation in flight. */

@@ -84,3 +84,23 @@ t.test('new ids may use three quarters of the bytes, and participants all of the
   t.same(atAndBelow(402 / 0.75 + 1, addId), [NONE, COORDINATOR_NOT_AVAILABLE])
   t.same(atAndBelow(441, addParticipants), [NONE, COORDINATOR_NOT_AVAILABLE])
 })
+
+t.test('evictions share one pass over the table, and spare an id that was used since', async t => {
+  const kit = new TransactionKit({ config: { idsMax: 4 } })
+  for (const id of ['a', 'b', 'c', 'd']) kit.begin(id)
+  kit.advance(15 * 60_000 + 1)
+  kit.begin('e')
+  kit.begin('b')
+  const last = kit.log.table.rows.get('d')!
+  const { at } = last
+  let reads = 0
+  Object.defineProperty(last, 'at', {
+    get: () => {
+      reads++
+      return at
+    }
+  })
+  kit.begin('f')
+  t.same(idsOf(kit), ['b', 'd', 'e', 'f'])
+  t.equal(reads, 0)
+})
