@@ -4,19 +4,35 @@ import { printable } from '../../base/text/printable.ts'
 
 /** A table that escapes unprintable characters, so that user input stays within its cell. */
 export class Table {
-  readonly #table: InstanceType<typeof CliTable>
+  readonly #rows: string[][]
 
   constructor (head: string[]) {
-    this.#table = new CliTable({ head, style: { head: [], border: [], compact: true } })
+    this.#rows = [head]
   }
 
   push (row: ReadonlyArray<string | number>): void {
-    this.#table.push(row.map(cell => printable(String(cell))))
+    this.#rows.push(row.map(cell => printable(String(cell))))
   }
 
   toString (): string {
-    return this.#table.toString()
+    const widths: number[] = []
+    for (const row of this.#rows) {
+      for (const [column, cell] of row.entries()) widths[column] = Math.max(widths[column] ?? 0, widthOf(cell))
+    }
+    const rule = (joint: string): string => widths.map(width => '─'.repeat(width + 2)).join(joint)
+    const [head, ...body] = this.#rows.map(row =>
+      `│ ${widths.map((width, column) => padded(row[column] ?? '', width)).join(' │ ')} │`
+    )
+    return [`┌${rule('┬')}┐`, head, ...body.length > 0 ? [`├${rule('┼')}┤`] : [], ...body, `└${rule('┴')}┘`].join('\n')
   }
+}
+
+const padded = (text: string, width: number): string => text + ' '.repeat(width - widthOf(text))
+
+/** The library knows which characters are wide. It draws only single cells, because its layout takes quadratic time. */
+function widthOf (text: string): number {
+  if (/^[ -~]*$/.test(text)) return text.length
+  return new CliTable({ head: [text], style: { head: [], border: [] } }).width - '│  │'.length
 }
 
 export const plural = (count: number, noun: string, nouns = `${noun}s`): string =>
