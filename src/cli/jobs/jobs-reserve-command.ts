@@ -100,7 +100,7 @@ async function stillReserved (client: JobClient, jobs: readonly ClaimedJob[], to
   const renewals = await client.finish(jobs.map(({ id }) => ({ id, token, to: 'extended' })))
   const lost = jobs.filter((_job, i) => !renewals[i]!.isDone)
   for (const { id } of lost) printNote(`job ${id} is skipped: it was cancelled, or its time to run expired on the way`)
-  return jobs.filter(job => !lost.includes(job))
+  return jobs.filter((_job, i) => renewals[i]!.isDone)
 }
 
 /** Prints the jobs. Returns false if stdout is closed, or the command is stopped before the output is read. */

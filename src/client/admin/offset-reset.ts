@@ -76,7 +76,8 @@ export async function resetPartitionsOf (
   committed: readonly GroupOffset[],
   target: Target
 ): Promise<ResetPartition[]> {
-  const wanted = topic.partitions.filter(({ index }) => partitions === undefined || partitions.includes(index))
+  const chosen = partitions && new Set(partitions)
+  const wanted = topic.partitions.filter(({ index }) => chosen?.has(index) ?? true)
   const leaderless = wanted.find(({ leader }) => leader < 0)
   if (leaderless !== undefined) {
     throw new BrokerError(ErrorCode.LEADER_NOT_AVAILABLE, `${topic.name}/${leaderless.index} has no leader`)

@@ -70,8 +70,8 @@ export class Elections {
 
   #finishWhere (isOver: (election: Election) => boolean, out: Outbox): void {
     if (!this.#open.some(isOver)) return
-    const over = this.#open.filter(isOver)
-    this.#open = this.#open.filter(election => !over.includes(election))
+    const over = new Set(this.#open.filter(isOver))
+    this.#open = this.#open.filter(election => !over.has(election))
     for (const election of over) finish(election, out)
   }
 }

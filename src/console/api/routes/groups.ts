@@ -221,7 +221,8 @@ async function describe (context: RouteContext, name: string, isCounting: boolea
   const positions = positionsOf({ members }, offsets).map(position => ({ ...position, group: name }))
   // Filter the visible topics instead of asking by name: members may read topics that the caller may not describe.
   const visible = await context.cluster.topics(null)
-  const topics = visible.filter(topic => positions.some(one => one.topic === topic.name))
+  const read = new Set(positions.map(({ topic }) => topic))
+  const topics = visible.filter(topic => read.has(topic.name))
   const stableEnds = await offsetsAt(survey, topics, logEnd, 'read-committed')
   const logs = await logsOf(survey, topics)
   const lags = (await lagsOf(survey, logs, positions, ageLimits.details)).sort(byPartition)

@@ -49,10 +49,9 @@ export function lagFindings (group: Group, open: readonly TransactionInfo[], now
     some => `There is no leader for ${named(some)}, so nothing can be read there. Start the brokers that are down.`
   )
   about('open-transaction', isHeld, some => {
+    const held = new Set(some.map(({ topic, partition }) => `${topic}/${partition}`))
     const holders = open.filter(({ topics }) =>
-      topics.some(({ topic, partitions }) =>
-        some.some(one => one.topic === topic && partitions.includes(one.partition))
-      )
+      topics.some(({ topic, partitions }) => partitions.some(partition => held.has(`${topic}/${partition}`)))
     ).slice(0, 3).map(({ id, startedMs }) =>
       `${shown(id)}, open for ${spanAsText(Math.max(0, nowMs - (startedMs ?? nowMs)))}`
     )

@@ -496,9 +496,8 @@ export class Claims {
     const { request } = claim
     // Leave out any job that was cancelled while the rest of this request's jobs were still being reserved.
     const held = reservations.with(request.token)
-    const jobs = held.length < claim.jobs.length
-      ? claim.jobs.filter(job => held.some(({ id }) => id === job.id))
-      : claim.jobs
+    const heldIds = held.length < claim.jobs.length ? new Set(held.map(({ id }) => id)) : undefined
+    const jobs = heldIds === undefined ? claim.jobs : claim.jobs.filter(({ id }) => heldIds.has(id))
     if (claim.timer !== undefined) out.cancel(claim.timer)
     this.#forget(claim)
     // Check the ACLs again: the client may have lost read access to a tube while the claim waited.
