@@ -298,3 +298,13 @@ t.test('the status of a migrating cluster lists what on would reject, and the br
     t.match(stdout, text)
   }
 })
+
+t.test('the error about a default names only a topic that the user may describe', async t => {
+  await succeed('topic create merger-plans --config ringmq.dedup=id')
+  await addUser('tuner')
+  await succeed('acl grant --user tuner --operation AlterConfigs --cluster')
+  const alter = 'cluster defaults --set cleanup.policy=compact --profile tuner'
+  t.match((await run(alter)).stderr, /the defaults do not suit \d+ of the topics; a user/)
+  await succeed('acl grant --user tuner --operation Describe --topic *')
+  t.match((await run(alter)).stderr, /the defaults do not suit topic /)
+})

@@ -116,5 +116,6 @@ function inheritanceProblem (
   })
   if (first === undefined) return undefined
   const more = others.length === 0 ? '' : ` and ${others.length} more`
+  // net/kafka/rights/config-rules.ts recognizes this text, and hides the topic from a user who may not describe it.
   return problem(ErrorCode.INVALID_CONFIG, `the defaults do not suit topic ${first.name}${more}: ${first.reason}`)
 }

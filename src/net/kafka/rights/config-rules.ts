@@ -7,10 +7,12 @@ import { rootLogger } from '../requests/admin/broker-loggers.ts'
 import { configOperations, configResource } from '../requests/admin/config-resources.ts'
 import { audited, type Change } from './changes.ts'
 import { mayClaim, withClaimOwner } from './claim-rules.ts'
-import { both, cluster, depending, group, named, type Need, needs, topic } from './needs.ts'
-import { chain, each, type Request, type Rule, type Rules, whole } from './rule.ts'
+import { both, cluster, depending, group, named, type Need, needs, shows, topic } from './needs.ts'
+import { amended, chain, each, type Request, type Response, type Rule, type Rules, whole } from './rule.ts'
+import type { RequestContext } from '../request-context.ts'
+import type { Exchange } from '../session.ts'
 
-const { DescribeConfigs, AlterConfigs } = Operation
+const { Describe, DescribeConfigs, AlterConfigs } = Operation
 
 interface Configured {
   readonly resourceType: number
@@ -52,6 +54,26 @@ function ownsClaims<Name extends 'alterConfigs' | 'incrementalAlterConfigs'> ():
     )
     return next(exchange, { ...request, resources }, context)
   }
+}
+
+const showsTopic = shows(Describe, topic)
+
+/** Removes a hidden topic from the error about defaults. The controller, which writes it, does not know the caller. */
+function hideUnsuitedTopic<Answer extends Response<'alterConfigs'>> (
+  response: Answer,
+  exchange: Exchange,
+  context: RequestContext
+): Answer {
+  const resources = response.resources.map(row => {
+    const [, name, more = 0] =
+      /^the defaults do not suit topic ([^ :]+)(?: and (\d+) more)?:/.exec(row.errorMessage ?? '') ?? []
+    if (name === undefined || showsTopic(exchange, { name }, context)) return row
+    const errorMessage = `the defaults do not suit ${
+      Number(more) + 1
+    } of the topics; a user who may describe all topics is told which`
+    return { ...row, errorMessage }
+  })
+  return { ...response, resources }
 }
 
 const typeNames = new Map<number, string>([
@@ -102,11 +124,13 @@ export const configRules: Rules<ConfigApi> = {
   alterConfigs: chain(
     each('resources', 'resources', alters, (resource, denial) => ({ ...resource, ...denial })),
     audited(({ resources }) => changesOf(resources, replacementText), outcomesOf),
+    amended<'alterConfigs'>(hideUnsuitedTopic),
     ownsClaims()
   ),
   incrementalAlterConfigs: chain(
     each('resources', 'resources', alters, (resource, denial) => ({ ...resource, ...denial })),
     audited(({ resources }) => changesOf(resources, operationsText), outcomesOf),
+    amended<'incrementalAlterConfigs'>(hideUnsuitedTopic),
     ownsClaims()
   ),
   listConfigResources: whole(needs(DescribeConfigs, cluster), denial => ({ ...denial, configResources: [] }))
