@@ -38,12 +38,11 @@ export async function* jobLines (input: AsyncIterable<Buffer>, isFile: boolean):
   if (last !== undefined) yield* batchesOf(bodiesOf([last]))
 }
 
-/** Removes the byte-order mark of UTF-8, and warns about any other. */
+/** Removes the byte-order mark of UTF-8, and warns about input that cannot be split. */
 function withoutMark (beginning: Buffer): Buffer {
   const encoding = markedEncoding(beginning)
-  if (encoding === 'utf-8') return beginning.subarray(utf8MarkBytes)
-  if (encoding !== undefined) noteEncoding(beginning)
-  return beginning
+  noteEncoding(beginning, true)
+  return encoding === 'utf-8' ? beginning.subarray(utf8MarkBytes) : beginning
 }
 
 function* batchesOf (bodies: Iterable<Buffer>): Generator<Buffer[]> {

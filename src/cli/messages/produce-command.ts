@@ -18,6 +18,7 @@ import type { ProducerSink, SinkOptions } from './producer-sink.ts'
 import { usesSchemas } from './schema-flags.ts'
 import { parseSpan } from '../terminal/times.ts'
 import { StopSignal } from '../terminal/stop-signal.ts'
+import { noteOldTimestamp } from './old-timestamps.ts'
 
 const lineBytesMax = 64 * 2 ** 20
 
@@ -98,6 +99,8 @@ export async function produce (session: Session, flags: ProduceFlags): Promise<v
         : `; last offset by partition: ${offsets.slice(0, 10).join(' ')}${offsets.length > 10 ? ' …' : ''}`),
     { topic, messages, bytes, duplicates, lastOffsets: Object.fromEntries(writer.lastOffsets) }
   )
+  // A delayed message gets its timestamp when it is delivered.
+  if (flags.delay === undefined) await noteOldTimestamp(cluster, topic, sender.oldestMs)
   if (duplicates > 0) {
     printNote(
       `note: ${duplicates} of them ${duplicates === 1 ? 'was a duplicate' : 'were duplicates'} and left out, ` +
@@ -200,6 +203,8 @@ class Sender {
   messages = 0
   bytes = 0
   blankLines = 0
+  /** The oldest timestamp that the input or a flag has given. */
+  oldestMs = Infinity
 
   constructor (writer: Writer, envelope: Envelope, parse: ParseLine | undefined) {
     this.#writer = writer
@@ -230,6 +235,7 @@ class Sender {
       : this.#writer.offer(value, envelope)
     if (!isTaken) return false
     this.messages++
+    if (envelope.timestamp !== undefined) this.oldestMs = Math.min(this.oldestMs, envelope.timestamp)
     this.bytes += value?.length ?? 0
     return true
   }

@@ -7,6 +7,7 @@ import { parseHeader } from '../terminal/headers.ts'
 import { printNote } from '../terminal/output.ts'
 import { parseMoment, reject } from '../terminal/times.ts'
 import type { SchemaFlags } from './schema-flags.ts'
+import { parseIsoMoment } from '../../base/text/moment.ts'
 
 export interface ProduceFlags extends ClientFlags, SchemaFlags {
   readonly header?: readonly string[]
@@ -104,8 +105,12 @@ function parseJsonLine (
     }
     const unknown = Object.keys(json).find(name => !jsonFields.includes(name) && !decodedField.test(name))
     if (unknown !== undefined) throw new Error(`there is no field ${unknown}`)
-    const { timestamp = -1, headers = [] } = json
-    if (!Number.isSafeInteger(timestamp)) throw new Error('timestamp must be milliseconds since 1970')
+    const { timestamp: given = -1, headers = [] } = json
+    const isText = typeof given === 'string'
+    const timestamp = isText ? parseIsoMoment(given) : given
+    if (!Number.isSafeInteger(timestamp) || (isText && timestamp < 0)) {
+      throw new Error('timestamp must be milliseconds since 1970, or a time such as 2026-12-31T18:00:00Z')
+    }
     if (!Array.isArray(headers) || headers.some(header => typeof header?.name !== 'string')) {
       throw new Error('headers must be a list such as [{"name": "source", "value": "web"}]')
     }

@@ -8,10 +8,11 @@ export const readBytes = 2 ** 20
 
 /**
  * Warns about input that is not plain UTF-8 with \n line endings. Lines are sent byte for byte, so consumers would see
- * the extra bytes, unless the lines are parsed as JSON.
+ * the extra bytes, unless the lines are parsed as JSON or as jobs.
  */
 export function noteEncoding (beginning: Buffer, isParsed = false): void {
   const encoding = markedEncoding(beginning)
+  noteBareReturns(beginning)
   if (isParsed && (encoding ?? 'utf-8') === 'utf-8') return
   if (encoding === 'utf-8') {
     console.error('note: the input begins with a byte-order mark, which is stored as part of the first line')
@@ -26,6 +27,14 @@ export function noteEncoding (beginning: Buffer, isParsed = false): void {
         'convert it to UTF-8 first: iconv -f UTF-16 -t UTF-8'
     )
   }
+}
+
+/** Warns about lines that end with \r alone. They are not split, because a single value may contain that byte. */
+function noteBareReturns (beginning: Buffer): void {
+  // A last \r may be followed by its \n in the next chunk, and an editor may have added a last \n.
+  const inner = beginning.subarray(0, beginning.at(-1) === 0x0a ? -2 : -1)
+  if (inner.includes('\n') || !inner.includes('\r')) return
+  console.error("note: lines that end with \\r alone are read as one line; to split them, use: tr '\\r' '\\n'")
 }
 
 function isWindowsText (beginning: Buffer): boolean {
