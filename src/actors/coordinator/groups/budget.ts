@@ -5,7 +5,6 @@
 import { isDeepStrictEqual } from 'node:util'
 import { assert } from '../../../base/assert.ts'
 import type { GroupConfig } from './group-config.ts'
-import type { GroupTable } from './group-table.ts'
 import type { ReplicaMemory } from '../../common/state-memory.ts'
 import { MemoryGate, routineBytes } from '../memory-gate.ts'
 
@@ -27,6 +26,12 @@ export class Usage {
   }
 }
 
+interface SavedState {
+  readonly usage: Readonly<Usage>
+  readonly groups: ReadonlyMap<string, unknown>
+  readonly shares: { readonly bytes: number }
+}
+
 export class Budget {
   readonly config: GroupConfig
   /** The resources that groups with current or joining members use in memory, on top of their committed state. */
@@ -36,11 +41,11 @@ export class Budget {
    * add the same offset, it is counted each time.
    */
   readonly undecided = new Usage()
-  readonly #saved: GroupTable
+  readonly #saved: SavedState
   readonly #gate: MemoryGate
 
   /** @param saved The groups' committed state, whose usage also counts against the limits. */
-  constructor (config: GroupConfig, saved: GroupTable, memory?: ReplicaMemory) {
+  constructor (config: GroupConfig, saved: SavedState, memory?: ReplicaMemory) {
     this.config = config
     this.#saved = saved
     this.#gate = new MemoryGate('groups', memory)
