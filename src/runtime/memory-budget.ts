@@ -59,7 +59,6 @@ export class MemoryBudget {
   #expectedBytes = 0
   #writingBytes = 0
   #fullness: Fullness = 'room'
-  #fullSinceMs: number | undefined
   #pressures = 0
   #cancelRetry: (() => void) | undefined
   #isServingSoon = false
@@ -76,11 +75,6 @@ export class MemoryBudget {
   /** It changes only between turns. */
   get fullness (): Fullness {
     return this.#fullness
-  }
-
-  /** The monotonic time since which the broker has been full or critical, or undefined while it has room. */
-  get fullSinceMs (): number | undefined {
-    return this.#fullSinceMs
   }
 
   get limitBytes (): number {
@@ -119,11 +113,6 @@ export class MemoryBudget {
   /** The number of this thread's waiting claims. */
   get waiting (): number {
     return this.#waiters.values().reduce((sum, waiters) => sum + waiters.size, 0)
-  }
-
-  /** Whether the present claims are in the way: of a waiting one, or of a broker that is full. */
-  get isContended (): boolean {
-    return this.#waiters.size > 0 || !this.#hasTurn() || this.#fullness !== 'room'
   }
 
   heldBy (owner: ClaimOwner): number {
@@ -218,7 +207,6 @@ export class MemoryBudget {
     const fullness = fullnessLevels[this.#board.fact('fullness')]!
     if (fullness === this.#fullness) return
     this.#fullness = fullness
-    this.#fullSinceMs = fullness === 'room' ? undefined : this.#fullSinceMs ?? this.#scheduler.clock.monotonicMs()
     for (const listener of this.#fullnessListeners) listener(fullness)
   }
 

@@ -62,7 +62,6 @@ t.test('an overdue claim stops other threads until it is cancelled', async t => 
   t.ok(take(1, 1))
   await scheduler.advance(1)
   t.notOk(take(1, 1))
-  t.ok(kit.threads[1]!.isContended)
   waiting.cancel()
   await scheduler.settle()
   t.ok(take(1, 1))

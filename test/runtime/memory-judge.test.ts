@@ -49,14 +49,11 @@ t.test('garbage and caches do not make a broker full', async t => {
 t.test('state makes it full and then critical, and it recovers a quarter of the reserve lower', async t => {
   const { memory, levels, run } = setUp()
   run(200, budget + 1)
-  const { fullSinceMs } = memory
   run(200, budget + reserve / 2 + 1)
   run(60_000, budget - reserve / 4 + 1)
   t.same(levels, ['full', 'critical', 'full'])
-  t.equal(memory.fullSinceMs, fullSinceMs)
   run(stepMs, budget - reserve / 4)
   t.equal(memory.fullness, 'room')
-  t.equal(memory.fullSinceMs, undefined)
 })
 
 t.test('the backlog drains, and the broker does not stay full of its garbage', async t => {
