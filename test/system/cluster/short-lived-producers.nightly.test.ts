@@ -79,7 +79,7 @@ t.test('each retry gets the offset of its original', async t => {
 
   const leader = (await client.leaderOf(name, 0))!
   let stored = 0
-  for (let fetchOffset = 0, end = await cluster.endOf(name, 0); fetchOffset < end;) {
+  for (let fetchOffset = 0, end = await client.endOf(name, 0); fetchOffset < end;) {
     const topics = [{ name, partitions: [{ index: 0, fetchOffset, partitionMaxBytes: 1 << 20 }] }]
     const response = await client.call(leader, apis.fetch, 11, { maxWaitMs: 0, minBytes: 1, maxBytes: 1 << 20, topics })
     const batches = response.topics[0]!.partitions[0]!.records!
