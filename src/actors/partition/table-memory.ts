@@ -14,7 +14,7 @@ export interface Tables {
 }
 
 /** What the leader adds to each job, to keep the tubes in order. */
-export const leaderJobBytes = 17
+export const leaderJobBytes = 21
 /** What a message takes in the timing wheel and in the queue of due messages. */
 export const dueMessageBytes = 128
 /** The outcomes of messages that a thread of a full broker keeps. */
