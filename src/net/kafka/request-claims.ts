@@ -23,7 +23,12 @@ const lapseMs = 1000
 export const claimLimits = { recheckMs: 200, rechecksMax: 15 }
 /** Behind other large writes, a request waits this many times as long. */
 const queueFactor = 8
-const batchApis: ReadonlySet<AnyApi> = new Set([apis.produce, apis.delayedProduce, apis.halfPrepare])
+const batchApis: ReadonlySet<AnyApi> = new Set([
+  apis.produce,
+  apis.delayedProduce,
+  apis.halfPrepare,
+  apis.orderedProduce
+])
 
 /** A request that has not begun. */
 interface Turn {
@@ -127,7 +132,7 @@ export class RequestClaims {
     const error = { errorCode: ErrorCode.NOT_ENOUGH_REPLICAS, errorMessage }
     const { acks, topics } = request as RequestOf<typeof apis.produce>
     if (api === apis.jobPut || api === apis.jobFinish) exchange.respond(error)
-    else if (batchApis.has(api) && acks !== 0) {
+    else if (batchApis.has(api) && api !== apis.orderedProduce && acks !== 0) {
       const result = { ...error, baseOffset: -1, logAppendTimeMs: -1, logStartOffset: -1 }
       exchange.respond({
         topics: topics.map(topic => ({
