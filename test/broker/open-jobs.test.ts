@@ -25,5 +25,5 @@ t.test('one of 64 threads has the full limits', async t => {
   t.equal(tubeCount, 100_000, 'tubes in use')
   while (pool.acquire(16 << 20) !== undefined);
   t.equal(pool.lentBytes, 64 << 20, 'memory for bodies')
-  t.same([backlog.add(256 << 20), backlog.add(1)], [true, false], 'memory for input that waits')
+  t.same([backlog.add(256 << 20, 1 << 20), backlog.add(1, 1 << 20)], [true, false], 'memory for input that waits')
 })
