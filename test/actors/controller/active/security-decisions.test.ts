@@ -36,7 +36,7 @@ function open (level = securityLevel) {
   const metadata = new Metadata([])
   metadata.apply({ kind: 'feature-finalized', level })
   const parts = { options: { member: 1 }, state: metadata.state, changed: () => {} }
-  const fullBrokers = new FullBrokers(parts as FullBrokersParts)
+  const fullBrokers = new FullBrokers(parts as unknown as FullBrokersParts)
   const alter = (...edits: SecurityEdit[]) => {
     const decided = decideSecurity({ author: 'User:admin', edits }, metadata.state, fullBrokers)
     for (const record of decided.records) metadata.apply(record)
