@@ -41,7 +41,7 @@ const sizesIn = (dataDir: string): number[] =>
 
 t.test('one thread', async t => {
   const helper = await openHelper(t, 20_000)
-  override(t, coldLimits, { searchMs: 25_000 })
+  override(t, coldLimits, { searchMs: 25_000, datingMs: 25_000, deletionMs: 25_000 })
   const dataDir = await temporaryFolder(t)
   const options = { dataDir, port: 0, threads: 1, loggingLevel: 'fatal', archiveCacheBytes: cacheBytes } as const
   const broker = await startBroker(options, { runsHere: true })

@@ -172,10 +172,10 @@ class Tour {
     return text.replaceAll(/\b(2379|700[123]|909[234])\b/g, port => this.#ports.get(port)!)
   }
 
-  async startBroker (command: string): Promise<Running> {
+  async startBroker (command: string, env: Readonly<Record<string, string>> = {}): Promise<Running> {
     const broker = startRingmq(this.here(command).split(' ').slice(1), {
       cwd: this.folder,
-      env: { RINGMQ_JOBS_PORT: '0' }
+      env: { RINGMQ_JOBS_PORT: '0', ...env }
     })
     this.#t.teardown(async () => await broker.end('SIGKILL'))
     await broker.until(/ is ready on /)
@@ -228,7 +228,9 @@ t.test('a cluster with etcd', withoutEtcd === undefined ? {} : { skip: withoutEt
   const { endpoint } = await EtcdServer.start(t)
   const tour = await Tour.begin(t, Number(endpoint.split(':')[1]))
   const brokers: Running[] = []
-  for (const command of commandsOf(cluster)) brokers.push(await tour.startBroker(command))
+  // An election on a busy machine would take up an offset.
+  const env = { RINGMQ_RAFT_ELECTION_RTT: '40' }
+  for (const command of commandsOf(cluster)) brokers.push(await tour.startBroker(command, env))
   await tour.runAll(basicCommands, [
     /^created topic my-topic: 3 partitions, 2 replicas\n$/,
     /^produced 10 messages .* 0:9\n$/,

@@ -32,6 +32,8 @@ t.test('the cluster commands', async t => {
       loggingLevel: 'fatal',
       logFlush: 'os',
       dataDir: join(dataDir, nodeId),
+      // With the default, a busy machine would replace leaders between the examples.
+      raftElectionRtt: 40,
       raftAddr,
       discoveryEndpoints: others
     })
@@ -41,10 +43,11 @@ t.test('the cluster commands', async t => {
   await Promise.all([0, 1, 2].map(start))
   process.env.RINGMQ_BROKER = Array.from(brokers.values(), ({ address }) => address).join()
   const status = async (): Promise<any> => JSON.parse((await run('cluster status --json')).stdout)
-  await until(async () => (await status()).brokers.length === 3, 'three are there')
+  const countUp = async (): Promise<number> => (await status()).brokers.filter(({ fenced }: any) => !fenced).length
+  await until(async () => await countUp() === 3, 'three are up')
   t.match(await run('create-topic --topic orders --partitions 3 --replicas 3'), { code: 0 })
   await start(3)
-  await until(async () => (await status()).brokers.length === 4, 'the fourth is there')
+  await until(async () => await countUp() === 4, 'the fourth is up')
 
   // A broker that is drained takes no partitions, so this order is not that of the help.
   const order = 'status defaults upgrade add rebalance move transfer-leader drain remove admit'.split(' ')

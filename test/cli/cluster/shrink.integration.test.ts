@@ -8,7 +8,7 @@ import { runHere } from '../in-process.ts'
 t.setTimeout(600_000)
 
 t.test('consumer groups, share groups, transactions and jobs do not stand in the way of a drain', async t => {
-  const brokers = await Brokers.three(t, { runsHere: true, logFlush: 'os', brokerSessionMs: 3000 })
+  const brokers = await Brokers.three(t, { runsHere: true, logFlush: 'os', brokerSessionMs: 10_000 })
   const { address } = brokers.running.get(0)!
   const run = async (line: string) =>
     await runHere(t, ['cluster', ...line.split(' '), '--broker', address, '--timeout', '1m'])

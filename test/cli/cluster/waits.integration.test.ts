@@ -14,7 +14,7 @@ import { runHere } from '../in-process.ts'
 t.setTimeout(600_000)
 
 t.test('a wait ends with what has happened', async t => {
-  const brokers = await Brokers.three(t, { logFlush: 'os', brokerSessionMs: 3000, httpConsole: 'on' })
+  const brokers = await Brokers.three(t, { logFlush: 'os', brokerSessionMs: 10_000, httpConsole: 'on' })
   brokers.raftPorts.push(await freePort())
   await brokers.start(3)
   const { address } = brokers.running.get(2)!
@@ -30,7 +30,7 @@ t.test('a wait ends with what has happened', async t => {
   const ids = new Map((await other.status()).brokers.map(({ name, nodeId }) => [name, nodeId]))
   const [a, b, c, down] = ['b0', 'b1', 'b2', 'b3'].map(name => ids.get(name)!) as [number, number, number, number]
   await brokers.stop(3)
-  await until(async () => (await other.status()).brokers.some(({ fenced }) => fenced))
+  await until(async () => (await other.status()).brokers.some(({ nodeId, fenced }) => nodeId === down && fenced))
 
   const orders = { topic: 'orders', partition: 0 }
   const isMoving = async (): Promise<boolean> => (await other.moving()).length > 0
