@@ -14,6 +14,7 @@ t.test('a plan is shown, throttled, cancelled and run', async t => {
   const options = { logFlush: 'os', monitorIntervalMs: 1000, alertsForMs: 0, brokerSessionMs: 30_000 } as const
   const brokers = await Brokers.stopped(t, { runsHere: true, ...options })
   await Promise.all(['a', 'a', 'b'].map(async (rack, index) => await brokers.start(index, undefined, { rack })))
+  await brokers.live()
   const first = brokers.running.get(0)!
   const run = async (line: string) =>
     await runHere(t, ['cluster', ...line.split(' '), '--broker', first.address, '--timeout', '1m'])

@@ -93,8 +93,11 @@ t.test('the blocked key is shown as text, and the alert names only its offset', 
     blockedKeys: Array(3).fill({ ...blocked, key: { text: key } }),
     findings: [{ code: 'key-failing' }]
   })
-  t.match(await alerts(), { length: 1, 0: { subject: 'accounts', summary: /offset 1 of transfers\/\d/ } })
-  t.notMatch(JSON.stringify(await alerts()), 'anna')
+  let firing: unknown[] = []
+  // The alert is absent for a moment when its reporter changes.
+  await until(async () => (firing = await alerts()).length > 0)
+  t.match(firing, { length: 1, 0: { subject: 'accounts', summary: /offset 1 of transfers\/\d/ } })
+  t.notMatch(JSON.stringify(firing), 'anna')
 })
 
 t.test('the alert sees partitions that other brokers lead', async t => {

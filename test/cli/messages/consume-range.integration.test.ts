@@ -4,6 +4,7 @@ import { keyPartition } from '../../../src/base/encoding/murmur2.ts'
 import { RingMQ } from '../../../src/index.ts'
 import { openBroker, openClient } from '../../broker/kit.ts'
 import { append, batchOf, createTopic } from '../../broker/requests.ts'
+import { until } from '../../support/until.ts'
 import { type Output, runHere } from '../in-process.ts'
 
 t.setTimeout(600_000)
@@ -66,6 +67,8 @@ t.test('the newest messages of all partitions, though markers take up offsets', 
     })
   }
   await sdk.close()
+  // A commit returns before its marker is written.
+  await until(async () => (await consume('--topic', 'marked', '--committed')).lines.includes('t5'))
   t.match(await consume('--topic', 'marked', '--from', '-4', '--isolation', 'read_committed'), {
     code: 0,
     lines: ['t2', 't3', 't4', 't5']

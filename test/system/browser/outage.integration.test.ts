@@ -13,7 +13,6 @@ t.setTimeout(600_000)
 
 t.test('three brokers, then two, then one', needsChromium, async t => {
   const options = {
-    brokerSessionMs: 4000,
     replicaLagMsMax: 1000,
     monitorIntervalMs: 1000,
     httpConsole: 'auto'
@@ -42,6 +41,7 @@ t.test('three brokers, then two, then one', needsChromium, async t => {
   await tab.submit('Rebalance')
   await warning.waitFor({ state: 'hidden' })
   await until(async () => (await api('GET /cluster/placement')).json.rebalance?.left === 0)
+  await until(async () => (await sdk.admin().listTopics())[0]!.replicas === 3)
   t.match(await sdk.admin().listTopics(), [{ replicas: 3 }], 'the console has raised the replicas')
   await sdk.admin().deleteTopic('invoices')
   await sdk.admin().createTopic({ name: 'orders', partitions: 3, replicas: 3 })
@@ -76,5 +76,7 @@ t.test('three brokers, then two, then one', needsChromium, async t => {
 
   await brokers.stop(1)
   await shows(/Brokers up1 of 3.*Last backup3/)
+  // If the last broker is the controller, it notices the loss of its majority only after an election timeout.
+  await until(async () => (await api('GET /cluster')).json.controller === null)
   t.match(await okOf(api)('GET /cluster'), { controller: null, brokers: 3, brokersUp: 1, lastBackup })
 })

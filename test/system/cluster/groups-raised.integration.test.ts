@@ -6,8 +6,9 @@ import t from 'tap'
 import { groupsTopic } from '../../../src/domain/internal-topics.ts'
 import { temporaryFolder } from '../../broker/kit.ts'
 import { Cluster } from '../../support/cluster.ts'
-import { ClusterClient } from '../../support/cluster-client.ts'
+import { ClusterClient, type Metadata } from '../../support/cluster-client.ts'
 import { committedOffsets, commitOffset } from './group-offsets.ts'
+import { until } from '../../support/until.ts'
 import { openNetwork } from '../../support/network.ts'
 
 // A busy machine is no failure.
@@ -57,8 +58,9 @@ t.test('each group finds what it committed last, before, during and after', asyn
   }
   for (const groupId of groups) await work(groupId)
   const logged = async (): Promise<boolean> => {
-    const { topics } = await cluster.check(null)
-    return topics.some(({ name, partitions }) =>
+    let views: Metadata[] = []
+    await until(async () => (views = await cluster.views(null)).length > 0, 'a broker responds')
+    return views[0]!.topics.some(({ name, partitions }) =>
       name === groupsTopic.name && partitions.every(({ isrNodes }) => isrNodes.length === 3)
     )
   }

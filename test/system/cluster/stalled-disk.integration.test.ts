@@ -52,7 +52,10 @@ t.test('a leader with a stalled disk hands over, and says so', async t => {
   await until(async () => (await page(address, '/health')).includes('diskWaitSeconds'))
   t.match(JSON.parse(await page(address, '/health')), { status: 'degraded', unfit: 'disk' })
   const alerts = async () => (await client.admin().listAlerts()).firing.filter(({ subject }) => subject === name)
-  await until(async () => (await alerts()).some(({ rule }) => rule === 'DiskStalled'))
+  await until(async () => {
+    const rules = (await alerts()).map(({ rule }) => rule)
+    return rules.includes('DiskStalled') && rules.includes('BrokerUnfit')
+  })
   t.match((await alerts()).find(({ rule }) => rule === 'BrokerUnfit'), { summary: /because its disk/ })
   t.match(broker!.errors + broker!.output, /broker is unfit to lead: its disk/)
   const controller = cluster.nodes[(await cluster.controller())!]!

@@ -19,7 +19,7 @@ t.test('one clock is a month ahead: nothing goes or comes early, and its broker 
     `The clock of broker broker-${index + 1} is 30 days ahead of those of other brokers`
   ])
   await until(async () => (await site.page(index, '/health')).includes('"unfit":"clock"'))
-  await until(async () => ![index, undefined].includes(await cluster.leaderOf('__jobs', 0)))
+  await until(async () => ![index, undefined].includes(await cluster.leaderOf('__jobs', 0).catch(() => index)))
   await cluster.isHealthy('orders', 60_000)
   await site.assertUntouched()
   t.equal(await site.metric(index, 'deletion_lag_seconds'), 0)
