@@ -49,6 +49,8 @@ export interface Shortage {
 
 /** The memory of one partition's replicas. */
 export interface ReplicaMemory {
+  /** Returns what is free of this broker's own memory limit. */
+  leftBytes?(): number
   /** Returns undefined, at next to no cost, if all replicas have room. */
   shortage(): Shortage | undefined
   /** Returns undefined if the entries may be added, and then counts them. */
@@ -75,7 +77,7 @@ interface Broker {
 
 export interface StateMemoryOptions {
   readonly self: Broker
-  readonly memory: { readonly fullness: Fullness }
+  readonly memory: { readonly fullness: Fullness, readonly leftBytes?: number }
   /** Returns the cluster's brokers, as the same list until it changes. */
   readonly brokers: () => readonly Broker[] | undefined
   readonly monotonicMs: () => number
@@ -102,7 +104,8 @@ export class StateMemory {
       this.refresh()
       return this.#shortages.find(isReplica)
     }
-    return { shortage, refusal: (kind, growth) => this.#refusal(shortage(), kind, growth) }
+    const leftBytes = (): number => this.#options.memory.leftBytes ?? Infinity
+    return { leftBytes, shortage, refusal: (kind, growth) => this.#refusal(shortage(), kind, growth) }
   }
 
   /** Call it every second, so that shortages begin and end on time while no client asks. */

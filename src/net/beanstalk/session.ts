@@ -208,8 +208,8 @@ export class Session implements ConnectionOwner, FirstReceiver, InputOwner, Clie
   dirty (): void {
     this.#hold(this.#client.text.size)
     if (this.#kind !== undefined && this.openCommands === 0) {
-      this.#kind.open.delete(this)
       this.connection.account!.responded(this.#kind, this.#heldBytes)
+      this.#kind.open.delete(this)
       this.#kind = undefined
     }
     if (this.#isDirty) return

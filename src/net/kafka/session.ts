@@ -454,7 +454,8 @@ export class Exchange {
   }
 
   letGo (): void {
-    this.kind?.open.delete(this)
+    // The lookup of a client that has left still takes memory at its actor, so it counts until it is forgotten.
+    if (this.done) this.kind?.open.delete(this)
     this.hold(0)
   }
 

@@ -15,6 +15,8 @@ export const responseLimits = { checkMs: 1000, stallChecks: 6, patientChecks: 30
 const lookupBytes = { min: mib, unknown: 16 * mib }
 /** A poll takes its memory only later, so nothing else would keep a whole queue of them from beginning at once. */
 const turnsMax = 16
+/** Looking up as much as the free memory must take `freeMemoryMs`. Shorter pauses than `msMin` are left out. */
+const pause = { freeMemoryMs: 6000, msMin: 20, msMax: 1000 }
 
 /** Clients by what they have read. Each lane has memory of its own, so a flood in one does not stop the others. */
 export const Lane = { newcomer: 0, unproven: 1, reader: 2 } as const
@@ -31,6 +33,7 @@ export interface Holder {
 export class ResponseKind {
   /** The largest recent response. It fades while no request waits. */
   recentBytes: number | undefined
+  isPaused = false
   /** The lookups in flight. Checks forget them, because one that awaits a leader must not block the others. */
   readonly open = new Set<object>()
   /** For each lane, the callbacks of the waiting requests. A connection has at most three. */
@@ -98,7 +101,7 @@ export class ResponseMemory {
 
   /** Whether a request may begin now, without passing one that waits. */
   admits (kind: ResponseKind, lane: Lane): boolean {
-    if (!this.#isServing && kind.queues[lane]!.waiters.length > 0) return false
+    if (kind.isPaused || (!this.#isServing && kind.queues[lane]!.waiters.length > 0)) return false
     const { open, recentBytes = lookupBytes.unknown } = kind
     if (open.size > 0 && open.size * Math.max(recentBytes, lookupBytes.min) >= this.allowedBytes / 4) return false
     return (kind.recentBytes ?? 0) <= ordinaryBytesMax || this.#hasRoom(lane)
@@ -133,6 +136,18 @@ export class ResponseMemory {
       holder.yieldAfter(2)
     }
     return this.bytes - bytes <= bytesMax
+  }
+
+  /** Pauses a kind after a large lookup. Fast clients would otherwise pile up its copies before a collection. */
+  pace (kind: ResponseKind, bytes: number): void {
+    if (bytes < lookupBytes.min || kind.isPaused) return
+    const pauseMs = Math.ceil(pause.freeMemoryMs * kind.open.size * bytes / Math.max(1, this.#memory.leftBytes))
+    if (pauseMs < pause.msMin) return
+    kind.isPaused = true
+    this.#later(Math.min(pauseMs, pause.msMax), () => {
+      kind.isPaused = false
+      this.serveSoon()
+    })
   }
 
   serveSoon (): void {

@@ -56,6 +56,17 @@ t.test('a lookup of unknown size goes alone, but not for longer than a check', a
   t.ok(connect().account.admits(kind))
 })
 
+t.test('a large lookup is followed by a pause, although its client reads at once', async t => {
+  const { memory, connect, check } = fullBroker()
+  const [kind, { account }] = [memory.kind('jobFind'), connect()]
+  kind.open.add({})
+  account.responded(kind, 8 * mib)
+  kind.open.clear()
+  t.notOk(account.admits(kind))
+  check()
+  t.ok(account.admits(kind))
+})
+
 t.test('a trickle loses its connection, a slow reader stays, and a long poll ends', async t => {
   const { memory, connect, check } = fullBroker()
   const [trickle, slow, poll] = [connect(), connect(), connect()]

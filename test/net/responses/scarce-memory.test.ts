@@ -95,6 +95,17 @@ t.test('metadata for all topics waits, and that for a few partitions does not', 
   t.equal((await all).topics[0]!.partitions.length, 500)
 })
 
+t.test('a lookup still counts after its client has left', async t => {
+  override(t, responseLimits, { checkMs: 600_000 })
+  const kit = await NetworkKit.open(t, { groups: () => {} })
+  const client = await kit.connect(t)
+  client.send(apis.describeGroups, 0, { groups: ['g'] })
+  await until(() => kit.kafka.connections.openExchanges === 1)
+  client.close()
+  await until(() => kit.kafka.connections.count === 0)
+  t.equal(kit.kafka.gateway.responses.kind('describeGroups').open.size, 1)
+})
+
 t.test('a wide fetch is served without a session', async t => {
   const { responses, client } = await open(t, 10)
   responses.keptBytes = responses.allowedBytes

@@ -22,7 +22,7 @@ import type { BusyRows } from '../pending/busy-rows.ts'
 import type { PendingReplica } from '../pending/ports.ts'
 import type { PendingReads } from '../pending/reads.ts'
 import { Cancellations } from './flows/cancellations.ts'
-import { Claims, type ClaimOver, type JobAgain, type RateDue } from './queue/claims.ts'
+import { Claims, type ClaimOver, type JobAgain, type RateDue, type ReadsDue } from './queue/claims.ts'
 import { Debounces } from './limits/debounces.ts'
 import { FlowCancels } from './flows/flow-cancels.ts'
 import { Flows } from './flows/flows.ts'
@@ -71,7 +71,7 @@ export interface JobsTime extends Message {
 export interface JobsBegin extends Message {
   readonly kind: 'jobs-begin'
 }
-export type JobEvent = JobsTime | JobsBegin | JobBodiesRead | ClaimOver | JobAgain | RateDue | WaitOver
+export type JobEvent = JobsTime | JobsBegin | JobBodiesRead | ClaimOver | JobAgain | RateDue | ReadsDue | WaitOver
 
 /** The queue's figures for the broker's metrics. */
 export interface QueueCounts extends JobCounts {
@@ -157,6 +157,7 @@ export class JobQueue {
       { replica, busy, tables, time, deadlineOf, featureLevel, entries, reservations, isDiskLow }
     )
     const claims: Claims = this.#claims = new Claims({
+      leftBytes: () => options.stateMemory?.leftBytes?.() ?? Infinity,
       replica,
       busy,
       access,
@@ -423,6 +424,9 @@ export class JobQueue {
         break
       case 'wait-over':
         this.#waiters.timeOver(message, out)
+        break
+      case 'reads-due':
+        this.#claims.readsDue(out)
         break
       case 'job-again':
         if (this.#isReady && this.#tables.rows.find(message.id) === message.row && !this.#busy.has(message.row)) {

@@ -60,6 +60,7 @@ export class PendingJobs extends Pending {
       case 'claim-over':
       case 'rate-due':
       case 'wait-over':
+      case 'reads-due':
       case 'job-again':
         if (this.#isServing) this.#queue.received(event, out)
         break

@@ -1,6 +1,7 @@
 /** What a claim gets and when, also if bodies cannot be read or the leader cannot write. */
 import t, { type Test } from 'tap'
 import { readLimits } from '../../../../src/actors/partition/jobs/queue/claims.ts'
+import { unlimitedMemory } from '../../../../src/actors/common/state-memory.ts'
 import { JobBodies } from '../../../../src/actors/partition/jobs/queue/job-bodies.ts'
 import { ErrorCode } from '../../../../src/domain/error-code.ts'
 import { bodyHeadBytes } from '../../../../src/pending/body.ts'
@@ -175,4 +176,16 @@ t.test('claims take turns at the memory for bodies, and each gets its job', asyn
   await jobs.cluster.run(500)
   t.same(claims.map(claimed => idsOf(claimed().jobs)), [[1], [2], [3]])
   t.equal(reads().length, 3)
+})
+
+t.test('bodies are read with pauses while little memory is free', async t => {
+  override(t, readLimits, { bytesMax: 1 })
+  const jobs = await open(t, {}, { partition: { stateMemory: { ...unlimitedMemory, leftBytes: () => 0 } } })
+  for (const text of 'xy') await jobs.put(text)
+  await jobs.restart()
+  const claims = [1, 2].map(token => jobs.send(jobs.claimRequest({ token, limit: 1 })))
+  await jobs.cluster.run(300)
+  t.same(claims.map(claimed => claimed()?.jobs.length), [1, undefined])
+  await jobs.cluster.run(300)
+  t.same(idsOf(claims[1]!().jobs), [2])
 })

@@ -35,6 +35,11 @@ import type { NoteLimit } from '../../../../base/metrics/shared-limits.ts'
 const claimBytesMax = 1 << 20
 /** Further bodies are read only while those that await their responses take less than this. */
 export const readLimits = { bytesMax: 8 << 20 }
+/**
+ * A body leaves several copies as garbage, and both the measurement and the collector lag. So reading as much as the
+ * free memory must take `freeMemoryMs`, and reads pause when they are ahead of that pace.
+ */
+const readPace = { freeMemoryMs: 3000, aheadMsMin: 20, aheadMsMax: 500 }
 const claimJobsMax = 1000
 /** The longest that a claim waits for jobs. The worker must then ask again, so jobs do not go to dead workers. */
 const waitMsMax = 60_000
@@ -64,6 +69,11 @@ export interface RateDue extends Message {
   readonly tube: string
 }
 
+/** Ends a pause in the reading of bodies. */
+export interface ReadsDue extends Message {
+  readonly kind: 'reads-due'
+}
+
 type Parts = JobParts<
   'replica' |
   'busy' |
@@ -79,6 +89,7 @@ type Parts = JobParts<
 >
 export interface ClaimsOptions extends Parts {
   readonly inherited: InheritedReservations
+  readonly leftBytes: () => number
   /** Saves a rate limit's usage and returns -1. If the limit is being changed, returns its store index to wait on. */
   readonly recordUsage: (limiter: Limiter) => number
 }
@@ -95,6 +106,9 @@ export class Claims {
   /** The claims whose bodies are being read or held, and the sum of their `bytes`. */
   readonly #reading = new Set<Claim>()
   #readingBytes = 0
+  /** The time at which the reads so far are no longer ahead of their pace. */
+  #pacedUntil = 0
+  #readPause: TimerId | undefined
   /** A {@link RateDue} timer for each tube in which claims are waiting because of the rate limit. */
   readonly #rateTimers = new Map<string, TimerId>()
 
@@ -107,7 +121,11 @@ export class Claims {
   }
   /** Whether {@link advance} has work to do at the end of this event loop turn. */
   get isDue (): boolean {
-    return this.#fresh.size > 0 || (this.#picked.length > 0 && this.#readingBytes < readLimits.bytesMax)
+    return this.#fresh.size > 0 || (this.#picked.length > 0 && this.#mayReadMore)
+  }
+
+  get #mayReadMore (): boolean {
+    return this.#readingBytes < readLimits.bytesMax && this.#readPause === undefined
   }
 
   /** Whether the claim with this token still waits for jobs, or for their commit. */
@@ -230,9 +248,10 @@ export class Claims {
     let count = 0
     for (const { claim } of this.#picked) {
       if (!this.#reading.has(claim)) {
-        if (this.#readingBytes >= readLimits.bytesMax) break
+        if (!this.#mayReadMore) break
         this.#reading.add(claim)
         this.#readingBytes += claim.bytes
+        this.#pace(claim.bytes, out)
       }
       count++
     }
@@ -244,12 +263,27 @@ export class Claims {
     })
   }
 
+  #pace (bytes: number, out: Outbox): void {
+    const { time: { now }, leftBytes } = this.#options
+    const costMs = readPace.freeMemoryMs * bytes / Math.max(leftBytes(), readLimits.bytesMax)
+    const aheadMs = Math.min(readPace.aheadMsMax, Math.max(0, this.#pacedUntil - now) + costMs)
+    this.#pacedUntil = now + aheadMs
+    if (aheadMs >= readPace.aheadMsMin) this.#readPause = out.timer<ReadsDue>(Math.ceil(aheadMs), { kind: 'reads-due' })
+  }
+
+  readsDue (out: Outbox): void {
+    this.#readPause = undefined
+    out.turnEnd()
+  }
+
   /** Rejects all claims after the loss of leadership. */
   stop (out: Outbox): void {
     const claims = this.#byToken.values()
     this.#byToken.clear()
     this.#fresh.clear()
     this.#picked = []
+    if (this.#readPause !== undefined) out.cancel(this.#readPause)
+    this.#readPause = undefined
     this.#reading.clear()
     this.#readingBytes = 0
     for (const { timer } of claims) if (timer !== undefined) out.cancel(timer)
