@@ -191,10 +191,12 @@ export class Cluster {
   }
 
   /** What each broker that answers says, by index; the one whose leaders are newest first. */
-  async views (topics: readonly string[] | null): Promise<Metadata[]> {
+  async views (topics: readonly string[] | null, attempts = 5): Promise<Metadata[]> {
     const views = await Promise.all(
       this.running.map(async ({ address }) => await this.#client.metadataFrom(address, topics).catch(() => undefined))
     )
+    // A busy machine can stall all brokers for longer than one timeout.
+    if (attempts > 1 && views.every(view => view === undefined)) return await this.views(topics, attempts - 1)
     const age = ({ topics }: Metadata): number =>
       topics.reduce(
         (sum, { partitions }) =>
