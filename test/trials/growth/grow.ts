@@ -19,7 +19,7 @@ export interface Load {
 export interface Bounds {
   /** The CPU time for the load. At least a quarter as much is allowed after the first refusal. */
   readonly seconds: number
-  /** The part of `stepsMax` that the load may use. */
+  /** The part of `width` and `stepsMax` that the load may use. */
   readonly share?: number
 }
 
@@ -40,6 +40,7 @@ export class Growth {
   limit: { readonly refusal: string, readonly accepted: number } | undefined
   readonly #stage: Stage
   readonly #ask: Ask
+  #width = 0
   #wasDelayed = false
   #end = ''
 
@@ -71,6 +72,7 @@ export class Growth {
   async run ({ seconds, share = 1 }: Bounds): Promise<void> {
     const stepsMax = Math.ceil(share * (this.load.stepsMax ?? Infinity))
     const endSeconds = this.#stage.cpuSeconds + seconds
+    this.#width = Math.ceil(share * this.load.width)
     this.limit = undefined
     this.#end = await this.#askUntil(stepsMax, seconds, growthMsMax, true)
     if (this.#end === 'pressure') {
@@ -85,7 +87,7 @@ export class Growth {
 
   /** Returns what has ended it. */
   async #askUntil (steps: number, seconds: number, withinMs: number, isPatient: boolean): Promise<string> {
-    const [stage, { width }] = [this.#stage, this.load]
+    const [stage, width] = [this.#stage, this.#width]
     const [endSeconds, endMs] = [stage.cpuSeconds + seconds, performance.now() + withinMs]
     while (stage.isAlive) {
       if (this.asked >= steps) return "the trial's bound on the count"

@@ -7,7 +7,7 @@
  * [--seconds 12] [--watched] [--root CHECKOUT]`
  *
  * - **`alone`:** Each load gets a new broker. At the end, the trial prints how much of each has fitted.
- * - **`together`:** All loads grow at once, each with an eighth of its connections.
+ * - **`together`:** All loads grow at once, each with an eighth of its connections and pace.
  * - **`full`:** The same happens after jobs and delayed messages have filled the broker.
  * - **`drain`:** A full broker is killed, and starts in the same memory. It accepts another user's new producer. New
  *   workers that retry, write dead letters and put follow-ups drain it, until it accepts again.

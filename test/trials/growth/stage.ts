@@ -182,6 +182,6 @@ export class Stage {
       [],
       'no actor or thread has crashed'
     )
-    if (!t.passing()) t.comment(log.slice(-8).map(line => line.slice(0, 400)).join('\n'))
+    if (!t.passing()) t.comment(log.filter(line => !line.includes('"event"')).slice(-20).map(line => line.slice(0, 400)).join('\n'))
   }
 }
