@@ -27,7 +27,8 @@ export const backlogs = [
 
 /** Returns whether the brokers have survived. */
 async function fill (t: Test, stage: Stage, growths: readonly Growth[], options: Options): Promise<boolean> {
-  await growAll(t, stage, growths, options)
+  await growAll(t, stage, growths, { ...options, fills: true })
+  await until(() => growths.every(({ waiting }) => waiting === 0))
   for (const { load, limit } of growths) {
     t.match(limit?.refusal, /is short of memory/, `further ${load.unit} are refused`)
   }

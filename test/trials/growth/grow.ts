@@ -21,6 +21,8 @@ export interface Bounds {
   readonly seconds: number
   /** The part of `width` and `stepsMax` that the load may use. */
   readonly share?: number
+  /** Lets the load exceed `seconds` until it is refused. */
+  readonly fills?: boolean
 }
 
 /** A load counts as delayed if none of its steps ends for so long. */
@@ -54,7 +56,7 @@ export class Growth {
     return this.acceptedSteps.length
   }
 
-  get #waiting (): number {
+  get waiting (): number {
     return this.asked - this.accepted - this.refused
   }
 
@@ -69,12 +71,12 @@ export class Growth {
     return refusal
   }
 
-  async run ({ seconds, share = 1 }: Bounds): Promise<void> {
+  async run ({ seconds, share = 1, fills = false }: Bounds): Promise<void> {
     const stepsMax = Math.ceil(share * (this.load.stepsMax ?? Infinity))
     const endSeconds = this.#stage.cpuSeconds + seconds
     this.#width = Math.ceil(share * this.load.width)
     this.limit = undefined
-    this.#end = await this.#askUntil(stepsMax, seconds, growthMsMax, true)
+    this.#end = await this.#askUntil(stepsMax, fills ? Infinity : seconds, growthMsMax, true)
     if (this.#end === 'pressure') {
       const tenfold = 10 * this.asked
       const left = Math.max(seconds / 4, endSeconds - this.#stage.cpuSeconds)
@@ -92,16 +94,16 @@ export class Growth {
     while (stage.isAlive) {
       if (this.asked >= steps) return "the trial's bound on the count"
       if (stage.cpuSeconds > endSeconds || performance.now() > endMs) return "the trial's bound on the time"
-      const count = Math.min(width, steps - this.asked, waitingWavesMax * width - this.#waiting)
+      const count = Math.min(width, steps - this.asked, waitingWavesMax * width - this.waiting)
       const wave = count === 0 ? sleep(100) : Promise.all(times(count, async () => await this.step()))
-      for (let before = Infinity; this.#waiting > 0 && this.#waiting < before;) {
-        before = isPatient ? this.#waiting : 0
+      for (let before = Infinity; this.waiting > 0 && this.waiting < before;) {
+        before = isPatient ? this.waiting : 0
         // The first step may have to start the console.
-        const waitMs = this.#waiting === this.asked ? 12 * patienceMs : patienceMs
+        const waitMs = this.waiting === this.asked ? 12 * patienceMs : patienceMs
         await Promise.race([wave, sleep(isPatient ? waitMs : 200, undefined, { ref: false })])
       }
       if (!isPatient) continue
-      this.#wasDelayed = this.#waiting > 0
+      this.#wasDelayed = this.waiting > 0
       // A load of state goes on after a delay, which may be due to a busy machine.
       if (this.limit !== undefined || (this.#wasDelayed && this.load.stepsMax !== undefined)) return 'pressure'
     }
@@ -124,6 +126,6 @@ export class Growth {
       : `the first refusal came after ${this.#units(this.limit.accepted)}: ${this.limit.refusal.slice(0, 150)}`
     return `asked for ${this.#units(this.asked)} ${this.load.unit}, until ${this.#end}; ` +
       `${this.#units(this.accepted)} accepted, ${this.#units(this.refused)} refused, ` +
-      `${this.#units(this.#waiting)} waiting; ${pressure}`
+      `${this.#units(this.waiting)} waiting; ${pressure}`
   }
 }

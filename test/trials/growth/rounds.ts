@@ -6,6 +6,8 @@ import { Stage, type StageOptions } from './stage.ts'
 
 export type Options = StageOptions & Bounds
 
+const ownSeconds = (): number => (process.cpuUsage().user + process.cpuUsage().system) / 1e6
+
 export async function prepare (stage: Stage, loads: readonly Load[]): Promise<Growth[]> {
   const growths: Growth[] = []
   await stage.coordinators(0)
@@ -18,16 +20,18 @@ export async function growAll (t: Test, stage: Stage, growths: readonly Growth[]
   for (const growth of growths) t.comment(String(growth))
 }
 
-/** The loads of each phase grow together, while those of earlier phases keep what they hold. */
+/** The loads of each phase grow together, after those of earlier phases have filled the broker. */
 export async function round (t: Test, options: Options, ...phases: ReadonlyArray<readonly Load[]>): Promise<Growth[]> {
-  const { user, system } = process.cpuUsage()
+  const before = ownSeconds()
   const stage = await Stage.open(t, options, { isSecured: phases.flat().some(load => load.isSecured) })
   const growths = await prepare(stage, phases.flat())
   for (const phase of phases) {
-    if (stage.isAlive) await growAll(t, stage, growths.filter(({ load }) => phase.includes(load)), options)
+    const bounds = { ...options, fills: phase !== phases.at(-1) }
+    if (stage.isAlive) await growAll(t, stage, growths.filter(({ load }) => phase.includes(load)), bounds)
   }
   t.ok(growths.some(({ accepted }) => accepted > 0), 'the broker accepts some of the load')
   stage.checkSurvival(t)
-  t.comment(`the round took ${Math.round(stage.cpuSeconds - (user + system) / 1e6)} CPU-seconds`)
+  const [all, own] = [stage.cpuSeconds - before, ownSeconds() - before].map(Math.round)
+  t.comment(`the round took ${all} CPU-seconds, of which the clients took ${own}`)
   return growths
 }

@@ -16,8 +16,8 @@
  *
  * `--memory` is in MiB. The limit is a real cgroup if the machine allows one. Otherwise, or with `--watched`, the trial
  * kills a broker whose anonymous memory exceeds it. `--seconds` bounds the CPU time in which a load grows alone, and
- * the other parts get four times as much. The output says which bound has ended a load. An unknown name in `--load`
- * lists the loads.
+ * the other parts get four times as much. It does not bound the filling in the last three parts. The output says
+ * which bound has ended a load. An unknown name in `--load` lists the loads.
  */
 import { parseArgs } from 'node:util'
 import t, { type Test } from 'tap'

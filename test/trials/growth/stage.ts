@@ -160,7 +160,7 @@ export class Stage {
     for (let index = 0; index < partitions; index++) {
       await until(async () => await this.admin.endOf(name, index).then(() => true, () => false))
     }
-    return (await this.admin.metadata([name])).topics[0]!.topicId
+    return (await this.admin.metadataFrom(this.address, [name])).topics[0]!.topicId
   }
 
   /** Waits until the coordinators of groups (0) or transactions (1) exist. */
@@ -182,6 +182,10 @@ export class Stage {
       [],
       'no actor or thread has crashed'
     )
-    if (!t.passing()) t.comment(log.filter(line => !line.includes('"event"')).slice(-20).map(line => line.slice(0, 400)).join('\n'))
+    if (!t.passing()) {
+      t.comment(
+        log.flatMap(line => line.match(/{"level.*|^[^{].*/) ?? []).slice(-20).map(line => line.slice(0, 400)).join('\n')
+      )
+    }
   }
 }
