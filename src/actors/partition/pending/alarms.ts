@@ -14,7 +14,6 @@
  * of the earliest messages, and the next scan follows when those are due and their delivery keeps up.
  */
 import type { ActorId } from '../../../base/ids.ts'
-import { defaultMessagePriority } from '../../../domain/conditions.ts'
 import { priorityOf } from '../../../pending/conditions.ts'
 import { RowState, type Rows } from '../../../pending/rows.ts'
 import type { Outbox } from '../../../runtime/actor.ts'
@@ -32,18 +31,19 @@ const watchMs = 600_000
 export const [portions, portionMin] = [128, 256]
 /** A portion's end is estimated from one in this many messages. */
 const sampleEvery = 61
-const portionWaitMs = 5
 
 /** The last message of a portion, in the order of delivery. */
 interface PortionEnd {
   readonly due: number
   readonly id: number
+  /** The median priority of the backlog. It stays the same for all portions, or equal messages could change places. */
+  readonly priority: number
 }
 
-/** Whether a message is left to a later portion. Urgent ones never are, because they overtake earlier messages. */
+/** Whether a message is left to a later portion. More urgent ones never are, because they overtake the backlog. */
 const isDeferred = (rows: Rows, row: number, end: PortionEnd | undefined): boolean =>
   end !== undefined && (rows.due(row) - end.due || rows.id(row) - end.id) > 0 &&
-  priorityOf(rows, row) >= defaultMessagePriority
+  priorityOf(rows, row) >= end.priority
 
 /** Whether a stored item in this state needs a timer in the timing wheel. Schedules use a separate timer. */
 const isTimed = (state: number): boolean =>
@@ -57,6 +57,8 @@ export class Alarms {
   /** All messages that are due up to this time (inclusive) are in the timing wheel, unless they are deferred. */
   #until = -Infinity
   #portionEnd: PortionEnd | undefined
+  /** Whether the next portion waits for deliveries. It has no timer meanwhile, because the clock may be set back. */
+  #awaitsDeliveries = false
   /** The timers that {@link set} has added since the memory was last checked. */
   #unchecked = 0
   #isScanScheduled = false
@@ -107,14 +109,20 @@ export class Alarms {
   rang (items: readonly number[], nowMs: number, queued = 0): boolean {
     const hasScanned = this.#until !== -Infinity
     if (!items.includes(scanItem)) return hasScanned
-    if (this.#portionEnd !== undefined && queued + items.length > this.#portion) {
-      this.#scheduleScan(nowMs + portionWaitMs)
-    } else this.#scan(nowMs)
+    this.#awaitsDeliveries = this.#portionEnd !== undefined && queued + items.length > this.#portion
+    if (!this.#awaitsDeliveries) this.#scan(nowMs)
     return hasScanned
   }
 
-  /** Sends the due times that were collected since the last call to the timing wheel. */
-  flush (out: Outbox): void {
+  /**
+   * Sends the due times that were collected since the last call to the timing wheel.
+   * @param queued  see {@link rang}
+   */
+  flush (out: Outbox, queued = 0): void {
+    if (this.#awaitsDeliveries && queued + 1 <= this.#portion) {
+      this.#awaitsDeliveries = false
+      this.#scheduleScan(this.#portionEnd!.due)
+    }
     // Entries of cancelled messages stay in the timing wheel. If there are too many, clear and refill it.
     if (this.#stale > this.#rows().count + staleMax) this.begin(out)
     if (this.#unchecked > 4 * this.#portion) {
@@ -138,6 +146,7 @@ export class Alarms {
     this.#dueTimes = []
     this.#until = -Infinity
     this.#portionEnd = undefined
+    this.#awaitsDeliveries = false
     this.#isScanScheduled = false
   }
 
@@ -209,7 +218,9 @@ export class Alarms {
     const place = Math.floor(this.#portion / sampleEvery)
     if (place >= sample.length || !this.#isCrowded()) return undefined
     const last = sample.sort((a, b) => rows.due(a) - rows.due(b) || rows.id(a) - rows.id(b))[place]!
-    return { due: rows.due(last), id: rows.id(last) }
+    const priority = this.#portionEnd?.priority ??
+      Float64Array.from(sample, row => priorityOf(rows, row)).sort()[sample.length >> 1]!
+    return { due: rows.due(last), id: rows.id(last), priority }
   }
 
   /** Schedules the next scan. Scans are half of {@link aheadMs} apart, because each must read the whole store. */

@@ -235,7 +235,7 @@ export class PendingMessages extends Pending {
     if (this.#signals.isDue) this.#signals.resolve(time.dueAfter, nowMs, out)
     this.#queries.respond(this.store ?? noStore, () => this.#totals(), time, out)
     this.#deliver(out, now)
-    if (this.isReady) this.#alarms.flush(out)
+    if (this.isReady) this.#alarms.flush(out, this.#deliveries.dueCount)
     if (!this.#mayRespond) return
     this.#isPaused = true
     out.timer<PendingAgain>(nextTurnMs, { kind: 'pending-again' })
@@ -326,7 +326,7 @@ export class PendingMessages extends Pending {
     this.#deliver(out, now)
     if (this.#dueAppends.count > 0) this.#replyToDelivered(out, now)
     if (this.#mayRespond) out.turnEnd()
-    if (this.isReady) this.#alarms.flush(out)
+    if (this.isReady) this.#alarms.flush(out, this.#deliveries.dueCount)
   }
 
   protected compact (out: Outbox): void {

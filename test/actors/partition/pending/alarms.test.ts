@@ -16,6 +16,8 @@ class Leader {
   readonly rows = new Rows()
   readonly wheel = new TimingWheelActor(() => this.nowMs, 0)
   isCrowded = false
+  /** How many due messages wait for their delivery. */
+  queued = 0
   readonly alarms = new Alarms(2 as ActorId, () => this.rows, () => this.isCrowded)
   readonly rang: number[] = []
   checks = 0
@@ -36,12 +38,12 @@ class Leader {
     this.alarms.begin(this.#out)
   }
 
-  put (dueMs: number, state: RowState = RowState.waiting): void {
+  put (dueMs: number, state: RowState = RowState.waiting, priority = 0): void {
     const row = this.rows.set(this.#id++, {
       due: dueMs,
       state,
       idempotencyKey: '',
-      priority: 0,
+      priority,
       attempts: 0,
       token: 0
     }, place)
@@ -61,10 +63,11 @@ class Leader {
     this.alarms.outdated()
   }
 
-  /** Runs until no message is left. */
-  settle (): void {
+  /** Runs until no message is left. @param queued  the length of the queue once a row has been reported */
+  settle (queued = this.queued): void {
     for (let isQuiet = false; !isQuiet;) {
-      this.alarms.flush(this.#out)
+      if (this.rang.length > 0) this.queued = queued
+      this.alarms.flush(this.#out, this.queued)
       const mail = this.#mail.splice(0)
       for (const message of mail) this.wheel.receive(message as never, this.#out, 0)
       isQuiet = !this.wheel.followDate(this.#out, 0) && mail.length === 0
@@ -73,7 +76,7 @@ class Leader {
 
   #told ({ items, nowMs }: { items: number[], nowMs: number }): void {
     if (items.includes(2 ** 32 - 1)) this.checks++
-    this.alarms.rang(items, nowMs)
+    this.alarms.rang(items, nowMs, this.queued)
     for (const row of items) {
       if (row >= this.rows.end || this.rows.state(row) === 0 || this.rows.due(row) > nowMs) continue
       this.rang.push(this.rows.id(row))
@@ -201,7 +204,8 @@ t.test('a backlog that crowds the memory falls due in portions, in order but for
     const portions: number[][] = []
     while (leader.rows.count > 0 && portions.length < count) {
       leader.nowMs += 2000
-      leader.settle()
+      leader.queued = 0
+      leader.settle(count)
       portions.push(leader.rang.splice(0).sort(byDue))
     }
     t.ok(portions[0]!.includes(urgent))
@@ -209,5 +213,36 @@ t.test('a backlog that crowds the memory falls due in portions, in order but for
       portions.flat().filter(id => id !== urgent).join(),
       Array.from({ length: urgent }, (_, id) => id).sort(byDue).join()
     )
+  }
+})
+
+t.test('portions go on after a clock that was far ahead has been corrected', async t => {
+  const [leader, count] = [new Leader(), 10 * portionMin]
+  leader.isCrowded = true
+  for (let id = 0; id < count; id++) leader.put(leader.nowMs + 1000)
+  leader.queued = count
+  leader.nowMs += 24 * hourMs
+  leader.settle()
+  t.ok(leader.late > 0, 'the next portion waits for the deliveries')
+  leader.nowMs -= 23 * hourMs
+  leader.queued = 0
+  for (let turn = 0; turn < count / portionMin; turn++) {
+    leader.nowMs += 1000
+    leader.settle()
+  }
+  t.equal(leader.late, 0)
+})
+
+t.test('a backlog of any priority falls due in portions, and more urgent messages overtake it', async t => {
+  for (const priority of [10, 5000]) {
+    const [leader, count] = [new Leader(), 10 * portionMin]
+    leader.isCrowded = true
+    leader.queued = count
+    for (let id = 0; id < count; id++) leader.put(leader.nowMs - 1000, RowState.waiting, priority)
+    leader.settle()
+    t.ok(leader.rang.length < 2 * portionMin, `portions at ${priority}`)
+    leader.put(leader.nowMs, RowState.waiting, priority - 1)
+    leader.settle()
+    t.equal(leader.rang.at(-1), count, `overtaken at ${priority}`)
   }
 })
