@@ -166,3 +166,7 @@ export function priorityOf (rows: Rows, row: number): number {
   const priority = rows.priority(row)
   return priority === 0 ? defaultMessagePriority : priority - 1
 }
+
+/** A held message that is due expires. Its own priority is ignored then, because that applies only to delivery. */
+export const dueRankOf = (rows: Rows, row: number): number =>
+  rows.state(row) === RowState.held ? defaultMessagePriority : priorityOf(rows, row)

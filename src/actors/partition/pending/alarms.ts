@@ -14,7 +14,7 @@
  * of the earliest messages, and the next scan follows when those are due and their delivery keeps up.
  */
 import type { ActorId } from '../../../base/ids.ts'
-import { priorityOf } from '../../../pending/conditions.ts'
+import { dueRankOf } from '../../../pending/conditions.ts'
 import { RowState, type Rows } from '../../../pending/rows.ts'
 import type { Outbox } from '../../../runtime/actor.ts'
 import type { WheelAdd, WheelForget, WheelWatch } from '../../timing-wheel/messages.ts'
@@ -43,7 +43,7 @@ interface PortionEnd {
 /** Whether a message is left to a later portion. More urgent ones never are, because they overtake the backlog. */
 const isDeferred = (rows: Rows, row: number, end: PortionEnd | undefined): boolean =>
   end !== undefined && (rows.due(row) - end.due || rows.id(row) - end.id) > 0 &&
-  priorityOf(rows, row) >= end.priority
+  dueRankOf(rows, row) >= end.priority
 
 /** Whether a stored item in this state needs a timer in the timing wheel. Schedules use a separate timer. */
 const isTimed = (state: number): boolean =>
@@ -219,7 +219,7 @@ export class Alarms {
     if (place >= sample.length || !this.#isCrowded()) return undefined
     const last = sample.sort((a, b) => rows.due(a) - rows.due(b) || rows.id(a) - rows.id(b))[place]!
     const priority = this.#portionEnd?.priority ??
-      Float64Array.from(sample, row => priorityOf(rows, row)).sort()[sample.length >> 1]!
+      Float64Array.from(sample, row => dueRankOf(rows, row)).sort()[sample.length >> 1]!
     return { due: rows.due(last), id: rows.id(last), priority }
   }
 

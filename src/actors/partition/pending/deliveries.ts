@@ -14,10 +14,9 @@
 import { assert } from '../../../base/assert.ts'
 import { Heap, type HeapItem } from '../../../base/collections/heap.ts'
 import type { Message } from '../../../base/effect.ts'
-import { defaultMessagePriority } from '../../../domain/conditions.ts'
 import { PendingStatus } from '../../../domain/pending-status.ts'
 import { createdMsOf, recordBytesMax, writeRecord } from '../../../pending/body.ts'
-import { carriedSignalOf, priorityOf, putSignal } from '../../../pending/conditions.ts'
+import { carriedSignalOf, dueRankOf, putSignal } from '../../../pending/conditions.ts'
 import { EntryWriter, joinedFlag } from '../../../pending/entries.ts'
 import { isDelayed } from '../../../pending/listing.ts'
 import { RowState } from '../../../pending/rows.ts'
@@ -140,10 +139,7 @@ export class Deliveries {
       const due = table.due(row)
       const state = table.state(row)
       if (!isDelayed(state) || due > nowMs) continue
-      // A `held` message waits for a client to release it, so being due means that it expires. Ignore its priority,
-      // which applies only to delivery.
-      const rank = state === RowState.held ? defaultMessagePriority : priorityOf(table, row)
-      this.#due.add({ row, rank, subrank: due, id: table.id(row) })
+      this.#due.add({ row, rank: dueRankOf(table, row), subrank: due, id: table.id(row) })
     }
   }
 

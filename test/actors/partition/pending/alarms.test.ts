@@ -246,3 +246,13 @@ t.test('a backlog of any priority falls due in portions, and more urgent message
     t.equal(leader.rang.at(-1), count, `overtaken at ${priority}`)
   }
 })
+
+t.test('an urgent held message does not expire ahead of the backlog, which may release it', async t => {
+  const [leader, count] = [new Leader(), 10 * portionMin]
+  leader.isCrowded = true
+  leader.queued = count
+  for (let id = 0; id < count; id++) leader.put(leader.nowMs - 1000)
+  leader.put(leader.nowMs, RowState.held, 1)
+  leader.settle()
+  t.notOk(leader.rang.includes(count))
+})
