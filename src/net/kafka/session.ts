@@ -316,12 +316,14 @@ export class Session implements ConnectionOwner, Flushable, Waiter {
     }
     this.meter.requests++
     this.#exchanges.push(exchange)
-    this.advance()
+    this.advance(exchange)
   }
 
   /** Call when a request completes. If the oldest request is done, schedules a flush for the end of this loop turn. */
-  advance (): void {
+  advance (exchange: Exchange): void {
     if (this.#exchanges.peek()?.done === true) this.handleDirty()
+    // A response behind a long poll counts by its bytes, and must not keep the lookups of other clients waiting.
+    else if (exchange.done && exchange.kind?.open.delete(exchange) === true) this.account.memory.serveSoon()
   }
 
   /** Encodes the completed responses at the head of the queue and writes them to the socket. */
@@ -483,13 +485,13 @@ export class Exchange {
       this.hold(weigh(response))
       this.session.account.responded(this.kind, this.heldBytes)
     }
-    this.session.advance()
+    this.session.advance(this)
   }
 
   /** Marks the request as complete without sending a response to the client. */
   pass (): void {
     this.silent = true
     this.done = true
-    this.session.advance()
+    this.session.advance(this)
   }
 }

@@ -106,6 +106,16 @@ t.test('a lookup still counts after its client has left', async t => {
   t.equal(kit.kafka.gateway.responses.kind('describeGroups').open.size, 1)
 })
 
+t.test("lookups behind long polls do not hold up another client's", async t => {
+  const { kit, responses, client } = await open(t)
+  client.send(apis.fetch, 11, fetchOf(1, { minBytes: 50 * mib }))
+  client.send(apis.metadata, 9, { topics: null })
+  const kind = responses.kind('metadata')
+  await until(() => kind.recentBytes !== undefined)
+  t.equal(kit.kafka.connections.openExchanges, 2)
+  t.equal(kind.open.size, 0)
+})
+
 t.test('a wide fetch is served without a session', async t => {
   const { responses, client } = await open(t, 10)
   responses.keptBytes = responses.allowedBytes
