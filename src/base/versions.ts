@@ -220,6 +220,9 @@ export const graceLevel = 17
 /** From this level on, brokers tell each other when they are short of memory, and which puts come from workers. */
 export const fullnessLevel = 17
 
+/** From this level on, the job queue's leader reports the sizes of tubes. */
+export const tubeBytesLevel = 17
+
 /** The feature level of a cluster whose metadata log records none. */
 export const firstFeatureLevel = 1
 

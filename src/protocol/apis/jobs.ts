@@ -302,7 +302,7 @@ export const jobTubes = defineApi({
       keysAtLimit: int32().tagged(6),
       /** The tube's busiest fairness keys, at most 10. They are sent only if the request names the tube. */
       busiestKeys: array({ key: string(), ready: int64(), reserved: int64() }).tagged(7),
-      /** The size of the jobs' bodies and results before compression, or -1 from a broker before 0.6.0. */
+      /** The size of the jobs' bodies and results before compression, or -1 below feature level 17. */
       bytes: int64().or(-1).tagged(8)
     }).or([]),
     /** The number of tubes that `limit` left out. */

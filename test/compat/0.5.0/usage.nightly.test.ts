@@ -27,7 +27,7 @@ t.test('an older broker lacks traffic and the sizes of tubes, and then dies', { 
   await json('jobs put mail hello')
   for (const address of [undefined, `127.0.0.1:${port}`]) {
     const { bytes } = await json('jobs stats mail', address)
-    t.ok(bytes === null || bytes === 'hello'.length, `the size ${bytes} is right or unknown`)
+    t.equal(bytes, null)
   }
   await json('topic create orders --partitions 3 --replicas 1')
   await until(async () => (await json('topic list'))[0].localBytes !== null)

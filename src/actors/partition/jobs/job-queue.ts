@@ -184,6 +184,7 @@ export class JobQueue {
       jobLimits,
       tables,
       time,
+      featureLevel,
       responses,
       bodies,
       reservations,

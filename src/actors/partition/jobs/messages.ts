@@ -234,7 +234,7 @@ const isTubeCounts = shapeOf({
   blocked: optional(isCount),
   failed: optional(isCount),
   done: optional(isCount),
-  /** The size of the bodies and results. Older leaders omit it, and older brokers ignore it. */
+  /** The size of the bodies and results. It is absent below feature level 17. */
   bytes: optional(isCount),
   /** Absent if the tube has no limits. */
   limits: optional(isTubeLimits),

@@ -1,6 +1,7 @@
 /** What operators and clients read about jobs and tubes, field by field. A call of the kit takes 10 ms. */
 import t from 'tap'
 import { takenBackErrors } from '../../../../src/actors/partition/jobs/queue/job-changes.ts'
+import { tubeBytesLevel } from '../../../../src/base/versions.ts'
 import { finishRequest, jobOf, type Jobs, limitsRequest, open } from './kit.ts'
 import { bury, complete, hourMs, leaves, putTree, take, waitRequest } from './results-kit.ts'
 
@@ -187,4 +188,10 @@ t.test('a job larger than a response is listed alone', async t => {
   const jobs = await open(t)
   for (const bytes of [2 ** 20, 1]) await jobs.put('', { body: Buffer.alloc(bytes) })
   t.same(idsOf(await find(jobs, { withBody: false })), [1])
+})
+
+t.test('a tube shows no size while an older broker may ask', async t => {
+  const jobs = await open(t, {}, { featureLevel: tubeBytesLevel - 1 })
+  await jobs.put('x')
+  t.notOk('bytes' in (await jobs.tubes('default'))[0])
 })

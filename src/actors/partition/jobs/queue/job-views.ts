@@ -1,5 +1,6 @@
 /** Serves the read-only requests about jobs and tubes. */
 import { assert } from '../../../../base/assert.ts'
+import { tubeBytesLevel } from '../../../../base/versions.ts'
 import { Operation } from '../../../../domain/acl.ts'
 import { ErrorCode } from '../../../../domain/error-code.ts'
 import { endlessPauseMs } from '../../../../domain/job-bounds.ts'
@@ -43,6 +44,7 @@ type Parts = JobParts<
   'jobLimits' |
   'tables' |
   'time' |
+  'featureLevel' |
   'responses' |
   'bodies' |
   'reservations' |
@@ -265,14 +267,14 @@ export class JobViews {
   }
 
   #countsOf (tube: Tube, ages: number, isAlone: boolean, dateMs: number): TubeCounts {
-    const { tables } = this.#options
+    const { tables, featureLevel } = this.#options
     const { name, counts, waiting, using, watching, totals, pause } = tube
     const pauseEndMs = pause === -1 ? 0 : tables.rows.due(pause)
     const pauseLeftMs = pauseEndMs === never ? endlessPauseMs : Math.max(0, pauseEndMs - dateMs)
     return {
       name,
       ...counts,
-      bytes: tube.bytes,
+      ...featureLevel() >= tubeBytesLevel && { bytes: tube.bytes },
       oldestReadyMs: tables.tubes.oldestReadyMs(tube, ages, dateMs),
       ...limitsView(tube, isAlone),
       waiting: waiting.size,
