@@ -1,5 +1,6 @@
 /** The queue on top of the memory storage: argument validation, waiting workers, and stopping. */
 import { join } from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
 import t from 'tap'
 import { realTimers } from '../../src/base/host/real-timers.ts'
 import type { Job } from '../../src/jobs/job.ts'
@@ -58,17 +59,20 @@ t.test('workers wait for a job, the first one first', async t => {
 })
 
 t.test('a waiting worker gets a job when its delay or the TTR of another worker is over', async t => {
-  await using queue = await start()
+  const clock = new VirtualClock()
+  await using queue = await new JobQueue({ storage: new MemoryStorage({ clock }) }).start()
+  const reserveDuring = async (ms: number): Promise<Job | undefined> =>
+    (await Promise.all([queue.reserve('a'), sleep(5).then(() => clock.advance(ms))]))[0]
   await queue.put('a', 'later', { delay: 20 })
-  const job = await queue.reserve('a')
+  const job = await reserveDuring(21)
   t.match(job, { attempts: 1, body: Buffer.from('later') })
   await queue.delete(job!)
   await queue.put('a', 'abandoned', { ttr: 20 })
-  const [first, second] = await Promise.all([queue.reserve('a'), queue.reserve('a')])
+  const [first, second] = [await queue.reserve('a'), await reserveDuring(21)]
   t.match(second, { id: first!.id, attempts: 2 })
   await t.rejects(queue.release(first!), { code: 'NOT_RESERVED' })
   await t.rejects(queue.touch(first!), { code: 'NOT_RESERVED' })
-  await queue.delete(second!).catch(() => {})
+  await queue.delete(second!)
 })
 
 t.test('a waiting worker gets a job that another process puts', async t => {

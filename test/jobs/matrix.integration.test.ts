@@ -18,6 +18,8 @@ const longWaitMs = 60_000
 /** The timeout of a storage in the rows that wait for it. */
 const impatientMs = 1500
 const shortTtrMs = 3000
+/** The TTR of jobs that must stay reserved, although a busy machine delays their renewals. */
+const renewedTtrMs = 4500
 const untouched = { state: 'ready', attempts: 0, crashes: 0 }
 
 /** One queue in a place of its own. */
@@ -292,17 +294,17 @@ const rows: Record<string, Row> = {
 
   'slow handler': {
     queue: async (t, cell) => {
-      const job = await cell.reserve(shortTtrMs)
+      const job = await cell.reserve(renewedTtrMs)
       const stopping = cell.queue.stop({ timeout: longWaitMs })
-      for (let touches = 0; touches < 7; touches++) await Promise.all([sleep(shortTtrMs / 6), cell.queue.touch(job)])
+      for (let touches = 0; touches < 7; touches++) await Promise.all([sleep(renewedTtrMs / 6), cell.queue.touch(job)])
       await cell.queue.delete(job)
       await stopping
       t.equal(await cell.find(job.id), undefined, 'the stop has waited for longer than one TTR')
     },
     task: async (t, cell) => {
       const { id, runs } = await cell.handle(
-        async (_, { signal }) => await sleep(1.2 * shortTtrMs, undefined, { signal }),
-        { ttrMs: shortTtrMs }
+        async (_, { signal }) => await sleep(1.2 * renewedTtrMs, undefined, { signal }),
+        { ttrMs: renewedTtrMs }
       )
       await cell.queue.stop({ timeout: longWaitMs })
       t.strictSame(
@@ -322,7 +324,7 @@ const rows: Record<string, Row> = {
       await blockTogether()
       await eventually(async () => await cell.queue.touch(kept))
       t.match(await cell.queue.reserve('a'), { id: lost.id, attempts: 2, crashes: 1 })
-      await t.rejects(cell.queue.delete(lost), { code: 'NOT_RESERVED' })
+      await t.rejects(eventually(async () => await cell.queue.delete(lost)), { code: 'NOT_RESERVED' })
     },
     task: async (t, cell) => {
       // Loading the storages' drivers blocks the event loop too. A job that stalled then would hold up all other tasks.

@@ -349,7 +349,7 @@ t.test(usualProduct, options, async t => {
   t.test('after a silent drop, one call fails and not one for each idle connection', async t => {
     const proxy = await OutageProxy.open(t, Number(new URL((await Detour.open(t, server)).url).port))
     await open(t, server.url, 'dropped')
-    const storage = new MySQLStorage({ url: `mysql://root@${proxy.address}/test`, prefix: 'dropped', timeout: '2s' })
+    const storage = new MySQLStorage({ url: `mysql://root@${proxy.address}/test`, prefix: 'dropped', timeout: '4s' })
     t.teardown(async () => await storage.close())
     await storage.open()
     await Promise.all(Array.from({ length: 5 }, async () => await storage.counts()))

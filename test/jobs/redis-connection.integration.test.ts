@@ -27,6 +27,16 @@ async function open (t: Test, options: RedisStorageOptions): Promise<RedisStorag
   return storage
 }
 
+/** Opens a storage whose timeout is so short that a busy machine may need several attempts. */
+async function openImpatient (t: Test, options: RedisStorageOptions): Promise<RedisStorage> {
+  let storage: RedisStorage | undefined
+  await until(async () => {
+    storage = await open(t, options).catch((error: RingMQError) => error.canRetry ? undefined : Promise.reject(error))
+    return storage !== undefined
+  }, 'the storage is open')
+  return storage!
+}
+
 const canPut = async (storage: RedisStorage): Promise<boolean> =>
   await storage.put([newJob('a')]).then(() => true, () => false)
 
@@ -73,7 +83,7 @@ for (const event of ['goAway', 'goSilent'] as const) {
   t.test(`a cluster fails in time and recovers, and a failed claim does not run later: ${event}`, options, async t => {
     const proxy = await OutageProxy.open(t)
     proxy.targetPort = (await RedisServer.start(t, { isCluster: true, announcedPort: proxy.port })).port
-    const storage = await open(t, { url: `redis://${proxy.address}`, isCluster: true, timeout: '2s' })
+    const storage = await openImpatient(t, { url: `redis://${proxy.address}`, isCluster: true, timeout: '2s' })
     await storage.put([newJob('a')])
     proxy[event]()
     for (const token of ['in flight', 'waiting']) await t.rejects(storage.claim(['a'], 1, token), unavailable)
@@ -175,7 +185,7 @@ t.test('ioredis 5.2 works, too', options, async t => {
 })
 
 t.test('a response that has arrived while the event loop was blocked counts', options, async t => {
-  const storage = await open(t, { url: (await RedisServer.start(t)).url, timeout: '1s' })
+  const storage = await openImpatient(t, { url: (await RedisServer.start(t)).url, timeout: '1s' })
   const sweeping = storage.sweep(['a'])
   blockEventLoop(1200)
   t.equal(await sweeping, Infinity)

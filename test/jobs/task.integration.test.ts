@@ -117,7 +117,7 @@ t.test('a touch that fails is repeated while the job is reserved', async t => {
     },
     onError: error => errors.push(error)
   })
-  await task.put(undefined, { ttr: '3s' })
+  await task.put(undefined, { ttr: '8s' })
   task.start()
   t.equal(await handled, false, 'three touches have come before the end of the TTR')
   await task.stop()
@@ -200,7 +200,7 @@ t.test('handlers that return at the timeout of a stop have their jobs released',
 })
 
 t.test('a handler that does not heed its signal loses the job, and keeps its slot until it returns', async t => {
-  await using queue = await new JobQueue().start()
+  await using queue = await new JobQueue({ storage: new MemoryStorage({ clock: new VirtualClock() }) }).start()
   const done: string[] = []
   const errors: string[] = []
   const hanging = Promise.withResolvers<void>()
@@ -215,7 +215,7 @@ t.test('a handler that does not heed its signal loses the job, and keeps its slo
     onError: error => errors.push(codeOf(error))
   })
   task.start()
-  // The task gives the job up in the last tenth of its TTR, which a busy machine must not miss.
+  // The task gives the job up in the last tenth of its TTR. A busy machine may miss that by a real clock.
   await task.put('hangs', { ttr: '3s' })
   await task.put('works')
   await until(async () => (await queue.stats('a')).buried === 1)

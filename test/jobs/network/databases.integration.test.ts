@@ -82,7 +82,7 @@ t.test('Redis: a lost claim gets its job, and a late copy takes none', redis, as
 })
 
 t.test('Redis: a claim that times out is given back, and a forgotten connection fails no put', redis, async t => {
-  const { proxy, storage, queue, direct } = await startRedis(t, 4000)
+  const { proxy, storage, queue, direct } = await startRedis(t, 9000)
   proxy.forget('drop')
   await queue.put('a', '', { ttr: '1h' })
   proxy.dropResponses()
@@ -131,7 +131,7 @@ t.test('MySQL: a transaction that the network drops is repeated', { skip: withou
   const direct = await open(t, new MySQLStorage({ url: server.url }))
   const detour = await Detour.open(t, server)
   const proxy = await OutageProxy.open(t, Number(new URL(detour.url).port))
-  const queue = await open(t, new MySQLStorage({ url: `mysql://root@${proxy.address}/test`, timeout: '5s' }))
+  const queue = await open(t, new MySQLStorage({ url: `mysql://root@${proxy.address}/test`, timeout: '10s' }))
   const dropCommitOf = async (call: () => Promise<unknown>): Promise<void> => {
     await Promise.all([detour.hold('COMMIT').then(() => proxy.forget('drop')), call()])
   }

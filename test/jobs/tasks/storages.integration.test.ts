@@ -72,7 +72,8 @@ const checks: Record<string, (t: Test, queue: JobQueue) => Promise<void>> = {
       concurrency: 4,
       handler: (name, context) => handlers.run(name, context.job.attempts, context)
     })
-    await task.putBatch(handlerNames.map(value => ({ value, ttr: '3s' })))
+    // Only the handler that hangs waits for the end of its TTR.
+    await task.putBatch(handlerNames.map(value => ({ value, ttr: value.startsWith('hangs') ? '3s' : '1h' })))
     task.start()
     await handlers.judge(t, async () => {
       const { buried, ...unfinished } = await queue.stats('policy')
