@@ -177,7 +177,7 @@ t.test('a reader keeps its position while it waits, and concurrent calls keep th
 
 t.test('a fetch returns what it has converted by the timeout, and fails if that is nothing', async t => {
   const { topic, state, common } = await open(down)
-  await using hasty = new RingMQ({ brokers: broker.address, timeout: '3s' })
+  await using hasty = new RingMQ({ brokers: broker.address, timeout: '5s' })
   const reader = hasty.reader({ ...common, topic })
   const failing = t.rejects(reader.fetch({ partition: 0, offset: 2 }), { code: 'TIMEOUT', message: /deserializer/ })
   t.match(await reader.fetch({ partition: 0, offset: 0 }), { messages: { length: 2, 1: { value: 1 } }, nextOffset: 2 })

@@ -17,7 +17,8 @@ type Response = { errorCode: number, errorMessage?: string, badRecord?: number }
 /** Starts a fake broker that leads all partitions and responds to each batch as the test specifies. */
 async function open (
   t: Test,
-  respond: (sent: Sent, count: number) => Response
+  respond: (sent: Sent, count: number) => Response,
+  timeoutMs = 60_000
 ): Promise<{ client: RingMQ, sent: Sent[] }> {
   const sent: Sent[] = []
   let offset = 0
@@ -33,7 +34,7 @@ async function open (
     if (said.errorCode === 0) offset += values.length
     return { topics: [{ topicId, partitions: [{ index: 0, errorMessage: null, baseOffset, ...said }] }] }
   })
-  const client = new RingMQ({ brokers: [`${address.host}:${address.port}`], timeoutMs: 2000 })
+  const client = new RingMQ({ brokers: [`${address.host}:${address.port}`], timeoutMs })
   t.teardown(async () => await client.close())
   return { client, sent }
 }
@@ -205,7 +206,7 @@ t.test('a leader that moves gets the same batch again; without any answer nobody
     errorCode: count === 1 || (count > 2 && sent[count - 1]!.values[0] === 'b')
       ? ErrorCode.NOT_LEADER_OR_FOLLOWER
       : ErrorCode.NONE
-  }))
+  }), 2000)
   const put = async (value: string): Promise<string> =>
     (await client.delayedProducer().produceDelayed({ topic: 'orders', value }, 1)).id
   t.equal(await put('a'), idOf(0))

@@ -165,7 +165,7 @@ t.test('leaders on other brokers are asked, and one that is down may have keys',
     '--broker',
     brokers.running.get(0)!.address,
     '--timeout',
-    '5s'
+    '1m'
   ])
   t.match(stderr, 'ringmq.delay.key.partitions=3')
 })

@@ -18,9 +18,13 @@ function open (t: Test, options: RingMQOptions): RingMQ {
   return client
 }
 
+const patientMs = 120_000
+
 /** Returns a queue whose connections are all open. */
-async function start (t: Test, timeout = 120_000) {
+async function start (t: Test, timeout = patientMs) {
   const { proxy } = await openProxiedBroker(t)
+  // The first put creates the queue, which is slow while the brokers of all other tests start too.
+  if (timeout < patientMs) await open(t, { brokers: proxy.address, timeout: patientMs }).jobs().put('first', '')
   const client = open(t, { brokers: proxy.address, timeout })
   const queue = client.jobs()
   await queue.put('warm', '')
