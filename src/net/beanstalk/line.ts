@@ -131,7 +131,8 @@ export class Line {
   }
 
   #text (start: number, end: number): string {
-    return String.fromCharCode(...this.#bytes.subarray(start, end))
+    // Spreading the bytes would allocate an object for each of them.
+    return Reflect.apply(String.fromCharCode, undefined, this.#bytes.subarray(start, end))
   }
 }
 
