@@ -235,6 +235,7 @@ export async function startBroker (options: BrokerOptions = {}, hooks: BrokerHoo
       entry: entryUrl('console/main'),
       logger: log.logger,
       memoryBytes,
+      canSpare: bytes => config.memoryReserveBytes === 0 || memoryBoard.leftBytes >= bytes + memoryBoard.bytes('brink'),
       registry: registryAccessOf(config)
     })
   // The threads need the socket's address, which may be known only once it listens.

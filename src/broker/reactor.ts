@@ -338,6 +338,7 @@ class Reactor {
     const logEvent = logRuntimeEvents(this.#logger, this.#metrics)
     const holders = { logs: this.#logs, partitions: this.#partitions }
     const memory = followMemory(this.#context.init, this.#ports, this.#metrics, holders)
+    this.#context.system.onLongTurn.set('memory', this.#ports.memory.measure)
     let seconds = 0
     const endWatch = watchLoop(this.#ports, this.#context.system, this.#metrics, load => {
       this.#balance(load)
@@ -552,7 +553,10 @@ class Reactor {
 
   async #loadDecompress (): Promise<Decompress> {
     const decompress = await this.#ports.decompress()
-    return (codec, payload) => decompress(codec, payload, decompressedBytesMax)
+    return (codec, payload) => {
+      this.#ports.memory.measure()
+      return decompress(codec, payload, Math.min(decompressedBytesMax, this.#ports.memory.unpackedBytesMax))
+    }
   }
 
   #fetchReader (): FetchReader {

@@ -2,6 +2,9 @@
 import { residentBytes } from '../base/metrics/resident-memory.ts'
 import { readText } from './soft-memory-limit.ts'
 
+/** The kernel's structures for one socket, without its buffers. */
+const socketBytes = 4096
+
 const field = (text: string, name: string): number =>
   Number(new RegExp(`^${name}:?\\s+(\\d+)`, 'm').exec(text)?.[1] ?? 0)
 
@@ -17,11 +20,16 @@ export function watchOwnMemory (read = readText): () => number {
 
 /**
  * Returns a function that reads what the kernel charges to the cgroup with this limit, if that has version 2. Version 1
- * limits socket buffers separately, and does not tell the kernel's other memory from its caches.
+ * limits socket buffers separately, and does not tell the kernel's other memory from its caches, so that is estimated.
  */
-export function watchKernelMemory (limitBytes: number, read = readText): () => { sockets: number, other: number } {
+export function watchKernelMemory (
+  limitBytes: number,
+  read = readText
+): (connections?: number) => { sockets: number, other: number } {
   const folder = `/sys/fs/cgroup${/^0::(.*)$/m.exec(read('/proc/self/cgroup'))?.[1] ?? ''}`
-  if (Number.parseInt(read(`${folder}/memory.max`)) !== limitBytes) return () => ({ sockets: 0, other: 0 })
+  if (Number.parseInt(read(`${folder}/memory.max`)) !== limitBytes) {
+    return (connections = 0) => ({ sockets: 0, other: connections * socketBytes })
+  }
   return () => {
     const text = read(`${folder}/memory.stat`)
     const other = field(text, 'slab_unreclaimable') + field(text, 'pagetables') + field(text, 'kernel_stack')

@@ -1,6 +1,7 @@
 /** The client socket and the event loop functions that a connection needs. The simulator provides its own. */
 import net from 'node:net'
 import type { Caller } from '../security/caller.ts'
+import type { InputGate } from './input-gate.ts'
 import type { WriteBatch } from './write-batch.ts'
 
 /** The subset of {@link net.Socket} that a connection uses, with the same semantics. */
@@ -102,6 +103,8 @@ export interface ClientSockets {
   readonly batch?: WriteBatch | undefined
   /** Tunes sockets that send fetched records straight from files. Absent if records are always copied via memory. */
   readonly bulk?: BulkOptions | undefined
+  /** Holds input back while the thread lacks time or memory. */
+  readonly gate?: InputGate | undefined
   /** Calls back after the event loop has served the sockets that are ready now. */
   afterTurn(callback: () => void): void
   /** Calls back after `delayMs`, unless the returned function is called. The timer does not keep the process alive. */

@@ -12,6 +12,7 @@ import { nodeSockets } from './node-sockets.ts'
 import { type FileRange, FileSocket } from './file-socket.ts'
 import { type CutterOwner, type FrameResult, FrameCutter } from './frame-cutter.ts'
 import type { FrameMemory } from './frame-pool.ts'
+import { GatedInput } from './input-gate.ts'
 import { ResponseAccount } from './responses/response-account.ts'
 import type { ResponseMemory } from './responses/response-memory.ts'
 import { descriptorOf, partlySentBytes } from './socket-internals.ts'
@@ -116,6 +117,9 @@ export class Connection implements CutterOwner {
   readonly #pool: FrameMemory
   readonly #cutter: FrameCutter
   readonly #joiner: WriteJoiner
+  readonly #input = new GatedInput(this)
+  /** Whether the gate knows the current frame. Asking twice could cost the frame a turn that its owner has given it. */
+  #isAnnounced = false
 
   /** How long the current frame has been arriving; -1 until {@link isFrameLate} first checks this frame. */
   #frameMs = -1
@@ -414,6 +418,7 @@ export class Connection implements CutterOwner {
     this.#bytesRead += count
     if (this.#receiver !== undefined) {
       this.#receiver.receive(buffer.subarray(0, count))
+      if (this.#input.waitingBytes === 0) this.#sockets.gate?.announce(this.#input, count)
       return this.#canRead() || this.#stop()
     }
     return this.#consume(count, buffer)
@@ -429,7 +434,7 @@ export class Connection implements CutterOwner {
 
   #canRead (): boolean {
     return !this.#cutter.waits && this.#receiver?.waits !== true && this.#drains === 0 && !this.#ending &&
-      !this.#socket.destroyed && (this.#owner.isThrottled !== true || this.midFrame)
+      this.#input.waitingBytes === 0 && !this.#socket.destroyed && (this.#owner.isThrottled !== true || this.midFrame)
   }
 
   #stop (): boolean {
@@ -447,7 +452,9 @@ export class Connection implements CutterOwner {
   frame (bytes: Uint8Array, start: number, end: number): FrameResult {
     this.#speaksKafka = true
     this.#frameMs = -1
-    const taken = this.#owner.handleFrame!(this, bytes, start, end)
+    if (!this.#isAnnounced) this.#sockets.gate?.announce(this.#input, end - start)
+    const taken = this.#input.waitingBytes === 0 && this.#owner.handleFrame!(this, bytes, start, end)
+    this.#isAnnounced = !taken
     if (this.#socket.destroyed || this.#ending) return 'enough'
     return taken ? 'taken' : 'later'
   }
@@ -566,6 +573,7 @@ export class Connection implements CutterOwner {
     this.#out.length = 0
     this.#releaseAll()
     this.#cutter.close()
+    this.#sockets.gate?.leave(this.#input)
     this.#sockets.bulk?.narrow(this)
     this.#owner.handleClosed(this)
     this.onClosed?.()

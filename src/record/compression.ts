@@ -76,12 +76,18 @@ export const excessWork = (): number => excess
 export function takesExcessWork (codec: number, bytes: Uint8Array): boolean {
   workMax = usualGrowthMax * bytes.length
   try {
-    decompress(codec, bytes, Math.min(workMax, probedBytesMax))
+    return unpacksBeyond(codec, bytes, Math.min(workMax, probedBytesMax))
+  } finally {
+    workMax = Infinity
+  }
+}
+
+export function unpacksBeyond (codec: number, bytes: Uint8Array, bytesMax: number): boolean {
+  try {
+    decompress(codec, bytes, bytesMax)
     return false
   } catch (error) {
     return error instanceof UnpackedSizeError
-  } finally {
-    workMax = Infinity
   }
 }
 

@@ -19,7 +19,11 @@ const facts = {
   pressures: 5,
   collections: 6,
   tickets: 7,
-  bell: 8
+  bell: 8,
+  /** The part of the use that is outside the process: the console's, and the kernel's. */
+  outside: 9,
+  /** With less than this left, threads collect at once and take hardly any input. */
+  brink: 10
 } as const
 /** `live` is the size of a thread's heap and buffers, and `collections` the latest request that it has fulfilled. */
 const cells = { claimed: 0, expected: 1, ticket: 2, live: 3, heapPercent: 4, collections: 5, writing: 6 } as const
@@ -88,6 +92,10 @@ export class MemoryBoard {
     let total = 0
     for (let thread = 0; thread < this.threads; thread++) total += this.cell(thread, name)
     return 1024 * total
+  }
+
+  get leftBytes (): number {
+    return Math.max(0, this.bytes('limit') - this.bytes('used'))
   }
 
   /** What the budget leaves. It is negative above the budget. */

@@ -45,6 +45,8 @@ interface Waiter {
 }
 
 export class MemoryBudget {
+  /** Renews the measurement, and collects this thread's garbage if that is urgent. It takes about 50 µs otherwise. */
+  readonly measure: () => void
   readonly #board: MemoryBoard
   readonly #thread: number
   readonly #scheduler: Scheduler
@@ -64,7 +66,8 @@ export class MemoryBudget {
   #isServingSoon = false
 
   /** Without arguments, the budget has no limit. */
-  constructor (board = MemoryBoard.create(1), thread = 0, scheduler = nodeScheduler) {
+  constructor (board = MemoryBoard.create(1), thread = 0, scheduler = nodeScheduler, measure = () => {}) {
+    this.measure = measure
     this.#board = board
     this.#thread = thread
     this.#scheduler = scheduler
@@ -83,12 +86,22 @@ export class MemoryBudget {
 
   /** What the latest measurement leaves of the limit, including the reserve. */
   get leftBytes (): number {
-    return Math.max(0, this.limitBytes - this.#board.bytes('used'))
+    return this.#board.leftBytes
+  }
+
+  /** With less than this left, the kernel is about to kill the process. */
+  get brinkBytes (): number {
+    return this.#board.bytes('brink')
   }
 
   /** Whether buffers should hold less. It follows each measurement, garbage included, and so precedes fullness. */
   get isShort (): boolean {
     return this.leftBytes < Math.min(this.limitBytes / 4, shortBytesMax)
+  }
+
+  /** The most that one batch may unpack to now. The result is copied, and other threads may do the same. */
+  get unpackedBytesMax (): number {
+    return Math.max(2 ** 20, Math.floor((this.leftBytes - this.brinkBytes / 2) / 6))
   }
 
   get threads (): number {

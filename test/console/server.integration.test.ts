@@ -250,12 +250,12 @@ t.test('the local sockets serve no peer without their key', async t => {
   t.match(await responseTo(port.socket, dialing(port.socket.key)), 'routed')
 })
 
-async function openProcess (t: Test, entry: string, limits: Partial<typeof consoleLimits> = {}) {
+async function openProcess (t: Test, entry: string, limits: Partial<typeof consoleLimits> = {}, hasMemory = true) {
   const socket = newLocalSocket()
   const warnings: string[] = []
   const logger = { info: () => {}, warn: (_: unknown, line: string) => warnings.push(line) } as never
   const options = { socket, entry: new URL(entry, import.meta.url), logger, limits: { ...consoleLimits, ...limits } }
-  const child = new ConsoleProcess({ ...options, memoryBytes: 512 << 20 })
+  const child = new ConsoleProcess({ ...options, memoryBytes: 512 << 20, canSpare: () => hasMemory })
   await child.listen()
   t.teardown(async () => await child.close())
   return { child, socket, warnings }
@@ -293,6 +293,14 @@ t.test('a process that is ended for lack of memory does not start again at once'
   await until(() => hasEnded(pid))
   t.equal((await send(address, '/api/pid')).status, 503)
   t.match(warnings, [/for lack of memory/])
+})
+
+t.test('the process does not start unless the broker can spare its memory', async t => {
+  const { child, socket, warnings } = await openProcess(t, './echo-main.ts', { pauseMs: 600_000 }, false)
+  const { address } = await openGate(t, socket)
+  t.equal((await send(address, '/api/pid')).status, 503)
+  t.equal(child.pid, undefined)
+  t.match(warnings, [/cannot start for lack of memory/])
 })
 
 t.test('an idle process ends, but never under a request', async t => {

@@ -67,12 +67,12 @@ t.test('the backlog drains, and the broker does not stay full of its garbage', a
 
 t.test('claims do not make it full, but state cannot grow into the memory that they hold', async t => {
   const { memory, levels, run } = setUp()
-  run(5000, budget + reserve / 2, { sockets: 200 })
+  run(5000, budget + reserve / 4, { sockets: 200 })
   memory.forceClaim(200 * mib, 'responses', 'stalled')
-  run(5000, budget + reserve / 2)
+  run(5000, budget + reserve / 4)
   t.same(levels, [])
-  run(5000, budget + reserve / 2 + 1)
-  t.same(levels, ['full', 'critical'])
+  run(5000, budget + reserve / 4 + 1)
+  t.same(levels, ['full'])
 })
 
 t.test('a coming step of growth makes it full before it is taken, but not critical', async t => {

@@ -28,6 +28,7 @@ import type { PartitionState } from './partition-state.ts'
 import type { LoadShareGroups, MovedShares, ShareLoaded } from './reading/share-loader.ts'
 import type { Traffic } from './traffic.ts'
 import type { MaintenanceMessage, MovedMaintenance } from './maintenance.ts'
+import type { UnpackMemory } from './writing/unpack-queue.ts'
 
 /** Receives the partition's metrics. The implementation only adds to counters, so these calls are cheap. */
 export interface PartitionMetrics extends AppendMetrics, PendingMetrics, TransactionMetrics, CompactionMetrics {
@@ -83,7 +84,7 @@ export interface PartitionOptions extends JobSettings, Omit<PendingMessagesOptio
    */
   readonly pendingBytesMax: number
   /** The thread's memory budget. */
-  readonly budget?: { readonly isShort: boolean }
+  readonly budget?: UnpackMemory
   readonly traffic: Traffic
   readonly handover?: PartitionHandover | undefined
   /** Whether clients see each thread as a broker, and so take a move for a change of leader. */

@@ -21,6 +21,8 @@ const periodMsMax = (heapPercent: number): number => heapPercent < 10 ? 5000 : 1
 const kernelEveryMs = 1000
 /** The next measurement comes before memory that grows this fast could need attention. */
 const growthBytesPerMs = 2 * 2 ** 20
+/** A cgroup kills about 8 MiB below its limit, and evicts Node's mapped code even earlier. */
+const brinkBytesOf = (limitBytes: number): number => Math.min(128 * 2 ** 20, 12 * 2 ** 20 + limitBytes * 3 / 64)
 
 export function createMemoryBoard ({ config, threads }: Sizing, { limit, memoryBytes }: Machine): MemoryBoard {
   // A process may exceed a soft limit, so that is no reason to refuse anything.
@@ -74,19 +76,23 @@ export function watchMemory (board: MemoryBoard, { rows, logger, consoleProcess 
     rows.reduce((sum, row) => sum + row.at(metrics.memoryUseBytes, memoryUses.indexOf(use)), 0)
   const setUse = (use: MemoryUse, bytes: number): void =>
     row.set(metrics.memoryUseBytes, bytes, memoryUses.indexOf(use))
+  const connections = (): number =>
+    rows.reduce((sum, row) => sum + row.at(metrics.connections, 0) + row.at(metrics.jobConnections, 0), 0)
   let kernel = { sockets: 0, other: 0, atMs: -Infinity }
   let timer: NodeJS.Timeout
+  if (budgetBytes < limitBytes) board.publishBytes('brink', brinkBytesOf(limitBytes))
 
   function measure (): void {
     const nowMs = systemClock.monotonicMs()
-    if (nowMs - kernel.atMs >= kernelEveryMs) kernel = { ...readKernel(), atMs: nowMs }
+    if (nowMs - kernel.atMs >= kernelEveryMs) kernel = { ...readKernel(connections()), atMs: nowMs }
     const consoleBytes = consoleProcess?.pid === undefined ? 0 : anonymousBytes(consoleProcess.pid)
-    const usedBytes = ownBytes() + consoleBytes + kernel.sockets + kernel.other
+    board.publishBytes('outside', consoleBytes + kernel.sockets + kernel.other)
+    const usedBytes = ownBytes() + board.bytes('outside')
     const { fullness, isCollecting } = judge
     judge.observe(nowMs, usedBytes, kernel.sockets)
     if (judge.isCollecting !== isCollecting) favourMemory(judge.isCollecting)
     if (judge.isCollecting) limitGarbage()
-    if (budgetBytes < limitBytes && limitBytes - usedBytes < (limitBytes - budgetBytes) / 8) consoleProcess?.evict()
+    if (board.leftBytes < board.bytes('brink') * 3 / 4) consoleProcess?.evict()
     show(consoleBytes)
     if (judge.fullness !== fullness) logChange()
 

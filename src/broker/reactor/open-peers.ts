@@ -51,6 +51,6 @@ export async function openPeers (
     metrics,
     logger
   })
-  system.onLongTurn = () => links.showLife()
+  system.onLongTurn.set('links', () => links.showLife())
   return links
 }

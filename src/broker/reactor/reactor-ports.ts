@@ -31,6 +31,8 @@ import { IdleCores } from '../../linux/idle-cores.ts'
 import { mapLargeBlocks, trimMemory } from '../../linux/trim-memory.ts'
 import type { CachedFiles } from '../../log/reading/segment-ranges.ts'
 import type { ClientSockets } from '../../net/client-socket.ts'
+import { watchOwnMemory } from '../../linux/process-memory.ts'
+import { InputGate } from '../../net/input-gate.ts'
 import { nodeSockets } from '../../net/node-sockets.ts'
 import { httpLimits, HttpServer, type HttpPages, type OpenConsole } from '../../net/http/http-server.ts'
 import { Listener, type ListenOptions } from '../../net/listener.ts'
@@ -131,7 +133,9 @@ export function nodePorts (context: ThreadContext<ReactorInit>, clock: Clock = s
     idleBytesMax: peerIdleBytes(init),
     onAcceptError: error => log.logger.warn({ reason: error.message }, 'cannot accept a connection of another broker')
   })
-  const memory = new MemoryBudget(new MemoryBoard(init.memoryBoard), thread)
+  const memoryPressure = openPressure(init, thread)
+  const measure = memoryPressure?.measure.bind(memoryPressure, watchOwnMemory())
+  const memory = new MemoryBudget(new MemoryBoard(init.memoryBoard), thread, nodeScheduler, measure)
   const idleCores = new IdleCores()
   let last = performance.eventLoopUtilization()
   return {
@@ -153,6 +157,7 @@ export function nodePorts (context: ThreadContext<ReactorInit>, clock: Clock = s
     securityFiles,
     sockets: {
       ...nodeSockets,
+      gate: memoryPressure && new InputGate(memory, nodeScheduler),
       batch: init.batchesSends === true ? openWriteBatch(row, log.logger) : undefined,
       bulk: openBulkSockets(config)
     },
@@ -192,7 +197,7 @@ export function nodePorts (context: ThreadContext<ReactorInit>, clock: Clock = s
     sleep: async delayMs => await new Promise(resolve => realTimers.setTimeout(resolve, delayMs)),
     memory,
     trimMemory: config.io === 'portable' ? undefined : trimMemory,
-    memoryPressure: openPressure(init, thread),
+    memoryPressure,
     openBatchPolicy: config.io === 'portable' ? undefined : openBatchPolicy,
     idleCores: () => idleCores.measure(),
     starvedShare: watchStarvation(() => systemClock.monotonicMs()),

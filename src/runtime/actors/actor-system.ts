@@ -44,7 +44,7 @@ import { memoryOf } from '../rings/ring.ts'
 import { nodeScheduler, type Scheduler } from './scheduler.ts'
 import { type ActorDown, endMark, reasonOf, systemId, type SystemMessage } from './system-messages.ts'
 import { systemLimits, type ActorSystemOptions, type SystemLimits, type SystemStats } from './system-options.ts'
-import { createThreadWords, currentActorWord } from '../rings/thread-words.ts'
+import { beatWord, createThreadWords, currentActorWord } from '../rings/thread-words.ts'
 import { nextTick, Timers } from './timers.ts'
 import { TurnEnds } from './turn-ends.ts'
 import { Turns } from './turns.ts'
@@ -57,7 +57,7 @@ export class ActorSystem implements CellHost {
   readonly thread: ThreadIndex
   readonly placement: Placement
   /** Called between two messages, repeatedly, while a turn keeps the thread from reading its sockets. */
-  onLongTurn: (() => void) | undefined
+  readonly onLongTurn = new Map<'links' | 'memory', () => void>()
   readonly #codecs: Codecs
   readonly scheduler: Scheduler
   readonly #limits: SystemLimits
@@ -491,8 +491,10 @@ export class ActorSystem implements CellHost {
   }
 
   #receive (cell: Cell, message: Message): void {
-    if (++this.#receives % receivesPerCheck === 0 && this.onLongTurn !== undefined && this.#turns.checkLong()) {
-      this.onLongTurn()
+    if (++this.#receives % receivesPerCheck === 0 && this.onLongTurn.size > 0 && this.#turns.checkLong()) {
+      // A thread that gets through its messages is busy, not hung. The assertion below ends an endless exchange.
+      Atomics.add(this.#words, beatWord, 1)
+      for (const callback of this.onLongTurn.values()) callback()
     }
     // Record which actor is running. A non-atomic store will do: it is read only to report a hung or exited thread.
     this.#words[currentActorWord] = cell.self

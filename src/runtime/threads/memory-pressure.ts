@@ -7,7 +7,7 @@ import { resourceLimits } from 'node:worker_threads'
 import type { MemoryBoard } from '../memory-board.ts'
 import { beginCollection, collectGarbage } from './start-garbage.ts'
 
-const garbageBytesMax = 16 * 2 ** 20
+const garbageBytesMax = { early: 16 * 2 ** 20, atBrink: 4 * 2 ** 20 }
 /** Collecting more live objects in one go could stop the thread for long enough to cause an election. */
 const liveHeapBytesMax = 64 * 2 ** 20
 
@@ -36,6 +36,13 @@ export class MemoryPressure {
     this.#trim = trim
   }
 
+  /** Takes this thread's own measurement of the process, in the middle of a turn. */
+  measure (ownBytes: () => number): void {
+    const board = this.#board
+    board.publishBytes('used', ownBytes() + board.bytes('outside'))
+    if (board.leftBytes < 2 * board.bytes('brink')) this.check()
+  }
+
   check (): void {
     const board = this.#board
     // Buffers are freed in the background, a moment after their collection.
@@ -44,8 +51,11 @@ export class MemoryPressure {
     this.#measure()
     if (this.#thread !== undefined) board.set(this.#thread, 'collections', this.#ended)
     const asked = board.fact('collections')
-    const isEarly = board.bytes('used') > board.bytes('early') &&
-      this.bytes - this.#liveBytes >= Math.max(garbageBytesMax, this.#liveHeapBytes / 4)
+    const grownBytes = this.bytes - this.#liveBytes
+    const isEarly = board.leftBytes < board.bytes('brink')
+      ? grownBytes >= garbageBytesMax.atBrink
+      : board.bytes('used') > board.bytes('early') &&
+        grownBytes >= Math.max(garbageBytesMax.early, this.#liveHeapBytes / 4)
     if (isEarly && this.#liveHeapBytes < liveHeapBytesMax) {
       collectGarbage()
       this.#collected(this.#ended)

@@ -1,11 +1,12 @@
 /** Batches that grow very much when they are decompressed wait for a later turn once the thread has done enough. */
 import t from 'tap'
 import type { Append } from '../../../src/actors/partition/messages.ts'
-import { UnpackQueue } from '../../../src/actors/partition/writing/unpack-queue.ts'
+import { outgrowsMemory, UnpackQueue } from '../../../src/actors/partition/writing/unpack-queue.ts'
 import { ErrorCode } from '../../../src/domain/error-code.ts'
 import { Codec, compress, decompress, excessWork } from '../../../src/record/compression.ts'
 import { frameBatch } from '../../../src/record/records.ts'
 import { ActorKit, KitOutbox } from '../../runtime/kit.ts'
+import { MemoryKit } from '../../runtime/memory-kit.ts'
 
 const mebibyte = 2 ** 20
 const zeros = compress(Codec.zstd, new Uint8Array(8 * mebibyte))
@@ -41,6 +42,14 @@ function exhaust (now: number): void {
     decompress(Codec.zstd, zeros, 8 * mebibyte)
   }
 }
+
+t.test('near the limit, only a batch that unpacks to much of the free memory is refused', async t => {
+  const kit = new MemoryKit()
+  t.notOk(outgrowsMemory(growing, kit.memory))
+  kit.measure(kit.memory.limitBytes - 32 * mebibyte)
+  t.ok(outgrowsMemory(growing, kit.memory))
+  t.notOk(outgrowsMemory(ordinary, kit.memory))
+})
 
 t.test('a compressed batch waits while it would pile up in front of the disk', async t => {
   let awaitsDisk = true

@@ -43,7 +43,7 @@ import type { PartitionState } from '../partition-state.ts'
 import { ReturningProducers } from './returning-producers.ts'
 import type { Tiering } from '../archive/tiering.ts'
 import type { Maintenance } from '../maintenance.ts'
-import { UnpackQueue } from './unpack-queue.ts'
+import { outgrowsMemory, type UnpackMemory, UnpackQueue } from './unpack-queue.ts'
 import { WaitingAppends } from './waiting-appends.ts'
 import type { ReplicaMemory } from '../../common/state-memory.ts'
 import { batchRefusal } from './batch-admission.ts'
@@ -61,7 +61,7 @@ export interface AppendsOptions extends Omit<JoinsOptions, 'append' | 'reject'>,
   readonly limits: () => PartitionConfig
   /** The maximum number of unflushed bytes. Further batches are rejected with a retriable error. */
   readonly pendingBytesMax: number
-  readonly budget?: { readonly isShort: boolean } | undefined
+  readonly budget?: UnpackMemory | undefined
   /** Producers with a lower id may have written to a deleted topic of the same name; see {@link ReturningProducers}. */
   readonly returningIdEnd?: number
 }
@@ -75,6 +75,12 @@ const earlyWriteBytes = 256 * 1024
 
 /** How long the batches that were sent behind a refused one may still arrive. */
 const overtakingMs = 120_000
+
+const tooLargeToUnpack = {
+  ...appendRejection(AppendProblem.none),
+  errorCode: ErrorCode.NOT_ENOUGH_REPLICAS,
+  text: 'the broker is short of memory to decompress this batch; retry, send smaller batches, or raise its memory limit'
+}
 
 interface StoredRecords {
   readonly baseOffset: number
@@ -139,6 +145,10 @@ export class Appends {
 
   #check (append: Append, out: Outbox, now: number): void {
     const { records } = append
+    if (outgrowsMemory(records, this.#options.budget)) {
+      this.#refusedAt = now
+      return this.#reject(append, tooLargeToUnpack, out)
+    }
     const limits = this.#options.limits()
     const problem = this.#problem(append, limits, now)
     if (problem !== ErrorCode.NONE) this.#reject(append, problem, out)

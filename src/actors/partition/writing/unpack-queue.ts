@@ -7,9 +7,10 @@
  */
 import { assert } from '../../../base/assert.ts'
 import { ErrorCode } from '../../../domain/error-code.ts'
-import { Codec, excessWork, takesExcessWork } from '../../../record/compression.ts'
+import { Codec, excessWork, takesExcessWork, unpacksBeyond } from '../../../record/compression.ts'
 import { batchHeaderBytes, codecOf } from '../../../record/record-batch.ts'
 import type { Outbox } from '../../../runtime/actor.ts'
+import type { MemoryBudget } from '../../../runtime/memory-budget.ts'
 import type { Append } from '../messages.ts'
 
 const turnWorkMax = 64 * 2 ** 20
@@ -31,6 +32,23 @@ function hasBudget (now: number): boolean {
 function mayUnpack (batch: Uint8Array, now: number): boolean {
   const codec = codecOf(batch, 0)
   return codec === Codec.none || hasBudget(now) || !takesExcessWork(codec, batch.subarray(batchHeaderBytes))
+}
+
+export type UnpackMemory = Pick<MemoryBudget, 'isShort' | 'measure' | 'unpackedBytesMax'>
+/** A partition unpacks no batch further than this. */
+const unpackedBytesMax = 32 * 2 ** 20
+let measuredWork = 0
+
+/** Whether the batch unpacks to more than the broker can spare. Only a broker that is short of memory tries that out. */
+export function outgrowsMemory (batch: Uint8Array, memory: UnpackMemory | undefined): boolean {
+  const codec = codecOf(batch, 0)
+  if (codec === Codec.none || memory === undefined) return false
+  if (excessWork() - measuredWork >= 2 ** 20) {
+    measuredWork = excessWork()
+    memory.measure()
+  }
+  return memory.isShort && memory.unpackedBytesMax < unpackedBytesMax &&
+    unpacksBeyond(codec, batch.subarray(batchHeaderBytes), memory.unpackedBytesMax)
 }
 
 export interface UnpackDue {

@@ -23,6 +23,9 @@ export const consoleLimits = {
   waitingMax: 512
 }
 
+/** What the process takes before its first large request. */
+const startBytes = 64 * 2 ** 20
+
 /** Caps the console's heap. It shares the broker's container, so it must fail before the kernel OOM-kills both. */
 function nodeFlags (memoryBytes: number): string[] {
   const heapMib = Math.min(384, Math.max(96, Math.floor(memoryBytes / 4 / 2 ** 20)))
@@ -36,6 +39,8 @@ export interface ConsoleProcessOptions extends Pick<ConsoleStart, 'registry'> {
   readonly logger: Pick<Logger, 'info' | 'warn'>
   /** The memory limit, or the machine's memory. */
   readonly memoryBytes: number
+  /** Whether the broker can spare so many bytes. */
+  readonly canSpare?: (bytes: number) => boolean
   readonly limits?: typeof consoleLimits
 }
 
@@ -103,6 +108,11 @@ export class ConsoleProcess {
 
   #start (): Run | undefined {
     const { socket: { key }, entry, logger, limits, memoryBytes, registry } = this.#options
+    if (this.#options.canSpare?.(startBytes) === false) {
+      logger.warn({}, 'the console cannot start for lack of memory; drain the backlog, or give the broker more memory')
+      this.#pause()
+      return undefined
+    }
     let child: ChildProcess
     try {
       const { execArgv, env } = processFlags(this.#withPreloads)
