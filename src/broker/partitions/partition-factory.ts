@@ -470,7 +470,8 @@ export class PartitionFactory {
       balancer.add({
         id,
         name: `${topic}-${partition}`,
-        canMove: () => actor.canMove,
+        // A move holds the state twice, and buffers the requests that arrive meanwhile.
+        canMove: () => actor.canMove && !this.#options.memory.isShort,
         size: () => actor.size,
         hasBacklog: () => actor.hasBacklog,
         takeWork: () => traffic.takeWork(),

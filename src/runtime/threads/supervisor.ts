@@ -51,8 +51,8 @@ export const supervisorDefaults = {
   openMs: 60_000,
   /** The timeout for starting an actor, which may read a whole log first. */
   startMs: 600_000,
-  /** The timeout for an actor to leave a thread. If it expires, the thread is terminated. */
-  leaveMs: 30_000,
+  /** The timeout for an actor to leave a thread, which is then terminated. It exceeds the time to settle and close. */
+  leaveMs: 120_000,
   /**
    * The timeout for the first step of shutdown, which completes the requests in flight. The second step, which closes
    * the actors, is abandoned when no actor closes for this long.
@@ -417,7 +417,10 @@ export class Supervisor implements SupervisorControl {
     if (this.#closing) return
     for (const other of this.#slots) {
       if (other !== slot && other.running) {
-        this.#call(other.index, this.#options.callMs, control => control.disconnect(slot.index)).catch(ignoreGone)
+        this.#call(other.index, this.#options.callMs, control => control.disconnect(slot.index)).catch(error => {
+          // A busy thread handles the call later, and a hung one is found by its heartbeat.
+          if (!(error instanceof CallExpired)) ignoreGone(error)
+        })
       }
     }
   }
