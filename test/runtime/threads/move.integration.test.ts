@@ -9,6 +9,7 @@ const received = 0
 const errors = 1
 const sent = 2
 const expected = 3
+const allowed = 6
 const moves = 6
 
 t.test('streams told from every thread arrive in order, each item once', async t => {
@@ -30,16 +31,20 @@ t.test('streams told from every thread arrive in order, each item once', async t
   for (let stream = 0; stream < 3; stream++) {
     await supervisor.place(
       `stream-${stream}`,
-      { type: 'stream', target: sink, count, stream, sent } satisfies StreamSpec as never,
+      { type: 'stream', target: sink, count, stream, sent, allowed } satisfies StreamSpec as never,
       thread(stream)
     )
   }
   for (let move = 1; move <= moves; move++) {
-    await reached(board, sent, Math.floor(3 * count * move / (moves + 2)))
+    // Each move has its share of the items, so that the streams cannot end while this thread stalls.
+    const share = count / (moves + 2)
+    Atomics.store(board, allowed, (move + 1) * share)
+    await reached(board, sent, 3 * move * share + 1)
     await supervisor.move('sink', thread(move % 3))
     t.equal(supervisor.threadOf('sink'), move % 3)
   }
   t.ok(Atomics.load(board, sent) < 3 * count, 'the moves happened in the middle')
+  Atomics.store(board, allowed, count)
   await reached(board, received, 3 * count)
   t.equal(board[errors], 0)
 })

@@ -185,6 +185,8 @@ export interface PokeSpec extends ActorSpec {
 
 export interface StreamSpec extends ActorSpec {
   readonly type: 'stream'
+  /** Board word with the number of items that the stream may have sent so far. */
+  readonly allowed: number
   readonly target: ActorId
   readonly count: number
   readonly stream: number
@@ -207,8 +209,8 @@ class Stream implements Actor {
   }
 
   receive (_message: Message, out: Outbox): void {
-    const { target, count, stream, sent } = this.#spec
-    for (let i = 0; i < 20 && this.#next < count; i++) {
+    const { target, count, stream, sent, allowed } = this.#spec
+    for (let i = 0; i < 20 && this.#next < Atomics.load(this.#board, allowed); i++) {
       out.tell(target, { kind: 'item', stream, sequence: this.#next++ } as Message)
       post(this.#board, sent)
     }
@@ -244,6 +246,8 @@ class Sink implements Actor {
 
 export interface SlowSpec extends ActorSpec {
   readonly type: 'slow'
+  /** Board word that keeps it from closing for as long as it is 1. */
+  readonly held?: number
   readonly closeMs: number
   readonly opened: number
   readonly closed: number
@@ -269,10 +273,11 @@ export const program: Program<Init> = {
         }),
         stream: async (spec: StreamSpec) => new Stream(spec, board),
         sink: async (spec: SinkSpec) => new Sink(spec, board),
-        slow: async ({ closeMs, opened, closed }: SlowSpec) => {
+        slow: async ({ closeMs, opened, closed, held }: SlowSpec) => {
           post(board, opened)
           const close = async (): Promise<void> => {
-            await new Promise(resolve => setTimeout(resolve, closeMs))
+            do await new Promise(resolve => setTimeout(resolve, closeMs))
+            while (held !== undefined && Atomics.load(board, held) === 1)
             post(board, closed)
           }
           return { receive: () => {}, close }

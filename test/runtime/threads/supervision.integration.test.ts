@@ -28,7 +28,7 @@ async function start (t: Test, options: Partial<SupervisorOptions> = {}): Promis
     init: { board },
     gateway: { type: 'network' },
     ringBytes: 4096,
-    silentMs: 600,
+    silentMs: 60_000,
     onEvent: event => {
       events.push(event)
       heard.emit(event.kind, event)
@@ -92,7 +92,7 @@ async function breakThread (
 }
 
 t.test('a thread that hangs is named, terminated and replaced', async t => {
-  await breakThread(t, 'spin', ['thread-silent', 'thread-exited', 'thread-replaced'])
+  await breakThread(t, 'spin', ['thread-silent', 'thread-exited', 'thread-replaced'], { silentMs: 1500 })
 })
 
 t.test('a thread that exits in the middle of traffic is replaced', async t => {
@@ -100,7 +100,7 @@ t.test('a thread that exits in the middle of traffic is replaced', async t => {
 })
 
 t.test('new data reaches the threads that run, and those that replace them', async t => {
-  const { supervisor, board, heard } = await start(t, { silentMs: 60_000 })
+  const { supervisor, board, heard } = await start(t)
   await supervisor.update({ board: board.buffer, seen: 0 })
   t.equal(board[0], 2)
   const far = await supervisor.place('far', { type: 'echo' }, thread(1))
@@ -172,29 +172,33 @@ t.test('an unknown actor type is the fault of whoever places it', async t => {
 })
 
 t.test('an actor that does not end in time is not forgotten: nothing starts in its place before', async t => {
-  const { supervisor, board } = await start(t, { callMs: 100 })
-  const [opened, closed] = [0, 1]
-  const spec: SlowSpec = { type: 'slow', closeMs: 1500, opened, closed }
+  const { supervisor, board } = await start(t, { callMs: 500 })
+  const [opened, closed, held] = [0, 1, 2]
+  const spec: SlowSpec = { type: 'slow', closeMs: 10, opened, closed, held }
+  Atomics.store(board, held, 1)
   await supervisor.place('slow', spec, thread(0))
   await t.rejects(supervisor.remove('slow'), { name: 'CallExpired' })
   await t.rejects(supervisor.remove('slow'), { name: 'CallExpired' }, 'it has not ended the second time either')
   await t.rejects(supervisor.place('slow', spec, thread(1)), { name: 'CallExpired' })
   await supervisor.move('slow', thread(1))
   t.same([board[opened], board[closed]], [1, 0])
+  Atomics.store(board, held, 0)
   await reached(board, closed, 1)
+  Atomics.store(board, held, 1)
   await supervisor.place('slow', spec, thread(1))
   t.same([board[opened], board[closed], supervisor.threadOf('slow')], [2, 1, 1])
   await t.rejects(supervisor.remove('slow'), { name: 'CallExpired' })
+  Atomics.store(board, held, 0)
   await reached(board, closed, 2)
   await supervisor.remove('slow')
   t.equal(supervisor.threadOf('slow'), undefined)
 })
 
 t.test('a stop has time as long as actors close', async t => {
-  const { supervisor, board, events } = await start(t, { closeMs: 700 })
+  const { supervisor, board, events } = await start(t, { closeMs: 2000 })
   const [opened, closed] = [8, 9]
   for (let i = 1; i <= 6; i++) {
-    await supervisor.place(`slow-${i}`, { type: 'slow', closeMs: 400 * i, opened, closed } satisfies SlowSpec as never)
+    await supervisor.place(`slow-${i}`, { type: 'slow', closeMs: 500 * i, opened, closed } satisfies SlowSpec as never)
   }
   t.equal(await supervisor.close(), true)
   t.equal(board[closed], 6)
@@ -208,7 +212,7 @@ t.test('a stop says when an actor did not close', async t => {
 })
 
 t.test('an actor that was to end does not come back with its thread', async t => {
-  const { supervisor, board, heard } = await start(t, { callMs: 100 })
+  const { supervisor, board, heard } = await start(t, { callMs: 500 })
   await supervisor.place(
     'slow',
     { type: 'slow', closeMs: 60_000, opened: 0, closed: 1 } satisfies SlowSpec as never,
@@ -254,8 +258,7 @@ t.test('a family is spread evenly, though one thread has far more other actors',
 t.test('an actor moves while another thread is being replaced, and no thread dies of it', async t => {
   const { supervisor, board, events, heard } = await start(t, {
     threads: 3,
-    program: new URL('slow-to-return.ts', import.meta.url),
-    silentMs: 60_000
+    program: new URL('slow-to-return.ts', import.meta.url)
   })
   const echo = await supervisor.place('echo', { type: 'echo' }, thread(0))
   const victim = await supervisor.place('victim', { type: 'echo' }, thread(2))
