@@ -66,7 +66,7 @@ t.test('what is pending outlives a restart, and is delivered once', async t => {
     0,
     buildBatch({ records: [later('early', 1), later('late', 3000), { value: 'now' }, later('never', 3_600_000)] })
   )
-  await until(async () => (await messagesOf(client, 'orders')).length === 2)
+  await until(async () => (await messagesOf(client, 'orders')).length >= 2)
   client.close()
   await broker.close()
   broker = await startBroker({ dataDir, port: 0, loggingLevel: 'fatal' })

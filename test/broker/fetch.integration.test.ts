@@ -296,7 +296,7 @@ t.test('a message and the end of the wait in the same moment: one answer, memory
     await openClient(t, broker),
     await Promise.all(Array.from({ length: 8 }, async () => await openClient(t, broker)))
   ]
-  await createTopic(producer, 'orders')
+  await createTopicFor([producer, ...consumers], 'orders')
   const end = new AbortController()
   const produced = (async () => {
     let count = 0

@@ -21,6 +21,7 @@ for (const [where, threads] of [['in memory', undefined], ['of another thread', 
       await openClient(t, broker)
     ]
     await createTopic(writer, 'orders', 1, { 'ringmq.delay': 'true' })
+    for (const reader of [client, waiting]) await whenLed(reader, 'orders')
     // The writer's thread may hear of the new leader later than others.
     const put = async (batch: Uint8Array): Promise<void> =>
       await until(async () => (await append(writer, 'orders', 0, batch)).errorCode === ErrorCode.NONE)

@@ -15,7 +15,8 @@ const rounds = 6
 
 t.test('clients that never retry notice nothing, and the leader keeps its epoch', async t => {
   const starts = t.capture(Supervisor, 'start', Supervisor.start)
-  const brokers = await Brokers.three(t, { threads: 2 })
+  // No stall of the machine may cause an election.
+  const brokers = await Brokers.three(t, { threads: 2, raftElectionRtt: 200 })
   const supervisors = await Promise.all(starts().map(call => (call as { returned: Promise<Supervisor> }).returned))
   const admin = await openClient(t, brokers.running.get(0)!)
   const topicId = await createTopic(admin, 'orders')

@@ -62,6 +62,9 @@ export async function deleteTopic (client: RawClient, name: string): Promise<num
   return (await client.call(deleteTopics, 6, { topics: [{ name }], timeoutMs: 30_000 })).topics[0]!.errorCode
 }
 
+/** Settings for a topic that is used for half a minute, after which retention would delete the old test batches. */
+export const keptForever = { 'retention.ms': '-1' }
+
 /** A batch of these values, or of what `more` says. */
 export function batchOf (values: readonly string[], more: Partial<BatchInput> = {}): Uint8Array {
   return buildBatch({ records: values.map(value => ({ value })), timestamp: 1_700_000_000_000, ...more })

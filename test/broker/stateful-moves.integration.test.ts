@@ -19,7 +19,8 @@ t.setTimeout(600_000)
 
 const starts = t.capture(Supervisor, 'start', Supervisor.start)
 const options = { threads: 2, logFlush: 'os', logInternalFlush: 'os', enableFollowerRead: true } as const
-const brokers = await Brokers.three(t, options)
+// No stall of the machine may cause an election.
+const brokers = await Brokers.three(t, { ...options, raftElectionRtt: 200 })
 const supervisors = await Promise.all(starts().map(call => (call as { returned: Promise<Supervisor> }).returned))
 const all = [...brokers.running.values()]
 const sdk = new RingMQ({ brokers: all.map(({ address }) => address) })

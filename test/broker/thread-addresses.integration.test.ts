@@ -16,7 +16,15 @@ import { until } from '../support/until.ts'
 import { Brokers } from '../support/brokers.ts'
 import { openBroker, openClient, temporaryFolder } from './kit.ts'
 import { RawClient } from '../support/raw-client.ts'
-import { append, batchOf, createTopic, type FetchedPartition, fetchFrom, type FetchResponse } from './requests.ts'
+import {
+  append,
+  batchOf,
+  createTopic,
+  type FetchedPartition,
+  fetchFrom,
+  type FetchResponse,
+  whenLed
+} from './requests.ts'
 
 t.setTimeout(600_000)
 
@@ -55,6 +63,8 @@ async function connectTo (t: Test, { brokers }: Found, nodeId: number): Promise<
   const { host, port } = brokers.find(broker => broker.nodeId === nodeId)!
   const client = await RawClient.connect(`${host}:${port}`)
   t.teardown(() => client.close())
+  // Each thread learns of the leaders by itself.
+  await whenLed(client, topic)
   return client
 }
 

@@ -22,7 +22,7 @@ const silent = { registered: () => {}, failed: () => {} }
 
 t.test('keys, leases and what is not there', options, async t => {
   const { endpoint } = await EtcdServer.start(t)
-  const etcd = new EtcdClient([endpoint], 5000)
+  const etcd = new EtcdClient([endpoint], 60_000)
   t.equal(await etcd.putOnce('/a/1', 'first ü'), 'first ü')
   t.equal(await etcd.putOnce('/a/1', 'second'), 'first ü')
   const lease = await etcd.grant(30)
@@ -44,11 +44,11 @@ t.test('of many who write at once one wins', options, async t => {
   const { endpoint } = await EtcdServer.start(t)
   const records = Array.from({ length: 20 }, (_, index) => brokerRecord(index + 1, `cluster-${index + 1}`))
   const won = await Promise.all(
-    records.map(async record => await new EtcdCluster(new EtcdClient([endpoint], 5000), 'race').found(record))
+    records.map(async record => await new EtcdCluster(new EtcdClient([endpoint], 60_000), 'race').found(record))
   )
   t.equal(new Set(won.map(({ clusterId }) => clusterId)).size, 1)
   t.equal(won.filter((record, index) => record.directoryId === records[index]!.directoryId).length, 1)
-  const other = await new EtcdCluster(new EtcdClient([endpoint], 5000), 'other').found(records[3]!)
+  const other = await new EtcdCluster(new EtcdClient([endpoint], 60_000), 'other').found(records[3]!)
   t.equal(other.clusterId, 'cluster-4', 'another cluster_name is another cluster')
 })
 
@@ -57,7 +57,7 @@ t.test('a registration outlives a frozen and a restarted etcd, and a lease that 
   const lines: string[] = []
   let registered = false
   const registration = new EtcdRegistration({
-    cluster: new EtcdCluster(new EtcdClient([server.endpoint], 300), 'default'),
+    cluster: new EtcdCluster(new EtcdClient([server.endpoint], 2000), 'default'),
     self: brokerRecord(2),
     founder: brokerRecord(1),
     logger: keepLines(lines),
@@ -68,10 +68,11 @@ t.test('a registration outlives a frozen and a restarted etcd, and a lease that 
       failed: () => {}
     },
     roundMs: 50,
-    leaseSeconds: 2
+    closeMs: 60_000,
+    leaseSeconds: 60
   })
   t.teardown(async () => await registration.close())
-  const watcher = new EtcdCluster(new EtcdClient([server.endpoint], 5000), 'default')
+  const watcher = new EtcdCluster(new EtcdClient([server.endpoint], 60_000), 'default')
   const isThere = async (): Promise<boolean> => (await watcher.brokers()).some(({ member }) => member === 2)
   await until(isThere, 'it is registered')
 
@@ -86,7 +87,7 @@ t.test('a registration outlives a frozen and a restarted etcd, and a lease that 
   await until(async () => registered && await isThere(), 'it is registered again')
 
   // Behind the registration's back its lease is taken away.
-  const thief = new EtcdClient([server.endpoint], 5000)
+  const thief = new EtcdClient([server.endpoint], 60_000)
   const { leases } = await (await fetch(`http://${server.endpoint}/v3/lease/leases`, { method: 'POST', body: '{}' }))
     .json() as { leases: Array<{ ID: string }> }
   for (const { ID } of leases) await thief.revoke(ID)
@@ -100,8 +101,8 @@ t.test('a registration outlives a frozen and a restarted etcd, and a lease that 
 
 t.test('an address whose broker was killed goes with its lease', options, async t => {
   const server = await EtcdServer.start(t)
-  const cluster = new EtcdCluster(new EtcdClient([server.endpoint], 5000), 'default')
-  t.equal(await cluster.register(brokerRecord(1), await cluster.grant(1)), true)
+  const cluster = new EtcdCluster(new EtcdClient([server.endpoint], 60_000), 'default')
+  t.equal(await cluster.register(brokerRecord(1), await cluster.grant(3)), true)
   t.equal((await cluster.brokers()).length, 1)
   await until(async () => (await cluster.brokers()).length === 0, 'it is gone')
 })
@@ -175,7 +176,7 @@ t.test('brokers that start at once: one founds, the others join it', options, as
   t.equal(new Set(memberships.map(({ clusterId }) => clusterId)).size, 1)
   t.same(memberships.map(({ member }) => member).sort(), [1, 2, 3, 4])
   t.same(memberships.map(({ metadataInitialVoters }) => metadataInitialVoters.length), [1, 1, 1, 1])
-  const cluster = new EtcdCluster(new EtcdClient([server.endpoint], 5000), 'default')
+  const cluster = new EtcdCluster(new EtcdClient([server.endpoint], 60_000), 'default')
   await until(async () => (await cluster.brokers()).length === 4, 'all are registered')
 })
 

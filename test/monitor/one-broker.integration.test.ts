@@ -90,7 +90,8 @@ t.test('a full disk, and the deliveries that it holds up', async t => {
   const rules = ['DeliveriesLate', 'DeliveriesOverdue', 'DiskFull', 'SchedulesOverdue']
   for (const rule of rules) await receiver.sees('resolved', rule)
   t.same(rulesIn(receiver).sort(), rules)
-  t.match(await run('alerts list --past'), /DeliveriesLate.*resolved[^]*no alert is firing/)
+  // The schedule keeps running, so any stall raises an alert again for a moment.
+  await shows(() => run('alerts list --past'), /DeliveriesLate.*resolved[^]*no alert is firing/)
 })
 
 t.test('ticks that the broker has missed while it was down, behind a run that no worker takes', async t => {

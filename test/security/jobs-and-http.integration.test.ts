@@ -240,6 +240,7 @@ t.test('migrate serves everybody, and the status lists what all threads have tol
       .map(({ kind, listener, operation, resource, open, count }) =>
         `${kind} ${listener} ${kind === 'would-deny' ? `${operation} ${resource}` : `${open} of ${count}`}`
       ).sort()
+  await until(async () => !(await findings()).some(line => line.endsWith('3 of 3')), 'the HTTP connection has ended')
   t.same(await findings(), [
     'anonymous-client default 2 of 3',
     'anonymous-client jobs 1 of 1',

@@ -37,7 +37,8 @@ await mq.admin().createAcls(['User:alice', 'User:oauth:app', 'User:CN=service'].
 
 async function sendByKafkajs (config: Partial<KafkaConfig>): Promise<void> {
   const { Kafka, logLevel, Partitioners } = kafkajs
-  const producer = new Kafka({ brokers: [address], ssl: { ca }, logLevel: logLevel.NOTHING, ...config })
+  const common = { brokers: [address], ssl: { ca }, logLevel: logLevel.NOTHING, connectionTimeout: 60_000 }
+  const producer = new Kafka({ ...common, ...config })
     .producer({ createPartitioner: Partitioners.DefaultPartitioner })
   try {
     await producer.connect()

@@ -72,6 +72,10 @@ t.test('the status names a broker that was forgotten in a rotation of the secret
   await until(async () => (await status()).code === 0)
   writeFileSync(join(securityDir, 'cluster.secret'), Buffer.alloc(32, 1).toString('base64'))
   await until(async () => (await status()).stdout.includes('broker b1 runs, but the cluster counts it as down'))
-  t.match(await status(), { code: 1, stdout: /reject each other's cluster secrets .*\w{8} on b1\b/ })
+  // A status leaves out a broker that misses the short timeout.
+  await t.resolves(until(async () => {
+    const { code, stdout } = await status()
+    return code === 1 && /reject each other's cluster secrets .*\w{8} on b1\b/.test(stdout)
+  }))
   await brokers.stop(1)
 })

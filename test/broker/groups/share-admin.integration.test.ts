@@ -6,7 +6,7 @@ import { until } from '../../support/until.ts'
 import { Brokers } from '../../support/brokers.ts'
 import { openClient } from '../kit.ts'
 import type { RawClient } from '../../support/raw-client.ts'
-import { append, batchOf, createTopic } from '../requests.ts'
+import { append, batchOf, createTopic, keptForever } from '../requests.ts'
 
 t.setTimeout(300_000)
 
@@ -18,7 +18,7 @@ const ordered = { name: 'ringmq.share.order', configOperation: 0, value: 'key' }
 const brokers = await Brokers.three(t)
 const clients = await Promise.all([0, 1, 2].map(async index => await openClient(t, brokers.running.get(index)!)))
 const [first, second] = clients as [RawClient, RawClient]
-await createTopic(first, 'orders', 3)
+await createTopic(first, 'orders', 3, keptForever)
 
 /** Repeats a request while its coordinator is missing. An election can take long on an overloaded machine. */
 async function served<Result extends { errorCode: number }> (

@@ -2,6 +2,7 @@
 import t from 'tap'
 import { until } from '../../support/until.ts'
 import { install } from '../kit/installation.ts'
+import { levelsOf } from '../kit/offsets.ts'
 import { openRelease, withoutRelease } from './release.ts'
 
 t.setTimeout(600_000)
@@ -11,6 +12,9 @@ t.test('both begin with the last upgraded broker', { skip: withoutRelease, timeo
   const env = { RINGMQ_RAFT_ELECTION_RTT: '30' }
   await brokers.start({ env, roots: [openRelease().root] })
   await using clients = await brokers.connect()
+  // The new cluster reaches the release's feature level a moment after its start.
+  const { level } = openRelease()
+  await until(async () => (await levelsOf(clients.raw, brokers.cluster.addresses)).every(found => found === level))
   const queue = clients.sdk.jobs()
   const flagAfterBurial = async (): Promise<boolean | undefined> => {
     const id = await queue.put('saves', '', { debounceId: 'document' })

@@ -66,8 +66,9 @@ t.test('markers, aborted and delayed messages are not counted, also by a new lea
 
   await producer.transaction(async tx => {
     await tx.send(message)
-    await until(async () => (await topicOf(topic)).stored.count === 101)
-    t.equal((await topicOf(topic)).stored.accuracy, 'estimate', 'an open transaction may yet be aborted')
+    let found: any
+    await until(async () => (found = await topicOf(topic)).stored.count === 101)
+    t.equal(found.stored.accuracy, 'estimate', 'an open transaction may yet be aborted')
   })
   t.same(await counted(async () => (await topicOf(topic)).stored), exactly(101))
 })
@@ -82,8 +83,9 @@ t.test('compacted messages are not counted', async t => {
     offsets = (await ok(`GET /topics/${topic}/messages`)).items.map(({ offset }: { offset: number }) => offset)
     return offsets.length === 4
   })
-  await until(async () => (await topicOf(topic)).stored.count === 4)
-  t.has(await topicOf(topic), { offsets: 10, stored: exactly(4) })
+  let found: any
+  await until(async () => (found = await topicOf(topic)).stored.count === 4)
+  t.has(found, { offsets: 10, stored: exactly(4) })
   await ok('PUT /groups/table/offsets', { offsets: [{ topic, partition: 0, offset: 2 }] })
   t.same(await counted(async () => (await listed('table')).unread), exactly(offsets.filter(one => one >= 2).length))
 })
@@ -92,8 +94,9 @@ t.test('a large partition is estimated from samples', async t => {
   const [topic, value, transactions] = ['large', Buffer.alloc(countLimits.exactBytes / 32), 60]
   await admin.createTopic({ name: topic, replicas: 1, partitions: 1 })
   for (let i = 0; i < transactions; i++) await producer.transaction(tx => [0, 1].map(() => tx.send({ topic, value })))
-  await until(async () => (await topicOf(topic)).stored.accuracy !== 'at-most')
-  const { stored, offsets } = await topicOf(topic)
+  let found: any
+  await until(async () => (found = await topicOf(topic)).stored.accuracy !== 'at-most')
+  const { stored, offsets } = found
   t.equal(stored.accuracy, 'estimate')
   t.ok(offsets >= 179 && Math.abs(stored.count - 120) <= 12, `${stored.count} of 120 in ${offsets} offsets`)
 })

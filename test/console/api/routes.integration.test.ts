@@ -347,7 +347,7 @@ t.test('an operator decides a half message', async t => {
 
 t.test('a job tells what went wrong, and survives a worker that leaves', async t => {
   const tube = `/tubes/${segmentOf(nasty)}`
-  const { id } = await ok(`POST ${tube}/jobs?ttr=200ms`, 'work')
+  const { id } = await ok(`POST ${tube}/jobs?ttr=2s`, 'work')
   await ok(`POST ${tube}/reserve`)
   const { items: [{ token }] } = await ok(`POST ${tube}/reserve?wait=30s`)
   await ok(`POST /jobs/${id}/bury?token=${token}&error=${encodeURIComponent('<b>\n' + '€'.repeat(100))}`)

@@ -281,13 +281,13 @@ t.test('large answers that nobody takes are made one at a time', async t => {
   const frame = requestFrame(metadata, 12, { topics: null })
   client.socket.write(Buffer.concat(Array.from({ length: 600 }, () => frame)))
   const begun = (): number => kit.metrics.at(metrics.requests, apiIndex(metadata.key))
+  await until(() => begun() > 0)
   // Until no more is taken from the client: its first answers lie in the kernel and in the socket.
   for (let before = -1; before !== begun();) {
     before = begun()
     await new Promise(resolve => setTimeout(resolve, 200))
   }
   const bytesPerPartition = 26
-  t.ok(begun() > 0)
   t.ok(begun() * partitions * bytesPerPartition < 40 << 20, `${begun()} answers`)
 })
 

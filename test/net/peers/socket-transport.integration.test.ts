@@ -168,8 +168,10 @@ testEachMode('a peer that takes nothing is given up; one that is slow is not', a
   t.equal(dead.end!.text, `the peer read nothing for ${stalledMs} ms`)
   t.equal(slow.end, undefined)
   clearInterval(feed)
+  // The last pause may still be due.
+  await new Promise(setImmediate)
   sockets[0]!.resume()
-  await until(() => read === 40_000_004)
+  await until(() => read === 40_000_004 && slow.takenCount > 0)
   t.equal(slow.takenCount, 1)
   slow.connection.destroy('over')
 })
