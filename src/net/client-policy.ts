@@ -1,7 +1,7 @@
 /** The connection policy that all client protocols share: which connections to reject, and which closes to log. */
 import { formatBytes } from '../base/text/units.ts'
 import type { MemoryBudget } from '../runtime/memory-budget.ts'
-import { channelOf, connectionBytes, descriptorIn } from './client-socket.ts'
+import { connectionBytes, descriptorIn } from './client-socket.ts'
 import type { RateLimitedLogger } from './rate-limited-logger.ts'
 import type { Connection } from './connection.ts'
 
@@ -32,8 +32,9 @@ export function rejectionOf (
 export const connectionsMin = 128
 
 /** Returns why the memory allows no further client beside `count` others of all protocols, or undefined if it does. */
-export function memoryShortageOf (handle: unknown, count: number, memory: MemoryBudget): string | undefined {
-  if (count < connectionsMin || count * connectionBytes(channelOf(handle).isTls) < memory.leftBytes) return undefined
+export function memoryShortageOf (count: number, memory: MemoryBudget): string | undefined {
+  // What the connections hold is measured. This margin is for the small responses that all may get at once.
+  if (count < connectionsMin || count * connectionBytes(false) < memory.leftBytes) return undefined
   return `the broker is short of memory for more than ${count} connections; close idle clients, or raise its memory ` +
     `limit of ${formatBytes(memory.limitBytes)}`
 }

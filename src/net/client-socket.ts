@@ -77,7 +77,7 @@ export class PreparedHandle {
 export const descriptorIn = (handle: unknown): number | undefined =>
   handle instanceof net.Socket ? -1 : (handle as { readonly fd?: number }).fd
 
-/** About what a connection takes at rest. It can take as much again at any moment, without asking. */
+/** About what a connection takes at rest. */
 export const connectionBytes = (isTls: boolean): number => (isTls ? 56 : 12) * 1024
 
 const plaintext: Channel = { isTls: false }

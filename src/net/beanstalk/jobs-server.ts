@@ -128,7 +128,7 @@ export class JobsServer implements ProtocolServer, SessionHost {
       : typeof admitted === 'string'
       ? admitted
       : rejectionOf(handle, count, this.#options, 'for jobs') ??
-        memoryShortageOf(handle, count + this.#options.total(metrics.connections), this.#parts.memory)
+        memoryShortageOf(count + this.#options.total(metrics.connections), this.#parts.memory)
     const session: Session = new Session(this, admission, owner => new Connection({
       id: this.#next++,
       handle,

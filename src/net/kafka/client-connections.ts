@@ -157,7 +157,7 @@ export class ClientConnections {
     const jobClients = this.#parts.metrics.at(metrics.jobConnections) + elsewhere(metrics.jobConnections)
     const rejectionAt = (taken: number): string | undefined =>
       rejectionOf(handle, taken, this.#options) ??
-        memoryShortageOf(handle, taken + jobClients, this.#parts.gateway.memory)
+        memoryShortageOf(taken + jobClients, this.#parts.gateway.memory)
     if (rejectionAt(count) === undefined) return undefined
     // Make room by closing a client that has not logged in. With a count of 0, only file descriptors are checked.
     if (this.#parts.logins?.makeRoom() === true) return rejectionOf(handle, 0, this.#options)

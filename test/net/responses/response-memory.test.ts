@@ -116,8 +116,8 @@ t.test('sessions share a limit, which small ones escape', async t => {
 t.test('workers can connect to a full broker, until connections would outgrow its memory', async t => {
   const { kit } = fullBroker()
   const countMax = Math.ceil(kit.memory.leftBytes / connectionBytes(false))
-  t.equal(memoryShortageOf({}, countMax - 1, kit.memory), undefined)
-  t.match(memoryShortageOf({}, countMax, kit.memory), /raise its memory limit of 512/)
+  t.equal(memoryShortageOf(countMax - 1, kit.memory), undefined)
+  t.match(memoryShortageOf(countMax, kit.memory), /raise its memory limit of 512/)
   kit.measure(512 * mib)
-  t.equal(memoryShortageOf({}, connectionsMin - 1, kit.memory), undefined)
+  t.equal(memoryShortageOf(connectionsMin - 1, kit.memory), undefined)
 })
