@@ -61,7 +61,9 @@ function isMissing (target: string): boolean {
 const printed = [
   'docs/operations/damaged-data.md',
   'docs/operations/disasters.md',
-  'docs/operations/tiered-storage.md'
+  'docs/operations/memory.md',
+  'docs/operations/tiered-storage.md',
+  'docs/operations/troubleshooting.md'
 ]
 
 t.test('every page and anchor that a release prints is still there', async t => {

@@ -21,6 +21,8 @@ const checklists = [
   'A partition has no leader',
   'On three machines',
   'Too many open files',
+  'What to do',
+  'When memory is short',
   'Write errors'
 ]
 
