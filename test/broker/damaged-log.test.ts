@@ -2,6 +2,7 @@
  * Damaged logs, which are discarded if their last known configuration has other voters, and logs that may lack entries.
  */
 import t, { type Test } from 'tap'
+import { MemoryBudget } from '../../src/runtime/memory-budget.ts'
 import { type DerivedState, ReplicaState } from '../../src/replica/replica-state.ts'
 import type { ActorContext } from '../../src/runtime/actors/cell.ts'
 import type { ActorId, MemberId, Offset, Term } from '../../src/base/ids.ts'
