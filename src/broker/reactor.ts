@@ -214,6 +214,7 @@ class Reactor {
     const { askMain } = context
     this.#scans = new Scans({
       disk,
+      memory: ports.memory,
       offload: askMain && (async request => await askMain({ kind: 'scan-segment', request } satisfies MainRequest)),
       share: () => this.#metrics.at(metrics.logBytes) / Math.max(1, this.#total(metrics.logBytes)),
       wallMs: () => clock.wallMs(),

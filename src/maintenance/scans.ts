@@ -7,9 +7,12 @@ import type { Disk } from '../disk/disk.ts'
 import type { Log } from '../log/log.ts'
 import { scanFile, type Scan, type ScanRequest } from '../log/recovery/scan.ts'
 import { Scrubber, type ScrubProgress } from '../log/recovery/scrub.ts'
+import { MemoryBudget } from '../runtime/memory-budget.ts'
 
 /** Smaller scans run on this thread, because they take less time than handing them over. */
 const offloadBytesMin = 4 << 20
+/** The check for damage pauses unless the broker can spare this much. */
+const scrubMemoryBytes = 48 << 20
 const scrubStepMs = 10_000
 /** The background check for damage reads all closed segments in this time, within the two rates below. */
 const passMs = 24 * 3600 * 1000
@@ -35,6 +38,7 @@ export interface MovedScrub extends Pick<Scrubbed, 'queuedMs'> {
 export class Scans {
   readonly #disk: Disk
   readonly #offload: Scan | undefined
+  readonly #memory: MemoryBudget
   readonly #logger: Logger
   readonly #onDamage: () => void
   readonly #wallMs: () => number
@@ -56,6 +60,7 @@ export class Scans {
     options: {
       disk: Disk
       offload: Scan | undefined
+      memory?: MemoryBudget
       share: () => number
       wallMs: () => number
       every: (periodMs: number, callback: () => void) => () => void
@@ -65,10 +70,12 @@ export class Scans {
   ) {
     this.#disk = options.disk
     this.#offload = options.offload
+    this.#memory = options.memory ?? new MemoryBudget()
     this.#logger = options.logger
     this.#onDamage = options.onDamage
     this.#wallMs = options.wallMs
     this.#endRounds = options.every(scrubStepMs, () => {
+      if (this.#memory.usableBytes < scrubMemoryBytes) return
       this.#stepping ??= this.#scrub(options.share(), options.wallMs())
         .catch((error: unknown) => this.#logger.warn({ error }, 'cannot verify a closed segment'))
         .finally(() => {
@@ -78,7 +85,10 @@ export class Scans {
   }
 
   readonly scan: Scan = async request => {
-    if (this.#offload === undefined || bytesOf(request) < offloadBytesMin) return await scanFile(this.#disk, request)
+    // Another thread and its garbage take up to 50 MiB.
+    if (this.#offload === undefined || bytesOf(request) < offloadBytesMin || this.#memory.isShort) {
+      return await scanFile(this.#disk, request)
+    }
     // On failure, scan again on this thread: recovery needs the error's code, which is lost between threads.
     return await this.#offload(request).catch(async () => await scanFile(this.#disk, request))
   }

@@ -74,6 +74,11 @@ export class InputGate {
     input.waitingBytes = 0
   }
 
+  /** A large write may wait for a busy thread, and must still find the memory for its copies then. */
+  get #leftBytes (): number {
+    return Math.max(0, this.#memory.leftBytes - 4 * this.#memory.writingBytes)
+  }
+
   get #isAwaited (): boolean {
     return this.#calm.size + this.#others.size > 0
   }
@@ -94,14 +99,15 @@ export class InputGate {
       this.#measuredMs = nowMs
     }
     const isLate = nowMs - this.#turnBeganMs >= gateLimits.turnMs
-    const isAtBrink = memory.leftBytes < memory.brinkBytes
+    const isAtBrink = this.#leftBytes < memory.brinkBytes
     this.#isWary = isLate || isAtBrink || this.#isAwaited
     return !isLate && (!isAtBrink || nowMs >= this.#pausedUntilMs)
   }
 
   /** The less is left, the longer the pause in which this input's garbage can go, and its state can be judged. */
   #pace (bytes: number): void {
-    const { leftBytes, brinkBytes, threads } = this.#memory
+    const { brinkBytes, threads } = this.#memory
+    const leftBytes = this.#leftBytes
     if (leftBytes >= brinkBytes) return
     const bytesPerSecond = Math.max(gateLimits.bytesPerSecondMin, (leftBytes - brinkBytes / 2) / 4 / threads)
     const fromMs = Math.max(this.#pausedUntilMs, this.#scheduler.clock.monotonicMs() - gateLimits.measureMs)

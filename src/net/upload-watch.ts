@@ -53,9 +53,10 @@ export class UploadWatch implements PoolWatch {
   }
 
   allocateLarge (bytes: number): Uint8Array | undefined {
-    const { leftBytes } = this.#memory
-    if (leftBytes >= 8 * bytes) return new Uint8Array(Buffer.allocUnsafeSlow(bytes).buffer)
-    const claim = leftBytes >= 1.25 * bytes ? this.#memory.tryClaim(bytes, 'requests', this) : undefined
+    this.#memory.measure()
+    const { usableBytes } = this.#memory
+    if (usableBytes >= 8 * bytes) return new Uint8Array(Buffer.allocUnsafeSlow(bytes).buffer)
+    const claim = usableBytes >= 1.25 * bytes ? this.#memory.tryClaim(bytes, 'requests', this) : undefined
     if (claim === undefined) return undefined
     // Filled pages show in the measurement, so the claim need not last as long as a slow upload.
     this.#timers.later(measuredMs, () => claim.release())

@@ -99,9 +99,14 @@ export class MemoryBudget {
     return this.leftBytes < Math.min(this.limitBytes / 4, shortBytesMax)
   }
 
+  /** What a single step may take without endangering the process. */
+  get usableBytes (): number {
+    return Math.max(0, this.leftBytes - this.brinkBytes * 3 / 4)
+  }
+
   /** The most that one batch may unpack to now. The result is copied, and other threads may do the same. */
   get unpackedBytesMax (): number {
-    return Math.max(2 ** 20, Math.floor((this.leftBytes - this.brinkBytes / 2) / 6))
+    return Math.max(2 ** 20, Math.floor(this.usableBytes / 6))
   }
 
   get threads (): number {

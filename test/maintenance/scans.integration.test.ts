@@ -8,6 +8,7 @@ import { Scrubber } from '../../src/log/recovery/scrub.ts'
 import { FaultyDisk } from '../disk/faulty-disk.ts'
 import { directory } from '../log/compaction-kit.ts'
 import { batchOf, LogHost } from '../log/kit.ts'
+import { MemoryKit } from '../runtime/memory-kit.ts'
 
 const disk = new FaultyDisk()
 const host = await LogHost.open({ directory, disk, config: { segmentBytesMax: 100 } })
@@ -90,6 +91,21 @@ t.test('the scrub goes on after a step that had nothing to scan', async t => {
     await nextTurn()
   }
   t.ok(steps().filter(({ args: [{ fromOffset }] }) => fromOffset === 0).length >= 2, 'it has begun its second round')
+})
+
+t.test('near the memory limit, the scrub pauses, and other scans start no thread', async t => {
+  const kit = new MemoryKit()
+  kit.measure(kit.memory.limitBytes)
+  const every = t.captureFn((_: number, _callback: () => void) => () => {})
+  const offload = t.captureFn(async (request: ScanRequest) => await scanFile(disk, request))
+  const scans = new Scans({ ...options, every, offload, memory: kit.memory })
+  await scans.scan(new Scrubber().next(host.log)!)
+  t.equal(offload.calls.length, 0)
+  const steps = t.capture(scans, 'scan', scans.scan)
+  scans.add('orders-0', host.log)
+  every.calls[0]!.args[1]()
+  await nextTurn()
+  t.equal(steps().length, 0)
 })
 
 t.test('a read that fails on another thread keeps its error code', async t => {

@@ -22,7 +22,7 @@ function setUp (leftBytes: number) {
     gate.announce(input, bytes)
     return input.waitingBytes === 0
   }
-  return { scheduler, gate, truth, resumed, connect, passes }
+  return { board, scheduler, gate, truth, resumed, connect, passes }
 }
 
 t.test('in a long turn, only one small request of each connection passes', async t => {
@@ -48,6 +48,12 @@ t.test('a thread finds the brink by itself, and input trickles until memory is f
   truth.leftBytes = 100 * mib
   await scheduler.advance(2 * measureMs)
   t.equal(resumed.length, 3)
+})
+
+t.test('other input cannot take the memory that an unfinished large write will need', async t => {
+  const { board, passes } = setUp(100 * mib)
+  board.setBytes(0, 'writing', 20 * mib)
+  t.same([passes(mib), passes(mib)], [true, false])
 })
 
 t.test("a calm client's large request does not queue behind a flood", async t => {

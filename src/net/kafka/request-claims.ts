@@ -75,7 +75,7 @@ export class RequestClaims {
       const neededBytes = (Math.ceil(copies / 2) + copies * patience) * bytes
       // A write whose claim has lapsed may still wait for a busy thread, which has yet to make its copies.
       const aheadBytes = writtenBytes === 0 ? 0 : batchCopies * this.#memory.writingBytes
-      const fits = aheadBytes + neededBytes <= this.#memory.leftBytes && (aheadBytes === 0 || !this.#memory.isShort)
+      const fits = aheadBytes + neededBytes <= this.#memory.usableBytes && (aheadBytes === 0 || !this.#memory.isShort)
       if (fits) return this.#grant(session, turn, claim)
       claim.release()
       rechecks += aheadBytes === 0 ? 1 : 1 / queueFactor

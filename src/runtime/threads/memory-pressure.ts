@@ -56,7 +56,9 @@ export class MemoryPressure {
       ? grownBytes >= garbageBytesMax.atBrink
       : board.bytes('used') > board.bytes('early') &&
         grownBytes >= Math.max(garbageBytesMax.early, this.#liveHeapBytes / 4)
-    if (isEarly && this.#liveHeapBytes < liveHeapBytesMax) {
+    // Where a collection in steps may come too late, a pause of a few tenths of a second is the lesser harm.
+    const isUrgent = board.leftBytes < board.bytes('brink') && grownBytes >= garbageBytesMax.early
+    if (isEarly && this.#liveHeapBytes < (isUrgent ? 4 : 1) * liveHeapBytesMax) {
       collectGarbage()
       this.#collected(this.#ended)
     }
