@@ -10,6 +10,7 @@
  *
  * An allowance is spent only when a table exceeds the largest size that it has had during the shortage. So work that
  * replaces one entry by another never stops, and each cause of growth has its own allowance, which no other can spend.
+ * Once a flood has spent one, each partition's producers and each family of names still have a small share.
  */
 import type { MemberId } from '../../base/ids.ts'
 import { ErrorCode } from '../../domain/error-code.ts'
@@ -19,6 +20,8 @@ import type { Fullness } from '../../runtime/memory-budget.ts'
 
 /** The allowances count entries, for one thread. */
 export const stateLimits = { smallTableMax: 1000, allowance: 2000, drainingAllowance: 10_000, retriedMs: 10_000 }
+/** The entries of each share, and how many families get one: in all, and among those with the same first character. */
+export const shareLimits = { producers: 8, family: 64, familiesMax: 32, similarMax: 8 }
 
 type Backlog = 'waiting messages' | 'jobs' | 'schedules'
 export type StateKind = Backlog | 'producers' | 'deduplication keys' | 'transactions' | 'groups'
@@ -28,6 +31,8 @@ const backlogs: ReadonlySet<StateKind> = new Set<Backlog>(['waiting messages', '
 export interface Growth {
   /** Identifies the table. Without it, each addition counts as growth. */
   readonly table?: object
+  /** The group or transactional id that grows, in a table that all clients share. */
+  readonly name?: string
   readonly held: number
   readonly added: number
   /** Replaces the judgement by `held` and `added`, for a table that several tubes share. */
@@ -61,6 +66,9 @@ export const unlimitedMemory: ReplicaMemory = { shortage: () => undefined, refus
 interface Allowance {
   left: number
   readonly peaks: WeakMap<object, number>
+  /** What each has used of its share. */
+  readonly tables: WeakMap<object, number>
+  readonly families: Map<string, number>
 }
 
 interface BrokerShortage extends Shortage {
@@ -145,13 +153,36 @@ function admits ({ isCritical, allowances }: BrokerShortage, kind: StateKind, gr
   if (cause !== 'large' && !isCritical) return true
   if (cause === 'large' && backlogs.has(kind) && drains === false) return false
   const key = `${cause} ${kind}`
-  const allowance = allowances.get(key) ??
-    { left: cause === 'draining' ? stateLimits.drainingAllowance : stateLimits.allowance, peaks: new WeakMap() }
+  const allowance = allowances.get(key) ?? {
+    left: cause === 'draining' ? stateLimits.drainingAllowance : stateLimits.allowance,
+    peaks: new WeakMap(),
+    tables: new WeakMap(),
+    families: new Map()
+  }
   allowances.set(key, allowance)
   const peak = allowance.peaks.get(table) ?? held
   const excess = Math.max(0, held + added - peak)
   const fits = excess <= allowance.left
   if (fits) allowance.left -= excess
-  allowance.peaks.set(table, fits ? peak + excess : peak)
-  return fits
+  const isAdmitted = fits || (kind === 'producers' && admitsProducers(allowance.tables, table, added)) ||
+    (growth.name !== undefined && admitsFamily(allowance.families, growth.name, added))
+  allowance.peaks.set(table, isAdmitted ? peak + excess : peak)
+  return isAdmitted
+}
+
+function admitsProducers (tables: WeakMap<object, number>, table: object, added: number): boolean {
+  const used = (tables.get(table) ?? 0) + added
+  tables.set(table, used)
+  return used <= shareLimits.producers
+}
+
+/** A flood's names differ by a counter or a random part, so a name's family is what precedes its first number. */
+function admitsFamily (families: Map<string, number>, name: string, added: number): boolean {
+  const family = name.slice(0, 64).replace(/[a-f]*\d.*/is, '')
+  const used = (families.get(family) ?? 0) + added
+  const hasPlace = families.has(family) || (families.size < shareLimits.familiesMax &&
+    [...families.keys()].filter(other => other[0] === family[0]).length < shareLimits.similarMax)
+  if (!hasPlace || used > shareLimits.family) return false
+  families.set(family, used)
+  return true
 }

@@ -20,9 +20,9 @@ export class MemoryGate {
   }
 
   /** Returns why the coordinator cannot grow, or undefined if it can. */
-  refusal (heldBytes: number, addedBytes: number, isRoutine: boolean): string | undefined {
+  refusal (heldBytes: number, addedBytes: number, isRoutine: boolean, name: string): string | undefined {
     if (addedBytes <= 0 || this.#memory.shortage() === undefined) return undefined
     const growth = { table: this, held: heldBytes / entryBytes, added: addedBytes / entryBytes, drains: isRoutine }
-    return this.#memory.refusal(this.#kind, growth)?.text
+    return this.#memory.refusal(this.#kind, { ...growth, name })?.text
   }
 }

@@ -1,6 +1,6 @@
 /** What coordinators refuse while a replica is short of memory, and what goes on. */
 import t from 'tap'
-import { stateLimits, StateMemory } from '../../../src/actors/common/state-memory.ts'
+import { shareLimits, stateLimits, StateMemory } from '../../../src/actors/common/state-memory.ts'
 import { entryBytes } from '../../../src/actors/coordinator/memory-gate.ts'
 import type { MemberId } from '../../../src/base/ids.ts'
 import { ErrorCode } from '../../../src/domain/error-code.ts'
@@ -13,6 +13,8 @@ import { TransactionKit } from './transactions/transaction-kit.ts'
 
 const { NONE, COORDINATOR_NOT_AVAILABLE: refused } = ErrorCode
 override(t, stateLimits, { smallTableMax: 0, allowance: 20, drainingAllowance: 100 })
+const { family } = shareLimits
+override(t, shareLimits, { family: 0 })
 
 function open () {
   const memory = { fullness: 'room' as Fullness }
@@ -91,4 +93,29 @@ t.test('a flood of transactional ids is refused, and a known id starts again and
   const producer = kit.begin()
   t.equal(kit.join(producer), NONE)
   t.equal(kit.end(producer).errorCode, NONE)
+})
+
+const letters = (index: number): string => String(index).replace(/\d/g, digit => 'qrstuvwxyz'[Number(digit)]!)
+for (const suffix of [String, letters]) {
+  t.test(`another team's first group and offset get in beside a flood like new-${suffix(12)}`, async t => {
+    override(t, shareLimits, { family })
+    const { kit, memory } = open()
+    memory.fullness = 'critical'
+    t.equal(flood(index => kit.commit({ groupId: `new-${suffix(index)}` }), 200), refused)
+    const joined = join(kit, 'm')
+    t.equal(kit.respond('synced', kit.sync(joined, { [joined.memberId]: 'all' })).errorCode, NONE)
+    t.equal(kit.commit(joined), NONE)
+    t.equal(kit.commit({ groupId: 'news' }), suffix === String ? NONE : refused)
+    t.same(kit.run(kit.join('a', { groupId: 'h' })), ['t0 t1 t2 t3'])
+    t.equal(flood(index => kit.commit({ groupId: String.fromCharCode(0x100 + index) })), refused, 'shares are few')
+  })
+}
+
+t.test("another team's transactional id gets in beside a flood", async t => {
+  override(t, shareLimits, { family })
+  const { stateMemory, memory } = open()
+  const kit = new TransactionKit({ stateMemory })
+  memory.fullness = 'critical'
+  t.equal(flood(index => kit.init({ transactionalId: `new-${index}` }).errorCode, 300), refused)
+  t.equal(kit.init().errorCode, NONE)
 })

@@ -1,6 +1,11 @@
 /** What a leader refuses while a replica is short of memory, and what it must still accept. */
 import t, { type Test } from 'tap'
-import { stateLimits, StateMemory, type StateMemoryOptions } from '../../../src/actors/common/state-memory.ts'
+import {
+  shareLimits,
+  stateLimits,
+  StateMemory,
+  type StateMemoryOptions
+} from '../../../src/actors/common/state-memory.ts'
 import type { MemberId } from '../../../src/base/ids.ts'
 import { ErrorCode } from '../../../src/domain/error-code.ts'
 import { votersOnly } from '../../../src/raft/configuration.ts'
@@ -23,6 +28,7 @@ const delayed = (id: number): RecordInput => ({
 
 function memoryOf (t: Test) {
   override(t, stateLimits, { smallTableMax: small, allowance, drainingAllowance })
+  override(t, shareLimits, { producers: 0 })
   const memory = {
     fullness: 'room' as Fullness,
     brokers: [] as ReturnType<StateMemoryOptions['brokers']>,
@@ -110,6 +116,16 @@ t.test('a flood of producers is refused, but known and non-idempotent ones go on
   memory.fullness = 'critical'
   t.equal(await send(0, 1), NONE)
   t.has(await append([{ value: 'x' }]), { errorCode: NONE })
+})
+
+t.test('a flood of producers leaves every other partition a share', async t => {
+  const { memory, stateMemory } = memoryOf(t)
+  const share = shareLimits.producers = 3
+  const admitted = (table: object): number =>
+    times(20, i => stateMemory.refusal('producers', { table, held: small + i, added: 1 })).findIndex(Boolean)
+  memory.fullness = 'critical'
+  t.equal(admitted({}), allowance + share)
+  t.equal(admitted({}), share)
 })
 
 for (const first of [0, 7]) {

@@ -73,7 +73,7 @@ export class Budget {
   memoryRefusal (groupId: string, bytes: number, routineMax = routineBytes): string | undefined {
     if (bytes <= 0) return undefined
     const { groups, shares } = this.#saved
-    return this.#gate.refusal(this.bytes + shares.bytes, bytes, bytes <= routineMax && groups.has(groupId))
+    return this.#gate.refusal(this.bytes + shares.bytes, bytes, bytes <= routineMax && groups.has(groupId), groupId)
   }
 
   /**

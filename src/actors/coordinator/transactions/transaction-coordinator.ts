@@ -389,7 +389,7 @@ export class TransactionCoordinator {
     }
     const { next, previous } = initialize(requester, row ?? noOwners, this.#config.epochMax)
     if (
-      row === undefined && !(this.#hasMemoryFor(rowBytes + id.length) && this.#maintenance.ensureCapacity(out, now))
+      row === undefined && !(this.#hasMemoryFor(id, rowBytes + id.length) && this.#maintenance.ensureCapacity(out, now))
     ) {
       return reject(request, ErrorCode.COORDINATOR_NOT_AVAILABLE, out)
     }
@@ -410,9 +410,9 @@ export class TransactionCoordinator {
     )
   }
 
-  #hasMemoryFor (bytes: number, isRoutine = false): boolean {
+  #hasMemoryFor (id: string, bytes: number, isRoutine = false): boolean {
     const comingBytes = this.#maintenance.idsComing * rowBytes + this.#joiningCount * participantBytes
-    return this.#gate.refusal(this.#table.bytes + comingBytes, bytes, isRoutine) === undefined
+    return this.#gate.refusal(this.#table.bytes + comingBytes, bytes, isRoutine, id) === undefined
   }
 
   /** Returns a new producer id, or undefined if none is available. The waiting request resumes when one arrives. */
@@ -458,7 +458,9 @@ export class TransactionCoordinator {
     }
     const bytes = this.#table.bytes + (this.#joiningCount + count) * participantBytes
     const isRoutine = (participants.count + joining.partitions + count) * participantBytes <= routineBytes
-    if (bytes > this.#config.bytesMax || !this.#hasMemoryFor(count * participantBytes, isRoutine)) {
+    if (
+      bytes > this.#config.bytesMax || !this.#hasMemoryFor(request.transactionalId, count * participantBytes, isRoutine)
+    ) {
       return reject(request, ErrorCode.COORDINATOR_NOT_AVAILABLE, out)
     }
     this.#joining.set(id, joining)
