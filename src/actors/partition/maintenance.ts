@@ -217,7 +217,7 @@ export class Maintenance {
     }
     if (this.#isScheduled) return
     const isWaiting = log.needsMaintenance || this.#deletions.isWaiting || this.#canSaveSnapshot() ||
-      this.#isDeletedUnsaved() || this.#mayFreeArchived()
+      this.#isDeletedUnsaved() || this.#mayFreeArchived() || this.#options.tableMemory?.wantsRoll(log) === true
     if (this.#written || isWaiting || this.#pending.needsMaintenance || this.#compaction.isPreparing) {
       this.#schedule(out, now)
     }
@@ -244,6 +244,7 @@ export class Maintenance {
       if (this.#pending.needsPromptRetention) this.#removeFiles(out, now)
       else this.#pending.releaseFiles(out, this.#compaction.isActive)
     }
+    if (due && this.#options.tableMemory?.admitRoll(log) === true) log.endSegment(out)
     log.maintain(now, out, this.#pending.needsSync)
     if (due) {
       this.#checkpointedAt = now

@@ -2,6 +2,7 @@
  * Watches the tables that a thread's partitions derive from their logs. It reports them to the budget, and
  * limits what they need beyond their entries, since that growth has no request which could be refused.
  */
+import type { Log } from '../../log/log.ts'
 import type { PendingStore } from '../../pending/store.ts'
 import type { MemoryBudget } from '../../runtime/memory-budget.ts'
 import type { PartitionState } from './partition-state.ts'
@@ -11,6 +12,7 @@ export interface Tables {
   readonly state: Pick<PartitionState, 'producers' | 'dedup'>
   readonly store: PendingStore | undefined
   readonly leads: boolean
+  readonly log?: Pick<Log, 'indexBytes'>
 }
 
 /** What the leader adds to each job, to keep the tubes in order. */
@@ -22,8 +24,10 @@ export const fullOutcomesMax = 524_288
 const [outcomeBytes, dedupEntryBytes] = [24, 40]
 /** The snapshot of a smaller state never waits. */
 const pacedBytesMin = 64 * 1024
+/** Limits the segments that a thread closes to free their indexes, because each costs files and syncs. */
+export const earlyRolls = { perSecond: 16, indexBytesMin: 32 * 1024 }
 
-const noBytes = { producers: 0, deduplication: 0, waiting_messages: 0, jobs: 0 }
+const noBytes = { partitions: 0, producers: 0, deduplication: 0, waiting_messages: 0, jobs: 0 }
 
 export class TableMemory {
   /** The producers of all replicas at the last measurement. */
@@ -34,6 +38,9 @@ export class TableMemory {
   #bytes = noBytes
   #expectedBytes = 0
   #snapshotBytesLeft = Infinity
+  #rollsLeft = 0
+  #excessIndexBytes = 0
+  #largeIndexBytes = 0
 
   constructor (memory: MemoryBudget, threads: number, tables: () => Iterable<Tables>) {
     this.#memory = memory
@@ -64,8 +71,22 @@ export class TableMemory {
     return true
   }
 
+  /** Whether the indexes of the newest segments take too much memory, and this log's are among the larger ones. */
+  wantsRoll (log: Pick<Log, 'indexBytes' | 'rejection'>): boolean {
+    return this.#excessIndexBytes > 0 && log.rejection === undefined && log.indexBytes >= this.#largeIndexBytes
+  }
+
+  /** Whether the log must end its segment now. */
+  admitRoll (log: Pick<Log, 'indexBytes' | 'rejection'>): boolean {
+    if (this.#rollsLeft === 0 || !this.wantsRoll(log)) return false
+    this.#rollsLeft--
+    this.#excessIndexBytes -= log.indexBytes
+    return true
+  }
+
   /** Call it once a second. */
   renew (): void {
+    this.#rollsLeft = earlyRolls.perSecond
     // A snapshot is copied several times while it is encoded.
     this.#snapshotBytesLeft = Math.min(0, this.#snapshotBytesLeft) + this.#roomBytes / 4
     freeReturns.left = this.isFull ? 0 : this.#roomBytes / 8 / activeBytes
@@ -75,7 +96,10 @@ export class TableMemory {
     const bytes = this.#bytes = { ...noBytes }
     const outcomes: Array<PendingStore['outcomes']> = []
     let expectedBytes = this.producerCount = 0
-    for (const { state: { producers, dedup }, store, leads } of this.#tables()) {
+    let count = 0
+    for (const { state: { producers, dedup }, store, leads, log } of this.#tables()) {
+      count++
+      bytes.partitions += log?.indexBytes ?? 0
       this.producerCount += producers.size
       bytes.producers += producers.memoryBytes
       bytes.deduplication += dedupEntryBytes * (dedup?.size ?? 0)
@@ -88,6 +112,9 @@ export class TableMemory {
       // A follower must keep room to become the leader.
       else expectedBytes += leaderJobBytes * rows.end
     }
+    // Under an even load, all indexes double at about the same time, and their old arrays remain until a collection.
+    this.#excessIndexBytes = bytes.partitions - this.#roomBytes / 2
+    this.#largeIndexBytes = Math.max(earlyRolls.indexBytesMin, bytes.partitions / Math.max(1, count))
     this.#memory.expect(expectedBytes - this.#expectedBytes)
     this.#expectedBytes = expectedBytes
     if (!this.isFull || outcomes.reduce((sum, { count }) => sum + count, 0) <= fullOutcomesMax) return

@@ -22,6 +22,10 @@ export class OffsetIndex {
     this.base = base
   }
 
+  get memoryBytes (): number {
+    return this.#entries.byteLength
+  }
+
   get count (): number {
     return this.#count
   }

@@ -22,6 +22,10 @@ export class TimeIndex {
     this.base = base
   }
 
+  get memoryBytes (): number {
+    return this.#offsets.length * timeEntryBytes
+  }
+
   get count (): number {
     return this.#count
   }
