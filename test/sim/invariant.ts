@@ -160,7 +160,7 @@ export interface Invariant {
   /** A replica's store has taken in more of its log. @param read  gives the bytes of one of the log's files */
   folded?(group: GroupView, replica: ReplicaView, store: PendingStore, read: (segment: number) => Uint8Array): void
   /** A replica has written a file of rows, which is right from `end` on. */
-  rowsSaved?(group: GroupView, replica: ReplicaView, end: number, bytes: Uint8Array): void
+  rowsSaved?(group: GroupView, replica: ReplicaView, end: number, parts: readonly Uint8Array[]): void
   putResponse?(response: PutResponse): void
   /** Somebody has asked to cancel it, and was not answered. */
   delayedCancels?(message: DelayedMessage): void

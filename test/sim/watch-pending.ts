@@ -5,13 +5,14 @@
 import { Partition } from '../../src/actors/partition/partition.ts'
 import { Pending } from '../../src/actors/partition/pending/pending.ts'
 import { Log } from '../../src/log/log.ts'
+import type { RowsPart } from '../../src/log/recovery/state-snapshots.ts'
 import type { PendingStore } from '../../src/pending/store.ts'
 import { Replica } from '../../src/replica/replica.ts'
 
 export interface PendingEvents {
   folded(log: Log, store: PendingStore): void
   /** A file of rows is written, which is right from `end` on. */
-  rowsSaved(log: Log, end: number, bytes: Uint8Array): void
+  rowsSaved(log: Log, end: number, parts: readonly Uint8Array[]): void
 }
 
 /** @returns how to take the wrapping off again */
@@ -42,13 +43,24 @@ export function watchPending ({ folded, rowsSaved }: PendingEvents): () => void 
     seen.set(store, store.end)
     folded(log, store)
   }
+  /** Reports the file once its last part has been made. */
+  const watched = (log: Log, part: RowsPart, earlier: readonly Uint8Array[] = []): RowsPart => {
+    const parts = [...earlier, part.bytes]
+    if (part.following === undefined) {
+      rowsSaved(log, part.offset, parts)
+      return part
+    }
+    const following = (): RowsPart | undefined => {
+      const next = part.following!()
+      return next && watched(log, next, parts)
+    }
+    return { ...part, following }
+  }
   Log.prototype.saveRows = function (rows, out) {
-    rowsSaved(this, rows.offset, rows.bytes)
-    saveRows.call(this, rows, out)
+    saveRows.call(this, watched(this, rows), out)
   }
   Log.prototype.saveLastRows = async function (rows) {
-    rowsSaved(this, rows.offset, rows.bytes)
-    await saveLastRows.call(this, rows)
+    await saveLastRows.call(this, watched(this, rows))
   }
   return () => {
     Object.assign(Log.prototype, { saveRows, saveLastRows })

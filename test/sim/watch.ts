@@ -336,10 +336,10 @@ export class Watch {
         }
         for (const invariant of this.#observed.folded) invariant.folded(view.group, view, store, read)
       },
-      rowsSaved: (log, end, bytes) => {
+      rowsSaved: (log, end, parts) => {
         const view = this.#byLog.get(log)
         if (view !== undefined) {
-          for (const invariant of this.#observed.rowsSaved) invariant.rowsSaved(view.group, view, end, bytes)
+          for (const invariant of this.#observed.rowsSaved) invariant.rowsSaved(view.group, view, end, parts)
         }
       }
     })

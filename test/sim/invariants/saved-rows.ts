@@ -12,7 +12,7 @@ interface Saved {
   readonly broker: number
   /** Exclusive: it is right from there on. */
   readonly end: number
-  readonly bytes: Uint8Array
+  readonly parts: readonly Uint8Array[]
 }
 
 export class SavedRows implements Invariant {
@@ -31,8 +31,8 @@ export class SavedRows implements Invariant {
     if (rows.jobs !== undefined) this.#jobs.add(group)
   }
 
-  rowsSaved (group: GroupView, { broker }: ReplicaView, end: number, bytes: Uint8Array): void {
-    this.#waiting.set(group, [...this.#waiting.get(group) ?? [], { broker, end, bytes }])
+  rowsSaved (group: GroupView, { broker }: ReplicaView, end: number, parts: readonly Uint8Array[]): void {
+    this.#waiting.set(group, [...this.#waiting.get(group) ?? [], { broker, end, parts }])
   }
 
   moved (group: GroupView): void {
@@ -43,10 +43,13 @@ export class SavedRows implements Invariant {
     const right = this.#right.get(group) ?? new PlainRows()
     this.#right.set(group, right)
     right.follow(group)
-    for (const { broker, end, bytes } of ready) {
-      const reader = new RowsReader(bytes, this.#jobs.has(group))
-      while (!reader.step());
-      const found = PlainRows.of(reader.store, group)
+    for (const { broker, end, parts } of ready) {
+      let reader: RowsReader | undefined
+      for (const bytes of parts) {
+        reader = new RowsReader(bytes, this.#jobs.has(group), reader)
+        while (!reader.step());
+      }
+      const found = PlainRows.of(reader!.store, group)
       found.follow(group)
       for (const id of new Set([...found.rows.keys(), ...right.rows.keys()])) {
         const wrong = difference(id, found.rows.get(id), right.rows.get(id))
