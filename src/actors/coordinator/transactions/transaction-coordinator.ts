@@ -459,7 +459,7 @@ export class TransactionCoordinator {
     const bytes = this.#table.bytes + (this.#joiningCount + count) * participantBytes
     const isRoutine = (participants.count + joining.partitions + count) * participantBytes <= routineBytes
     if (
-      bytes > this.#config.bytesMax || !this.#hasMemoryFor(request.transactionalId, count * participantBytes, isRoutine)
+      bytes > this.#config.bytesMax || !this.#hasMemoryFor(id, count * participantBytes, isRoutine)
     ) {
       return reject(request, ErrorCode.COORDINATOR_NOT_AVAILABLE, out)
     }
