@@ -55,7 +55,7 @@ t.test('the owner that holds least is served first, and a newcomer does not over
 })
 
 t.test('an overdue claim stops other threads until it is cancelled', async t => {
-  const { kit, scheduler, take, wait } = setUp(t)
+  const { scheduler, take, wait } = setUp(t)
   take(1, room / 2)
   const waiting = wait(0, room, 'large')
   await scheduler.advance(claimOverdueMs - 1)

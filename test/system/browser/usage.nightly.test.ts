@@ -31,7 +31,7 @@ t.test('a cut list says so, and its filter searches the rest', needsChromium, as
   await tab.page.getByLabel('Filter groups').fill('wanted')
   await t.resolves(tab.control('wanted').waitFor())
 
-  for (const [path, name] of [['connections', 'Traffic'], ['brokers/1', 'Memory by use']]) {
+  for (const [path, name] of [['connections', 'Traffic'], ['brokers/1', 'Memory by use']] as const) {
     await tab.visit(`/ui/${path}`)
     await t.resolves(tab.page.getByRole('table', { name }).waitFor(), name)
     await tab.audit()

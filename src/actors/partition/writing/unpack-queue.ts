@@ -39,7 +39,7 @@ export type UnpackMemory = Pick<MemoryBudget, 'isShort' | 'measure' | 'unpackedB
 const unpackedBytesMax = 32 * 2 ** 20
 let measuredWork = 0
 
-/** Whether the batch unpacks to more than the broker can spare. Only a broker that is short of memory tries that out. */
+/** Whether the batch unpacks to more than the broker can spare. That is tried only while memory is short. */
 export function outgrowsMemory (batch: Uint8Array, memory: UnpackMemory | undefined): boolean {
   const codec = codecOf(batch, 0)
   if (codec === Codec.none || memory === undefined) return false
