@@ -452,7 +452,8 @@ export class Connection implements CutterOwner {
   frame (bytes: Uint8Array, start: number, end: number): FrameResult {
     this.#speaksKafka = true
     this.#frameMs = -1
-    if (!this.#isAnnounced) this.#sockets.gate?.announce(this.#input, end - start)
+    if (this.#isAnnounced) this.#sockets.gate?.repeat(end - start)
+    else this.#sockets.gate?.announce(this.#input, end - start)
     const taken = this.#input.waitingBytes === 0 && this.#owner.handleFrame!(this, bytes, start, end)
     this.#isAnnounced = !taken
     if (this.#socket.destroyed || this.#ending) return 'enough'

@@ -1,12 +1,15 @@
 /**
  * The last defence of a thread against its clients of all protocols. Their input waits once a turn has lasted long, and
- * only trickles in at the brink of the memory limit. In each turn, one small request of each connection passes anyway.
+ * only trickles in at the brink of the memory limit, or while another thread lags. In each turn, one small request of
+ * each connection passes anyway.
  */
 import type { Scheduler } from '../runtime/actors/scheduler.ts'
 import type { MemoryBudget } from '../runtime/memory-budget.ts'
 
 export const gateLimits = {
   turnMs: 200,
+  /** Requests that time out return their credit, so nothing else keeps work from piling up for a slow thread. */
+  lagMsMax: 500,
   smallBytes: 2048,
   /** The gate looks at the clock after this much input, in which each request counts `smallBytes` more. */
   lookBytes: 64 * 1024,
@@ -35,6 +38,7 @@ export class GatedInput {
 export class InputGate {
   readonly #memory: MemoryBudget
   readonly #scheduler: Scheduler
+  readonly #lagMs: (nowMs: number) => number
   /** Connections that seldom wait alternate with the others, so that they need not queue behind a flood. */
   readonly #calm = new Set<GatedInput>()
   readonly #others = new Set<GatedInput>()
@@ -45,10 +49,12 @@ export class InputGate {
   #unmeasuredBytes = 0
   #measuredMs = -Infinity
   #pausedUntilMs = -Infinity
+  #isLagging = false
   #isWary = false
   #willServe = false
 
-  constructor (memory: MemoryBudget, scheduler: Scheduler) {
+  constructor (memory: MemoryBudget, scheduler: Scheduler, lagMs: (nowMs: number) => number) {
+    this.#lagMs = lagMs
     this.#memory = memory
     this.#scheduler = scheduler
   }
@@ -67,6 +73,11 @@ export class InputGate {
     queue.add(input)
     input.calmTurns >>= 1
     input.waitingBytes = costBytes
+  }
+
+  /** Counts input that has passed, but has waited elsewhere since, and is now decoded again. */
+  repeat (bytes: number): void {
+    if ((this.#unseenBytes += bytes) >= gateLimits.lookBytes) this.#look()
   }
 
   leave (input: GatedInput): void {
@@ -99,16 +110,17 @@ export class InputGate {
       this.#measuredMs = nowMs
     }
     const isLate = nowMs - this.#turnBeganMs >= gateLimits.turnMs
-    const isAtBrink = this.#leftBytes < memory.brinkBytes
-    this.#isWary = isLate || isAtBrink || this.#isAwaited
-    return !isLate && (!isAtBrink || nowMs >= this.#pausedUntilMs)
+    this.#isLagging = this.#lagMs(nowMs) > gateLimits.lagMsMax
+    const isPaced = this.#isLagging || this.#leftBytes < memory.brinkBytes
+    this.#isWary = isLate || isPaced || this.#isAwaited
+    return !isLate && (!isPaced || nowMs >= this.#pausedUntilMs)
   }
 
   /** The less is left, the longer the pause in which this input's garbage can go, and its state can be judged. */
   #pace (bytes: number): void {
     const { brinkBytes, threads } = this.#memory
-    const leftBytes = this.#leftBytes
-    if (leftBytes >= brinkBytes) return
+    const leftBytes = this.#isLagging ? 0 : this.#leftBytes
+    if (leftBytes >= brinkBytes && !this.#isLagging) return
     const bytesPerSecond = Math.max(gateLimits.bytesPerSecondMin, (leftBytes - brinkBytes / 2) / 4 / threads)
     const fromMs = Math.max(this.#pausedUntilMs, this.#scheduler.clock.monotonicMs() - gateLimits.measureMs)
     this.#pausedUntilMs = fromMs + Math.min(gateLimits.pauseMsMax, 1000 * bytes / bytesPerSecond)

@@ -12,10 +12,10 @@ function setUp (leftBytes: number) {
   const scheduler = new VirtualScheduler()
   const board = MemoryBoard.create(1, 512 * mib)
   board.publishBytes('brink', 36 * mib)
-  const truth = { leftBytes }
+  const truth = { leftBytes, lagMs: 0 }
   const measure = (): void => board.publishBytes('used', 512 * mib - truth.leftBytes)
   measure()
-  const gate = new InputGate(new MemoryBudget(board, 0, scheduler, measure), scheduler)
+  const gate = new InputGate(new MemoryBudget(board, 0, scheduler, measure), scheduler, () => truth.lagMs)
   const resumed: string[] = []
   const connect = (name: string) => new GatedInput({ resume: () => resumed.push(name) })
   const passes = (bytes: number, input = connect('flood')): boolean => {
@@ -53,6 +53,12 @@ t.test('a thread finds the brink by itself, and input trickles until memory is f
 t.test('other input cannot take the memory that an unfinished large write will need', async t => {
   const { board, passes } = setUp(100 * mib)
   board.setBytes(0, 'writing', 20 * mib)
+  t.same([passes(mib), passes(mib)], [true, false])
+})
+
+t.test('input trickles while another thread lags', async t => {
+  const { truth, passes } = setUp(400 * mib)
+  truth.lagMs = gateLimits.lagMsMax + 1
   t.same([passes(mib), passes(mib)], [true, false])
 })
 

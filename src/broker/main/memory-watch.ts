@@ -21,8 +21,8 @@ const periodMsMax = (heapPercent: number): number => heapPercent < 10 ? 5000 : 1
 const kernelEveryMs = 1000
 /** The next measurement comes before memory that grows this fast could need attention. */
 const growthBytesPerMs = 2 * 2 ** 20
-/** A cgroup kills about 8 MiB below its limit, and evicts Node's mapped code even earlier. */
-const brinkBytesOf = (limitBytes: number): number => Math.min(128 * 2 ** 20, 12 * 2 ** 20 + limitBytes * 3 / 64)
+/** A cgroup kills about 10 MiB below its limit, and evicts Node's mapped code even earlier. */
+const brinkBytesOf = (limitBytes: number): number => Math.min(128 * 2 ** 20, 4 * 2 ** 20 + limitBytes * 5 / 64)
 
 export function createMemoryBoard ({ config, threads }: Sizing, { limit, memoryBytes }: Machine): MemoryBoard {
   // A process may exceed a soft limit, so that is no reason to refuse anything.

@@ -157,7 +157,7 @@ export function nodePorts (context: ThreadContext<ReactorInit>, clock: Clock = s
     securityFiles,
     sockets: {
       ...nodeSockets,
-      gate: memoryPressure && new InputGate(memory, nodeScheduler),
+      gate: memoryPressure && new InputGate(memory, nodeScheduler, nowMs => context.system.lagMs(nowMs)),
       batch: init.batchesSends === true ? openWriteBatch(row, log.logger) : undefined,
       bulk: openBulkSockets(config)
     },

@@ -89,6 +89,10 @@ export class ActorSystem implements CellHost {
   readonly #plan = (): void => this.#begin()
   readonly #hasWork = (): boolean => this.#links.hasWork()
   readonly #onIncoming = (to: ActorId, message: Message): void => this.#receiveFrame(to, message)
+  readonly #betweenFrames = (): number => {
+    this.#checkLong()
+    return this.scheduler.clock.monotonicMs()
+  }
   readonly #tellTurnEnd = (cell: Cell): void => {
     if (cell.state === ActorState.running || cell.state === ActorState.moving) this.#receiveFirst(cell, turnEnd)
   }
@@ -132,6 +136,11 @@ export class ActorSystem implements CellHost {
     this.#cells = this.#lifecycle.cells
     this.#doorbell = options.openDoorbell?.(this.#plan)
     for (const ends of options.links ?? []) this.connect(ends)
+  }
+
+  /** Returns for how long messages have waited for space in the ring to another thread. */
+  lagMs (nowMs: number): number {
+    return this.#links.lagMs(nowMs)
   }
 
   /** The monotonic time in milliseconds at which the current turn of the event loop began. */
@@ -490,12 +499,15 @@ export class ActorSystem implements CellHost {
     this.#running = false
   }
 
+  #checkLong (): void {
+    if (this.onLongTurn.size === 0 || !this.#turns.checkLong()) return
+    // A thread that gets through its messages is busy, not hung. `receivesPerTurnMax` ends an endless exchange.
+    Atomics.add(this.#words, beatWord, 1)
+    for (const callback of this.onLongTurn.values()) callback()
+  }
+
   #receive (cell: Cell, message: Message): void {
-    if (++this.#receives % receivesPerCheck === 0 && this.onLongTurn.size > 0 && this.#turns.checkLong()) {
-      // A thread that gets through its messages is busy, not hung. The assertion below ends an endless exchange.
-      Atomics.add(this.#words, beatWord, 1)
-      for (const callback of this.onLongTurn.values()) callback()
-    }
+    if (++this.#receives % receivesPerCheck === 0) this.#checkLong()
     // Record which actor is running. A non-atomic store will do: it is read only to report a hung or exited thread.
     this.#words[currentActorWord] = cell.self
     try {
@@ -533,7 +545,7 @@ export class ActorSystem implements CellHost {
     this.#timers.fire(this.now, this.#onTimer)
     this.#asks.expire(this.now, this.#onExpired)
     this.#drain()
-    const frames = this.#links.receive(this.#onIncoming)
+    const frames = this.#links.receive(this.#onIncoming, this.#betweenFrames)
     this.#framesReceived += frames
     if (!this.#held.isEmpty) this.#releaseHeld()
     this.#endTurn()

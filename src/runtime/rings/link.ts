@@ -37,6 +37,10 @@ export interface LinkLimits {
 
 /** The maximum number of frames per call of {@link Link.receive}, and so per peer and turn of the event loop. */
 const framesPerTurnMax = 4096
+/** The same in time, because one frame can hold thousands of jobs, and the sender keeps refilling the ring. */
+export const receiveMsMax = 100
+/** The clock is read after each large frame, and now and then between small ones. */
+const [timedBytesMin, framesPerTiming] = [16 * 1024, 32]
 /** After writing or reading this many bytes, a thread publishes its ring position, even if more frames follow. */
 const stepBytesMax = 256 * 1024
 const waitingFramesMax = 1 << 17
@@ -81,6 +85,8 @@ export class Link {
   #assemblyTag = 0
   #assemblyBytes = 0
   #assembledBytes = 0
+  /** How many frames had been queued at some earlier time. */
+  readonly #mark = { frames: 0, atMs: 0 }
 
   /**
    * @param onSending  called when an idle link gets frames to send; the owner must then call {@link publish} and
@@ -114,6 +120,13 @@ export class Link {
   /** The size of the frames that wait for free space in the outgoing ring. */
   get waitingBytes (): number {
     return this.#waitingBytes
+  }
+
+  /** Returns for how long a queued frame has waited at least, as far as earlier calls have shown. */
+  lagMs (nowMs: number): number {
+    const mark = this.#mark
+    if (this.framesWaited - this.#waiting.count >= mark.frames) [mark.frames, mark.atMs] = [this.framesWaited, nowMs]
+    return nowMs - mark.atMs
   }
 
   /**
@@ -185,9 +198,10 @@ export class Link {
    * Delivers the incoming messages, at most a few thousand. Their bytes are valid only inside `deliver`.
    * @returns the number of frames read
    */
-  receive (deliver: (to: ActorId, message: Message) => void): number {
+  receive (deliver: (to: ActorId, message: Message) => void, readClock?: () => number): number {
     const reader = this.#reader
     let frames = 0
+    let sinceMs: number | undefined
     while (frames < framesPerTurnMax && reader.next()) {
       frames++
       const code = reader.tag >>> actorIdBits
@@ -200,6 +214,9 @@ export class Link {
         this.#assemble(code, deliver)
       }
       if (reader.unreleasedBytes >= this.#stepBytes) this.#release()
+      if (readClock === undefined || (reader.length < timedBytesMin && frames % framesPerTiming !== 0)) continue
+      const nowMs = readClock()
+      if (nowMs - (sinceMs ??= nowMs) >= receiveMsMax) break
     }
     this.#release()
     return frames

@@ -87,17 +87,21 @@ export class Links {
   }
 
   /** Delivers the incoming messages, and returns the number of frames read. */
-  receive (deliver: (to: ActorId, message: Message) => void): number {
+  receive (deliver: (to: ActorId, message: Message) => void, readClock?: () => number): number {
     if (Atomics.load(this.#words, mailWord) === 0) return 0
     Atomics.store(this.#words, mailWord, 0)
     let frames = 0
     for (const link of this.#links) {
       if (link === undefined || !link.hasIncoming) continue
-      frames += link.receive(deliver)
+      frames += link.receive(deliver, readClock)
       // `receive` reads a limited number of frames. If some remain, set the flag again so the next poll reads them.
       if (link.hasIncoming) Atomics.store(this.#words, mailWord, 1)
     }
     return frames
+  }
+
+  lagMs (nowMs: number): number {
+    return this.#sending.reduce((most, link) => Math.max(most, link.lagMs(nowMs)), 0)
   }
 
   /**

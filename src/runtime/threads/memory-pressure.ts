@@ -7,7 +7,8 @@ import { resourceLimits } from 'node:worker_threads'
 import type { MemoryBoard } from '../memory-board.ts'
 import { beginCollection, collectGarbage } from './start-garbage.ts'
 
-const garbageBytesMax = { early: 16 * 2 ** 20, atBrink: 4 * 2 ** 20 }
+/** Up to 4 MiB of this are young objects, whose collection would return nothing. */
+const garbageBytesMax = { early: 16 * 2 ** 20, atBrink: 6 * 2 ** 20 }
 /** Collecting more live objects in one go could stop the thread for long enough to cause an election. */
 const liveHeapBytesMax = 64 * 2 ** 20
 
