@@ -79,8 +79,7 @@ export class MemoryJudge {
   #passingBytes (socketBytes: number): number {
     // With so little state, the memory is held by the console or the allocator, and no drain could end the refusals.
     if (this.#board.totalBytes('live') < this.#budgetBytes / 4) return this.#reserveBytes * 3 / 4
-    const bytesMax = this.#reserveBytes / (this.fullness === 'room' ? 4 : 8)
-    return Math.min(this.#board.totalBytes('claimed') + socketBytes, bytesMax)
+    return Math.min(this.#board.totalBytes('claimed') + socketBytes, this.#reserveBytes / 8)
   }
 
   #levelOf ({ usedBytes, keptBytes, heapPercent }: Reading): Fullness {

@@ -67,11 +67,11 @@ t.test('the backlog drains, and the broker does not stay full of its garbage', a
 
 t.test('claims do not make it full, but state cannot grow into the memory that they hold', async t => {
   const { memory, levels, run } = setUp()
-  run(5000, budget + reserve / 4, { sockets: 200 })
+  run(5000, budget + reserve / 8, { sockets: 200 })
   memory.forceClaim(200 * mib, 'responses', 'stalled')
-  run(5000, budget + reserve / 4)
+  run(5000, budget + reserve / 8)
   t.same(levels, [])
-  run(5000, budget + reserve / 4 + 1)
+  run(5000, budget + reserve / 8 + 1)
   t.same(levels, ['full'])
 })
 

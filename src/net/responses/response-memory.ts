@@ -80,6 +80,7 @@ export class ResponseMemory {
 
   /** The other half of the budget's room is left to requests and garbage. */
   get allowedBytes (): number {
+    if (this.#memory.leftBytes < this.#memory.brinkBytes) return allowedBytesMin / Math.min(2, this.#memory.threads)
     return Math.max(allowedBytesMin, Math.max(roomBytesMin, this.#memory.roomBytes / 2) / this.#memory.threads)
   }
 
