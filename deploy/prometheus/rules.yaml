@@ -109,7 +109,6 @@ groups:
           description: Enlarge the disk, or lower the retention of the largest topics.
       - alert: RingMQMemoryNearlyFull
         expr: ringmq_memory_fill_ratio > 0.85
-        for: 1m
         labels:
           severity: warning
         annotations:

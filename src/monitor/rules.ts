@@ -211,6 +211,8 @@ export function alertRules (config: MonitorConfig): Readonly<Record<RuleName, Ru
       condition: `A broker uses more than ${memoryPercent} % of its memory budget`,
       remedy: 'The metric ringmq_memory_use_bytes shows what grows. Drain that backlog, stop the client that causes ' +
         'it, or give the broker more memory; see docs/operations/memory.md.',
+      // The ratio swings with the garbage, so a wait would restart until the broker is full.
+      forMs: 0,
       promql: `ringmq_memory_fill_ratio > ${memoryPercent / 100}`,
       check: above('memoryFill', memoryPercent / 100),
       summary: (broker, share, sample) =>

@@ -17,9 +17,10 @@ t.test('an alert fires before the broker is full, and names the largest uses', a
   const sample = new Sample()
   sampleBroker(sample, counters, counters, 0)
   const { MemoryNearlyFull: nearly, MemoryFull: full } = alertRules(brokerConfig())
+  t.equal(nearly.forMs, 0)
   t.equal(full.check(sample)!.size, 0)
   t.equal(
     nearly.summary('a', nearly.check(sample)!.get('')!, sample, ''),
-    'Broker a uses 90 % of its memory budget; the largest uses are waiting messages 200 MiB, other 90 MiB, jobs 50 MiB'
+    'Broker a uses 90 % of its memory budget; the largest uses are waiting messages 200 MiB, jobs 50 MiB'
   )
 })

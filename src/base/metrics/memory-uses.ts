@@ -21,7 +21,9 @@ export const memoryUses = [
 
 export type MemoryUse = typeof memoryUses[number]
 
-/** Names the three largest uses with their sizes. */
+const actionableUses = memoryUses.filter(use => !['caches', 'archive', 'compaction', 'other'].includes(use))
+
+/** Names the three largest uses that an operator can reduce, with their sizes. */
 export const largestUses = (bytesOf: (use: MemoryUse) => number): string =>
-  memoryUses.filter(use => bytesOf(use) > 0).sort((a, b) => bytesOf(b) - bytesOf(a)).slice(0, 3)
-    .map(use => `${use.replace('_', ' ')} ${formatBytes(Math.round(bytesOf(use)))}`).join(', ')
+  actionableUses.filter(use => bytesOf(use) > 0).sort((a, b) => bytesOf(b) - bytesOf(a)).slice(0, 3)
+    .map(use => `${use.replace('_', ' ')} ${formatBytes(Math.round(bytesOf(use)))}`).join(', ') || 'unknown'
