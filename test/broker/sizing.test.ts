@@ -34,6 +34,15 @@ t.test('the defaults follow cores and memory', async t => {
   t.same(limits.filter(limit => size(machine(64, limit)).warning !== undefined), [], 'and always fit')
 })
 
+t.test('a reserve without a unit or above half the memory causes a warning', async t => {
+  const warning = (memoryReserveBytes: string): string | undefined =>
+    size(machine(1, 512), { memoryReserveBytes }).warning
+  t.match(warning('256'), /only 256 bytes/)
+  t.match(warning('257MiB'), /at most half/)
+  t.equal(warning('256MiB'), undefined)
+  t.equal(warning('0'), undefined)
+})
+
 t.test('the largest request follows a small memory, unless it or the largest message is given', async t => {
   const largest = (limit: number, given = {}): number => size(machine(4, limit), given).config.maxRequestBytes / mib
   t.same([256, 512, 1024, 2048, 8192].map(limit => largest(limit)), [25, 25, 48, 100, 100])

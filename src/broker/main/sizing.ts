@@ -41,7 +41,7 @@ export interface Sizing {
   readonly resourceLimits: { readonly maxOldGenerationSizeMb: number, readonly maxYoungGenerationSizeMb: number }
   /** Says how the number of threads was chosen. */
   readonly explanation: string
-  /** Set if the broker may not fit into its memory. */
+  /** Set if the broker may not fit into its memory, or its reserve looks like a mistake. */
   readonly warning: string | undefined
 }
 
@@ -72,7 +72,7 @@ export function sizeBroker (wanted: BrokerConfig, isGiven: (name: SettingName) =
     memoryBytes,
     resourceLimits: { maxOldGenerationSizeMb: Math.floor(heapBytes / mib), maxYoungGenerationSizeMb },
     explanation: `using ${counted(threads, 'thread')}, ${reason}`,
-    warning: shortage(config, threads, isGiven, machine)
+    warning: shortage(config, threads, isGiven, machine) ?? oddReserve(config, machine)
   }
 }
 
@@ -102,6 +102,14 @@ function fitCaches (usual: BrokerConfig, threads: number, memoryBytes: number): 
 function fitRequests ({ messageMaxBytes }: BrokerConfig, memoryBytes: number): number {
   const fitting = Math.floor((memoryBytes - 2 * allowanceBytes) / 16 / mib) * mib
   return Math.min(usualRequestBytes, Math.max(fitting, requestBytesMin, messageMaxBytes + mib))
+}
+
+function oddReserve ({ memoryReserveBytes: bytes }: BrokerConfig, machine: Machine): string | undefined {
+  if (bytes > 0 && bytes < mib) return `memory_reserve is only ${bytes} bytes; write it with a unit, such as 256MiB`
+  // The reserve is not taken from a soft limit.
+  if (machine.limit === 'soft' || bytes <= machine.memoryBytes / 2) return undefined
+  return `memory_reserve is ${formatBytes(bytes)}, but the broker has ${memoryText(machine)}, ` +
+    'and keeps at most half of that free'
 }
 
 function shortage (
