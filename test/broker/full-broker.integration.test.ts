@@ -2,6 +2,7 @@
 import { connect } from 'node:net'
 import t, { type Test } from 'tap'
 import { stateLimits } from '../../src/actors/common/state-memory.ts'
+import { isOutage } from '../../src/client/consumer/failure-policy.ts'
 import { RingMQ, startBroker } from '../../src/index.ts'
 import { Task } from '../../src/jobs/index.ts'
 import { type Fullness, MemoryBudget } from '../../src/runtime/memory-budget.ts'
@@ -80,7 +81,8 @@ t.test('a new consumer creates its topics, retries and writes dead letters, whil
   const remind = async () => await producer.send({ topic: 'orders', value: 'later', delay: '1d' })
   for (let i = 0; i < backlog; i++) await Promise.all([remind(), producer.send({ topic: 'orders', value: 'now' })])
   setFullness('critical')
-  await t.rejects(remind(), { code: 'POLICY_VIOLATION', message: shortage })
+  await t.rejects(remind(), { code: 'POLICY_VIOLATION', message: shortage, canRetry: true })
+  t.equal(await remind().catch(isOutage), false, 'a handler is not retried without end')
   await t.rejects(client.admin().createTopic({ name: 'more' }), { code: 'INVALID_PARTITIONS', message: shortage })
 
   const consumer = client.retryingConsumer({

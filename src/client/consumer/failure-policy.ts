@@ -8,6 +8,7 @@ import { programClock } from '../../base/host/program-time.ts'
 import { isErrorNamed } from '../../base/host/realms.ts'
 import { warnOfTryAgain } from '../attempts/next-wait.ts'
 import { isPermanent } from '../attempts/retry-rules.ts'
+import { isMemoryRefusal } from '../errors/broker-error.ts'
 import { RingMQError } from '../errors/error.ts'
 import { programSleep } from '../timers.ts'
 import { warnOnce } from '../warnings.ts'
@@ -155,10 +156,10 @@ const errorOf = (failure: unknown): unknown => failure instanceof PassingFailure
 
 /**
  * Whether an error is transient, and so does not count towards `retries`. TRANSACTION_TIMEOUT is retriable but does
- * count, because it means that a transaction in the handler was too slow.
+ * count, because it means that a transaction in the handler was too slow. So does a full broker's final refusal.
  */
 const isPassing = (error: unknown): error is RingMQError =>
-  error instanceof RingMQError && error.code !== 'TRANSACTION_TIMEOUT' &&
+  error instanceof RingMQError && error.code !== 'TRANSACTION_TIMEOUT' && !isMemoryRefusal(error) &&
   (error.canRetry || error.code === 'OUTCOME_UNKNOWN')
 const missingTopicCodes: ReadonlySet<string> = new Set(['UNKNOWN_TOPIC_OR_PARTITION', 'UNKNOWN_TOPIC_ID'])
 /**

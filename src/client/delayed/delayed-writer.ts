@@ -13,7 +13,7 @@ import { Codec } from '../../record/compression.ts'
 import type { Admission } from '../admission.ts'
 import type { RawMessage } from '../arguments.ts'
 import { BatchBuilder, type BuiltRecord, type MarkBatch } from '../producer/batch-builder.ts'
-import { BrokerError, topicError } from '../errors/broker-error.ts'
+import { BrokerError, topicError, withLaterRetry } from '../errors/broker-error.ts'
 import type { ProducerIdentity } from '../cluster/cluster.ts'
 import type { Connection } from '../cluster/connection.ts'
 import { brokerTimeoutMs, hasTimeToRetry, inTimeFor, type Outage } from '../deadlines.ts'
@@ -160,7 +160,7 @@ export class DelayedWriter {
     } catch (error) {
       // If the message may have been stored despite the error, `send` reports OUTCOME_UNKNOWN. The other methods throw
       // the underlying error, because their callers expect its code.
-      throw delivery in message ? placed?.queued.batch.unconfirmed ?? error : error
+      throw withLaterRetry(delivery in message ? placed?.queued.batch.unconfirmed ?? error : error)
     } finally {
       route?.leave()
       this.#admission.leave(bytes)

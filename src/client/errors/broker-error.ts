@@ -1,3 +1,4 @@
+import { isMemoryShortage } from '../../base/text/memory-shortage.ts'
 import { clusterResource, tubeResource } from '../../domain/acl.ts'
 import { ErrorCode, type ErrorName, errorName, isRetriable } from '../../domain/error-code.ts'
 import { RingMQError, shown } from './error.ts'
@@ -79,6 +80,17 @@ export const isDenial = (error: unknown): error is BrokerError =>
 /** Whether a request found no active controller, as during an election. It may have taken effect nevertheless. */
 export const lacksController = (error: unknown): boolean =>
   error instanceof BrokerError && error.code === 'NOT_CONTROLLER'
+
+/** Whether a full broker refused with a final code. That ends a client's own retries, but a later call may succeed. */
+export const isMemoryRefusal = (error: RingMQError): boolean =>
+  (error.code === 'POLICY_VIOLATION' || error.code === 'INVALID_PARTITIONS') &&
+  isMemoryShortage(error.message)
+
+/** Sets `canRetry` for such a refusal. Call it only outside the client's retry loops. */
+export const withLaterRetry = (error: unknown): unknown =>
+  error instanceof BrokerError && isMemoryRefusal(error)
+    ? new BrokerError(ErrorCode[error.code as ErrorName], error.message, true)
+    : error
 
 /** For `catch`, where a request's result is optional: returns undefined for a denial, and throws any other error. */
 export function ignoreDenial (error: unknown): undefined {

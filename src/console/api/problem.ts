@@ -1,5 +1,6 @@
 /** Turns errors into HTTP error responses in the "problem details" format of RFC 9457. */
-import { BrokerError, isDenial, type MissingRight } from '../../client/errors/broker-error.ts'
+import { isMemoryShortage } from '../../base/text/memory-shortage.ts'
+import { BrokerError, isDenial, isMemoryRefusal, type MissingRight } from '../../client/errors/broker-error.ts'
 import { ConnectionError } from '../../client/errors/connection-error.ts'
 import { RingMQError } from '../../client/errors/error.ts'
 import type { Problem } from './schemas/common.ts'
@@ -50,7 +51,7 @@ const statuses: ReadonlyArray<readonly [codes: RegExp, status: Status]> = [
 
 function statusOf (error: RingMQError): Status {
   if (error instanceof Refusal) return error.status
-  if (error instanceof ConnectionError) return 503
+  if (error instanceof ConnectionError || isMemoryRefusal(error)) return 503
   // An unlisted permanent error counts as a conflict with the cluster's state, such as a topic that already exists.
   return statuses.find(([codes]) => codes.test(error.code))?.[1] ?? (error.canRetry ? 503 : 409)
 }
@@ -76,7 +77,7 @@ export function problemOf (error: unknown, right?: string): Problem {
     status,
     detail: message + hint,
     code,
-    canRetry: canRetry && status >= 429,
+    canRetry: (canRetry || isMemoryRefusal(error)) && status >= 429,
     missingRight
   }
 }
@@ -84,7 +85,11 @@ export function problemOf (error: unknown, right?: string): Problem {
 export const problemResponse = (problem: Problem, headers: Readonly<Record<string, string>> = {}): Response =>
   new Response(`${JSON.stringify(problem)}\n`, {
     status: problem.status,
-    headers: { 'content-type': 'application/problem+json', ...headers }
+    headers: {
+      'content-type': 'application/problem+json',
+      ...problem.canRetry === true && isMemoryShortage(problem.detail) && { 'retry-after': '10' },
+      ...headers
+    }
   })
 
 /** An error that carries a complete RFC 9457 response body, so that a route can add its own fields to it. */
