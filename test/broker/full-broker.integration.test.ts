@@ -97,7 +97,9 @@ t.test('a new consumer creates its topics, retries and writes dead letters, whil
   })
   await until(async () => (await client.admin().listTopics()).some(({ name }) => name === 'orders.g.dlq'))
   let letters = 0
-  for await (const _ of client.consumer({ group: 'h', topics: ['orders.g.dlq'] })) if (++letters === backlog) break
+  for await (const { value } of client.consumer({ group: 'h', topics: ['orders.g.dlq'] })) {
+    if (String(value) === 'now' && ++letters === backlog) break
+  }
   t.equal(letters, backlog)
   await consumer.close()
   await running
