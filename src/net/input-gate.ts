@@ -17,15 +17,13 @@ export const gateLimits = {
   measureMs: 10,
   /** The trickle never stops, because only clients can drain a broker. */
   bytesPerSecondMin: 128 * 1024,
-  pauseMsMax: 2000,
-  /** With less than this share of the brink left, even a trickle is too much, and connections must give memory back. */
-  closingShare: 0.6
+  pauseMsMax: 2000
 } as const
 const calmTurns = { min: 4, max: 16 }
 
 /** One connection's place at the gate. */
 export class GatedInput {
-  readonly connection: { resume(): void, destroy(reason: string): void }
+  readonly connection: { resume(): void }
   /** The size of the input that waits, or 0. */
   waitingBytes = 0
   turn = -1
@@ -139,13 +137,6 @@ export class InputGate {
 
   #serve (): void {
     this.#willServe = false
-    this.#look()
-    if (this.#memory.leftBytes < gateLimits.closingShare * this.#memory.brinkBytes) {
-      for (const input of this.#others) {
-        this.leave(input)
-        input.connection.destroy('the broker is about to run out of memory; send less at once, or raise its limit')
-      }
-    }
     while (this.#isAwaited && this.#look()) {
       const isCalmNext = this.#others.size === 0 || (this.#calm.size > 0 && this.#served++ % 2 === 0)
       const input = (isCalmNext ? this.#calm : this.#others).values().next().value!

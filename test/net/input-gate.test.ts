@@ -17,14 +17,12 @@ function setUp (leftBytes: number) {
   measure()
   const gate = new InputGate(new MemoryBudget(board, 0, scheduler, measure), scheduler, () => truth.lagMs)
   const resumed: string[] = []
-  const ended: string[] = []
-  const connect = (name: string) =>
-    new GatedInput({ resume: () => resumed.push(name), destroy: () => ended.push(name) })
+  const connect = (name: string) => new GatedInput({ resume: () => resumed.push(name) })
   const passes = (bytes: number, input = connect('flood')): boolean => {
     gate.announce(input, bytes)
     return input.waitingBytes === 0
   }
-  return { ended, board, scheduler, gate, truth, resumed, connect, passes }
+  return { board, scheduler, gate, truth, resumed, connect, passes }
 }
 
 t.test('in a long turn, only one small request of each connection passes', async t => {
@@ -43,8 +41,8 @@ t.test('in a long turn, only one small request of each connection passes', async
 
 t.test('a thread finds the brink by itself, and input trickles until memory is free again', async t => {
   const { scheduler, truth, resumed, passes } = setUp(100 * mib)
-  truth.leftBytes = 22 * mib
-  t.same(Array.from({ length: 4 }, () => passes(2 * mib)), [true, false, false, false])
+  truth.leftBytes = 0
+  t.same(Array.from({ length: 4 }, () => passes(mib)), [true, false, false, false])
   await scheduler.advance(pauseMsMax + measureMs)
   t.equal(resumed.length, 1)
   truth.leftBytes = 100 * mib
@@ -64,24 +62,15 @@ t.test('input trickles while another thread lags', async t => {
   t.same([passes(mib), passes(mib)], [true, false])
 })
 
-t.test('in the last megabytes, a waiting connection is closed unless it has been calm', async t => {
-  const { scheduler, ended, connect, passes } = setUp(0)
-  passes(mib)
-  passes(mib)
-  passes(mib, Object.assign(connect('calm'), { calmTurns: 4 }))
-  await scheduler.advance(2 * measureMs)
-  t.same(ended, ['flood'])
-})
-
 t.test("a calm client's large request does not queue behind a flood", async t => {
-  const { scheduler, resumed, connect, passes } = setUp(22 * mib)
+  const { scheduler, resumed, connect, passes } = setUp(0)
   const calm = connect('calm')
-  for (let i = 0; i < 100; i++) passes(2 * mib)
+  for (let i = 0; i < 100; i++) passes(mib)
   for (let i = 0; i < 4; i++) {
     t.ok(passes(100, calm))
     await scheduler.advance(measureMs)
   }
-  t.notOk(passes(2 * mib, calm))
+  t.notOk(passes(mib, calm))
   await scheduler.advance(pauseMsMax)
   t.same(resumed, ['calm'])
 })
