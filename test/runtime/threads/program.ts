@@ -274,10 +274,11 @@ export const program: Program<Init> = {
         stream: async (spec: StreamSpec) => new Stream(spec, board),
         sink: async (spec: SinkSpec) => new Sink(spec, board),
         slow: async ({ closeMs, opened, closed, held }: SlowSpec) => {
+          const isHeld = (): boolean => held !== undefined && Atomics.load(board, held) === 1
           post(board, opened)
           const close = async (): Promise<void> => {
             do await new Promise(resolve => setTimeout(resolve, closeMs))
-            while (held !== undefined && Atomics.load(board, held) === 1)
+            while (isHeld())
             post(board, closed)
           }
           return { receive: () => {}, close }
