@@ -7,10 +7,14 @@ const streamHandle = Object.getPrototypeOf(process.binding('tcp_wrap').TCP.proto
 const { TLSWrap } = process.binding('tls_wrap')
 /* eslint-enable n/no-deprecated-api */
 
+// A handle stores only the address of its buffer, and would write to freed memory if the buffer were collected.
+const buffers = []
+
 // A handle keeps the buffer of its first reader.
 const { useUserBuffer } = streamHandle
 const used = new WeakSet()
 streamHandle.useUserBuffer = function (buffer) {
+  buffers.push(buffer)
   if (!used.has(this)) useUserBuffer.call(this, buffer)
   used.add(this)
 }
@@ -18,7 +22,8 @@ streamHandle.useUserBuffer = function (buffer) {
 // TLS decrypts into a buffer of its own.
 const { useUserBuffer: useTlsBuffer } = TLSWrap.prototype
 TLSWrap.prototype.useUserBuffer = function (buffer) {
-  useTlsBuffer.call(this, Buffer.alloc(buffer.length))
+  buffers.push(Buffer.alloc(buffer.length))
+  useTlsBuffer.call(this, buffers.at(-1))
 }
 
 // A server has a further context, which it uses.
