@@ -71,7 +71,7 @@ export async function drain (t: Test, options: Options): Promise<void> {
     work(Number(String(value)), attempt)
     done.messages++
   }).catch((error: Error) => t.error(error, 'the consumer keeps running'))
-  const call = stage.caller(apis.delayedRelease, 0)
+  let call = stage.caller(apis.delayedRelease, 0)
   async function release (step: number): Promise<void> {
     const messages = times(batchSize, index => ({ ownId: keyOf(step, index, keyLength) }))
     const refusal = await call({ topics: [{ name: topic, partitions: [{ index: step % partitions, messages }] }] })
@@ -107,6 +107,8 @@ export async function drain (t: Test, options: Options): Promise<void> {
   }).start()
   await untilCount(stage, 'jobs', () => done.jobs, queued.accepted * (batchSize - 1))
   await untilCount(stage, 'follow-ups', () => done.followUps, queued.accepted * batchSize / 100)
+  // The broker may have closed the first connection, which was idle while the jobs drained.
+  call = stage.caller(apis.delayedRelease, 0)
   for (const step of delayed.acceptedSteps.slice(1)) await release(step)
   await untilCount(stage, 'messages', () => done.messages, delayed.accepted * (batchSize - 1))
   await untilDeadLetters(delayed.accepted)
