@@ -1,3 +1,6 @@
+# Helm's notes name the values that the chart ignores, such as mistyped keys. With true, the chart refuses them.
+strict: false
+
 # The number of brokers: 1, or at least 3. Change it here, because `kubectl scale` gives a new pod no settings. After
 # raising it, run `ringmq cluster add`. Lower it by one at a time: drain the last broker before, and remove it after.
 # A removed broker keeps its volume. If you raise the number again, its pod is ready only after `cluster add`, so run
@@ -68,6 +71,9 @@ backup:
   loginSecret: ""
   # Further flags of `ringmq backup create`, such as [--rate, 50MB].
   extraArgs: []
+  # Further variables of the job, such as those of a proxy, as in a container's `env`.
+  extraEnv: []
+  podAnnotations: {}
   resources:
     requests: { cpu: 500m, memory: 512Mi }
     limits: { memory: 1Gi }
@@ -94,6 +100,8 @@ metrics:
   enabled: false
 
 # Further broker settings, as in a configuration file. They override the chart's own, and `listeners` adds to them.
+# An entry with the name of one of the chart's listeners (outside, metrics or jobs) changes that listener, except for
+# its protocol and addresses. An example is { name: outside, auth: [certificate], proxies: [10.0.0.0/8] }.
 # In an IPv6 cluster, set bind_addr to "::". All ports of the chart then listen on that address.
 config:
   # Without this, a pod that has no CPU limit starts a thread for each core of its node, as far as its memory limit
@@ -128,8 +136,16 @@ resources:
   limits: { memory: 2Gi }
 
 clusterDomain: cluster.local
-podAnnotations: {}
+
+# These apply to all pods, including those of backups. The chart's own labels cannot be replaced.
+podLabels: {}
+priorityClassName: ""
 nodeSelector: {}
 tolerations: []
+
+# These apply to the brokers.
+podAnnotations: {}
+# A constraint without a labelSelector counts the brokers of this release.
+topologySpreadConstraints: []
 # Empty: brokers prefer different nodes and zones.
 affinity: {}

@@ -39,12 +39,27 @@ app.kubernetes.io/managed-by: {{ .Release.Service }}
 {{- required "backups and restores need backup.store or backup.claim" $store }}
 {{- end }}
 
-{{/* The fields that the pods of brokers and backups share. */}}
+{{/* Takes the context and a pod's own labels. Those win over podLabels, because selectors depend on them. */}}
+{{- define "ringmq.podLabels" -}}
+{{- $given := (first .).Values.podLabels }}
+{{- $labels := dict }}
+{{- range $key, $value := ternary $given dict (kindIs "map" $given) }}
+{{- if not (kindIs "invalid" $value) }}
+{{- $labels = set $labels $key (toJson $value | trimAll "\"") }}
+{{- end }}
+{{- end }}
+{{- mergeOverwrite $labels (last .) | toYaml }}
+{{- end }}
+
+{{/* The fields that all pods share. */}}
 {{- define "ringmq.pod" -}}
 automountServiceAccountToken: false
 enableServiceLinks: false
 {{- with .Values.serviceAccountName }}
 serviceAccountName: {{ quote . }}
+{{- end }}
+{{- with .Values.priorityClassName }}
+priorityClassName: {{ quote . }}
 {{- end }}
 imagePullSecrets: {{ toJson .Values.imagePullSecrets }}
 nodeSelector: {{ toJson .Values.nodeSelector }}

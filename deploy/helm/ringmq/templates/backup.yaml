@@ -34,9 +34,11 @@ spec:
       template:
         metadata:
           # With the brokers' labels, the Services and the disruption budget would take this pod for a broker.
-          labels:
-            app.kubernetes.io/name: ringmq-backup
-            app.kubernetes.io/instance: {{ quote .Release.Name }}
+          {{- $labels := dict "app.kubernetes.io/name" "ringmq-backup" "app.kubernetes.io/instance" .Release.Name }}
+          labels: {{- include "ringmq.podLabels" (list . $labels) | nindent 12 }}
+          {{- with $backup.podAnnotations }}
+          annotations: {{ toJson . }}
+          {{- end }}
         spec:
           {{- include "ringmq.pod" . | nindent 10 }}
           restartPolicy: Never
@@ -58,6 +60,9 @@ spec:
                 {{- end }}
               {{- with or $backup.storeSecret $archive.storeSecret }}
               envFrom: [{ secretRef: { name: {{ quote . }} } }]
+              {{- end }}
+              {{- if and $backup.extraEnv (kindIs "slice" $backup.extraEnv) }}
+              env: {{ toJson $backup.extraEnv }}
               {{- end }}
               resources: {{ toJson $backup.resources }}
               volumeMounts:

@@ -1,62 +1,35 @@
 {{- $name := include "ringmq.name" . }}
-{{- $domain := include "ringmq.domain" . }}
-{{- $mode := include "ringmq.securityMode" . }}
-{{- $replicas := int .Values.replicas }}
-{{- $outside := .Values.outside.addresses }}
-{{- if and $outside (lt (len $outside) $replicas) }}
-{{- fail (printf "outside.addresses needs one HOST:PORT for each of the %d brokers" $replicas) }}
-{{- end }}
-{{- if and $outside (eq $mode "off") }}
-{{- fail "outside.addresses needs security.mode on or migrate, because anyone who reaches a broker could do anything" }}
-{{- end }}
-{{- $racks := (.Values.rack).names }}
-{{- if and $racks (lt (len $racks) $replicas) }}
-{{- fail (printf "rack.names needs one name for each of the %d brokers" $replicas) }}
-{{- end }}
-{{- $host := .Values.config.bind_addr | default "0.0.0.0" | trimAll "[]" }}
-{{- $host = ternary (printf "[%s]" $host) $host (contains ":" $host) }}
-{{- $endpoints := list }}
-{{- range $index := until $replicas }}
-{{- $endpoints = append $endpoints (printf "%s-%d.%s:7001" $name $index $domain) }}
+{{- $current := include "ringmq.configMap" . }}
+{{- $ignored := include "ringmq.ignored" . }}
+{{- if and $ignored (eq (toString .Values.strict) "true") }}
+{{- fail (print "strict is set, and the chart would ignore these values:" $ignored) }}
 {{- end }}
 apiVersion: v1
 kind: ConfigMap
 metadata:
-  name: {{ $name }}
+  name: {{ $current }}
   labels: {{- include "ringmq.labels" . | nindent 4 }}
-data:
-  {{- range $index := until $replicas }}
-  {{- $pod := printf "%s-%d" $name $index }}
-  {{- $listeners := $.Values.config.listeners | default list }}
-  {{- if $outside }}
-  {{- $listeners = append $listeners (dict "name" "outside" "bind" (print $host ":19092") "advertised" (index $outside $index)) }}
-  {{- end }}
-  {{- if $.Values.metrics.enabled }}
-  {{- $metrics := dict "name" "metrics" "protocol" "http" "bind" (print $host ":9100") }}
-  {{- if ne $mode "off" }}
-  {{- $metrics = merge $metrics (dict "tls" "off" "principal" "User:prometheus") }}
-  {{- end }}
-  {{- $listeners = append $listeners $metrics }}
-  {{- end }}
-  {{- if and ($.Values.jobs).enabled (ne $mode "off") }}
-  {{- $jobs := dict "name" "jobs" "protocol" "jobs" "bind" (print $host ":11300") }}
-  {{- with $.Values.jobs.principal }}
-  {{- $jobs = merge $jobs (dict "tls" "off" "principal" .) }}
-  {{- end }}
-  {{- $listeners = append $listeners $jobs }}
-  {{- end }}
-  {{- $own := dict
-    "node_id" $pod
-    "advertised_addr" (printf "%s.%s" $pod $domain)
-    "raft_addr" (print $host ":7001")
-    "advertised_raft_addr" (index $endpoints $index)
-    "discovery" (dict "endpoints" $endpoints)
-    "default_replication_factor" (min 3 $replicas)
-    "security" (dict "mode" $mode "dir" (ternary "" "/etc/ringmq/security" (eq $mode "off")))
-  }}
-  {{- if $racks }}
-  {{- $own = set $own "rack" (index $racks $index | toString) }}
-  {{- end }}
-  {{ $pod }}.yaml: |
-    {{- mergeOverwrite $own (deepCopy $.Values.config) (dict "listeners" $listeners) | toYaml | nindent 4 }}
-  {{- end }}
+data: {{- include "ringmq.files" . }}
+{{- /*
+Earlier ConfigMaps stay in the release while pods mount them, because Helm would delete them at once. The policy `keep`
+is no substitute: it would leave them for ever.
+*/}}
+{{- $mounted := list }}
+{{- range $index := until (ternary (int .Values.replicas) 0 .Release.IsUpgrade) }}
+{{- range ((lookup "v1" "Pod" $.Release.Namespace (printf "%s-%d" $name $index)).spec).volumes }}
+{{- if regexMatch (printf "^%s(-[0-9a-f]{10})?$" $name) ((.configMap).name | default "") }}
+{{- $mounted = append $mounted .configMap.name }}
+{{- end }}
+{{- end }}
+{{- end }}
+{{- range without (uniq $mounted) $current }}
+{{- with lookup "v1" "ConfigMap" $.Release.Namespace . }}
+---
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: {{ .metadata.name }}
+  labels: {{- include "ringmq.labels" $ | nindent 4 }}
+data: {{- toYaml .data | nindent 2 }}
+{{- end }}
+{{- end }}

@@ -18,10 +18,9 @@ spec:
     matchLabels: {{- include "ringmq.selector" . | nindent 6 }}
   template:
     metadata:
-      labels: {{- include "ringmq.labels" . | nindent 8 }}
+      labels: {{- include "ringmq.podLabels" (list . (include "ringmq.labels" . | fromYaml)) | nindent 8 }}
       annotations:
-        # A changed setting restarts the brokers. An added one does not, unless it raises the replication factor.
-        ringmq/settings: {{ list .Values.config $mode (min 3 (int .Values.replicas)) .Values.clusterDomain (first .Values.outside.addresses) .Values.jobs (first ((.Values.rack).names | default list)) | toJson | sha256sum | quote }}
+        ringmq/settings: {{ include "ringmq.checksum" . | quote }}
         {{- if .Values.metrics.enabled }}
         prometheus.io/scrape: "true"
         prometheus.io/port: "9100"
@@ -32,6 +31,13 @@ spec:
     spec:
       {{- include "ringmq.pod" . | nindent 6 }}
       terminationGracePeriodSeconds: 90
+      {{- if and .Values.topologySpreadConstraints (kindIs "slice" .Values.topologySpreadConstraints) }}
+      {{- $brokers := dict "matchLabels" (include "ringmq.selector" . | fromYaml) }}
+      topologySpreadConstraints:
+        {{- range .Values.topologySpreadConstraints }}
+        - {{ set (deepCopy .) "labelSelector" (.labelSelector | default $brokers) | toJson }}
+        {{- end }}
+      {{- end }}
       affinity:
         {{- with .Values.affinity }}
         {{- toYaml . | nindent 8 }}
@@ -62,28 +68,7 @@ spec:
             {{- range .Values.extraArgs }}
             - {{ quote . }}
             {{- end }}
-          {{- with or $archive.storeSecret (and $restored (.Values.backup).storeSecret) }}
-          envFrom: [{ secretRef: { name: {{ quote . }} } }]
-          {{- end }}
-          env:
-            - name: POD_NAME
-              valueFrom: { fieldRef: { fieldPath: metadata.name } }
-            # The root of a volume belongs to root, and may contain lost+found.
-            - { name: RINGMQ_DATA_DIR, value: /data/ringmq }
-            {{- with .Values.config.bind_addr }}
-            # The image sets this variable, which overrides the configuration file.
-            - { name: RINGMQ_BIND_ADDR, value: {{ quote . }} }
-            {{- end }}
-            {{- with or $archive.store (and $archive.claim "/archive/ringmq") }}
-            - { name: RINGMQ_ARCHIVE_STORE, value: {{ quote . }} }
-            {{- end }}
-            {{- with (.Values.rack).label }}
-            - name: RINGMQ_RACK
-              valueFrom: { fieldRef: { fieldPath: "metadata.labels['{{ . }}']" } }
-            {{- end }}
-            {{- range .Values.extraEnv }}
-            - {{ toJson . }}
-            {{- end }}
+          {{- include "ringmq.variables" . | trim | nindent 10 }}
           ports:
             - { name: kafka, containerPort: 9092 }
             - { name: brokers, containerPort: 7001 }
@@ -104,6 +89,7 @@ spec:
             failureThreshold: {{ if $restored }}302400{{ else }}1800{{ end }}
           # Any response passes. An httpGet probe would also fail for a full disk or a damaged partition, which a restart
           # does not repair. A tcpSocket probe would pass for a frozen broker, because the kernel accepts the connection.
+          # The probe inherits the broker's variables, so the default agent might ask a proxy instead.
           livenessProbe:
             exec:
               command:
@@ -112,7 +98,7 @@ spec:
                 - --eval
                 - |
                   setTimeout(() => process.exit(1), 10000)
-                  fetch('http://127.0.0.1:9092/health').then(() => process.exit(0), () => process.exit(1))
+                  require('node:http').get('http://127.0.0.1:9092/health', { agent: false }, () => process.exit(0))
             periodSeconds: 20
             timeoutSeconds: 15
             failureThreshold: 6
@@ -148,7 +134,7 @@ spec:
         - { name: backups, persistentVolumeClaim: { claimName: {{ quote . }}, readOnly: true } }
         {{- end }}
         - { name: tmp, emptyDir: { sizeLimit: 256Mi } }
-        - { name: config, configMap: { name: {{ $name }} } }
+        - { name: config, configMap: { name: {{ include "ringmq.configMap" . }} } }
         {{- /* 288 is the mode 0440. */}}
         {{- if ne $mode "off" }}
         {{- $secret := include "ringmq.securitySecret" . | quote }}
