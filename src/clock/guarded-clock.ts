@@ -10,7 +10,7 @@
  * `wallMs` moves first, and `expiryMs` last. The {@link ClockKeeper} on thread 0 decides that, and shares each date as
  * an offset from the monotonic time. A thread that reads between two decisions thus never sees a jump too soon.
  */
-import type { UnconfirmedJump } from '../pending/schedule.ts'
+import type { DueMs, ExpiryMs, UnconfirmedJump, WallMs } from '../base/timing/dates.ts'
 import { type Clock, ManualClock } from '../base/clock.ts'
 import { hasFakeDate } from '../base/host/program-time.ts'
 import { clockToleranceMs, deliveryWaitMs } from '../base/timing/dates.ts'
@@ -57,7 +57,7 @@ export class GuardedClock implements Clock {
     return this.#machine.monotonicMs()
   }
 
-  wallMs (): number {
+  wallMs (): WallMs {
     return this.#wallMs(this.#machine.wallMs(), this.#machine.monotonicMs())
   }
 
@@ -65,20 +65,23 @@ export class GuardedClock implements Clock {
   readonly machineMs = (): number => this.#machine.wallMs()
 
   /** Returns the date up to which delayed messages, jobs and schedules are due. */
-  readonly dueMs = (): number => this.#notAfter(ClockWord.dueOffset)
+  readonly dueMs = (): DueMs => this.#notAfter(ClockWord.dueOffset)
 
   /** Returns the date from which retention and all other expiry count back. */
-  readonly expiryMs = (): number => this.#notAfter(ClockWord.expiryOffset)
+  readonly expiryMs = (): ExpiryMs => this.#notAfter(ClockWord.expiryOffset)
 
   /** Returns a forward jump that deliveries do not follow yet, if there is one. */
   readonly unconfirmedJump = (): UnconfirmedJump | undefined => {
     const ownMs = this.#machine.wallMs()
     const now = this.#machine.monotonicMs()
     const dateMs = this.#dateOf(ClockWord.dueOffset, ownMs, now)
-    if (this.#wallMs(ownMs, now) - dateMs <= clockToleranceMs) return undefined
+    // In a cluster, not even timestamps follow a jump until the peers have responded.
+    const latestMs = Math.max(this.#wallMs(ownMs, now), this.#words[ClockWord.mode] === ClockMode.compared ? ownMs : 0)
+    if (latestMs - dateMs <= clockToleranceMs) return undefined
     // Without an end, the keeper has not seen the jump yet.
     const endsAt = this.#words[ClockWord.jumpEndsAt]!
-    return { dateMs, leftMs: endsAt === Infinity ? deliveryWaitMs : Math.max(0, endsAt - now) }
+    const leftMs = endsAt === Infinity ? deliveryWaitMs : Math.max(0, endsAt - now)
+    return { dateMs, leftMs, offsetMs: dateMs - now, latestMs }
   }
 
   #notAfter (word: number): number {

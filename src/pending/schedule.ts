@@ -18,6 +18,7 @@ import { parseDuration, timeMsMin } from '../base/text/units.ts'
 import { Conditions } from './conditions.ts'
 import type { Header } from './header.ts'
 import { RowState } from './rows.ts'
+import type { UnconfirmedJump } from '../base/timing/dates.ts'
 
 const levelsMs = delayLevels.map(level => parseDuration(level)!)
 
@@ -36,15 +37,6 @@ const deliverStart = Buffer.from('ringmq-deliver')
 
 /** Whether a header is a scheduling header, possibly a misspelt one. */
 export const isSchedule = (header: Header): boolean => header.startsWith(delayStart) || header.startsWith(deliverStart)
-
-/**
- * A forward jump of the wall clock that is not trusted yet. Deliveries still follow `dateMs`, the time without the
- * jump, and switch to the wall clock in `leftMs`.
- */
-export interface UnconfirmedJump {
-  readonly dateMs: number
-  readonly leftMs: number
-}
 
 /**
  * Returns the due time for a delay that begins now. After the wall clock jumps, deliveries follow the old clock for

@@ -6,14 +6,31 @@ export const clockToleranceMs = 60_000
 /** How long deliveries ignore a forward jump, in case the clock is corrected. */
 export const deliveryWaitMs = 60_000
 
-export interface Dates {
-  /** Returns the date for timestamps at the monotonic time `now`. */
-  readonly wallMs: (now: number) => number
-  /** Returns the date for deliveries and timeouts. It counts a downtime at once. Default: `wallMs`. */
-  readonly dueMs?: ((now: number) => number) | undefined
-  /** Returns the date from which expiry counts back. It is earlier while the clock is in doubt. Default: `wallMs`. */
-  readonly expiryMs?: ((now: number) => number) | undefined
+declare const dateKind: unique symbol
+/** None of the three dates is accepted in place of another. A plain number is, because a lone clock has only one. */
+type DateFor<Kind extends string> = number & { readonly [dateKind]?: Kind }
+export type WallMs = DateFor<'timestamps'>
+export type DueMs = DateFor<'deliveries'>
+export type ExpiryMs = DateFor<'deletions'>
+
+/** A forward jump that is not trusted yet. Deliveries still follow `dateMs`, and switch to the new date in `leftMs`. */
+export interface UnconfirmedJump {
+  readonly dateMs: DueMs
+  readonly leftMs: number
+  /** How far `dateMs` is ahead of the monotonic time. */
+  readonly offsetMs: number
+  /** The latest date that a clock shows, unless that clock is known to be wrong. */
+  readonly latestMs: number
 }
 
-export const dueMsOf = ({ wallMs, dueMs = wallMs }: Dates, now: number): number => dueMs(now)
-export const expiryMsOf = ({ wallMs, expiryMs = wallMs }: Dates, now: number): number => expiryMs(now)
+export interface Dates {
+  /** Returns the date for timestamps at the monotonic time `now`. */
+  readonly wallMs: (now: number) => WallMs
+  /** Returns the date for deliveries and timeouts. It counts a downtime at once. Default: `wallMs`. */
+  readonly dueMs?: ((now: number) => DueMs) | undefined
+  /** Returns the date from which expiry counts back. It is earlier while the clock is in doubt. Default: `wallMs`. */
+  readonly expiryMs?: ((now: number) => ExpiryMs) | undefined
+}
+
+export const dueMsOf = ({ wallMs, dueMs }: Dates, now: number): DueMs => (dueMs ?? wallMs)(now) as DueMs
+export const expiryMsOf = ({ wallMs, expiryMs }: Dates, now: number): ExpiryMs => (expiryMs ?? wallMs)(now) as ExpiryMs

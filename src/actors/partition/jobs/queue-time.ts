@@ -1,5 +1,6 @@
 /** The time of the job queue's current request or event, in milliseconds. */
-import { dueAfter, type UnconfirmedJump } from '../../../pending/schedule.ts'
+import { dueAfter } from '../../../pending/schedule.ts'
+import type { UnconfirmedJump } from '../../../base/timing/dates.ts'
 
 export class QueueTime {
   /** The monotonic time. */

@@ -33,9 +33,10 @@ import {
 import { RecordError } from '../../../record/records.ts'
 import type { PendingReplica, PendingState } from './ports.ts'
 import type { Outbox } from '../../../runtime/actor.ts'
-import { dueAfter, type UnconfirmedJump } from '../../../pending/schedule.ts'
+import { dueAfter } from '../../../pending/schedule.ts'
 import type { Signals } from './signals.ts'
 import { type ReplicaMemory, unlimitedMemory } from '../../common/state-memory.ts'
+import type { UnconfirmedJump } from '../../../base/timing/dates.ts'
 
 const unpackedBytesMax = 32 * 1024 * 1024
 /**

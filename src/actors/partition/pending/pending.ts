@@ -10,7 +10,7 @@
  * log up to its election. So it never repeats what an earlier leader has done.
  */
 import { assert } from '../../../base/assert.ts'
-import type { Dates } from '../../../base/timing/dates.ts'
+import type { Dates, UnconfirmedJump } from '../../../base/timing/dates.ts'
 import type { Message } from '../../../base/effect.ts'
 import { ErrorCode } from '../../../domain/error-code.ts'
 import type { Offset } from '../../../base/ids.ts'
@@ -20,7 +20,6 @@ import { PendingStore, type RowsWatcher } from '../../../pending/store.ts'
 import type { Outbox } from '../../../runtime/actor.ts'
 import type { ArchiveList } from '../archive/archive-list.ts'
 import { rejection, type ScheduleRequest } from '../messages.ts'
-import type { UnconfirmedJump } from '../../../pending/schedule.ts'
 import type { TableMemory } from '../table-memory.ts'
 import { BusyRows } from './busy-rows.ts'
 import { Relocation, type RelocationMessage, type RelocationOptions } from './relocation.ts'
