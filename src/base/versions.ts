@@ -199,8 +199,11 @@ export const surveyLevel = 17
 /** From this level on, a large `.rows` file is written in parts. Earlier versions skip it, and replay the log. */
 export const rowsInPartsLevel = 17
 
-/** From this level on, brokers tell each other the dates by which they delete. */
+/** From this level on, brokers tell each other the dates by which they delete, and those that they estimate. */
 export const sharedExpiryLevel = 17
+
+/** From this level on, `meta/clock` lists the times during which the date was estimated. */
+export const dateGapsLevel = 17
 
 /** From this level on, brokers register their defaults of retention, of which the longest applies to tiered topics. */
 export const agreedRetentionLevel = 17
@@ -269,6 +272,7 @@ export const featureLevels: Readonly<Record<number, string>> = {
     'brokers compare their stores, and one that cannot use the archive gives way; ' +
     'large backlogs are saved without a copy in memory; ' +
     'backups skip unchanged partitions; ' +
+    'brokers that boot with an old date agree on the date of their last run; ' +
     'leaders refuse new state while any replica is short of memory; ' +
     'the grace before archived objects are removed; notes of topics and deletions in the archive; ' +
     'a returning broker deletes by the date of the majority; brokers remember the folder of their archive'

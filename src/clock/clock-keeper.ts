@@ -13,7 +13,9 @@ import type { MemberId } from '../base/ids.ts'
 import { clockToleranceMs, deliveryWaitMs } from '../base/timing/dates.ts'
 import { type Agreement, agreementOf, agrees } from './agreement.ts'
 import type { LastRun } from './clock-file.ts'
+import { DateGaps } from './date-gaps.ts'
 import { DeletionWaits } from './deletion-waits.ts'
+import { Floor } from './floor.ts'
 import { ClockMode, ClockWord, isControlledByTest } from './guarded-clock.ts'
 import { PeerClocks } from './peer-clocks.ts'
 
@@ -33,12 +35,16 @@ export interface ClockKeeperOptions {
   /** Whether the broker may have peers. The controller then names them soon after the start. */
   readonly isClustered: boolean
   readonly lastRun: LastRun | undefined
+  /** A clock that shows an earlier date is wrong. By default, any date is possible. */
+  readonly earliestMs?: number
 }
 
 export class ClockKeeper implements ComparedClock {
   readonly #machine: Clock
   readonly #words: Float64Array
   readonly #waits: DeletionWaits
+  readonly #floor: Floor
+  readonly #gaps: DateGaps
   readonly #peerClocks = new PeerClocks()
   /** The brokers with which clocks are compared, or undefined until they are known. */
   #peers: readonly MemberId[] | undefined
@@ -61,12 +67,13 @@ export class ClockKeeper implements ComparedClock {
   #isCorrected = false
   /** Whether the date has yet to be compared since the start. Until then it is the one at which the last run ended. */
   #isStarting = true
+  #isEstimate = false
   #wasTrusted = false
   #patienceLeft = patienceTicks
   #differenceTicks = 0
   #tickedAt: number
 
-  constructor ({ machine, words, deletionWaitMs, isClustered, lastRun }: ClockKeeperOptions) {
+  constructor ({ machine, words, deletionWaitMs, isClustered, lastRun, earliestMs = -Infinity }: ClockKeeperOptions) {
     const now = this.#tickedAt = machine.monotonicMs()
     this.#machine = machine
     this.#words = new Float64Array(words)
@@ -75,12 +82,21 @@ export class ClockKeeper implements ComparedClock {
     this.#own = machine.wallMs() - now
     this.#wall = this.#due = lastRun === undefined ? this.#own : lastRun.dateMs - now
     this.#passedMs = (lastRun?.dateMs ?? -Infinity) - this.#waits.lagMs
+    // An operator who is sure of the clock starts the broker without a wait, which also lowers the floor.
+    const isSure = deletionWaitMs === 0 || isControlledByTest(machine)
+    this.#floor = new Floor(isSure ? 0 : this.#passedMs, earliestMs)
+    this.#gaps = new DateGaps(lastRun?.gaps ?? [])
     this.#decide()
   }
 
   /** What the next start must know. */
   get lastRun (): LastRun {
-    return { dateMs: this.#machine.monotonicMs() + this.#due, waits: this.#waits.all }
+    return { dateMs: this.#machine.monotonicMs() + this.#due, waits: this.#waits.all, gaps: this.#gaps.all }
+  }
+
+  /** Whether the broker goes on from its last date, because all clocks that it knows of are behind that. */
+  get isEstimate (): boolean {
+    return this.#isEstimate
   }
 
   /** Whether deliveries or deletions wait for a jump. */
@@ -94,11 +110,12 @@ export class ClockKeeper implements ComparedClock {
   }
 
   get #presentDifferenceMs (): number {
+    if (this.#isEstimate) return this.#own - Math.max(this.#wall, this.#floor.earliestMs - this.#tickedAt)
     return this.#own - (this.#isCorrected ? this.#wall : this.#agreement?.dispute?.farthest ?? this.#own)
   }
 
   get isWrong (): boolean {
-    return this.#isCorrected && this.differenceMs !== 0
+    return this.#isCorrected && !this.#isEstimate && this.differenceMs !== 0
   }
 
   get isCompared (): boolean {
@@ -114,6 +131,14 @@ export class ClockKeeper implements ComparedClock {
     return Math.min(this.#due - this.#waits.lagMs, this.#agreement?.dispute?.forDeletions ?? Infinity)
   }
 
+  get #brokers (): number {
+    return 1 + (this.#peers?.length ?? Infinity)
+  }
+
+  get #hearsMajority (): boolean {
+    return 2 * (1 + this.#peerClocks.all.length) > this.#brokers
+  }
+
   get #hasMajority (): boolean {
     return this.#agreement !== undefined && this.#agreement.dispute === undefined
   }
@@ -124,9 +149,10 @@ export class ClockKeeper implements ComparedClock {
     return { wallMs, isConfirmed: agrees(own, this.#confirmed ?? Infinity) && agrees(own, this.#due) }
   }
 
-  readExpiry (): Pick<ClockResponse, 'expiryMs' | 'majorityExpiryMs'> {
+  readDates (): Pick<ClockResponse, 'expiryMs' | 'majorityExpiryMs' | 'estimateMs'> {
     const now = this.#machine.monotonicMs()
-    return { expiryMs: now + this.#expiry, majorityExpiryMs: Math.max(0, now + this.#majorityExpiry) }
+    const estimate = this.#floor.isStale && { estimateMs: now + this.#wall }
+    return { expiryMs: now + this.#expiry, majorityExpiryMs: Math.max(0, now + this.#majorityExpiry), ...estimate }
   }
 
   compareWith (peers: readonly MemberId[]): void {
@@ -144,11 +170,14 @@ export class ClockKeeper implements ComparedClock {
   /** Call it once a second. */
   tick (): void {
     const now = this.#machine.monotonicMs()
-    this.#waits.pass(now - this.#tickedAt)
+    // Time without a clock proves no jump right.
+    if (!this.#isEstimate) this.#waits.pass(now - this.#tickedAt)
     this.#tickedAt = now
     this.#peerClocks.tick(this.#peers ?? [])
     this.#patienceLeft--
     this.#decide()
+    // Without a majority nothing is stamped, and a gap would keep what the others have stored with the true date.
+    if (this.#isEstimate && this.#hearsMajority) this.#gaps.open(now + this.#wall)
     this.#differenceTicks = this.#presentDifferenceMs === 0 ? 0 : this.#differenceTicks + 1
   }
 
@@ -156,6 +185,7 @@ export class ClockKeeper implements ComparedClock {
     const [wall, due, expiry] = this.#words.subarray(ClockWord.wallOffset, ClockWord.expiryOffset + 1)
     assert(expiry! <= due! && due! <= wall!, 'deletions follow deliveries, and those follow timestamps')
     assert(this.#majorityExpiry <= expiry!, 'a broker vouches only for a date by which it deletes itself')
+    assert(!this.#isEstimate || !this.#hasMajority, 'no majority confirms an estimate')
     const mayWait = this.#jumpEndsAt !== Infinity || this.#agreement?.dispute !== undefined
     assert(wall === due || mayWait, 'deliveries wait only for a jump, or while clocks disagree')
   }
@@ -163,29 +193,36 @@ export class ClockKeeper implements ComparedClock {
   #decide (): void {
     const now = this.#machine.monotonicMs()
     this.#readOwn(now)
-    const brokers = 1 + (this.#peers?.length ?? Infinity)
-    const [own, peers, passed] = [this.#own, this.#peerClocks.all, this.#passedMs - now]
+    const [own, peers, brokers, passed] = [this.#own, this.#peerClocks.all, this.#brokers, this.#passedMs - now]
     const known = { confirmed: this.#confirmed, passed, isCorrected: this.#isCorrected }
-    const agreement = this.#agreement = agreementOf({ own, peers, brokers, ...known })
+    const isTrusted = isControlledByTest(this.#machine)
+    const voters = this.#floor.judge(peers, { now, own, ...known })
+    const estimate = this.#floor.isStale && !isTrusted ? this.#wall : undefined
+    // An estimate is no correction by other brokers, so it does not outlast its reason.
+    if (this.#isEstimate && estimate === undefined) known.isCorrected = this.#isCorrected = false
+    const agreement = this.#agreement = agreementOf({ own, peers, voters, estimate, brokers, ...known })
     if (agreement !== undefined) this.#isCorrected = agreement.chosen !== own
     const stays = this.#isCorrected || (this.#patienceLeft > 0 && !agrees(own, this.#wall))
     const wall = agreement?.chosen ?? (stays ? this.#wall : own)
+    const isUndecided = agreement === undefined && stays
+    if (!isUndecided) this.#isEstimate = agreement?.isEstimate === true
+    if (!isUndecided && !this.#isEstimate) this.#gaps.close(now + this.#wall, now + wall)
     // A further jump gets a wait of its own.
     if (!agrees(wall, this.#wall)) this.#jumpEndsAt = Infinity
     this.#wall = wall
     if (this.#hasMajority || agrees(wall, this.#confirmed ?? Infinity)) this.#confirmed = wall
     // The jump from a test's fake date back to the real one counts at once too.
-    const isTrusted = isControlledByTest(this.#machine)
     if (isTrusted || this.#wasTrusted) this.#due = this.#wall
     this.#wasTrusted = isTrusted
     // After a start, a later date usually means that the broker was down, so due messages must not wait.
-    const isDowntime = this.#isStarting && 2 * (1 + peers.length) > brokers
+    const isDowntime = this.#isStarting && this.#hearsMajority
     if (isDowntime && (this.#hasMajority || this.#patienceLeft <= 0)) this.#isStarting = false
     // A dispute holds deliveries back without putting their date back, or its end would count as a jump.
     const target = Math.max(agreement?.dispute?.forDeliveries ?? wall, Math.min(this.#due, wall))
     // They need not wait for a date that the peers deliver by. A successor would find this broker's due times overdue.
     const alike = peers.filter(({ offsetMs }) => agrees(offsetMs, target))
-    this.#moveDue(target, now, isDowntime || (alike.length > 0 && alike.every(({ isConfirmed }) => isConfirmed)))
+    const isInUse = this.#isEstimate || (alike.length > 0 && alike.every(({ isConfirmed }) => isConfirmed))
+    this.#moveDue(target, now, isDowntime || isInUse)
     this.#followDeletions(brokers)
     this.#share(isTrusted, brokers)
   }
@@ -225,6 +262,8 @@ export class ClockKeeper implements ComparedClock {
 
   #share (isTrusted: boolean, brokers: number): void {
     const words = this.#words
+    this.#gaps.share(words.subarray(ClockWord.gaps))
+    words[ClockWord.earliestMs] = this.#floor.earliestMs
     words[ClockWord.expiryOffset] = this.#expiry
     const dispute = this.#agreement?.dispute
     // A dispute can end at any moment, so a new delay must count from the later date.
@@ -232,6 +271,6 @@ export class ClockKeeper implements ComparedClock {
     words[ClockWord.dueOffset] = Math.min(this.#due, dispute?.forDeliveries ?? Infinity)
     words[ClockWord.wallOffset] = this.#wall
     const mode = this.#isCorrected ? ClockMode.corrected : brokers === 1 ? ClockMode.alone : ClockMode.compared
-    words[ClockWord.mode] = isTrusted ? ClockMode.trusted : mode
+    words[ClockWord.mode] = isTrusted ? ClockMode.trusted : this.#isEstimate ? ClockMode.estimated : mode
   }
 }

@@ -14,8 +14,18 @@ import type { DueMs, ExpiryMs, UnconfirmedJump, WallMs } from '../base/timing/da
 import { type Clock, ManualClock } from '../base/clock.ts'
 import { hasFakeDate } from '../base/host/program-time.ts'
 import { clockToleranceMs, deliveryWaitMs } from '../base/timing/dates.ts'
+import { dateGapsMax, depthInGap } from './date-gaps.ts'
 
-export const ClockWord = { mode: 0, wallOffset: 1, dueOffset: 2, expiryOffset: 3, jumpEndsAt: 4 } as const
+/** The gaps take all the remaining words. */
+export const ClockWord = {
+  mode: 0,
+  wallOffset: 1,
+  dueOffset: 2,
+  expiryOffset: 3,
+  jumpEndsAt: 4,
+  earliestMs: 5,
+  gaps: 6
+} as const
 
 export const ClockMode = {
   /** A test controls the machine's clock, so every jump counts at once. */
@@ -25,11 +35,13 @@ export const ClockMode = {
   /** The machine's clock counts while it is close to the shared offsets. */
   compared: 2,
   /** The machine's clock is wrong, and only the shared offsets count. */
-  corrected: 3
+  corrected: 3,
+  /** The same, but no other clock is right either, so the offsets go on from the last known date. */
+  estimated: 4
 } as const
 
 export function createClockWords (): SharedArrayBuffer {
-  return new SharedArrayBuffer(Object.keys(ClockWord).length * Float64Array.BYTES_PER_ELEMENT)
+  return new SharedArrayBuffer((ClockWord.gaps + 2 * dateGapsMax) * Float64Array.BYTES_PER_ELEMENT)
 }
 
 export const isControlledByTest = (machine: Clock): boolean => machine instanceof ManualClock || hasFakeDate()
@@ -37,10 +49,12 @@ export const isControlledByTest = (machine: Clock): boolean => machine instanceo
 export class GuardedClock implements Clock {
   readonly #machine: Clock
   readonly #words: Float64Array
+  readonly #gaps: Float64Array
 
   constructor (machine: Clock, words: SharedArrayBuffer) {
     this.#machine = machine
     this.#words = new Float64Array(words)
+    this.#gaps = this.#words.subarray(ClockWord.gaps)
   }
 
   get isManual (): boolean {
@@ -64,17 +78,26 @@ export class GuardedClock implements Clock {
   /** Returns what the machine's own clock shows. */
   readonly machineMs = (): number => this.#machine.wallMs()
 
+  /** Returns whether the dates go on from the last run, and so are too early by the unknown downtime. */
+  readonly isEstimate = (): boolean => this.#words[ClockWord.mode] === ClockMode.estimated
+
   /** Returns the date up to which delayed messages, jobs and schedules are due. */
   readonly dueMs = (): DueMs => this.#notAfter(ClockWord.dueOffset)
 
-  /** Returns the date from which retention and all other expiry count back. */
-  readonly expiryMs = (): ExpiryMs => this.#notAfter(ClockWord.expiryOffset)
+  /** Returns the date from which expiry counts back. Given the retention, it spares what an estimate has stamped. */
+  readonly expiryMs = (_now?: number, retentionMs = Infinity): ExpiryMs => {
+    const dateMs = this.#notAfter(ClockWord.expiryOffset)
+    return dateMs - depthInGap(this.#gaps, dateMs - retentionMs)
+  }
 
   /** Returns a forward jump that deliveries do not follow yet, if there is one. */
   readonly unconfirmedJump = (): UnconfirmedJump | undefined => {
+    // The keeper writes the mode last, so a date that is read after it is at least as new.
+    const isEstimate = this.isEstimate()
     const ownMs = this.#machine.wallMs()
     const now = this.#machine.monotonicMs()
     const dateMs = this.#dateOf(ClockWord.dueOffset, ownMs, now)
+    if (isEstimate) return { dateMs, leftMs: Infinity, offsetMs: dateMs - now, latestMs: dateMs }
     // In a cluster, not even timestamps follow a jump until the peers have responded.
     const latestMs = Math.max(this.#wallMs(ownMs, now), this.#words[ClockWord.mode] === ClockMode.compared ? ownMs : 0)
     if (latestMs - dateMs <= clockToleranceMs) return undefined
@@ -91,13 +114,14 @@ export class GuardedClock implements Clock {
   }
 
   #wallMs (ownMs: number, now: number): number {
-    return this.#words[ClockWord.mode] === ClockMode.alone ? ownMs : this.#dateOf(ClockWord.wallOffset, ownMs, now)
+    const isBelieved = this.#words[ClockWord.mode] === ClockMode.alone && ownMs >= this.#words[ClockWord.earliestMs]!
+    return isBelieved ? ownMs : this.#dateOf(ClockWord.wallOffset, ownMs, now)
   }
 
   #dateOf (word: number, ownMs: number, now: number): number {
-    const mode = this.#words[ClockWord.mode]
+    const mode = this.#words[ClockWord.mode]!
     const sharedMs = now + this.#words[word]!
-    if (mode !== ClockMode.corrected && Math.abs(ownMs - sharedMs) <= clockToleranceMs) return ownMs
+    if (mode < ClockMode.corrected && Math.abs(ownMs - sharedMs) <= clockToleranceMs) return ownMs
     return mode === ClockMode.trusted || isControlledByTest(this.#machine) ? ownMs : Math.floor(sharedMs)
   }
 }

@@ -38,7 +38,7 @@ export class PeerClocks {
 
   /** Records that the peer's clock showed `wallMs` at some moment between `askedAt` and `now`. */
   record (member: MemberId, response: ClockResponse, now: number): void {
-    const { wallMs, askedAt, isConfirmed, expiryMs = 0, majorityExpiryMs = 0 } = response
+    const { wallMs, askedAt, isConfirmed, estimateMs, expiryMs = 0, majorityExpiryMs = 0 } = response
     const before = this.#readings.get(member)
     if (askedAt < (before?.askedAt ?? this.#askedAtMin) || askedAt > now || now - askedAt > roundTripMsMax) return
     // An earlier estimate that fits this reading stays, so that a date that follows it does not jitter with the delays
@@ -46,7 +46,8 @@ export class PeerClocks {
     const [min, max] = [wallMs - now, wallMs + 1 - askedAt]
     const offsetMs = before !== undefined && before.offsetMs <= max ? Math.max(before.offsetMs, min) : min
     const [expiry, majorityExpiry] = [expiryMs - now, majorityExpiryMs - now]
-    this.#readings.set(member, { offsetMs, isConfirmed, askedAt, expiry, majorityExpiry, ticks: 0 })
+    const estimate = estimateMs === undefined ? undefined : estimateMs - now
+    this.#readings.set(member, { offsetMs, isConfirmed, estimate, askedAt, expiry, majorityExpiry, ticks: 0 })
   }
 
   /** Forgets the readings, and ignores the responses in flight. The monotonic time stands still during a suspension. */

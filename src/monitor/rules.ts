@@ -115,15 +115,17 @@ export function alertRules (config: MonitorConfig): Readonly<Record<RuleName, Ru
     ClockWrong: {
       ...own,
       severity: 'critical',
-      condition: `A broker's clock differs from those of other brokers by more than ${clockToleranceMs / 1000} s`,
+      condition: `A broker's clock differs from those of other brokers by more than ${clockToleranceMs / 1000} s, ` +
+        'or is behind its last run',
       remedy: "Compare the machines' clocks with the true time, and repair the synchronization of the wrong one. " +
-        'The broker needs no restart.',
+        'The broker needs no restart. If the clock is right and the last run was ahead, restart the broker once with ' +
+        '--log-clock-jump-wait 0.',
       forMs: 0,
       promql: 'ringmq_clock_difference_seconds != 0',
       check: ({ signals }) => new Map([...signals.get('clockDifference') ?? []].filter(([, seconds]) => seconds !== 0)),
       summary: (broker, seconds) =>
         `The clock of broker ${broker} is ${span(Math.abs(seconds))} ${seconds > 0 ? 'ahead of' : 'behind'} ` +
-        'those of other brokers'
+        `those of other brokers${seconds > 0 ? '' : ' or the date of its last run'}`
     },
     ActorsCrashing: {
       ...own,

@@ -11,7 +11,7 @@ const run = {
 }
 
 async function newFolder (): Promise<MemoryDisk> {
-  const disk = new MemoryDisk({ wallMs: () => 1234 })
+  const disk = new MemoryDisk({ wallMs: () => run.dateMs })
   await disk.makeFolder('/d/meta')
   return disk
 }
@@ -37,13 +37,27 @@ t.test('a power loss just after the first write does not take the file', async t
 t.test("if the file is missing, cut or damaged, the time of an earlier version's file stands in", async t => {
   const disk = await newFolder()
   await replaceWhole(disk, '/d/meta/hard-state', [new Uint8Array(1)])
-  const estimate = { dateMs: 1234, waits: [] }
+  const estimate = { dateMs: run.dateMs, waits: [] }
   t.same(await new ClockFile(disk, '/d').read(), estimate)
-  t.same(await new ClockFile(disk, '/d').read(1000), { ...estimate, dateMs: 1000 }, 'but never lies in the future')
+  const dateMs = run.dateMs - 1000
+  t.same(await new ClockFile(disk, '/d').read(dateMs), { ...estimate, dateMs }, 'but does not lie in the future')
+  t.same(await new ClockFile(disk, '/d').read(1000), estimate, 'unless the machine has booted in 1970')
   await new ClockFile(disk, '/d').write(run)
   const bytes = (await readWhole(disk, '/d/meta/clock'))!
   for (const damaged of [bytes.subarray(0, 0), bytes.subarray(0, 20), bytes.with(9, 0)]) {
     await replaceWhole(disk, '/d/meta/clock', [damaged])
     t.same(await new ClockFile(disk, '/d').read(), estimate)
   }
+})
+
+t.test('gaps outlast the writes of a broker that does not know its feature level yet, and can be removed', async t => {
+  const disk = await newFolder()
+  const gaps = [[1000, 2000], [3000, Infinity]] as const
+  await new ClockFile(disk, '/d').write({ ...run, gaps })
+  const file = new ClockFile(disk, '/d')
+  await file.read()
+  await file.write(run)
+  t.same(await new ClockFile(disk, '/d').read(), { ...run, gaps })
+  await file.write({ ...run, gaps: [] })
+  t.same(await new ClockFile(disk, '/d').read(), run)
 })

@@ -5,6 +5,7 @@ import type { MemberId } from '../../src/base/ids.ts'
 import { sharedExpiryLevel } from '../../src/base/versions.ts'
 import type { LastRun } from '../../src/clock/clock-file.ts'
 import { ClockKeeper } from '../../src/clock/clock-keeper.ts'
+import { earliestDateMs } from '../../src/clock/floor.ts'
 import { createClockWords, GuardedClock } from '../../src/clock/guarded-clock.ts'
 import { deletionWaitMs } from './kit.ts'
 
@@ -54,7 +55,8 @@ export class Machine {
     const all = this.#all
     const { ClockKeeper, ClockExchange } = this.program
     const [words, isClustered] = [createClockWords(), all.list.length > 1]
-    this.keeper = new ClockKeeper({ machine: this, words, deletionWaitMs: waitMs, isClustered, lastRun: this.lastRun })
+    const known = { lastRun: this.lastRun, earliestMs: earliestDateMs }
+    this.keeper = new ClockKeeper({ machine: this, words, deletionWaitMs: waitMs, isClustered, ...known })
     this.clock = new GuardedClock(this, words)
     const others = (): MemberId[] => all.list.filter(other => other !== this).map(({ member }) => member)
     const send = (to: MemberId, message: ClockMessage): void => all.send(this, all.list[to - 1]!, message)

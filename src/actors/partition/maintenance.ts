@@ -365,10 +365,9 @@ export class Maintenance {
   /** Expires old segments and producer state. Returns false if a segment must stay until a snapshot covers it. */
   #applyRetention (out: Outbox, now: number, recentFrom = this.#recentFrom(now)): boolean {
     const { state, check } = this.#options
-    const expiryMs = expiryMsOf(this.#options, now)
     check.readClock(now)
-    state.producers.expire(expiryMs - producerIdleMsMax, recentFrom)
-    state.dedup?.expire(expiryMs)
+    state.producers.expire(expiryMsOf(this.#options, now, producerIdleMsMax) - producerIdleMsMax, recentFrom)
+    state.dedup?.expire(expiryMsOf(this.#options, now, state.dedup.ttlMs))
     const { log } = this.#replica
     state.transactions?.forgetBefore(log.logStartOffset)
     this.#fileAborted(out)
@@ -390,11 +389,16 @@ export class Maintenance {
       log.mayHaveExpired({
         local: tiering.localRetention(now),
         wallMs: wallMs(now),
-        expiryMs: expiryMsOf(this.#options, now),
+        expiryMs: this.#logExpiryMs(now),
         limit: Math.min(this.#deletableEnd(), log.highWatermark) as Offset,
         hiddenBytes: this.#pending.hiddenBytes
       })
     return guard.request(isDue, log.rejection === 'full' || this.#pending.needsPromptRetention, out, now)
+  }
+
+  #logExpiryMs (now: number): number {
+    const { retentionMs } = this.#options.tiering.localRetention(now) ?? this.#replica.log.config
+    return expiryMsOf(this.#options, now, retentionMs)
   }
 
   /** Applies retention between its periodic checks. */
@@ -415,7 +419,7 @@ export class Maintenance {
     if (mayExpire) tiering.archiver?.expire(out, now)
     if (isConfirmed) tiering.archiver?.checks.confirmed(out)
     const limit = mayExpire ? this.#deletableEnd() : 0
-    const expiryMs = expiryMsOf(this.#options, now)
+    const expiryMs = this.#logExpiryMs(now)
     log.applyRetention(wallMs(now), out, limit, this.#pending.hiddenBytes, expiryMs, tiering.localRetention(now))
     const [first, second = first] = log.readableSegments
     const isCovered = neededFrom === Infinity && second!.base <= log.snapshotOffset

@@ -299,7 +299,7 @@ export const metrics = {
   diskWaitSeconds: gauge('disk_wait_seconds', 'Age of the oldest unfinished disk operation', { isMax: true }),
   clockDifferenceSeconds: gauge(
     'clock_difference_seconds',
-    "How far the machine's clock is ahead of the brokers that contradict it; negative if behind, 0 if none does"
+    "How far the machine's clock is ahead of the brokers or the last run that contradict it, or 0; negative if behind"
   ),
   deletionLagSeconds: gauge(
     'deletion_lag_seconds',

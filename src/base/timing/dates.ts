@@ -29,8 +29,10 @@ export interface Dates {
   /** Returns the date for deliveries and timeouts. It counts a downtime at once. Default: `wallMs`. */
   readonly dueMs?: ((now: number) => DueMs) | undefined
   /** Returns the date from which expiry counts back. It is earlier while the clock is in doubt. Default: `wallMs`. */
-  readonly expiryMs?: ((now: number) => ExpiryMs) | undefined
+  readonly expiryMs?: ((now: number, retentionMs?: number) => ExpiryMs) | undefined
 }
 
 export const dueMsOf = ({ wallMs, dueMs }: Dates, now: number): DueMs => (dueMs ?? wallMs)(now) as DueMs
-export const expiryMsOf = ({ wallMs, expiryMs }: Dates, now: number): ExpiryMs => (expiryMs ?? wallMs)(now) as ExpiryMs
+/** Pass the retention if the result is compared with timestamps, which are too early after a boot with an old date. */
+export const expiryMsOf = ({ wallMs, expiryMs }: Dates, now: number, retentionMs?: number): ExpiryMs =>
+  (expiryMs ?? wallMs)(now, retentionMs) as ExpiryMs

@@ -61,6 +61,10 @@ export interface Situation {
 export function planStep (table: Timetable, before: Progression, situation: Situation): Plan | undefined {
   const [{ position, freshMs }, { nowMs, isRunning }] = [before, situation]
   if (before.isPaused || !isDue(position, nowMs)) return undefined
+  if (hasClockReturned(table, before, nowMs)) {
+    const next = { ...before, position: table.after(before.lastTickMs, position.utcOffsetMs), ...noBacklog }
+    return { tickMs: undefined, missedTicks: 0, next }
+  }
   const takesTurns = table.timing.overlap !== 'allow' && !isAhead(position, nowMs)
   const overlaps = takesTurns && isRunning
   const tickAfterNow = (): number => table.after(nowMs, position.utcOffsetMs).dueMs
@@ -94,6 +98,12 @@ export function planStep (table: Timetable, before: Progression, situation: Situ
   }
   return { tickMs: overlaps ? undefined : step.tickMs, missedTicks: step.droppedTicks, next }
 }
+
+/** Whether the schedule has started again by a clock that was set back, and the date has now passed its last tick. */
+const hasClockReturned = (table: Timetable, { position, lastTickMs }: Progression, nowMs: number): boolean =>
+  position.dueMs <= lastTickMs && lastTickMs <= nowMs && position.sinceMs < lastTickMs &&
+  // A manual run may be later than a tick that is still to run, but it never has the time of a tick.
+  table.after(lastTickMs - 1, position.utcOffsetMs).dueMs === lastTickMs
 
 /**
  * Whether a run fell due during an outage. A frozen process is an outage too, but is assumed only if two consecutive

@@ -445,6 +445,7 @@ export class PartitionFactory {
         move: thread => ({ run: () => balancer.follow(id, thread) }),
         wheel: wheelId(context.threads, context.thread),
         machineMs: clock.machineMs,
+        isDateEstimated: clock.isEstimate,
         clockJump: clock.unconfirmedJump,
         schedules,
         reads: readsOf(this.#options.reader, logs.directory(topicId, partition)),

@@ -1,11 +1,12 @@
 /** Runs the {@link ClockKeeper} on thread 0: ticks it, stores its state, and reports what it decides. */
 import { MetricRow, metrics } from '../../base/metrics/metrics.ts'
-import { clockLevel } from '../../base/versions.ts'
+import { clockLevel, dateGapsLevel } from '../../base/versions.ts'
 import { clockToleranceMs } from '../../base/timing/dates.ts'
 import type { ReactorInit } from '../actor-specs.ts'
 import type { ReactorPorts } from './reactor-ports.ts'
 import { ClockFile } from '../../clock/clock-file.ts'
 import { ClockKeeper } from '../../clock/clock-keeper.ts'
+import { earliestDateMs } from '../../clock/floor.ts'
 import { GuardedClock } from '../../clock/guarded-clock.ts'
 
 const saveEveryTicks = 10
@@ -23,19 +24,31 @@ export async function openClockKeeper (init: ReactorInit, ports: ReactorPorts): 
   const file = dataDir === 'memory' ? undefined : new ClockFile(disk, dataDir)
   const isClustered = init.raftAddress !== undefined
   const lastRun = await file?.read(machine.wallMs())
-  const keeper = new ClockKeeper({ machine, words, deletionWaitMs, isClustered, lastRun })
+  // A broker in memory runs on the thread of a test, which may have replaced `Date.now` with any date.
+  const earliestMs = file === undefined ? -Infinity : earliestDateMs
+  const keeper = new ClockKeeper({ machine, words, deletionWaitMs, isClustered, lastRun, earliestMs })
   const clock = new GuardedClock(machine, words)
   const row = new MetricRow(init.metrics, 1)
   let ticks = 0
+  let wasEstimate = false
 
-  // Earlier versions ignore the file. Below its level it is created only for a wait, which a restart must not end.
+  // Earlier versions ignore the file. Below its level it is created only for a doubt, which a restart must not end.
   const save = async (featureLevel: number): Promise<void> => {
-    if (featureLevel >= clockLevel || file?.exists === true || keeper.isWaiting) await file?.write(keeper.lastRun)
+    if (featureLevel < clockLevel && file?.exists !== true && !keeper.isWaiting && !keeper.isEstimate) return
+    await file?.write({ ...keeper.lastRun, ...featureLevel < dateGapsLevel && { gaps: undefined } })
   }
   const report = (): void => {
     const [aheadSeconds, lagSeconds] = [Math.round(keeper.differenceMs / 1000), deletionLagSeconds(clock)]
     const [differed, lagged] = [row.at(metrics.clockDifferenceSeconds) !== 0, row.at(metrics.deletionLagSeconds) > 0]
-    if (aheadSeconds !== 0 && !differed) {
+    if (keeper.isEstimate && !wasEstimate) {
+      logger.error(
+        { machineDate: new Date(machine.wallMs()).toISOString(), brokerDate: new Date(clock.wallMs()).toISOString() },
+        "this machine's clock shows a date that has passed, so the broker goes on from its last date; " +
+          'set the clock, or if it is right, restart the broker once with --log-clock-jump-wait 0'
+      )
+    }
+    wasEstimate = keeper.isEstimate
+    if (aheadSeconds !== 0 && !differed && !keeper.isEstimate) {
       logger.error({ aheadSeconds, followsOthers: keeper.isWrong }, "this machine's clock differs from other brokers'")
     }
     if (aheadSeconds === 0 && differed) logger.info({}, "this machine's clock no longer differs from other brokers'")
@@ -51,7 +64,8 @@ export async function openClockKeeper (init: ReactorInit, ports: ReactorPorts): 
     tick: featureLevel => {
       keeper.tick()
       report()
-      if (ticks++ % saveEveryTicks === 0 || file?.exists === false) save(featureLevel)
+      const hasNewGap = featureLevel >= dateGapsLevel && file?.lacks(keeper.lastRun.gaps)
+      if (ticks++ % saveEveryTicks === 0 || file?.exists === false || hasNewGap) save(featureLevel)
     },
     close: save
   }

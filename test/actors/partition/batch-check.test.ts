@@ -255,3 +255,11 @@ t.test("a record may be as far ahead as either the broker's clock or its machine
     t.equal(taken(check, batch({ timestamp: now + hour, records: [{ value: 'x' }] }, none)), now + hour)
   }
 })
+
+t.test('a broker has booted in 1970, and goes on from its last date', async t => {
+  const check = new BatchCheck(() => now, () => hour, () => true)
+  const datedAs = (timestamp: number) => taken(check, batch({ timestamp, records: [{ value: 'x' }] }, none))
+  t.equal(datedAs(hour), now, 'retention counts from the arrival if the producer is in 1970 too')
+  t.equal(datedAs(now + week), now + week, 'a producer may know the true date')
+  t.equal(datedAs(now - week), now - week)
+})

@@ -127,3 +127,11 @@ t.test('a clock that is set back is reported, whether the schedule waits or rest
   t.match(clockProblem(position, at(-1)), /waits until 2027-01-01T00:00:01/)
   t.match(clockProblem(position, at(-200)), /ticks may repeat/)
 })
+
+t.test('a clock is set back by days and returns: the schedule remembers its last run', async t => {
+  const day = 24 * 60
+  const subject = new Subject({ every: '1d', overlap: 'allow' })
+  for (const minutes of [day, -10 * day, day + 1, 2 * day]) subject.sweep(minutes)
+  t.same(subject.ran, [day, 2 * day])
+  t.equal(subject.lostTicks, 0)
+})

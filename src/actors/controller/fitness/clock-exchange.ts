@@ -25,10 +25,12 @@ export interface ClockResponse extends Message {
   readonly wallMs: number
   /** Whether a majority has agreed with the sender's clock, it has not jumped since, and deliveries follow it. */
   readonly isConfirmed: boolean
-  /** The date by which the sender deletes. Since feature level 17, like the next field. */
+  /** The date by which the sender deletes. Since feature level 17, like the next fields. */
   readonly expiryMs?: number
   /** The date by which the sender has seen a majority delete, plus the time since then, or 0 if it has seen none. */
   readonly majorityExpiryMs?: number
+  /** The date that the sender uses instead, if `wallMs` lies before its last run. */
+  readonly estimateMs?: number
 }
 
 export type ClockMessage = ClockRequest | ClockResponse
@@ -42,7 +44,7 @@ export interface ComparedClock {
   readonly isInDoubt: boolean
   /** Returns what the machine's own clock shows. */
   read(): Pick<ClockResponse, 'wallMs' | 'isConfirmed'>
-  readExpiry(): Pick<ClockResponse, 'expiryMs' | 'majorityExpiryMs'>
+  readDates(): Pick<ClockResponse, 'expiryMs' | 'majorityExpiryMs' | 'estimateMs'>
   compareWith(peers: readonly MemberId[]): void
   heard(member: MemberId, response: ClockResponse): void
 }
@@ -90,11 +92,11 @@ export class ClockExchange {
     const { clock, state, send } = this.#parts
     const { askedAt } = message
     if (message.kind === 'clock-request') {
-      const expiry = state.featureLevel >= sharedExpiryLevel && clock.readExpiry()
-      return send(from, { kind: 'clock-response', askedAt, ...clock.read(), ...expiry })
+      const dates = state.featureLevel >= sharedExpiryLevel && clock.readDates()
+      return send(from, { kind: 'clock-response', askedAt, ...clock.read(), ...dates })
     }
-    const { wallMs, expiryMs = 0, majorityExpiryMs = 0 } = message
-    if (Number.isFinite(askedAt + wallMs + expiryMs + majorityExpiryMs)) clock.heard(from, message)
+    const { wallMs, expiryMs = 0, majorityExpiryMs = 0, estimateMs = 0 } = message
+    if (Number.isFinite(askedAt + wallMs + expiryMs + majorityExpiryMs + estimateMs)) clock.heard(from, message)
   }
 
   #askAll (now: number): void {

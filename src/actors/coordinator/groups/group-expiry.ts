@@ -72,13 +72,12 @@ export class GroupExpiry {
    */
   expire (out: Outbox, now: number): boolean {
     const { table, classic, assigned, config, controller, deadlines, transactions } = this.#options
-    const offsetsRetentionMs = this.#offsetsRetentionMs()
-    const expiryMs = expiryMsOf(this.#options, now)
+    const [since, emptySince] = [this.#retainedSince(now), this.#retainedSince(now, config.emptyRetentionMs)]
     const entries: GroupEntry[] = []
     for (const [id, { at, isEmpty, offsets, type, hasBegun }] of table.groups) {
       // A share group that was created again would start at the end of the log, and skip its backlog.
       if (type === 'share' || assigned.hasMembers(id)) continue
-      const isOver = expiryMs - at >= (offsets.isEmpty && !hasBegun ? config.emptyRetentionMs : offsetsRetentionMs)
+      const isOver = at <= (offsets.isEmpty && !hasBegun ? emptySince : since)
       if (
         isOver && isEmpty && !classic.has(id) && !table.staged.has(id) &&
         entries.push({ kind: 'gone', id, at }) === expiredMax
@@ -88,7 +87,7 @@ export class GroupExpiry {
     if (isAll) {
       transactions.checkHanging(config.transactionTimeoutMsMax, out, now)
       this.checkTopics(out)
-      const ids = this.#offsets.candidates(this.#retainedSince(now))
+      const ids = this.#offsets.candidates(since)
       if (ids.size > 0) {
         out.tell<NameTopics>(controller, { kind: 'name-topics', actor: out.self, ids: [...ids] })
       }
@@ -134,8 +133,8 @@ export class GroupExpiry {
     }, out)
   }
 
-  #retainedSince (now: number): number {
-    return expiryMsOf(this.#options, now) - this.#offsetsRetentionMs()
+  #retainedSince (now: number, retentionMs = this.#offsetsRetentionMs()): number {
+    return expiryMsOf(this.#options, now, retentionMs) - retentionMs
   }
 
   /** The longest setting of any broker applies, so that a broker that lacks the setting deletes nothing early. */

@@ -102,7 +102,7 @@ export class Maintenance {
     const { config: { expirationMs }, deadlines } = this.#options
     // This frees replaced rows, and corrects the order after a jump of the clock.
     this.#byAge = []
-    const expiryMs = expiryMsOf(this.#options, now)
+    const expiryMs = expiryMsOf(this.#options, now, expirationMs)
     const unused = [...this.#idle().filter(({ at }) => expiryMs - at >= expirationMs).take(entriesMax)]
     for (const row of unused) this.#remove(row, out, now)
     const isAll = unused.length < entriesMax

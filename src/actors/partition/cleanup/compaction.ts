@@ -199,7 +199,8 @@ export class Compaction {
   #age (out: Outbox, now: number): void {
     const { hasCurrentSettings, wallMs, limits } = this.#options
     if (!hasCurrentSettings()) return
-    const ageing = this.#bounds.aged(wallMs(now), limits().compaction.deleteRetentionMs, expiryMsOf(this.#options, now))
+    const { deleteRetentionMs } = limits().compaction
+    const ageing = this.#bounds.aged(wallMs(now), deleteRetentionMs, expiryMsOf(this.#options, now, deleteRetentionMs))
     if (ageing !== undefined) this.#log.compaction.save(ageing, out)
   }
 
@@ -209,7 +210,7 @@ export class Compaction {
     const config = limits().compaction
     if (!config.isEnabled || !hasCurrentSettings() || !this.#replica.canAppend || last !== committed) return
     if (!this.#log.compaction.loadTimes(out)) return
-    const cleanTo = this.#bounds.nextCleanTo(config, wallMs(now), expiryMsOf(this.#options, now))
+    const cleanTo = this.#bounds.nextCleanTo(config, wallMs(now), expiryMsOf(this.#options, now, config.lagMsMin))
     const entry = { cleanTo, purgeTo: this.#bounds.nextPurgeTo() }
     if (entry.cleanTo === last.cleanTo && entry.purgeTo === last.purgeTo) return
     this.#entries.add(this.#replica.append(compactionBatch(entry), out) - 1, entry)

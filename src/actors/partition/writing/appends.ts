@@ -249,7 +249,8 @@ export class Appends {
   }
 
   #deduplicate (records: Uint8Array, baseOffset: Offset, now: number): Repeated | undefined {
-    const repeated = this.#state.dedup?.take(records, baseOffset, expiryMsOf(this.#options, now))
+    const { dedup } = this.#state
+    const repeated = dedup?.take(records, baseOffset, expiryMsOf(this.#options, now, dedup.ttlMs))
     if (repeated !== undefined && repeated.count > 0) this.#options.metrics.repeated(repeated.count)
     return repeated
   }

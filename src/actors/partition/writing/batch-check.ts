@@ -42,6 +42,8 @@ import type { PartitionConfig } from '../messages.ts'
  * the producer and on the network.
  */
 const freshMs = 60_000
+/** How far apart the unset clocks of machines may be that have booted after the same power cut. */
+const bootSpreadMs = 3_600_000
 /**
  * The number of records sampled per batch. Checking all records of a large batch would double the cost of appending it.
  */
@@ -64,6 +66,7 @@ type Limits = Pick<PartitionConfig, 'checkRecords' | 'compaction' | 'timestampAf
 export class BatchCheck {
   readonly #wallMs: (now: number) => number
   readonly #machineMs: (now: number) => number
+  readonly #isEstimate: () => boolean
   readonly #scan = new RecordScan()
   /**
    * The last reading of the wall clock. The clock is read again only where that could change the result, because for
@@ -80,8 +83,10 @@ export class BatchCheck {
   /**
    * @param wallMs     returns the wall-clock time at the monotonic time `now`
    * @param machineMs  returns the machine's own time, which may be right although the broker does not follow it yet
+   * @param isEstimate returns whether the true date may be any later one
    */
-  constructor (wallMs: (now: number) => number, machineMs = wallMs) {
+  constructor (wallMs: (now: number) => number, machineMs = wallMs, isEstimate = () => false) {
+    this.#isEstimate = isEstimate
     this.#machineMs = machineMs
     this.#wallMs = wallMs
   }
@@ -193,13 +198,24 @@ export class BatchCheck {
         return ErrorCode.INVALID_TIMESTAMP
       }
     }
-    const maxTimestamp = hasUntimed ? Math.max(youngest, this.#clockMs) : youngest
+    const maxTimestamp = hasUntimed || this.#sharesStaleClock(youngest, now)
+      ? Math.max(youngest, this.#clockMs)
+      : youngest
     if (maxTimestamp !== maxTimestampOf(batch, 0)) setMaxTimestamp(batch, 0, maxTimestamp)
     return ErrorCode.NONE
   }
 
   #isFuture (ms: number, now: number): boolean {
-    return ms > this.#clockMs && ms > this.#machineMs(now)
+    return ms > this.#clockMs && ms > this.#machineMs(now) && !this.#isEstimate()
+  }
+
+  /** Whether a producer has booted with this machine's old date, by which retention would soon delete its records. */
+  #sharesStaleClock (ms: number, now: number): boolean {
+    if (ms >= this.#clockMs - freshMs) return false
+    const machineMs = this.#machineMs(now)
+    if (machineMs >= this.#clockMs - freshMs || Math.abs(ms - machineMs) > bootSpreadMs) return false
+    this.readClock(now)
+    return machineMs < this.#clockMs - freshMs
   }
 
   /**

@@ -98,6 +98,10 @@ export class Deduplication {
     this.#table = new MessageTable(config.messagesMax)
   }
 
+  get ttlMs (): number {
+    return this.#config.ttlMs
+  }
+
   get size (): number {
     return this.#table.count
   }

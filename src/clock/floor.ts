@@ -1,0 +1,60 @@
+/**
+ * Tells which clocks show a date that has passed already, as that of a machine without a battery does after a boot.
+ * Such a clock is *stale*, and has no vote. While all are stale, the broker estimates the date: it goes on from its last.
+ */
+import { clockToleranceMs } from '../base/timing/dates.ts'
+import { agrees, type PeerClock } from './agreement.ts'
+
+/** No broker ran before this date, so even a new data folder can tell that an earlier one is wrong. */
+export const earliestDateMs = Date.UTC(2020, 0, 1)
+
+/** The clocks are offsets from the monotonic time `now`. */
+interface Moment {
+  readonly now: number
+  readonly own: number
+  /** The date that a majority has last agreed on since this broker started. */
+  readonly confirmed: number | undefined
+}
+
+export class Floor {
+  readonly earliestMs: number
+  /** It stands still, so a clock that was put back by some minutes is believed again after those minutes. */
+  #passedMs: number
+  #isStale = false
+  #isStarting = true
+
+  /** @param passedMs  the date by which the last run deleted. A later one was still in doubt, and may be taken back. */
+  constructor (passedMs: number, earliestMs: number) {
+    this.#passedMs = passedMs
+    this.earliestMs = earliestMs
+  }
+
+  /** Whether the machine's own clock is stale. */
+  get isStale (): boolean {
+    return this.#isStale
+  }
+
+  /** Judges the machine's clock, and returns the peers' clocks that have a vote. */
+  judge (peers: readonly PeerClock[], { now, own, confirmed }: Moment): PeerClock[] {
+    const isPossible = (clock: number): boolean => now + clock >= this.earliestMs
+    if (this.#passedMs === -Infinity && confirmed === undefined) this.#borrow(peers, now)
+    const isVouchedFor = peers.some(({ offsetMs, isConfirmed }) => isConfirmed && agrees(offsetMs, own))
+    const hasArrived = now + own >= this.#passedMs - (this.#isStale ? 0 : clockToleranceMs)
+    if (isPossible(own) && (hasArrived || isVouchedFor)) this.#isStarting = false
+    this.#isStale = this.#isStarting || !isPossible(own)
+
+    const least = (confirmed ?? this.#passedMs - now) - clockToleranceMs
+    return peers.filter(({ offsetMs, isConfirmed, estimate }) => {
+      // A peer whose last run had a date in the future doubts its right clock until this broker confirms it.
+      if (!this.#isStale && agrees(offsetMs, own)) return true
+      // A peer below feature level 17 does not say that its clock is stale.
+      return estimate === undefined && isPossible(offsetMs) && (isConfirmed || offsetMs >= least)
+    })
+  }
+
+  /** A new folder has no floor, so it would confirm the old date with which all machines have booted. */
+  #borrow (peers: readonly PeerClock[], now: number): void {
+    this.#passedMs = now + Math.max(...peers.map(({ estimate }) => estimate ?? -Infinity))
+    this.#isStarting = true
+  }
+}
