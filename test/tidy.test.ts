@@ -199,6 +199,7 @@ const homes: Readonly<Record<string, readonly string[]>> = {
   mysql2: ['src/jobs/mysql/connection.ts'],
   'node:sqlite': ['src/jobs/sqlite/file.ts', 'src/disk/file-lock.ts'],
   'node:net': [
+    'src/base/destination.ts',
     'src/net/',
     'src/client/cluster/connection.ts',
     'src/client/security/',

@@ -40,6 +40,9 @@ import { Descriptors } from '../disk/descriptors.ts'
 import { advertisedAddresses, HeldPorts, type ReservedListener, reserveListeners } from './main/listener-ports.ts'
 import { ConsoleProcess } from '../net/http/console/console-process.ts'
 import { newLocalSocket } from '../net/local-socket.ts'
+import { Resolver } from '../net/peers/resolver.ts'
+import { systemLookUp } from '../net/peers/system-lookup.ts'
+import { nodeScheduler } from '../runtime/actors/scheduler.ts'
 import { batchedSendsProblem } from './reactor/batched-sends.ts'
 import { createShares } from '../base/fair-share.ts'
 import { createMemoryBoard, shareHostMemory, watchMemory } from './main/memory-watch.ts'
@@ -214,10 +217,11 @@ export async function startBroker (options: BrokerOptions = {}, hooks: BrokerHoo
     await watchSignIn(config, files, watchParts)
     return files
   })
+  const resolver = new Resolver(systemLookUp(log.logger, stopped.signal), nodeScheduler)
   const interfaces = chooseInterfaces(config)
   const place: ReturnType<typeof findPlace> = Promise.all([securityFiles, interfaces]).then(async ([files]) =>
     await findPlace(config, {
-      calls: peerCalls(config, files, mainMetrics, log.logger),
+      calls: peerCalls(config, files, mainMetrics, log.logger, resolver.resolve),
       sizing,
       mayMissJobs,
       lowerSecurity: lowerSecurity === true,
@@ -256,6 +260,7 @@ export async function startBroker (options: BrokerOptions = {}, hooks: BrokerHoo
   let scans: SharedScans | undefined
   let archive: ArchiveThread | undefined
   const onRequest = async (request: MainRequest, flags: NodeFlags): Promise<unknown> => {
+    if (request.kind === 'look-up') return await resolver.serve(request.host, request.known)
     if (request.kind === 'mark-journal-use') return await (await place).directory!.markJournalUse()
     if (request.kind === 'borrow-space') return await (await place).directory!.reserve.lend(request.loan)
     if (request.kind === 'report-removal') {
@@ -303,6 +308,7 @@ export async function startBroker (options: BrokerOptions = {}, hooks: BrokerHoo
         directoryId,
         address: raftAddress ?? { host: '', port: 0 },
         logger: log.logger,
+        resolveHost: resolver.resolve,
         metrics: discoveryMetrics(mainMetrics)
       })
     } catch (error) {

@@ -7,6 +7,8 @@ export type MainRequest =
   SharedScan |
   /** Passes a request to the archive's helper thread. */
   { readonly kind: 'call-archive', readonly call: ArchiveCall } |
+  /** Looks a host name up for a thread whose resolver has the addresses `known`. */
+  { readonly kind: 'look-up', readonly host: string, readonly known: readonly string[] | undefined } |
   /** Records in the data folder's identity file that journals are in use. Only the main thread writes that file. */
   { readonly kind: 'mark-journal-use' } |
   /** Frees some of the disk's reserve. Only the main thread changes that file. */

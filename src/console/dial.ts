@@ -5,6 +5,7 @@
 import { once } from 'node:events'
 import net from 'node:net'
 import type { HostPort } from '../base/address.ts'
+import { connectOptions } from '../base/destination.ts'
 import { Reader } from '../protocol/reader.ts'
 import type { Caller } from '../security/caller.ts'
 import { dialFrame, type DialResponse, type LinkRoute, type LocalSocket } from '../security/delegation.ts'
@@ -23,7 +24,8 @@ export async function dial ({ address, key }: LocalSocket, caller: Caller, to: H
 }
 
 async function dialLink (route: LinkRoute): Promise<net.Socket> {
-  const socket = route.tls === undefined ? limited(net.connect(route.address)) : await secure(route.address, route.tls)
+  const address = connectOptions(route.address)
+  const socket = route.tls === undefined ? limited(net.connect(address)) : await secure(address, route.tls)
   const frame = await exchange(socket, Buffer.from(route.hello, 'base64'))
   if (frame.length >= 2 && frame.readInt16BE(0) === route.welcomeKey) return socket.setTimeout(0)
   socket.destroy()

@@ -3,6 +3,7 @@
  * address registered and learns the addresses of the others. With a static list there is nothing to do.
  */
 import type { HostPort, PeerAddress } from '../base/address.ts'
+import type { ResolveHost } from '../base/destination.ts'
 import type { BrokerConfig } from '../config/config.ts'
 import type { Logger } from '../base/logging/logger.ts'
 import type { EtcdAccess } from './etcd-access.ts'
@@ -27,6 +28,7 @@ export interface DiscoveryOptions {
   readonly directoryId: string
   /** The address at which other brokers reach this one. */
   readonly address: HostPort
+  readonly resolveHost?: ResolveHost
   readonly logger: Logger
   readonly metrics: DiscoveryMetrics
   /** Called with the addresses of the other members when they change in etcd. */
@@ -44,7 +46,7 @@ export async function openDiscovery (options: DiscoveryOptions): Promise<Discove
   ])
   const registration = new EtcdRegistration({
     cluster: new EtcdCluster(
-      new EtcdClient(config.discoveryEndpoints, config.discoveryTimeoutMs, config),
+      new EtcdClient(config.discoveryEndpoints, config.discoveryTimeoutMs, config, options.resolveHost),
       config.clusterName
     ),
     self: { clusterId, nodeName: config.nodeId, directoryId: options.directoryId, nodeId, member, ...options.address },

@@ -10,6 +10,7 @@
  */
 import http from 'node:http'
 import { parseAddress } from '../base/address.ts'
+import { lookupBy, type ResolveHost } from '../base/destination.ts'
 import { exchange } from '../base/http-exchange.ts'
 import { Secret } from '../base/secret.ts'
 import { timeoutSignal } from '../base/host/real-timers.ts'
@@ -74,13 +75,15 @@ export class EtcdClient implements EtcdPort {
   readonly #endpoints: readonly string[]
   readonly #timeoutMs: number
   readonly #access: EtcdAccess
+  readonly #lookup: http.RequestOptions['lookup']
   /** Each endpoint has its own auth token, because an etcd server forgets its "simple" tokens when it restarts. */
   readonly #tokens = new Map<string, Secret>()
   readonly #closing = new AbortController()
   #next = 0
 
   /** @param timeoutMs  the timeout for each endpoint that is tried */
-  constructor (endpoints: readonly string[], timeoutMs: number, access: EtcdAccess = {}) {
+  constructor (endpoints: readonly string[], timeoutMs: number, access: EtcdAccess = {}, resolveHost?: ResolveHost) {
+    this.#lookup = resolveHost && lookupBy(async host => await resolveHost(host, timeoutMs))
     this.#access = access
     this.#endpoints = endpoints
     this.#timeoutMs = Math.min(timeoutMs, timerMsMax)
@@ -192,6 +195,7 @@ export class EtcdClient implements EtcdPort {
     const options: http.RequestOptions = {
       ...parseAddress(address)!,
       ...address === endpoint ? {} : await tlsOptionsOf(this.#access),
+      lookup: this.#lookup,
       path: `/v3/${path}`,
       headers: {
         'content-type': 'application/json',

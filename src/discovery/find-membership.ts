@@ -204,11 +204,11 @@ async function byEtcd (options: FindOptions, newcomer: Newcomer): Promise<Joined
   }
 }
 
-async function openEtcd ({ config, etcd }: Pick<FindOptions, 'config' | 'etcd'>): Promise<EtcdCluster> {
+async function openEtcd ({ config, etcd, calls }: FindOptions): Promise<EtcdCluster> {
   if (etcd !== undefined) return etcd
   const [{ EtcdCluster }, { EtcdClient }] = await Promise.all([import('./etcd-cluster.ts'), import('./etcd-client.ts')])
   return new EtcdCluster(
-    new EtcdClient(config.discoveryEndpoints, config.discoveryTimeoutMs, config),
+    new EtcdClient(config.discoveryEndpoints, config.discoveryTimeoutMs, config, calls.resolveHost),
     config.clusterName
   )
 }
@@ -258,7 +258,7 @@ async function checkCluster (options: FindOptions, known: Joined): Promise<void>
   const waiting = new Waiting(options)
   const timeoutMs = Math.min(checkTimeoutMsMax, config.discoveryTimeoutMs)
   if (config.discoveryType === 'etcd') {
-    const cluster = await openEtcd({ config: { ...config, discoveryTimeoutMs: timeoutMs }, etcd: options.etcd })
+    const cluster = await openEtcd({ ...options, config: { ...config, discoveryTimeoutMs: timeoutMs } })
     try {
       const founding = cluster.found(clusterRecordOf(known))
       const inTime = await waiting.unlessStopped(within(timeoutMs, founding))

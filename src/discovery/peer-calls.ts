@@ -5,6 +5,7 @@
  */
 import type { BrokerRegistration } from '../actors/controller/messages.ts'
 import type { Founder, HostPort, PeerAddress } from '../base/address.ts'
+import type { ResolveHost } from '../base/destination.ts'
 
 /** A broker's response to `discover` on its `raft_addr`. */
 export interface Discovered extends HostPort {
@@ -51,6 +52,8 @@ export type JoinResponse =
   { readonly kind: 'refused', readonly reason: string }
 
 export interface PeerCalls {
+  /** Looks host names up for these calls, and for those to etcd. */
+  readonly resolveHost?: ResolveHost | undefined
   /** @throws if no response arrived in time. The message says why. */
   discover(to: HostPort, timeoutMs: number): Promise<unknown>
   /** Asks a member to register this broker in its cluster. Throws if no response arrives in time. */

@@ -78,10 +78,10 @@ async function addressesToAsk (options: ComeBackOptions, peers: readonly PeerAdd
   return [...byAddress.values()]
 }
 
-async function inEtcd ({ config, membership }: ComeBackOptions): Promise<HostPort[]> {
+async function inEtcd ({ config, membership, calls }: ComeBackOptions): Promise<HostPort[]> {
   const [{ EtcdCluster }, { EtcdClient }] = await Promise.all([import('./etcd-cluster.ts'), import('./etcd-client.ts')])
   const cluster = new EtcdCluster(
-    new EtcdClient(config.discoveryEndpoints, config.discoveryTimeoutMs, config),
+    new EtcdClient(config.discoveryEndpoints, config.discoveryTimeoutMs, config, calls.resolveHost),
     config.clusterName
   )
   try {

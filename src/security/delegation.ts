@@ -9,6 +9,7 @@
  * ```
  */
 import type { HostPort } from '../base/address.ts'
+import type { Destination } from '../base/destination.ts'
 import type { RegistryAccess } from '../config/registry-settings.ts'
 import type { Caller } from './caller.ts'
 
@@ -56,7 +57,7 @@ export type DialResponse =
   ({ readonly kind: 'elsewhere' } & LinkRoute)
 
 export interface LinkRoute {
-  readonly address: HostPort
+  readonly address: Destination
   /** The frame that opens the connection, in base64. The broker responds with a frame whose key is `welcomeKey`. */
   readonly hello: string
   readonly welcomeKey: number

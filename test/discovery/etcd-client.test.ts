@@ -22,6 +22,15 @@ t.test('a timeout beyond the range of timers does not end a call', async t => {
   for (const days of [30, 365]) t.equal((await new EtcdClient([slow], days * 86_400_000).list('/k/')).size, 0)
 })
 
+t.test("an endpoint's name is looked up by the broker's resolver, and stays in the request", async t => {
+  const hosts: unknown[] = []
+  const server = http.createServer((_request, response) => response.end('{}'))
+  server.on('request', ({ headers }) => hosts.push(headers.host))
+  const endpoint = (await listen(t, server)).replace('127.0.0.1', 'etcd.mq.test')
+  await new EtcdClient([endpoint], 60_000, {}, async () => ['127.0.0.1']).list('/k/')
+  t.same(hosts, [endpoint])
+})
+
 t.test('endpoints that are dead, silent or no etcd are passed over, and named when there is no other', async t => {
   const dead = `127.0.0.1:${await freePort()}`
   const hung = await listen(t, http.createServer(() => {}))

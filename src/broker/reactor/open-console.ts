@@ -12,7 +12,7 @@ import type { GuardedPorts } from './reactor-ports.ts'
 
 export interface ConsoleParts extends Pick<DialTargets, 'accept'> {
   readonly init: ReactorInit
-  readonly ports: Pick<GuardedPorts, 'clock' | 'securityFiles'>
+  readonly ports: Pick<GuardedPorts, 'clock' | 'resolver' | 'securityFiles'>
   readonly gateway: Gateway
 }
 
@@ -84,7 +84,12 @@ async function linkTls ({ init: { config, raftAddress }, ports }: ConsoleParts):
   }
 }
 
-function route ({ init, gateway }: ConsoleParts, to: HostPort, caller: Caller, tls: LinkRoute['tls']): DialResponse {
+function route (
+  { init, gateway, ports }: ConsoleParts,
+  to: HostPort,
+  caller: Caller,
+  tls: LinkRoute['tls']
+): DialResponse {
   const isWanted = ({ host, port }: HostPort): boolean => host === to.host && port === to.port
   if (isWanted(init.broker)) return { kind: 'connected' }
   // A replaced broker and its successor may share an address, so prefer the one that is not marked as down (fenced).
@@ -105,7 +110,8 @@ function route ({ init, gateway }: ConsoleParts, to: HostPort, caller: Caller, t
   })
   return {
     kind: 'elsewhere',
-    address: { host: broker.raftHost, port: broker.raftPort },
+    // This thread's link to that broker keeps the addresses current.
+    address: { host: broker.raftHost, port: broker.raftPort, addresses: ports.resolver?.known(broker.raftHost) },
     hello: Buffer.from(hello).toString('base64'),
     welcomeKey: FrameKey.welcome,
     tls

@@ -46,6 +46,7 @@ export async function openPeers (
     shared: threadLinks,
     onBeat,
     transport: ports.transport,
+    resolver: ports.resolver,
     acceptClient,
     random: ports.random,
     metrics,

@@ -7,7 +7,7 @@ import type { PendingJobs } from '../../actors/partition/jobs/pending-jobs.ts'
 import type { ShareGroups } from '../../actors/partition/share/share-groups.ts'
 import type { Schedules } from '../../actors/partition/pending/schedules/schedules.ts'
 import { type Clock, systemClock } from '../../base/clock.ts'
-import { openLog, type LogOutput } from '../../base/logging/logger.ts'
+import { openLog, type LogOutput, silentLogger } from '../../base/logging/logger.ts'
 import { MetricRow } from '../../base/metrics/metrics.ts'
 import { cryptoRandom, type RandomSource } from '../../base/prng.ts'
 import { pathPrefixOf } from '../../base/public-url.ts'
@@ -40,6 +40,9 @@ import type { HttpPort } from '../../net/kafka/kafka-server.ts'
 import { SocketTransport } from '../../net/peers/socket-transport.ts'
 import type { Transport } from '../../net/peers/transport.ts'
 import { PeerCalls } from '../../net/peers/peer-calls.ts'
+import { type LookUp, Resolver } from '../../net/peers/resolver.ts'
+import { systemLookUp } from '../../net/peers/system-lookup.ts'
+import type { MainRequest } from '../main-request.ts'
 import type { ReactorInit } from '../actor-specs.ts'
 import type { OpenArchive } from '../archive/open-archive.ts'
 import { openWriteBatch } from './batched-sends.ts'
@@ -79,6 +82,8 @@ export interface ReactorPorts {
   readonly sockets: ClientSockets
   /** Carries frames to and from other brokers. */
   readonly transport: Transport
+  /** Knows the IP addresses of other brokers. Absent if the transport needs none. */
+  readonly resolver?: Resolver | undefined
   /** Makes the calls with which this broker discovers and joins a cluster, whose brokers may not know it yet. */
   readonly calls: PeerCallsPort
   listen(options: ListenOptions): Promise<{ close(): void }>
@@ -133,6 +138,7 @@ export function nodePorts (context: ThreadContext<ReactorInit>, clock: Clock = s
     idleBytesMax: peerIdleBytes(init),
     onAcceptError: error => log.logger.warn({ reason: error.message }, 'cannot accept a connection of another broker')
   })
+  const resolver = new Resolver(lookUpOf(context), nodeScheduler)
   const memoryPressure = openPressure(init, thread)
   const measure = memoryPressure?.measure.bind(memoryPressure, watchOwnMemory())
   const memory = new MemoryBudget(new MemoryBoard(init.memoryBoard), thread, nodeScheduler, measure)
@@ -162,7 +168,8 @@ export function nodePorts (context: ThreadContext<ReactorInit>, clock: Clock = s
       bulk: openBulkSockets(config)
     },
     transport,
-    calls: new PeerCalls({ transport, scheduler: nodeScheduler, logger: log.logger }),
+    resolver,
+    calls: new PeerCalls({ transport, resolveHost: resolver.resolve, scheduler: nodeScheduler, logger: log.logger }),
     listen: async options => await Listener.listen(options),
     openTls: config.securityDir === '' ? undefined : async audit => {
       const { openClientTls, secureLinks } = await import('../security/open-tls.ts')
@@ -207,6 +214,11 @@ export function nodePorts (context: ThreadContext<ReactorInit>, clock: Clock = s
       return utilization
     }
   }
+}
+
+function lookUpOf ({ askMain }: ThreadContext): LookUp {
+  if (askMain === undefined) return systemLookUp(silentLogger)
+  return async (host, known) => await askMain({ kind: 'look-up', host, known } satisfies MainRequest)
 }
 
 function openPressure (init: ReactorInit, thread: number): MemoryPressure | undefined {

@@ -1,5 +1,6 @@
 /** The main thread's part in TLS. It loads the modules that do the work only if the broker has a `security.dir`. */
 import type { Clock } from '../../base/clock.ts'
+import type { ResolveHost } from '../../base/destination.ts'
 import type { BrokerConfig } from '../../config/config.ts'
 import { listenersOf } from '../../config/listeners.ts'
 import type { Logger } from '../../base/logging/logger.ts'
@@ -80,7 +81,13 @@ export function shareSecurityFiles (
  * Returns the calls with which the broker finds its cluster. They are secured like other connections between brokers.
  * Their code is loaded by the first call, which a standalone broker never makes.
  */
-export function peerCalls (config: BrokerConfig, files: SecurityFiles, row: MetricRow, logger: Logger): PeerCalls {
+export function peerCalls (
+  config: BrokerConfig,
+  files: SecurityFiles,
+  row: MetricRow,
+  logger: Logger,
+  resolveHost: ResolveHost
+): PeerCalls {
   const open = async (): Promise<PeerCalls> => {
     const [{ PeerCalls }, { SocketTransport }] = await Promise.all([
       import('../../net/peers/peer-calls.ts'),
@@ -91,10 +98,11 @@ export function peerCalls (config: BrokerConfig, files: SecurityFiles, row: Metr
       const { secureLinks } = await import('./open-tls.ts')
       secureLinks(transport, config, { files, scheduler: nodeScheduler, metrics: row, logger, audit: noAudit })
     }
-    return new PeerCalls({ transport, scheduler: nodeScheduler, logger })
+    return new PeerCalls({ transport, resolveHost, scheduler: nodeScheduler, logger })
   }
   let calls: Promise<PeerCalls> | undefined
   return {
+    resolveHost,
     discover: async (...args) => await (await (calls ??= open())).discover(...args),
     join: async (...args) => await (await (calls ??= open())).join(...args),
     listen: async (...args) => await (await (calls ??= open())).listen(...args)

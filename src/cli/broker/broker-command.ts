@@ -24,7 +24,7 @@ import { readConfigFile } from '../client-session.ts'
 import { CliError, exitCode } from '../failure.ts'
 import { onStopSignal } from '../terminal/stop-signal.ts'
 import { banner } from './banner.ts'
-import { exitProcess, killProcess } from './end-process.ts'
+import { exitDespiteLookups, exitProcess, killProcess } from './end-process.ts'
 
 /** The process exits if a shutdown makes no progress for this long. */
 const closeMs = 10_000
@@ -139,13 +139,14 @@ export async function runBroker (flags: BrokerFlags): Promise<void> {
       ...logsToFile ? { onStartNews } : {}
     }
   ).catch((error: NodeJS.ErrnoException) => {
+    exitDespiteLookups()
     throw startFailure(error, config)
   })
   const broker = await starting
   if (!stopping.signal.aborted) console.log(banner(config, broker))
   // From here on, this thread only supervises the others, so free the memory that it needed for startup.
   setTimeout(collectStartGarbage, garbageAfterMs).unref()
-  await stopped
+  await stopped?.finally(exitDespiteLookups)
   if (!isClean) {
     throw new CliError(
       'not all logs could be closed, so start the broker again before any reboot; unless it has logged an error ' +

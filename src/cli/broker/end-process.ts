@@ -3,11 +3,20 @@ import { exitAtOnce } from '../../linux/exit-at-once.ts'
 
 /** The code that shells and container runtimes report after SIGKILL. */
 const killedCode = 137
+/** The time in which the command prints its error and sets its exit code. */
+const lastOutputMs = 250
 
 /** Exits after the other listeners of `exit`, which flush the log. */
 export function exitProcess (code: number): never {
   process.once('exit', exitAtOnce)
   process.exit(code)
+}
+
+/** Keeps a DNS lookup, which cannot be cancelled, from holding up the exit of a process whose broker has ended. */
+export function exitDespiteLookups (): void {
+  setTimeout(() => {
+    if (process.getActiveResourcesInfo().includes('GetAddrInfoReqWrap')) exitProcess(Number(process.exitCode ?? 0))
+  }, lastOutputMs).unref()
 }
 
 export function killProcess (): void {

@@ -5,7 +5,7 @@
 import { hkdfSync } from 'node:crypto'
 import type net from 'node:net'
 import tls from 'node:tls'
-import type { HostPort } from '../../base/address.ts'
+import { connectOptions, type Destination } from '../../base/destination.ts'
 import type { Audit } from '../../security/audit.ts'
 import { hostOf } from '../../security/caller.ts'
 import type { SecurityFiles } from '../../security/security-files.ts'
@@ -66,9 +66,9 @@ export class LinkSecurity implements TlsPort {
   }
 
   /** @returns the socket, which reports a failure as an error and closes */
-  dial ({ host, port }: HostPort, secured: (handle: PreparedHandle) => void): net.Socket {
+  dial (to: Destination, secured: (handle: PreparedHandle) => void): net.Socket {
     const key = this.#keys[0]!
-    const socket = tls.connect({ host, port, secureContext: this.#context, pskCallback: () => key }, () => {
+    const socket = tls.connect({ ...connectOptions(to), secureContext: this.#context, pskCallback: () => key }, () => {
       // A server that lacks the pre-shared key could still complete the handshake with a certificate. Reject it:
       // `isSessionReused` is true only if the handshake used the key.
       if (!socket.isSessionReused()) socket.destroy(new Error('the peer shows a certificate instead'))

@@ -12,6 +12,9 @@
  * Frames are dropped until the peer answers the hello with a welcome, because that sets the protocol version. Unsent
  * frames are also dropped when a connection ends, because it is unknown how many of them arrived.
  *
+ * A link dials the last known addresses of the peer's name, and has the name looked up meanwhile. If they change before
+ * the link is open, it dials again at once. So no attempt waits for a lookup.
+ *
  * An open link may try one more connection each second, to reach another thread of the peer (see pairing.ts). If that
  * succeeds, new frames wait in the new connection's queue until the peer has answered a last probe on the old one. So
  * the switch loses no frame. Until then the old connection is checked as usual, and if either ends, both do.
@@ -64,6 +67,8 @@ export interface OutgoingHost {
   readonly sendLimits: SendLimits
   /** How long a peer may be silent before it counts as down. */
   readonly silentMsMax: number
+  /** Looks the peer's name up in the background, and returns whether an address is already known. */
+  lookUp(peer: PeerAddress): boolean
   connect(peer: PeerAddress, handler: FrameHandler): FrameConnection
   hello(peer: PeerAddress, purpose: Purpose): Hello
   /** Calls `due` after `delayMs`, unless the timer is cancelled. */
@@ -95,7 +100,7 @@ export class Outgoing {
   readonly #host: OutgoingHost
   readonly #chunkBytes: number
   #attempt: Attempt | undefined
-  /** A replaced connection for beats. Its late responses count until the new one is open or has failed. */
+  /** A replaced connection for beats. The link returns to it if it responds before a new one is open. */
   #replaced: Attempt | undefined
   /** The connection that may succeed the open one. Once it is open itself, it queues all new frames. */
   #next: Attempt | undefined
@@ -133,9 +138,17 @@ export class Outgoing {
 
   /** Begins a connection attempt, unless the link is already connecting or open. */
   connect (): void {
-    if (this.#closed || this.#attempt !== undefined) return
-    if (this.#retry !== undefined) this.#host.cancel(this.#retry)
-    this.#retry = undefined
+    if (this.#closed || this.isOpen) return
+    const hasAddress = this.#host.lookUp(this.peer)
+    if (this.#attempt !== undefined) return
+    if (hasAddress) this.redial()
+    else if (this.#retry === undefined) this.#retryLater()
+  }
+
+  /** Begins a connection attempt in place of any other, unless the link is open. */
+  redial (): void {
+    if (this.#closed || this.isOpen) return
+    this.#endAttempt('the peer has a new address')
     this.#attempt = new Attempt(this, this.#host, this.#chunkBytes)
   }
 
@@ -158,6 +171,8 @@ export class Outgoing {
    */
   check (silentChecksMax: number): void {
     this.#attempt?.check(silentChecksMax)
+    // An attempt at an outdated address may take its whole time limit, in which a new address must not go unnoticed.
+    if (!this.isOpen) this.#host.lookUp(this.peer)
     if (this.isOpen && this.#next === undefined && this.pairing.takeDial()) {
       this.#next = new Attempt(this, this.#host, this.#chunkBytes)
     }
@@ -193,6 +208,14 @@ export class Outgoing {
     next.flush()
   }
 
+  /** Called for each response on an open connection. */
+  responded (attempt: Attempt): void {
+    if (attempt !== this.#replaced) return
+    this.#replaced = undefined
+    this.#endAttempt('not needed')
+    this.#use(attempt)
+  }
+
   #use (attempt: Attempt): void {
     this.#attempt = attempt
     this.#endReplaced()
@@ -215,7 +238,13 @@ export class Outgoing {
     this.#closed = true
     this.#endReplaced()
     this.#endNext()
+    this.#endAttempt(reason)
+  }
+
+  /** Ends the current connection, or the wait for the next one. */
+  #endAttempt (reason: string): void {
     if (this.#retry !== undefined) this.#host.cancel(this.#retry)
+    this.#retry = undefined
     this.#attempt?.abandon(reason)
     this.#attempt = undefined
   }
@@ -227,18 +256,22 @@ export class Outgoing {
       // Its queued frames are lost, which only the end of the link can report.
       if (attempt.isOpen) this.#attempt!.abandon(reason)
     }
+    if (attempt === this.#replaced) this.#replaced = undefined
     if (this.#attempt !== attempt) return
     this.#attempt = undefined
-    this.#endReplaced()
     this.#endNext()
     const wasOpen = attempt.isOpen
     if (wasOpen && this.#host.now - attempt.openedAt > stableMs) this.#failures = 0
+    this.#retryLater()
+    this.#host.lost(this, reason, { wasOpen, absent })
+  }
+
+  #retryLater (): void {
     const retryMs = backOffMs(retryBackOff, ++this.#failures)
     this.#retry = this.#host.later(retryMs * (0.5 + this.#host.nextRandom() / 2), () => {
       this.#retry = undefined
       this.connect()
     })
-    this.#host.lost(this, reason, { wasOpen, absent })
   }
 }
 
@@ -346,6 +379,7 @@ class Attempt implements FrameHandler {
       } else {
         if (version !== this.version) throw new ProtocolError(`a frame of version ${version}`)
         this.#host.onResponse(this.#link, key, reader, correlation)
+        this.#link.responded(this)
       }
     } catch (error) {
       if (!(error instanceof ProtocolError)) throw error

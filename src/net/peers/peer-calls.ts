@@ -3,6 +3,7 @@
  * sends `join` to a member. Each request has its own connection. The caller must validate the responses.
  */
 import { formatAddress, type HostPort } from '../../base/address.ts'
+import type { ResolveHost } from '../../base/destination.ts'
 import type { Logger } from '../../base/logging/logger.ts'
 import { decodeUntrusted } from '../../base/encoding/msgpack.ts'
 import { ProtocolError } from '../../protocol/protocol-error.ts'
@@ -28,15 +29,19 @@ const sweepMs = 1000
 
 export interface PeerCallsOptions {
   readonly transport: Transport
+  /** Absent if the transport needs no IP addresses. */
+  readonly resolveHost?: ResolveHost | undefined
   readonly scheduler: Scheduler
   readonly logger: Logger
 }
 
 export class PeerCalls {
+  readonly resolveHost: ResolveHost | undefined
   readonly #options: PeerCallsOptions
 
   constructor (options: PeerCallsOptions) {
     this.#options = options
+    this.resolveHost = options.resolveHost
   }
 
   /** Requests the identity of the broker at `to`. @throws if there is no response in time; the message says why */
@@ -109,10 +114,12 @@ export class PeerCalls {
         resolve,
         reason => reject(new Error(`${formatAddress(to)}: ${reason}`))
       )
-      call.begin(
-        handler => transport.connect(to, handler),
-        expired => scheduler.later(timeoutMs, () => expired(`no response within ${timeoutMs} ms`))
-      )
+      const connect = (addresses?: readonly string[]): void =>
+        call.connect(handler => transport.connect({ ...to, addresses }, handler))
+      // The timeout includes the lookup, so that DNS cannot hold up a start. A late result serves the next call.
+      if (this.resolveHost === undefined) connect()
+      else this.resolveHost(to.host, timeoutMs).then(connect).catch((error: Error) => call.fail(error.message))
+      call.limit(scheduler, timeoutMs)
     })
   }
 }
@@ -123,7 +130,7 @@ class Call implements FrameHandler {
   readonly #responseKey: number
   readonly #resolve: (response: unknown) => void
   readonly #reject: (reason: string) => void
-  #connection!: FrameConnection
+  #connection: FrameConnection | undefined
   #cancel!: () => void
   #settled = false
 
@@ -139,17 +146,20 @@ class Call implements FrameHandler {
     this.#reject = reject
   }
 
-  begin (
-    connect: (handler: FrameHandler) => FrameConnection,
-    later: (expired: (reason: string) => void) => () => void
-  ): void {
+  connect (connect: (handler: FrameHandler) => FrameConnection): void {
+    if (this.#settled) return
     this.#connection = connect(this)
     this.#connection.frameBytesMax = responseBytesMax
-    this.#cancel = later(reason => this.#fail(reason))
+  }
+
+  limit (scheduler: Scheduler, timeoutMs: number): void {
+    this.#cancel = scheduler.later(timeoutMs, () => {
+      this.fail(`no response ${this.#connection === undefined ? 'from DNS ' : ''}within ${timeoutMs} ms`)
+    })
   }
 
   opened (): void {
-    if (!this.#settled) this.#connection.write([this.#request])
+    if (!this.#settled) this.#connection!.write([this.#request])
   }
 
   taken (): void {}
@@ -161,7 +171,7 @@ class Call implements FrameHandler {
       const { key } = readHeader(reader)
       if (key === FrameKey.rejected) {
         const { code, reason } = readRejection(reader)
-        this.#fail(`rejected (${rejectReasonNames[code] ?? code}): ${reason}`)
+        this.fail(`rejected (${rejectReasonNames[code] ?? code}): ${reason}`)
         return
       }
       const body = key === this.#responseKey ? decodeUntrusted(bytes.subarray(start + headerBytes, end)) : undefined
@@ -170,15 +180,15 @@ class Call implements FrameHandler {
       this.#resolve(body)
     } catch (error) {
       if (!(error instanceof ProtocolError)) throw error
-      this.#fail(`malformed response: ${error.message}`)
+      this.fail(`malformed response: ${error.message}`)
     }
   }
 
   closed ({ text }: CloseReason): void {
-    this.#fail(text)
+    this.fail(text)
   }
 
-  #fail (reason: string): void {
+  fail (reason: string): void {
     if (this.#settled) return
     this.#settle()
     this.#reject(reason)
@@ -187,6 +197,6 @@ class Call implements FrameHandler {
   #settle (): void {
     this.#settled = true
     this.#cancel()
-    this.#connection.destroy('the call has ended')
+    this.#connection?.destroy('the call has ended')
   }
 }

@@ -7,6 +7,7 @@ import type { MetricRow } from '../../base/metrics/metrics.ts'
 import type { RandomSource } from '../../base/prng.ts'
 import type { RemoteKinds } from '../../replica/link-messages.ts'
 import type { Identity, ReceptionHost } from './reception.ts'
+import type { Resolver } from './resolver.ts'
 import type { SendLimits } from './send-queue.ts'
 import type { ListenAt, Transport } from './transport.ts'
 
@@ -70,6 +71,8 @@ export interface PeerLinksParts {
   /** Called on thread 0 when a peer returns the beat that was sent at this monotonic time. */
   readonly onBeat?: (member: MemberId, sentAt: number) => void
   readonly transport: Transport
+  /** Absent if the transport needs no IP addresses. */
+  readonly resolver?: Resolver | undefined
   readonly random: RandomSource
   readonly metrics: MetricRow
   readonly logger: Logger

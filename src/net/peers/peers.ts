@@ -110,6 +110,15 @@ export class Peers implements OutgoingHost {
 
   start (out: Outbox): void {
     this.#out = out
+    if (this.#parts.resolver !== undefined) this.#parts.resolver.onChange = host => this.#redial(host)
+  }
+
+  #redial (host: string): void {
+    for (const { address, bulk, beat } of this.#peers.values()) {
+      if (address.host !== host) continue
+      bulk.redial()
+      beat?.redial()
+    }
   }
 
   close (reason: string): void {
@@ -275,8 +284,14 @@ export class Peers implements OutgoingHost {
     return this.#parts.runtime.now
   }
 
+  lookUp ({ host }: PeerAddress): boolean {
+    const { resolver } = this.#parts
+    resolver?.refresh(host)
+    return resolver === undefined || resolver.known(host) !== undefined
+  }
+
   connect ({ host, port }: PeerAddress, handler: FrameHandler): FrameConnection {
-    return this.#parts.transport.connect({ host, port }, handler)
+    return this.#parts.transport.connect({ host, port, addresses: this.#parts.resolver?.known(host) }, handler)
   }
 
   hello ({ member }: PeerAddress, purpose: Purpose): Hello {

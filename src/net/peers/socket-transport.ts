@@ -1,6 +1,7 @@
 /** The production {@link Transport}, on Node's sockets. Each thread has one. */
 import net from 'node:net'
-import { formatAddress, type HostPort } from '../../base/address.ts'
+import { formatAddress } from '../../base/address.ts'
+import { connectOptions, type Destination } from '../../base/destination.ts'
 import { realTimers } from '../../base/host/real-timers.ts'
 import type { Caller } from '../../security/caller.ts'
 import { channelOf, innerOf, type NodeSocket, type PreparedHandle, type ReadInto } from '../client-socket.ts'
@@ -89,7 +90,7 @@ export class SocketTransport implements Transport {
     }
   }
 
-  connect (to: HostPort, handler: FrameHandler): FrameConnection {
+  connect (to: Destination, handler: FrameHandler): FrameConnection {
     const socket = new SocketConnection(this.#readBuffer(), this.#pool, formatAddress(to), this.#stalledMs)
     socket.handler = handler
     if (this.#security === undefined) socket.connect(to)
@@ -159,14 +160,14 @@ class SocketConnection implements FrameConnection, CutterOwner {
   }
 
   /** Connects in plaintext. `security` is given if TLS has failed, so that the link is reported as insecure. */
-  connect (to: HostPort, security?: LinkSecurity): void {
-    this.#take(net.connect({ host: to.host, port: to.port, onread: this.#onread }, () => {
+  connect (to: Destination, security?: LinkSecurity): void {
+    this.#take(net.connect({ ...connectOptions(to), onread: this.#onread }, () => {
       this.#reportPlaintext(security)
       this.handler.opened()
     }))
   }
 
-  connectSecurely (to: HostPort, security: LinkSecurity): void {
+  connectSecurely (to: Destination, security: LinkSecurity): void {
     const socket = security.dial(to, handle => {
       this.#afterFailedHandshake = undefined
       this.#socket = handle.open(this.#onread)

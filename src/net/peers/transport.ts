@@ -6,6 +6,7 @@
  * frame to an actor, the actor gets it before {@link FrameHandler.frame} returns, while its bytes are valid.
  */
 import type { HostPort } from '../../base/address.ts'
+import type { Destination } from '../../base/destination.ts'
 import type { Caller } from '../../security/caller.ts'
 import type { PreparedHandle } from '../client-socket.ts'
 
@@ -67,7 +68,7 @@ export interface TransportListener {
 export interface Transport {
   /** @throws the system's error, EADDRINUSE among them */
   listen(at: ListenAt, accept: (connection: FrameConnection) => FrameHandler): Promise<TransportListener>
-  connect(to: HostPort, handler: FrameHandler): FrameConnection
+  connect(to: Destination, handler: FrameHandler): FrameConnection
   /** Frees the buffers that have not been used lately. Call it once a second. */
   trim?(): void
 }

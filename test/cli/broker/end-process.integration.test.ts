@@ -15,7 +15,8 @@ function runHanging (t: Test, call: string, wrapper: readonly string[] = []) {
   execFileSync('mkfifo', [pipe])
   const program = `
     import { open, stat } from 'node:fs/promises'
-    import { exitProcess, killProcess } from '${import.meta.resolve('../../../src/cli/broker/end-process.ts')}'
+    import { exitDespiteLookups, exitProcess, killProcess }
+      from '${import.meta.resolve('../../../src/cli/broker/end-process.ts')}'
     process.on('exit', () => console.log('flushed'))
     open(process.argv[1])
     await stat('.')
@@ -32,4 +33,14 @@ t.test('an exit keeps its code, and runs its listeners first', { skip: ffiProble
   const { status, stdout } = runHanging(t, 'exitProcess(3)')
   t.equal(status, 3)
   t.equal(stdout, 'flushed\n')
+})
+
+t.test('a lookup that does not return does not hold up the exit', { skip: ffiProblem() ?? false }, async t => {
+  // The lookup waits for a thread of the pool.
+  const call = `
+    open(process.argv[1])
+    process.getBuiltinModule('node:dns').lookup('localhost', () => {})
+    exitDespiteLookups()
+    process.exitCode = 3`
+  t.equal(runHanging(t, call, ['env', 'UV_THREADPOOL_SIZE=2']).status, 3)
 })

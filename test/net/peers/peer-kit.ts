@@ -15,6 +15,7 @@ import { createMetrics, type Metric, MetricRow } from '../../../src/base/metrics
 import { seededRandom } from '../../../src/base/prng.ts'
 import { peerLimits, type PeerLinksOptions } from '../../../src/net/peers/peer-links-options.ts'
 import { PeerLinks } from '../../../src/net/peers/peer-links.ts'
+import type { Resolver } from '../../../src/net/peers/resolver.ts'
 import { SocketTransport } from '../../../src/net/peers/socket-transport.ts'
 import type { Transport } from '../../../src/net/peers/transport.ts'
 import type { RaftMessage } from '../../../src/raft/messages.ts'
@@ -55,6 +56,8 @@ export interface BrokerOptions {
   readonly port?: number
   readonly limits?: Partial<PeerLinksOptions['limits']>
   readonly transport?: Transport
+  /** For a broker with one thread. */
+  readonly resolver?: Resolver
   readonly electionTimeoutMs?: number
   readonly scheduler?: Scheduler
   readonly readJoin?: (body: object) => object
@@ -153,6 +156,7 @@ export class Broker {
           runtime: this.system,
           shared: this.shared,
           transport,
+          resolver: this.#options.resolver,
           onBeat: (_member, sentAt) =>
             this.beatsMs.push((this.#options.scheduler?.clock.monotonicMs() ?? NaN) - sentAt),
           random: seededRandom(this.member + 100 * this.#incarnations++),
