@@ -3,7 +3,7 @@
  * a partition may be one-way. What a cut way holds back arrives late, or never: then the connection ends, and a new one
  * comes.
  */
-import type { HostPort } from '../../src/base/address.ts'
+import type { Destination } from '../../src/base/destination.ts'
 import type { RandomSource } from '../../src/base/prng.ts'
 import { FrameKey, Purpose, readHeader, readHello } from '../../src/net/peers/frames.ts'
 import type {
@@ -17,12 +17,15 @@ import type {
 import { Reader } from '../../src/protocol/reader.ts'
 import { Arena } from './arena.ts'
 import type { Incarnation } from './incarnation.ts'
+import type { Names } from './names.ts'
 import type { World } from './world.ts'
 
 /** A connection whose way is cut for so long, or up to twice as long, is given up by who sends. */
 const givenUpMs = 4000
 const brokersMax = 16
 const lengthBytes = 4
+/** Stands for the broker at an address that no machine has. */
+const nobody = 0
 
 /** How bad the network is, from now on. */
 export interface Weather {
@@ -45,6 +48,8 @@ export class PeerNetwork {
   readonly random: RandomSource
   readonly weather: Weather
   readonly arena = new Arena()
+  /** Without this, a name leads to its broker with no lookup. */
+  names: Names | undefined
   /** The brokers whose bulk connections, old and new, lose every frame. */
   readonly withoutBulk = new Set<number>()
   /** For each broker, the time that a frame from or to it takes longer than the weather says. */
@@ -65,7 +70,7 @@ export class PeerNetwork {
   transport (incarnation: Incarnation): Transport {
     return {
       listen: async (at, accept) => this.#listen(incarnation, at, accept),
-      connect: (to, handler) => new Line(this, incarnation, numberOf(to), handler).dialer
+      connect: (to, handler) => new Line(this, incarnation, numberOf(to, this.names), handler).dialer
     }
   }
 
@@ -146,8 +151,8 @@ export class PeerNetwork {
   }
 }
 
-function numberOf ({ host }: HostPort): number {
-  return Number(host.slice(1))
+function numberOf ({ host, addresses }: Destination, names: Names | undefined): number {
+  return names === undefined ? Number(host.slice(1)) : names.brokerAt(addresses![0]!) ?? nobody
 }
 
 /** One connection: its two ends. */
@@ -190,7 +195,7 @@ class Line {
     const from = dialer.incarnation.broker
     if (dialer.closed || !dialer.incarnation.alive) return net.forget(this)
     // Silence: whoever dials gives up by itself.
-    if (net.isCut(from, to) || net.isCut(to, from)) return
+    if (to === nobody || net.isCut(from, to) || net.isCut(to, from)) return
     const listening = net.listeningAt(to)
     if (listening === undefined) {
       net.forget(this)

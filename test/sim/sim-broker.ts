@@ -327,10 +327,11 @@ export class SimBroker {
     })
     const transport = this.#peers.transport(incarnation)
     const scheduler = this.#scheduler(incarnation)
+    const resolveHost = this.#peers.names?.resolver(incarnation, scheduler).resolve
     const finding = {
       config,
       directory,
-      calls: new PeerCalls({ transport, scheduler, logger }),
+      calls: new PeerCalls({ transport, resolveHost, scheduler, logger }),
       logger,
       signal: new AbortController().signal,
       random,
@@ -451,6 +452,7 @@ export class SimBroker {
     { init, thread }: ThreadContext<ReactorInit>
   ): ReactorPorts {
     const later = (delayMs: number, callback: () => void): () => void => this.#later(incarnation, delayMs, callback)
+    const resolver = this.#peers.names?.resolver(incarnation, this.#scheduler(incarnation))
     return {
       clock: this.clock,
       random: this.#random,
@@ -460,7 +462,9 @@ export class SimBroker {
       zones: this.#zones,
       log: simLogger(this.#world, this.number),
       transport: this.#peers.transport(incarnation),
+      resolver,
       calls: new PeerCalls({
+        resolveHost: resolver?.resolve,
         transport: this.#peers.transport(incarnation),
         scheduler: this.#scheduler(incarnation),
         logger: simLogger(this.#world, this.number).logger

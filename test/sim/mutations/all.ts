@@ -23,6 +23,7 @@ import { journal } from './journal.ts'
 import { health } from './health.ts'
 import { ignoreLease } from './ignore-lease.ts'
 import type { Mutation } from './mutation.ts'
+import { names } from './names.ts'
 import { normalOperation } from './normal-operation.ts'
 import { offsets } from './offsets.ts'
 import { deliverBeforeReplay, deliverByTicks, deliverForOldLead, pickWithoutMark } from './pending-deliveries.ts'
@@ -121,6 +122,7 @@ export const mutations: readonly Mutation[] = [
   ...groups,
   ...keyOrder,
   ...health,
+  ...names,
   ...threads,
   ...archive
 ]

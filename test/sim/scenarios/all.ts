@@ -6,6 +6,7 @@ import { diskFailures } from './disk-failures.ts'
 import { drills } from './drills.ts'
 import { groups } from './groups.ts'
 import { health } from './health.ts'
+import { names } from './names.ts'
 import { normalOperation } from './normal-operation.ts'
 import { offsets } from './offsets.ts'
 import { racks } from './racks.ts'
@@ -24,6 +25,7 @@ export type ScenarioName =
   keyof typeof drills |
   keyof typeof groups |
   keyof typeof health |
+  keyof typeof names |
   keyof typeof normalOperation |
   keyof typeof offsets |
   keyof typeof racks |
@@ -47,6 +49,7 @@ export const scenarios: Readonly<Record<ScenarioName, Scenario>> = {
   ...backups,
   ...groups,
   ...health,
+  ...names,
   ...threads,
   ...archive
 }
