@@ -172,6 +172,13 @@ export const trials: Readonly<Record<string, Program>> = {
     short: '--only leader.jumps.ahead|down --seconds 60',
     needs: ["Git's history"]
   },
+  names: {
+    about: 'pauses and restarts brokers while DNS is down or slow',
+    command: 'test/trials/names/run.ts',
+    release: ['--dns down', '--dns slow'],
+    short: '--seconds 45',
+    needs: ['network namespaces']
+  },
   racks: {
     about: 'grows a cluster to nine brokers in three racks, rebalances it, and kills each rack',
     command: 'test/trials/racks/run.ts',
