@@ -226,6 +226,9 @@ export const fullnessLevel = 17
 /** From this level on, the job queue's leader reports the sizes of tubes. */
 export const tubeBytesLevel = 17
 
+/** From this level on, a delay that begins while the date is in doubt is stored with its beginning. */
+export const doubtedDelaysLevel = 17
+
 /** The feature level of a cluster whose metadata log records none. */
 export const firstFeatureLevel = 1
 
@@ -273,6 +276,7 @@ export const featureLevels: Readonly<Record<number, string>> = {
     'large backlogs are saved without a copy in memory; ' +
     'backups skip unchanged partitions; ' +
     'brokers that boot with an old date agree on the date of their last run; ' +
+    'delays that begin while the date is in doubt keep their length; ' +
     'leaders refuse new state while any replica is short of memory; ' +
     'the grace before archived objects are removed; notes of topics and deletions in the archive; ' +
     'a returning broker deletes by the date of the majority; brokers remember the folder of their archive'

@@ -5,6 +5,7 @@ import { type HiddenFrame, hiddenValueAt } from '../record/hidden-batch.ts'
 import { type Columns, EntryCursor, EntryWriter } from './entries.ts'
 import { lengthBytes, packBodiesMax, packColumn, packContentBytesMax } from './packs.ts'
 import { RowState } from './rows.ts'
+import type { Deadline } from './deadlines.ts'
 
 /** The smallest group of bodies worth compressing. Below this size, the codec's overhead outweighs the gain. */
 const contentBytesMin = 256
@@ -15,6 +16,7 @@ const savingMin = 1 / 8
 
 interface Entry extends Columns {
   readonly id: number
+  readonly due: Deadline
   readonly body: Uint8Array
 }
 

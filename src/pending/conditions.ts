@@ -16,6 +16,7 @@ import { bodyHeadBytes, finishBody } from './body.ts'
 import type { Columns, EntryWriter } from './entries.ts'
 import type { Header } from './header.ts'
 import { type Rows, RowState } from './rows.ts'
+import type { Deadline, Due } from './deadlines.ts'
 
 /** A request to cancel, release or replace the pending message whose idempotency key is `target`. */
 export interface Signal {
@@ -25,7 +26,8 @@ export interface Signal {
 
 /** The values of a message's headers for its due time and idempotency key. A number is -1 if no header gives it. */
 export interface ScheduleHeaders {
-  readonly dueMs: number
+  readonly dueMs: Deadline
+  readonly optional: Due['optional']
   /** The delay that `dueMs` was computed from, or -1 if the message gives an absolute time. */
   readonly delayMs: number
   readonly idempotencyKey: string
@@ -95,17 +97,21 @@ export class Conditions {
    * Returns the fields to store for a delayed or held message.
    * @param dueAfter  returns the time at which a delay that begins now ends
    */
-  columns ({ dueMs, delayMs, idempotencyKey }: ScheduleHeaders, dueAfter: (delayMs: number) => number): Columns {
+  columns (headers: ScheduleHeaders, dueAfter: (delayMs: number) => Due): Columns & Due {
+    const { dueMs, delayMs, idempotencyKey } = headers
     const isHeld = this.#holdMs !== none
     const hasOptional = isHeld || this.signal !== undefined
+    const { due, optional } = isHeld ? dueAfter(this.#holdMs) : { due: dueMs, optional: headers.optional }
     return {
-      due: isHeld ? dueAfter(this.#holdMs) : dueMs,
+      due,
       state: this.#replaces !== '' ? RowState.signal : isHeld ? RowState.held : RowState.waiting,
       priority: this.#priority + 1,
       attempts: 0,
       token: 0,
       idempotencyKey: this.#replaces || idempotencyKey,
-      optional: hasOptional ? { ...this.signal, afterReleaseMs: isHeld ? Math.max(0, delayMs) + 1 : 0 } : undefined
+      optional: hasOptional
+        ? { ...optional, ...this.signal, afterReleaseMs: isHeld ? Math.max(0, delayMs) + 1 : 0 }
+        : optional
     }
   }
 

@@ -21,7 +21,8 @@ import { type Conditions, putSignal, type Signal } from './conditions.ts'
 import type { Columns, EntryWriter } from './entries.ts'
 import { Header } from './header.ts'
 import { RowState } from './rows.ts'
-import { dueAfter, Schedule, scheduleMark, type Terms } from './schedule.ts'
+import { Schedule, scheduleMark, type Terms } from './schedule.ts'
+import { type Due, dueAfter } from './deadlines.ts'
 
 export interface DelayLimits {
   /** The longest allowed delay. */
@@ -146,11 +147,11 @@ export class DelayedBatch {
     return AppendProblem.none
   }
 
-  #columnsOf (conditions: Conditions, nowMs: number): Columns {
-    return conditions.columns(this.schedule, delayMs => dueAfter(delayMs, nowMs, this.schedule.clockJump))
+  #columnsOf (conditions: Conditions, nowMs: number): Columns & Due {
+    return conditions.columns(this.schedule, delayMs => dueAfter(delayMs, nowMs, this.schedule.doubt))
   }
 
-  #put (index: number, columns: Columns, bodyBytes: number): void {
+  #put (index: number, columns: Columns & Due, bodyBytes: number): void {
     const { state, idempotencyKey } = columns
     this.#entries.put(index, columns, bodyBytes)
     this.delayed++
@@ -213,13 +214,14 @@ export class DelayedBatch {
   }
 }
 
-const columnsOf = ({ dueMs, state, idempotencyKey }: Terms): Columns => ({
+const columnsOf = ({ dueMs, state, idempotencyKey, optional }: Terms): Columns & Due => ({
   due: dueMs,
   state,
   priority: 0,
   attempts: 0,
   token: 0,
-  idempotencyKey
+  idempotencyKey,
+  optional
 })
 
 /** Whether the value after the key at `keyAt` is not null. */

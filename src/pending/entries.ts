@@ -30,6 +30,7 @@ import { ControlType } from '../record/control-types.ts'
 import { frameHidden, hiddenValueStart, type HiddenFrame } from '../record/hidden-batch.ts'
 import { NoteReader, NoteWriter } from './entry-notes.ts'
 import type { OptionalColumns } from './optional-columns.ts'
+import type { Deadline, Due } from './deadlines.ts'
 
 /** Marks a batch that is applied atomically with the next batch. It is ignored if their Raft terms differ. */
 export const joinedFlag = 1
@@ -139,19 +140,19 @@ export class EntryWriter {
     this.end += bytes.length
   }
 
-  put (index: number, columns: Columns, bodyBytes: number): void {
+  put (index: number, columns: Columns & Due, bodyBytes: number): void {
     this.#begin(ControlType.put, 4 + columnBytesMax)
     this.#entriesView.setUint32(this.#entriesEnd, index)
     this.#entriesEnd += 4
     this.#columns(columns, bodyBytes)
   }
 
-  putJob (id: number, columns: JobColumns, bodyBytes: number): void {
+  putJob (id: number, columns: JobColumns & Due, bodyBytes: number): void {
     this.#id(ControlType.put, id, columnBytesMax)
     this.#columns(columns, bodyBytes)
   }
 
-  relocated (id: number, columns: Columns, bodyBytes: number): void {
+  relocated (id: number, columns: Columns & Due, bodyBytes: number): void {
     this.#id(ControlType.relocated, id, columnBytesMax)
     this.#columns(columns, bodyBytes)
   }
@@ -161,7 +162,7 @@ export class EntryWriter {
   }
 
   /** Adds an update of a message or job. Writes `columns.optional` and the fields in the {@link Changed} bit mask. */
-  change (id: number, which: number, columns: Partial<JobColumns>): void {
+  change (id: number, which: number, columns: Partial<JobColumns & Due>): void {
     const { due = 0, state = 0, priority = 0, attempts = 0, token = 0, crashes = 0 } = columns
     this.#id(ControlType.change, id, columnBytesMax)
     if (columns.optional !== undefined) this.#notes.columns(this.#count - 1, columns.optional, true)
@@ -321,7 +322,7 @@ export class EntryCursor implements JobColumns {
   flags = 0
   /** The id of the message or job. A new message gets the `baseOffset` passed to {@link open} plus its own index. */
   id = 0
-  due = 0
+  due: Deadline = 0
   state = 0
   priority = 0
   attempts = 0
@@ -408,7 +409,7 @@ export class EntryCursor implements JobColumns {
   #columns (): void {
     const view = this.#view
     const at = this.#at
-    this.due = int64(view, at)
+    this.due = int64(view, at) as Deadline
     this.state = view.getUint8(at + 8)
     this.priority = view.getUint32(at + 9)
     this.attempts = view.getUint16(at + 13)
@@ -450,7 +451,7 @@ export class EntryCursor implements JobColumns {
     let at = this.#at
     const which = this.which = view.getUint8(at++)
     if ((which & Changed.due) !== 0) {
-      this.due = int64(view, at)
+      this.due = int64(view, at) as Deadline
       at += 8
     }
     if ((which & Changed.state) !== 0) this.state = view.getUint8(at++)

@@ -13,6 +13,7 @@ import { AppendProblem } from '../domain/append-problem.ts'
 import type { Header } from './header.ts'
 import { RowState } from './rows.ts'
 import { isSchedule, type Terms } from './schedule.ts'
+import { type Deadline, type Doubt, type Due, dueAfter } from './deadlines.ts'
 
 const checkAfterMsMax = 86_400_000
 const names = { transaction: Buffer.from('ringmq-transaction'), checkAfter: Buffer.from('ringmq-check-after-ms') }
@@ -25,13 +26,16 @@ export class HalfTerms implements Terms {
   readonly state = RowState.prepared
   idempotencyKey = ''
   /** When the broker first asks the producer group whether to commit or roll back the message. */
-  dueMs = 0
+  dueMs: Deadline = 0
+  optional: Due['optional']
+  readonly #doubt: Doubt | undefined
   readonly #defaultMs: number
   #isMalformed = false
   #isDelayed = false
 
   /** @param defaultMs  how long until producers are asked about an undecided message, unless its header sets that */
-  constructor (defaultMs: number) {
+  constructor (defaultMs: number, doubt?: Doubt) {
+    this.#doubt = doubt
     this.#defaultMs = defaultMs
   }
 
@@ -42,7 +46,7 @@ export class HalfTerms implements Terms {
 
   begin (nowMs: number): void {
     this.idempotencyKey = ''
-    this.dueMs = nowMs + this.#defaultMs
+    this.#checkAfter(this.#defaultMs, nowMs)
     this.#isMalformed = false
     this.#isDelayed = false
   }
@@ -55,9 +59,15 @@ export class HalfTerms implements Terms {
     } else if (header.is(names.checkAfter)) {
       const afterMs = header.decimal()
       this.#isMalformed ||= afterMs === -1 || afterMs > checkAfterMsMax
-      this.dueMs = nowMs + afterMs
+      this.#checkAfter(afterMs, nowMs)
     } else if (isSchedule(header)) this.#isDelayed = true
     else return false
     return true
+  }
+
+  #checkAfter (delayMs: number, nowMs: number): void {
+    const { due, optional } = dueAfter(delayMs, nowMs, this.#doubt)
+    this.dueMs = due
+    this.optional = optional
   }
 }

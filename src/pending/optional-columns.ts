@@ -49,7 +49,11 @@ const numberTags = {
   /** 1 if a tube's rate limit is enforced over a sliding window. */
   isStrict: 33,
   /** How much of its time to run a reserved job has used; see partition/jobs/queue/inherited-reservations.ts. */
-  usedTtrMs: 39
+  usedTtrMs: 39,
+  /** The doubted date from which the due time counts. A new due time clears it. It needs feature level 17. */
+  beganMs: 46,
+  /** The other date that may have been right at `beganMs`, if a clock showed one. */
+  otherBeganMs: 47
 } as const
 
 const textTags = {

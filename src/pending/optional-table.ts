@@ -36,6 +36,10 @@ export class OptionalTable {
   has (row: number): boolean {
     return this.#tags.get(row) !== 0
   }
+  /** Whether any row has this field. */
+  isUsed (name: OptionalColumn): boolean {
+    return this.#columns[columnTags[name]]?.values.isEmpty === false
+  }
   number (row: number, name: NumberColumn): number {
     return this.#columns[columnTags[name]]?.values.get(row) ?? 0
   }

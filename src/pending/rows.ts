@@ -13,6 +13,7 @@ import type { Columns, JobColumns } from './entries.ts'
 import { type JobArrays, JobTable } from './job-table.ts'
 import { OptionalTable } from './optional-table.ts'
 import { unpackedBytesOf } from './packs.ts'
+import { type Deadline, type Due, noDoubt } from './deadlines.ts'
 
 /** The states of a row. Their numbers are stored in the log. */
 export const RowState = {
@@ -164,8 +165,8 @@ export class Rows {
   id (row: number): number {
     return this.#ids[row]!
   }
-  due (row: number): number {
-    return this.#dueTimes[row]!
+  due (row: number): Deadline {
+    return this.#dueTimes[row] as Deadline
   }
   /** Returns the row's {@link RowState}, or 0 if the row number is free. */
   state (row: number): RowState | 0 {
@@ -184,7 +185,7 @@ export class Rows {
   rare (row: number): Readonly<Rare> {
     return this.jobs?.get(row) ?? this.#rare.get(row)
   }
-  columns (row: number): Columns {
+  columns (row: number): Columns & Due {
     return { ...this.rare(row), due: this.due(row), state: this.state(row), optional: this.optional.of(row) }
   }
   /** Returns the base offset of the segment that holds the row's body. */
@@ -272,6 +273,7 @@ export class Rows {
   }
 
   setDue (row: number, due: number): void {
+    if (due !== this.#dueTimes[row] && this.optional.number(row, 'beganMs') !== 0) this.optional.change(row, noDoubt)
     this.#dueTimes[row] = due
   }
   setState (row: number, state: number): void {

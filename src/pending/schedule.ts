@@ -18,7 +18,7 @@ import { parseDuration, timeMsMin } from '../base/text/units.ts'
 import { Conditions } from './conditions.ts'
 import type { Header } from './header.ts'
 import { RowState } from './rows.ts'
-import type { UnconfirmedJump } from '../base/timing/dates.ts'
+import { type Deadline, type Doubt, type Due, dueAfter, fixedDeadline } from './deadlines.ts'
 
 const levelsMs = delayLevels.map(level => parseDuration(level)!)
 
@@ -38,19 +38,13 @@ const deliverStart = Buffer.from('ringmq-deliver')
 /** Whether a header is a scheduling header, possibly a misspelt one. */
 export const isSchedule = (header: Header): boolean => header.startsWith(delayStart) || header.startsWith(deliverStart)
 
-/**
- * Returns the due time for a delay that begins now. After the wall clock jumps, deliveries follow the old clock for
- * another `jump.leftMs`. The delay is added to whichever clock will be in use when it ends, so that it ends on time.
- */
-export const dueAfter = (delayMs: number, nowMs: number, jump: UnconfirmedJump | undefined): number =>
-  delayMs + (jump !== undefined && delayMs < jump.leftMs ? jump.dateMs : nowMs)
-
 /** Parses a message's headers to decide whether the message must wait, and if so, in what state and until when. */
 export interface Terms {
   /** The `RowState` with which the message enters the pending store. */
   readonly state: number
   /** The due time in milliseconds since 1970, or -1 for an ordinary message, which is delivered at once. */
-  readonly dueMs: number
+  readonly dueMs: Deadline
+  readonly optional: Due['optional']
   readonly idempotencyKey: string
   readonly problem: AppendProblem
   /**
@@ -66,18 +60,19 @@ export interface Terms {
 export class Schedule implements Terms {
   readonly state = RowState.waiting
   /** The due time in milliseconds since 1970, or -1 if the message is not delayed. */
-  dueMs = none
+  dueMs = fixedDeadline(none)
+  optional: Due['optional']
   /** The delay that {@link dueMs} was computed from, or -1. */
   delayMs = none
   idempotencyKey = ''
   /** The message's cancel, release, replace, hold and priority headers, or undefined if it has none. */
   conditions: Conditions | undefined
   problem: AppendProblem = AppendProblem.none
-  clockJump: UnconfirmedJump | undefined
+  doubt: Doubt | undefined
 
   begin (): void {
-    this.dueMs = this.delayMs = none
-    this.conditions = undefined
+    this.dueMs = this.delayMs = fixedDeadline(none)
+    this.conditions = this.optional = undefined
     this.idempotencyKey = ''
     this.problem = AppendProblem.none
   }
@@ -99,17 +94,19 @@ export class Schedule implements Terms {
 
   #takeDelay (nowMs: number, delayMs: number): void {
     this.delayMs = delayMs
-    this.#takeTime(dueAfter(delayMs, nowMs, this.clockJump), delayMs)
+    const { due, optional } = dueAfter(delayMs, nowMs, this.doubt)
+    this.optional = optional
+    this.#takeTime(due, delayMs)
   }
 
   /** @param atMs  milliseconds since 1970, or -1 if the header's value is not a number */
   #takeMoment (atMs: number): void {
     if (atMs > 0 && atMs < timeMsMin) this.#fail(AppendProblem.seconds)
-    else this.#takeTime(atMs, atMs)
+    else this.#takeTime(fixedDeadline(atMs), atMs)
   }
 
   /** @param value  the header's delay or time; -1 if it is not a number, NaN for an unknown `ringmq-delay-level` */
-  #takeTime (dueMs: number, value: number): void {
+  #takeTime (dueMs: Deadline, value: number): void {
     if (this.dueMs !== none) this.#fail(AppendProblem.severalTimes)
     else if (value === none) this.#fail(AppendProblem.malformed)
     else if (Number.isNaN(value)) this.#fail(AppendProblem.unknownLevel)

@@ -9,7 +9,7 @@ import { PendingStore } from '../../src/pending/store.ts'
 import { ControlType } from '../../src/record/control-types.ts'
 import { stamp } from '../../src/record/record-batch.ts'
 
-const job: JobColumns = {
+const job: JobColumns & { due: 0 } = {
   due: 0,
   state: RowState.job,
   priority: 5,

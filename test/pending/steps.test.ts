@@ -9,6 +9,7 @@ import { ControlType } from '../../src/record/control-types.ts'
 import { hiddenValueAt } from '../../src/record/hidden-batch.ts'
 import { stamp } from '../../src/record/record-batch.ts'
 import { applied, columns, WrittenLog } from './written-log.ts'
+import { fixedDeadline } from '../../src/pending/deadlines.ts'
 
 const job = { ...columns, state: RowState.job, ttrMs: 1000, tube: 'mail' }
 
@@ -35,7 +36,7 @@ t.test('a step delivers, changes and puts together with its data batch, or not a
     log.write(ControlType.step, entries => {
       entries.deliver(first)
       entries.put(0, { ...columns, state: RowState.signal, optional: { action: 1, target: '\ufeffb é' } }, 0)
-      entries.change(first + 2, Changed.due, { due: 7, optional: { afterReleaseMs: 2 ** 40 } })
+      entries.change(first + 2, Changed.due, { due: fixedDeadline(7), optional: { afterReleaseMs: 2 ** 40 } })
       entries.deliver(first + 1)
       t.equal(entries.type, ControlType.step)
     }, { flags: joinedFlag })

@@ -11,6 +11,7 @@ import { gapBatch } from '../../src/record/gap-batch.ts'
 import { buildBatch } from '../../src/record/records.ts'
 import { markerBatch } from '../../src/record/transaction-marker.ts'
 import { columns, applied, rowsOf, WrittenLog } from './written-log.ts'
+import { fixedDeadline } from '../../src/pending/deadlines.ts'
 
 const marker = (producerId: number, isCommit: boolean): Uint8Array =>
   markerBatch({ producerId, epoch: 1, number: 1, isCommit, coordinatorTerm: 1 }, 1)
@@ -22,13 +23,13 @@ t.test('puts, changes, ends and deliveries make the same rows however they are r
   log.data()
   log.write(
     ControlType.change,
-    entries => entries.change(first + 1, Changed.due | Changed.attempts, { due: 99, attempts: 3 })
+    entries => entries.change(first + 1, Changed.due | Changed.attempts, { due: fixedDeadline(99), attempts: 3 })
   )
   log.write(ControlType.end, entries => entries.finish(first + 2, PendingStatus.cancelled, 0))
   log.write(ControlType.deliver, entries => entries.deliver(first), { flags: joinedFlag })
   const firstAt = log.data()
   // Entries of rows that are gone are passed over.
-  log.write(ControlType.change, entries => entries.change(first, Changed.due, { due: 1 }))
+  log.write(ControlType.change, entries => entries.change(first, Changed.due, { due: fixedDeadline(1) }))
   log.write(ControlType.end, entries => entries.finish(first, PendingStatus.cancelled, 0))
   log.write(ControlType.deliver, entries => {
     for (const id of [first, second]) entries.deliver(id)
@@ -159,7 +160,7 @@ t.test('a file of rows, folded again from where it began, gives the same store',
     })
     log.write(
       ControlType.change,
-      entries => entries.change(id + 1, Changed.due | Changed.attempts, { due: 7, attempts: 2 })
+      entries => entries.change(id + 1, Changed.due | Changed.attempts, { due: fixedDeadline(7), attempts: 2 })
     )
     log.write(ControlType.deliver, entries => entries.deliver(id + 2), { flags: joinedFlag })
     log.data()

@@ -5,8 +5,9 @@ import { ControlType } from '../../src/record/control-types.ts'
 import type { HiddenFrame } from '../../src/record/hidden-batch.ts'
 import { lastOffsetDeltaOf, stamp } from '../../src/record/record-batch.ts'
 import { buildBatch } from '../../src/record/records.ts'
+import { fixedDeadline } from '../../src/pending/deadlines.ts'
 
-export const columns = { due: 5, state: 1, priority: 0, attempts: 0, token: 0, idempotencyKey: '' }
+export const columns = { due: fixedDeadline(5), state: 1, priority: 0, attempts: 0, token: 0, idempotencyKey: '' }
 
 interface WriteOptions {
   readonly flags?: number
@@ -48,7 +49,11 @@ export class WrittenLog {
         entries.reserve(3)
         entries.bytes.fill(index, entries.end, entries.end + 3)
         entries.end += 3
-        entries.put(index, { ...columns, due, idempotencyKey: due % 10 === 0 ? `own-${due}` : '' }, 3)
+        entries.put(
+          index,
+          { ...columns, due: fixedDeadline(due), idempotencyKey: due % 10 === 0 ? `own-${due}` : '' },
+          3
+        )
       }
     }, { offsets: dueTimes.length, ...options })
   }

@@ -15,6 +15,7 @@ import { plainPromises } from './plain-promises.ts'
 import { Incarnation } from './incarnation.ts'
 import { invariants } from './invariants.ts'
 import type { Invariant } from './invariant.ts'
+import { fixedDeadline } from '../../src/pending/deadlines.ts'
 
 // A busy machine is no failure.
 t.setTimeout(400_000)
@@ -475,7 +476,7 @@ function hidden (base: number, type: number, write: (entries: EntryWriter) => vo
 }
 
 t.test('pending messages that are written again for nothing', async t => {
-  const columns = { due: 1, state: 1, priority: 0, attempts: 0, token: 0, idempotencyKey: '' }
+  const columns = { due: fixedDeadline(1), state: 1, priority: 0, attempts: 0, token: 0, idempotencyKey: '' }
   const relocated = Array.from(
     { length: 3 },
     (_, i) => hidden(i + 1, ControlType.relocated, entries => entries.relocated(0, columns, 0))

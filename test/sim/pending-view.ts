@@ -10,6 +10,7 @@ import { ControlType } from '../../src/record/control-types.ts'
 import { hiddenTypeOf, hiddenValueAt } from '../../src/record/hidden-batch.ts'
 import { baseTimestampOf } from '../../src/record/record-batch.ts'
 import { indexAt, type Entry, type GroupView } from './group-view.ts'
+import { noDoubt } from '../../src/pending/deadlines.ts'
 
 export interface PlainRow {
   readonly due: number
@@ -157,6 +158,8 @@ function rowAfter (one: Written, row: PlainRow | undefined): PlainRow | undefine
   if (one.type === ControlType.put || one.type === ControlType.relocated) return rowOf(one)
   if (one.type !== ControlType.change || row === undefined) return undefined
   const valueOf = (column: keyof typeof Changed): number => ((one.which & Changed[column]) === 0 ? row : one)[column]
+  const endsDoubt = row.optional.beganMs !== undefined && valueOf('due') !== row.due
+  const kept = endsDoubt ? present({ ...row.optional, ...noDoubt }) : row.optional
   return {
     due: valueOf('due'),
     state: valueOf('state'),
@@ -167,7 +170,7 @@ function rowAfter (one: Written, row: PlainRow | undefined): PlainRow | undefine
     ownId: row.ownId,
     tube: row.tube,
     bodyBytes: row.bodyBytes,
-    optional: one.optional === none ? row.optional : present({ ...row.optional, ...one.optional })
+    optional: one.optional === none ? kept : present({ ...kept, ...one.optional })
   }
 }
 

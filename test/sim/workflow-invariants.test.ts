@@ -19,13 +19,14 @@ import { WithinLimits } from './invariants/within-limits.ts'
 import { PlainRows } from './pending-view.ts'
 import { plainPromises } from './plain-promises.ts'
 import { resultOf } from './workflow-observations.ts'
+import { fixedDeadline } from '../../src/pending/deadlines.ts'
 
 type Write = (entries: EntryWriter) => void
 
 const dateMs = 10_000
 const job = { due: 0, state: RowState.job, priority: 0, attempts: 0, token: 0, idempotencyKey: '', ttrMs: 1, tube: 'a' }
 const put = (id: number, columns: Partial<JobColumns> = {}): Write => entries =>
-  entries.putJob(id, { ...job, ...columns }, 0)
+  entries.putJob(id, { ...job, ...columns, due: fixedDeadline(columns.due ?? 0) }, 0)
 const move = (id: number, state: number, token: number): Write => entries =>
   entries.change(id, Changed.state | Changed.token | Changed.attempts, { state, token, attempts: 1 })
 const reserve = (id: number): Write => move(id, RowState.reserved, 7)
@@ -66,7 +67,7 @@ t.test('OneRunPerTick', async t => {
   const set = put(100, { state: RowState.schedule, due: 9000, optional: { name: 's', rule } })
   const run = put(1, { idempotencyKey: 's@9000' })
   const advance = (droppedTicks: number): Write => entries =>
-    entries.change(100, Changed.due, { due: 10_000, optional: { droppedTicks } })
+    entries.change(100, Changed.due, { due: fixedDeadline(10_000), optional: { droppedTicks } })
   t.same(play(OneRunPerTick, [set], [run, advance(0)]).found, [])
   t.same(play(OneRunPerTick, [set], [run]).found, ['g: at offset 1, schedule s runs 9000 without moving on'])
   t.same(play(OneRunPerTick, [set], [advance(1)]).found, ['g: at offset 1, schedule s drops 9000'])

@@ -7,6 +7,10 @@ export class PagedNumbers {
   #pages: Array<Float64Array | undefined> = []
   #pageCount = 0
 
+  get isEmpty (): boolean {
+    return this.#pageCount === 0
+  }
+
   get (index: number): number {
     return this.#pageCount === 0 ? 0 : this.#pages[index >>> pageBits]?.[index & pageSize - 1] ?? 0
   }

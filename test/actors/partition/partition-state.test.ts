@@ -12,6 +12,7 @@ import { ControlType } from '../../../src/record/control-types.ts'
 import { stamp } from '../../../src/record/record-batch.ts'
 import { buildBatch } from '../../../src/record/records.ts'
 import { markerBatch } from '../../../src/record/transaction-marker.ts'
+import { fixedDeadline } from '../../../src/pending/deadlines.ts'
 
 const next = { kind: 'next' }
 
@@ -147,7 +148,7 @@ t.test('starts that are not committed take bounded memory, and the newest of the
 
 t.test('a log whose first pending messages were carried there has some', async t => {
   const entries = new EntryWriter()
-  entries.relocated(7, { due: 1, state: 1, priority: 0, attempts: 0, token: 0, idempotencyKey: '' }, 0)
+  entries.relocated(7, { due: fixedDeadline(1), state: 1, priority: 0, attempts: 0, token: 0, idempotencyKey: '' }, 0)
   const batch = new Uint8Array(entries.frame(0, { type: ControlType.relocated, offsets: 1, timestampMs: 1 }))
   stamp(batch, 0, 100, 1)
   const state = new PartitionState()

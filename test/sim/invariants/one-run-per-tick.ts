@@ -117,6 +117,7 @@ export class OneRunPerTick implements Invariant {
     if (row!.optional.isPaused !== after.optional.isPaused) return problemOfPause(history, move)
     if (after.due === row!.due) return this.#problemOfStandstill(history, move)
     if (row!.optional.isPaused === 1) return 'ticks during its pause'
+    if (isCorrection(move)) return undefined
     if (after.due > row!.due) return this.#problemOfTicks(history, move)
     return wasAhead(row!, after) && move.runs.length === 0
       ? allowRepeats(history)
@@ -194,6 +195,12 @@ function problemOfPause (history: History, { row, after, runs }: Move): string |
   if (after.due >= row.due) return undefined
   return wasAhead(row, after) ? allowRepeats(history) : `goes from ${row.due} to ${after.due}`
 }
+
+/** Whether a schedule that was set or resumed in doubt starts anew, from a date that has come. */
+const isCorrection = ({ row, after, runs, dateMs }: Move): boolean =>
+  row.optional.beganMs !== undefined && runs.length === 0 &&
+  row.optional.droppedTicks === after.optional.droppedTicks &&
+  isTick(timingOf(after), after.due) && after.due <= tickAfter(timingOf(after), dateMs)
 
 const wasAhead = (row: PlainRow, after: PlainRow): boolean =>
   row.optional.sinceMs! > after.due - periodOf(timingOf(after)) + aheadMsMax

@@ -59,7 +59,11 @@ export class ResultStands implements Invariant {
     const { state, tube, token, due, optional } = row!
     const atMs = this.#promises.nowMs()
     if (state === RowState.done) {
-      if (after !== undefined) return difference(id, { ...after, due }, row)
+      if (after !== undefined) {
+        const { beganMs, otherBeganMs } = optional
+        this.#ended.set(id, { ...this.#ended.get(id)!, row: after })
+        return difference(id, { ...after, due, optional: { ...after.optional, beganMs, otherBeganMs } }, row)
+      }
       const others = [...rows.values()].filter(other => other.state === RowState.done).length
       // A result that was dated by a clock far ahead expires by the time that has really passed.
       const hadItsTime = atMs - (this.#ended.get(id)?.atMs ?? atMs) > Number(optional.keepMs ?? 0)

@@ -15,6 +15,7 @@ import { isCleanUpTo } from '../../../replica/editions.ts'
 import type { Replica } from '../../../replica/replica.ts'
 import type { CompactionConfig } from '../messages.ts'
 import type { PartitionState } from '../partition-state.ts'
+import type { ExpiryMs, WallMs } from '../../../base/timing/dates.ts'
 
 export type Ageing = Pick<Cleaned, 'agedEnd' | 'agingEnd' | 'agingSinceMs'>
 
@@ -54,7 +55,7 @@ export class CompactionBounds {
    * it is unchanged. A tombstone stays for `retentionMs` after compaction removed the key's old values, so that a
    * consumer that has read such a value has time to see the deletion.
    */
-  aged (wallMs: number, retentionMs: number, expiryMs: number): Ageing | undefined {
+  aged (wallMs: WallMs, retentionMs: number, expiryMs: ExpiryMs): Ageing | undefined {
     const { cleanEnd, agedEnd, agingEnd, agingSinceMs } = this.#replica.log.compaction.cleaned
     // If the tombstone retention timer started in the future, the clock was wrong. Restart the timer, so that
     // tombstones are not kept until that date.
@@ -67,7 +68,7 @@ export class CompactionBounds {
    * Leader only: returns how far the replicas should compact next. The offset advances only when the uncompacted part
    * of the log is large enough (`dirtyRatioMin`) or old enough (`lagMsMax`).
    */
-  nextCleanTo ({ dirtyRatioMin, lagMsMin, lagMsMax }: CompactionConfig, wallMs: number, expiryMs: number): number {
+  nextCleanTo ({ dirtyRatioMin, lagMsMin, lagMsMax }: CompactionConfig, wallMs: WallMs, expiryMs: ExpiryMs): number {
     const { cleanTo } = this.#state.compactions.last
     const segments = this.#replica.log.readableSegments
     // The last batch before an open transaction must be kept (see `#lastStable`). Compaction would remove it if it

@@ -1,5 +1,5 @@
 /** The state that the job queue shares with the components that serve its requests. */
-import type { QueueTime } from './queue-time.ts'
+import type { QueueTime } from '../pending/queue-time.ts'
 import type { Rows } from '../../../pending/rows.ts'
 import type { PendingStore } from '../../../pending/store.ts'
 import type { BusyRows } from '../pending/busy-rows.ts'
@@ -15,6 +15,7 @@ import type { JobResponses } from './job-responses.ts'
 import type { Progress } from './flows/progress.ts'
 import type { Reservations } from './queue/reservations.ts'
 import type { Tubes } from './queue/tubes.ts'
+import type { ExpiryMs } from '../../../base/timing/dates.ts'
 
 /** Selects the fields of the job queue's shared state that one component needs. */
 export type JobParts<Name extends keyof AllParts> = Pick<AllParts, Name>
@@ -56,5 +57,5 @@ export interface QueueHost {
   /** Whether disk space is so low that the rest must be saved for reserving jobs and freeing old log segments. */
   readonly isDiskLow: () => boolean
   /** Returns the date by which results and buried jobs expire. */
-  readonly expiryMs: (now: number) => number
+  readonly expiryMs: (now: number) => ExpiryMs
 }

@@ -34,8 +34,7 @@ import { JobCommands } from './queue/job-commands.ts'
 import { JobEntries } from './queue/job-entries.ts'
 import { JobHistories } from './queue/job-histories.ts'
 import { followMemory, type JobLimits, jobLimitsOf } from './job-limits.ts'
-import { QueueTime } from './queue-time.ts'
-import type { UnconfirmedJump } from '../../../base/timing/dates.ts'
+import type { QueueTime } from '../pending/queue-time.ts'
 import type { JobTables, QueueHost } from './job-parts.ts'
 import { JobResponses } from './job-responses.ts'
 import { JobRuns } from './queue/job-runs.ts'
@@ -129,19 +128,25 @@ export class JobQueue {
   readonly #receipts: Receipts
   /** The stored jobs and their indexes. The fields are unset until this replica first becomes the leader. */
   readonly #tables = {} as JobTables
-  readonly #time = new QueueTime()
+  /** The host updates it before each event, and before the store applies entries: a TTR starts at the commit. */
+  readonly #time: QueueTime
   /** The monotonic time at which the {@link JobsTime} timer fires. */
   #timeAt = Infinity
   #timer: TimerId | undefined
 
-  constructor (options: JobQueueOptions, busy: BusyRows, { isDiskFull, isDiskLow, expiryMs }: QueueHost) {
+  constructor (
+    options: JobQueueOptions,
+    busy: BusyRows,
+    time: QueueTime,
+    { isDiskFull, isDiskLow, expiryMs }: QueueHost
+  ) {
     const { replica, reads, state, limits, featureLevel = () => featureRange.max } = options
     const jobLimits = followMemory(options.jobLimits ?? jobLimitsOf(), options.stateMemory)
     const { onDebouncedKick = () => {} } = options
     this.#replica = replica
     this.#busy = busy
     const tables = this.#tables
-    const time = this.#time
+    this.#time = time
     const deadlineOf = (row: number) => time.now + tables.rows.jobs!.ttrMs(row)
     const reservations = this.#reservations
     const access = this.#access = new JobAccess(options.tubeRights)
@@ -292,14 +297,6 @@ export class JobQueue {
     return !this.#responses.open.all.every(isRepeatable)
   }
 
-  /**
-   * Updates the queue's clock. Call this before each request and event, and before the store applies committed log
-   * entries, because a job's time to run (TTR) starts when its reservation is committed.
-   */
-  setTime (now: number, wallMs: number, jump: UnconfirmedJump | undefined): void {
-    this.#time.set(now, wallMs, jump)
-  }
-
   // ---- leadership: begins once a new leader has applied the log entries of all earlier leaders
 
   begin (store: PendingStore, out: Outbox): void {
@@ -372,7 +369,7 @@ export class JobQueue {
     if (this.#responses.open.size >= openMax) return reject(message, ErrorCode.THROTTLING_QUOTA_EXCEEDED, out)
     if (message.kind === 'wait-jobs') return this.#waiters.take(message, out)
     if (!this.#receipts.admit(message, out)) return
-    if (message.kind === 'put-jobs') this.#newJobs.put(message, hasSpace, this.#time.dateMs, out)
+    if (message.kind === 'put-jobs') this.#newJobs.put(message, hasSpace, this.#time.wallMs, out)
     else if (message.kind === 'finish-job') this.#commands.finish(message, out)
     else this.#handlers[message.kind](message as never, out)
   }

@@ -17,15 +17,13 @@ import type { NoteLimit } from '../../../base/metrics/shared-limits.ts'
 
 export class PendingJobs extends Pending {
   readonly #queue: JobQueue
-  readonly #clockJump: PendingOptions['clockJump']
 
   constructor (options: PendingOptions & JobQueueOptions) {
     super({ ...options, holdsJobs: true })
-    this.#clockJump = options.clockJump
-    this.#queue = new JobQueue(options, this.busy, {
+    this.#queue = new JobQueue(options, this.busy, this.time, {
       isDiskFull: () => this.space.isShortForClaims,
       isDiskLow: () => this.space.isShortForDeliveries,
-      expiryMs: now => expiryMsOf(options, now)
+      expiryMs: now => Math.min(expiryMsOf(options, now), this.time.heldAtMs)
     })
   }
 
@@ -51,7 +49,7 @@ export class PendingJobs extends Pending {
   take (): undefined {}
 
   override receive (message: Message, out: Outbox, now: number): boolean {
-    this.#setTime(now)
+    this.readTime(now)
     const event = message as JobEvent | PendingRetry
     switch (event.kind) {
       case 'jobs-time':
@@ -77,16 +75,17 @@ export class PendingJobs extends Pending {
   }
 
   override advance (out: Outbox, now: number): void {
-    this.#setTime(now)
+    this.readTime(now)
     super.advance(out, now)
   }
 
   endTurn (out: Outbox, now: number): void {
-    this.#setTime(now)
+    this.readTime(now)
     if (this.#isServing) this.#queue.endTurn(out)
   }
 
   set (row: number): void {
+    this.noteDoubt(row)
     if (!this.#isServing) return
     this.#queue.placement.set(row, this.out)
     this.busy.free(row, this.out)
@@ -129,6 +128,10 @@ export class PendingJobs extends Pending {
     placement.shrunk()
   }
 
+  protected override corrected (row: number): void {
+    this.#queue.placement.corrected(row)
+  }
+
   protected scheduleRuns (): JobRuns {
     return this.#queue.runs
   }
@@ -144,10 +147,6 @@ export class PendingJobs extends Pending {
    */
   get #isServing (): boolean {
     return this.isReady && this.replica.role === 'leader'
-  }
-
-  #setTime (now: number): void {
-    this.#queue.setTime(now, this.dateMs(now), this.#clockJump?.(now))
   }
 
   #handle (message: JobMessage, out: Outbox): void {

@@ -24,6 +24,7 @@ import type { BusyRows } from './busy-rows.ts'
 import { describeRow } from './describe-row.ts'
 import type { PendingReads } from './reads.ts'
 import { readBodies, reportUnread, retryLater, type RowBodies } from './row-bodies.ts'
+import type { QueueTime } from './queue-time.ts'
 
 const pollsMax = 1000
 /** The limits of one poll response. A single message may exceed the byte limit. */
@@ -118,7 +119,7 @@ export class HalfMessages {
     for (const group of groups) this.#serve(group, store, out)
   }
 
-  bodiesRead ({ check }: HalfBodiesRead, store: PendingStore, wallMs: number, out: Outbox): void {
+  bodiesRead ({ check }: HalfBodiesRead, store: PendingStore, time: QueueTime, out: Outbox): void {
     // If leadership was lost while the bodies were being read, the producer's request has already been rejected.
     if (!this.#checks.delete(check)) return
     const { halfCheckMs } = this.#options.limits()
@@ -133,9 +134,9 @@ export class HalfMessages {
         continue
       }
       const message = describeRow(row, store)
-      const [attempts, dueMs] = [message.attempts + 1, wallMs + halfCheckMs]
-      this.#changes.change(message.offset, Changed.due | Changed.attempts, { due: dueMs, attempts })
-      messages.push({ ...message, attempts, dueMs })
+      const [attempts, next] = [message.attempts + 1, time.after(halfCheckMs)]
+      this.#changes.change(message.offset, Changed.due | Changed.attempts, { ...next, attempts })
+      messages.push({ ...message, attempts, dueMs: next.due })
       bodies.push(body)
     }
     if (unread.length > 0) {
@@ -146,9 +147,9 @@ export class HalfMessages {
     // There is nothing to send. Respond anyway instead of waiting for more messages, because the client may have ended
     // its long poll while the bodies were being read.
     if (messages.length === 0) return this.#respond(check.poll, [], noRecords, out)
-    this.#append(wallMs, out)
+    this.#append(time.wallMs, out)
     // Do not wait for the new `attempts` count to commit. If it is lost, producers are just asked one extra time.
-    this.#respond(check.poll, messages, messageBatch(bodies, wallMs), out)
+    this.#respond(check.poll, messages, messageBatch(bodies, time.wallMs), out)
   }
 
   /** Stops asking producers to commit or roll back this message, because it is decided or left to an operator. */

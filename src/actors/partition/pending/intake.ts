@@ -33,10 +33,9 @@ import {
 import { RecordError } from '../../../record/records.ts'
 import type { PendingReplica, PendingState } from './ports.ts'
 import type { Outbox } from '../../../runtime/actor.ts'
-import { dueAfter } from '../../../pending/schedule.ts'
 import type { Signals } from './signals.ts'
 import { type ReplicaMemory, unlimitedMemory } from '../../common/state-memory.ts'
-import type { UnconfirmedJump } from '../../../base/timing/dates.ts'
+import { type Doubt, dueAfter } from '../../../pending/deadlines.ts'
 
 const unpackedBytesMax = 32 * 1024 * 1024
 /**
@@ -109,9 +108,9 @@ export class Intake {
     this.#state = state
   }
 
-  /** Reports a jump of the wall clock that may still be corrected. Meanwhile, new delays ignore the jump. */
-  setClockJump (clockJump: UnconfirmedJump | undefined): void {
-    this.#batch.schedule.clockJump = clockJump
+  /** Reports whether the date from which new delays count is in doubt. */
+  setDoubt (doubt: Doubt | undefined): void {
+    this.#batch.schedule.doubt = doubt
   }
 
   /**
@@ -156,7 +155,7 @@ export class Intake {
     if (!prepares && !mayDelay(payload)) return undefined
     const batch = this.#batch
     const problem = prepares
-      ? batch.split(records, payload, nowMs, noLimits, new HalfTerms(limits.halfTimeoutMs))
+      ? batch.split(records, payload, nowMs, noLimits, new HalfTerms(limits.halfTimeoutMs, batch.schedule.doubt))
       : batch.split(records, payload, nowMs, limits)
     if (problem !== AppendProblem.none) return rejection(appendErrorCode(problem), problem, batch.badRecord)
     if (this.#entries.count === 0) return undefined
@@ -291,7 +290,7 @@ export class Intake {
     this.#rows += rows
     for (const signal of signals) this.#signals.add(baseOffset + signal.index, signal)
     for (const id of idempotencyKeys) this.#idempotencyKeys.add(id)
-    const hasDue = firstDueMs <= dueAfter(0, timestampMs, schedule.clockJump)
+    const hasDue = firstDueMs <= dueAfter(0, timestampMs, schedule.doubt).due
     return { errorCode: ErrorCode.NONE, problem: AppendProblem.none, badRecords: [], baseOffset, endOffset, hasDue }
   }
 

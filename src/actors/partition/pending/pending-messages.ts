@@ -14,7 +14,6 @@ import { featureRange } from '../../../base/versions.ts'
 import { signalOf } from '../../../pending/conditions.ts'
 import { nextDue } from '../../../pending/listing.ts'
 import { RowState } from '../../../pending/rows.ts'
-import { dueAfter } from '../../../pending/schedule.ts'
 import type { Outbox, Undeliverable } from '../../../runtime/actor.ts'
 import { rejection, type HalfPoll, type HalfPollEnd, type PendingRequest, type PendingTotals } from '../messages.ts'
 import type { WheelDue } from '../../timing-wheel/messages.ts'
@@ -155,12 +154,13 @@ export class PendingMessages extends Pending {
   }
 
   take (records: Uint8Array, prepares: boolean, now: number, out: Outbox): Taken | undefined {
-    const { state, limits, clockJump, featureLevel } = this.#settings
+    const { state, limits, featureLevel } = this.#settings
     const { logEndOffset } = this.replica.log
     const isReady = this.isReady || (this.replay === undefined && this.replica.established)
-    this.#intake.setClockJump(clockJump?.(now))
+    const { wallMs, doubt } = this.readTime(now)
+    this.#intake.setDoubt(doubt)
     this.#intake.featureLevel = featureLevel?.() ?? featureRange.max
-    const taken = this.#intake.take(records, prepares, limits(), this.store, isReady, this.dateMs(now), out)
+    const taken = this.#intake.take(records, prepares, limits(), this.store, isReady, wallMs, out)
     if (taken?.errorCode === ErrorCode.NONE) state.pendingFrom ??= logEndOffset
     return taken
   }
@@ -190,13 +190,13 @@ export class PendingMessages extends Pending {
       case 'undeliverable':
         return this.#onUndeliverable(message, out)
       case 'wheel-due':
-        if (this.isReady) this.#due(message, out)
+        if (this.isReady) this.#due(message, out, now)
         break
       case 'pending-bodies-read':
-        if (this.isReady) this.#deliveries.bodiesRead(message, store!, this.dateMs(now), out)
+        if (this.isReady) this.#deliveries.bodiesRead(message, store!, this.wallMs(now), out)
         break
       case 'half-bodies-read':
-        if (this.isReady) this.#halves.bodiesRead(message, store!, this.dateMs(now), out)
+        if (this.isReady) this.#halves.bodiesRead(message, store!, this.readTime(now), out)
         break
       case 'pending-contents-read':
         this.#contents.bodiesRead(message, out)
@@ -228,11 +228,9 @@ export class PendingMessages extends Pending {
   endTurn (out: Outbox, now: number): void {
     if (!this.#mayRespond) return
     this.out = out
-    const nowMs = this.dateMs(now)
-    const jump = this.#settings.clockJump?.(now)
-    const time = { nowMs, dueAfter: (delayMs: number) => dueAfter(delayMs, nowMs, jump) }
+    const time = this.readTime(now)
     // Carry out cancellations and releases first, so that requests that waited for them can be served right below.
-    if (this.#signals.isDue) this.#signals.resolve(time.dueAfter, nowMs, out)
+    if (this.#signals.isDue) this.#signals.resolve(delayMs => time.after(delayMs), time.wallMs, out)
     this.#queries.respond(this.store ?? noStore, () => this.#totals(), time, out)
     this.#deliver(out, now)
     if (this.isReady) this.#alarms.flush(out, this.#deliveries.dueCount)
@@ -288,6 +286,7 @@ export class PendingMessages extends Pending {
   // ---- callbacks of the store
 
   set (row: number): void {
+    this.noteDoubt(row)
     if (!this.isReady) return
     this.#signals.changed(row)
     this.#alarms.set(row)
@@ -378,8 +377,11 @@ export class PendingMessages extends Pending {
     }
   }
 
-  #due ({ items: rows, nowMs, isPartial }: WheelDue, out: Outbox): void {
-    if (!this.#alarms.rang(rows, nowMs, this.#deliveries.dueCount)) return this.#deliveries.forgetDue()
+  #due ({ items, nowMs, isPartial }: WheelDue, out: Outbox, now: number): void {
+    if (!this.#alarms.rang(items, nowMs, this.#deliveries.dueCount)) return this.#deliveries.forgetDue()
+    this.followDoubt(now)
+    // A message whose due time is too early gets a new timer with its correction.
+    const rows = this.doubted === undefined ? items : items.filter(row => this.doubted!.shiftOf(row) <= 0)
     this.#deliveries.expectMore(isPartial)
     this.#deliveries.due(rows, nowMs, this.store!)
     this.#halves.due(rows, nowMs, this.store!, out)
@@ -400,7 +402,7 @@ export class PendingMessages extends Pending {
   #replyToDelivered (out: Outbox, now: number): void {
     if (!this.isLeading) return
     const { rows, end } = this.store!
-    const dateMs = this.guardedDateMs(now)
+    const dateMs = this.readTime(now).dueMs
     this.#dueAppends.advance(end, id => {
       const row = rows.find(id)
       // A message that replaces another is a signal at first.

@@ -10,7 +10,7 @@
  * log up to its election. So it never repeats what an earlier leader has done.
  */
 import { assert } from '../../../base/assert.ts'
-import type { Dates, UnconfirmedJump } from '../../../base/timing/dates.ts'
+import type { Dates, UnconfirmedJump, WallMs } from '../../../base/timing/dates.ts'
 import type { Message } from '../../../base/effect.ts'
 import { ErrorCode } from '../../../domain/error-code.ts'
 import type { Offset } from '../../../base/ids.ts'
@@ -32,6 +32,9 @@ import type { DeliveryAwaited } from './due-appends.ts'
 import { LateCopies } from './late-copies.ts'
 import type { ScheduleEvent, Schedules, SchedulesOptions, ScheduleStatus } from './schedules/schedules.ts'
 import { type ReplicaMemory, unlimitedMemory } from '../../common/state-memory.ts'
+import { doubtedDelaysLevel } from '../../../base/versions.ts'
+import { beganInDoubt, DoubtedDelays } from './doubted-delays.ts'
+import { QueueTime } from './queue-time.ts'
 
 /** An empty store, for partitions that never had a pending message, job or schedule. */
 export const noStore = new PendingStore(Infinity)
@@ -44,6 +47,11 @@ const loadAgainMs = 10_000
 /** Few, because every partition may have schedules. */
 const retriedSchedulesMax = 200
 type ScheduleMessage = ScheduleRequest | ScheduleEvent | SchedulesLoaded
+
+interface DoubtCheck extends Message {
+  readonly kind: 'pending-doubt-check'
+}
+const doubtCheckMs = 1000
 
 /** A thread's services for schedules. Most threads never have any, so their code is loaded on demand. */
 export interface ScheduleSupport extends Pick<SchedulesOptions, 'zones' | 'events' | 'featureLevel' | 'ownerRights'> {
@@ -96,6 +104,11 @@ export abstract class Pending implements RowsWatcher {
   protected isLeaving = false
   /** The outbox that the store's callbacks use. */
   protected out!: Outbox
+  /** The monotonic time that they use. */
+  #now = 0
+  protected readonly time = new QueueTime()
+  protected doubted: DoubtedDelays | undefined
+  #hasDoubtTimer = false
 
   constructor (options: PendingOptions) {
     const { replica, share, reads, state } = this.#options = options
@@ -186,12 +199,12 @@ export abstract class Pending implements RowsWatcher {
 
   /** Handles a request or an event. Returns false if the message is for another component. */
   receive (message: Message, out: Outbox, now: number): boolean {
-    const event = message as ReplayMessage | RelocationMessage | DiskSpaceMessage | ScheduleMessage
+    const event = message as ReplayMessage | RelocationMessage | DiskSpaceMessage | ScheduleMessage | DoubtCheck
     this.out = out
     switch (event.kind) {
       case 'pending-relocation-read':
       case 'pending-relocation-step':
-        if (this.isReady) this.relocation.received(event, this.store!, this.dateMs(now), out)
+        if (this.isReady) this.relocation.received(event, this.store!, this.wallMs(now), out)
         break
       case 'pending-space-check':
       case 'pending-space-read':
@@ -201,7 +214,11 @@ export abstract class Pending implements RowsWatcher {
       case 'pending-read-again':
       case 'pending-rows-read':
       case 'pending-rows-step':
+        this.followDoubt(now)
         this.replay?.received(event, out)
+        break
+      case 'pending-doubt-check':
+        this.#hasDoubtTimer = false
         break
       case 'set-schedule':
       case 'delete-schedule':
@@ -211,7 +228,7 @@ export abstract class Pending implements RowsWatcher {
         break
       case 'schedules-time':
       case 'schedule-bodies-read':
-        this.#schedules?.received(event, this.guardedDateMs(now), out)
+        this.#schedules?.received(event, this.readTime(now), out)
         break
       case 'schedules-loaded':
         if (this.#options.schedules!.loaded() !== undefined) break
@@ -312,6 +329,7 @@ export abstract class Pending implements RowsWatcher {
     if (!this.isLeading) return
     this.busy.checkInvariants(this.store!.rows)
     this.relocation.checkInvariants()
+    this.doubted?.checkInvariants(this.busy)
     this.#schedules?.checkInvariants()
   }
 
@@ -331,12 +349,14 @@ export abstract class Pending implements RowsWatcher {
   }
 
   protected resume (out: Outbox, now: number): void {
+    this.followDoubt(now)
     this.replay?.advance(out)
     const isEstablished = this.term !== 0 && this.replica.established
     if (!this.isReady && isEstablished && this.replay?.hasReached(this.#ledFrom) === true) {
       this.isReady = true
       this.begin(out)
     }
+    if (this.doubted !== undefined && this.isLeading && !this.isLeaving) this.#correctDelays(out)
     this.progress(out, now)
     if (this.#schedules !== undefined || this.store?.rows.countIn(RowState.schedule)) this.#advanceSchedules(out, now)
   }
@@ -348,23 +368,66 @@ export abstract class Pending implements RowsWatcher {
     this.#keptFiles.stop()
     this.relocation.stop()
     this.busy.clear()
+    this.doubted?.stop()
   }
 
   /** Moves unlocked items to the front of a nearly empty store, so that it can shrink. Returns whether any moved. */
   protected moveRows ({ canMove, moved }: RowMover, out: Outbox): boolean {
-    const mover: RowMover = { canMove: row => !this.busy.has(row) && canMove(row), moved }
+    const mover: RowMover = {
+      canMove: row => !this.busy.has(row) && canMove(row),
+      moved: (from, to) => {
+        this.doubted?.move(from, to)
+        moved(from, to)
+      }
+    }
     this.#isCompacting = this.replay!.compact(mover, out, this.#options.tableMemory?.isFull) > 0
     return this.#isCompacting
   }
 
   /** Returns the wall-clock time in whole milliseconds, which is the precision of a batch's timestamps. */
-  protected dateMs (now: number): number {
+  protected wallMs (now: number): WallMs {
     return Math.floor(this.#options.wallMs(now))
   }
 
-  /** Like {@link dateMs}, but ignores a big forward clock jump until it has lasted. It decides what is due. */
-  protected guardedDateMs (now: number): number {
-    return this.#options.clockJump?.(now)?.dateMs ?? this.dateMs(now)
+  /** Updates {@link time}, and returns it. */
+  protected readTime (now: number): QueueTime {
+    const { time } = this
+    const { clockJump, featureLevel } = this.#options
+    const jump = clockJump?.(now)
+    time.now = now
+    time.wallMs = this.wallMs(now)
+    time.doubt = jump && { ...jump, canStore: (featureLevel?.() ?? Infinity) >= doubtedDelaysLevel }
+    this.doubted?.followDate()
+    return time
+  }
+
+  // ---- delays that began in doubt
+
+  /** Brings {@link doubted} up to date with the store and the clock. */
+  protected followDoubt (now: number): void {
+    this.#now = now
+    const rows = this.store?.rows.optional.isUsed('beganMs') === true ? this.store.rows : undefined
+    if (rows !== undefined) this.readTime(now)
+    if (rows === this.doubted?.rows) return
+    this.time.heldAtMs = Infinity
+    this.doubted = rows && new DoubtedDelays(rows, this.time)
+  }
+
+  /** Every replica calls it first in {@link set}. */
+  protected noteDoubt (row: number): void {
+    const { rows } = this.store!
+    if (!beganInDoubt(rows, row)) return
+    if (this.doubted?.rows === rows) this.doubted.set(row)
+    else this.followDoubt(this.#now)
+  }
+
+  /** Called after {@link set} if only the row's due time has changed, because a doubt has ended. */
+  protected corrected (_row: number): void {}
+
+  #correctDelays (out: Outbox): void {
+    this.doubted!.correct(this.replica, this.busy, row => this.corrected(row), out)
+    if (!this.#hasDoubtTimer) out.timer<DoubtCheck>(doubtCheckMs, { kind: 'pending-doubt-check' })
+    this.#hasDoubtTimer = true
   }
 
   // ---- schedules
@@ -392,7 +455,7 @@ export abstract class Pending implements RowsWatcher {
   #advanceSchedules (out: Outbox, now: number): void {
     const schedules = this.#openSchedules(out)
     if (schedules === undefined || (!this.isReady && this.replay !== undefined)) return
-    schedules.advance(this.guardedDateMs(now), now, out, !this.isLeaving)
+    schedules.advance(this.readTime(now), out, !this.isLeaving)
     if (schedules.isUnused) this.#stopSchedules(out)
   }
 
@@ -401,7 +464,7 @@ export abstract class Pending implements RowsWatcher {
    * the import too, because an upgrade may replace the program's files before they become the leader.
    */
   #openSchedules (out: Outbox): Schedules | undefined {
-    const { replica, busy, space } = this
+    const { replica, busy, space, time } = this
     const { schedules: support, reads, share, stateMemory: memory = unlimitedMemory } = this.#options
     if (support === undefined) return undefined
     const Loaded = support.loaded()
@@ -417,7 +480,8 @@ export abstract class Pending implements RowsWatcher {
     if (Loaded === undefined || this.term === 0 || replica.role !== 'leader' || !replica.established) return undefined
     this.#schedules ??= new Loaded({
       ...support,
-      ...{ replica, reads, share, busy, space, memory },
+      ...{ replica, reads, share, busy, space, memory, time },
+      shiftOf: row => this.doubted?.shiftOf(row) ?? 0,
       store: () => this.store ?? noStore,
       runs: this.scheduleRuns()
     })

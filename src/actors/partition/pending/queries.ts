@@ -41,6 +41,8 @@ import type { Contents } from './contents.ts'
 import type { IntakeLimits } from './intake.ts'
 import { describeGone, describeRow, statusOf } from './describe-row.ts'
 import type { Signals } from './signals.ts'
+import { fixedDeadline } from '../../../pending/deadlines.ts'
+import type { QueueTime } from './queue-time.ts'
 
 const queriesMax = 1000
 const listedMax = 1000
@@ -57,13 +59,6 @@ const statesOf: Readonly<Record<PendingCommand['action'], readonly number[]>> = 
   'roll-back': [RowState.prepared, RowState.inDoubt]
 }
 
-/** The wall-clock time that all requests of one event loop turn share. */
-export interface TurnTime {
-  readonly nowMs: number
-  /** Returns the time at which a delay that begins now ends. */
-  readonly dueAfter: (delayMs: number) => number
-}
-
 /** A request that does not have a result for each of its messages yet. */
 interface Open {
   readonly request: PendingCommand
@@ -78,8 +73,8 @@ export class Queries {
   readonly #deliver: (row: number) => void
   readonly #signals: Signals
   readonly #contents: Contents
-  /** The time at the last call of {@link respond}. Requests that resume after a wait use it too. */
-  #time!: TurnTime
+  /** The time of the last call of {@link respond}, or a later one. Requests that resume after a wait use it too. */
+  #time!: QueueTime
   readonly #waiting: ReadIndexQueue<PendingRequest>
   /** The requests that have started, and are waiting for a change to one of their messages to be applied. */
   readonly #open = new Set<Open>()
@@ -130,8 +125,8 @@ export class Queries {
    * Serves the requests that are ready. Call it once per event loop turn, so that their log entries share a batch. A
    * list request scans the whole store, so later requests may have to wait for the next turn.
    */
-  respond (store: PendingStore, totals: () => PendingTotals, time: TurnTime, out: Outbox): void {
-    const { nowMs } = this.#time = time
+  respond (store: PendingStore, totals: () => PendingTotals, time: QueueTime, out: Outbox): void {
+    const { wallMs: nowMs } = this.#time = time
     for (let left = rowsPerTurnMax; left > 0 && this.#waiting.hasReady(store.end);) {
       const request = this.#waiting.take()
       left -= request.kind === 'pending-command' ? request.messages.length : store.rows.end
@@ -213,8 +208,8 @@ export class Queries {
     const { action, messages } = open.request
     const { ownId, dueMs = 0 } = messages[index]!
     const { rows } = store
-    const { nowMs, dueAfter } = this.#time
-    if (action === 'reschedule' && dueMs > nowMs + this.#limits().delayMsMax) {
+    const time = this.#time
+    if (action === 'reschedule' && dueMs > time.wallMs + this.#limits().delayMsMax) {
       return this.#respondOne(open, index, { ...describeRow(row, store), errorCode: ErrorCode.POLICY_VIOLATION }, out)
     }
     if (!this.#replica.canAppend) {
@@ -231,10 +226,11 @@ export class Queries {
     else if (action === 'roll-back') this.#ends.finish(id, PendingStatus.rolledBack, 0)
     else if (action === 'commit') this.#deliver(row)
     // A time in the past means now, so that the message does not count as delivered late.
-    else if (action === 'reschedule') this.#changes.change(id, Changed.due, { due: Math.max(dueMs, nowMs) })
-    else {
-      const due = dueAfter(afterReleaseMsOf(rows, row))
-      this.#changes.change(id, Changed.due | Changed.state, { due, state: RowState.waiting })
+    else if (action === 'reschedule') {
+      this.#changes.change(id, Changed.due, { due: fixedDeadline(Math.max(dueMs, time.dueMs)) })
+    } else {
+      const due = time.after(afterReleaseMsOf(rows, row))
+      this.#changes.change(id, Changed.due | Changed.state, { ...due, state: RowState.waiting })
     }
     this.#busy.wait(row, (outcome, out) => {
       if (!this.#open.has(open)) return

@@ -12,13 +12,14 @@ import { afterReleaseMsOf, replacingStateOf } from '../../../pending/conditions.
 import { Changed, type EntryWriter } from '../../../pending/entries.ts'
 import { type Rows, RowState } from '../../../pending/rows.ts'
 import type { BusyRows } from './busy-rows.ts'
+import type { Due } from '../../../pending/deadlines.ts'
 
 export interface StepParts {
   readonly rows: Rows
   readonly entries: EntryWriter
   readonly busy: BusyRows
   /** Returns the time at which a delay that begins now ends. */
-  readonly dueAfter: (delayMs: number) => number
+  readonly dueAfter: (delayMs: number) => Due
 }
 
 export class SignalStep {
@@ -26,7 +27,7 @@ export class SignalStep {
   /** The store index of the message that now has the key, or -1. `#state` and `#due` are the values to save for it. */
   #owner = -1
   #state = 0
-  #due = 0
+  #due: Due = { due: 0 }
 
   /** @param owner the store index of the message that has the key, or -1. The message must not be locked. */
   constructor (parts: StepParts, owner: number) {
@@ -60,13 +61,13 @@ export class SignalStep {
     const { rows, entries, busy } = this.#parts
     if (this.#owner === -1 || this.#state === rows.state(this.#owner)) return
     busy.add(this.#owner)
-    entries.change(rows.id(this.#owner), Changed.state | Changed.due, { state: this.#state, due: this.#due })
+    entries.change(rows.id(this.#owner), Changed.state | Changed.due, { state: this.#state, ...this.#due })
   }
 
   #own (row: number, state: number): void {
     this.#owner = row
     this.#state = state
-    this.#due = this.#parts.rows.due(row)
+    this.#due = { due: this.#parts.rows.due(row) }
   }
 
   #end (row: number, outcome: PendingStatus): void {

@@ -45,6 +45,7 @@ import {
 import { frameKept, next, RecordParts, varint } from '../../../record/record-parts.ts'
 import { RecordError } from '../../../record/records.ts'
 import { MessageTable } from './message-table.ts'
+import type { ExpiryMs } from '../../../base/timing/dates.ts'
 
 const idName = new TextEncoder().encode('ringmq-id')
 const fenceName = new TextEncoder().encode(letterFenceHeader)
@@ -127,7 +128,7 @@ export class Deduplication {
    * batch at `offset` immediately.
    * @returns undefined if there are no duplicates, and the batch is to be stored unchanged
    */
-  take (batch: Uint8Array, offset: number, nowMs: number): Repeated | undefined {
+  take (batch: Uint8Array, offset: number, nowMs: ExpiryMs): Repeated | undefined {
     const payload = this.#read(batch, offset, nowMs)
     if (payload === undefined) return undefined
     const count = recordCountOf(batch, 0) - this.#kept.length / 2
@@ -161,7 +162,7 @@ export class Deduplication {
   }
 
   /** Forgets the messages that are older than the TTL. Call it periodically. Its only purpose is to free memory. */
-  expire (nowMs: number): void {
+  expire (nowMs: ExpiryMs): void {
     this.#table.expire(nowMs - this.#config.ttlMs)
   }
 
@@ -182,7 +183,7 @@ export class Deduplication {
    * @param nowMs  the current time if duplicates are to be dropped, or undefined to keep all messages
    * @returns the uncompressed records, or undefined if they cannot be parsed, in which case none is remembered
    */
-  #read (batch: Uint8Array, offset: number, nowMs: number | undefined): Uint8Array | undefined {
+  #read (batch: Uint8Array, offset: number, nowMs: ExpiryMs | undefined): Uint8Array | undefined {
     try {
       const codec = codecOf(batch, 0)
       const records = batch.subarray(batchHeaderBytes)
@@ -198,7 +199,7 @@ export class Deduplication {
     }
   }
 
-  #readRecords (batch: Uint8Array, payload: Uint8Array, offset: number, nowMs: number | undefined): void {
+  #readRecords (batch: Uint8Array, payload: Uint8Array, offset: number, nowMs: ExpiryMs | undefined): void {
     this.#view = new DataView(payload.buffer, payload.byteOffset, payload.length)
     const table = this.#table
     const parts = this.#parts

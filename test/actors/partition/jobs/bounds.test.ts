@@ -2,7 +2,7 @@
 import t from 'tap'
 import { Progress } from '../../../../src/actors/partition/jobs/flows/progress.ts'
 import { UnreadableResults } from '../../../../src/actors/partition/jobs/flows/unreadable-results.ts'
-import { QueueTime } from '../../../../src/actors/partition/jobs/queue-time.ts'
+import { QueueTime } from '../../../../src/actors/partition/pending/queue-time.ts'
 import { debouncedBurialsLevel, jobControlLevel, jobCrashesLevel } from '../../../../src/base/versions.ts'
 import { ErrorCode } from '../../../../src/domain/error-code.ts'
 import { jobBounds } from '../../../../src/domain/job-bounds.ts'

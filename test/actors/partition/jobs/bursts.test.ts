@@ -5,9 +5,10 @@ import { Tubes } from '../../../../src/actors/partition/jobs/queue/tubes.ts'
 import { BusyRows } from '../../../../src/actors/partition/pending/busy-rows.ts'
 import { Rows, RowState } from '../../../../src/pending/rows.ts'
 import { open } from './kit.ts'
+import { fixedDeadline } from '../../../../src/pending/deadlines.ts'
 
 const columns = {
-  due: 1000,
+  due: fixedDeadline(1000),
   state: RowState.job,
   priority: 0,
   attempts: 0,

@@ -2,7 +2,8 @@
 import t from 'tap'
 import { deliveryWaitMs } from '../../../../src/base/timing/dates.ts'
 import { type Jobs, setUp } from './kit.ts'
-import { bury, countsOf, flowRequest, hourMs, leaves, statuses, type Tree } from './results-kit.ts'
+import { bury, complete, countsOf, flowRequest, hourMs, leaves, statuses, type Tree } from './results-kit.ts'
+import { ErrorCode } from '../../../../src/domain/error-code.ts'
 
 const keyed = (name: string): Tree => ({ name, ownId: 'key' })
 const dayMs = 24 * hourMs
@@ -44,3 +45,22 @@ t.test("a put takes the key of a flow whose descendant's keepFailedMs has passed
   t.equal(countsOf(jobs).buried, 0)
   await jobs.done()
 })
+
+for (const isRight of [true, false]) {
+  t.test(`a put whose key is in doubt must be repeated until the jump proves ${isRight ? 'right' : 'wrong'}`, async t => {
+    const jobs = await setUp({ initial: [1], timing: { tickMs: 500 }, doubtsJumps: true })
+    const [done, failed] = [{ ...keyed('done'), keepMs: hourMs }, keyed('failed')]
+    const certain = [{ ...keyed('lasting'), keepMs: 2 * dayMs }, { ...keyed('fresh'), keepMs: 30_000 }]
+    await put(jobs, [done, failed, ...certain])
+    for (const name of ['done', 'lasting']) await complete(jobs, name)
+    await bury(jobs, 'failed', 'offline')
+    jobs.cluster.aheadMs = dayMs
+    await complete(jobs, 'fresh')
+    for (const job of [done, failed]) t.match(await put(jobs, [job]), { errorCode: ErrorCode.LEADER_NOT_AVAILABLE })
+    t.same((await put(jobs, certain)).known, [0, 1], 'a key that is taken by both dates does not wait')
+    if (isRight) await skipDay(jobs)
+    else jobs.cluster.aheadMs = 0
+    t.same((await put(jobs, [done, failed])).known, isRight ? [] : [0, 1])
+    await jobs.done()
+  })
+}

@@ -6,7 +6,7 @@ import { Rows, RowState } from '../../../../src/pending/rows.ts'
 
 t.test('receipts expire together at a whole second, and a turn removes at most 8,192', async t => {
   const rows = new Rows(true)
-  const time = { now: 0, dateMs: 0 }
+  const time = { now: 0, wallMs: 0 }
   const discarded: number[] = []
   const entries = { discard: (row: number) => discarded.push(row) }
   const parts = { tables: { rows }, busy: new Set(), jobLimits: jobLimitsOf(), time, entries }
@@ -18,7 +18,7 @@ t.test('receipts expire together at a whole second, and a turn removes at most 8
     receipts.place(rows.set(id, { ...columns, priority: 0, attempts: 0, token: 0 }, place))
   }
   const turnAt = (now: number): number[] => {
-    time.now = time.dateMs = now
+    time.now = time.wallMs = now
     receipts.processDue()
     return [discarded.splice(0).length, receipts.waitMs]
   }

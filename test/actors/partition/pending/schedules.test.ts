@@ -8,6 +8,7 @@ import { readRecords } from '../../../../src/record/records.ts'
 import { setUp as setUpJobs } from '../jobs/kit.ts'
 import type { Replying } from '../replicated-kit.ts'
 import { done, put, setUp } from './kit.ts'
+import { doubts } from './doubts.ts'
 
 const plain = { key: null, headers: [], tube: '', priority: 0, ttrMs: 0, jobKey: '', keepMs: 0 }
 const set = (name: string, timing: JobScheduleTiming, tube = ''): object => ({
@@ -258,6 +259,28 @@ t.test('a short jump of the clock runs nothing, and a long one silences nothing'
   t.match(cluster.scheduleWarnings, [/of its ticks did not run/, /check the brokers' clocks/])
   await done(cluster)
 })
+
+for (const { title, options, begin, end } of doubts()) {
+  for (const isResumed of [false, true]) {
+    t.test(`a schedule that is ${isResumed ? 'resumed' : 'set'} in doubt counts from then: ${title}`, async t => {
+      const { cluster, leader } = await setUp({ initial: [1], timing: { tickMs: 500 }, ...options })
+      const everyMs = 90_000
+      const request = set('sweep', { every: everyMs })
+      if (isResumed) { for (const call of [request, control('pause')]) await cluster.call(leader, call) }
+      begin(cluster)
+      const calledMs = cluster.scheduler.clock.wallMs()
+      const { schedules } = await cluster.call(leader, isResumed ? control('resume') : request)
+      t.ok(schedules[0].nextTicks[0].atMs > calledMs + cluster.aheadMs, 'the next run is not in the past')
+      await cluster.run(100)
+      await cluster.call(leader, request)
+      end(cluster)
+      await cluster.run(everyMs)
+      t.same(ticksAt(leader), [Math.ceil((calledMs + cluster.aheadMs) / everyMs) * everyMs])
+      t.same(cluster.scheduleWarnings, [])
+      await done(cluster)
+    })
+  }
+}
 
 t.test('a schedule holds back neither retention nor the compaction of a topic whose policy has changed', async t => {
   for (const config of [{ 'retention.bytes': '5000' }, { 'cleanup.policy': 'compact' }]) {

@@ -13,6 +13,7 @@ import type { JobParts } from '../job-parts.ts'
 import type { CancelJob, JobCancelled } from '../messages.ts'
 import type { Receipts } from '../queue/receipts.ts'
 import type { Statuses } from './statuses.ts'
+import type { DueMs } from '../../../../base/timing/dates.ts'
 
 const expiriesPerTurn = 4096
 /** How long to wait before trying again to expire a buried job, if another change to it or its flow is pending. */
@@ -76,14 +77,18 @@ export class FlowCancels {
    * the date. Returns the busy job that the caller must then wait for, or undefined if nothing has expired.
    */
   cancelIfOver (row: number, out: Outbox): number | undefined {
-    const { tables, time } = this.#options
-    if (this.expiring.nextDue > time.dateMs) return undefined
-    const buried = tables.flows.reachOf(row).find(job => this.#endMsOf(job) <= time.dateMs)
+    const buried = this.findOver(row, this.#options.time.dateMs)
     if (buried === undefined) return undefined
     const reach = this.#reachOf(buried)
     if (typeof reach === 'number') return reach
     this.#cancel(reach, out)
     return buried
+  }
+
+  /** Returns the job, or a job of its flow, that has been buried for too long by the given date. */
+  findOver (row: number, dateMs: DueMs): number | undefined {
+    if (this.expiring.nextDue > dateMs) return undefined
+    return this.#options.tables.flows.reachOf(row).find(job => this.#endMsOf(job) <= dateMs)
   }
 
   /** Cancels the jobs that have been buried for too long. */

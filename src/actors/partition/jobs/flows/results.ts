@@ -116,15 +116,15 @@ export class Results {
     const keepMs = rows.optional.number(row, 'keepMs')
     const { idempotencyKey, priority, attempts, crashes, ttrMs, tube } = rows.jobs!.get(row)
     // Drop the job's fairness key. Only a limited number of keys may exist, and a result could occupy one for days.
-    const optional = {
+    const { due, optional } = time.after(keepMs, {
       keepMs,
       parent: rows.optional.number(row, 'parent'),
       onChildFailure: rows.optional.number(row, 'onChildFailure'),
       outcome: isDropped ? StoredOutcome.resultDropped : StoredOutcome[outcome],
       lastError
-    }
+    })
     const columns = {
-      due: time.after(keepMs),
+      due,
       state: RowState.done,
       priority,
       attempts,
@@ -137,7 +137,7 @@ export class Results {
       optional
     }
     this.#neededBytes += length
-    entries.overwrite(row, columns, result, time.dateMs, () => {
+    entries.overwrite(row, columns, result, time.wallMs, () => {
       this.#neededBytes -= length
       if (isDropped) this.totals.dropped++
       committed()
@@ -158,10 +158,9 @@ export class Results {
   }
 
   /** Whether this is a finished job whose retention time has passed, so that a new job may take its key. */
-  isOver (row: number): boolean {
-    const { tables, time } = this.#options
-    return tables.rows.state(row) === RowState.done && tables.rows.due(row) <= time.dateMs &&
-      !tables.flows.isNeeded(row)
+  isOver (row: number, dateMs = this.#options.time.dateMs): boolean {
+    const { tables } = this.#options
+    return tables.rows.state(row) === RowState.done && tables.rows.due(row) <= dateMs && !tables.flows.isNeeded(row)
   }
 
   /** Like {@link isOver}, but false for a job from before a jump of the date that deletions still wait for. */
@@ -184,6 +183,13 @@ export class Results {
     if (status === Status.needed) this.#neededBytes += bytes
     else this.#expiring.add(row)
     this.#checkDate(row, this.#options.time.dateMs)
+  }
+
+  /** Call it when a job's due time has changed without its state. */
+  reorder (row: number): void {
+    if (this.#statuses[row] !== Status.expiring) return
+    this.#takeOut(row)
+    this.place(row)
   }
 
   /** Stops tracking a job that was removed from the store, and drops its cached result. */

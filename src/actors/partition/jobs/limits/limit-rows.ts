@@ -83,7 +83,7 @@ export class LimitRows {
     const row = tables.rows.find(limiter.id)
     if (busy.has(row)) return row
     limiter.isCharged = false
-    entries.change(row, { optional: { usage: limiter.usage(time.dateMs) } }, () => {})
+    entries.change(row, { optional: { usage: limiter.usage(time.wallMs) } }, () => {})
     return -1
   }
 
@@ -150,7 +150,7 @@ export class LimitRows {
     const { time, featureLevel } = this.#options
     const numbers = limitsOf(column => limits[column])
     if (featureLevel() < jobControlLevel) return numbers
-    const usage = isSlow(limits) ? limiter?.usage(time.dateMs) ?? noUsage : ''
+    const usage = isSlow(limits) ? limiter?.usage(time.wallMs) ?? noUsage : ''
     return { ...numbers, isStrict: isStrict(limits) ? 1 : 0, usage }
   }
 

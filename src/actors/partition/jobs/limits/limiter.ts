@@ -12,6 +12,7 @@ import {
   windowOf
 } from '../../../../base/rate-window.ts'
 import type { TubeLimits } from '../messages.ts'
+import type { DueMs, WallMs } from '../../../../base/timing/dates.ts'
 
 /** Without stored state, a new leader assumes that a rate limit is used up. That may delay jobs by at most this. */
 const drainMsMax = 1000
@@ -111,7 +112,8 @@ export class Limiter {
     if (this.#limits.isStrict === true) this.#starts = [[this.#now(), this.#limits.rate]]
   }
 
-  usage (dateMs: number): string {
+  /** The usage is saved by the later date and restored by the earlier one, so that a doubted jump refills nothing. */
+  usage (dateMs: WallMs): string {
     const { rate, perMs } = this.#limits
     if (rate === 0) return noUsage
     const starts: RecentStarts = this.#starts.map(([at, count]) => [Math.ceil(at - this.#now()), count])
@@ -120,7 +122,7 @@ export class Limiter {
   }
 
   /** Restores the token bucket and the sliding window from the state that an earlier leader stored (`usage`). */
-  restore (usage: string, dateMs: number): void {
+  restore (usage: string, dateMs: DueMs): void {
     const [writtenMs, tokens, starts] = JSON.parse(usage) as Usage
     this.#credit = (tokens ?? Infinity) * this.#limits.perMs
     this.#creditAt = this.#now() - Math.max(0, dateMs - writtenMs)

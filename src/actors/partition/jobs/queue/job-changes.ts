@@ -24,6 +24,7 @@ import type { Reservation } from './reservations.ts'
 import type { Ending, Results } from '../flows/results.ts'
 import type { Tube } from './tubes.ts'
 import type { Waiters } from '../flows/waiters.ts'
+import { type Due, fixedDeadline } from '../../../../pending/deadlines.ts'
 
 /** The texts stored as a job's last error when the broker, rather than the worker, ends its reservation. */
 export const takenBackErrors = {
@@ -34,7 +35,7 @@ export const takenBackErrors = {
 const interruptedToken = -1
 const cancelled: Ending = { outcome: 'cancelled', token: 0 }
 
-type Change = { -readonly [Name in keyof JobColumns]?: JobColumns[Name] }
+type Change = { -readonly [Name in keyof JobColumns]?: (JobColumns & Due)[Name] }
 
 type Parts = JobParts<
   'jobLimits' | 'tables' | 'time' | 'featureLevel' | 'entries' | 'bodies' | 'histories' | 'reservations'
@@ -72,8 +73,10 @@ export class JobChanges {
     const { id, token, to, delayMs, priority, postpone } = request
     const { tables, histories, time } = this.#options
     const change: Change = to === 'buried'
-      ? { state: RowState.buried, due: time.wallMs }
-      : { state: RowState.job, due: delayMs > 0 ? time.after(delayMs) : atOnce }
+      ? this.#burial(row)
+      : delayMs > 0
+      ? { state: RowState.job, ...time.after(delayMs) }
+      : { state: RowState.job, due: atOnce }
     if (priority !== -1) change.priority = priority
     const count = to === 'buried' ? 'buries' : tables.rows.state(row) === RowState.reserved ? 'releases' : 'kicks'
     const isPostponed = count === 'releases' && postpone === true
@@ -109,11 +112,11 @@ export class JobChanges {
    * unless it has reached its tube's limit on attempts.
    */
   takeBack ({ row, id, abandoned }: Reservation): void {
-    const { tables, histories, time } = this.#options
+    const { tables, histories } = this.#options
     const isPostponed = abandoned === 'postponed' || abandoned === 'interrupted'
     const isExhausted = !isPostponed && tables.tubes.isExhausted(row)
     const change: Change = isExhausted
-      ? { state: RowState.buried, due: time.wallMs, token: 0 }
+      ? { ...this.#burial(row), token: 0 }
       : { state: RowState.job, due: atOnce, token: 0 }
     if (abandoned === 'interrupted' && this.#options.featureLevel() >= jobControlLevel) change.token = interruptedToken
     const uncounted = isPostponed ? this.#postpone(row, change) : 0
@@ -129,6 +132,14 @@ export class JobChanges {
       if (abandoned === undefined) histories.of(id).timeouts++
       if (isExhausted) histories.of(id).buries++
     })
+  }
+
+  /** A buried job stores the time of its burial, from which `keepFailedMs` counts like a delay. */
+  #burial (row: number): Change {
+    const { tables, time } = this.#options
+    const keepMs = tables.rows.optional.number(row, 'keepFailedMs')
+    const { due, optional } = keepMs > 0 ? time.after(keepMs) : { due: time.wallMs, optional: undefined }
+    return { state: RowState.buried, due: fixedDeadline(due - keepMs), optional }
   }
 
   /** Returns the function that refunds a reservation's rate at the commit, by which time the job may be gone. */

@@ -11,6 +11,7 @@ import { ControlType } from '../../../../record/control-types.ts'
 import type { Outbox } from '../../../../runtime/actor.ts'
 import type { BusyRows, RowFree } from '../../pending/busy-rows.ts'
 import type { PendingReplica } from '../../pending/ports.ts'
+import type { Due } from '../../../../pending/deadlines.ts'
 
 /** The maximum total size of the bodies in a batch of new jobs. A message between brokers is limited to 32 MiB. */
 export const putBytesMax = 24 << 20
@@ -55,18 +56,18 @@ export class JobEntries {
     this.#step = undefined
   }
 
-  put (id: number, columns: JobColumns, body: Uint8Array, createdMs: number): void {
+  put (id: number, columns: JobColumns & Due, body: Uint8Array, createdMs: number): void {
     writeJob(this.#step ?? this.#puts, id, columns, body, createdMs)
   }
 
   /** Replaces all columns and the body of an existing job. */
-  overwrite (row: number, columns: JobColumns, body: Uint8Array, createdMs: number, taken: RowFree): void {
+  overwrite (row: number, columns: JobColumns & Due, body: Uint8Array, createdMs: number, taken: RowFree): void {
     writeJob(this.#step ?? this.#overwrites, this.#rows().id(row), columns, body, createdMs)
     this.#busy.wait(row, taken)
   }
 
   /** @param taken  called when the change is committed */
-  change (row: number, columns: Partial<JobColumns>, taken: RowFree): void {
+  change (row: number, columns: Partial<JobColumns & Due>, taken: RowFree): void {
     let which = 0
     if (columns.due !== undefined) which |= Changed.due
     if (columns.state !== undefined) which |= Changed.state
@@ -120,7 +121,13 @@ export class JobEntries {
   }
 }
 
-function writeJob (puts: EntryWriter, id: number, columns: JobColumns, body: Uint8Array, createdMs: number): void {
+function writeJob (
+  puts: EntryWriter,
+  id: number,
+  columns: JobColumns & Due,
+  body: Uint8Array,
+  createdMs: number
+): void {
   const bytes = bodyHeadBytes + body.length
   puts.reserve(bytes)
   // This is the only time that the body is copied between the socket and the log's memory.

@@ -98,8 +98,9 @@ export class JobRuns implements Runs {
       const { tube, priority, delayMs, ttrMs, body, parent } = job
       const isRoot = parent === undefined
       const optional = { ...optionalColumnsOf(job, isRoot ? 0 : firstId + parent, false), isRun: Number(isRoot) }
-      const [id, due] = [++state.highestJob, delayMs > 0 ? this.#options.time.after(delayMs) : atOnce]
-      const columns = { due, state: RowState.job, priority, attempts: 0, token: 0, ttrMs, tube, optional }
+      const id = ++state.highestJob
+      const end = delayMs > 0 ? this.#options.time.after(delayMs, optional) : { due: atOnce, optional } as const
+      const columns = { ...end, state: RowState.job, priority, attempts: 0, token: 0, ttrMs, tube }
       entries.putJob(id, { ...columns, idempotencyKey: isRoot ? key : '' }, writeBody(entries, body, dateMs))
       bodies.keep(id, body)
     }

@@ -22,6 +22,8 @@ import type { Results } from '../flows/results.ts'
 import { type ReplicaMemory, unlimitedMemory } from '../../../common/state-memory.ts'
 import { countByTube, JobAdmission, type JobsByTube } from './job-admission.ts'
 import type { NoteLimit } from '../../../../base/metrics/shared-limits.ts'
+import type { Due } from '../../../../pending/deadlines.ts'
+import { beganInDoubt } from '../../pending/doubted-delays.ts'
 
 /** The approximate size of a job in the log, not counting its body, tube name and idempotency key. */
 const entryBytes = 64
@@ -36,7 +38,7 @@ const anyRun: NewJob = { tube: '', priority: 0, delayMs: 0, ttrMs: 0, ownId: 'an
 const debounceBytes = ({ tube, debounceId }: NewJob): number =>
   debounceId === undefined ? 0 : 2 * (entryBytes + Buffer.byteLength(debounceId)) + Buffer.byteLength(tube)
 
-type Setting = Pick<Columns, 'state' | 'due' | 'optional'>
+type Setting = Pick<Columns, 'state'> & Due
 
 export interface Put {
   readonly request: PutJobs | PauseTube | SetLimits
@@ -133,6 +135,11 @@ export class NewJobs {
         this.put(request, hasSpace, dateMs, out, own)
       })
     }
+    if (this.#hasDoubtedKey(jobs)) {
+      // The client repeats the put. Held here, it would stall the other requests on its connection for a minute.
+      const text = "the broker's clock has jumped, so an idempotency key may have expired; try again in a minute"
+      return responses.reject(request, ErrorCode.LEADER_NOT_AVAILABLE, out, text)
+    }
     const byTube = this.#admission.isShort && this.#hasNew(jobs) ? countByTube(jobs) : undefined
     const refusal = byTube && this.#admission.refusal(byTube, request.origin, this.#count)
     if (refusal !== undefined) return responses.reject(request, refusal.errorCode, out, refusal.text)
@@ -161,11 +168,12 @@ export class NewJobs {
       if (id <= state.highestJob) continue
       const job = jobs[index]!
       const { tube, priority, delayMs, ttrMs, ownId, body, parent, debounceId, trace } = job
-      const due = delayMs > 0 ? this.#options.time.after(delayMs) : atOnce
       let optional = optionalColumnsOf(job, parent === undefined ? 0 : ids[parent]!, roots?.[index] !== undefined)
       if (trace !== undefined && this.#storesTrace(bytesLeft -= Buffer.byteLength(trace))) {
         optional = { ...optional, trace }
       }
+      let due: Due['due'] = atOnce
+      if (delayMs > 0) ({ due, optional } = this.#options.time.after(delayMs, optional))
       state.highestJob = id
       if (debounceId !== undefined && retry !== undefined && !receipts.markNewest(retry, scopedKey(tube, debounceId))) {
         this.#writeReplaced(id, job, dateMs)
@@ -190,9 +198,8 @@ export class NewJobs {
     bodies.forget(id)
     if (keepMs === undefined) return
     const done = {
-      due: this.#options.time.after(keepMs),
-      state: RowState.done,
-      optional: { keepMs, outcome: StoredOutcome.cancelled }
+      ...this.#options.time.after(keepMs, { keepMs, outcome: StoredOutcome.cancelled }),
+      state: RowState.done
     }
     entries.put(id, { ...done, priority, attempts: 0, token: 0, idempotencyKey: '', ttrMs, tube }, noBody, dateMs)
   }
@@ -348,6 +355,18 @@ export class NewJobs {
       awaited ??= changing
     }
     return awaited === undefined ? undefined : again => busy.wait(awaited, again)
+  }
+
+  /** Whether an idempotency key that is still taken would be free by a date that jobs do not follow yet. */
+  #hasDoubtedKey (jobs: readonly NewJob[]): boolean {
+    const { tables: { rows }, time, results, flowCancels } = this.#options
+    const latestMs: number = time.doubt?.latestMs ?? time.dueMs
+    return latestMs > time.dateMs && jobs.some(({ tube, ownId }) => {
+      const row = ownId === '' ? -1 : rows.jobs!.findByKey(tube, ownId)
+      if (row === -1) return false
+      const expired = results.isOver(row, latestMs) ? row : flowCancels.findOver(row, latestMs)
+      return expired !== undefined && !beganInDoubt(rows, expired)
+    })
   }
 
   /** Ends a job that has expired, so that its idempotency key can be reused. Returns the job to wait for, if any. */

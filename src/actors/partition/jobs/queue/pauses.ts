@@ -7,11 +7,12 @@ import type { PauseTube } from '../messages.ts'
 import type { NewJobs } from './new-jobs.ts'
 import type { Receipts } from './receipts.ts'
 import type { Tube } from './tubes.ts'
+import { type Due, fixedDeadline } from '../../../../pending/deadlines.ts'
 
 /** The first id for a pause. Pauses share the store with jobs, so their ids start above every possible job id. */
 const firstId = 2 ** 52
 /** The due time of a pause without end. */
-export const never = 2 ** 52
+export const never = fixedDeadline(2 ** 52)
 
 type Parts = JobParts<'replica' | 'busy' | 'jobLimits' | 'tables' | 'time' | 'responses' | 'entries'>
 export interface PausesOptions extends Parts {
@@ -46,9 +47,9 @@ export class Pauses {
     // The tube is not paused, so there is nothing to write. Confirm leadership before replying, because a newer leader
     // may have paused the tube.
     if (row === -1 && pauseMs <= 0) return responses.confirm(out, committed)
-    const due = isEndless ? never : time.after(pauseMs)
-    if (row === -1) this.#create(request, due, out)
-    else if (pauseMs > 0) receipts.cover(request, () => entries.change(row, { due }, committed))
+    const end = isEndless ? { due: never } : time.after(pauseMs)
+    if (row === -1) this.#create(request, end, out)
+    else if (pauseMs > 0) receipts.cover(request, () => entries.change(row, end, committed))
     else receipts.cover(request, () => entries.end(row, 0, committed))
     out.turnEnd()
   }
@@ -83,13 +84,13 @@ export class Pauses {
     this.#waiting.clear()
   }
 
-  #create (request: PauseTube, due: number, out: Outbox): void {
+  #create (request: PauseTube, end: Due, out: Outbox): void {
     const { tables, newJobs, responses, time, jobLimits: { pausedTubesMax } } = this.#options
-    if (due === never && tables.rows.countIn(RowState.pause) + this.#waiting.size >= pausedTubesMax) {
+    if (end.due === never && tables.rows.countIn(RowState.pause) + this.#waiting.size >= pausedTubesMax) {
       const text = `at most ${pausedTubesMax} tubes may be paused: resume those that are no longer used`
       return responses.reject(request, ErrorCode.POLICY_VIOLATION, out, text)
     }
-    newJobs.putSetting(this.#nextId++, request, { state: RowState.pause, due }, time.dateMs)
+    newJobs.putSetting(this.#nextId++, request, { state: RowState.pause, ...end }, time.dateMs)
     this.#waiting.set(request.tube, [])
   }
 

@@ -164,6 +164,11 @@ export class Placement {
     }
   }
 
+  /** Called after {@link set} if a row's due time was corrected. */
+  corrected (row: number): void {
+    this.#options.results.reorder(row)
+  }
+
   /** Keeps a job from being picked while a change to it is being committed, and re-indexes it afterwards. */
   setAside (row: number): void {
     const { tables, busy } = this.#options

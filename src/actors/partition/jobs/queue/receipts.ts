@@ -20,6 +20,7 @@ import { jobBytes } from './job-bodies.ts'
 import type { JobParts } from '../job-parts.ts'
 import { callOf } from '../job-responses.ts'
 import { type JobRequest, reject, type Retried, type RetryToken } from '../messages.ts'
+import { fixedDeadline } from '../../../../pending/deadlines.ts'
 
 /** Receipts (responses stored for retries) get ids from here on, apart from the ids of tube pauses and limits. */
 const firstId = 2 ** 52 + 2 ** 49
@@ -161,7 +162,7 @@ export class Receipts {
     const rows = this.#options.tables.rows
     const [id, mark, sequence] = [rows.id(row), rows.optional.text(row, 'mark'), rows.jobs!.token(row)]
     this.#nextId = Math.max(this.#nextId, id + 1)
-    const [now, leftMs] = [this.#options.time.now, rows.due(row) - this.#options.time.dateMs]
+    const [now, leftMs] = [this.#options.time.now, rows.due(row) - this.#options.time.wallMs]
     // Clamp the remaining lifetime, because the leader that wrote the expiry time may have had a different clock.
     this.#expiring.set(row, now + clamp(leftMs, lateMsMax, keepMsMax))
     this.#byAge.set(row, now + clamp(keepMsMax + leftMs - rows.jobs!.ttrMs(row), 1, keepMsMax))
@@ -201,12 +202,13 @@ export class Receipts {
   }
 
   #put ({ sequence, timeoutMs }: RetryToken, columns: Partial<JobColumns>, body: Uint8Array): number {
-    const dateMs = this.#options.time.dateMs
+    // The later date is safe however a doubt ends, because `place` bounds what is left.
+    const { wallMs } = this.#options.time
     const keepMs = Math.min(timeoutMs + lateMsMax, keepMsMax)
     const { idempotencyKey = '', optional } = columns
     const state = RowState.receipt
     const row = {
-      due: dateMs + keepMs,
+      due: fixedDeadline(wallMs + keepMs),
       state,
       priority: 0,
       attempts: 0,
@@ -216,7 +218,7 @@ export class Receipts {
       tube: noTube,
       optional
     }
-    this.#options.entries.put(this.#nextId, row, body, dateMs)
+    this.#options.entries.put(this.#nextId, row, body, wallMs)
     return this.#nextId++
   }
 

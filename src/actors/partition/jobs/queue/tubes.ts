@@ -27,6 +27,7 @@ import { isJob } from '../job-rows.ts'
 import { Keys, type KeysOptions, RowKeys } from '../limits/keys.ts'
 import type { Limiter } from '../limits/limiter.ts'
 import type { ClaimedJob, ClaimJob, ClaimJobs, JobState, TubeCounts } from '../messages.ts'
+import type { DueMs } from '../../../../base/timing/dates.ts'
 
 /** A worker's request for jobs, while the leader serves it; see claims.ts. */
 export interface Claim {
@@ -359,7 +360,7 @@ export class Tubes {
   }
 
   /** Updates a tube's heaps and counters to match the stored state of a job or pause, and returns the tube. */
-  put (row: number, dateMs: number): Tube {
+  put (row: number, dateMs: DueMs): Tube {
     const wasReady = isReady(this.#statuses[row]!)
     const status = this.#statusOf(row, dateMs)
     const tube = this.#uncount(row) ?? this.#enter(row)
@@ -432,7 +433,7 @@ export class Tubes {
   }
 
   /** Returns how long the oldest ready job has been ready. Only `rowsMax` jobs near the front are examined. */
-  oldestReadyMs ({ ready }: Tube, rowsMax: number, dateMs: number): number {
+  oldestReadyMs ({ ready }: Tube, rowsMax: number, dateMs: DueMs): number {
     let since = Infinity
     for (const row of ready.some(rowsMax)) since = Math.min(since, this.#readySince[row]!)
     return since === Infinity ? 0 : Math.max(0, dateMs - 1000 * since)
@@ -459,7 +460,7 @@ export class Tubes {
   }
 
   /** Makes the due jobs ready. Returns the tubes that had such a job, or whose pause has expired. */
-  due (dateMs: number): Tube[] {
+  due (dateMs: DueMs): Tube[] {
     const tubes: Tube[] = []
     let left = duePerTurn
     for (let tube = this.#timed.first; tube !== undefined && tube.rank <= dateMs; tube = this.#timed.first) {
@@ -495,7 +496,7 @@ export class Tubes {
     return this.#rows.state(row) === RowState.pause ? 0 : Math.max(0, this.#rows.bodyBytes(row) - bodyHeadBytes)
   }
 
-  #statusOf (row: number, dateMs: number): number {
+  #statusOf (row: number, dateMs: DueMs): number {
     const state = this.#rows.state(row)
     if (state === RowState.pause) return StatusInTube.pause
     if (state === RowState.reserved) return StatusInTube.reserved

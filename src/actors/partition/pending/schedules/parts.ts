@@ -14,6 +14,7 @@ import type { PendingReads } from '../reads.ts'
 import type { TurnShare } from '../turn-share.ts'
 import type { Rejection, Runs } from './runs.ts'
 import type { ReplicaMemory } from '../../../common/state-memory.ts'
+import type { QueueTime } from '../queue-time.ts'
 
 /** Receives the scheduler's events, for the broker's metrics and log output. */
 export interface ScheduleEvents {
@@ -48,6 +49,9 @@ export interface ScheduleParts {
   /** Checks the ACLs and quotas of schedules' owners. Undefined if security is off. */
   readonly ownerRights?: OwnerRights | undefined
   readonly featureLevel: () => number
+  readonly time: QueueTime
+  /** Returns by how much the date was too early when a schedule was set or resumed in doubt. */
+  readonly shiftOf: (row: number) => number
   readonly store: () => PendingStore
   /** A shared buffer for encoding log entries. Whoever fills it must flush it to the log before returning. */
   readonly entries: EntryWriter

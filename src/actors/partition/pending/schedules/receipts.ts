@@ -10,6 +10,8 @@ import type { Outbox } from '../../../../runtime/actor.ts'
 import type { ScheduleRetry } from '../../messages.ts'
 import type { ScheduleParts } from './parts.ts'
 import { writeBody } from './runs.ts'
+import type { DueMs, WallMs } from '../../../../base/timing/dates.ts'
+import { fixedDeadline } from '../../../../pending/deadlines.ts'
 
 const receiptsMax = 10_000
 /** How long a call is remembered beyond its client's timeout, because a retry may still be on its way then. */
@@ -40,7 +42,7 @@ export class Receipts {
   }
 
   /** Checks whether a call has already taken effect. If so, returns the id of the run it triggered, or 0 if none. */
-  find (retry: ScheduleRetry, dateMs: number): number | 'new' | 'in-flight' | 'forgotten' {
+  find (retry: ScheduleRetry, dateMs: WallMs): number | 'new' | 'in-flight' | 'forgotten' {
     const { rows } = this.#parts.store()
     const id = this.#ids.get(keyOf(retry))
     if (id !== undefined) return rows.find(id) === -1 ? 'in-flight' : rows.optional.number(rows.find(id), 'lastRun')
@@ -50,10 +52,10 @@ export class Receipts {
   }
 
   /** Adds a call's receipt to the batch that is being built, so that retries of the call are recognized. */
-  write (retry: ScheduleRetry, { id, tube, run }: { id: number, tube: string, run: number }, dateMs: number): void {
+  write (retry: ScheduleRetry, { id, tube, run }: { id: number, tube: string, run: number }, dateMs: WallMs): void {
     const { entries } = this.#parts
     for (const key of this.#ids.keys()) if (this.count < receiptsMax || this.#remove(key)) break
-    const due = dateMs + Math.max(0, Math.min(retry.timeoutMs, timeoutMsMax)) + marginMs
+    const due = fixedDeadline(dateMs + Math.max(0, Math.min(retry.timeoutMs, timeoutMsMax)) + marginMs)
     const optional = { name: keyOf(retry), lastRun: run, sinceMs: dateMs }
     const columns = {
       due,
@@ -70,17 +72,17 @@ export class Receipts {
     this.#ids.set(optional.name, id)
   }
 
-  expire (dateMs: number, out: Outbox): void {
+  expire (dueMs: DueMs, wallMs: WallMs, out: Outbox): void {
     const { store, replica, runs, entries, whenApplied } = this.#parts
     const [{ rows }, before] = [store(), this.count]
     for (const [key, id] of replica.canAppend ? this.#ids : []) {
       const row = rows.find(id)
       if (row === -1) continue
-      if (rows.due(row) < dateMs || isAhead({ sinceMs: rows.optional.number(row, 'sinceMs') }, dateMs)) {
+      if (rows.due(row) < dueMs || isAhead({ sinceMs: rows.optional.number(row, 'sinceMs') }, wallMs)) {
         this.#remove(key)
       }
     }
-    if (this.count < before) whenApplied(runs.append(entries, dateMs, out), () => {})
+    if (this.count < before) whenApplied(runs.append(entries, wallMs, out), () => {})
   }
 
   /** Deletes the receipt that identifies a call's retries. Returns false if a write to it is still in flight. */

@@ -23,13 +23,15 @@ import { levelRejection, type ScheduleParts } from './parts.ts'
 import type { Receipts } from './receipts.ts'
 import { needsPacking, type Rejection, writeBody } from './runs.ts'
 import type { Schedule, ScheduleTable } from './schedule-table.ts'
+import type { WallMs } from '../../../../base/timing/dates.ts'
+import { type Due, fixedDeadline } from '../../../../pending/deadlines.ts'
 
 export type NamedRequest = SetSchedule | DeleteSchedule | ControlSchedule
 
 /** A schedule request that is being served, with the current time and the function that responds to it. */
 export interface Call<Request extends NamedRequest = NamedRequest> {
   readonly request: Request
-  readonly dateMs: number
+  readonly dateMs: WallMs
   readonly out: Outbox
   readonly respond: (fields: Partial<SchedulesFound>, out: Outbox) => void
 }
@@ -65,8 +67,8 @@ export class ScheduleChanges {
     const packing = needsPacking(template) && { isPacked: 1 }
     const owning = sender !== undefined && this.#table.hasControl && { owner: ownerColumn(sender, template) }
     this.#table.owners.forget(schedule)
-    const columns: JobColumns = {
-      due: after.position.dueMs,
+    const columns: JobColumns & Due = {
+      due: fixedDeadline(after.position.dueMs),
       state: RowState.schedule,
       priority,
       attempts: 0,
@@ -81,7 +83,7 @@ export class ScheduleChanges {
         keepMs,
         ...packing,
         ...owning,
-        ...this.#table.columnsOf(schedule, after)
+        ...this.#table.columnsOf(schedule, after, this.#table.doubtOf(schedule, after))
       }
     }
     // Despite the name, `relocated` moves nothing here. It creates or overwrites the stored schedule with this id.
@@ -97,15 +99,19 @@ export class ScheduleChanges {
   }
 
   setPaused (call: Call, schedule: Schedule, isPaused: boolean): undefined {
-    const after = afterPause(schedule.timetable!, this.#table.progressionOf(schedule), call.dateMs, isPaused)
+    // A pause drops only the runs that are overdue for certain.
+    const dateMs = isPaused ? this.#parts.time.dueMs : call.dateMs
+    const before = this.#table.progressionOf(schedule)
+    const after = afterPause(schedule.timetable!, before, dateMs, isPaused)
+    const startsNow = before.isPaused && schedule.timetable!.timing.overlap !== 'wait'
     this.hold(schedule)
-    const droppedTicks = this.#table.change(schedule, after)
+    const droppedTicks = this.#table.change(schedule, after, this.#table.doubtOf(schedule, after, startsNow))
     return this.#commit(call, schedule, 0, () => this.#dropped(schedule, droppedTicks, call.dateMs))
   }
 
   /** Runs a schedule now, at a client's request. The caller has already locked the schedule to read its payload. */
   trigger (call: Call, schedule: Schedule, payload: Uint8Array): Rejection | undefined {
-    const { runs, space, memory, entries, events } = this.#parts
+    const { runs, space, memory, entries, events, time } = this.#parts
     const { dateMs } = call
     const row = this.#table.rowOf(schedule)
     if (space.isShort) return [ErrorCode.KAFKA_STORAGE_ERROR, 'the disk is too full to store a run']
@@ -115,12 +121,12 @@ export class ScheduleChanges {
     if (rejection !== undefined) return rejection
     const [before, isRunning] = [this.#table.progressionOf(schedule), runs.isRunning(row)]
     // A scheduled job's idempotency key contains its due time. If that key is taken, try again with a later time.
-    for (let notBeforeMs = 0;;) {
-      const plan = planTrigger(schedule.timetable!, before, { nowMs: dateMs, isRunning, notBeforeMs })
+    for (let notBeforeMs = dateMs;;) {
+      const plan = planTrigger(schedule.timetable!, before, { nowMs: time.dueMs, isRunning, notBeforeMs })
       const run = runs.start({ row, name: schedule.name, tickMs: plan.tickMs, payload }, entries, dateMs)
       notBeforeMs = plan.tickMs + 1
       if (run === undefined) continue
-      this.#table.change(schedule, afterRun(plan, run.id))
+      this.#table.change(schedule, afterRun(plan, run.id), this.#table.doubtOf(schedule, before))
       return this.#commit(call, schedule, run.id, () => {
         run.applied?.()
         events.ticked(1, 0)

@@ -34,6 +34,7 @@ import { flowTubesOf, needsPacking, type Rejection } from './runs.ts'
 import { type Call, type NamedRequest, ScheduleChanges } from './schedule-changes.ts'
 import { describeTicks, type Schedule, type ScheduleTable } from './schedule-table.ts'
 import type { ScheduleBodiesRead } from './ticks.ts'
+import type { WallMs } from '../../../../base/timing/dates.ts'
 
 const openMax = 1000
 const openBytesMax = 32 << 20
@@ -107,7 +108,7 @@ export class ScheduleRequests {
    * Serves the requests that are ready. Returns whether some must wait for the next event loop turn.
    * @param yields whether a request for a schedule that is due must wait until the schedule has run
    */
-  advance (dateMs: number, out: Outbox, yields: boolean): boolean {
+  advance (dateMs: WallMs, out: Outbox, yields: boolean): boolean {
     const { store, share } = this.#parts
     while (this.#unconfirmed.hasReady(store().end)) this.#waiting.push(this.#unconfirmed.take())
     if (this.#waiting.length === 0) return false
@@ -116,7 +117,7 @@ export class ScheduleRequests {
   }
 
   /** Resumes a request once its schedule's payload has been read from disk. Returns false if none was waiting. */
-  bodyRead (round: RowBodies, dateMs: number, out: Outbox): boolean {
+  bodyRead (round: RowBodies, dateMs: WallMs, out: Outbox): boolean {
     const read = this.#reads.get(round)
     if (read === undefined) return false
     this.#reads.delete(round)
@@ -160,7 +161,7 @@ export class ScheduleRequests {
   }
 
   /** Serves a request, or returns false if it has to wait. */
-  #serve (request: ScheduleRequest, dateMs: number, out: Outbox, yields: boolean): boolean {
+  #serve (request: ScheduleRequest, dateMs: WallMs, out: Outbox, yields: boolean): boolean {
     const { busy, share } = this.#parts
     if (request.kind === 'list-schedules') {
       if (share.isSpent) return false
@@ -184,7 +185,7 @@ export class ScheduleRequests {
     return true
   }
 
-  #callOf<Request extends NamedRequest> (request: Request, dateMs: number, out: Outbox): Call<Request> {
+  #callOf<Request extends NamedRequest> (request: Request, dateMs: WallMs, out: Outbox): Call<Request> {
     return { request, dateMs, out, respond: (fields, out) => this.#respond(request, fields, out) }
   }
 
@@ -273,7 +274,7 @@ export class ScheduleRequests {
     respond({ schedules, run, isRepeated: true }, out)
   }
 
-  #list (request: ListSchedules, dateMs: number, out: Outbox): void {
+  #list (request: ListSchedules, dateMs: WallMs, out: Outbox): void {
     const { after, afterTube = null } = request
     const schedules: SeenSchedule[] = []
     for (const schedule of this.#table.sorted) {

@@ -7,8 +7,8 @@
  */
 import { assert } from '../../../../base/assert.ts'
 import { Heap, type HeapItem } from '../../../../base/collections/heap.ts'
-import { clockProblem, type Loss, type Progression, upcoming } from '../../../../base/timing/progression.ts'
-import { isAhead, type Position, Timetable } from '../../../../base/timing/timetable.ts'
+import { clockProblem, type Loss, type Plan, type Progression, upcoming } from '../../../../base/timing/progression.ts'
+import { isAhead, type Position, skewMsMax, Timetable } from '../../../../base/timing/timetable.ts'
 import { timingOfRule } from '../../../../base/timing/timing.ts'
 import { jobControlLevel } from '../../../../base/versions.ts'
 import { bodyHeadBytes } from '../../../../pending/body.ts'
@@ -18,6 +18,8 @@ import { type Rows, RowState } from '../../../../pending/rows.ts'
 import type { SeenSchedule } from '../../messages.ts'
 import { Owners, type Ownership, ownershipOf } from './owners.ts'
 import type { ScheduleParts } from './parts.ts'
+import { doubtColumns, fixedDeadline, noDoubt } from '../../../../pending/deadlines.ts'
+import { beganInDoubt } from '../doubted-delays.ts'
 
 /** The lowest schedule id. Lower ids in the same store belong to messages, jobs, and tubes' pauses and limits. */
 const firstId = 2 ** 52 + 2 ** 51
@@ -152,13 +154,19 @@ export class ScheduleTable {
    * Returns the schedule's fields that have changed and must be written to the log. If the cluster's feature level is
    * too low to store the backlog of overdue runs, the backlog is kept in memory instead.
    */
-  columnsOf (schedule: Schedule, after: Progression, before: OptionalColumns = {}): OptionalColumns {
+  columnsOf (
+    schedule: Schedule,
+    after: Progression,
+    doubt: OptionalColumns,
+    before: OptionalColumns = {}
+  ): OptionalColumns {
     const { position: { utcOffsetMs, sinceMs }, isPaused, backlogMs, freshMs, ...history } = after
     schedule.unstored = this.hasControl ? undefined : { backlogMs, freshMs }
     const columns = {
       utcOffsetMs,
       sinceMs,
       ...history,
+      ...doubt,
       isPaused: Number(isPaused),
       ...this.hasControl && { backlogMs, freshMs }
     }
@@ -168,14 +176,34 @@ export class ScheduleTable {
   }
 
   /** Adds the schedule's new state to the batch of log entries. Returns how many runs this change skips. */
-  change (schedule: Schedule, after: Progression): number {
+  change (schedule: Schedule, after: Progression, doubt = noDoubt): number {
     const { store, entries } = this.#parts
     const before = store().rows.optional.of(this.rowOf(schedule))!
     entries.change(schedule.id, Changed.due, {
-      due: after.position.dueMs,
-      optional: this.columnsOf(schedule, after, before)
+      due: fixedDeadline(after.position.dueMs),
+      optional: this.columnsOf(schedule, after, doubt, before)
     })
     return after.droppedTicks - (before.droppedTicks ?? 0)
+  }
+
+  /** Returns the columns that say whether the next run counts from a doubted date after a client's request. */
+  doubtOf (schedule: Schedule, { position, isPaused }: Progression, startsNow = false): OptionalColumns {
+    const { store, time } = this.#parts
+    if (isPaused) return noDoubt
+    if (startsNow || position.sinceMs === time.wallMs) return doubtColumns(time.wallMs, time.doubt) ?? noDoubt
+    const { beganMs = 0, otherBeganMs = 0 } = store().rows.optional.of(this.rowOf(schedule)) ?? {}
+    return { beganMs, otherBeganMs }
+  }
+
+  /** Once that doubt has ended, plans the next run anew, from the right date of the request. */
+  correctionOf (schedule: Schedule): Plan | undefined {
+    const [{ store, time, shiftOf }, row] = [this.#parts, this.rowOf(schedule)]
+    const beganMs = store().rows.optional.number(row, 'beganMs')
+    if (beganMs === 0 || time.doubt !== undefined) return undefined
+    const before = this.progressionOf(schedule)
+    const position = schedule.timetable!.after(beganMs + shiftOf(row), before.position.utcOffsetMs)
+    const next = Math.abs(shiftOf(row)) > skewMsMax ? { ...before, position, backlogMs: 0, freshMs: 0 } : before
+    return { tickMs: undefined, missedTicks: 0, next }
   }
 
   describe (schedule: Schedule, dateMs: number): SeenSchedule {
@@ -205,9 +233,11 @@ export class ScheduleTable {
     for (const schedule of this.sorted) {
       if (schedule.isHeld || schedule.rank === Infinity) continue
       const position = positionOf(rows, this.rowOf(schedule))
-      const problem = clockProblem(position, dateMs)
+      const isDoubted = beganInDoubt(rows, this.rowOf(schedule))
+      if (isDoubted && this.#parts.time.doubt !== undefined) continue
+      const problem = isDoubted ? undefined : clockProblem(position, dateMs)
       if (problem !== undefined) this.warn(schedule, 'clock', `${problem}: check the brokers' clocks`, dateMs)
-      if (!isAhead(position, dateMs)) continue
+      if (!isDoubted && !isAhead(position, dateMs)) continue
       this.hold(schedule)
       this.#queue(schedule, dateMs)
     }

@@ -26,6 +26,7 @@ import { ScheduleRequests } from './schedule-requests.ts'
 import { ScheduleTable } from './schedule-table.ts'
 import { type ScheduleBodiesRead, Ticks } from './ticks.ts'
 import { schedulesMax } from '../../../../base/timing/timing.ts'
+import type { QueueTime } from '../queue-time.ts'
 
 /** The timer fires at least this often, even if nothing is due, because the wall clock may be changed meanwhile. */
 const sleepMsMax = 5000
@@ -63,6 +64,7 @@ export class Schedules {
   /** The monotonic time of the next check of the clock; undefined until the table is loaded. */
   #checkAt: number | undefined
   #lastDateMs = 0
+  #wasInDoubt = false
   #timer: { readonly id: TimerId, readonly at: number } | undefined
 
   constructor (options: SchedulesOptions) {
@@ -107,27 +109,29 @@ export class Schedules {
   }
 
   /** Handles an event. The caller then calls {@link advance}. */
-  received (event: ScheduleEvent, dateMs: number, out: Outbox): void {
+  received (event: ScheduleEvent, { wallMs, dueMs }: QueueTime, out: Outbox): void {
     if (event.kind === 'schedules-time') this.#timer = undefined
-    else if (!this.#requests.bodyRead(event.round, dateMs, out)) this.#ticks.bodiesRead(event, dateMs, out)
+    else if (!this.#requests.bodyRead(event.round, wallMs, out)) this.#ticks.bodiesRead(event, dueMs, out)
   }
 
   /** Serves waiting requests and runs due schedules. The store must have applied all log entries of earlier leaders. */
-  advance (dateMs: number, now: number, out: Outbox, mayRun = true): void {
+  advance ({ wallMs, dueMs, now, doubt }: QueueTime, out: Outbox, mayRun = true): void {
     if (this.#checkAt === undefined) this.#receipts.load(this.#table.load())
     const { end } = this.#parts.store()
     while (this.#inFlight.length > 0 && this.#inFlight[0]!.end <= end) this.#inFlight.shift()!.applied(out)
-    if (now >= (this.#checkAt ?? now) || dateMs < this.#lastDateMs - skewMsMax) {
+    const endsDoubt = this.#wasInDoubt && doubt === undefined
+    this.#wasInDoubt = doubt !== undefined
+    if (now >= (this.#checkAt ?? now) || endsDoubt || wallMs < this.#lastDateMs - skewMsMax) {
       this.#checkAt = now + clockCheckMs
-      this.#table.checkClock(dateMs)
-      this.#receipts.expire(dateMs, out)
+      this.#table.checkClock(wallMs)
+      this.#receipts.expire(dueMs, wallMs, out)
       this.#parts.entries.shrink()
     }
-    this.#lastDateMs = dateMs
+    this.#lastDateMs = wallMs
     // A due schedule takes turns between running and serving clients' requests, so that neither starves the other.
-    this.#requests.advance(dateMs, out, true)
-    const waitMs = mayRun ? this.#ticks.advance(dateMs, out) : Infinity
-    const hasRequests = this.#requests.advance(dateMs, out, false)
+    this.#requests.advance(wallMs, out, true)
+    const waitMs = mayRun ? this.#ticks.advance(dueMs, out) : Infinity
+    const hasRequests = this.#requests.advance(wallMs, out, false)
     this.#parts.runs.countReceipts?.(this.#receipts.count)
     if (!this.isUnused) this.#wake(hasRequests ? 0 : Math.min(waitMs, sleepMsMax), now, out)
   }

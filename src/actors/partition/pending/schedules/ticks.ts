@@ -16,6 +16,7 @@ import { readBodies, reportUnread, type RowBodies } from '../row-bodies.ts'
 import { WriteWindow } from '../write-window.ts'
 import { cronTickWork, type ScheduleParts } from './parts.ts'
 import type { Schedule, ScheduleTable } from './schedule-table.ts'
+import type { DueMs } from '../../../../base/timing/dates.ts'
 
 /** How long due schedules wait before trying again when too many earlier writes have not reached the disk yet. */
 const windowMs = 5
@@ -62,7 +63,7 @@ export class Ticks {
   }
 
   /** Starts to run the due schedules. Returns the longest time in milliseconds until it must be called again. */
-  advance (dateMs: number, out: Outbox): number {
+  advance (dateMs: DueMs, out: Outbox): number {
     const { replica, share, space, runs } = this.#parts
     this.#window.advance()
     this.isBehind = false
@@ -82,7 +83,7 @@ export class Ticks {
     return Infinity
   }
 
-  bodiesRead (event: ScheduleBodiesRead, dateMs: number, out: Outbox): void {
+  bodiesRead (event: ScheduleBodiesRead, dateMs: DueMs, out: Outbox): void {
     const round = this.#reading
     if (round !== event.round) return
     this.#reading = undefined
@@ -143,7 +144,7 @@ export class Ticks {
     }
   }
 
-  #pick (dateMs: number): Picked[] {
+  #pick (dateMs: DueMs): Picked[] {
     const { busy, share, runs } = this.#parts
     const { rows } = this.#parts.store()
     const table = this.#table
@@ -164,7 +165,7 @@ export class Ticks {
       const nowMs = table.owners.judgedAt(schedule, row, dateMs)
       const [timetable, before] = [schedule.timetable!, table.progressionOf(schedule)]
       const situation = { nowMs, isRunning: runs.isRunning(row), ableFromMs: this.#ableFromMs }
-      const plan = planStep(timetable, before, situation)
+      const plan = table.correctionOf(schedule) ?? planStep(timetable, before, situation)
       if (plan === undefined) {
         table.release(schedule, Math.max(dateMs + 1, Math.min(dateMs + retryMs, before.freshMs)))
         this.#awaitingTurn.add(schedule)
@@ -205,7 +206,7 @@ export class Ticks {
   }
 
   /** Adds a schedule's run and new state to the batch. Returns a function to call once the batch is applied. */
-  #write ({ schedule, row, plan }: Picked, payload: Uint8Array, dateMs: number): () => void {
+  #write ({ schedule, row, plan }: Picked, payload: Uint8Array, dateMs: DueMs): () => void {
     const { runs, entries, events } = this.#parts
     const [table, { tickMs }] = [this.#table, plan]
     const loss = lossOfStep(schedule.timetable!.timing, table.progressionOf(schedule), plan)
