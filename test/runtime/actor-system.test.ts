@@ -607,6 +607,28 @@ t.test('what an actor hands over reaches only the first attempt to start, and on
   t.same(received, ['state', undefined])
 })
 
+t.test('a crash is reported once, even if the actor is not restarted on this thread', async t => {
+  for (const steps of [['move', 'crash'], ['crash', 'move'], ['crash', 'stop']] as const) {
+    const { system, scheduler, events, start } = setup()
+    const closing = Promise.withResolvers<void>()
+    await start(1, Object.assign(new Probe(() => assert(false, 'a bug')), { close: async () => await closing.promise }))
+    const actions = {
+      crash: async () => system.tell(id(1), { kind: 'crash', isResponse: true } as Message),
+      stop: async () => await system.stop(id(1)),
+      async move () {
+        system.placement.set(id(1), 0 as ThreadIndex, ActorState.moving)
+        await system.leave(id(1))
+      }
+    }
+    const done = Promise.all(steps.map(async step => await actions[step]()))
+    await scheduler.settle()
+    closing.resolve()
+    await done
+    await scheduler.advance(1000)
+    t.match(events.slice(1), [{ kind: 'actor-crashed', error: { message: /a bug/ } }], steps.join(', then '))
+  }
+})
+
 t.test('an actor that throws while it hands over still leaves', async t => {
   const { system, start } = setup()
   await start(1, Object.assign(new Probe(), { handOver: () => assert(false, 'a bug') }))

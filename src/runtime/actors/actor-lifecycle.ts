@@ -155,7 +155,10 @@ export class ActorLifecycle {
     this.#end(cell, leaves ? ActorState.moving : ActorState.restarting, leaves ? 'moved' : 'restarting')
     const { effectEpoch } = cell
     this.#close(cell).then(() => {
-      if (!leaves && cell.effectEpoch === effectEpoch) this.#retry(cell, thrown)
+      if (!leaves && cell.effectEpoch === effectEpoch) return this.#retry(cell, thrown)
+      // The actor has been moved or stopped, but its error must still reach the log.
+      const error = errorOf(thrown)
+      this.#host.onEvent({ kind: 'actor-crashed', actor: cell.self, attempt: cell.attempt + 1, restartMs: 0, error })
     })
   }
 
@@ -200,7 +203,7 @@ export class ActorLifecycle {
 
   #retry (cell: Cell, thrown: unknown): void {
     const { limits, onEvent, placement, thread } = this.#host
-    const error = isError(thrown) ? thrown : new Error(String(thrown))
+    const error = errorOf(thrown)
     cell.isPostponed = error instanceof Postponed
     if (cell.isPostponed) {
       // The wait has no limit, and nobody could stop the actor while its start is in flight.
@@ -304,3 +307,5 @@ export class ActorLifecycle {
     if (finish !== undefined && this.#host.allMarked(marks)) finish()
   }
 }
+
+const errorOf = (thrown: unknown): Error => isError(thrown) ? thrown : new Error(String(thrown))
