@@ -2,6 +2,8 @@
  * Finds and reads the CPU quotas that bind this process, in both versions of cgroups. See proc_pid_mountinfo(5), and
  * the kernel's "CFS Bandwidth Control" and "Control Group v2".
  */
+import { availableParallelism } from 'node:os'
+import { readText } from './soft-memory-limit.ts'
 
 /** Returns a file's text, which is empty if the file cannot be read. */
 type Read = (path: string) => string
@@ -12,6 +14,15 @@ export interface Quota {
   readonly usedMs: number | undefined
   /** The number of periods in which the group has used up its quota. */
   readonly throttledPeriods: number
+}
+
+/**
+ * Returns the whole cores that the affinity and the quotas allow, and at least one. Node.js rounds down too, but it
+ * misses some quotas, such as those of cgroup v1.
+ */
+export function usableCores (read: Read = readText, allowed = availableParallelism()): number {
+  const quotas = cpuGroupFolders(read).map(folder => readQuota(read, folder)?.cores ?? Infinity)
+  return Math.max(1, Math.floor(Math.min(allowed, ...quotas)))
 }
 
 /** Returns the folders of this process's cgroup and of all ancestor cgroups that it can see. */

@@ -2,9 +2,10 @@
  * Fits the broker's threads, caches, requests and heaps to the cores and memory of its machine or container. Settings
  * that were given are never changed. docs/operations/sizing.md states the rules for operators.
  */
-import { availableParallelism, totalmem } from 'node:os'
+import { totalmem } from 'node:os'
 import { type BrokerConfig, brokerConfig, type SettingName, settings } from '../../config/config.ts'
 import { formatBytes } from '../../base/text/units.ts'
+import { usableCores } from '../../linux/cpu-quotas.ts'
 import { isSoftMemoryLimit } from '../../linux/soft-memory-limit.ts'
 import { threadsMax } from '../../runtime/actors/placement.ts'
 import { processBytes, threadBytes, usualHeapBytes, usualRequestBytes } from '../reactor/thread-budgets.ts'
@@ -47,7 +48,7 @@ export interface Sizing {
 
 /** @param limitBytes the process's memory limit; if there is none, Node reports 0 or a number near 2^63 or 2^64 */
 export function thisMachine (limitBytes = process.constrainedMemory()): Machine {
-  const cores = availableParallelism()
+  const cores = usableCores()
   // `totalmem` returns 0 if the system hides the machine's memory size. Treat that as unlimited.
   const totalBytes = totalmem() || Number.MAX_SAFE_INTEGER
   if (limitBytes === 0 || limitBytes > totalBytes) return { cores, memoryBytes: totalBytes, limit: 'none' }

@@ -1,8 +1,8 @@
 /** `ringmq bench scaling` measures a fresh broker for each thread count, and optionally another one to compare. */
 import { writeFileSync } from 'node:fs'
-import { availableParallelism } from 'node:os'
 import { formatAddress, type HostPort } from '../../../base/address.ts'
 import { brokerRuntimeProblem } from '../../../base/node-version.ts'
+import { usableCores } from '../../../linux/cpu-quotas.ts'
 import { brokerFlag } from '../../command-line.ts'
 import { CliError, describeFailure } from '../../failure.ts'
 import { printJson, printLine, printNote } from '../../terminal/output.ts'
@@ -32,7 +32,7 @@ const chartColumnsMax = 100
 
 export async function benchScaling (flags: ScalingFlags): Promise<void> {
   if (brokerRuntimeProblem !== undefined) throw new CliError(brokerRuntimeProblem)
-  const plan = planScaling(flags, availableParallelism())
+  const plan = planScaling(flags, usableCores())
   const { compare } = plan.steps[0]!
   if (compare !== undefined) {
     await reach(targetOf(compare), plan.steps[0]!).catch((error: unknown) => {
