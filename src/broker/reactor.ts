@@ -285,7 +285,7 @@ class Reactor {
       metrics: this.#metrics,
       logger: this.#logger
     })
-    this.#load = new ThreadLoad(ports.idleCores, ports.starvedShare)
+    this.#load = new ThreadLoad(ports.idleCores, ports.starvedShare, ports.usableCores)
     this.#balancer = openBalancer(context, clock, this.#logger)
     this.#bulk = new BulkWatch(ports.openBatchPolicy)
     this.#archive = new ArchiveLoader({

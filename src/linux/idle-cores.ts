@@ -80,13 +80,15 @@ function idleBetween (before: Limit | undefined, after: Limit): number {
 function readAllowedCores (read: Machine['read']): Limit | undefined {
   const ranges = /^Cpus_allowed_list:\s*(\S+)/m.exec(read('/proc/self/status'))?.[1]!.split(',')
     .map(range => range.split('-').map(Number))
+  // Programs with a positive nice value yield their cores, unless this process has one too. That is its 19th field.
+  const isNice = Number(read('/proc/self/stat').split(') ').at(-1)!.split(' ')[16]) > 0
   let [cores, total, idle] = [0, 0, 0]
   for (const [, line] of read('/proc/stat').matchAll(/^cpu(\d.*)/gm)) {
     const [core, ...ticks] = line!.split(/ +/, 9).map(Number)
     if (ranges?.some(range => range[0]! <= core! && core! <= range.at(-1)!) === false) continue
     cores++
     total += ticks.reduce((sum, one) => sum + one, 0)
-    idle += ticks[3]! + (ticks[4] ?? 0)
+    idle += ticks[3]! + (ticks[4] ?? 0) + (isNice ? 0 : ticks[1]!)
   }
   return total > 0 ? { cores, used: total - idle, elapsed: total / cores } : undefined
 }

@@ -31,6 +31,15 @@ t.test('only the cores that the affinity allows count', async t => {
   t.equal(idleWith(second => allowed(`0-${second}`)(second)), 0, 'the affinity has just changed')
 })
 
+t.test('the time of nice programs counts as idle, unless this process is one of them', async t => {
+  const atNice = (value: number): Files => second => ({
+    '/proc/stat': `cpu0 ${100 * second} 0 0 0 0\ncpu1 0 ${100 * second} 0 0 0\n`,
+    '/proc/self/stat': `7 (a) b) R 1 7 7 0 -1 4194304 90 0 0 0 5 5 0 0 ${20 + value} ${value} 11 0\n`
+  })
+  t.equal(idleWith(atNice(0)), 1)
+  t.equal(idleWith(atNice(19)), 0)
+})
+
 t.test("without the kernel's figures, the cores that the process does not use count as idle", async t => {
   for (const stat of ['', 'cpu0 0 0 0 0 0 0 0 0\n']) t.equal(idleWith(() => ({ '/proc/stat': stat })), 2.5)
 })

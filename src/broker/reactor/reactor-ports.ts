@@ -27,6 +27,7 @@ import { MemoryBoard } from '../../runtime/memory-board.ts'
 import { MemoryBudget } from '../../runtime/memory-budget.ts'
 import { MemoryPressure } from '../../runtime/threads/memory-pressure.ts'
 import { watchStarvation } from '../../runtime/threads/thread-times.ts'
+import { usableCores } from '../../linux/cpu-quotas.ts'
 import { IdleCores } from '../../linux/idle-cores.ts'
 import { mapLargeBlocks, trimMemory } from '../../linux/trim-memory.ts'
 import type { CachedFiles } from '../../log/reading/segment-ranges.ts'
@@ -118,6 +119,7 @@ export interface ReactorPorts {
   idleCores(): number
   /** Returns the share of the time since the last call in which this thread waited for a core. */
   readonly starvedShare?: () => number
+  readonly usableCores?: () => number
 }
 
 /** The ports as the parts of a reactor get them: with the guarded clock in place of the machine's. */
@@ -207,6 +209,7 @@ export function nodePorts (context: ThreadContext<ReactorInit>, clock: Clock = s
     memoryPressure,
     openBatchPolicy: config.io === 'portable' ? undefined : openBatchPolicy,
     idleCores: () => idleCores.measure(),
+    usableCores,
     starvedShare: watchStarvation(() => systemClock.monotonicMs()),
     utilization: () => {
       const { utilization } = performance.eventLoopUtilization(last)

@@ -17,6 +17,11 @@ const overloadedIdleCoresMin = 0.1
 const freeCoreMin = 0.5
 /** An overloaded thread busier than this sends connections back to their original threads, if a core is free. */
 const saturatedMin = 0.95
+/**
+ * Background work, such as a best-effort pod, leaves no idle time although it yields at once. A saturated thread
+ * assumes such work once it has hardly waited for a core in several consecutive samples.
+ */
+const unhindered = { starvedShareMax: 0.1, samplesMin: 3 }
 /** A connection is sent back to the thread that accepted it only if that thread's utilization is below this. */
 const homeUtilizationMax = 0.5
 /** After partitions have spread, a connection returns to its thread if that is less busy than this one by this much. */
@@ -54,18 +59,22 @@ export class ThreadLoad {
   spareCores = 0
   readonly #idleCores: () => number
   readonly #starvedShare: () => number
+  readonly #cores: () => number
   /** The number of consecutive samples in which requests have queued up. */
   #queuedSamples = 0
+  #unhinderedSamples = 0
   #returns = 0
   #unpackedThreads = 0
 
   /**
    * @param idleCores     returns the mean number of idle cores since its last call
    * @param starvedShare  returns the share of the time since its last call in which this thread waited for a core
+   * @param cores         returns the number of cores that the process may use
    */
-  constructor (idleCores: () => number, starvedShare = (): number => 0) {
+  constructor (idleCores: () => number, starvedShare = (): number => 0, cores = (): number => 1) {
     this.#idleCores = idleCores
     this.#starvedShare = starvedShare
+    this.#cores = cores
   }
 
   /**
@@ -84,6 +93,10 @@ export class ThreadLoad {
     this.shouldShed = this.isOverloaded && idleCores >= freeCoreMin
     // Utilization includes waiting for a core. A thread that waits longer than cores idle lacks cores, and not threads.
     this.spareCores = this.shouldShed || (this.isOverloaded && idleCores > starvedShare) ? Math.ceil(idleCores) : 0
+    const isUnhindered = this.#queuedSamples > 1 && utilization > saturatedMin &&
+      starvedShare < unhindered.starvedShareMax
+    this.#unhinderedSamples = isUnhindered ? this.#unhinderedSamples + 1 : 0
+    if (this.#unhinderedSamples >= unhindered.samplesMin) this.spareCores ||= this.#cores() - 1
     const isSaturated = this.shouldShed && utilization > saturatedMin
     // Decide how many connections may return to their original threads. Skip every other sample, so that the last moves
     // show in the load first. Round down to keep a few here, or their partitions would move after them.

@@ -76,6 +76,20 @@ t.test('a part of a core is enough to undo packing, unless the thread itself wai
   t.equal(spareCores(6.5, 0), 7)
 })
 
+t.test('without idle time, a saturated thread that hardly waits for a core undoes packing', async t => {
+  const spareCores = ({ waits = [0.02, 0.02, 0.02], utilization = 1, cores = 8 }): number => {
+    const shares = [0, ...waits]
+    const load = new ThreadLoad(() => 0, () => shares.shift()!, () => cores)
+    while (shares.length > 0) load.measure({ utilization, turnMs: 1 }, 0)
+    return load.spareCores
+  }
+  t.equal(spareCores({}), 8 - 1, 'the other programs yield')
+  t.equal(spareCores({ waits: [0.3, 0.3, 0.3] }), 0, 'they compete')
+  t.equal(spareCores({ waits: [0.02, 0.02, 0.3, 0.02] }), 0, 'they compete now and then')
+  t.equal(spareCores({ utilization: 0.9 }), 0, 'the thread keeps up')
+  t.equal(spareCores({ cores: 1 }), 0, 'the process has no other core')
+})
+
 t.test('a guest whose packed partitions have spread returns to an active thread without a free core', async t => {
   const destination = (activeThreads: number, own: number, wanted = scattered): number | undefined => {
     const load = new ThreadLoad(() => 0)
