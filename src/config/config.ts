@@ -8,6 +8,7 @@ import { coordinatorProblems } from './coordinator-settings.ts'
 import { settingHint } from './kafka-names.ts'
 import { listenersOf } from './listeners.ts'
 import { monitorProblems } from './monitor-settings.ts'
+import { overriddenLines } from './overridden-lines.ts'
 import { raftPortProblems } from './raft-port.ts'
 import { registryProblems } from './registry-settings.ts'
 import { restoreProblems } from './restore-settings.ts'
@@ -54,6 +55,7 @@ export function loadConfig (sources: ConfigSources): LoadedConfig {
   const given = sources.file === undefined
     ? new Map<string, Given>()
     : readConfigFile(sources.file, settings, problems, warnings, settingHint)
+  const inFile = new Map(given)
   readEnvironment(sources.environment ?? {}, given, warnings)
   for (const [name, value] of Object.entries(sources.flags ?? {})) {
     if (value !== undefined) {
@@ -64,6 +66,7 @@ export function loadConfig (sources: ConfigSources): LoadedConfig {
   const places = new Map([...given].map(([name, { from }]) => [name as SettingName, from]))
   warnings.push(
     ...unknownVariables(sources.environment ?? {}),
+    ...overriddenLines(inFile, given, config),
     ...unusedSettings(places),
     ...suspiciousValues(settings, given, config)
   )

@@ -47,6 +47,25 @@ t.test('defaults', async t => {
   t.same(brokerConfig(), config)
 })
 
+t.test('a variable that overrides the file causes a warning with both values', async t => {
+  const warningsOf = (text: string, environment: Record<string, string>, flags = {}): readonly string[] =>
+    loadConfig({ file: file(text), environment, flags }).warnings
+  const image = { RINGMQ_BIND_ADDR: '0.0.0.0', RINGMQ_DATA_DIR: '/data' }
+  t.strictSame(warningsOf('data_dir: /kept\nbind_addr: 127.0.0.1\n', image), [
+    'data_dir: "/kept" (from broker.yaml:1) is ignored, because the variable RINGMQ_DATA_DIR sets "/data"',
+    'bind_addr: "127.0.0.1" (from broker.yaml:2) is ignored, because the variable RINGMQ_BIND_ADDR sets "0.0.0.0"'
+  ])
+  t.strictSame(warningsOf('threads: 1', image), [], 'the file has other settings')
+  t.strictSame(warningsOf('data_dir: /kept', image, { dataDir: '/other' }), [], 'a flag overrides both')
+  t.strictSame(warningsOf('log.retention_ms: 1d', { RINGMQ_LOG_RETENTION_MS: '24h' }), [], 'the values are equal')
+  const hooks = (secret: string): string => `[{ name: chat, url: "https://example.com/${secret}" }]`
+  t.match(
+    warningsOf(`alerts.webhooks: ${hooks('old')}`, { RINGMQ_ALERTS_WEBHOOKS: hooks('new') }),
+    [/^alerts.webhooks: "\[hidden]" .* sets "\[hidden]"$/],
+    'secrets stay hidden'
+  )
+})
+
 t.test('flag over environment over file over default', async t => {
   const environment = { RINGMQ_BIND_PORT: '2', RINGMQ_LOG_FLUSH: 'os', PATH: '/bin' }
   const sources = {
