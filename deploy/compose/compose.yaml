@@ -13,7 +13,12 @@ x-broker: &broker
   stop_grace_period: 90s
   ulimits: { nofile: 200000 }
   healthcheck:
-    test: [CMD, node, -e, "fetch('http://127.0.0.1:9092/ready').then(({ ok }) => process.exit(ok ? 0 : 1))"]
+    # Without the default agent, the request ignores the container's proxy variables.
+    test:
+      - CMD
+      - node
+      - -e
+      - "http.get('http://127.0.0.1:9092/ready', { agent: false }, got => process.exit(got.statusCode === 200 ? 0 : 1))"
     interval: 30s
     start_period: 2m
     start_interval: 2s
