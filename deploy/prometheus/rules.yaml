@@ -40,9 +40,10 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: A broker's clock differs from those of other brokers by more than 60 s
+          summary: A broker's clock differs from those of other brokers by more than 60 s, or is behind its last run
           description: Compare the machines' clocks with the true time, and repair the synchronization of the wrong one. The
-            broker needs no restart.
+            broker needs no restart. If the clock is right and the last run was ahead, restart the broker once with
+            --log-clock-jump-wait 0.
       - alert: RingMQActorsCrashing
         expr: ringmq_crashing_actors > 0
         for: 1m
@@ -205,6 +206,14 @@ groups:
           summary: A broker runs with --restore-from, so old messages and consumer groups do not expire
           description: Check the restored data and the retention of its topics. Then restart the broker without --restore-from and
             --restore-backup, before its disk fills.
+      - alert: RingMQRetentionPaused
+        expr: ringmq_retention_paused_partitions > 0
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: A broker deletes nothing by age or size, because no active controller confirms its settings
+          description: Start the missing brokers, or repair the network, before the disk fills.
       - alert: RingMQTopicSkew
         expr: max by (job, topic) (ringmq_topic_skew_ratio > 2 and ringmq_topic_busiest_partition_rate > 100)
         for: 10m

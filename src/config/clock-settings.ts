@@ -9,6 +9,6 @@ export const clockSettings = {
     duration(0),
     'Running time for which retention and expiry ignore a forward jump of the date, or the time that the broker was ' +
       'down, in case the clock is wrong. With 0, a starting broker also believes a date before its last run. ' +
-      'Size limits never wait'
+      'It does not delay size limits'
   )
 } as const

@@ -25,6 +25,7 @@ export const ruleNames = [
   'ArchiveRemovalSuspended',
   'BackupOld',
   'ExpirySuspended',
+  'RetentionPaused',
   'TopicSkew',
   'RoutingFailures',
   'DeliveriesLate',

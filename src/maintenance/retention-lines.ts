@@ -54,6 +54,18 @@ export class RetentionReport {
     report.limits = limits
   }
 
+  /** Reports how many of this thread's replicas wait for a controller before they delete. */
+  setPaused (partitions: number): void {
+    const wasPaused = this.#metrics.at(metrics.retentionPaused) > 0
+    this.#metrics.set(metrics.retentionPaused, partitions)
+    if (wasPaused && partitions === 0) this.#logger.info({}, 'retention is no longer paused')
+    if (wasPaused || partitions === 0) return
+    this.#logger.warn(
+      { partitions },
+      'retention by age and size is paused until an active controller confirms the settings, so the disk may fill'
+    )
+  }
+
   #write (): void {
     for (const [topic, { partitions, segments, records, bytes, tooOld, limits }] of this.#reports) {
       const reasons = [

@@ -94,6 +94,7 @@ export function sampleBroker (sample: Sample, before: Counters, after: Counters,
   sample.set('suspendedSchedules', gauge(metrics.schedulesSuspended))
   sample.set('missedTicks', gauge(metrics.scheduleMissedTicks))
   sample.set('inDoubt', gauge(metrics.halfMessagesInDoubt))
+  sample.set('retentionPaused', gauge(metrics.retentionPaused))
   sample.set('hanging', gauge(metrics.transactionsHanging))
   sample.set('loginsUnavailable', gauge(metrics.loginsUnavailable))
   sample.set('incompleteChains', gauge(metrics.incompleteChains))

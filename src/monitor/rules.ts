@@ -331,6 +331,15 @@ export function alertRules (config: MonitorConfig): Readonly<Record<RuleName, Ru
       summary: broker =>
         `Broker ${broker} keeps expired messages and groups, because --restore-from or RINGMQ_RESTORE_FROM is set`
     },
+    RetentionPaused: {
+      ...own,
+      severity: 'warning',
+      condition: 'A broker deletes nothing by age or size, because no active controller confirms its settings',
+      remedy: 'Start the missing brokers, or repair the network, before the disk fills.',
+      promql: 'ringmq_retention_paused_partitions > 0',
+      check: above('retentionPaused', 0),
+      summary: (broker, count) => `Broker ${broker} has paused the retention of ${counted(count, 'partition')}`
+    },
     TopicSkew: {
       severity: 'warning',
       resource: 'topic',

@@ -38,6 +38,7 @@ type RuleInput =
   'suspendedSchedules' |
   'inDoubt' |
   'hanging' |
+  'retentionPaused' |
   'used.limit' |
   'certificateLeft' |
   'incompleteChains' |

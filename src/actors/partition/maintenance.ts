@@ -380,6 +380,10 @@ export class Maintenance {
     return isCovered
   }
 
+  get isRetentionPaused (): boolean {
+    return this.#options.guard?.isPaused === true
+  }
+
   /** Whether retention may delete records at once. Otherwise it does so when the settings have been confirmed. */
   mayExpire (out: Outbox, now: number): boolean {
     const { guard, tiering, wallMs } = this.#options

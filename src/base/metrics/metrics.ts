@@ -216,6 +216,10 @@ export const metrics = {
   damagedSegments: counter('damaged_segments_total', 'Closed segments found damaged on disk'),
   expiredRecords: counter('expired_records_total', 'Records deleted by retention'),
   expiredBytes: counter('expired_bytes_total', 'Bytes of log deleted by retention'),
+  retentionPaused: gauge(
+    'retention_paused_partitions',
+    'Replicas that keep data beyond their retention, because no active controller confirms their settings'
+  ),
   compactionDirtyRatio: gauge(
     'compaction_dirty_ratio',
     'Largest share of the closed segments of a compacted partition that is not compacted yet',

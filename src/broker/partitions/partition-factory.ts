@@ -187,6 +187,7 @@ export class PartitionFactory {
     const dateMs = this.#options.clock.dueMs()
     let overdueMs = 0
     let neededBytes = 0
+    let paused = 0
     for (const [{ log, undecided }, { counts, actor }] of this.#open) {
       const size = actor instanceof Partition ? actor.pendingSize : nothingPending
       const { messages, inDoubt, bytes, keptBytes } = size
@@ -203,6 +204,7 @@ export class PartitionFactory {
       if (undecided) sum.leaderless++
       if (!(actor instanceof Partition)) continue
       neededBytes = Math.max(neededBytes, actor.neededBytes)
+      if (actor.isRetentionPaused) paused++
       sum.hanging += actor.hangingTransactions
       overdueMs = Math.max(overdueMs, actor.measureOverdueMs(dateMs))
     }
@@ -235,6 +237,7 @@ export class PartitionFactory {
     row.set(metrics.pendingBytes, sum.bytes)
     row.set(metrics.pendingKeptBytes, sum.keptBytes)
     row.set(metrics.transactionsHanging, sum.hanging)
+    this.#retention.setPaused(paused)
     this.#tableMemory.measure()
     row.set(metrics.producers, this.#tableMemory.producerCount)
     this.#measureSchedules(dateMs)

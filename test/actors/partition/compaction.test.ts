@@ -1,5 +1,6 @@
 /** When and how far the replicas of a partition compact, and what survives it. */
 import t from 'tap'
+import { retentionPace } from '../../../src/actors/partition/maintenance.ts'
 import { ErrorCode } from '../../../src/domain/error-code.ts'
 import type { Offset } from '../../../src/base/ids.ts'
 import { ControlType } from '../../../src/record/control-types.ts'
@@ -259,6 +260,22 @@ t.test('after a start, retention and new entries wait for current settings', asy
     await cluster.hold(left)
     await cluster.end()
   }
+})
+
+t.test('a replica shows that its retention is paused for as long as no controller confirms a deletion', async t => {
+  const options = { initial: [1], awaitsSettings: true, settings: {}, config: { retentionMs: 1000 } }
+  const cluster = new CompactedCluster(options)
+  const node = cluster.at(1)
+  const isPaused = (): boolean => cluster.partitions.get(node.member)!.isRetentionPaused
+  node.reachesController = false
+  await cluster.put('a=1', 'a=2')
+  t.notOk(isPaused(), 'nothing is due yet')
+  await cluster.run(4 * retentionPace.checkMs)
+  t.ok(isPaused(), 'a deletion waits')
+  node.reachesController = true
+  await cluster.hold([])
+  t.notOk(isPaused(), 'the controller is back')
+  await cluster.end()
 })
 
 t.test('delayed messages from before a policy change hold compaction, and are delivered once', async t => {

@@ -20,10 +20,16 @@ export class RetentionGuard {
   #request: { readonly correlation: number, readonly endMs: number } | undefined
   /** The time of the first request that has not been confirmed. */
   #waitsSince: number | undefined
+  #checkedAt = 0
 
   constructor (controller: ActorId, featureLevel: () => number) {
     this.#controller = controller
     this.#featureLevel = featureLevel
+  }
+
+  /** Whether a deletion was still unconfirmed at a check by which the reply should have come. */
+  get isPaused (): boolean {
+    return this.#checkedAt - (this.#waitsSince ?? Infinity) >= replyMsMax
   }
 
   /**
@@ -31,6 +37,7 @@ export class RetentionGuard {
    * @param isFull  whether the partition rejects writes for lack of space
    */
   request (isDue: boolean, isFull: boolean, out: Outbox, now: number): boolean {
+    this.#checkedAt = now
     this.#waitsSince = isDue ? this.#waitsSince ?? now : undefined
     if (this.#waitsSince === undefined) return false
     if (now >= (this.#request?.endMs ?? now)) {
