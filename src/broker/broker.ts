@@ -64,6 +64,7 @@ import type { LocalRuntime } from '../runtime/local-runtime.ts'
 import { exposureWarning } from './log-lines/exposure.ts'
 import { logRuntimeEvents } from '../health/runtime-events.ts'
 import type { ArchiveThread } from './archive/archive-thread.ts'
+import type { RecordSecured } from './main/open-directory.ts'
 import type { MainRequest } from './main-request.ts'
 import type { SharedScans } from '../maintenance/shared-scans.ts'
 import type { OnRuntimeEvent } from '../runtime/runtime-event.ts'
@@ -295,7 +296,7 @@ export async function startBroker (options: BrokerOptions = {}, hooks: BrokerHoo
         hooks.ownsProcess === true,
         log.logger
       )
-    const [{ directory, listeners, membership }, { broker, directoryId, raftAddress }] = await Promise
+    const [{ directory, recordSecured, listeners, membership }, { broker, directoryId, raftAddress }] = await Promise
       .all([place, init])
     logInterfaces(await interfaces, log.logger)
     shareSecurityFiles(await securityFiles, await init, runtime)
@@ -315,9 +316,10 @@ export async function startBroker (options: BrokerOptions = {}, hooks: BrokerHoo
       await runtime.close()
       throw error
     }
+    const firstThread = new MetricRow(words, 1)
+    const recording = recordSecured?.(() => firstThread.at(metrics.adminOnly) === 0, stopped.signal)
     hooks.onServing?.()
     await awaitPartitions(metricRows(words), log.logger, hooks.signal)
-    const firstThread = new MetricRow(words, 1)
     const servesJobs = metricRows(words).some(row => row.at(metrics.jobListeners) > 0)
     const bound = listeners.filter(({ isOptional }) => servesJobs || !isOptional).map(boundListener)
     const { address, port, threadPorts } = bound[0]!
@@ -351,6 +353,7 @@ export async function startBroker (options: BrokerOptions = {}, hooks: BrokerHoo
           await archive?.close()
           if (archive?.isEnding) log.logger.warn({}, "the archive's store does not respond; stopping without it")
           await consoleProcess?.close()
+          await recording
           await directory?.close(clean)
           const tookMs = Math.round(systemClock.monotonicMs() - stopMs)
           if (clean) log.logger.info({ tookMs }, 'RingMQ has stopped cleanly')
@@ -420,6 +423,7 @@ function withListener (logger: Logger, onInfo: ((text: string) => void) | undefi
 /** The broker's folder, its ports and its membership in the cluster. */
 interface Place {
   readonly directory: DataDirectory | undefined
+  readonly recordSecured: RecordSecured | undefined
   /** The listeners with their reserved ports, beginning with the one named `default`. */
   readonly listeners: readonly ReservedListener[]
   readonly membership: Membership
@@ -441,8 +445,8 @@ async function findPlace (
   }
 ): Promise<Place> {
   const { threads } = sizing
-  const directory = config.dataDir === 'memory'
-    ? undefined
+  const { directory, recordSecured } = config.dataDir === 'memory'
+    ? { directory: undefined, recordSecured: undefined }
     : await (await import('./main/open-directory.ts')).openDirectory({
       config,
       lowerSecurity,
@@ -474,7 +478,7 @@ async function findPlace (
         poolSize()
       ).findMembership()
       : await findMembership(options)
-    return { directory, listeners, membership }
+    return { directory, recordSecured, listeners, membership }
   } catch (error) {
     // No log has been opened, so keep the folder's record of whether the last run stopped cleanly.
     await directory?.close(directory.cleanStop)

@@ -12,6 +12,8 @@ import { metadata } from '../../src/protocol/apis/metadata.ts'
 import { ringmq, startRingmq } from '../cli/kit.ts'
 import { fromDocumentationHost } from '../net/proxy-headers.ts'
 import { openSecuredBroker, securityFolder } from '../security/kit.ts'
+import { Brokers } from '../support/brokers.ts'
+import { until } from '../support/until.ts'
 import { openBroker, openClient, temporaryFolder } from './kit.ts'
 import { append, batchOf, createTopic } from './requests.ts'
 
@@ -75,6 +77,21 @@ t.test('a data folder through the modes', async t => {
   await t.rejects(openBroker(t, options), /--lower-security/, 'a damaged record still counts')
   await (await openBroker(t, { ...options, lowerSecurity: true })).close()
   await withTopic('lowered', {})
+})
+
+t.test('a member may return to its earlier mode only until it has reached its cluster with security on', async t => {
+  const on = { ...(await securityFolder(t)).brokerOptions('on'), logDir: await temporaryFolder(t) }
+  const brokers = await Brokers.three(t, { runsHere: true })
+  const restart = async (index: number, options: BrokerOptions): Promise<void> => {
+    await brokers.stop(index)
+    await brokers.start(index, undefined, options)
+  }
+  await restart(2, on)
+  await t.resolves(restart(2, {}), 'the others have no security')
+
+  await Promise.all([restart(1, on), restart(2, on)])
+  await until(() => !brokers.running.get(2)!.isAdminOnly)
+  await t.rejects(restart(2, {}), /--lower-security/, 'it has served')
 })
 
 t.test('host ACLs apply to the client behind a proxy', async t => {

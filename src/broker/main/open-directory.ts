@@ -6,6 +6,7 @@
 import { join } from 'node:path'
 import type { BrokerConfig } from '../../config/config.ts'
 import { defaultArchiveFolder } from '../../config/tiering.ts'
+import { realTimers } from '../../base/host/real-timers.ts'
 import type { Logger } from '../../base/logging/logger.ts'
 import { cryptoRandom } from '../../base/prng.ts'
 import { replaceWhole } from '../../disk/checked-file.ts'
@@ -27,10 +28,20 @@ export interface OpenDirectoryOptions {
   readonly logger: Logger
 }
 
+/** Writes `meta/secured` as soon as `admitsUsers` holds, unless the broker has stopped by then. It never rejects. */
+export type RecordSecured = (admitsUsers: () => boolean, stopped: AbortSignal) => Promise<void>
+
+interface OpenedDirectory {
+  readonly directory: DataDirectory
+  /** Set if the record has to wait until the broker has reached its cluster. */
+  readonly recordSecured: RecordSecured | undefined
+}
+
+const pollMs = 50
 const recordText = 'This broker has run with security.mode on. A start with a lower mode needs --lower-security.\n'
 
 /** @throws Error  as {@link DataDirectory.open}, or if `security.mode` was lowered without confirmation */
-export async function openDirectory (options: OpenDirectoryOptions): Promise<DataDirectory> {
+export async function openDirectory (options: OpenDirectoryOptions): Promise<OpenedDirectory> {
   const { config: { dataDir, securityMode, archiveStore = '', raftAddr = '' }, poolSize, threads, logger } = options
   const isPrivate = securityMode !== 'off'
   // Disk errors are logged only once the folder is open. An earlier one aborts the start, which reports it anyway.
@@ -43,7 +54,7 @@ export async function openDirectory (options: OpenDirectoryOptions): Promise<Dat
   }
   const directory = await DataDirectory.open({ path: dataDir, disk, random: cryptoRandom, lock: true })
   try {
-    await recordMode(disk, directory, options)
+    const recordSecured = await recordMode(disk, directory, options)
     const failure = isPrivate ? await makePrivate(dataDir) : undefined
     if (failure !== undefined) {
       logger.warn(
@@ -52,7 +63,7 @@ export async function openDirectory (options: OpenDirectoryOptions): Promise<Dat
       )
     }
     isOpen = true
-    return directory
+    return { directory, recordSecured }
   } catch (error) {
     // No log has been opened, so keep the folder's record of whether the last run stopped cleanly.
     await directory.close(directory.cleanStop)
@@ -63,8 +74,8 @@ export async function openDirectory (options: OpenDirectoryOptions): Promise<Dat
 async function recordMode (
   disk: Disk,
   { metaFolder, identity }: DataDirectory,
-  { config: { dataDir, securityMode, restoreFrom = '' }, lowerSecurity, logger }: OpenDirectoryOptions
-): Promise<void> {
+  { config: { dataDir, securityMode, restoreFrom = '', raftAddr = '' }, lowerSecurity, logger }: OpenDirectoryOptions
+): Promise<RecordSecured | undefined> {
   const path = join(metaFolder, 'secured')
   const wasOn = await disk.stat(path) !== undefined
   if (wasOn && securityMode !== 'on') {
@@ -77,12 +88,24 @@ async function recordMode (
     logger.warn({ mode: securityMode }, 'security was lowered: the broker accepts clients that do not log in')
     await disk.remove(path)
     await disk.syncFolder(metaFolder)
-    return
+    return undefined
   }
   // A restore may need the flag, if the backup comes from a cluster with a higher mode.
   const isRestoring = restoreFrom !== '' && identity.clusterId === undefined
   if (lowerSecurity && !isRestoring) {
     logger.warn({}, '--lower-security is not needed; remove it, or a lost setting will open the broker')
   }
-  if (securityMode === 'on' && !wasOn) await replaceWhole(disk, path, [new TextEncoder().encode(recordText)])
+  if (securityMode !== 'on' || wasOn) return undefined
+  const record = async (): Promise<void> => await replaceWhole(disk, path, [new TextEncoder().encode(recordText)])
+  if (identity.clusterId === undefined || raftAddr === '') return await record().then(() => undefined)
+  // A member cannot reach peers whose security is still off, and the rollback of a deployment must bring it back.
+  return async (admitsUsers, stopped) => {
+    while (!admitsUsers()) {
+      if (stopped.aborted) return
+      await new Promise<void>(resolve => realTimers.setTimeout(resolve, pollMs))
+    }
+    await record().catch((error: Error) => {
+      logger.error({ reason: error.message }, 'cannot write meta/secured, so a lost setting would open the broker')
+    })
+  }
 }
