@@ -1,0 +1,172 @@
+/** The chart does what its values say, and keeps a mistake in them away from running brokers. */
+import { once } from 'node:events'
+import { cpSync, globSync, readFileSync, writeFileSync } from 'node:fs'
+import { createServer } from 'node:http'
+import type { AddressInfo } from 'node:net'
+import { join } from 'node:path'
+import t from 'tap'
+import { parse, parseAllDocuments } from 'yaml'
+import { loadConfig } from '../../../src/config/config.ts'
+import { runProgram } from '../../support/process-stats.ts'
+import { ringmq } from './container.ts'
+import { chart, needs, run } from './tools.ts'
+
+t.setTimeout(600_000)
+
+const folder = t.testdir()
+const withHelm = needs('helm')
+const backup = { schedule: '@daily', claim: 'backups' }
+const mistyped = { config: { log: { retention_ms: '7 dayz' } } }
+
+async function helm (values: object, ...args: string[]): Promise<string> {
+  const path = join(folder, 'values.json')
+  writeFileSync(path, JSON.stringify(values))
+  return (await run('helm', ...args, '--namespace=shop', `--values=${path}`)).stdout
+}
+
+function objectsIn (manifest: string) {
+  const objects = parseAllDocuments(manifest).map(document => document.toJS())
+  const all = (kind: string): any[] => objects.filter(object => object.kind === kind)
+  const pod = all('StatefulSet')[0].spec.template
+  const mapOf = ({ spec }: any): any => {
+    const { name } = spec.volumes.find(({ name }: any) => name === 'config').configMap
+    return all('ConfigMap').find(({ metadata }) => metadata.name === name)
+  }
+  return { objects, all, pod, mapOf, map: mapOf(pod) }
+}
+
+async function install (values: object) {
+  const { manifest, info } = JSON.parse(await helm(values, 'install', '--dry-run=client', '--output=json', 'mq', chart))
+  return { ...objectsIn(manifest), notes: info.notes as string }
+}
+
+t.test('ignored values are named, and refused only on request', withHelm, async t => {
+  const slips = {
+    fullnameOverride: 'queue',
+    replicaCount: 5,
+    backup: { shedule: '@hourly' },
+    metrics: { port: 1 },
+    storage: { storageClassName: 'fast' },
+    topologySpreadConstraints: 'zone'
+  }
+  const [plain, slipped] = [await install({ strict: true, global: { team: 'shop' } }), await install(slips)]
+  t.notMatch(plain.notes, 'WARNING')
+  t.strictSame(slipped.objects, plain.objects)
+  t.strictSame(slipped.notes.split('WARNING')[1]!.match(/(?<=^ {2})\S+/gm), [
+    'backup.shedule',
+    'fullnameOverride',
+    'metrics.port',
+    'replicaCount',
+    'storage.storageClassName',
+    'topologySpreadConstraints'
+  ])
+  await t.rejects(install({ ...slips, strict: true }), /backup.shedule is unknown/)
+  await t.rejects(install({ config: { data_dir: '/other' }, strict: true }), /config.data_dir is overridden/)
+})
+
+t.test('pods take the usual fields, and keep the labels that select them', withHelm, async t => {
+  const spread = { maxSkew: 1, topologyKey: 'zone', whenUnsatisfiable: 'DoNotSchedule' }
+  const extraEnv = [{ name: 'NO_PROXY', value: '.svc' }]
+  const { pod, all } = await install({
+    podLabels: { account: 12_345_678, 'app.kubernetes.io/name': 'other' },
+    priorityClassName: 'high',
+    topologySpreadConstraints: [spread],
+    backup: { ...backup, extraEnv, podAnnotations: { owner: 'anna' } }
+  })
+  const job = all('CronJob')[0].spec.jobTemplate.spec.template
+  for (const [name, { metadata, spec }] of Object.entries({ ringmq: pod, 'ringmq-backup': job })) {
+    t.equal(metadata.labels.account, '12345678')
+    t.equal(metadata.labels['app.kubernetes.io/name'], name)
+    t.equal(spec.priorityClassName, 'high')
+  }
+  t.strictSame(pod.spec.topologySpreadConstraints, [{ ...spread, labelSelector: all('StatefulSet')[0].spec.selector }])
+  t.strictSame(job.spec.containers[0].env, extraEnv)
+  t.strictSame(job.metadata.annotations, { owner: 'anna' })
+})
+
+t.test("an entry of config.listeners changes the chart's listener of that name", withHelm, async t => {
+  const outside = { name: 'outside', auth: ['certificate'], proxies: ['10.0.0.0/8'] }
+  const metrics = { name: 'metrics', auth: ['plain'] }
+  const jobs = { name: 'jobs', proxies: ['10.0.0.0/8'] }
+  const other = { name: 'other', bind: '0.0.0.0:9000' }
+  const { map } = await install({
+    outside: { addresses: ['a:1', 'b:1', 'c:1'] },
+    metrics: { enabled: true },
+    jobs: { enabled: true, principal: 'User:worker' },
+    config: { listeners: [{ ...outside, advertised: 'all:1' }, metrics, jobs, other] }
+  })
+  const text = map.data['mq-ringmq-1.yaml']
+  t.strictSame(parse(text).listeners, [
+    other,
+    { ...outside, bind: '0.0.0.0:19092', advertised: 'b:1' },
+    { ...metrics, bind: '0.0.0.0:9100', protocol: 'http' },
+    { ...jobs, bind: '0.0.0.0:11300', protocol: 'jobs', tls: 'off', principal: 'User:worker' }
+  ])
+  t.doesNotThrow(() => loadConfig({ file: { name: 'broker.yaml', text } }))
+})
+
+t.test('the certificate of the notes covers every name of the Service', withHelm, async t => {
+  t.strictSame(/security init security (.*)/.exec((await install({})).notes)![1]!.split(' '), [
+    'mq-ringmq.shop.svc.cluster.local',
+    'mq-ringmq.shop.svc',
+    'mq-ringmq.shop',
+    'mq-ringmq',
+    "'*.mq-ringmq-brokers.shop.svc.cluster.local'"
+  ])
+})
+
+t.test('the liveness probe asks the broker, whatever the proxy variables say', withHelm, async t => {
+  const asked: string[] = []
+  const serve = async (name: string) => {
+    const server = createServer((_, response) => response.writeHead(503).end()).on('connection', () => asked.push(name))
+    await once(server.listen(0, '127.0.0.1'), 'listening')
+    t.teardown(() => server.close())
+    return { server, address: `127.0.0.1:${(server.address() as AddressInfo).port}` }
+  }
+  const [broker, proxy] = [await serve('broker'), await serve('proxy')]
+  const [, ...args]: string[] = (await install({})).pod.spec.containers[0].livenessProbe.exec.command
+  const probe = async () =>
+    await runProgram(process.execPath, args.map(word => word.replace('127.0.0.1:9092', broker.address)), {
+      withinMs: 120_000,
+      env: { http_proxy: `http://${proxy.address}`, no_proxy: '.svc', NODE_USE_ENV_PROXY: '1' }
+    })
+  await probe()
+  t.strictSame(asked, ['broker'])
+  broker.server.on('connection', socket => socket.destroy())
+  await t.rejects(probe(), /ECONNRESET|EPIPE/)
+})
+
+t.test('an upgrade of running brokers', withHelm, async t => {
+  // This copy of the chart looks objects up in the value `global`, instead of asking an API server.
+  const copy = join(folder, 'chart')
+  cpSync(chart, copy, { recursive: true })
+  for (const path of globSync(join(copy, 'templates/*'))) {
+    writeFileSync(path, readFileSync(path, 'utf8').replaceAll('lookup "', 'index $.Values.global "'))
+  }
+  const before = await install({})
+  const upgrade = async (values: object, readyReplicas = 3) => {
+    const set = { ...before.all('StatefulSet')[0], status: { readyReplicas } }
+    const global = {
+      'apps/v1': { StatefulSet: { shop: { 'mq-ringmq': set } } },
+      v1: {
+        Pod: { shop: { 'mq-ringmq-0': before.pod, 'mq-ringmq-1': before.pod, 'mq-ringmq-2': {} } },
+        ConfigMap: { shop: { [before.map.metadata.name]: before.map } }
+      }
+    }
+    return objectsIn(await helm({ ...values, global }, 'template', '--is-upgrade', 'mq', copy))
+  }
+  const check = async ({ all, mapOf }: ReturnType<typeof objectsIn>) => {
+    const pod = all('Job')[0].spec.template
+    for (const [name, text] of Object.entries<string>(mapOf(pod).data)) writeFileSync(join(folder, name), text)
+    const args = pod.spec.containers[0].args.map((word: string) => word.replace('/etc/ringmq/config', folder))
+    return await run(ringmq[0]!, ...ringmq.slice(1), ...args)
+  }
+
+  const changed = await upgrade(mistyped)
+  t.strictSame(changed.mapOf(before.pod), before.map, 'a pod that the rollout has not reached keeps its settings')
+  t.match(changed.map.data['mq-ringmq-0.yaml'], '7 dayz', 'a new pod gets the new ones')
+  await t.rejects(check(changed), /log.retention_ms.*7 dayz/, 'the check refuses them first')
+  t.match((await check(await upgrade({ extraArgs: ['--lower-security', '--threads=1'] }))).stdout, 'is a valid')
+  t.strictSame((await upgrade({})).objects, before.objects, 'unchanged settings need no check and no second ConfigMap')
+  t.strictSame((await upgrade(mistyped, 0)).all('Job'), [], 'nor is there a check while no broker serves')
+})
