@@ -4,13 +4,22 @@ groups:
   - name: ringmq
     rules:
       - alert: RingMQScrapeFails
-        expr: up == 0 and on (job, instance) present_over_time(ringmq_build_info[1d])
+        expr: up == 0 and on (job, instance) present_over_time(ringmq_build_info[1d]) or up{pod!=""} == 0 and on (job,
+          namespace, pod) present_over_time(ringmq_build_info[1d]) unless on (job, namespace, pod) ringmq_build_info
         for: 5m
         labels:
           severity: critical
         annotations:
           summary: Prometheus cannot scrape a broker
           description: Check that the broker runs, and that Prometheus's user has the role monitor.
+      - alert: RingMQClusterDown
+        expr: max by (job, namespace) (present_over_time(ringmq_build_info[15d])) unless on (job, namespace) ringmq_build_info
+        for: 5m
+        labels:
+          severity: critical
+        annotations:
+          summary: Prometheus reaches no broker of a cluster
+          description: Check that the brokers or their pods run. If you have removed the cluster, silence this for 15 days.
       - alert: RingMQBrokerDown
         expr: max by (job, broker) (ringmq_broker_down) > 0
         for: 5m
@@ -224,7 +233,7 @@ groups:
             messages/s
           description: One message group dominates. Split it into several groups, for example by customer or order.
       - alert: RingMQRoutingFailures
-        expr: increase(ringmq_ordered_routing_failures_total[30s]) > 0
+        expr: (increase(ringmq_ordered_routing_failures_total[30s]) or idelta(ringmq_ordered_routing_failures_total[5m])) > 0
         for: 1m
         labels:
           severity: warning
@@ -232,7 +241,8 @@ groups:
           summary: Ordered messages cannot be assigned a partition
           description: New message groups need the controller. Check that a majority of the brokers is running.
       - alert: RingMQDeliveriesLate
-        expr: histogram_quantile(0.99, rate(ringmq_pending_late_seconds_bucket[1m])) > 1
+        expr: histogram_quantile(0.99, (rate(ringmq_pending_late_seconds_bucket[1m]) or
+          irate(ringmq_pending_late_seconds_bucket[5m]))) > 1
         for: 1m
         labels:
           severity: warning
@@ -303,7 +313,9 @@ groups:
           summary: A ready job has waited more than 5 min in a tube that no pause or limit holds back
           description: Start more workers.
       - alert: RingMQDeadLetters
-        expr: increase(ringmq_dead_letters_total[15m]) > 0
+        expr: (increase(ringmq_dead_letters_total[15m]) or idelta(ringmq_dead_letters_total[5m])) > 0 or
+          (ringmq_dead_letters_total > 0 unless ringmq_dead_letters_total offset 15m) and on (job, instance)
+          (ringmq_build_info offset 15m or process_uptime_seconds < 900)
         labels:
           severity: warning
         annotations:
@@ -375,7 +387,8 @@ groups:
           summary: A configured way to log in admits nobody
           description: '"ringmq security status" and the log of the broker name the cause.'
       - alert: RingMQFailedLogins
-        expr: 60 * rate(ringmq_logins_total{outcome="rejected"}[1m]) > 30
+        expr: 60 * (rate(ringmq_logins_total{outcome="rejected"}[1m]) or irate(ringmq_logins_total{outcome="rejected"}[5m])) >
+          30
         for: 1m
         labels:
           severity: warning

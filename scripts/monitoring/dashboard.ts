@@ -124,7 +124,14 @@ const datasource = { type: 'prometheus', uid: '$datasource' }
 const [columns, plotWidth, plotHeight, numberHeight] = [24, 8, 8, 4]
 
 const targetsOf = (queries: Queries): object[] =>
-  Object.entries(queries).map(([legendFormat, expr], i) => ({ refId: 'ABCDEFGH'[i], datasource, expr, legendFormat }))
+  Object.entries(queries).map(([legendFormat, expr], i) => ({
+    refId: 'ABCDEFGH'[i],
+    datasource,
+    expr,
+    legendFormat,
+    // Grafana's window for rates is four times this. It assumes 15 s, but Prometheus scrapes once a minute by default.
+    ...expr.includes('$__rate_interval') && { interval: '1m' }
+  }))
 
 export function dashboardFile (): string {
   const width = columns / Object.keys(problems).length

@@ -4,18 +4,32 @@ import type { MonitorConfig } from '../../src/config/monitor-settings.ts'
 import { exactDuration } from '../../src/base/text/units.ts'
 import { alertRules, type Rule } from '../../src/monitor/rules.ts'
 
-/** Only Prometheus can tell this, and it silences the broker's other rules. */
-const scrapeFails = (forMs: number) =>
+/** Only Prometheus can tell these, because all other rules need a broker that responds. */
+const scrapeRules = (forMs: number) =>
   ({
-    severity: 'critical',
-    condition: 'Prometheus cannot scrape a broker',
-    remedy: "Check that the broker runs, and that Prometheus's user has the role monitor.",
-    forMs,
-    promql: 'up == 0 and on (job, instance) present_over_time(ringmq_build_info[1d])'
-  }) satisfies Partial<Rule>
+    ScrapeFails: {
+      severity: 'critical',
+      condition: 'Prometheus cannot scrape a broker',
+      remedy: "Check that the broker runs, and that Prometheus's user has the role monitor.",
+      forMs,
+      // A replaced pod keeps its name, but not its address.
+      promql: 'up == 0 and on (job, instance) present_over_time(ringmq_build_info[1d]) or ' +
+        'up{pod!=""} == 0 and on (job, namespace, pod) present_over_time(ringmq_build_info[1d]) ' +
+        'unless on (job, namespace, pod) ringmq_build_info'
+    },
+    ClusterDown: {
+      severity: 'critical',
+      condition: 'Prometheus reaches no broker of a cluster',
+      remedy: 'Check that the brokers or their pods run. If you have removed the cluster, silence this for 15 days.',
+      forMs,
+      // A pending pod is no target at all. The range is the default retention of Prometheus.
+      promql: 'max by (job, namespace) (present_over_time(ringmq_build_info[15d])) ' +
+        'unless on (job, namespace) ringmq_build_info'
+    }
+  }) satisfies Record<string, Partial<Rule>>
 
 export function rulesFile (config: MonitorConfig): string {
-  const rules = Object.entries({ ScrapeFails: scrapeFails(config.alertsBrokerForMs), ...alertRules(config) })
+  const rules = Object.entries({ ...scrapeRules(config.alertsBrokerForMs), ...alertRules(config) })
     .filter(([name]) => !(config.alertsDisabled as readonly string[]).includes(name))
     .map(([name, { promql, forMs, severity, condition, remedy, ...rule }]) => ({
       alert: `RingMQ${name}`,

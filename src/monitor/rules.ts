@@ -10,6 +10,7 @@ import type { MonitorConfig } from '../config/monitor-settings.ts'
 import type { RuleName } from '../domain/alert.ts'
 import { exactDuration } from '../base/text/units.ts'
 import { blockageAsText } from './blocked-keys.ts'
+import { firstCountOf, increaseOf, rateOf } from './counter-queries.ts'
 import type { Sample, Signal, Values } from './sample.ts'
 import { nearLimitRatio, type SharedLimit, sharedLimits } from '../base/metrics/shared-limits.ts'
 
@@ -364,7 +365,7 @@ export function alertRules (config: MonitorConfig): Readonly<Record<RuleName, Ru
       condition: 'Ordered messages cannot be assigned a partition',
       remedy: 'New message groups need the controller. Check that a majority of the brokers is running.',
       windowMs: routingWindowMs,
-      promql: `increase(ringmq_ordered_routing_failures_total[${exactDuration(routingWindowMs)}]) > 0`,
+      promql: `${increaseOf('ringmq_ordered_routing_failures_total', routingWindowMs)} > 0`,
       check: above('routingFailures', 0),
       summary: broker => `Broker ${broker} cannot route ordered messages`
     },
@@ -373,7 +374,7 @@ export function alertRules (config: MonitorConfig): Readonly<Record<RuleName, Ru
       severity: 'warning',
       condition: `More than 1 % of the delayed messages are delivered over ${span(late)} late`,
       remedy: "Check the broker's CPU, disk and clock, and spread due times that coincide.",
-      promql: `histogram_quantile(0.99, rate(ringmq_pending_late_seconds_bucket[1m])) > ${late}`,
+      promql: `histogram_quantile(0.99, ${rateOf('ringmq_pending_late_seconds_bucket')}) > ${late}`,
       check: above('broker.lateP99', late),
       summary: (broker, seconds) => `Broker ${broker} delivers delayed messages up to ${span(seconds)} late`
     },
@@ -483,7 +484,8 @@ export function alertRules (config: MonitorConfig): Readonly<Record<RuleName, Ru
       remedy: 'Read the errors with "ringmq dlq list", fix their cause, then redrive or drop the messages.',
       forMs: 0,
       windowMs: config.alertsDeadLettersMs,
-      promql: `increase(ringmq_dead_letters_total[${exactDuration(config.alertsDeadLettersMs)}]) > 0`,
+      promql: `${increaseOf('ringmq_dead_letters_total', config.alertsDeadLettersMs)} > 0 or ` +
+        firstCountOf('ringmq_dead_letters_total', config.alertsDeadLettersMs),
       check: above('deadLetters.topic', 0),
       summary: topic => `New dead letters in ${topic}`
     },
@@ -570,7 +572,7 @@ export function alertRules (config: MonitorConfig): Readonly<Record<RuleName, Ru
       severity: 'warning',
       condition: `More than ${alertsFailedLogins} logins fail per minute`,
       remedy: 'The audit log names the users and addresses. A client has an old password, or is guessing.',
-      promql: `60 * rate(ringmq_logins_total{outcome="rejected"}[1m]) > ${alertsFailedLogins}`,
+      promql: `60 * ${rateOf('ringmq_logins_total{outcome="rejected"}')} > ${alertsFailedLogins}`,
       check: above('failedLogins', alertsFailedLogins),
       summary: (broker, count) => `${counted(count, 'login')} per minute fail on broker ${broker}`
     }

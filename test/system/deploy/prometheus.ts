@@ -1,7 +1,8 @@
 /** A real Prometheus scrapes three brokers, evaluates the rules of deploy/ and runs the dashboard's queries. */
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import t from 'tap'
+import { setTimeout as sleep } from 'node:timers/promises'
+import type { Test } from 'tap'
 import { parse, stringify } from 'yaml'
 import { Server } from '../../support/process-stats.ts'
 import { RingMQ } from '../../../src/client/index.ts'
@@ -9,15 +10,16 @@ import { BrokerStorage, JobQueue } from '../../../src/jobs/index.ts'
 import { Brokers } from '../../support/brokers.ts'
 import { freePort } from '../../support/ports.ts'
 import { blockGroup } from '../../monitor/blocked-group.ts'
-import { until } from '../../support/until.ts'
-import { deployRoot, needs, run } from './tools.ts'
-
-t.setTimeout(600_000)
+import { deployRoot, run } from './tools.ts'
 
 const configPath = join(deployRoot, 'prometheus/prometheus.yaml')
 const read = (path: string): any => parse(readFileSync(join(deployRoot, path), 'utf8'))
 
-t.test('Prometheus', needs('prometheus', 'promtool'), async t => {
+/**
+ * @param global  the section `global` of Prometheus's configuration
+ * @param pauseMs  the pause between two looks at the results, of which there are at least 100
+ */
+export async function testPrometheus (t: Test, global: object, pauseMs: number): Promise<void> {
   t.match((await run('promtool', 'check', 'config', configPath)).stdout, /SUCCESS: \d+ rules found/)
 
   const brokers = await Brokers.three(t, {
@@ -30,7 +32,7 @@ t.test('Prometheus', needs('prometheus', 'promtool'), async t => {
   writeFileSync(
     join(folder, 'prometheus.yaml'),
     stringify({
-      global: { scrape_interval: '1s', evaluation_interval: '1s' },
+      global,
       rule_files: [join(deployRoot, 'prometheus/rules.yaml')],
       scrape_configs: [{ ...read('prometheus/prometheus.yaml').scrape_configs[0], static_configs: [{ targets }] }]
     })
@@ -69,7 +71,7 @@ t.test('Prometheus', needs('prometheus', 'promtool'), async t => {
     for (const { partition, offset } of await consumer.poll(500)) {
       await consumer.commitOffset('orders', partition, offset + 1)
     }
-    await new Promise(resolve => setTimeout(resolve, 500))
+    await sleep(pauseMs)
   }
   /** Returns the queries that still have no data after a generous number of scrapes. */
   const withoutData = async (queries: string[]): Promise<string[]> => {
@@ -83,7 +85,10 @@ t.test('Prometheus', needs('prometheus', 'promtool'), async t => {
 
   t.same(await withoutData(['count(up == 1) == 3']), [], 'it scrapes all brokers')
   const plotted = read('grafana/dashboard.json').panels.flatMap(({ targets = [] }) => targets)
-    .map(({ expr }: any) => expr.replaceAll('$job', 'ringmq').replaceAll('$__rate_interval', '1m'))
+    .map(({ expr, interval = '15s' }: any) =>
+      // Grafana's shortest window is four times a query's interval.
+      expr.replaceAll('$job', 'ringmq').replaceAll('$__rate_interval', `${4 * parseInt(interval)}${interval.at(-1)}`)
+    )
   t.ok(plotted.length > 30)
   t.same(await withoutData(plotted), [], 'every query of the dashboard returns data')
 
@@ -92,11 +97,16 @@ t.test('Prometheus', needs('prometheus', 'promtool'), async t => {
     // These series exist only while something depends on one rack, or while the brokers' retentions differ.
     .filter(selector => !/_rack_exposed|_retention_differs/.test(selector))
   t.same(await withoutData([...new Set<string>(selectors)]), [], 'the brokers have every series that a rule reads')
-  const active = async () => (await rules()).filter(({ state }) => state !== 'inactive').map(({ name }) => name)
-  await until(async () => (await active()).includes('RingMQJobsBuried'))
+  const raises = async (alert: string): Promise<boolean> => {
+    for (let round = 0; round < 240; round++, await sleep(pauseMs)) {
+      if ((await rules()).find(({ name }) => name === `RingMQ${alert}`).state !== 'inactive') return true
+    }
+    return false
+  }
+  t.ok(await raises('JobsBuried'))
   t.same((await rules()).filter(({ health }) => health !== 'ok'), [])
 
-  await until(async () => (await active()).includes('RingMQKeyBlocked'))
+  t.ok(await raises('KeyBlocked'))
   t.match((await rules()).find(({ name }) => name === 'RingMQKeyBlocked').alerts, [{
     labels: { consumergroup: 'accounts', topic: 'transfers', partition: '0' },
     annotations: { summary: /at offset 1$/ }
@@ -104,9 +114,6 @@ t.test('Prometheus', needs('prometheus', 'promtool'), async t => {
   await stopBlocked()
 
   await brokers.stop(2)
-  await until(async () => {
-    const names = await active()
-    return names.includes('RingMQScrapeFails') && names.includes('RingMQBrokerDown')
-  })
-  t.pass('a stopped broker and a buried job raise their alerts')
-})
+  t.ok(await raises('ScrapeFails'))
+  t.ok(await raises('BrokerDown'))
+}
