@@ -25,12 +25,14 @@ export const names: readonly Mutation[] = [
     name: 'forget-addresses',
     bug: 'a broker cannot dial its peers while lookups fail',
     scenario: 'names-fail',
+    seed: 1,
     inject: forgetAddresses
   },
   {
     name: 'keep-first-addresses',
     bug: 'a broker never looks a known name up again',
     scenario: 'names-swap',
+    seed: 1,
     inject: () => override(Resolver.prototype, 'refresh', truth =>
       async function (this: Resolver, host) {
         const addresses = this.known(host)
