@@ -202,6 +202,7 @@ const homes: Readonly<Record<string, readonly string[]>> = {
     'src/base/destination.ts',
     'src/net/',
     'src/client/cluster/connection.ts',
+    'src/client/cluster/host-names.ts',
     'src/client/security/',
     'src/console/',
     'src/cli/bench/beanstalk.ts',

@@ -2,6 +2,7 @@
 import { formatAddress, type HostPort } from '../../base/address.ts'
 import { BoundedSet } from '../../base/collections/bounded.ts'
 import { brokerIdOf } from '../../domain/thread-node.ts'
+import { rememberingLookup } from './host-names.ts'
 import { SlowRequests } from './slow-requests.ts'
 
 export interface ListedBroker extends HostPort {
@@ -30,9 +31,10 @@ export class BrokerList {
    * may not know yet what the client has just changed.
    */
   source: HostPort | undefined
-  /** When a connection last ended because its broker was silent. Leaders that were looked up before may have moved. */
+  /** When a broker last fell silent, or the cluster was replaced. Leaders that were looked up before may have moved. */
   timedOutAtMs = -Infinity
   readonly slowRequests = new SlowRequests()
+  readonly lookup = rememberingLookup()
   /** The topics that were looked up last. Their leaders show whether a silent broker has been replaced. */
   readonly topics: Set<string> = new BoundedSet(topicsMax)
   /** The addresses that earlier metadata listed, and the latest does not. */

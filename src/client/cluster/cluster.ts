@@ -14,6 +14,7 @@ import { BrokerError, check, checkTopic, lacksController, topicError } from '../
 import { Connection, defaultClientId, type ConnectionOptions, type SilenceWatch } from './connection.ts'
 import type { ResponseMemory } from './response-frames.ts'
 import { BrokerList, isSameAddress } from './broker-list.ts'
+import { Destinations } from './destinations.ts'
 import type { Metadata } from './leader-epochs.ts'
 import { Lookups, metadataRequest } from './lookups.ts'
 import { SharedLookups } from './shared-lookups.ts'
@@ -81,6 +82,8 @@ export interface SizeLimit {
 export interface ProducerIdentity {
   readonly producerId: number
   readonly epoch: number
+  /** The cluster that issued the id. Another may have given the same id to another producer. */
+  readonly clusterId?: string | null
 }
 
 export interface ClusterOptions extends SecurityOptions {
@@ -124,6 +127,7 @@ export class Cluster {
   readonly lookups: Lookups
   readonly #patienceMs: number | undefined
   readonly #list: BrokerList
+  readonly #destinations: Destinations
   readonly #security: ClientSecurity
   /** The shared connections, one for each address. */
   readonly #connections = new Map<string, Connection>()
@@ -152,21 +156,28 @@ export class Cluster {
    * @param security used instead of the options `tls` and `sasl`, so that a client's connection pools share keys
    * @throws RingMQError  INVALID_ARGUMENT
    */
-  constructor (options: ClusterOptions, security?: ClientSecurity, list = new BrokerList(options.brokers)) {
+  constructor (options: ClusterOptions, security?: ClientSecurity, destinations?: Destinations) {
     this.timeoutMs = options.timeoutMs
     this.responseTimeoutMs = options.responseTimeoutMs ?? options.timeoutMs
     this.#patienceMs = options.patienceMs
     this.clientId = options.clientId ?? defaultClientId
     this.rack = options.rack
     this.topicAgeMsMax = options.topicAgeMsMax
-    this.#list = list
-    this.lookups = new Lookups(list, {
+    this.#destinations = destinations ?? new Destinations(new BrokerList(options.brokers))
+    this.#list = this.#destinations.list
+    this.lookups = new Lookups(this.#list, {
       timeoutMs: this.timeoutMs,
       responseTimeoutMs: this.responseTimeoutMs,
       connect: address => this.#connect(address),
+      confirm: (connection, response) => this.#confirm(connection, response),
       isOpen: address => this.#connections.get(formatAddress(address))?.isOpen
     })
     this.#security = security ?? new ClientSecurity(securityOf(options), this.#patienceMs ?? this.responseTimeoutMs)
+  }
+
+  /** The cluster's id, or null before the first lookup. It changes if another cluster replaces this one. */
+  get id (): string | null {
+    return this.#destinations.clusterId
   }
 
   /** The name with which the client logs in, or undefined if it has no password. */
@@ -205,7 +216,7 @@ export class Cluster {
     const responseTimeoutMs = Math.min(this.responseTimeoutMs, responseTimeoutMsMax)
     const patienceMs = this.#patienceMs && Math.min(this.#patienceMs, patienceMsMax)
     const options = { brokers, timeoutMs, clientId, rack, responseTimeoutMs, patienceMs }
-    return new Cluster(options, this.#security, this.#list)
+    return new Cluster(options, this.#security, this.#destinations)
   }
 
   /** Like {@link apart}, but all callers share the pool, and it closes with this one. */
@@ -242,7 +253,7 @@ export class Cluster {
    */
   async to (node: number, isStalled = false): Promise<Connection> {
     const { address, namedAs } = this.#addressOf(node)
-    return await this.#connect(address, namedAs, isStalled ? this.#forStalled : this.#connections)
+    return await this.#confirm(await this.#connect(address, namedAs, isStalled ? this.#forStalled : this.#connections))
   }
 
   /**
@@ -294,7 +305,13 @@ export class Cluster {
     memory?: ResponseMemory
   ): Promise<Connection> {
     this.closed.throwIfAborted()
-    return await this.#dial(address, node, { silenceMs, openingMs: this.responseTimeoutMs, memory }).opened()
+    const connection = this.#dial(address, node, { silenceMs, openingMs: this.responseTimeoutMs, memory })
+    return await this.#confirm(await connection.opened())
+  }
+
+  #confirm (connection: Connection, response?: Metadata): Promise<Connection> {
+    const dial = (address: HostPort) => this.#dial(address, undefined, { silenceMs: this.responseTimeoutMs })
+    return this.#destinations.confirm(connection, dial, response)
   }
 
   /** Creates a connection. All of the client's connections are created here, so that none lacks TLS or a login. */
@@ -307,6 +324,7 @@ export class Cluster {
       clientId: this.clientId,
       security: this.#security,
       watch: this.#watch,
+      lookup: this.#list.lookup,
       slowRequests: this.#list.slowRequests
     })
     this.#dialed.add(connection)
@@ -591,7 +609,7 @@ export class Cluster {
         throw topicError(topic, ErrorCode.TOPIC_AUTHORIZATION_FAILED, null, 'Write', this.username)
       }
       check(response.errorCode)
-      return { producerId: response.producerId, epoch: response.producerEpoch }
+      return { producerId: response.producerId, epoch: response.producerEpoch, clusterId: this.id }
     })
   }
 

@@ -11,7 +11,7 @@
  * broker reports when the client exceeds a quota (KIP-219). A throttling broker reads nothing, so that time counts
  * towards no limit of the requests that are already in flight.
  */
-import { connect, type Socket } from 'node:net'
+import { connect, type LookupFunction, type Socket } from 'node:net'
 import { formatAddress, type HostPort } from '../../base/address.ts'
 import { systemClock } from '../../base/clock.ts'
 import { ErrorCode } from '../../domain/error-code.ts'
@@ -28,6 +28,7 @@ import { startDeadline } from '../deadlines.ts'
 import type { ClientSecurity } from '../security/client-security.ts'
 import type { LoginSession } from '../security/login-session.ts'
 import { connectionClosed, connectionOpened } from '../tracing/diagnostics.ts'
+import type { Denials } from './denials.ts'
 import { ResponseFrames, type ResponseMemory } from './response-frames.ts'
 import { allowanceFactor, type SlowRequests } from './slow-requests.ts'
 import { type SentRequest, standInFor } from './stand-ins.ts'
@@ -79,6 +80,7 @@ export interface ConnectionOptions extends TimeLimits {
   readonly memory?: ResponseMemory | undefined
   readonly watch?: SilenceWatch | undefined
   readonly slowRequests?: SlowRequests | undefined
+  readonly lookup?: LookupFunction | undefined
 }
 
 /** A request that has not been sent yet. */
@@ -108,6 +110,8 @@ interface Waiting extends SentRequest {
 export class Connection {
   readonly address: HostPort
   readonly clientId: string
+  /** Set if it is unknown whether the address has led to the right broker. */
+  denials: Denials | undefined
   readonly #node: number | undefined
   readonly #openingMs: number
   readonly #usualSilenceMs: number
@@ -116,6 +120,7 @@ export class Connection {
   readonly #security: ClientSecurity | undefined
   readonly #watch: SilenceWatch | undefined
   readonly #slowRequests: SlowRequests | undefined
+  readonly #lookup: LookupFunction | undefined
   readonly #dialedAtMs = systemClock.monotonicMs()
   readonly #addressText: string
   readonly #session: LoginSession | undefined
@@ -165,6 +170,7 @@ export class Connection {
     this.#security = security
     this.#watch = options.watch
     this.#slowRequests = options.slowRequests
+    const lookup = this.#lookup = options.lookup
     this.#addressText = formatAddress(address)
     this.#frames = new ResponseFrames({
       onRead: () => this.#endSilence(),
@@ -177,8 +183,9 @@ export class Connection {
         await new Promise((resolve, reject) => this.#exchange(api, version, request, true, resolve, reject))
     )
     if (security?.dial === undefined) {
-      const tlsSocket = security?.connectTls(address)
-      this.#use(tlsSocket ?? connect({ host: address.host, port: address.port, onread: this.#frames.socketReads() }))
+      const { host, port } = address
+      const tlsSocket = security?.connectTls(address, lookup)
+      this.#use(tlsSocket ?? connect({ host, port, lookup, onread: this.#frames.socketReads() }))
         .once(tlsSocket === undefined ? 'connect' : 'secureConnect', () => this.#onConnected())
     } else {
       security.dial(address).then(socket => {
@@ -203,7 +210,7 @@ export class Connection {
   /** Opens another connection to the same broker, with the same security. */
   redial (limits: TimeLimits): Connection {
     const options = { ...limits, node: this.#node, clientId: this.clientId, security: this.#security }
-    return new Connection(this.address, options)
+    return new Connection(this.address, { ...options, lookup: this.#lookup })
   }
 
   /** Resolves when the broker has accepted the connection and the login. @throws ConnectionError, AccessError */
@@ -278,8 +285,19 @@ export class Connection {
     )
   }
 
-  close (): void {
-    this.#fail(new ClosedError())
+  close (reason: Error = new ClosedError()): void {
+    this.#fail(reason)
+  }
+
+  /** Accepts no more requests, and closes once the accepted ones have their responses. */
+  retire (reason: Error): void {
+    if (!this.isOpen) return
+    this.#abandonment = reason
+    this.#checkAt(systemClock.monotonicMs())
+  }
+
+  throwIfEnded (): void {
+    if (this.#failure !== undefined) throw this.#failure
   }
 
   async #onConnected (): Promise<void> {
@@ -539,6 +557,10 @@ export class Connection {
       const { throttleTimeMs = 0 } = response as { throttleTimeMs?: number }
       if (throttleTimeMs > 0) this.#throttle(throttleTimeMs)
       waiting.resolve(response)
+      if (this.denials?.persist(waiting.api, response, this.#silentSinceMs) === true) {
+        const advice = 'the broker keeps denying that it leads, so the address may lead to another broker'
+        this.retire(new ConnectionError(this.address, 'MISROUTED', { node: this.#node, advice }))
+      }
     } catch (error) {
       this.#break('GARBLED', error)
       waiting?.reject(this.#failure!)

@@ -25,6 +25,8 @@ export interface Pool {
   readonly timeoutMs: number
   readonly responseTimeoutMs: number
   connect(address: HostPort): Promise<Connection>
+  /** Checks where a connection leads; see destinations.ts. */
+  confirm(connection: Connection, response?: Metadata): Promise<Connection>
   /** Whether the last connection to this address is open; undefined if there has been none. */
   isOpen(address: HostPort): boolean | undefined
 }
@@ -84,13 +86,14 @@ export class Lookups {
    */
   async ask<T> (request: Request<T>, isAgain = false): Promise<T> {
     const preferred = isAgain ? this.#inTurn(this.#list.brokers)[0] : undefined
-    const { address, response } = await this.#first(request, preferred)
+    const checked: Request<T> = async connection => await request(await this.#pool.confirm(connection))
+    const { address, response } = await this.#first(checked, preferred)
     if (!isAgain) this.#list.source = address
     return response
   }
 
   async metadata (names: readonly string[] | null, create: boolean): Promise<Metadata> {
-    const request = metadataRequest(names, create)
+    const request = this.#checkedMetadata(names, create)
     let answer = await this.#first(request)
     if (!this.#isSound(answer.response) || this.epochs.takeComparison(answer.response)) {
       answer = await this.#compare(request, answer)
@@ -116,12 +119,22 @@ export class Lookups {
     const id = brokerIdOf(node)
     // A client that only talks to a coordinator knows no such partition, so it looks at all that it may see.
     for (const names of [[...this.#list.topics, ...topics], null]) {
-      const { response } = await this.#first(metadataRequest(names, false))
+      const { response } = await this.#first(this.#checkedMetadata(names, false))
       const shared = response.topics.flatMap(({ partitions }) => partitions)
         .filter(({ replicaNodes }) => replicaNodes.length > 1 && replicaNodes.includes(id))
       if (shared.length > 0) return shared.every(({ leaderId }) => brokerIdOf(leaderId) !== id)
     }
     return false
+  }
+
+  /** The response itself shows where the connection leads, but too late for a request that may create a topic. */
+  #checkedMetadata (names: readonly string[] | null, create: boolean): Request<Metadata> {
+    return async connection => {
+      if (create) await this.#pool.confirm(connection)
+      const response = await metadataRequest(names, create)(connection)
+      await this.#pool.confirm(connection, response)
+      return response
+    }
   }
 
   #isSound (response: Metadata): boolean {
@@ -240,7 +253,7 @@ export class Lookups {
   }
 }
 
-const distinct = (addresses: readonly HostPort[]): HostPort[] => [
+export const distinct = (addresses: readonly HostPort[]): HostPort[] => [
   ...new Map(addresses.map(address => [formatAddress(address), address])).values()
 ]
 

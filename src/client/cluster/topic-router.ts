@@ -151,6 +151,7 @@ export class TopicRouter {
    * @param isStalled  whether an earlier attempt timed out at the broker; see {@link Cluster.to}
    */
   async leaderOf (name: string, partition: number, isAgain: boolean, isStalled: boolean): Promise<Route> {
+    const clusterId = this.cluster.id
     if (isAgain) this.cluster.distrustLeaders(name)
     const mayHaveMoved = isAgain || this.cluster.hasTimedOutSince(this.#known.get(name)?.sinceMs ?? 0)
     const topic = (mayHaveMoved ? undefined : this.get(name)) ?? await this.find(name, false)
@@ -159,7 +160,12 @@ export class TopicRouter {
     }
     const leader = topic.partitions[partition]?.leader ?? -1
     if (leader < 0) throw topicError(name, ErrorCode.LEADER_NOT_AVAILABLE, `partition ${partition} has no leader`)
-    return { topic, connection: await this.cluster.to(leader, isStalled) }
+    const connection = await this.cluster.to(leader, isStalled)
+    // The metadata may describe the former cluster. Callers retry this error.
+    if (clusterId !== null && clusterId !== this.cluster.id) {
+      throw topicError(name, ErrorCode.LEADER_NOT_AVAILABLE, 'the cluster was replaced')
+    }
+    return { topic, connection }
   }
 
   /**

@@ -5,11 +5,12 @@
  *  join -> committed offsets -> batch -> process and commit -> batch …
  *   ^            ^                              |
  *   |            +--- failure: back off --------+
- *   +--- the generation ended and the batch in flight is done, or a topic was recreated
+ *   +--- the generation ended and the batch in flight is done, or a topic or the cluster was replaced
  * ```
  */
 import { AssignmentOffsets } from './assignment-offsets.ts'
 import type { Cluster } from '../cluster/cluster.ts'
+import { ClusterChangedError } from '../errors/cluster-changed-error.ts'
 import { EventLoopTurns } from './event-loop-turns.ts'
 import { GroupBeginning } from './group-beginning.ts'
 import { GroupMember } from './group-member.ts'
@@ -38,6 +39,8 @@ export class ConsumerLoop {
   readonly #failurePolicy: FailurePolicy
   readonly #turns = new EventLoopTurns()
   readonly #waiting = new WaitingRetries()
+  /** The cluster in which the member last joined its group. */
+  #clusterId: string | null = null
 
   constructor (router: TopicRouter, options: ConsumerLoopOptions, begin: BeginWork, signals: RunSignals) {
     this.#cluster = router.cluster.lane('groups')
@@ -70,12 +73,24 @@ export class ConsumerLoop {
     }
   }
 
+  /** Reports a change of the cluster since the last join, and forgets what refers to the former one's offsets. */
+  #followCluster ({ gained }: Generation): void {
+    const [former, { id }] = [this.#clusterId, this.#cluster]
+    this.#clusterId = id
+    if (former === null || former === id) return
+    const { group, control, onError } = this.#options
+    control.recreated.replaceAll()
+    this.#waiting.forget(gained)
+    onError(new ClusterChangedError(former, id, `group ${group} continues from its offsets in the new cluster`))
+  }
+
   /** Consumes the partitions of one generation, until the member has to rejoin the group or stop. */
   async #serve (generation: Generation): Promise<void> {
     const { stop, expired } = this.#signals
     const [cluster, options, member] = [this.#cluster, this.#options, this.#member]
     const ended = AbortSignal.any([generation.over, stop])
     const offsets = new AssignmentOffsets(member, generation, options, AbortSignal.any([generation.lost, stop]))
+    this.#followCluster(generation)
     this.#waiting.follow(generation)
     const handover = new Handover({ generation, member, offsets, waiting: this.#waiting }, options, expired)
     const starts = new StartOffsets(cluster, handover.assignment, options, this.#beginning, ended)
@@ -88,11 +103,12 @@ export class ConsumerLoop {
         try {
           if (this.#beginning.old.size === 0) await untilAborted(this.#beginning.note(), until)
           if (await untilAborted(starts.hasNewTopic(), until) !== false) return
-          await new ReadingPass({ ...parts, until, revokeBatch: () => revoked.abort() }).run()
+          await new ReadingPass({ ...parts, clusterId: this.#clusterId, until, revokeBatch: () => revoked.abort() })
+            .run()
         } catch (error) {
           if (error instanceof FinalFailure) throw error.error
           offsets.rewind()
-          if (isGenerationError(error)) member.lose(error)
+          if (isGenerationError(error) || error instanceof ClusterChangedError) member.lose(error)
           else if (!until.aborted) await this.#failurePolicy.after(error, until)
           else if (error !== until.reason) this.#failurePolicy.reportOnly(stop.aborted ? failureAtStop(error) : error)
         }

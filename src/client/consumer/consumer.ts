@@ -167,7 +167,7 @@ export class Consumer<Key = Buffer, Value = Buffer> extends GroupConsumer
     const next = { topic, partition, offset }
     if (!this.options.control.recreated.isOld(next)) return await offsets.commit([next])
     const message = `offset ${offset} was not committed, because topic ${topic} was deleted and recreated, ` +
-      `and this consumer has not read that far in its new partition ${partition}`
+      `or restored, and this consumer has not read that far in its new partition ${partition}`
     this.options.onError(new RingMQError('UNKNOWN_TOPIC_ID', message))
   }
 

@@ -9,7 +9,8 @@ import type { Cluster } from '../cluster/cluster.ts'
 import type { Connection } from '../cluster/connection.ts'
 import { Coordinator } from '../cluster/coordinator.ts'
 import { deletedTopics, type TopicIds, topicsOf } from '../cluster/topic-ids.ts'
-import { type BrokerError, check } from '../errors/broker-error.ts'
+import { check } from '../errors/broker-error.ts'
+import type { RingMQError } from '../errors/error.ts'
 import { untilAborted } from '../timers.ts'
 import { traceCommit } from '../tracing/tracing.ts'
 import { type AssignedPartition, topicsWith } from './assignment.ts'
@@ -60,7 +61,7 @@ export class GroupMember {
   }
 
   /** Gives up the current partition assignment, after a broker's error showed that it is no longer valid. */
-  lose (rejection: BrokerError): void {
+  lose (rejection: RingMQError): void {
     this.#session?.lose(rejection)
   }
 

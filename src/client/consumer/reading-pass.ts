@@ -28,6 +28,8 @@ import type { StartOffsets } from './start-offsets.ts'
 
 export interface PassParts {
   readonly cluster: Cluster
+  /** The cluster in which the member has joined its group. */
+  readonly clusterId: string | null
   readonly options: ConsumerLoopOptions
   readonly begin: BeginWork
   readonly handover: Handover
@@ -64,7 +66,7 @@ export class ReadingPass {
     // Fetches get their own connections, so that long polls do not block other requests.
     const cluster = this.#cluster = parts.cluster.apart(fetchTimeoutMs)
     const feedOptions = { isolation, onLoss: onError, onOutage: onError, topicIds, rack: cluster.rack }
-    const feed = new MessageFeed(cluster, [], feedOptions, offsets.finished)
+    const feed = new MessageFeed(cluster, [], { ...feedOptions, clusterId: parts.clusterId }, offsets.finished)
     const context = {
       signal: AbortSignal.any([until, this.#failed.signal]),
       abandoned: AbortSignal.any([lost, expired])

@@ -25,6 +25,11 @@ export class RecreatedTopics {
     keepRecent(this.#topics, current)
   }
 
+  /** Treats all topics as recreated. Those of a restored cluster keep their ids, but reuse offsets. */
+  replaceAll (): void {
+    for (const { present } of this.#topics.values()) present.length = 0
+  }
+
   reach (offsets: Iterable<NextOffset>): void {
     for (const { topic, partition, offset } of offsets) {
       const known = this.#topics.get(topic)

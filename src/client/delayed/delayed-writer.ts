@@ -255,6 +255,8 @@ export class DelayedWriter {
         if (sequence.producer !== identity) sequence = new ProducerSequence(identity)
         let records = sequence.stamp(builder, Codec.none)
         const stored = await this.#router.requestLeader(topic, partition, true, async (connection, { id }) => {
+          // Another cluster may have issued the same producer id, unless it was restored and so has the same topic.
+          if (identity.clusterId !== this.#router.cluster.id && id !== topicId) return undefined
           // A batch that may be stored already must stay in its partition, where a duplicate is recognised.
           const keyPartitions = route.hasKeys && attempts === refusals ? route.keyPartitions : 0
           attempts++
@@ -279,6 +281,10 @@ export class DelayedWriter {
             throw error
           })
         }, outage)
+        if (stored === undefined) {
+          if (this.#producer === identityRequest) this.#producer = undefined
+          return store(batch, builder, outage, mayBegin) // not awaited, because it handles its own failure
+        }
         if (stored.rejection === undefined) sequence.advance(builder.count)
         return stored
       } catch (error) {

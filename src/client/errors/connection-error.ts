@@ -19,7 +19,8 @@ interface Details {
 /**
  * A broker is unreachable, does not respond, or closed the connection. The code is a system error code such as
  * ECONNREFUSED, or else TIMEOUT, ENDED (the broker closed the connection), GARBLED (the response is not in Kafka's
- * protocol) or CREDENTIAL_UNAVAILABLE (the program's function did not provide a password or token).
+ * protocol), MISROUTED (the address leads to another broker or cluster) or CREDENTIAL_UNAVAILABLE (the program's
+ * function did not provide a password or token).
  */
 export class ConnectionError extends RingMQError {
   override name = 'ConnectionError'

@@ -13,6 +13,8 @@ export type RingMQErrorCode =
   'TIMEOUT' |
   'ENDED' |
   'GARBLED' |
+  'MISROUTED' |
+  'CLUSTER_CHANGED' |
   'TLS_FAILED' |
   'TLS_REQUIRED' |
   'CREDENTIAL_UNAVAILABLE' |
@@ -59,6 +61,8 @@ export type RingMQErrorCode =
  * | `TIMEOUT` | no response arrived in time, or a job's handler took too long |
  * | `ENDED` | the broker closed the connection |
  * | `GARBLED` | the server at this address does not speak Kafka's protocol |
+ * | `MISROUTED` | the address leads to another broker or cluster than it should |
+ * | `CLUSTER_CHANGED` | another cluster has replaced the client's; the consumer, reader or table continues there |
  * | `ECONNREFUSED` and other system codes | the connection failed |
  * | `TLS_FAILED` | the TLS handshake failed, for example because a certificate is not trusted or has expired |
  * | `TLS_REQUIRED` | the broker accepts only TLS, and the option `tls` is not set |

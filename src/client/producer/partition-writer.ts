@@ -117,6 +117,8 @@ export class PartitionWriter implements Accumulator<BatchBuilder, BatchResponse>
   #cancelLinger: (() => void) | undefined
   /** The producer id and epoch that this writer got from the session. Only a writer with acks=all has them. */
   #identity: ProducerIdentity | undefined
+  /** The id of the topic to which batches were last sent. */
+  #topicId: string | undefined
   readonly #sequence = new ProducerSequence()
   /** Batch builders kept for reuse. While the writer is idle, they move to a WeakRef to allow garbage collection. */
   #spares: BatchBuilder[] | undefined
@@ -239,11 +241,27 @@ export class PartitionWriter implements Accumulator<BatchBuilder, BatchResponse>
         if (this.#batches.length > 0) publishRetry(error)
         continue
       }
+      if (this.#dropForeignIdentity(this.#route)) continue
+      this.#topicId = this.#route.topic.id
       this.#connection = this.#route.connection
       this.#sharedBytesMax = this.#batchBytes()
       return this.#send()
     }
     this.#rest()
+  }
+
+  /**
+   * Gives up a producer id of a former cluster, and returns true if so. The new one may have issued it too, and would
+   * take the batches for duplicates. A restored cluster issues other ids, and needs this one to recognise a retry.
+   */
+  #dropForeignIdentity ({ topic }: Route): boolean {
+    if (this.#identity === undefined || this.#identity.clusterId === this.#router.cluster.id) return false
+    if (topic.id === this.#topicId && this.#batches.some(({ mayBeStored }) => mayBeStored)) return false
+    for (const batch of this.#batches) batch.records = undefined
+    this.#route = this.#sequence.producer = undefined
+    this.#sequence.next = 0
+    this.#lastFailure ??= topicError(topic.name, ErrorCode.UNKNOWN_PRODUCER_ID)
+    return true
   }
 
   async #connect (isAgain: boolean): Promise<Route> {

@@ -33,7 +33,7 @@ export class ProducerSession {
 
   /** Returns the shared producer id. Pass an id that has run out of epochs as `spent` to have it replaced. */
   async identity (topic: string, spent: ProducerIdentity | undefined): Promise<ProducerIdentity> {
-    if (this.#identity === spent) this.forgetIdentity()
+    if (this.#identity === spent || this.#identity?.clusterId !== this.router.cluster.id) this.forgetIdentity()
     if (this.#identity !== undefined) return this.#identity
     // The request may have begun for another topic, whereas an access error must name this one.
     return await (this.#lookup ??= this.#lookUp(topic)).catch(error => {

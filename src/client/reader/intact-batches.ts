@@ -9,6 +9,7 @@ import {
   BatchFault,
   batchHeaderBytes,
   lastOffsetDeltaOf,
+  maxTimestampOf,
   recordCountOf,
   setInt32,
   validateStoredBatch
@@ -22,6 +23,8 @@ export interface IntactBatches {
   readonly bytes: Uint8Array
   /** The offset after these batches, and at least the requested one. */
   readonly end: number
+  /** The highest timestamp in these batches, or -1. */
+  readonly newestMs: number
   readonly damage: DamagedBatch | undefined
 }
 
@@ -29,6 +32,7 @@ export interface IntactBatches {
 export function intactBatches (bytes: Uint8Array, offset: number): IntactBatches {
   let at = 0
   let end = offset
+  let newestMs = -1
   let view: DataView | undefined
   let damage: DamagedBatch | undefined
   while (bytes.length - at >= batchHeaderBytes && batchBytesOf(bytes, at) <= bytes.length - at) {
@@ -41,9 +45,10 @@ export function intactBatches (bytes: Uint8Array, offset: number): IntactBatches
     }
     if (damage !== undefined) break
     end = Math.max(end, base + delta + 1)
+    newestMs = Math.max(newestMs, maxTimestampOf(bytes, at))
     at += batchBytesOf(bytes, at)
   }
-  return { bytes: at === bytes.length ? bytes : bytes.subarray(0, at), end, damage }
+  return { bytes: at === bytes.length ? bytes : bytes.subarray(0, at), end, newestMs, damage }
 }
 
 /**

@@ -20,6 +20,7 @@ import type { AssignedPartition } from '../consumer/assignment.ts'
 import { BrokerError, brokerError } from '../errors/broker-error.ts'
 import type { Cluster, TopicInfo } from '../cluster/cluster.ts'
 import { retryDelayMs, retrying } from '../deadlines.ts'
+import { ClusterChangedError } from '../errors/cluster-changed-error.ts'
 import { ConnectionError } from '../errors/connection-error.ts'
 import { RingMQError } from '../errors/error.ts'
 import type { Isolation } from '../cluster/isolation.ts'
@@ -60,6 +61,8 @@ export interface Source extends AssignedPartition {
   atEndMs: number
   /** Whether the last fetch reached the partition's end. */
   isAtEnd: boolean
+  /** The highest timestamp that has been fetched, or -1. */
+  newestMs: number
 }
 
 /** A broker that partitions are fetched from. */
@@ -105,6 +108,8 @@ export interface FetcherOptions {
   readonly onOutage?: ((error: unknown) => void) | undefined
   /** The ids of the topics that the offsets belong to. A recreated topic is not read, and causes a fatal error. */
   readonly topicIds?: TopicIds | undefined
+  /** The cluster that the offsets belong to. Another is not read, and causes a fatal {@link ClusterChangedError}. */
+  readonly clusterId?: string | null
   /** Allows reads from followers in this rack. */
   readonly rack?: string | undefined
 }
@@ -218,7 +223,8 @@ export class PartitionFetcher {
       failingSinceMs: undefined,
       failures: 0,
       atEndMs: systemClock.wallMs(),
-      isAtEnd: false
+      isAtEnd: false,
+      newestMs: -1
     }
     this.#sources.set(nameOf(start), source)
     this.#leaderless.add(source)
@@ -479,6 +485,8 @@ export class PartitionFetcher {
       // A silent follower gets no extra time, because the leader can take its place.
       const isFollower = this.#followers !== undefined && wanted.every(source => this.#followers!.isRedirected(source))
       const connection = await (isFollower ? this.#cluster.lane('followers', 0) : this.#cluster).to(broker.node)
+      const { clusterId = this.#cluster.id } = this.#options
+      if (clusterId !== this.#cluster.id) return this.fail(new ClusterChangedError(clusterId, this.#cluster.id))
       if (wanted.some(source => source.broker !== broker)) return // one was removed meanwhile
       for (const { source, fetched } of await broker.session.fetch(connection, wanted, limits)) {
         if (source.broker !== broker || this.#reroutes(source, broker, fetched)) continue
@@ -542,7 +550,7 @@ export class PartitionFetcher {
       if (!error.canRetry) throw error
       return this.#detach(source, error)
     }
-    const { bytes: intact, end: intactEnd, damage } = intactBatches(records, offset)
+    const { bytes: intact, end: intactEnd, newestMs, damage } = intactBatches(records, offset)
     const end = hasEnded ? source.end : intactEnd
     if (damage !== undefined && end < source.end) {
       const dueMs = systemClock.monotonicMs() + this.#cluster.timeoutMs
@@ -558,6 +566,7 @@ export class PartitionFetcher {
     // If the records are a small part of the response, copy them, so a paused partition does not retain all of it.
     const bytes = intact.length < intact.buffer.byteLength / 4 ? Buffer.from(intact) : intact
     source.next = end
+    source.newestMs = Math.max(source.newestMs, newestMs)
     source.bytes += bytes.length
     source.broker?.sources.delete(source)
     source.broker?.sources.add(source)

@@ -1,13 +1,17 @@
 /** The implementation of a `Reader`. It reads a topic from a given position, and resumes there after a failure. */
+import { systemClock } from '../../base/clock.ts'
 import { realTimers } from '../../base/host/real-timers.ts'
 import { ErrorCode } from '../../domain/error-code.ts'
 import type { Admission } from '../admission.ts'
 import { BrokerError, check } from '../errors/broker-error.ts'
 import type { Cluster, TopicInfo } from '../cluster/cluster.ts'
 import { idsOf } from '../cluster/topic-ids.ts'
+import { ClusterChangedError } from '../errors/cluster-changed-error.ts'
 import { invalidArgument } from '../errors/error.ts'
 import type { Deferred } from '../consumer/deserializers.ts'
 import { EventLoopTurns } from '../consumer/event-loop-turns.ts'
+import { outlastOutage } from '../consumer/failure-policy.ts'
+import { untilAborted } from '../timers.ts'
 import { messagesIn } from './fetched-messages.ts'
 import { requireIntact } from './intact-batches.ts'
 import { findOffsets, type Place } from './find-offsets.ts'
@@ -42,6 +46,10 @@ export class TopicReading {
   readonly #turns = new EventLoopTurns()
   /** The offset in each partition at which fetching starts when the next MessageFeed is opened. */
   readonly #offsets = new Map<number, number>()
+  /** The cluster that these offsets belong to. */
+  #clusterId: string | null
+  /** For each partition, the later of the time of the last seek and the highest timestamp fetched since. */
+  readonly #seenUntilMs = new Map<number, number>()
   readonly #paused = new Set<number>()
   /** Whether partitions that are added to the topic later start paused, because the whole reader is paused. */
   #pausesAdded = false
@@ -54,6 +62,7 @@ export class TopicReading {
 
   private constructor (router: TopicRouter, admission: Admission, options: TopicReadingOptions, topic: TopicInfo) {
     this.#topic = topic
+    this.#clusterId = router.cluster.id
     this.#router = router
     this.#admission = admission
     this.#options = options
@@ -81,7 +90,10 @@ export class TopicReading {
       ? partitions.map(partition => [partition, place] as const)
       : await findOffsets(this.#router.cluster, topic, partitions, place, isolation)
     this.#closeFeed()
-    for (const [partition, offset] of found) this.#offsets.set(partition, offset)
+    for (const [partition, offset] of found) {
+      this.#offsets.set(partition, offset)
+      this.#seenUntilMs.set(partition, systemClock.wallMs())
+    }
   }
 
   #watchPartitions (): void {
@@ -105,6 +117,7 @@ export class TopicReading {
     if (topic.id === this.#topic.id) return
     this.#closeFeed()
     this.#topic = topic
+    this.#clusterId = this.#router.cluster.id
     const before = new Set(this.#offsets.keys())
     this.#offsets.clear()
     for (const partition of this.#options.partitions ?? topic.partitions.keys()) {
@@ -114,6 +127,32 @@ export class TopicReading {
     for (const partition of before) this.#paused.delete(partition)
   }
 
+  /**
+   * Goes back to the first messages that are newer than all that were read, because a restored cluster reuses the
+   * offsets of lost messages. It reuses leader epochs too, so those cannot show where the two logs part.
+   */
+  async #followCluster (): Promise<void> {
+    const { topic: name, isolation, onError } = this.#options
+    const { cluster, cluster: { id } } = this.#router
+    const topic = await this.#router.findFor('Read', name, false)
+    // The next feed reports a recreated topic or a missing partition.
+    const kept = [...this.#seenUntilMs].filter(([index]) => topic.id === this.#topic.id && index in topic.partitions)
+    const found = await Promise.all(kept.map(async ([partition, seenMs]) => {
+      const offsets = await findOffsets(cluster, name, [partition], { time: Math.floor(seenMs) + 1 }, isolation)
+      return { partition, seenMs, offset: offsets.get(partition)! }
+    }))
+    const former = this.#clusterId
+    if (former === id) return // another loop was quicker
+    this.#closeFeed()
+    this.#clusterId = id
+    for (const { partition, seenMs, offset } of found) {
+      const hasSought = seenMs !== this.#seenUntilMs.get(partition)
+      if (!hasSought && offset < this.#offsets.get(partition)!) this.#offsets.set(partition, offset)
+    }
+    const consequence = `the reader of ${name} finds its place by timestamps, and may miss new messages with old ones`
+    onError(new ClusterChangedError(former, id, consequence))
+  }
+
   #feed (): MessageFeed {
     if (this.#open === undefined) {
       const { topic, isolation, onError } = this.#options
@@ -121,7 +160,7 @@ export class TopicReading {
       const feed = new MessageFeed(
         cluster,
         Array.from(this.#offsets, ([partition, from]) => ({ topic, partition, from })),
-        { isolation, onOutage: onError, rack: cluster.rack, topicIds: idsOf([this.#topic]) }
+        { isolation, onOutage: onError, rack: cluster.rack, topicIds: idsOf([this.#topic]), clusterId: this.#clusterId }
       )
       for (const partition of this.#paused) feed.pause({ topic, partition })
       this.#open = { feed, cluster }
@@ -132,8 +171,9 @@ export class TopicReading {
   /** Stops fetching and saves each partition's offset. Waiting `next` calls then restart fetching from there. */
   #closeFeed (): void {
     const { feed, cluster } = this.#open ?? {}
-    for (const { partition, position } of feed?.sources ?? []) {
+    for (const { partition, position, newestMs } of feed?.sources ?? []) {
       if (position !== undefined) this.#offsets.set(partition, position)
+      this.#seenUntilMs.set(partition, Math.max(this.#seenUntilMs.get(partition) ?? -1, newestMs))
     }
     this.#open = undefined
     for (const [{ partition }, wait] of this.#held) {
@@ -184,6 +224,10 @@ export class TopicReading {
         if (message !== undefined) return message
       } catch (error) {
         this.#closeFeed()
+        if (error instanceof ClusterChangedError) {
+          await untilAborted(outlastOutage(() => this.#followCluster(), this.#options.onError, until), until)
+          continue
+        }
         if (error instanceof BrokerError && error.code === 'UNKNOWN_TOPIC_ID') await this.#followRecreation()
         throw error
       }

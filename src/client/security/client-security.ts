@@ -1,5 +1,5 @@
 /** The TLS context and the credentials, which all connections of a client share. */
-import type { Socket } from 'node:net'
+import type { LookupFunction, Socket } from 'node:net'
 import type { HostPort } from '../../base/address.ts'
 import { Credentials } from './credentials.ts'
 import { type Diagnosis, hangUpAdvice, type Step, tlsProblem } from './diagnosis.ts'
@@ -35,10 +35,11 @@ export class ClientSecurity {
   }
 
   /** Starts a TLS connection, or returns undefined if the client does not use TLS. */
-  connectTls ({ host, port }: HostPort): Socket | undefined {
+  connectTls ({ host, port }: HostPort, lookup?: LookupFunction): Socket | undefined {
     const { tls } = this.#security
     if (tls === undefined) return undefined
     return nodeTls().connect({
+      lookup,
       ...tls,
       host,
       port,

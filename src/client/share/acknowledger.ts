@@ -10,6 +10,7 @@ import { AcknowledgeType, ShareSessionEpoch } from '../../protocol/group-fields.
 import type { Cluster } from '../cluster/cluster.ts'
 import { isRetriable } from '../deadlines.ts'
 import { check, topicError } from '../errors/broker-error.ts'
+import { ClusterChangedError } from '../errors/cluster-changed-error.ts'
 import type { LockHolders } from './lock-holders.ts'
 import type { MemberName } from './share-member.ts'
 import { byTopicId, noLeader, type SharePartition, type SharePartitions } from './share-partitions.ts'
@@ -24,6 +25,8 @@ export interface Lease {
 }
 
 export interface Acknowledgement {
+  /** The cluster that granted the lock. In a restored one, the offset may belong to another message. */
+  readonly clusterId: string | null
   readonly holder: MemberName
   readonly partition: SharePartition
   readonly offset: number
@@ -56,6 +59,10 @@ export class Acknowledger {
     this.#cluster = cluster
     this.#holders = holders
     this.#partitions = partitions
+  }
+
+  get clusterId (): string | null {
+    return this.#cluster.id
   }
 
   /** Waits out outages of any length. It never rejects. */
@@ -97,7 +104,15 @@ export class Acknowledger {
     const { username: user } = this.#cluster
     const [sentAtMs, sentAtWallMs] = [systemClock.monotonicMs(), systemClock.wallMs()]
     try {
-      const response = await (await this.#cluster.to(node)).request(shareAcknowledge, 2, {
+      const leader = await this.#cluster.to(node)
+      if (batch.some(({ clusterId }) => clusterId !== this.clusterId)) {
+        for (const each of batch) {
+          if (each.clusterId === this.clusterId) this.#queue(each)
+          else this.#end([each], new ClusterChangedError(each.clusterId, this.clusterId))
+        }
+        return
+      }
+      const response = await leader.request(shareAcknowledge, 2, {
         ...holder,
         shareSessionEpoch: anyEpoch,
         isRenewAck: batch.some(({ type }) => type === AcknowledgeType.renew),

@@ -18,7 +18,7 @@ import { ShareAttempts } from './share-attempts.ts'
 import type { AttemptHandler } from './share-handler.ts'
 import { ShareMember } from './share-member.ts'
 import { noLeader, SharePartitions } from './share-partitions.ts'
-import { type AttemptRules, prepareGroup, type ShareOptions } from './share-setup.ts'
+import { type AttemptRules, clusterFollower, prepareGroup, type ShareOptions } from './share-setup.ts'
 import { ShareWork } from './share-work.ts'
 import { Slots } from './slots.ts'
 
@@ -67,7 +67,8 @@ class ShareRun {
     const attempts = new ShareAttempts(client, names, { ...rules, handler: handlerWith(limit), onError })
     this.#expired = signals.expired
     this.#heartbeats = cluster.apart()
-    this.#member = new ShareMember(this.#heartbeats, group, topics, assignment => partitions.assign(assignment))
+    const prepare = clusterFollower(client.router, options)
+    this.#member = new ShareMember(this.#heartbeats, group, topics, assigned => partitions.assign(assigned), prepare)
     const holders = new LockHolders(this.#member.name)
     const acknowledger = this.#acknowledger = new Acknowledger(cluster, holders, partitions)
     this.#work = new ShareWork({

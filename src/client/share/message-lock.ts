@@ -26,6 +26,7 @@ export class MessageLock {
   readonly #partition: SharePartition
   readonly #offset: number
   readonly #holder: MemberName
+  readonly #clusterId: string | null
   readonly #owner: LockOwner
   readonly #settled = Promise.withResolvers<void>()
   #ended: PromiseWithResolvers<void> | undefined
@@ -43,6 +44,7 @@ export class MessageLock {
     this.#partition = partition
     this.#offset = offset
     this.#holder = lease.holder
+    this.#clusterId = owner.acknowledger.clusterId
     this.#owner = owner
     this.#extend(lease)
   }
@@ -147,6 +149,7 @@ export class MessageLock {
     const lock = { holder: this.#holder, partition: this.#partition, offset: this.#offset }
     return {
       ...lock,
+      clusterId: this.#clusterId,
       type,
       error: type === AcknowledgeType.release ? this.error : undefined,
       waitMs: this.waitMs,

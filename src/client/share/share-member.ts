@@ -37,22 +37,26 @@ export class ShareMember {
   readonly #coordinator: Coordinator
   readonly #topics: readonly string[]
   readonly #onAssigned: (assignment: ShareAssignment) => void
+  readonly #prepare: () => Promise<void>
   readonly #left = new AbortController()
   #epoch = joinEpoch
   #intervalMs = 0
   #stop: AbortSignal | undefined
 
+  /** @param prepare  awaited before each heartbeat, once it is known which cluster the connection leads to */
   constructor (
     cluster: Cluster,
     group: string,
     topics: readonly string[],
-    onAssigned: (assignment: ShareAssignment) => void
+    onAssigned: (assignment: ShareAssignment) => void,
+    prepare: () => Promise<void>
   ) {
     this.name = { groupId: group, memberId: uuidHex(cryptoRandom) }
     this.#cluster = cluster
     this.#coordinator = new Coordinator(cluster, 'group', group)
     this.#topics = topics
     this.#onAssigned = onAssigned
+    this.#prepare = prepare
   }
 
   /**
@@ -84,6 +88,7 @@ export class ShareMember {
   }
 
   readonly #beat = async (connection: Connection): Promise<void> => {
+    if (!this.#left.signal.aborted) await this.#prepare()
     // Repeating the subscription makes the coordinator repeat the assignment, so a lost response does no harm.
     const response = await connection.request(shareGroupHeartbeat, 1, {
       ...this.name,

@@ -12,8 +12,10 @@ import type { Cluster } from '../cluster/cluster.ts'
 import type { Isolation } from '../cluster/isolation.ts'
 import type { TopicRouter } from '../cluster/topic-router.ts'
 import type { ConsumedMessage } from '../consumer/consumed-message.ts'
+import { isOutage } from '../consumer/failure-policy.ts'
 import { retrying } from '../deadlines.ts'
 import { BrokerError } from '../errors/broker-error.ts'
+import { ClusterChangedError } from '../errors/cluster-changed-error.ts'
 import { RingMQError, shown } from '../errors/error.ts'
 import { skipEarlierRetries } from '../retries/earlier-retries.ts'
 import { retryNames } from '../retries/retry-names.ts'
@@ -109,6 +111,22 @@ export async function prepareGroup (router: TopicRouter, options: ShareOptions):
     canSendWaits,
     sendsBackOff,
     limit
+  }
+}
+
+/**
+ * Returns a function that prepares the group again if the cluster has been replaced. Without its settings, the group
+ * would skip to the end of each partition, and lose its order.
+ */
+export function clusterFollower (router: TopicRouter, options: ShareOptions): () => Promise<void> {
+  const { group, onError } = options
+  let preparedId = router.cluster.id
+  return async () => {
+    const { id } = router.cluster
+    if (id === preparedId) return
+    await prepareGroup(router, options).catch(error => isOutage(error) ? Promise.reject(error) : onError(error))
+    onError(new ClusterChangedError(preparedId, id, `group ${group} continues from its progress in the new cluster`))
+    preparedId = id
   }
 }
 

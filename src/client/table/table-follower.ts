@@ -130,7 +130,7 @@ export class TableFollower {
 
   async #wait (isMet: Condition, timeoutMs: number, signal: AbortSignal | undefined): Promise<void> {
     this.#throwIfStopped()
-    if (this.#replay !== undefined && !this.#isPublishing && isMet(this.#replay)) return
+    if (this.#replay?.isCurrent === true && !this.#isPublishing && isMet(this.#replay)) return
     const { promise, resolve, reject } = Promise.withResolvers<void>()
     const waiter = { isMet, resolve, reject }
     const cancel = startDeadline(systemClock.monotonicMs() + timeoutMs, () => reject(this.#timeoutError(timeoutMs)))
@@ -182,7 +182,7 @@ export class TableFollower {
       while (!replay.hasReached(start)) await replay.advance(this.#stop)
       await this.#publish(replay)
       for (;;) {
-        for (const { isMet, resolve } of this.#waiters) if (isMet(replay)) resolve()
+        for (const { isMet, resolve } of this.#waiters) if (replay.isCurrent && isMet(replay)) resolve()
         await replay.advance(this.#stop)
       }
     } finally {

@@ -95,6 +95,7 @@ export class TableReplay {
   readonly #topic: TopicInfo
   /** Fetches get their own connections, so that long polls do not block other requests. */
   readonly #cluster: Cluster
+  readonly #clusterId: string | null
   readonly #fetcher: PartitionFetcher
   readonly #turns = new EventLoopTurns()
   readonly #refreshing: NodeJS.Timeout
@@ -109,10 +110,12 @@ export class TableReplay {
     this.#topic = topic
     this.#cleanup = cleanup
     this.#cluster = cluster.apart(fetchTimeoutMs)
+    this.#clusterId = cluster.id
     // Omit `rack` so that all fetches go to the leader. Only its end offset proves that no deletion was missed.
     this.#fetcher = new PartitionFetcher(this.#cluster, [], {
       isolation: 'read-committed',
       onOutage: onError,
+      clusterId: cluster.id,
       topicIds: idsOf([topic])
     })
     for (const { start } of offsets.values()) this.#addPartition(start)
@@ -122,6 +125,11 @@ export class TableReplay {
 
   get positions (): readonly number[] {
     return this.#positions
+  }
+
+  /** False once another cluster has replaced the one that the positions belong to. */
+  get isCurrent (): boolean {
+    return this.#clusterId === this.#cluster.id
   }
 
   get hasRetention (): boolean {

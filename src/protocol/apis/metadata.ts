@@ -8,6 +8,7 @@
  * A client that sets RingMQ's own field `comparesBrokers` gets `isInDoubt` from a broker that is unfit, fenced or
  * behind in the metadata, and should then ask another. Such a broker closes the connections of other clients instead.
  * That client also gets a topic's `ringmq.delay.key.partitions` as `keyPartitions`, if it is below the partition count.
+ * Its `responderId` is the id of the broker that responds, which shows whether an address leads to the right one.
  */
 import { defineApi } from '../api.ts'
 import { array, bool, int16, int32, string, uuid, zeroUuid } from '../schema.ts'
@@ -56,6 +57,7 @@ export const metadata = defineApi({
     }),
     clusterAuthorizedOperations: int32().since(8).until(10).or(-0x80000000),
     errorCode: int16().since(13).or(0),
-    isInDoubt: bool().since(9).or(false).tagged(10000)
+    isInDoubt: bool().since(9).or(false).tagged(10000),
+    responderId: int32().since(9).or(-1).tagged(10001)
   }
 })

@@ -80,7 +80,9 @@ t.test('it takes a lower epoch only if no broker confirms the higher one', async
 
 t.test('it forgets the epochs of another cluster', async t => {
   const { leader, set } = await open(t)
-  set([1], { leaderId: 2, leaderEpoch: 1, clusterId: 'b' })
+  t.capture(process, 'emitWarning', () => {})
+  set([1, 2, 3], { clusterId: 'b' })
+  set([1], { leaderId: 2, leaderEpoch: 1 })
   t.equal(await leader(), 2)
 })
 

@@ -65,6 +65,7 @@ export abstract class Session {
     const { code } = rejection
     this.end()
     this.#lost.abort()
+    if (code === 'CLUSTER_CHANGED') return // the consumer reports that when it has joined again
     const twin = instanceId === null ? '' : `another consumer with the transactionalId ${instanceId}, `
     const message = `group ${group} has rebalanced without this consumer, ` +
       'and its uncommitted messages will be redelivered; ' +

@@ -140,6 +140,7 @@ function describe (exchange: Exchange, request: MetadataRequest, context: Reques
     controllerId: controllerOf(context, listener),
     topics: described,
     isInDoubt: isInDoubt && request.comparesBrokers,
+    responderId: request.comparesBrokers ? cluster.self : noNode,
     clusterAuthorizedOperations: request.includeClusterAuthorizedOperations ? clusterOperations : operationsNotRequested
   }
 }

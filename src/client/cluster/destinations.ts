@@ -1,0 +1,118 @@
+/**
+ * Checks which cluster and broker each connection has reached, because an address can come to lead elsewhere. The
+ * sequences of events are in docs/internals/client.md. All of a client's connection pools share one instance.
+ */
+import { formatAddress, type HostPort } from '../../base/address.ts'
+import { systemClock } from '../../base/clock.ts'
+import { realTimers } from '../../base/host/real-timers.ts'
+import { brokerIdOf } from '../../domain/thread-node.ts'
+import { beforeDeadline } from '../deadlines.ts'
+import { ConnectionError } from '../errors/connection-error.ts'
+import { warn, warnOnce } from '../warnings.ts'
+import { type BrokerList, isSameAddress } from './broker-list.ts'
+import type { Connection } from './connection.ts'
+import { Denials, misrouting } from './denials.ts'
+import type { Metadata } from './leader-epochs.ts'
+import { distinct, metadataRequest } from './lookups.ts'
+
+type Dial = (address: HostPort) => Connection
+
+/** The most addresses at which the client looks for its cluster before it follows another. */
+const searchedMax = 16
+const identify = metadataRequest([], false)
+
+export class Destinations {
+  /** The cluster that the client uses, or null until a broker has named it. */
+  clusterId: string | null = null
+  readonly list: BrokerList
+  readonly #checks = new WeakMap<Connection, Promise<Connection>>()
+  /** The connections that have reached that cluster. */
+  readonly #accepted = new Set<Connection>()
+
+  constructor (list: BrokerList) {
+    this.list = list
+  }
+
+  /**
+   * Resolves once the connection is known to lead to {@link clusterId}, which may change meanwhile.
+   * @param response  metadata that has just come on this connection, and saves a request
+   * @throws ConnectionError  MISROUTED, or the failure of the request
+   */
+  async confirm (connection: Connection, dial: Dial, response?: Metadata): Promise<Connection> {
+    if ((response ?? this).clusterId === null) return connection
+    // A proxy can change the cluster behind an open connection.
+    if (!this.#checks.has(connection) || (response ?? this).clusterId !== this.clusterId) {
+      const check = this.#check(connection, dial, response).catch(error => {
+        connection.close(error)
+        throw error
+      })
+      this.#checks.set(connection, check)
+    }
+    return await this.#checks.get(connection)!
+  }
+
+  async #check (connection: Connection, dial: Dial, given: Metadata | undefined): Promise<Connection> {
+    const { address } = connection
+    const response = given ?? await identify(connection)
+    const { clusterId, brokers, responderId } = response
+    const owners = brokers.filter(one => isSameAddress(one, address)).map(({ nodeId }) => brokerIdOf(nodeId))
+    this.clusterId ??= clusterId
+    if (clusterId !== null && clusterId !== this.clusterId) {
+      this.#accepted.delete(connection)
+      const isReplaced = await this.#isReplaced(connection, dial, owners.length > 0)
+      if (clusterId !== this.clusterId) {
+        if (!isReplaced) throw misrouted(address, `cluster ${clusterId} instead of cluster ${this.clusterId}`)
+        this.#follow(address, response)
+      }
+    }
+    if (responderId >= 0 && owners.length > 0 && !owners.includes(responderId)) {
+      const error = misrouted(address, `broker ${responderId} instead of broker ${owners[0]}`)
+      // The connection is not refused, because any broker can serve many kinds of requests.
+      realTimers.setTimeout(() => connection.retire(error), misrouting.redialMs).unref()
+    } else if (responderId < 0 || owners.length !== 1) connection.denials = new Denials()
+    for (const other of this.#accepted) if (other.hasEnded) this.#accepted.delete(other)
+    this.#accepted.add(connection)
+    return connection
+  }
+
+  /**
+   * Whether another cluster has taken the place of the client's. Only new connections show where addresses lead now.
+   * @param isClaimed  whether the other cluster advertises the address at which it was found
+   */
+  async #isReplaced (connection: Connection, dial: Dial, isClaimed: boolean): Promise<boolean> {
+    const { bootstrap, brokers } = this.list
+    if (!isClaimed && !bootstrap.some(given => isSameAddress(given, connection.address))) return false
+    const probes = distinct([...bootstrap, ...brokers]).slice(0, searchedMax).map(dial)
+    const search = Promise.any(probes.map(async probe => {
+      const { clusterId, isInDoubt } = await identify(probe)
+      if (clusterId !== this.clusterId || (isInDoubt && isClaimed)) throw new Error('the cluster is not here')
+    }))
+    const deadlineMs = systemClock.monotonicMs() + connection.probeMs
+    const isGone = await beforeDeadline(search, deadlineMs, undefined).then(() => false, () => true)
+    for (const probe of probes) probe.close()
+    // The probes also fail when their pool closes, which proves nothing.
+    connection.throwIfEnded()
+    return isGone
+  }
+
+  #follow (address: HostPort, { clusterId, brokers }: Metadata): void {
+    const advice = `cluster ${clusterId} has replaced cluster ${this.clusterId}`
+    warn(
+      `${advice} at ${formatAddress(address)}, and the client continues with it; earlier messages and jobs may be ` +
+        'missing, and their offsets and ids may now belong to others'
+    )
+    this.clusterId = clusterId
+    this.list.replace(brokers)
+    this.list.source = address
+    this.list.timedOutAtMs = systemClock.monotonicMs()
+    for (const old of this.#accepted) old.close(new ConnectionError(old.address, 'MISROUTED', { advice }))
+  }
+}
+
+/** Also warns, because a retry usually hides the error from the program. */
+function misrouted (address: HostPort, where: string): ConnectionError {
+  const advice = `the address leads to ${where}; check DNS, proxies and the advertised addresses`
+  const error = new ConnectionError(address, 'MISROUTED', { advice })
+  warnOnce(error.message)
+  return error
+}
