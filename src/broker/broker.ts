@@ -302,7 +302,9 @@ export async function startBroker (options: BrokerOptions = {}, hooks: BrokerHoo
     shareSecurityFiles(await securityFiles, await init, runtime)
     let discovery: Discovery
     try {
-      await placeActors(runtime, config, listeners, threads)
+      // A twin gets no metadata, so its listeners would wait, and then serve what the folder has.
+      const rejection = await Promise.race([placeActors(runtime, config, listeners, threads), removal.promise])
+      if (rejection !== undefined) throw new Error(rejection)
       discovery = await openDiscovery({
         config,
         membership,

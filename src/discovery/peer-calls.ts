@@ -19,6 +19,8 @@ export interface Discovered extends HostPort {
   readonly member: number
   readonly nodeId: number
   readonly founders: readonly Founder[]
+  /** Identifies the process of a running member. Since version 0.6.0. */
+  readonly incarnation?: number
   /** The backup from which a member's cluster was restored, or which a broker without a cluster wants to restore. */
   readonly backupId?: string
   /** The rack of a broker that wants to restore a backup. Since feature level 16, which all such founders share. */
@@ -31,6 +33,8 @@ export interface Discovered extends HostPort {
 export interface JoinRequest extends BrokerRegistration {
   /** If set, and another broker has replaced this one, the replacement keeps the node id. Since feature level 14. */
   readonly yields?: boolean
+  /** Identifies the process of a returning member. Since version 0.6.0. */
+  readonly incarnation?: number
 }
 
 /** The controller's response, relayed by the member that received the request. */
@@ -54,8 +58,11 @@ export type JoinResponse =
 export interface PeerCalls {
   /** Looks host names up for these calls, and for those to etcd. */
   readonly resolveHost?: ResolveHost | undefined
-  /** @throws if no response arrived in time. The message says why. */
-  discover(to: HostPort, timeoutMs: number): Promise<unknown>
+  /**
+   * @param onReached  called when the other machine has accepted the connection
+   * @throws if no response arrived in time. The message says why.
+   */
+  discover(to: HostPort, timeoutMs: number, onReached?: () => void): Promise<unknown>
   /** Asks a member to register this broker in its cluster. Throws if no response arrives in time. */
   join(to: HostPort, request: JoinRequest, timeoutMs: number): Promise<unknown>
   /**

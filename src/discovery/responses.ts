@@ -34,6 +34,7 @@ export function readDiscovered (value: unknown): Discovered {
     member: clusterId === undefined ? 0 : number(fields, 'member', 0),
     nodeId: clusterId === undefined ? 0 : number(fields, 'nodeId', 0),
     founders: clusterId === undefined ? [] : list(fields, 'founders', readFounder),
+    ...readIncarnation(fields),
     ...fields.backupId !== undefined && { backupId: text(fields, 'backupId', idPattern) },
     ...readRack(fields),
     ...readDefaults(fields)
@@ -84,6 +85,7 @@ export function readJoinRequest (value: unknown): JoinRequest {
     raftPort: number(fields, 'raftPort', 1, 65535),
     rack: readRack(fields).rack ?? null,
     features: { min: number(features, 'min', 0), max: number(features, 'max', 0) },
+    ...readIncarnation(fields),
     ...fields.yields === true && { yields: true }
   }
 }
@@ -107,6 +109,10 @@ function readFounder (value: unknown): Founder {
     ...readRack(fields),
     ...readDefaults(fields)
   }
+}
+
+function readIncarnation (fields: Fields): { incarnation?: number } {
+  return fields.incarnation === undefined ? {} : { incarnation: number(fields, 'incarnation', 0, 2 ** 32 - 1) }
 }
 
 function readRack (fields: Fields): { rack?: string } {

@@ -9,6 +9,7 @@
  * data_dir/meta/archive      the archive's folder that last had this broker's marker
  * data_dir/meta/clock        the date, and the jumps that deletions wait for
  * data_dir/meta/cold/        chunks that were downloaded from the archive; removed at each start
+ * data_dir/meta/copy-of      the address at which a start has found the original of this folder running
  * data_dir/meta/disk-probe   one byte, rewritten to test the disk
  * data_dir/meta/hard-state   Raft terms and votes
  * data_dir/meta/journal-*    the journals of the threads; removed by a clean stop

@@ -100,6 +100,14 @@ export interface MemberStatus extends Message {
   readonly kind: 'member-status'
   readonly member: MemberId
   readonly up: boolean
+  /** The process that is up. */
+  readonly incarnation?: number | undefined
+}
+
+/** Tells the controller that a peer has found another process at this broker's registered address. */
+export interface TwinRejected extends Message {
+  readonly kind: 'twin-rejected'
+  readonly reason: string
 }
 
 /**

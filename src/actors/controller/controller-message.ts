@@ -8,7 +8,7 @@ import type {
   PartitionDrained,
   PartitionStarted
 } from '../../replica/placement-messages.ts'
-import type { ControllerIn, MemberPaused, MemberStatus } from '../../replica/link-messages.ts'
+import type { ControllerIn, MemberPaused, MemberStatus, TwinRejected } from '../../replica/link-messages.ts'
 import type { ReplicaMessage } from '../../replica/replica.ts'
 import type { ClaimExpired } from './degraded/own-claims.ts'
 import type { JoinAttempted } from './rejoin.ts'
@@ -42,6 +42,7 @@ export type ControllerMessage =
   ControllerIn |
   MemberStatus |
   MemberPaused |
+  TwinRejected |
   LeaderElected |
   LeaderResigned |
   ClaimExpired |

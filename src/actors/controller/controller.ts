@@ -35,6 +35,7 @@ import { MetadataLag } from './degraded/metadata-lag.ts'
 import { SpareProducerIds } from './degraded/spare-producer-ids.ts'
 import { OwnClaims } from './degraded/own-claims.ts'
 import { Fitness } from './fitness/fitness.ts'
+import { Twins } from './fitness/twins.ts'
 import { Forwards } from './forwards.ts'
 import { Gossip } from './gossip.ts'
 import { GroupHandover } from './group-handover.ts'
@@ -86,6 +87,7 @@ export class Controller implements Actor<ControllerMessage> {
   readonly #fullBrokers: FullBrokers
   readonly #clocks: ClockExchange
   readonly #rejoin: Rejoin
+  readonly #twins: Twins
   readonly #cuts: MetadataCuts
   readonly #changes: CommittedChanges
   /** The members that are reachable and not shutting down. */
@@ -161,6 +163,7 @@ export class Controller implements Actor<ControllerMessage> {
     this.#fullBrokers = new FullBrokers({ ...links, options, changed })
     this.#clocks = new ClockExchange({ ...links, clock: options.clock })
     this.#rejoin = new Rejoin(options, state)
+    this.#twins = new Twins(options, state, this.#present)
     this.#cuts = new MetadataCuts(options, this.#metadata, leaders)
     this.#changes = new CommittedChanges({
       options,
@@ -189,7 +192,7 @@ export class Controller implements Actor<ControllerMessage> {
   started (out: Outbox, now: number): void {
     this.#out = out
     this.#now = this.#startedAt = now
-    const { entries } = this.#options
+    const { entries, timing, waitedMs = 0 } = this.#options
     const { machine } = entries
     for (const record of entries.uncommitted()) this.#peers.hint(record)
     this.#changes.started(out)
@@ -211,7 +214,7 @@ export class Controller implements Actor<ControllerMessage> {
     this.#peers.tell(out)
     this.#host.started(out)
     out.effect(this.#fullBrokers.watch)
-    if (this.#isClustered) out.timer(this.#options.timing.beatMs, controllerTick)
+    if (this.#isClustered) out.timer(Math.max(1, timing.beatMs - waitedMs), controllerTick)
   }
 
   receive (message: ControllerMessage, out: Outbox, now: number): void {
@@ -232,12 +235,17 @@ export class Controller implements Actor<ControllerMessage> {
         break
       case 'controller-in':
         this.#fitness.heard(message.from)
+        this.#twins.heard(now)
+        this.#gossip.heard(message.from, out)
         this.#onPeerMessage(message.from, message.body as BetweenMessage)
         break
       case 'member-paused':
         this.#fitness.paused(message.member)
         break
+      case 'twin-rejected':
+        return this.#twins.rejected(message, out, now)
       case 'member-status':
+        this.#twins.link(message)
         this.#linkChanged(message)
         break
       case 'leader-elected':
@@ -404,6 +412,8 @@ export class Controller implements Actor<ControllerMessage> {
   }
 
   #request (request: ActiveRequest, respondToClient: Respond): void {
+    const refusal = this.#twins.refusal(request)
+    if (refusal !== undefined) return respondToClient(refusal, this.#out)
     const respond = awaitLeaders(request, respondToClient, {
       creations: this.#creations,
       state: this.#state,
@@ -528,7 +538,9 @@ export class Controller implements Actor<ControllerMessage> {
     if (requested.kind === 'register-broker' && requested.member !== from) return
     const respond: Respond = reply =>
       this.#send(from, { kind: 'forward-answered', life, number, reply, endOffset: this.#options.entries.appliedEnd })
-    if (this.#active !== undefined) this.#active.handle(requested, respond, this.#out, this.#now)
+    const refusal = this.#twins.refusal(requested)
+    if (refusal !== undefined) respond(refusal, this.#out)
+    else if (this.#active !== undefined) this.#active.handle(requested, respond, this.#out, this.#now)
     else respond(rejection(requested, ErrorCode.NOT_CONTROLLER, 'the controller has moved'), this.#out)
   }
 

@@ -33,6 +33,7 @@ export class Gossip {
   #updates = new Map<string, LeaderReport>()
   /** The number of partitions that the current refresh cycle has announced. */
   #refreshed = 0
+  readonly #heard = new Set<MemberId>()
 
   constructor (options: GossipOptions) {
     this.#options = options
@@ -56,6 +57,13 @@ export class Gossip {
   sendAllTo (member: MemberId, out: Outbox): void {
     const { self, leaders } = this.#options
     this.#tell(member, [...leaders.ledBy(self)], out)
+  }
+
+  /** A broker ignores a new process until it has reached it, and its first message shows that it has. */
+  heard (member: MemberId, out: Outbox): void {
+    if (this.#heard.has(member)) return
+    this.#heard.add(member)
+    this.sendAllTo(member, out)
   }
 
   refresh (out: Outbox): void {

@@ -407,7 +407,7 @@ export interface QuorumDescribed extends Reply, Outcome {
  */
 export interface Join extends Request {
   readonly kind: 'join'
-  readonly body: BrokerRegistration
+  readonly body: BrokerRegistration & { readonly incarnation?: number }
 }
 
 export interface Joined extends Reply, Outcome {

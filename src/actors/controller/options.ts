@@ -90,6 +90,10 @@ export interface ControllerOptions {
   readonly nodeId: NodeId
   readonly member: MemberId
   readonly registration: BrokerRegistration
+  /** Identifies this process. */
+  readonly incarnation: number
+  /** How long the search for an original has held up the start. The first join request comes that much sooner. */
+  readonly waitedMs?: number
   /** Set if clients can connect to this broker's threads individually. */
   readonly threads?: { readonly ports: readonly number[], readonly threadOf: (actor: ActorId) => number } | undefined
   /** The first voters of the metadata group, the same on all brokers. */
@@ -102,6 +106,8 @@ export interface ControllerOptions {
   readonly comeBack: (peers: readonly PeerAddress[], yields: boolean) => Effect
   /** Reports that the cluster has removed or replaced this broker, and stops the broker if it serves clients. */
   readonly onRemoved: (reason: string, isServing: boolean) => Effect
+  /** Stops this broker, because it runs on a copy of the folder of a running one. */
+  readonly onTwin: (reason: string) => Effect
   readonly random: RandomSource
   readonly defaultPartitions: number
   /** Undefined if `default_replication_factor` is not set. */

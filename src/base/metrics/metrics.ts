@@ -119,7 +119,8 @@ export const peerRejectionReasons = [
   'member',
   'full',
   'unavailable',
-  'late'
+  'late',
+  'twin'
 ] as const
 /**
  * The reasons for dropping a message between brokers:

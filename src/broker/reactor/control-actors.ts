@@ -40,6 +40,7 @@ import { partitionPlacer } from '../partitions/partition-placer.ts'
 import type { ReactorLogs } from '../partitions/reactor-logs.ts'
 import type { ReactorParts } from './reactor-parts.ts'
 import type { ReplicaFactory } from '../partitions/replica-factory.ts'
+import { ruleOutTwin } from './rule-out-twin.ts'
 import { reachableThreads } from './request-settings.ts'
 import { measureClusterLimits, topicsOf } from '../../actors/controller/metadata/cluster-limits.ts'
 import type { LimitWatch } from '../../health/limit-watch.ts'
@@ -85,12 +86,12 @@ const lackedStore = ({ dataDir, nodeId }: Readonly<Record<'dataDir' | 'nodeId', 
     ? 'a data_dir on disk, but this broker keeps its data in memory'
     : `a bucket or folder that all brokers share, but broker ${nodeId} has none; set archive.store on every broker`
 
-/** @throws Unstartable  this version of the broker is too old for its cluster */
+/** @throws Unstartable  this version of the broker is too old for its cluster, or the broker is a twin */
 export async function openController (
   { context, ports, logger, logs, replicas, disk, clock, usedBytes, archive, limits }: ControllerParts
 ): Promise<Actor> {
   const { init, thread, threads } = context
-  const { config, membership, broker, raftAddress, directoryId } = init
+  const { config, membership, broker, raftAddress, directoryId, incarnation } = init
   const ofThreads = <Id>(idOf: (thread: number) => Id): Id[] =>
     Array.from({ length: threads }, (_, index) => idOf(index))
   const { offsetsRetentionMs, logRetentionMs: retentionMs, logRetentionBytes: retentionBytes } = config
@@ -121,6 +122,7 @@ export async function openController (
       reportRejection(error.message, true)
       throw new Unstartable(error.message)
     })
+  const twinOptions = await ruleOutTwin({ context, ports, logger }, entries, reason => reportRejection(reason, true))
   const { descriptors } = ports
   const rows = metricRows(init.metrics)
   const total = (metric: Metric): number => rows.reduce((sum, row) => sum + row.at(metric), 0)
@@ -165,6 +167,8 @@ export async function openController (
     nodeId: membership.nodeId,
     member: membership.member,
     registration,
+    incarnation,
+    ...twinOptions,
     threads: reachableThreads(context),
     founders: membership.metadataInitialVoters,
     knownPeers: membership.peers,
@@ -181,7 +185,12 @@ export async function openController (
     comeBack: (peers, yields) => ({
       run: post => {
         comeBack(
-          { config, membership, request: { ...registration, ...yields && { yields } }, calls: ports.calls },
+          {
+            config,
+            membership,
+            request: { ...registration, incarnation, ...yields && { yields } },
+            calls: ports.calls
+          },
           peers
         )
           .catch((): CameBack => ({ peers: [], rejection: undefined }))

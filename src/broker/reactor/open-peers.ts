@@ -3,6 +3,7 @@ import { electionTimeoutMs } from '../../config/config.ts'
 import type { ActorId } from '../../base/ids.ts'
 import { discoveredOf, originOf } from '../../discovery/membership.ts'
 import { readJoinRequest } from '../../discovery/responses.ts'
+import { findOriginal } from '../../discovery/twins.ts'
 import type { PreparedHandle } from '../../net/client-socket.ts'
 import { PeerLinks } from '../../net/peers/peer-links.ts'
 import { peerLimits } from '../../net/peers/peer-links-options.ts'
@@ -34,7 +35,11 @@ export async function openPeers (
     isPacking: isPacking(init),
     controller: controllerId(threads),
     listen,
-    discovered: () => discoveredOf({ clusterId, nodeId, member, founders, peers, ...originOf(membership) }, me),
+    discovered: () => ({
+      ...discoveredOf({ clusterId, nodeId, member, founders, peers, ...originOf(membership) }, me),
+      incarnation
+    }),
+    findOriginal: async (address, hello) => await findOriginal(ports.calls, address, hello),
     readJoin: readJoinRequest,
     remoteKinds,
     electionTimeoutMs: electionTimeoutMs(config),

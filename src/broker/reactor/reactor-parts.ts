@@ -24,6 +24,7 @@ export interface ReactorParts {
     readonly descriptors?: Descriptors
     readonly transport: Transport
     readonly calls: PeerCalls
+    readonly sleep: (delayMs: number) => Promise<void>
   }
   readonly threadLinks: ThreadLinks
   readonly onBeat: (member: MemberId, sentAt: number) => void

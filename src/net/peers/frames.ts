@@ -56,7 +56,8 @@ export const RejectReason = {
   member: 4,
   full: 5,
   unavailable: 6,
-  late: 7
+  late: 7,
+  twin: 8
 } as const
 export type RejectReason = (typeof RejectReason)[keyof typeof RejectReason]
 export const rejectReasonNames: readonly string[] = peerRejectionReasons
@@ -83,6 +84,8 @@ export interface Hello {
   readonly thread: number
   /** The user on whose behalf the web console sends requests, if the purpose is `client`. */
   readonly caller?: Caller
+  /** Identifies the sender's process. Consoles, and versions before 0.6.0, omit it. */
+  readonly incarnation?: number | undefined
 }
 
 export interface Acceptor {
@@ -100,6 +103,7 @@ export interface Welcome {
   readonly version: number
   readonly member: MemberId
   readonly acceptor: Acceptor
+  readonly incarnation?: number | undefined
 }
 
 export interface Rejection {
@@ -136,8 +140,11 @@ export function readHello (reader: Reader): Hello | undefined {
     thread: reader.int16()
   }
   // Further fields, which a later version may add, are ignored.
-  return hello.purpose === Purpose.client ? { ...hello, caller: readCaller(reader) } : hello
+  return { ...hello, ...hello.purpose === Purpose.client ? { caller: readCaller(reader) } : readIncarnation(reader) }
 }
+
+const readIncarnation = (reader: Reader): Pick<Hello, 'incarnation'> =>
+  reader.remaining < 4 ? {} : { incarnation: reader.int32() >>> 0 }
 
 function readCaller (reader: Reader): Caller {
   return {
@@ -153,7 +160,7 @@ export function readWelcome (reader: Reader): Welcome {
   const version = reader.int16()
   const member = reader.int32() as MemberId
   const acceptor = version < acceptorVersion ? unpairedAcceptor : { thread: reader.int16(), threads: reader.int16() }
-  return { version, member, acceptor }
+  return { version, member, acceptor, ...readIncarnation(reader) }
 }
 
 export function readRejection (reader: Reader): Rejection {
@@ -172,6 +179,7 @@ export function helloFrame (hello: Hello, correlation = 0): Uint8Array {
     writer.int32(hello.to)
     writer.int8(hello.purpose)
     writer.int16(hello.thread)
+    if (hello.incarnation !== undefined) writer.int32(hello.incarnation | 0)
     if (hello.caller === undefined) return
     const { principal, mechanism, host, listener, isTls } = hello.caller
     for (const text of [principal, mechanism, host, listener]) writer.string(text)
@@ -179,13 +187,14 @@ export function helloFrame (hello: Hello, correlation = 0): Uint8Array {
   })
 }
 
-export function welcomeFrame (correlation: number, { version, member, acceptor }: Welcome): Uint8Array {
+export function welcomeFrame (correlation: number, { version, member, acceptor, incarnation }: Welcome): Uint8Array {
   return frame(FrameKey.welcome, openingVersion, correlation, writer => {
     writer.int16(version)
     writer.int32(member)
     if (version < acceptorVersion) return
     writer.int16(acceptor.thread)
     writer.int16(acceptor.threads)
+    if (incarnation !== undefined) writer.int32(incarnation | 0)
   })
 }
 

@@ -85,6 +85,12 @@ export class Liveness {
     return this.#peers.get(member)?.up
   }
 
+  /** Returns the process that last responded to a beat, if the peer is up. */
+  incarnationOf (member: MemberId): number | undefined {
+    const peer = this.#peers.get(member)
+    return peer?.up === true ? peer.incarnation : undefined
+  }
+
   /** Returns how long the peer had been silent at the last periodic check ({@link tick}). */
   silentMs (member: MemberId): number {
     const peer = this.#peers.get(member)

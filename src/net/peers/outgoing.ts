@@ -79,6 +79,8 @@ export interface OutgoingHost {
   sent(bytes: number): void
   dropped(frames: number): void
   opened(link: Outgoing): void
+  /** Called when a peer has found another process at this broker's registered address. */
+  rejectedAsTwin(reason: string): void
   /**
    * Called when the link's connection ended or could not be opened, except after {@link Outgoing.renew}. `absent` means
    * that the peer is certainly not at its address.
@@ -131,6 +133,10 @@ export class Outgoing {
   /** The peer's thread that reads the connection, or 0 if the peer does not say. */
   get peerThread (): number {
     return this.#attempt?.acceptor.thread ?? 0
+  }
+  /** Identifies the peer's process, if it says so. */
+  get peerIncarnation (): number | undefined {
+    return this.#attempt?.incarnation
   }
   get openedAt (): number {
     return this.#attempt?.openedAt ?? 0
@@ -285,6 +291,7 @@ class Attempt implements FrameHandler {
   readonly #reader = new Reader()
   version = 0
   acceptor: Acceptor = unpairedAcceptor
+  incarnation: number | undefined
   isOpen = false
   openedAt = 0
   #isAbandoned = false
@@ -371,7 +378,9 @@ class Attempt implements FrameHandler {
     try {
       const reader = this.#reader.reset(bytes, start, end)
       const { key, version, correlation } = readHeader(reader)
-      if (!this.isOpen) {
+      if (key === FrameKey.rejected) {
+        this.#onRejection(reader)
+      } else if (!this.isOpen) {
         this.#onHelloResponse(key, reader)
       } else if (key === FrameKey.welcome) {
         this.#unacknowledgedHellos = this.#silentChecks = 0
@@ -387,21 +396,23 @@ class Attempt implements FrameHandler {
     }
   }
 
+  #onRejection (reader: Reader): void {
+    const { code, reason } = readRejection(reader)
+    this.#absent = code === RejectReason.cluster || code === RejectReason.member || code === RejectReason.unavailable
+    this.#connection.destroy(`rejected (${rejectReasonNames[code] ?? code}): ${reason}`)
+    if (code === RejectReason.twin) this.#host.rejectedAsTwin(reason)
+  }
+
   #onHelloResponse (key: number, reader: Reader): void {
-    if (key === FrameKey.rejected) {
-      const { code, reason } = readRejection(reader)
-      this.#absent = code === RejectReason.cluster || code === RejectReason.member || code === RejectReason.unavailable
-      this.#connection.destroy(`rejected (${rejectReasonNames[code] ?? code}): ${reason}`)
-      return
-    }
     if (key !== FrameKey.welcome) throw new ProtocolError(`key ${key} instead of a welcome`)
-    const { version, member, acceptor } = readWelcome(reader)
+    const { version, member, acceptor, incarnation } = readWelcome(reader)
     const { versionMin, versionMax } = this.#host.hello(this.#link.peer, this.#link.purpose)
     if (member !== this.#link.peer.member || version < versionMin || version > versionMax) {
       throw new ProtocolError(`welcomed by member ${member} in version ${version}`)
     }
     this.version = version
     this.acceptor = acceptor
+    this.incarnation = incarnation
     this.isOpen = true
     this.openedAt = this.#host.now
     this.#host.cancel(this.#deadline)

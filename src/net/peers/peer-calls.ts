@@ -45,8 +45,8 @@ export class PeerCalls {
   }
 
   /** Requests the identity of the broker at `to`. @throws if there is no response in time; the message says why */
-  async discover (to: HostPort, timeoutMs: number): Promise<unknown> {
-    return await this.#call(to, packedFrame(FrameKey.discover, 1, undefined), FrameKey.discovered, timeoutMs)
+  async discover (to: HostPort, timeoutMs: number, onReached?: () => void): Promise<unknown> {
+    return await this.#call(to, packedFrame(FrameKey.discover, 1, undefined), FrameKey.discovered, timeoutMs, onReached)
   }
 
   /**
@@ -105,12 +105,19 @@ export class PeerCalls {
     }
   }
 
-  async #call (to: HostPort, request: Uint8Array, responseKey: number, timeoutMs: number): Promise<unknown> {
+  async #call (
+    to: HostPort,
+    request: Uint8Array,
+    responseKey: number,
+    timeoutMs: number,
+    onReached = () => {}
+  ): Promise<unknown> {
     const { transport, scheduler } = this.#options
     return await new Promise((resolve, reject) => {
       const call: Call = new Call(
         request,
         responseKey,
+        onReached,
         resolve,
         reason => reject(new Error(`${formatAddress(to)}: ${reason}`))
       )
@@ -126,6 +133,7 @@ export class PeerCalls {
 
 /** One request with its connection and its outcome. */
 class Call implements FrameHandler {
+  readonly reached: () => void
   readonly #request: Uint8Array
   readonly #responseKey: number
   readonly #resolve: (response: unknown) => void
@@ -137,11 +145,13 @@ class Call implements FrameHandler {
   constructor (
     request: Uint8Array,
     responseKey: number,
+    reached: () => void,
     resolve: (response: unknown) => void,
     reject: (reason: string) => void
   ) {
     this.#request = request
     this.#responseKey = responseKey
+    this.reached = reached
     this.#resolve = resolve
     this.#reject = reject
   }

@@ -6,6 +6,8 @@ import type { Logger } from '../../base/logging/logger.ts'
 import type { MetricRow } from '../../base/metrics/metrics.ts'
 import type { RandomSource } from '../../base/prng.ts'
 import type { RemoteKinds } from '../../replica/link-messages.ts'
+import type { HostPort } from '../../base/address.ts'
+import type { Hello } from './frames.ts'
 import type { Identity, ReceptionHost } from './reception.ts'
 import type { Resolver } from './resolver.ts'
 import type { SendLimits } from './send-queue.ts'
@@ -52,6 +54,8 @@ export interface PeerLinksOptions {
   readonly discovered: () => object
   /** Parses the registration of a joining broker before the controller gets it. @throws Error  if it is invalid */
   readonly readJoin?: (body: object) => object
+  /** Returns the reason for rejecting a hello, if another process of its sender responds at the address. */
+  readonly findOriginal: (address: HostPort, hello: Hello) => Promise<string | undefined>
   readonly remoteKinds: RemoteKinds
   readonly limits: PeerLimits
   readonly electionTimeoutMs: number

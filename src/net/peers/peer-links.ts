@@ -18,7 +18,6 @@ import type {
   AskPartition,
   ControllerIn,
   ControllerOut,
-  MemberStatus,
   PartitionReply,
   PeerOutages,
   PeersChanged,
@@ -39,7 +38,15 @@ import { groupKeyBytes, raftMessageBytes, readRaftMessage, writeRaftMessage } fr
 import type { Actor, Outbox, Reply } from '../../runtime/actor.ts'
 import { RateLimitedLogger } from '../rate-limited-logger.ts'
 import { RemoteRequests } from './remote-requests.ts'
-import { FrameKey, lengthBytes, prefixBytes, RejectReason, rejectReasonNames, writePrefix } from './frames.ts'
+import {
+  FrameKey,
+  type Hello,
+  lengthBytes,
+  prefixBytes,
+  RejectReason,
+  rejectReasonNames,
+  writePrefix
+} from './frames.ts'
 import { RaftGroups } from './raft-groups.ts'
 import { livenessPace, sweepMs } from './liveness.ts'
 import { OpenJoins } from './open-joins.ts'
@@ -174,7 +181,7 @@ export class PeerLinks implements Actor<PeersMessage>, ReceptionHost {
         this.#changeRaftGroups(message as RaftGroupsChanged, out)
         break
       case 'peers-changed':
-        this.#changePeers(message as PeersChanged, out)
+        this.#changePeers(message as PeersChanged)
         break
       case 'peer-status':
         this.#peers.renew(message as PeerStatus, now)
@@ -292,13 +299,11 @@ export class PeerLinks implements Actor<PeersMessage>, ReceptionHost {
 
   // ---- peers and their liveness
 
-  #changePeers ({ peers }: PeersChanged, out: Outbox): void {
+  #changePeers ({ peers }: PeersChanged): void {
     this.#subscribed = true
     this.#peers.change(peers)
     // Tell the controller again which peers are up, because it may have restarted and forgotten that.
-    for (const { member, up } of this.#peers.statuses()) {
-      out.tell<MemberStatus>(this.#options.controller, { kind: 'member-status', member, up })
-    }
+    for (const status of this.#peers.statuses()) this.#peers.tellController(status)
   }
 
   #changeRaftGroups ({ placed, removed }: RaftGroupsChanged, out: Outbox): void {
@@ -326,7 +331,7 @@ export class PeerLinks implements Actor<PeersMessage>, ReceptionHost {
     this.#options.links.forEach((links, thread) => {
       if (thread !== this.#options.thread) out.tell(links, status)
     })
-    out.tell<MemberStatus>(this.#options.controller, { kind: 'member-status', member: status.member, up: status.up })
+    this.#peers.tellController(status)
   }
 
   // ---- input (ReceptionHost)
@@ -356,6 +361,15 @@ export class PeerLinks implements Actor<PeersMessage>, ReceptionHost {
 
   welcomed ({ hello }: Incoming): void {
     this.#peers.seen(hello!.from)
+  }
+
+  doubts (hello: Hello): boolean {
+    return this.#peers.doubts(hello)
+  }
+
+  async findOriginal (hello: Hello): Promise<string | undefined> {
+    const link = this.#peers.linkTo(hello.from)
+    return link?.isOpen === true ? await this.#options.findOriginal(link.peer, hello) : undefined
   }
 
   received (from: MemberId, key: number, bytes: Uint8Array, start: number, end: number): void {

@@ -2,7 +2,15 @@
  * One thread's view of the other members of the cluster. It keeps a connection to each peer for Raft and other messages
  * (bulk). Thread 0 also keeps one for heartbeats (beat), and decides from the responses which peers are up.
  */
-import type { MemberPaused, PeerAddress, PeerOutages, PeerStatus, ThreadsHeard } from '../../replica/link-messages.ts'
+import type {
+  MemberPaused,
+  MemberStatus,
+  PeerAddress,
+  PeerOutages,
+  PeerStatus,
+  ThreadsHeard,
+  TwinRejected
+} from '../../replica/link-messages.ts'
 import { formatAddress } from '../../base/address.ts'
 import type { Message } from '../../base/effect.ts'
 import type { MemberId } from '../../base/ids.ts'
@@ -43,6 +51,8 @@ interface Peer {
   /** The connection for heartbeats, which only thread 0 has. */
   readonly beat: Outgoing | undefined
   downAt: number
+  /** The process that last welcomed this thread at the address, unless it is known to have left. */
+  incarnation: number | undefined
 }
 
 /** A timer message that the `PeerLinks` actor sends to itself. It never crosses threads, so it may hold a function. */
@@ -171,6 +181,16 @@ export class Peers implements OutgoingHost {
     return this.#peers.get(member)?.bulk
   }
 
+  /** Whether a hello comes from another process than the one at the member's address: a new one, or a twin. */
+  doubts ({ from, incarnation }: Hello): boolean {
+    return (this.#peers.get(from)?.incarnation ?? incarnation) !== incarnation
+  }
+
+  tellController ({ member, up }: PeerStatus): void {
+    const incarnation = this.#liveness!.incarnationOf(member)
+    this.#out!.tell<MemberStatus>(this.#options.controller, { kind: 'member-status', member, up, incarnation })
+  }
+
   /** Yields whether each peer is up or down, if known. Only thread 0 knows, because it sends the heartbeats. */
   *statuses (): Generator<PeerStatus> {
     for (const member of this.#peers.keys()) {
@@ -204,7 +224,8 @@ export class Peers implements OutgoingHost {
       address,
       bulk: new Outgoing(this, address, { purpose: Purpose.bulk, chunkBytes: bulkChunkBytes }),
       beat: this.#liveness && new Outgoing(this, address, { purpose: Purpose.beat, chunkBytes: beatChunkBytes }),
-      downAt: -Infinity
+      downAt: -Infinity,
+      incarnation: undefined
     }
     this.#peers.set(address.member, peer)
     this.#liveness?.add(address.member, this.now)
@@ -295,7 +316,7 @@ export class Peers implements OutgoingHost {
   }
 
   hello ({ member }: PeerAddress, purpose: Purpose): Hello {
-    const { clusterId, nodeName, directoryId, member: from } = this.#options.identity
+    const { clusterId, nodeName, directoryId, incarnation, member: from } = this.#options.identity
     return {
       versionMin: protocolRange.min,
       versionMax: protocolRange.max,
@@ -305,7 +326,8 @@ export class Peers implements OutgoingHost {
       directoryId,
       to: member,
       purpose,
-      thread: this.thread
+      thread: this.thread,
+      incarnation
     }
   }
 
@@ -331,6 +353,7 @@ export class Peers implements OutgoingHost {
 
   opened (link: Outgoing): void {
     const { peer, purpose, version, peerThread } = link
+    this.#peers.get(peer.member)!.incarnation = link.peerIncarnation
     if (purpose === Purpose.beat) this.#sendBeat(link)
     this.#count()
     this.#parts.logger.debug(
@@ -339,9 +362,14 @@ export class Peers implements OutgoingHost {
     )
   }
 
+  rejectedAsTwin (reason: string): void {
+    this.#parts.runtime.tell<TwinRejected>(this.#options.controller, { kind: 'twin-rejected', reason })
+  }
+
   lost (link: Outgoing, reason: string, { wasOpen, absent }: { wasOpen: boolean, absent: boolean }): void {
     const { peer: { member, host, port }, purpose } = link
     this.#count()
+    if (absent) this.#peers.get(member)!.incarnation = undefined
     if (purpose === Purpose.beat && absent) this.#liveness?.gone(member)
     if (purpose === Purpose.beat) this.#outages.failed(member, absent, this.now)
     if (purpose === Purpose.bulk && wasOpen) this.#lost(member)

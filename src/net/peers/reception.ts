@@ -11,6 +11,9 @@
  * All input is untrusted. Frames must be short until the handshake is complete, and a connection that sends no first
  * frame within a few seconds is closed. A rejection is counted and logged with a rate limit. It is also sent to the
  * other side, if the input was a frame at all.
+ *
+ * A member is the process that responds at its address. The messages of any other are dropped until it responds there
+ * itself, or is rejected as a twin. A restarted broker loses little by that, because no reply could reach it yet.
  */
 import type { MemberId } from '../../base/ids.ts'
 import { decodeUntrusted } from '../../base/encoding/msgpack.ts'
@@ -72,6 +75,10 @@ export interface ReceptionHost {
   /** Forwards a request to join the cluster to the controller. The outcome goes to `from.joined` or `from.reject`. */
   join(from: Incoming, correlation: number, body: object): void
   welcomed(from: Incoming): void
+  /** Whether the sender differs from the process that last responded at its member's address. */
+  doubts?(hello: Hello): boolean
+  /** Calls that address, and returns the reason for a rejection if the response proves that the sender is a twin. */
+  findOriginal?(hello: Hello): Promise<string | undefined>
   /** Hands a connection from another broker's web console to the Kafka server, which serves it like any client. */
   readonly acceptClient?: ((handle: PreparedHandle) => void) | undefined
   /** Called when a member of `clusterId` sends a hello while this broker belongs to no cluster. */
@@ -169,6 +176,7 @@ export class Incoming implements FrameHandler {
   #version = 0
   /** Whether a frame has followed the handshake. */
   #isUsed = false
+  #isSeekingOriginal = false
   /** When the timeout began. Cleared when a request arrives or a join is answered; the next `sweep` sets it again. */
   #since: number | undefined
   #waitMsMax = helloMsMax
@@ -193,6 +201,10 @@ export class Incoming implements FrameHandler {
   }
   get hello (): Hello | undefined {
     return this.#hello
+  }
+
+  get #isDoubted (): boolean {
+    return this.#hello !== undefined && this.#reception.host.doubts?.(this.#hello) === true
   }
 
   opened (): void {}
@@ -222,17 +234,18 @@ export class Incoming implements FrameHandler {
   #receive (hello: Hello, bytes: Uint8Array, start: number, end: number): void {
     const { host, reader } = this.#reception
     const { key, version, correlation } = readHeader(reader.reset(bytes, start, end))
-    if (!this.#isUsed) {
+    if (!this.#isUsed && !this.#isDoubted) {
       this.#isUsed = true
       this.#reception.dropReplaced(this)
     }
     if (key === FrameKey.hello) { // a repeated hello probes the connection
       this.#hasProbe = true
+      this.#seekOriginal()
       return this.#confirm(correlation)
     }
     if (version !== this.#version) throw new ProtocolError(`a frame of version ${version}`)
     if (hello.purpose === Purpose.bulk) {
-      host.received(hello.from, key, bytes, start + headerBytes, end)
+      if (!this.#isDoubted) host.received(hello.from, key, bytes, start + headerBytes, end)
       return
     }
     if (key !== FrameKey.beat) throw new ProtocolError(`key ${key} on a beat connection`)
@@ -247,7 +260,8 @@ export class Incoming implements FrameHandler {
 
   #confirm (correlation: number): void {
     const { host, acceptor } = this.#reception
-    this.#send(welcomeFrame(correlation, { version: this.#version, member: host.identity!.member, acceptor }))
+    const { member, incarnation } = host.identity!
+    this.#send(welcomeFrame(correlation, { version: this.#version, member, acceptor, incarnation }))
   }
 
   takeHeard (confirms: boolean): boolean {
@@ -256,7 +270,7 @@ export class Incoming implements FrameHandler {
     if (isHeard && confirms && !this.#hasProbe) this.#confirm(0)
     this.#hasFrame = this.#hasProbe = false
     this.#readCount = this.#connection.readCount
-    return isHeard
+    return isHeard && !this.#isDoubted
   }
 
   repeatBeat (): void {
@@ -349,6 +363,17 @@ export class Incoming implements FrameHandler {
     this.#confirm(correlation)
     this.#reception.dropReplaced(this)
     this.#reception.host.welcomed(this)
+    this.#seekOriginal()
+  }
+
+  /** The call begins after the hello, so a late response of the sender's predecessor cannot pass for a proof. */
+  #seekOriginal (): void {
+    if (this.#closed || this.#isSeekingOriginal || !this.#isDoubted) return
+    this.#isSeekingOriginal = true
+    this.#reception.host.findOriginal!(this.#hello!).then(reason => {
+      this.#isSeekingOriginal = false
+      if (reason !== undefined && this.#isDoubted) this.close(RejectReason.twin, reason)
+    })
   }
 
   /** Lets another broker's console act as the user `caller`. If links use TLS, it must too, to prevent forgery. */
@@ -366,7 +391,7 @@ export class Incoming implements FrameHandler {
   }
 
   isReplacedBy (newer: Incoming): boolean {
-    if (this.#isUsed && !newer.#isUsed) return false
+    if ((this.#isUsed && !newer.#isUsed) || (newer.#isDoubted && !this.#isDoubted)) return false
     const { hello } = newer
     const ownHello = this.#hello
     return ownHello !== undefined && hello !== undefined && ownHello.from === hello.from &&

@@ -196,6 +196,7 @@ class SocketConnection implements FrameConnection, CutterOwner {
     const inner = innerOf(socket)
     inner.setNoDelay(true)
     inner.setKeepAlive(true, keepAliveMs)
+    inner.once('connect', () => this.handler.reached?.())
     // Node counts a partly sent write as activity, so a slow peer does not time out.
     inner.on('timeout', () => {
       if (inner.writableLength > 0) this.destroy(`the peer read nothing for ${this.#stalledMs} ms`)

@@ -11,6 +11,8 @@ import type { Caller } from '../../security/caller.ts'
 import type { PreparedHandle } from '../client-socket.ts'
 
 export interface FrameHandler {
+  /** Called when the other machine has accepted an outgoing connection, whether or not its process responds. */
+  reached?(): void
   /** Called when an outgoing connection is established. */
   opened(): void
   /** Handles a whole frame, `bytes[start..end)` without its length. The bytes are valid until this returns. */

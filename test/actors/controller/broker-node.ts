@@ -144,6 +144,8 @@ export class BrokerNode {
       founders: cluster.founders,
       knownPeers: cluster.founders,
       isFresh: false,
+      incarnation: this.id,
+      onTwin: reason => ({ run: () => this.notes.push(`twin: ${reason}`) }),
       onRemoved: (reason, isServing) => ({ run: () => this.notes.push(`${isServing ? 'stops' : 'waits'}: ${reason}`) }),
       comeBack: (peers, yields) => ({
         run: post => this.#askToJoin(peers.map(({ host }) => host), yields, reply => post(reply))

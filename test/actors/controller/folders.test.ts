@@ -2,6 +2,7 @@
  * Replaced data folders and returning brokers: which folder may take over a node, and how retired folders are reported.
  */
 import t from 'tap'
+import { unheardBeatsMin } from '../../../src/actors/controller/fitness/twins.ts'
 import { ErrorCode } from '../../../src/domain/error-code.ts'
 import type { MemberId, TopicId } from '../../../src/base/ids.ts'
 import { featureRange } from '../../../src/base/versions.ts'
@@ -348,4 +349,33 @@ t.test('a deposed controller does not stop a broker, which may have its place ba
   cluster.settle()
   cluster.elect(2)
   t.match(deposed.respond(correlation), { errorCode: ErrorCode.NOT_CONTROLLER })
+})
+
+t.test('a second process asks for the addresses of a member, through a broker that cannot reach the first', async t => {
+  const cluster = Cluster.ready()
+  const joinAs = (id: number, incarnation: number, change: object): number =>
+    requested(cluster, 2, { kind: 'join', body: { ...registration(id, change), incarnation } }).errorCode
+  const [first, second] = [30, 31]
+  cluster.node(1).feed({ kind: 'member-status', member: 3, up: true, incarnation: first })
+  t.equal(joinAs(3, second, { raftHost: 'staging' }), ErrorCode.NOT_CONTROLLER)
+  t.equal(joinAs(1, second, { raftHost: 'staging' }), ErrorCode.NOT_CONTROLLER, "the active controller's own")
+  t.equal(joinAs(3, second, {}), ErrorCode.NONE, 'a quick restart changes nothing')
+  cluster.node(1).feed({ kind: 'member-status', member: 3, up: false })
+  t.equal(joinAs(3, second, { host: 'staging' }), ErrorCode.NOT_CONTROLLER, 'only the address for clients')
+  t.equal(joinAs(3, second, { raftHost: 'moved' }), ErrorCode.NONE, 'a move')
+  cluster.node(1).feed({ kind: 'member-status', member: 3, up: true, incarnation: second })
+  t.equal(joinAs(3, second, { raftHost: 'alias' }), ErrorCode.NONE, 'another name of the same process')
+})
+
+t.test('a peer with an outdated address calls a working member a twin', async t => {
+  const cluster = Cluster.ready()
+  const accuse = (): string[] => {
+    cluster.node(3).feed({ kind: 'twin-rejected', reason: 'a copy' })
+    cluster.settle()
+    return cluster.node(3).notes.filter(note => note.startsWith('twin'))
+  }
+  t.same(accuse(), [])
+  for (const id of [1, 2]) cluster.stop(id)
+  cluster.advance((unheardBeatsMin + 1) * 1000)
+  t.same(accuse(), ['twin: a copy'], 'it stops only if no broker talks to it')
 })

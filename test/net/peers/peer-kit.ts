@@ -48,6 +48,8 @@ export interface Line {
 
 export interface BrokerOptions {
   readonly member: number
+  readonly incarnation?: number
+  readonly findOriginal?: PeerLinksOptions['findOriginal']
   readonly threads?: number
   /** False if only thread 0 listens. */
   readonly sharesPort?: boolean
@@ -91,7 +93,7 @@ export class Broker {
   private constructor (options: BrokerOptions) {
     this.#options = options
     this.member = options.member as MemberId
-    this.#incarnation = options.member * 1000
+    this.#incarnation = options.incarnation ?? options.member * 1000
   }
 
   static async open (t: Test, options: BrokerOptions): Promise<Broker> {
@@ -147,6 +149,7 @@ export class Broker {
           listen: reusePort || thread === 0 ? { host: '127.0.0.1', port: this.port, reusePort } : undefined,
           discovered: () => ({ nodeName: `node-${this.member}` }),
           ...this.#options.readJoin === undefined ? {} : { readJoin: this.#options.readJoin },
+          findOriginal: this.#options.findOriginal ?? (async () => undefined),
           remoteKinds: new Map([...remoteJobKinds, ...remotePartitionKinds]),
           electionTimeoutMs: this.#options.electionTimeoutMs ?? 500,
           limits: { ...peerLimits(1 << 20, 4 << 20), ...this.#options.limits }
