@@ -201,6 +201,7 @@ class Line {
       net.forget(this)
       return dialer.lose({ text: 'ECONNREFUSED', refused: true, malformed: false })
     }
+    dialer.handler!.reached?.()
     net.world.plan(0, 'peer-accept', listening.incarnation, () => {
       const acceptor = this.acceptor = new End(this, listening.incarnation, from, undefined)
       acceptor.handler = listening.accept(acceptor)

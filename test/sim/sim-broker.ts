@@ -61,6 +61,7 @@ import type { AccessFault, Bucket } from './archive/bucket.ts'
 import { BrokerClock } from './broker-clock.ts'
 import type { Accept, ClientNetwork, ServerSocket } from './client-network.ts'
 import { DiskFaults } from './disk-faults.ts'
+import type { Planned } from './event-queue.ts'
 import type { StoreFault } from './faults/store-faults.ts'
 import { Incarnation } from './incarnation.ts'
 import type { PeerNetwork } from './peer-network.ts'
@@ -141,6 +142,7 @@ export class SimBroker {
   #directory: DataDirectory | undefined
   /** The run that was told to stop. Its start fails if it has not finished, which is no reason to start again. */
   #stopping: Incarnation | undefined
+  #startAgain: Planned | undefined
   #incarnations = 0
   #boots = 1
 
@@ -214,7 +216,7 @@ export class SimBroker {
         if (!incarnation.alive || incarnation === this.#stopping) return
         this.#world.note('start-failed', this.number, () => String((error as Error).stack ?? error))
         this.kill()
-        this.#world.plan(startAgainMs, 'start-again', undefined, () => this.start())
+        this.#startAgain = this.#world.plan(startAgainMs, 'start-again', undefined, () => this.start())
       })
     })
   }
@@ -223,6 +225,12 @@ export class SimBroker {
   kill (): void {
     this.#end(true)
     this.disk = this.#adopt(this.disk.kill())
+  }
+
+  /** The process ends, and a failed start is not repeated. */
+  switchOff (): void {
+    if (this.#startAgain !== undefined) this.#startAgain.work = undefined
+    this.kill()
   }
 
   /** The machine loses its power. */

@@ -20,6 +20,10 @@ export function simLogger (world: World, broker: number): LogOutput {
       () => `${message} ${JSON.stringify(rest)} ${error instanceof Error ? error.stack ?? error.message : error ?? ''}`
     )
     if (level !== 'info' && /\bclock/.test(message)) world.note('clock-alert', broker, () => '')
+    if (message.includes('is a copy of a running one')) {
+      world.note('twin-stops', broker, () => '')
+      if (world.noted('twin', broker) === 0) world.violate('OneIdentity', `broker ${broker} takes itself for a twin`)
+    }
     if (isDefect(error)) {
       world.violate('NoDefect', `broker ${broker}: ${message}: ${(error as Error).stack ?? String(error)}`)
     }

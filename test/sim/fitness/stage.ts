@@ -12,6 +12,7 @@ const topic = 'orders'
 
 export class Stage {
   readonly world: World
+  readonly clients: ClientNetwork
   readonly peers: PeerNetwork
   readonly brokers: readonly SimBroker[]
   readonly views = new Map<number, MetadataCache>()
@@ -19,7 +20,7 @@ export class Stage {
 
   constructor (seed: number, count: number) {
     const world = this.world = new World(seed)
-    const clients = new ClientNetwork(world, 1)
+    const clients = this.clients = new ClientNetwork(world, 1)
     const peers = this.peers = new PeerNetwork(world, { latencyMs: 1, loses: 0, doubles: 0, delays: 0 })
     const founders = Array.from({ length: count }, (_, index) => index + 1)
     this.brokers = founders.map(number =>

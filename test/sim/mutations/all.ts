@@ -51,6 +51,7 @@ import {
 import { trustOldMetadata } from './trust-old-metadata.ts'
 import { voteWithoutPersisting } from './vote-without-persisting.ts'
 import { seals } from './seals.ts'
+import { twins } from './twins.ts'
 import { sessions } from './sessions.ts'
 import { threads } from './threads.ts'
 import { workflows } from './workflows.ts'
@@ -116,6 +117,7 @@ export const mutations: readonly Mutation[] = [
   ...diskFailures,
   ...offsets,
   ...seals,
+  ...twins,
   ...sessions,
   ...workflows,
   ...backups,

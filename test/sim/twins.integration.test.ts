@@ -1,0 +1,113 @@
+/** The sequences of events in which a data folder starts on another machine, with whole brokers in virtual time. */
+import t, { type Test } from 'tap'
+import { twinWaits } from '../../src/discovery/twins.ts'
+import { onStage, type Stage } from './fitness/stage.ts'
+import { dataDir, raftAddress, type SimBroker } from './sim-broker.ts'
+import { Copies } from './twins.ts'
+
+// A busy machine is no failure.
+t.setTimeout(600_000)
+
+interface Story {
+  readonly stage: Stage
+  readonly copies: Copies
+  /** The active controller. */
+  readonly original: SimBroker
+  readonly witness: SimBroker
+}
+
+function sequence (title: string, play: (t: Test, story: Story) => void): void {
+  t.test(title, async t => {
+    await onStage((stage, original, witness) => play(t, { stage, copies: new Copies(stage), original, witness }))
+  })
+}
+
+/** Enough for the first two join requests and an election. */
+const moveMs = 4000
+const notePath = `${dataDir}/meta/copy-of`
+const hostsOf = (brokers: readonly SimBroker[]): string[] => brokers.map(({ config }) => config.bindAddr)
+const isListed = ({ copies, witness }: Story, { config }: SimBroker): boolean =>
+  copies.hostsAt(witness).includes(config.bindAddr)
+
+sequence('copies of all brokers stop, and start once the whole original cluster is gone', (t, story) => {
+  const { stage, copies, witness } = story
+  const [twins, terms] = [stage.brokers.map(broker => copies.of(broker)), stage.terms(witness)]
+  copies.expectToStop(...twins)
+  t.same(stage.terms(witness), terms, 'no election')
+  for (const broker of stage.brokers) broker.kill()
+  for (const twin of twins) twin.start()
+  stage.wait(moveMs)
+  t.same(copies.hostsAt(twins[0]!).sort(), hostsOf(twins))
+  twins[0]!.kill()
+  twins[0]!.start()
+  stage.wait(1000)
+  t.notOk(twins[0]!.disk.sizes.has(notePath), 'the next start removes the note')
+})
+
+sequence('a proven copy starts again while its original is down, and stays out', (t, { copies, original }) => {
+  const twin = copies.of(original)
+  copies.expectToStop(twin)
+  original.kill()
+  copies.expectToStop(twin)
+  t.equal(new TextDecoder().decode(twin.disk.peek(notePath)), raftAddress(original.number))
+})
+
+sequence('a copy cannot reach its original, and the other brokers stop it', (t, story) => {
+  const { stage, copies, original, witness } = story
+  const [twin, terms] = [copies.of(original), stage.terms(witness)]
+  stage.cut(twin, original)
+  copies.expectToStop(twin)
+  t.same(stage.terms(witness), terms, 'no election')
+  t.ok(twin.disk.sizes.has(notePath))
+})
+
+for (const address of ['another', 'the same']) {
+  sequence(
+    `a copy with ${address} address starts while its original is paused for longer than a session`,
+    (t, story) => {
+      const { stage, copies, original } = story
+      const twin = copies.of(original)
+      if (address === 'the same') twin.configure({ advertisedRaftAddr: raftAddress(original.number) })
+      original.pause()
+      stage.world.plan(1.5 * original.config.brokerSessionMs, 'go-on', undefined, () => original.goOn())
+      copies.expectToStop(twin)
+      stage.wait(moveMs)
+      t.ok(isListed(story, original))
+    }
+  )
+}
+
+sequence('a pause outlasts the wait, so the copy takes the place, and the original stops when it wakes', (t, story) => {
+  const { stage, copies, original } = story
+  original.pause()
+  const copy = copies.of(original)
+  copy.start()
+  stage.wait(twinWaits.moved.responseMs + moveMs)
+  original.goOn()
+  copies.expectToStop(original)
+  t.ok(isListed(story, copy))
+})
+
+sequence('a folder moves from a dead machine, which later returns and stays out while the new one runs', (t, story) => {
+  const { stage, copies, original } = story
+  original.crash()
+  const moved = copies.of(original)
+  const mend = stage.cut(original, moved, ...stage.brokers)
+  moved.start()
+  stage.wait(moveMs)
+  t.ok(isListed(story, moved), 'silence at the former address stops no broker')
+  mend()
+  copies.expectToStop(original)
+  t.ok(isListed(story, moved))
+  moved.kill()
+  original.start()
+  stage.wait(moveMs)
+  t.ok(isListed(story, original), 'then it counts as a move back')
+})
+
+sequence('a machine restarts before its peers notice the end of its connections', (t, story) => {
+  story.original.crash()
+  story.original.start()
+  story.stage.wait(moveMs)
+  t.same(story.copies.hostsAt(story.original).sort(), hostsOf(story.stage.brokers))
+})
