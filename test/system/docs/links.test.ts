@@ -61,6 +61,7 @@ function isMissing (target: string): boolean {
 const printed = [
   'docs/operations/damaged-data.md',
   'docs/operations/disasters.md',
+  'docs/operations/folder-copy.md',
   'docs/operations/memory.md',
   'docs/operations/tiered-storage.md',
   'docs/operations/troubleshooting.md'
