@@ -277,10 +277,10 @@ export const trials: Readonly<Record<string, Program>> = {
     short: '--deployments 2 --work-ms 4000'
   },
   kubernetes: {
-    about: "installs the Helm chart in Kubernetes' API server, and runs its pods as processes",
+    about: "lets Kubernetes' controllers install, upgrade, resize and restore the Helm chart",
     command: 'test/trials/kubernetes/run.ts',
-    short: 'claim',
-    needs: ['Kubernetes', 'Helm', 'SeaweedFS', 'network namespaces']
+    short: 'rollouts --steps renew',
+    needs: ['root', 'micromamba', 'Helm', 'SeaweedFS', 'network namespaces', "Git's history"]
   },
   machine: {
     about: 'runs the systemd units, the image and the Compose file in a virtual machine',

@@ -36,7 +36,6 @@ jobs:
       - name: Install the programs that only trials need
         run: |
           apt-get install -qy --no-install-recommends mmdebstrap qemu-system-x86
-          micromamba create -qy -p .peers/kubernetes -c conda-forge kubernetes-server kubernetes-client etcd
       - run: npm run trial all -- --shard ${{ matrix.shard }}/${{ strategy.job-total }} ${{ inputs.short && '--short' || '' }}
         # This leaves the job time to keep the results.
         timeout-minutes: 320

@@ -2,7 +2,6 @@
 import { spawnSync } from 'node:child_process'
 
 const probeMsMax = 60_000
-const inKubernetes = 'PATH=$PATH:.peers/deploy/bin:.peers/kubernetes/bin'
 
 /** Each shell command succeeds if the machine has what it names. */
 const probes = {
@@ -18,8 +17,8 @@ const probes = {
   'MySQL 8': 'test -x .peers/mysql/bin/mysqld',
   SeaweedFS: 'test -x .peers/seaweedfs/bin/weed',
   protoc: 'test -x .peers/protoc/bin/protoc',
-  Helm: `${inKubernetes} which helm`,
-  Kubernetes: `${inKubernetes} which kubectl kube-apiserver kube-controller-manager etcd`,
+  Helm: 'test -x .peers/deploy/bin/helm || which helm',
+  micromamba: 'which micromamba',
   QEMU: 'which qemu-system-x86_64',
   mmdebstrap: 'which mmdebstrap',
   root: 'test "$(id -u)" = 0',

@@ -1,5 +1,5 @@
 /**
- * Runs what a container would run as a plain process: its arguments and variables, on a network host of its own.
+ * Runs what a container of Compose would run as a plain process, with its variables, on a network host of its own.
  * Mounted paths are replaced by folders of the test, and published ports by proxies. Use it only inside namespaces.
  */
 import { execFileSync } from 'node:child_process'
@@ -9,27 +9,20 @@ import { projectRoot } from '../../support/folders.ts'
 import { runProgram, Server } from '../../support/process-stats.ts'
 import { startCommand } from '../../support/start-command.ts'
 import { formatAddress } from '../../../src/base/address.ts'
+import type { NamespaceNetwork } from '../../support/namespaces.ts'
 import { OutageProxy } from '../../support/outage-proxy.ts'
 import { run } from './tools.ts'
-
-export interface Hosts {
-  readonly places: ReadonlyArray<{ readonly host: string }>
-  /** Returns the words that run a command on a host. */
-  wrapper(index: number): readonly string[]
-}
 
 export interface ContainerSpec {
   /** The names that resolve to its address. */
   readonly hostNames: readonly string[]
-  /** The arguments of `ringmq`; those of the image if omitted. */
-  readonly args?: readonly string[]
   readonly env: Readonly<Record<string, string>>
-  /** The files of each mounted folder, by name, or the path of a folder that outlives the container. */
-  readonly mounts: Readonly<Record<string, string | Readonly<Record<string, string>>>>
+  /** The paths of its volumes. */
+  readonly mounts: readonly string[]
   /** The container's port for each port of localhost. */
   readonly published: Readonly<Record<number, number>>
   /** The URL of the readiness probe, with any host. */
-  readonly probe?: string
+  readonly probe: string
 }
 
 const dockerfile = readFileSync(join(projectRoot, 'Dockerfile'), 'utf8')
@@ -39,8 +32,6 @@ const imageArgs = JSON.parse(/^CMD (.*)/m.exec(dockerfile)![1]!) as string[]
 /** The words that run `ringmq` from the sources. */
 export const ringmq = startCommand().slice(0, -1)
 
-let hasBoundHosts = false
-
 export class Container {
   readonly #spec: ContainerSpec
   readonly #root: string
@@ -48,46 +39,32 @@ export class Container {
   readonly #address: string
   #server: Server | undefined
 
-  constructor (spec: ContainerSpec, root: string, network: Hosts, index: number) {
+  constructor (spec: ContainerSpec, root: string, network: NamespaceNetwork, index: number) {
     this.#spec = spec
     this.#root = join(root, String(index))
     this.#wrapper = network.wrapper(index)
     this.#address = network.places[index]!.host
-    for (const [folder, files] of Object.entries(spec.mounts)) {
-      mkdirSync(this.#withMounts(folder), { recursive: true })
-      if (typeof files === 'string') continue
-      for (const [name, text] of Object.entries(files)) {
-        writeFileSync(join(this.#root, folder, name), this.#withMounts(text), { mode: 0o440 })
-      }
-    }
+    for (const folder of spec.mounts) mkdirSync(this.#withMounts(folder), { recursive: true })
   }
 
   /** Starts all containers at once, and resolves when they are ready. */
-  static async startAll (specs: readonly ContainerSpec[], root: string, network: Hosts) {
+  static async startAll (specs: readonly ContainerSpec[], root: string, network: NamespaceNetwork) {
     const containers = specs.map((spec, index) => new Container(spec, root, network, index))
     const hosts = join(root, 'hosts')
     const lines = containers.map(container => `${container.#address} ${container.#spec.hostNames.join(' ')}\n`)
     writeFileSync(hosts, ['127.0.0.1 localhost\n', ...lines].join(''))
-    if (hasBoundHosts) execFileSync('umount', ['--lazy', '/etc/hosts'])
     execFileSync('mount', ['--bind', hosts, '/etc/hosts'])
-    hasBoundHosts = true
     await Promise.all(containers.flatMap(container => [container.#publish(), container.start()]))
     return containers
   }
 
-  /** Resolves when `isUp` returns true, by default when the readiness probe passes. */
-  async start (isUp = async () => await this.isReady()): Promise<void> {
+  /** Resolves when the readiness probe passes. */
+  async start (): Promise<void> {
     const logFile = join(dirname(this.#root), `${this.#address}.log`)
     this.#server = await Server.start({ name: this.#spec.hostNames[0]!, ...this.#process(), logFile }, async () => {
       await new Promise(resolve => setTimeout(resolve, 200))
-      return await isUp()
+      return await this.isReady()
     }, 180_000)
-  }
-
-  /** Runs a container that ends by itself, and returns its output. @throws if it fails */
-  async complete (): Promise<string> {
-    const { command, args, env } = this.#process()
-    return (await runProgram(command, args, { env, withinMs: 180_000 })).stdout
   }
 
   /** Runs the command of a probe beside the container's process, and returns whether it succeeded. */
@@ -97,21 +74,17 @@ export class Container {
   }
 
   async isReady (): Promise<boolean> {
-    const { port, pathname } = new URL(this.#spec.probe!)
+    const { port, pathname } = new URL(this.#spec.probe)
     return (await fetch(`http://${formatAddress({ host: this.#address, port: Number(port) })}${pathname}`)).ok
   }
 
-  signal (signal: NodeJS.Signals): void {
-    process.kill(this.#server!.pid, signal)
-  }
-
-  async stop (signal: NodeJS.Signals = 'SIGTERM'): Promise<void> {
-    await this.#server?.stop(signal, 90_000)
+  async stop (): Promise<void> {
+    await this.#server?.stop('SIGTERM', 90_000)
   }
 
   #process (): { command: string, args: string[], env: Record<string, string> } {
-    const { args = imageArgs, env } = this.#spec
-    const [command, ...words] = [...this.#wrapper, ...ringmq, ...args.map(word => this.#withMounts(word))]
+    const { env } = this.#spec
+    const [command, ...words] = [...this.#wrapper, ...ringmq, ...imageArgs]
     const variables = Object.entries<string>({ ...imageEnv, ...env })
     return {
       command: command!,
@@ -121,11 +94,7 @@ export class Container {
   }
 
   #withMounts (text: string): string {
-    const { mounts } = this.#spec
-    return text.replace(new RegExp(`(?<=^|\\s)(${Object.keys(mounts).join('|')})\\b`, 'g'), folder => {
-      const source = mounts[folder]
-      return typeof source === 'string' ? source : join(this.#root, folder)
-    })
+    return this.#spec.mounts.includes(text) ? join(this.#root, text) : text
   }
 
   async #publish (): Promise<void> {

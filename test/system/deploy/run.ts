@@ -1,23 +1,21 @@
 /**
- * `node test/system/deploy/run.ts compose | helm | systemd` runs the commands and settings that a deployment renders, as plain
+ * `node test/system/deploy/run.ts compose | systemd` runs the commands and settings that a deployment renders, as plain
  * processes in network namespaces of this run, and uses the brokers from inside and outside.
  */
 import assert from 'node:assert/strict'
-import { globSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { globSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { parseAllDocuments } from 'yaml'
 import { projectRoot } from '../../support/folders.ts'
-import { runProgram, Server } from '../../support/process-stats.ts'
+import { Server } from '../../support/process-stats.ts'
 import { RingMQ, type RingMQOptions } from '../../../src/client/index.ts'
 import { enterNamespaces, isInside, NamespaceNetwork } from '../../support/namespaces.ts'
 import { sectionsOf } from '../docs/pages.ts'
 import { SecurityFolder } from '../../security/kit.ts'
 import { Container, ringmq, runPasted } from './container.ts'
-import { containerOf } from './pod.ts'
-import { chart, deployRoot, run } from './tools.ts'
+import { deployRoot, run } from './tools.ts'
 
-const trials = { compose, helm, systemd }
+const trials = { compose, systemd }
 const name = process.argv[2] as keyof typeof trials
 
 if (!isInside()) {
@@ -38,7 +36,7 @@ async function compose (): Promise<void> {
   const specs = Object.entries<any>(services).map(([service, { environment, volumes, ports, healthcheck }]) => ({
     hostNames: [service],
     env: environment,
-    mounts: Object.fromEntries(volumes.map(({ target }: any) => [target, {}])),
+    mounts: volumes.map(({ target }: any) => target),
     published: Object.fromEntries(ports.map(({ published, target }: any) => [published, target])),
     probe: /http:[^']+/.exec(healthcheck.test.at(-1))![0]
   }))
@@ -49,59 +47,6 @@ async function compose (): Promise<void> {
   assert.equal(brokers.items.length, 3)
   assert.equal((await fetch('http://localhost:9093/ui')).status, 200)
   await Promise.all(containers.map(async container => await container.stop()))
-}
-
-async function helm (): Promise<void> {
-  const addresses = [31_090, 31_091, 31_092].map(port => `localhost:${port}`)
-  const values = [`outside.addresses={${addresses}}`, 'outside.type=NodePort', 'metrics.enabled=true']
-  const { stdout } = await run(
-    'helm',
-    'install',
-    '--dry-run=client',
-    '--output',
-    'json',
-    'mq',
-    chart,
-    '--set',
-    `${values}`
-  )
-  const { manifest, info: { notes } } = JSON.parse(stdout)
-  const init = /^ *ringmq( security init .*)/m.exec(notes)![1]
-  await runProgram('sh', ['-c', `"$@"${init}`, 'sh', ...ringmq], { cwd: root, withinMs: 120_000 })
-  const security = new SecurityFolder(join(root, 'security'))
-  const [, secretName, secretFolder] = /create secret generic (\S+) --from-file=(\S+)/.exec(notes)!
-  const objects = parseAllDocuments(manifest).map(document => document.toJS())
-  objects.push(secretOf(secretName!, join(root, secretFolder!)))
-  const pods = podsOf(objects.find(({ kind }) => kind === 'StatefulSet'))
-  const specs = pods.map(pod => containerOf(pod, objects, root))
-  const containers = await Container.startAll(specs, root, network)
-  assert(await containers[0]!.passes(pods[0].spec.containers[0].livenessProbe.exec.command))
-  const inside = /Clients in Kubernetes connect to (\S+)\.$/m.exec(notes)![1]!
-  // A rolling update waits only for each pod's readiness.
-  await exchange({ brokers: addresses, ...security.login() }, { brokers: inside, ...security.login() }, async () => {
-    for (const container of containers.toReversed()) {
-      await container.stop()
-      await container.start()
-    }
-  })
-  assert.equal((await security.getJson({ address: inside }, '/api/v1/brokers') as any).items.length, 3)
-  const metrics = `http://${specs[0]!.hostNames[0]}:9100/metrics`
-  assert.match(await (await fetch(metrics)).text(), /User:prometheus/, 'the port has no rights until it gets its role')
-  await Promise.all(containers.map(async container => await container.stop()))
-}
-
-/** Returns the pods that Kubernetes would create for a StatefulSet, without their claims. */
-function podsOf ({ metadata, spec: { replicas, serviceName, template } }: any): any[] {
-  return Array.from({ length: replicas }, (_, index) => {
-    const name = `${metadata.name}-${index}`
-    const labels = { ...template.metadata.labels, 'statefulset.kubernetes.io/pod-name': name }
-    return { metadata: { name, labels }, spec: { ...template.spec, subdomain: serviceName } }
-  })
-}
-
-function secretOf (name: string, folder: string): object {
-  const files = readdirSync(folder).map(file => [file, readFileSync(join(folder, file), 'base64')])
-  return { kind: 'Secret', metadata: { name }, data: Object.fromEntries(files) }
 }
 
 /** Runs the unit's command, which needs the `dist` that `npm ci` builds, and the manual's restore. */
@@ -150,24 +95,15 @@ async function systemd (): Promise<void> {
   await restored.stop()
 }
 
-/** Writes through one listener, also during `meanwhile`, and reads every message once through the other. */
-async function exchange (writing: RingMQOptions, reading: RingMQOptions, meanwhile = async () => {}): Promise<void> {
+/** Writes through one listener, and reads every message once through the other. */
+async function exchange (writing: RingMQOptions, reading: RingMQOptions): Promise<void> {
   const [writer, reader] = [new RingMQ(writing), new RingMQ(reading)]
   await writer.admin().createTopic({ name: 'orders', partitions: 3 })
   const { partitions } = await writer.admin().getTopicInfo('orders')
   assert.deepEqual(partitions.map(({ replicas }) => replicas.length), [3, 3, 3])
   const producer = writer.producer()
-  const sent: string[] = []
-  const progress = { isOver: false }
-  const sending = (async () => {
-    while (sent.length < 10 || (!progress.isOver && sent.length < 10_000)) {
-      const value = String(sent.length)
-      await producer.send({ topic: 'orders', key: value, value })
-      sent.push(value)
-      await new Promise(resolve => setTimeout(resolve, 50))
-    }
-  })()
-  await Promise.all([sending, meanwhile().then(() => Object.assign(progress, { isOver: true }))])
+  const sent = Array.from({ length: 10 }, (_, index) => String(index))
+  for (const value of sent) await producer.send({ topic: 'orders', key: value, value })
   const read: string[] = []
   for await (const { value } of reader.reader({ topic: 'orders', from: 'earliest' })) {
     if (read.push(String(value)) === sent.length) break

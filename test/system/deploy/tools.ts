@@ -8,7 +8,7 @@ export const deployRoot = join(projectRoot, 'deploy')
 export const chart = join(deployRoot, 'helm/ringmq')
 
 export const env = {
-  PATH: [process.env.PATH, join(peersRoot, 'deploy/bin'), join(peersRoot, 'kubernetes/bin')].join(delimiter)
+  PATH: [join(peersRoot, 'kubernetes/bin'), process.env.PATH, join(peersRoot, 'deploy/bin')].join(delimiter)
 }
 
 /** Returns tap's option that skips a test unless all programs are installed. CI must have them. */

@@ -1,65 +1,64 @@
-/** The Helm release `mq`. Kubernetes' controllers create its pods, and this class runs them in place of a kubelet. */
+/** The Helm release `mq`, as its operator handles it. */
 import assert from 'node:assert/strict'
-import { mkdtempSync, writeFileSync } from 'node:fs'
-import { resolve } from 'node:path'
-import { sectionsOf } from '../../system/docs/pages.ts'
-import { until } from '../../support/until.ts'
-import { Container, type ContainerSpec, type Hosts, runPasted } from '../../system/deploy/container.ts'
-import { containerOf } from '../../system/deploy/pod.ts'
+import { writeFileSync } from 'node:fs'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { SecurityFolder } from '../../security/kit.ts'
+import { runProgram } from '../../support/process-stats.ts'
+import { ringmq, runPasted } from '../../system/deploy/container.ts'
 import { chart, run } from '../../system/deploy/tools.ts'
-import { kubectl, list } from './control-plane.ts'
+import { sectionsOf } from '../../system/docs/pages.ts'
+import { kubectl, list, rolloutMsMax } from './control-plane.ts'
+import type { Kubelet } from './kubelet.ts'
+import type { Pod } from './node/pod.ts'
+
+/** All pods share one machine, whose load must not cause elections. */
+const sharedMachine = 'config: { threads: 1, raft: { heartbeat_rtt: 4, election_rtt: 40 } }'
 
 export class Release {
-  brokers: Container[] = []
-  /** The pods of the brokers, as the API server returned them. */
-  pods: any[] = []
-  readonly #hosts: Hosts
+  readonly kubelet: Kubelet
 
-  /** @param hosts  one for each broker, and a last one for backups */
-  constructor (hosts: Hosts) {
-    this.#hosts = hosts
+  constructor (kubelet: Kubelet) {
+    this.kubelet = kubelet
   }
 
-  /** Installs or upgrades the release, and returns what Helm printed. @param settings  as for `--set` */
-  async apply (values: string, ...settings: string[]): Promise<string> {
+  /** Returns the latest pod of a broker. */
+  pod (index: number): Pod {
+    return this.kubelet.history.findLast(({ name }) => name === `mq-ringmq-${index}`)!
+  }
+
+  /** Installs or upgrades the release, and returns what Helm printed. */
+  async apply (values = '', flags: readonly string[] = [], from = chart): Promise<string> {
     // The manual's steps append to this file.
-    writeFileSync('values.yaml', `${values.replace(/^ {4}/gm, '')}\n`)
-    const flags = ['--values=values.yaml', ...settings.map(setting => `--set=${setting}`)]
-    const { stdout, stderr } = await run('helm', 'upgrade', '--install', 'mq', chart, ...flags)
-    assert.doesNotMatch(stderr, /warning/i)
+    writeFileSync('values.yaml', `${sharedMachine}\n${values.replace(/^ {4}/gm, '')}\n`)
+    const { stdout, stderr } = await run('helm', 'upgrade', '--install', 'mq', from, '--values=values.yaml', ...flags)
+    assert.doesNotMatch(stdout + stderr, /warning/i)
     return stdout
   }
 
-  /** Replaces all brokers with those of the present values, and resolves when they are ready. */
-  async start (): Promise<void> {
-    await this.#stop()
-    const [{ spec: { replicas }, metadata: { generation } }] = await list('statefulsets')
-    await kubectl(`wait statefulset/mq-ringmq --for=jsonpath={.status.observedGeneration}=${generation}`)
-    await kubectl('delete pods --all --wait=false')
-    await until(async () => (await list('pods')).length === replicas)
-    // There are no nodes from which Kubernetes could copy this label.
-    for (let index = 0; index < replicas; index++) {
-      await kubectl(`label pod mq-ringmq-${index} topology.kubernetes.io/zone=zone-${index}`)
-    }
-    this.pods = await list('pods')
-    this.brokers = await Container.startAll(await specsOf(this.pods), newFolder(), this.#hosts)
+  /** Resolves when Kubernetes says that all pods are up to date and ready. */
+  async rolledOut (): Promise<void> {
+    await kubectl('rollout status statefulset/mq-ringmq')
   }
 
-  /** Runs the backup job `name` once it exists, and returns the backup's id. */
-  async runBackup (name: string): Promise<string> {
-    const pods = async () => await list(`pods --selector=job-name=${name}`)
-    await until(async () => (await pods()).length === 1)
-    const [pod] = await pods()
-    const [spec] = await specsOf([pod])
-    assert.deepEqual(spec!.hostNames, [], 'no Service sends clients to the pod of a backup')
-    const output = await new Container(spec!, newFolder(), this.#hosts, this.#hosts.places.length - 1).complete()
-    await kubectl(`patch pod ${pod.metadata.name} --subresource=status --patch={"status":{"phase":"Succeeded"}}`)
-    await kubectl(`wait job/${name} --for=condition=complete`)
-    return /\d{8}-\d{6}-\w+/.exec(output)![0]
+  /** Resolves when a pod's successor is ready. */
+  async replaced (old: Pod): Promise<void> {
+    const isSuccessor = (pod: Pod): boolean => pod !== old && pod.name === old.name && pod.isReady
+    await poll(() => this.kubelet.history.some(isSuccessor), `a new ${old.name} is ready`)
+    await this.rolledOut()
+  }
+
+  /** Waits for the backup job `name`, and returns the backup's id. */
+  async backupOf (name: string): Promise<string> {
+    await kubectl(`wait job/${name} --for=condition=complete --timeout=3m`)
+    const { log, manifest: { metadata: { labels } } } = this.kubelet.history.findLast(pod => pod.name.startsWith(name))!
+    for (const { spec: { selector } } of await list('services --selector=app.kubernetes.io/instance=mq')) {
+      assert.notDeepEqual({ ...labels, ...selector }, labels, 'no Service sends clients to the pod of a backup')
+    }
+    return /\d{8}-\d{6}-\w+/.exec(log)![0]
   }
 
   /** Follows the manual's steps for a restore, and calls `check` when the brokers are ready after each. */
-  async restore (id: string, check: () => Promise<void>): Promise<void> {
+  async restore (id: string, check: () => Promise<unknown>): Promise<void> {
     const [install, upgrade, cleanUp] = commandsOf('Restore a backup') as [string, string, string]
     const claims = async () =>
       new Set((await list('pvc --selector=app.kubernetes.io/instance=mq')).map(({ metadata }) => metadata.uid))
@@ -67,28 +66,21 @@ export class Release {
     await assert.rejects(runPasted(`ID=\n${install}`), /ID: parameter null or not set/)
     assert.equal((await list('statefulsets')).length, 1, 'without an id, nothing is removed')
     for (const commands of [install, upgrade]) {
-      await this.#stop()
       await runPasted(`ID=${id}\n${commands}`)
-      await this.start()
+      await this.rolledOut()
       await check()
     }
     const allClaims = await claims()
     assert(oldClaims.isSubsetOf(allClaims), 'the old volumes are kept')
-    const [newId] = await Promise.all([this.runBackup('restored'), runPasted(cleanUp)])
-    assert.notEqual(newId, id)
+    await runPasted(cleanUp)
+    assert.notEqual(await this.backupOf('restored'), id)
     assert.deepEqual(await claims(), allClaims.difference(oldClaims))
-    await kubectl('delete jobs --all --cascade=foreground')
   }
 
-  /** Removes the release and the volumes of its brokers. */
+  /** Removes the release and all that it leaves behind. */
   async destroy (): Promise<void> {
-    await this.#stop()
     await run('helm', 'uninstall', 'mq')
-    await kubectl('delete pvc --selector app.kubernetes.io/name=ringmq,app.kubernetes.io/instance=mq')
-  }
-
-  async #stop (): Promise<void> {
-    await Promise.all(this.brokers.map(async broker => await broker.stop()))
+    await kubectl('delete jobs,pvc,secrets,configmaps --all')
   }
 }
 
@@ -97,9 +89,20 @@ export const commandsOf = (section: string): string[] =>
     code.replaceAll('deploy/helm/ringmq', `'${chart}'`)
   )
 
-const newFolder = (): string => resolve(mkdtempSync('pods-'))
+/** Runs the commands that Helm has printed for creating the brokers' Secret. */
+export async function followNotes (notes: string): Promise<SecurityFolder> {
+  await runPasted(notes.match(/^ +(ringmq security init|kubectl .* create secret) .*/gm)!.join('\n'))
+  return new SecurityFolder('security')
+}
 
-async function specsOf (pods: readonly any[]): Promise<ContainerSpec[]> {
-  const objects = await list('configmaps,secrets,services,pvc')
-  return pods.map(pod => containerOf(pod, objects, resolve('claims')))
+export async function asAdmin (line: string): Promise<string> {
+  const [program, ...words] = [...ringmq, ...line.split(' '), '--profile=security/profile.yaml', '--timeout=60s']
+  return (await runProgram(program!, words, { withinMs: rolloutMsMax })).stdout
+}
+
+/** Like `until`, but it checks only once a second, and waits as long as a rollout may take. */
+export async function poll (holds: () => boolean | Promise<boolean>, what = String(holds)): Promise<void> {
+  for (const end = performance.now() + rolloutMsMax; !await holds(); await sleep(1000)) {
+    assert(performance.now() < end, `not within ${rolloutMsMax / 1000} s: ${what}`)
+  }
 }
