@@ -9,6 +9,7 @@ import { type Fullness, MemoryBudget } from '../../src/runtime/memory-budget.ts'
 import { ringmq } from '../cli/kit.ts'
 import { LineClient } from '../net/beanstalk/line-client.ts'
 import { Brokers } from '../support/brokers.ts'
+import kafkajs from '../support/kafkajs.ts'
 import { override } from '../support/override.ts'
 import { until } from '../support/until.ts'
 
@@ -124,4 +125,34 @@ t.test('any full replica refuses the producers of beanstalkd at every broker, bu
     setFullness('room', index)
     for (const other of clients) await putUntil(other, 'INSERTED')
   }
+})
+
+t.test('KafkaJS loses nothing when it reuses the sequence numbers of a send that was refused in part', async t => {
+  const { broker, client, setFullness } = await open(t)
+  await client.admin().createTopic({ name: 'orders', partitions: 2, config: { 'ringmq.delay': 'true' } })
+  const producer = new kafkajs.Kafka({ brokers: [broker.address], logLevel: 0, connectionTimeout: 60_000 })
+    .producer({ idempotent: true, createPartitioner: kafkajs.Partitioners.DefaultPartitioner })
+  await producer.connect()
+  t.teardown(async () => await producer.disconnect())
+  const waiting = { partition: 1, value: 'later', headers: { 'ringmq-delay-ms': '86400000' } }
+  const send = async (values: string[], ...more: Array<typeof waiting>): Promise<unknown> =>
+    await producer.send({
+      topic: 'orders',
+      compression: kafkajs.CompressionTypes.GZIP,
+      messages: [...values.map(value => ({ partition: 0, value })), ...more]
+    })
+  await send(['a'], waiting, waiting, waiting)
+  setFullness('full')
+  await t.rejects(send(['b'], waiting), { type: 'POLICY_VIOLATION' })
+  await t.rejects(send(['b'], waiting), { type: 'POLICY_VIOLATION' })
+  await send(['c'])
+  await t.rejects(send(['d'], waiting), { type: 'POLICY_VIOLATION' })
+  setFullness('room')
+  await send(['e', 'f'])
+  await send(['g'])
+  const values: string[] = []
+  client.consumer({ group: 'readers', topics: ['orders'] })
+    .forEach(({ value }) => void values.push(String(value))).catch(t.error)
+  await until(() => values.includes('g'))
+  t.same(values, [...'abcdefg'])
 })

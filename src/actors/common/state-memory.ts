@@ -56,6 +56,8 @@ export interface Shortage {
 export interface ReplicaMemory {
   /** Returns what is free of this broker's own memory limit. */
   leftBytes?(): number
+  /** Whether other partitions may refuse writes, now or in a moment. */
+  isShortAnywhere?(): boolean
   /** Returns undefined, at next to no cost, if all replicas have room. */
   shortage(): Shortage | undefined
   /** Returns undefined if the entries may be added, and then counts them. */
@@ -85,7 +87,7 @@ interface Broker {
 
 export interface StateMemoryOptions {
   readonly self: Broker
-  readonly memory: { readonly fullness: Fullness, readonly leftBytes?: number }
+  readonly memory: { readonly fullness: Fullness, readonly leftBytes?: number, readonly isShort?: boolean }
   /** Returns the cluster's brokers, as the same list until it changes. */
   readonly brokers: () => readonly Broker[] | undefined
   readonly monotonicMs: () => number
@@ -113,8 +115,15 @@ export class StateMemory {
       return this.#shortages.find(isReplica)
     }
     const leftBytes = (): number => this.#options.memory.leftBytes ?? Infinity
-    return { leftBytes, shortage, refusal: (kind, growth) => this.#refusal(shortage(), kind, growth) }
+    return {
+      leftBytes,
+      shortage,
+      isShortAnywhere: this.#isShortAnywhere,
+      refusal: (kind, growth) => this.#refusal(shortage(), kind, growth)
+    }
   }
+
+  readonly #isShortAnywhere = (): boolean => this.#shortages.length > 0 || this.#options.memory.isShort === true
 
   /** Call it every second, so that shortages begin and end on time while no client asks. */
   refresh (): void {

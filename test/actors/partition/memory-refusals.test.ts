@@ -9,6 +9,7 @@ import {
 import type { MemberId } from '../../../src/base/ids.ts'
 import { ErrorCode } from '../../../src/domain/error-code.ts'
 import { votersOnly } from '../../../src/raft/configuration.ts'
+import { stamp } from '../../../src/record/record-batch.ts'
 import { buildBatch, type RecordInput } from '../../../src/record/records.ts'
 import type { Fullness } from '../../../src/runtime/memory-budget.ts'
 import { override } from '../../support/override.ts'
@@ -223,4 +224,24 @@ t.test('workers that only add jobs are refused by a critical queue', async t => 
   const { put } = await queue(t, 'critical')
   for (let i = 0; i < drainingAllowance; i++) t.equal(await put('worker'), NONE)
   t.equal(await put('worker'), RETRY)
+})
+
+t.test('during a shortage, only other messages may reuse the sequence number of the newest batch', async t => {
+  const { memory, cluster, leader } = await partition(t)
+  let timestamp = cluster.scheduler.clock.wallMs()
+  async function send (baseSequence: number, values: string): Promise<any> {
+    const producer = { producerId: 1, producerEpoch: 0, baseSequence, timestamp: timestamp++ }
+    const records = buildBatch({ records: [...values].map(value => ({ value })), ...producer })
+    stamp(records, 0, 0, 0)
+    return await cluster.call(leader, { kind: 'append', acks: -1, records })
+  }
+  memory.fullness = 'full'
+  const { baseOffset } = await send(0, 'ab')
+  t.has(await send(0, 'ab'), { baseOffset }, 'a retry has new timestamps')
+  t.has(await send(0, 'abc'), { errorCode: ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER }, 'a retry was extended')
+  t.has(await send(0, 'ac'), { baseOffset: baseOffset + 2 }, 'a message differs')
+  t.has(await send(0, 'ac'), { baseOffset: baseOffset + 2 }, 'that batch is retried')
+  memory.fullness = 'room'
+  t.has(await send(2, 'd'), { baseOffset: baseOffset + 4 }, 'the sequence goes on')
+  t.has(await send(0, 'ab'), { baseOffset: baseOffset + 2 }, 'a late copy of the first batch is not stored')
 })

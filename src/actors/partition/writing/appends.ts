@@ -41,6 +41,7 @@ import type { TransactionMetrics } from '../transactions/markers.ts'
 import type { Append, Appended, PartitionConfig } from '../messages.ts'
 import type { PartitionState } from '../partition-state.ts'
 import { ReturningProducers } from './returning-producers.ts'
+import { contentOf, mayBeFromKafkaJs, ReusedSequences } from './reused-sequences.ts'
 import type { Tiering } from '../archive/tiering.ts'
 import type { Maintenance } from '../maintenance.ts'
 import { outgrowsMemory, type UnpackMemory, UnpackQueue } from './unpack-queue.ts'
@@ -98,6 +99,7 @@ export class Appends {
   readonly #waitingForDisk = new WaitingAppends()
   readonly #joins: Joins
   readonly #returning: ReturningProducers
+  readonly #reused = new ReusedSequences()
   readonly #toUnpack = new UnpackQueue({
     awaitsDisk: ({ prepares = false }) =>
       (prepares || this.#options.limits().storesUncompressed === true) && this.#replica.log.unflushedBytes > 0 &&
@@ -173,6 +175,8 @@ export class Appends {
     if (mayBePending && limits.compaction.isEnabled) {
       return this.#reject(append, appendRejection(AppendProblem.pendingCompacted), out)
     }
+    const mayBeReused = mayBeFromKafkaJs(records) && this.#options.memory.isShortAnywhere?.() === true
+    const content = mayBeReused ? contentOf(records) : undefined
     const appendTimeMs = limits.usesAppendTime === true ? this.#stampAppendTime(records, now) : -1
     const delayed = mayBePending ? this.#options.pending.take(records, prepares, now, out) : undefined
     if (delayed?.text !== undefined) this.#refusedAt = now
@@ -187,6 +191,7 @@ export class Appends {
     // The log may use the batch's buffer without copying it at once, unless that buffer may soon be reused. That is the
     // case if deduplication rewrote the batch, or if it was buffered to wait for its transaction coordinator.
     const canLend = batch === records && !inTransaction
+    this.#reused.stored(producerIdOf(records, 0), content)
     const end = this.#store(batch, baseOffset, delayed, canLend, out)
     this.#options.maintenance.watchLog(out, now)
     this.#counts.add(recordCount - duplicateCount, batch.length)
@@ -208,7 +213,8 @@ export class Appends {
     if (id < 0) return this.#hasMemory(append, out, now)
     const delta = lastOffsetDeltaOf(records, 0)
     const check = this.#state.producers.check(id, producerEpochOf(records, 0), baseSequenceOf(records, 0), delta)
-    if (check.kind === 'duplicate') {
+    const isReused = check.kind !== 'next' && this.#reused.isReused(records)
+    if (check.kind === 'duplicate' && !isReused) {
       this.#options.metrics.duplicate()
       if (mayBePending) this.#respondDelivered(append, { ...check }, out, now)
       else this.#respondStored(append, check, 0, out)
@@ -220,7 +226,7 @@ export class Appends {
     if (fenced !== ErrorCode.NONE) this.#reject(append, fenced, out)
     else if (check.kind === 'old-epoch') this.#reject(append, ErrorCode.INVALID_PRODUCER_EPOCH, out)
     else if (!this.#hasMemory(append, out, now)) return false
-    else if (check.kind !== 'next') return this.#startsAnyway(append, out)
+    else if (check.kind !== 'next') return isReused || this.#startsAnyway(append, out)
     else return !this.#mayOvertake(records, now) || this.#isRetried(append, out)
     return false
   }
@@ -418,6 +424,7 @@ export class Appends {
     this.#joins.deposed(out)
     this.#toUnpack.rejectAll(ErrorCode.NOT_LEADER_OR_FOLLOWER, out)
     this.#returning.deposed()
+    this.#reused.deposed()
   }
 
   close (): void {
