@@ -20,12 +20,15 @@ const unitBytes = 8
 const sizesMax = 64
 const recordsMin = 16
 const chainsMin = 4
+const largeBytes = 2 ** 20
 
 interface Slab {
   memory: Buffer
   /** A view of the same memory. */
   words: Uint32Array
   count: number
+  /** The highest count since the last resize. The pages of that many records have been written, and take memory. */
+  peak: number
 }
 /** A hash table with chaining. `chains` holds the row number plus 1 of each bucket's first job, or 0 if empty. */
 interface Table {
@@ -85,13 +88,14 @@ export class IdempotencyKeys {
   add (row: number, scope: number, id: string): void {
     const length = Buffer.byteLength(id)
     const units = Math.ceil((textAt + length) / unitBytes)
-    const slab = this.#slabs[units] ??= { memory: Buffer.alloc(0), words: new Uint32Array(0), count: 0 }
+    const slab = this.#slabs[units] ??= { memory: Buffer.alloc(0), words: new Uint32Array(0), count: 0, peak: 0 }
     const start = slab.count * units * unitBytes
     const end = start + units * unitBytes
     if (end > slab.memory.length) resizeSlab(slab, grownLength(end), start)
     if (this.#places.length === 0) this.#places = resized(this.#places, this.#capacity)
     this.#count++
     this.#places[row] = slab.count++ * sizesMax + units
+    slab.peak = Math.max(slab.peak, slab.count)
     const hash = hashOf(scope, id)
     this.#write(row, rowAt, row)
     this.#write(row, hashAt, hash)
@@ -117,7 +121,9 @@ export class IdempotencyKeys {
     memory.copyWithin(start, last, last + recordBytes)
     this.#places[slab.words[(start + rowAt) / 4]!] = place
     this.#places[row] = 0
-    if (slab.count >= recordsMin / 2 && last <= memory.length / 4) resizeSlab(slab, 2 * last, last)
+    // A large slab returns its pages early, because a full broker accepts nothing until they are free.
+    const isSparse = last < largeBytes ? last <= memory.length / 4 : slab.count <= slab.peak * 7 / 8
+    if (slab.count >= recordsMin / 2 && isSparse) resizeSlab(slab, 2 * last, last)
   }
 
   /** Sets the capacity in rows. No row at or above it may have a key. */
@@ -181,6 +187,7 @@ export class IdempotencyKeys {
 function resizeSlab (slab: Slab, bytes: number, usedBytes: number): void {
   slab.words = resized(slab.words, Math.ceil(bytes / 4), usedBytes / 4)
   slab.memory = Buffer.from(slab.words.buffer, 0, slab.words.byteLength)
+  slab.peak = slab.count
 }
 
 /**
