@@ -46,6 +46,7 @@ import { nodeScheduler } from '../runtime/actors/scheduler.ts'
 import { batchedSendsProblem } from './reactor/batched-sends.ts'
 import { createShares } from '../base/fair-share.ts'
 import { createMemoryBoard, shareHostMemory, watchMemory } from './main/memory-watch.ts'
+import { meshSizesFor } from '../runtime/rings/ring-mesh.ts'
 import { createLoadBoard } from '../runtime/threads/load-board.ts'
 import { avoidedInterfaces } from '../base/private-interfaces.ts'
 import { chooseInterfaces, logInterfaces } from './main/check-interfaces.ts'
@@ -288,6 +289,7 @@ export async function startBroker (options: BrokerOptions = {}, hooks: BrokerHoo
           init,
           gateway,
           resourceLimits,
+          ...meshSizesFor(threads, memoryBytes),
           limits: mailboxLimits(threads),
           onEvent,
           flags,

@@ -219,7 +219,7 @@ export const settings = {
     '256MiB',
     size(0, 2 ** 40),
     'Memory that the broker keeps free by refusing new jobs, delayed messages and producers; 0 turns these refusals ' +
-      'off. The default is at most an eighth of the memory, and no more than half is ever kept free'
+      'off. The default is smaller below 2 GiB of memory, and no more than half is ever kept free'
   ),
   connectionIdleTimeoutMs: setting(
     'performance.connection_idle_timeout',

@@ -1,7 +1,7 @@
 /** Limits the bytes that a thread has read from all its beanstalkd or HTTP clients, and cannot handle yet. */
 import type { MemoryBudget } from '../runtime/memory-budget.ts'
 
-/** The limit while the broker is short of memory. */
+/** The limit for all threads together while the broker is short of memory. */
 export const shortBacklogBytes = 4 * 2 ** 20
 /** A connection may always keep this much, so that a flood does not end those with a few small requests. */
 const ownBytes = 4096
@@ -22,7 +22,7 @@ export class Backlog {
    */
   add (bytes: number, heldBytes: number): boolean {
     const total = this.#bytes + bytes
-    const isOver = total > this.#bytesMax || (total > shortBacklogBytes && this.#memory.isShort)
+    const isOver = total > this.#bytesMax || (total > shortBacklogBytes / this.#memory.threads && this.#memory.isShort)
     if (isOver && heldBytes + bytes > ownBytes) return false
     this.#bytes = total
     return true

@@ -28,7 +28,7 @@ export function rejectionOf (
   return fd === undefined ? undefined : descriptorShortage?.(fd)
 }
 
-/** So many clients always get in, since only they can drain a full broker. */
+/** A full broker still accepts this many connections, because only clients can drain it. */
 export const connectionsMin = 128
 
 /** Returns why the memory allows no further client beside `count` others of all protocols, or undefined if it does. */

@@ -28,6 +28,8 @@ const oversizedBytes = 1024 * 1024
 const pooledBytesMax = 16 * 1024 * 1024
 /** Buffers up to this size may exceed a watched pool's limit by an eighth, so that large ones do not block them. */
 const smallBytesMax = 64 * 1024
+/** A smaller part of the pool would not hold two full batches. */
+const sharersMax = 3
 
 export interface FrameWaiter {
   /** Called when the pool can lend a buffer of the size that this waiter asked for. */
@@ -44,6 +46,7 @@ export interface Upload extends Required<FrameWaiter> {
 /** See upload-watch.ts. */
 export interface PoolWatch {
   readonly isShort: boolean
+  readonly threads: number
   /** Returns undefined while the broker lacks the memory. */
   allocateLarge(bytes: number): Uint8Array | undefined
   lent(buffer: Uint8Array, pool: FramePool, upload: Upload): void
@@ -332,12 +335,13 @@ export class FramePool {
 
   #hasCapacity (bytes: number): boolean {
     const factor = bytes <= smallBytesMax && this.#watch !== undefined ? 1.125 : 1
-    return this.#lentBytes === 0 || this.#fits(this.#lentBytes + classBytes(bytes), factor * this.#bytesMax)
+    const sharers = Math.min(sharersMax, this.#watch?.threads ?? 1)
+    return this.#lentBytes === 0 || this.#fits(this.#lentBytes + classBytes(bytes), factor * this.#bytesMax, sharers)
   }
 
-  /** While the broker is short of memory, only a quarter of each limit applies. */
-  #fits (bytes: number, bytesMax: number): boolean {
-    return bytes <= bytesMax / 4 || (bytes <= bytesMax && this.#watch?.isShort !== true)
+  /** While the broker is short of memory, only a quarter of each limit applies, which `sharers` threads divide. */
+  #fits (bytes: number, bytesMax: number, sharers = 1): boolean {
+    return bytes <= bytesMax / 4 / sharers || (bytes <= bytesMax && this.#watch?.isShort !== true)
   }
 }
 

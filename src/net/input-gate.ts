@@ -110,9 +110,14 @@ export class InputGate {
       this.#measuredMs = nowMs
     }
     const isLate = nowMs - this.#turnBeganMs >= gateLimits.turnMs
-    this.#isLagging = this.#lagMs(nowMs) > gateLimits.lagMsMax
+    const lagMs = this.#lagMs(nowMs)
+    this.#isLagging = lagMs > gateLimits.lagMsMax
     const isPaced = this.#isLagging || this.#leftBytes < memory.brinkBytes
     this.#isWary = isLate || isPaced || this.#isAwaited
+    // Even a trickle would pile up in front of a slow thread. That thread catches up without any input.
+    if (lagMs > 0 && isPaced && memory.isShort) {
+      this.#pausedUntilMs = Math.max(this.#pausedUntilMs, nowMs + gateLimits.measureMs)
+    }
     return !isLate && (!isPaced || nowMs >= this.#pausedUntilMs)
   }
 

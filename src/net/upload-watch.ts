@@ -52,6 +52,10 @@ export class UploadWatch implements PoolWatch {
     return this.#memory.isShort
   }
 
+  get threads (): number {
+    return this.#memory.threads
+  }
+
   allocateLarge (bytes: number): Uint8Array | undefined {
     this.#memory.measure()
     const { usableBytes } = this.#memory

@@ -34,6 +34,11 @@ t.test('the defaults follow cores and memory', async t => {
   t.same(limits.filter(limit => size(machine(64, limit)).warning !== undefined), [], 'and always fit')
 })
 
+t.test('a small container keeps a larger share in reserve', async t => {
+  const reserveOf = (limit: number): number => size(machine(2, limit)).config.memoryReserveBytes / 2 ** 20
+  t.same([256, 512, 768, 1024, 4096].map(reserveOf), [48, 96, 96, 128, 256])
+})
+
 t.test('a reserve without a unit or above half the memory causes a warning', async t => {
   const warning = (memoryReserveBytes: string): string | undefined =>
     size(machine(1, 512), { memoryReserveBytes }).warning

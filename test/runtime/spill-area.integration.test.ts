@@ -114,3 +114,9 @@ t.test('property: each peer receives its messages in order, at any sizes and pac
   })
   t.doesNotThrow(() => fc.assert(property, { numRuns: 40 }))
 })
+
+t.test('a small container gets smaller rings and spill areas', async t => {
+  t.equal(meshSizesFor(3, 512 << 20).ringBytes, 2 << 20)
+  t.equal(meshSizesFor(8, 1 << 30).spillBytes, 4 << 20)
+  t.same(meshSizesFor(2, 1 << 30), meshSizesFor(2))
+})

@@ -94,7 +94,8 @@ function fitCaches (usual: BrokerConfig, threads: number, memoryBytes: number): 
   return {
     performanceWriteCacheBytes: Math.min(writeBytes, part(16)),
     performanceReadCacheBytes: Math.min(readBytes, part(8)),
-    memoryReserveBytes: Math.min(usual.memoryReserveBytes, part(8)),
+    // Garbage and the least room for requests add some 70 MiB to a full broker under load, whatever its limit.
+    memoryReserveBytes: Math.min(usual.memoryReserveBytes, Math.max(part(8), Math.min(96 * mib, 3 * part(16)))),
     logCleanerMemoryBytes: Math.min(usual.logCleanerMemoryBytes, Math.max(cleanerBytesMin, part(8)))
   }
 }

@@ -15,6 +15,8 @@ import type { Exchange, Session } from './session.ts'
 export const claimedBytesMin = 256 * 1024
 /** Up to this size, batches claim nothing because credit bounds them, and neither do the results that end jobs. */
 const ordinaryBytesMax = 8 * 2 ** 20
+/** Near the brink, credit allows more than is free. This is still enough for the largest request of a default client. */
+const brinkBatchBytesMax = 1.25 * 2 ** 20
 /** How many times its bytes a request takes. A put is also serialized for its thread, cached, and put in a batch. */
 const [batchCopies, otherCopies] = [5, 9]
 /** A claim ends after this time, because a request that awaits a lost majority must not block fetches. */
@@ -53,7 +55,7 @@ export class RequestClaims {
   admit (session: Session, api: AnyApi, frameBytes: number, weight: number): Turn['state'] {
     const known = this.#turns.get(session)
     if (known !== undefined) return known.state
-    const bytes = frameBytes <= ordinaryBytesMax && (batchApis.has(api) || api === apis.jobFinish) ? 0 : frameBytes
+    const bytes = this.#isOrdinary(api, frameBytes) ? 0 : frameBytes
     if (Math.max(bytes, weight) < claimedBytesMin) return 'granted'
     const writtenBytes = batchApis.has(api) || api === apis.jobPut ? bytes : 0
     const turn: Turn = { writtenBytes, state: 'waiting', end: () => {} }
@@ -86,6 +88,12 @@ export class RequestClaims {
     if (claim === undefined) ask()
     else decide(claim)
     return turn.state
+  }
+
+  #isOrdinary (api: AnyApi, frameBytes: number): boolean {
+    if (frameBytes > ordinaryBytesMax) return false
+    if (!batchApis.has(api)) return api === apis.jobFinish
+    return frameBytes <= brinkBatchBytesMax || this.#memory.leftBytes >= 1.5 * this.#memory.brinkBytes
   }
 
   #grant (session: Session, turn: Turn, claim: Lender): void {

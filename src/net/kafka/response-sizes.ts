@@ -22,11 +22,14 @@ const pacings = new Map<AnyApi, Pacing>([
   ...[apis.joinGroup, apis.syncGroup, apis.shareFetch].map(api => [api, 'counted'] as const)
 ])
 
+const { produce, fetch } = apis
+
 /** Metadata for up to this many partitions never waits, because sends and fetches depend on it. */
 const fewPartitions = 200
 
 /** Returns undefined if the response is about as large as its request, or if its handler does the counting. */
 export function pacingOf (api: AnyApi, version: number, request: unknown, metadata: MetadataCache): Pacing | undefined {
+  if (api === produce || api === fetch) return undefined
   if (api === apis.jobTubes) return (request as RequestOf<typeof apis.jobTubes>).tube === '' ? 'lookup' : undefined
   if (api === apis.scheduleControl) {
     return (request as RequestOf<typeof apis.scheduleControl>).action === 'show' ? 'lookup' : undefined

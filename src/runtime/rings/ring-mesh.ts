@@ -16,13 +16,18 @@ export interface RingMeshOptions {
 }
 
 /** The memory that each thread gets for large or backlogged messages, in its outgoing rings or in an overflow area. */
-const backlogBytes = 16 << 20
+const backlogBytesRange = { min: 4 << 20, max: 16 << 20 }
 /** The total size of a thread's outgoing ring buffers if it also has an overflow area for what does not fit them. */
 const smallRingsBytes = 1 << 20
 const smallRingBytesMin = 16 << 10
 
-/** Chooses buffer sizes so that a 2 MiB batch needs only one copy, and memory grows linearly with the threads. */
-export function meshSizesFor (threads: number): { ringBytes: number, spillBytes: number } {
+/**
+ * Chooses buffer sizes so that a 2 MiB batch needs only one copy, and memory grows linearly with the threads. A small
+ * container gets less, because the pages are first touched under overload, and are never returned.
+ */
+export function meshSizesFor (threads: number, memoryBytes = Infinity): { ringBytes: number, spillBytes: number } {
+  const shareBytes = 2 ** Math.floor(Math.log2(memoryBytes / 32 / threads))
+  const backlogBytes = Math.max(backlogBytesRange.min, Math.min(backlogBytesRange.max, shareBytes))
   if (threads <= 3) return { ringBytes: backlogBytes / 2, spillBytes: 0 }
   const ringBytes = 2 ** Math.floor(Math.log2(smallRingsBytes / threads))
   return { ringBytes: Math.max(smallRingBytesMin, ringBytes), spillBytes: backlogBytes }

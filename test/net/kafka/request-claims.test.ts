@@ -67,6 +67,15 @@ t.test('a lone put waits while garbage may be in its way', async t => {
   t.equal(first.put(), 'granted')
 })
 
+t.test('at the brink, batches of several MiB wait for memory too, but those of default clients do not', async t => {
+  const { kit, first: { claims, session } } = twoThreads()
+  kit.board.publishBytes('brink', 44 * mib)
+  t.equal(claims.admit(session, apis.produce, 4 * mib, 0), 'granted')
+  kit.measure(480 * mib)
+  t.equal(claims.admit(session, apis.produce, mib, 0), 'granted')
+  t.equal(claims.admit(session, apis.produce, 4 * mib, 0), 'waiting')
+})
+
 t.test('a closed connection gives up its claim or its wait', async t => {
   const { kit, first, second } = twoThreads()
   for (const { put } of [first, second]) put()
