@@ -5,6 +5,7 @@ import type { RandomSource } from '../../base/prng.ts'
 import type { PeerCalls } from '../../discovery/peer-calls.ts'
 import type { Descriptors } from '../../disk/descriptors.ts'
 import type { Disk } from '../../disk/disk.ts'
+import type { Resolver } from '../../net/peers/resolver.ts'
 import type { Transport } from '../../net/peers/transport.ts'
 import type { MemberId } from '../../base/ids.ts'
 import type { ThreadLinks } from '../../replica/pacing/thread-links.ts'
@@ -23,6 +24,7 @@ export interface ReactorParts {
     readonly memory: MemoryBudget
     readonly descriptors?: Descriptors
     readonly transport: Transport
+    readonly resolver?: Resolver | undefined
     readonly calls: PeerCalls
     readonly sleep: (delayMs: number) => Promise<void>
   }
