@@ -62,6 +62,7 @@ const printed = [
   'docs/operations/damaged-data.md',
   'docs/operations/disasters.md',
   'docs/operations/folder-copy.md',
+  'docs/operations/kubernetes.md',
   'docs/operations/memory.md',
   'docs/operations/tiered-storage.md',
   'docs/operations/troubleshooting.md'
