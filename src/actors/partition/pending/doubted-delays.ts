@@ -1,7 +1,7 @@
 /**
  * Keeps the length of the delays that began while the date was in doubt. Every replica notes their ends by its
- * monotonic clock, and the leader stores new due times when the doubt ends. This object exists only while the store has
- * such rows. docs/internals/controller.md lists the sequences of events.
+ * monotonic clock, and the leader stores new due times when the doubt ends. This object exists from the first such row
+ * until the doubt is over and none is left. docs/internals/controller.md lists the sequences of events.
  */
 import { assert } from '../../../base/assert.ts'
 import { PagedNumbers } from '../../../base/collections/paged-numbers.ts'

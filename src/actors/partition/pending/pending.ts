@@ -406,7 +406,9 @@ export abstract class Pending implements RowsWatcher {
   /** Brings {@link doubted} up to date with the store and the clock. */
   protected followDoubt (now: number): void {
     this.#now = now
-    const rows = this.store?.rows.optional.isUsed('beganMs') === true ? this.store.rows : undefined
+    // A new object visits all rows, so it must not come and go with each short delay.
+    const stays = this.doubted !== undefined && this.time.doubt !== undefined
+    const rows = stays || this.store?.rows.optional.isUsed('beganMs') === true ? this.store?.rows : undefined
     if (rows !== undefined) this.readTime(now)
     if (rows === this.doubted?.rows) return
     this.time.heldAtMs = Infinity

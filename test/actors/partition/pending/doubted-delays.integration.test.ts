@@ -1,6 +1,6 @@
 /** Delays that begin while the date is in doubt end on time, whichever way the doubt ends. */
 import t from 'tap'
-import { correctionLimits } from '../../../../src/actors/partition/pending/doubted-delays.ts'
+import { correctionLimits, DoubtedDelays } from '../../../../src/actors/partition/pending/doubted-delays.ts'
 import { PendingStatus } from '../../../../src/domain/pending-status.ts'
 import { override } from '../../../support/override.ts'
 import { Jobs, setUp as setUpJobs } from '../jobs/kit.ts'
@@ -132,6 +132,23 @@ t.test('an estimate moves, the doubt ends while a put is in flight, and then the
   t.same(await statuses(site, first, first + 1), ['delayed', 'delayed'])
   await runTo(delayMs + 2 * marginMs)
   t.same(await statuses(site, first, first + 1), ['ready', 'ready'])
+  await site.done()
+})
+
+t.test('short delays come and go during an estimate: the older rows are not visited for each', async t => {
+  const doubt = estimate(15)
+  const { cluster, site } = await start({ ...doubt, begin: () => {} })
+  await put(cluster, site.leader, later('older', 20 * hourMs))
+  doubt.begin(cluster)
+  const deliver = async (value: string): Promise<void> => {
+    await put(cluster, site.leader, later(value, 100))
+    await cluster.run(2 * marginMs)
+  }
+  await deliver('first')
+  const visits = t.capture(DoubtedDelays.prototype, 'set', DoubtedDelays.prototype.set)
+  await deliver('second')
+  t.same(values(site.leader), ['first', 'second'])
+  t.equal(visits().length, 1)
   await site.done()
 })
 
