@@ -84,7 +84,9 @@ export class ClockKeeper implements ComparedClock {
     this.#passedMs = (lastRun?.dateMs ?? -Infinity) - this.#waits.lagMs
     // An operator who is sure of the clock starts the broker without a wait, which also lowers the floor.
     const isSure = deletionWaitMs === 0 || isControlledByTest(machine)
-    this.#floor = new Floor(isSure ? 0 : this.#passedMs, earliestMs)
+    // That is also how a machine whose clock is never set keeps its retention.
+    const takesAnyDate = isSure && (lastRun?.dateMs ?? 0) < earliestMs
+    this.#floor = new Floor(isSure ? 0 : this.#passedMs, takesAnyDate ? -Infinity : earliestMs)
     this.#gaps = new DateGaps(lastRun?.gaps ?? [])
     this.#decide()
   }
@@ -207,6 +209,7 @@ export class ClockKeeper implements ComparedClock {
     const isUndecided = agreement === undefined && stays
     if (!isUndecided) this.#isEstimate = agreement?.isEstimate === true
     if (!isUndecided && !this.#isEstimate) this.#gaps.close(now + this.#wall, now + wall)
+    if (this.#hasMajority) this.#gaps.endBy(now + wall)
     // A further jump gets a wait of its own.
     if (!agrees(wall, this.#wall)) this.#jumpEndsAt = Infinity
     this.#wall = wall

@@ -38,6 +38,13 @@ export class DateGaps {
     this.all = wasEarly ? this.all.with(-1, [this.all.at(-1)![0], trueMs]) : this.all.slice(0, -1)
   }
 
+  /** A gap that a wrong date in the future has closed would stop retention until that date. */
+  endBy (trueMs: number): void {
+    if ((this.all.at(-1)?.[1] ?? 0) <= trueMs + clockToleranceMs) return
+    const begun = this.all.filter(([fromMs]) => fromMs < trueMs)
+    this.all = begun.map(([fromMs, untilMs]) => [fromMs, Math.min(untilMs, trueMs)])
+  }
+
   share (words: Float64Array): void {
     const dates = this.all.filter(([, untilMs]) => untilMs !== Infinity).flat()
     for (let at = 0; at < words.length; at++) words[at] = dates[at] ?? 0

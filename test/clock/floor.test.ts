@@ -124,6 +124,44 @@ for (const isSetAtBoot of [false, true]) {
   })
 }
 
+for (const count of [1, 3]) {
+  t.test(`${count} of ${count} are set to a wrong year after the boot, and corrected: retention goes on`, async t => {
+    const all = Machines.started(count)
+    const [a] = three(all)
+    boot(all, all.list, month)
+    const stampedMs = a.clock.wallMs()
+    for (const machine of all.list) machine.aheadMs = 120 * month
+    all.run(settleMs)
+    setClocks(all)
+    all.skip(week - day)
+    all.run(settleMs)
+    for (const { clock } of all.list) t.ok(clock.expiryMs(0, week) - week < stampedMs, 'the gap still counts')
+    all.skip(day)
+    all.run(settleMs)
+    for (const { clock } of all.list) t.equal(clock.expiryMs(0, week), all.trueMs)
+  })
+}
+
+t.test('a broker without a wait believes a date before 2020, until its folder has seen a later one', async t => {
+  const all = new Machines(1)
+  const [a] = three(all)
+  const runIn1970 = (): void => {
+    a.aheadMs = in1970(all)
+    a.start(0)
+    all.run(settleMs)
+  }
+  runIn1970()
+  all.skip(month)
+  a.stop()
+  runIn1970()
+  t.equal(a.clock.expiryMs(0, week), a.clock.wallMs(), 'retention goes on')
+  t.notOk(a.hasAlerted)
+  setClocks(all)
+  a.stop()
+  runIn1970()
+  areAhead(t, [a], 0)
+})
+
 t.test('a new folder starts in 1970, and boots there again just after it has got the time', async t => {
   const all = new Machines(1)
   const [a] = three(all)
