@@ -5,8 +5,8 @@
 import { clockToleranceMs } from '../base/timing/dates.ts'
 import { agrees, type PeerClock } from './agreement.ts'
 
-/** No broker ran before this date, so even a new data folder can tell that an earlier one is wrong. */
-export const earliestDateMs = Date.UTC(2020, 0, 1)
+/** Even a new data folder can tell that a clock in 1970 was never set. A test may choose any later date. */
+export const earliestDateMs = Date.UTC(1971, 0, 1)
 
 /** The clocks are offsets from the monotonic time `now`. */
 interface Moment {

@@ -142,7 +142,7 @@ for (const count of [1, 3]) {
   })
 }
 
-t.test('a broker without a wait believes a date before 2020, until its folder has seen a later one', async t => {
+t.test('a broker without a wait believes a date in 1970, until its folder has seen a later one', async t => {
   const all = new Machines(1)
   const [a] = three(all)
   const runIn1970 = (): void => {

@@ -1,6 +1,6 @@
 /**
- * Tells a new batch that reuses a sequence number from a retry. If some partitions of a request fail, KafkaJS takes back
- * the sequence numbers of all, so a partition that has stored its part would drop the next batch as a duplicate.
+ * Tells a new batch that reuses a sequence number from a retry. If some partitions of a request fail, KafkaJS takes
+ * back the sequence numbers of all, so a partition that has stored its part would drop the next batch as a duplicate.
  *
  * Such failures are common only while a broker is short of memory, and only then does a leader take checksums. The
  * batch's own CRC would not do, because KafkaJS gives each retry new timestamps.
