@@ -51,6 +51,8 @@ export interface EndlessShape {
   /** How long the run watches the cluster with them, at least. */
   readonly watchMs: number
   readonly clocks?: WrongClocksShape
+  /** Whether machines boot with an old date. */
+  readonly hasOldBoots?: boolean
   /** Whether operators move and drain during the faults. */
   readonly hasOperators?: boolean
   readonly replacement?: ReplacementShape

@@ -18,6 +18,7 @@ import { type EndlessFault, endlessFaults, noticedMsOf } from './endless-faults.
 import type { EndlessShape } from './endless-shape.ts'
 import { type Errand, prepareErrands, useNewTopic } from './errands.ts'
 import { followFromAfar } from './far-follower.ts'
+import { OldBoots } from './old-boots.ts'
 import { Operators } from './operators.ts'
 import { founderCount, Replacement } from './replacement.ts'
 import type { Siege, Sideline } from './siege.ts'
@@ -50,7 +51,7 @@ export class Endless {
   #isOver = false
 
   constructor (cluster: Cluster) {
-    const { clocks, hasOperators, replacement } = this.#shape = cluster.shape.endless!
+    const { clocks, hasOldBoots, hasOperators, replacement } = this.#shape = cluster.shape.endless!
     const core = this.#core = new Set(cluster.brokers.slice(0, cluster.shape.founders))
     const siege = this.#cluster = {
       ...cluster,
@@ -61,6 +62,7 @@ export class Endless {
     }
     this.#sidelines = [
       clocks && new WrongClocks(siege, clocks),
+      hasOldBoots && new OldBoots(siege),
       hasOperators && new Operators(siege),
       replacement && new Replacement(siege, replacement)
     ].filter(sideline => !!sideline)
@@ -79,7 +81,7 @@ export class Endless {
       await Promise.all(errands.values().map(errand => errand(0)))
       for (const sideline of this.#sidelines) await sideline.prepare?.()
       // What is due at a date waits for a month if all clocks are put back.
-      if (this.#shape.clocks?.errorsMs.length === this.#core.size) return
+      if (this.#shape.clocks?.errorsMs.length === this.#core.size || this.#shape.hasOldBoots) return
       for (const [name, errand] of errands) this.#repeat(name, errand, 1)
     })
   }
@@ -123,7 +125,7 @@ export class Endless {
       this.#violate('LeadersRest', `${name} still changes its leader, to ${later.join(', ')}`)
     }
     const alarmed = this.#cluster.brokers.find(({ number }) => world.noted('clock-alert', number) > 0)
-    if (alarmed !== undefined && this.#shape.clocks === undefined) {
+    if (alarmed !== undefined && this.#shape.clocks === undefined && !this.#shape.hasOldBoots) {
       this.#violate('NoFalseClockAlert', `broker ${alarmed.number} has raised an alert about clocks`)
     }
     world.run(world.nowMs)
@@ -138,8 +140,8 @@ export class Endless {
 
   /** The changes of leader that a group may have once work has resumed. */
   get #changesMax (): number {
-    // The brief faults beside wrong clocks may stop any leader, also after the count has begun.
-    if (this.#movesReplicas || (this.#shape.clocks?.faults.length ?? 0) > 0) return Infinity
+    // Boots, and the brief faults beside wrong clocks, may stop any leader, also after the count has begun.
+    if (this.#movesReplicas || this.#shape.hasOldBoots || (this.#shape.clocks?.faults.length ?? 0) > 0) return Infinity
     // A disk that has had space for a minute is rightly trusted, and may then fill again.
     const mayRelapse = this.#victims.values().some(fault => fault === 'filled-disk')
     return 1 + (mayRelapse ? 2 * Math.floor(this.#shape.watchMs / spaceHoldMs) : 0)

@@ -4,7 +4,9 @@ import { Pace } from '../../../src/actors/controller/active/pace.ts'
 import { Judge } from '../../../src/actors/controller/fitness/judge.ts'
 import { Publisher } from '../../../src/actors/controller/publisher.ts'
 import { ClockKeeper } from '../../../src/clock/clock-keeper.ts'
+import { DateGaps } from '../../../src/clock/date-gaps.ts'
 import { DeletionWaits } from '../../../src/clock/deletion-waits.ts'
+import { Floor } from '../../../src/clock/floor.ts'
 import { HardStateStore } from '../../../src/disk/hard-state-store.ts'
 import { MetadataCache } from '../../../src/net/gateway/metadata-cache.ts'
 import { Standing } from '../../../src/raft/in-sync.ts'
@@ -83,6 +85,18 @@ export const health: readonly Mutation[] = [
     bug: 'deletions follow a jump of all clocks as soon as deliveries do',
     scenario: 'clocks-jump-together',
     inject: () => override(DeletionWaits.prototype, 'moved', () => () => {})
+  },
+  {
+    name: 'believe-old-date',
+    bug: 'a starting broker believes a date before its last run',
+    scenario: 'boot-with-old-date',
+    inject: () => override(Floor.prototype, 'judge', () => peers => [...peers])
+  },
+  {
+    name: 'expire-by-estimate',
+    bug: 'what was stamped with an estimated date seems older by the length of the power cut',
+    scenario: 'boot-with-old-date',
+    inject: () => override(DateGaps.prototype, 'open', () => () => {})
   },
   {
     name: 'stuck-moves-hold-places',

@@ -72,6 +72,14 @@ export const health = {
     }),
     script: []
   },
+  'boot-with-old-date': {
+    story: 'one, two or all machines boot in 1970 or months ago, perhaps twice, and get the time later',
+    shape: besieged(
+      { hasOldBoots: true, watchMs: shortWatchMs },
+      { pingMs: 250, config: { logSegmentBytes: 32_768, controllerVoters: 3, logClockJumpWaitMs: 1000 } }
+    ),
+    script: []
+  },
   'far-follower': {
     story: 'a broker that is 250 ms away restarts, and gets a new replica, under steady writes',
     shape: besieged({ faults: ['far'] }),

@@ -1,6 +1,7 @@
 /**
  * Gives real brokers wrong clocks. One of three is a month ahead or behind, as the job queue's leader or a follower,
  * from its start or by a jump. Then all three jump together, are down for a month, and run beside an earlier release.
+ * One, two or all also boot in 1970, and get the time a minute later.
  * Deletions wait only ten seconds after a jump here, so that a clock that stays wrong outlasts every wait.
  *
  * `npm run trial clocks -- [--seconds N] [--at-once N] [--only PATTERN]`
@@ -73,6 +74,40 @@ async function allMove (folder: string, restarts: boolean): Promise<string> {
   return `seconds until they proceed: ${JSON.stringify(atS)}`
 }
 
+/** If all boot, the power was off for a month. The brokers' first run is therefore that long ago. */
+async function bootIn1970 (folder: string, count: number): Promise<string> {
+  const cutMs = count === all.length ? monthMs : 0
+  await using site = await Site.start(folder, flags, [], -cutMs)
+  const { cluster, client } = site
+  const booting = all.slice(0, count)
+  await client.admin().ensureTopic({ name: 'ticks', partitions: 1, replicas: 3 })
+  const beganMs = Date.now() - cutMs
+  await client.delayedProducer().setSchedule('tick', { topic: 'ticks', value: 'tick' }, { every: '5s' })
+  if (cutMs === 0) await site.store()
+  await sleep(12_000)
+  await Promise.all(booting.map(async index => await cluster.kill(index)))
+  await Promise.all(booting.map(async index => await site.shift(index, 60_000 - Date.now())))
+  await cluster.repair()
+  const storeFor = async (seconds: number): Promise<void> => {
+    for (const fromMs = performance.now(); since(fromMs) < seconds; await sleep(10_000)) await site.store()
+  }
+  await storeFor(60)
+  const alerts = await site.clockAlerts()
+  assert.ok(alerts.length >= count, `only ${alerts.length} alerts`)
+  await Promise.all(booting.map(async index => await site.shift(index, 0)))
+  await storeFor(Number(values.seconds))
+  await site.assertUntouched()
+  assert.deepEqual(await site.clockAlerts(), [])
+  let lastMs = beganMs
+  for await (const { headers } of client.reader({ topic: 'ticks' })) {
+    const tickMs = Number(String(headers['ringmq-tick']))
+    assert.ok(lastMs < tickMs && tickMs <= Date.now(), `the schedule ran for ${tickMs} after ${lastMs}`)
+    lastMs = tickMs
+    if (tickMs > Date.now() - 10_000) break
+  }
+  return `${JSON.stringify(site.untouched)}; ${alerts.join('; ')}`
+}
+
 /** Returns how many milliseconds after the start of three brokers a message arrives that fell due in their downtime. */
 async function dueAfterStartMs (folder: string, roots: string[], pauses: boolean): Promise<number> {
   await using site = await Site.start(await mkdtemp(join(folder, 'run-')), [], roots)
@@ -111,6 +146,7 @@ const cases: Array<[string, (folder: string) => Promise<string>]> = [
   ['all jump together', folder => allMove(folder, false)],
   ['all are down for a month', folder => allMove(folder, true)]
 ]
+for (const count of [1, 2, 3]) cases.push([`${count} of 3 boot in 1970`, folder => bootIn1970(folder, count)])
 for (const aheadMs of [monthMs, -monthMs]) {
   for (const [leads, restarts] of [[true, false], [true, true], [false, false], [false, true]] as const) {
     const name = `one ${leads ? 'leader' : 'follower'} ${restarts ? 'starts' : 'jumps'} ${

@@ -26,9 +26,14 @@ export class Site implements AsyncDisposable {
   }
 
   /** @param roots  the checkouts of the brokers that are not today's, by index. They get none of the `flags`. */
-  static async start (folder: string, flags: readonly string[] = [], roots: readonly string[] = []): Promise<Site> {
+  static async start (
+    folder: string,
+    flags: readonly string[] = [],
+    roots: readonly string[] = [],
+    aheadMs = 0
+  ): Promise<Site> {
     const file = (index: number): string => join(folder, `clock-${index}`)
-    for (const index of partitions) await writeFile(file(index), '0')
+    for (const index of partitions) await writeFile(file(index), String(aheadMs))
     const cluster = await Cluster.start({
       network: await openNetwork('plain', 3),
       folder,
