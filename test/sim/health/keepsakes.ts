@@ -58,12 +58,16 @@ export class Keepsakes {
   }
 
   /** With one replica, a leader with a wrong clock has no successor. */
-  async prepare (): Promise<void> {
+  async prepare (config: Record<string, number> = {}): Promise<void> {
     const { client } = this.#kept
     const cluster = { ...this.#siege, shape: { ...this.#siege.shape, replicas: client.pick(1, 3, 3), insyncMin: 1 } }
     const stamps = client.pick('CreateTime', 'LogAppendTime')
-    await createTopic(cluster, this.#kept, indexes.length, { 'message.timestamp.type': stamps, 'segment.ms': 5000 })
-    await createTopic(cluster, this.#later, indexes.length, { 'ringmq.delay': true })
+    await createTopic(cluster, this.#kept, indexes.length, {
+      ...config,
+      'message.timestamp.type': stamps,
+      'segment.ms': 5000
+    })
+    await createTopic(cluster, this.#later, indexes.length, { ...config, 'ringmq.delay': true })
   }
 
   /** Stores one more of each kind. */

@@ -26,7 +26,8 @@ export class OldBoots implements Sideline {
   }
 
   async prepare (): Promise<void> {
-    await this.#keepsakes.prepare()
+    // The clients keep the true date. A broker that believes the old one must take their delays, to end them early.
+    await this.#keepsakes.prepare({ 'message.timestamp.after.max.ms': 2 * beginningMs })
   }
 
   async run (): Promise<void> {
