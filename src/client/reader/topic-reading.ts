@@ -130,6 +130,7 @@ export class TopicReading {
   /**
    * Goes back to the first messages that are newer than all that were read, because a restored cluster reuses the
    * offsets of lost messages. It reuses leader epochs too, so those cannot show where the two logs part.
+   * @throws BrokerError  OFFSET_OUT_OF_RANGE, once, if the new cluster lacks a position, because programs act on that
    */
   async #followCluster (): Promise<void> {
     const { topic: name, isolation, onError } = this.#options
@@ -139,18 +140,31 @@ export class TopicReading {
     const kept = [...this.#seenUntilMs].filter(([index]) => topic.id === this.#topic.id && index in topic.partitions)
     const found = await Promise.all(kept.map(async ([partition, seenMs]) => {
       const offsets = await findOffsets(cluster, name, [partition], { time: Math.floor(seenMs) + 1 }, isolation)
-      return { partition, seenMs, offset: offsets.get(partition)! }
+      return { partition, seenMs, offset: offsets.get(partition)!, gone: await this.#rangeError(partition) }
     }))
     const former = this.#clusterId
     if (former === id) return // another loop was quicker
     this.#closeFeed()
     this.#clusterId = id
-    for (const { partition, seenMs, offset } of found) {
+    const moved = found.filter(({ partition, seenMs, offset }) => {
       const hasSought = seenMs !== this.#seenUntilMs.get(partition)
-      if (!hasSought && offset < this.#offsets.get(partition)!) this.#offsets.set(partition, offset)
-    }
+      return !hasSought && offset < this.#offsets.get(partition)!
+    })
+    for (const { partition, offset } of moved) this.#offsets.set(partition, offset)
     const consequence = `the reader of ${name} finds its place by timestamps, and may miss new messages with old ones`
     onError(new ClusterChangedError(former, id, consequence))
+    for (const { partition, gone } of moved) if (gone !== undefined && !this.#paused.has(partition)) throw gone
+  }
+
+  /** Asks the leader whether the position is out of range. One beyond the reported end may still be valid. */
+  async #rangeError (partition: number): Promise<BrokerError | undefined> {
+    const [{ topic }, offset] = [this.#options, this.position(partition)]
+    const ends = await findOffsets(this.#router.cluster, topic, [partition], 'latest', 'read-uncommitted')
+    if (offset <= ends.get(partition)!) return undefined
+    const limits = { maxWaitMs: 0, maxBytes: 1, partitionMaxBytes: 1 }
+    const { connection } = await this.#router.leaderOf(topic, partition, false, false)
+    const { errorCode } = await fetchPartition(connection, topic, { partition, offset }, limits)
+    return errorCode === ErrorCode.OFFSET_OUT_OF_RANGE ? offsetGone({ topic, partition }, offset) : undefined
   }
 
   #feed (): MessageFeed {

@@ -45,6 +45,7 @@ t.test('after a restore, nothing skips the messages that reuse offsets', async t
   await using client = site.newClient()
   await client.admin().ensureTopic({ name: topic, partitions: 1 })
   await client.admin().ensureTopic({ name: 'prices', partitions: 1, config: { 'cleanup.policy': 'compact' } })
+  await client.admin().ensureTopic({ name: 'long', partitions: 1 })
   const send = async (value: string) => await client.producer().send({ topic, value })
   const told: string[] = []
   const tell = (name: string) => (error: unknown) => {
@@ -78,6 +79,13 @@ t.test('after a restore, nothing skips the messages that reuse offsets', async t
     client.shareConsumer(optionsOf('share')).run(share, { concurrency: 4 })
   ]
   await haveSeen('lost')
+  await client.producer().sendBatch(Array.from({ length: 50 }, () => ({ topic: 'long', value: 'lost' })))
+  const ahead = client.reader({ topic: 'long', onError: () => {} })
+  const nextAhead = async (): Promise<string | undefined> => {
+    for await (const { value } of ahead) if (String(value) !== 'lost') return String(value)
+  }
+  await client.producer().send({ topic: 'long', value: 'end' })
+  await nextAhead()
   const lostJob = await client.jobs().put('mails', 'lost')
 
   site.cut()
@@ -88,6 +96,9 @@ t.test('after a restore, nothing skips the messages that reuse offsets', async t
   await haveSeen('last')
   await haveSeen('new')
   t.same(seen.reader, ['kept', 'lost', 'new', 'last'])
+  await client.producer().send({ topic: 'long', value: 'new' })
+  await t.rejects(nextAhead(), { code: 'OFFSET_OUT_OF_RANGE' }, 'a reader beyond the new end fails once')
+  t.equal(await nextAhead(), 'new')
   t.notSame(await client.jobs().put('mails', 'new'), lostJob)
   await table.catchUp()
   t.same(Array.from(table.keys(), String), ['kept'])
