@@ -34,7 +34,8 @@ export class BrokerList {
   /** When a broker last fell silent, or the cluster was replaced. Leaders that were looked up before may have moved. */
   timedOutAtMs = -Infinity
   readonly slowRequests = new SlowRequests()
-  readonly lookup = rememberingLookup()
+  /** Deno's `--allow-net=NAME` covers only the addresses that its own lookup finds. */
+  readonly lookup = 'deno' in process.versions ? undefined : rememberingLookup()
   /** The topics that were looked up last. Their leaders show whether a silent broker has been replaced. */
   readonly topics: Set<string> = new BoundedSet(topicsMax)
   /** The addresses that earlier metadata listed, and the latest does not. */

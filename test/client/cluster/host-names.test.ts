@@ -1,6 +1,7 @@
 /** The addresses that new connections get while DNS is down or slow. */
 import dns from 'node:dns'
 import t, { type Test } from 'tap'
+import { BrokerList } from '../../../src/client/cluster/broker-list.ts'
 import { Cluster } from '../../../src/client/cluster/cluster.ts'
 import { rememberingLookup } from '../../../src/client/cluster/host-names.ts'
 import { leaderResponse, serveApis } from '../kit.ts'
@@ -51,4 +52,9 @@ t.test('a client opens further connections while DNS is down', async t => {
   t.teardown(() => cluster.close())
   await cluster.brokers()
   t.equal((await cluster.lane('groups').openTo(1)).isOpen, true)
+})
+
+t.test('Deno keeps its own lookup, on which its permissions for host names depend', async t => {
+  t.intercept(process, 'versions', { value: { ...process.versions, deno: '2.9.10' } })
+  t.equal(new BrokerList([]).lookup, undefined)
 })
