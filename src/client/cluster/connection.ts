@@ -440,6 +440,7 @@ export class Connection {
   #check (atMs: number): void {
     this.#checkAtMs = Infinity
     this.#release()
+    if (!this.#isWaiting && this.#held.length > 0) return // a retired connection still sends these
     if (!this.#isWaiting) return this.#abandonment && this.#fail(this.#abandonment)
     const sinceMs = Math.max(this.#silentSinceMs, this.#throttledUntilMs)
     let nextMs = sinceMs + Math.max(this.#silenceMs, this.#patienceMs)

@@ -46,6 +46,16 @@ t.test('a connection to the wrong broker is replaced, and finishes its request',
   t.match(warnings(), [/leads to broker 1 instead of broker 2/])
 })
 
+t.test('a retired connection still sends the request that a quota holds back', async t => {
+  const { cluster, set, gate } = await open(t)
+  set(2, { throttleTimeMs: 200 })
+  gate.resolve()
+  const connection = await cluster.to(2)
+  const response = connection.request(apis.heartbeat, 4, beat)
+  connection.retire(new Error('retired'))
+  t.equal((await response).errorCode, ErrorCode.NOT_COORDINATOR)
+})
+
 t.test('denials replace a connection only if its broker does not tell its id', async t => {
   const { cluster, set, gate } = await open(t)
   set(2, { responderId: -1 })
