@@ -22,7 +22,9 @@ async function start (t: Test): Promise<{ storage: BrokerStorage, proxy: OutageP
 
 t.test('a claim whose response is lost gets the same job after the outage, at no cost', async t => {
   const { storage, proxy } = await start(t)
-  await storage.put([job])
+  await storage.put([job, { ...job, topic: 'warm' }])
+  // On a new connection, the lost response would be that of the Metadata request.
+  await storage.claim(['warm'], 1, 'other', never)
   proxy.dropResponses()
   const { requestBytes } = proxy
   const claiming = storage.claim(['a'], 1, 'token', never)
