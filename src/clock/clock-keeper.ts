@@ -269,8 +269,9 @@ export class ClockKeeper implements ComparedClock {
     words[ClockWord.earliestMs] = this.#floor.earliestMs
     words[ClockWord.expiryOffset] = this.#expiry
     const dispute = this.#agreement?.dispute
-    // A dispute can end at any moment, so a new delay must count from the later date.
-    words[ClockWord.jumpEndsAt] = dispute === undefined ? this.#jumpEndsAt : -Infinity
+    // A dispute that holds deliveries back can end at any moment, so a new delay must count from the later date.
+    const isHeld = dispute !== undefined && !agrees(dispute.forDeliveries, this.#wall)
+    words[ClockWord.jumpEndsAt] = isHeld ? -Infinity : this.#jumpEndsAt
     words[ClockWord.dueOffset] = Math.min(this.#due, dispute?.forDeliveries ?? Infinity)
     words[ClockWord.wallOffset] = this.#wall
     const mode = this.#isCorrected ? ClockMode.corrected : brokers === 1 ? ClockMode.alone : ClockMode.compared

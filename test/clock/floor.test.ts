@@ -162,6 +162,14 @@ t.test('a broker without a wait believes a date in 1970, until its folder has se
   areAhead(t, [a], 0)
 })
 
+t.test('only one of three has got the time: a short delay counts from the date that deliveries still use', async t => {
+  const all = Machines.started(3)
+  boot(all, all.list, month)
+  all.list[0]!.aheadMs = 0
+  all.run(settleMs)
+  for (const { clock } of all.list) t.ok(clock.unconfirmedJump()!.leftMs >= deliveryWaitMs - settleMs)
+})
+
 t.test('a new folder starts in 1970, and boots there again just after it has got the time', async t => {
   const all = new Machines(1)
   const [a] = three(all)
