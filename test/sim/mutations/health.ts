@@ -90,12 +90,14 @@ export const health: readonly Mutation[] = [
     name: 'believe-old-date',
     bug: 'a starting broker believes a date before its last run',
     scenario: 'boot-with-old-date',
+    seed: 5,
     inject: () => override(Floor.prototype, 'judge', () => peers => [...peers])
   },
   {
     name: 'expire-by-estimate',
     bug: 'what was stamped with an estimated date seems older by the length of the power cut',
     scenario: 'boot-with-old-date',
+    seed: 5,
     inject: () => override(DateGaps.prototype, 'open', () => () => {})
   },
   {
