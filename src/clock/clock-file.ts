@@ -1,7 +1,7 @@
 /**
  * The file `meta/clock`, which tells a starting broker how far the date has moved since its last run. It is overwritten
- * in place, which works on a full disk. Older content only makes the broker wait longer, so only a run's first write and
- * new gaps are synced. Without any content, the next start would rely on file times, which may be wrong.
+ * in place, which works on a full disk. Older content only makes the broker wait longer, so only a run's first write
+ * and new gaps are synced. Without any content, the next start would rely on file times, which may be wrong.
  *
  * ```
  *  0 crc32c of the rest u32 | 4 format version u32 | 8 date f64 | 16 eight waits: jump f64, time left f64, or zeros

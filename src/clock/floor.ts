@@ -1,6 +1,6 @@
 /**
  * Tells which clocks show a date that has passed already, as that of a machine without a battery does after a boot.
- * Such a clock is *stale*, and has no vote. While all are stale, the broker estimates the date: it goes on from its last.
+ * Such a clock is *stale*, and has no vote. While all are stale, the broker goes on from its last date.
  */
 import { clockToleranceMs } from '../base/timing/dates.ts'
 import { agrees, type PeerClock } from './agreement.ts'
