@@ -229,6 +229,9 @@ export const tubeBytesLevel = 17
 /** From this level on, a delay that begins while the date is in doubt is stored with its beginning. */
 export const doubtedDelaysLevel = 17
 
+/** From this level on, brokers tell each other their incarnations and reject twins, which write `meta/copy-of`. */
+export const twinsLevel = 17
+
 /** The feature level of a cluster whose metadata log records none. */
 export const firstFeatureLevel = 1
 
@@ -275,6 +278,7 @@ export const featureLevels: Readonly<Record<number, string>> = {
     'brokers compare their stores, and one that cannot use the archive gives way; ' +
     'large backlogs are saved without a copy in memory; ' +
     'backups skip unchanged partitions; ' +
+    'brokers reject the copy of a running broker; ' +
     'brokers that boot with an old date agree on the date of their last run; ' +
     'delays that begin while the date is in doubt keep their length; ' +
     'leaders refuse new state while any replica is short of memory; ' +

@@ -19,7 +19,7 @@ export interface Discovered extends HostPort {
   readonly member: number
   readonly nodeId: number
   readonly founders: readonly Founder[]
-  /** Identifies the process of a running member. Since version 0.6.0. */
+  /** Identifies the process of a running member. Since feature level 17. */
   readonly incarnation?: number
   /** The backup from which a member's cluster was restored, or which a broker without a cluster wants to restore. */
   readonly backupId?: string
@@ -33,7 +33,7 @@ export interface Discovered extends HostPort {
 export interface JoinRequest extends BrokerRegistration {
   /** If set, and another broker has replaced this one, the replacement keeps the node id. Since feature level 14. */
   readonly yields?: boolean
-  /** Identifies the process of a returning member. Since version 0.6.0. */
+  /** Identifies the process of a returning member. Since feature level 17. */
   readonly incarnation?: number
 }
 

@@ -21,10 +21,12 @@ export const twinWaits = {
 /** A wait is counted in steps, so that the time in which this thread cannot read its sockets hardly counts. */
 const stepMs = 25
 
-/** A process of a broker. Versions before 0.6.0 do not tell their incarnation. */
+/** A process of a broker. It tells its incarnation only once it knows that the feature level allows that. */
 export interface Run {
   readonly directoryId: string
   readonly incarnation?: number | undefined
+  /** The address that it advertises to other brokers. */
+  readonly address?: HostPort
 }
 
 export interface RegisteredBroker extends HostPort {
@@ -40,18 +42,22 @@ export async function findOriginal (
 ): Promise<string | undefined> {
   const found = await calls.discover(address, twinWaits.moved.responseMs, onReached).then(readDiscovered)
     .catch(() => undefined)
-  if (found?.directoryId !== run.directoryId || found.incarnation === run.incarnation) return undefined
+  if (found?.directoryId !== run.directoryId) return undefined
+  const isOther = found.incarnation === undefined
+    ? run.address !== undefined && formatAddress(found) !== formatAddress(run.address)
+    : found.incarnation !== run.incarnation
+  if (!isOther) return undefined
   return `data_dir is a copy of the folder of broker ${found.nodeName} of cluster ${found.clusterId}, which is ` +
     `running at ${formatAddress(address)}; a copy must not run beside its original: see docs/operations/folder-copy.md`
 }
 
 export interface TwinCheckOptions {
   readonly run: Required<Run> & { readonly nodeName: string }
-  /** The address that this process advertises to other brokers. */
-  readonly address: HostPort
   /** All brokers, as this folder's metadata has them. */
   readonly brokers: readonly RegisteredBroker[]
   readonly dataDir: string
+  /** Whether the feature level allows `meta/copy-of`. */
+  readonly mayNote: boolean
   readonly ports: {
     readonly calls: Pick<PeerCalls, 'discover'>
     readonly disk: Disk
@@ -72,9 +78,9 @@ export class TwinCheck {
   #isReached = false
 
   constructor (options: TwinCheckOptions) {
-    const { brokers, run, address, dataDir } = this.#options = options
-    this.#registered = brokers.find(({ directoryId }) => directoryId === run.directoryId) ?? address
-    this.#hasMoved = formatAddress(this.#registered) !== formatAddress(address)
+    const { brokers, run, dataDir } = this.#options = options
+    this.#registered = brokers.find(({ directoryId }) => directoryId === run.directoryId) ?? run.address
+    this.#hasMoved = formatAddress(this.#registered) !== formatAddress(run.address)
     this.#notePath = join(dataDir, 'meta', 'copy-of')
   }
 
@@ -100,8 +106,9 @@ export class TwinCheck {
 
   /** Without a move there is no note, because the folder may be an original whose place a copy has taken. */
   async stop (reason: string): Promise<void> {
+    const { mayNote, ports: { disk } } = this.#options
     const note = new TextEncoder().encode(formatAddress(this.#registered))
-    if (this.#hasMoved) await replaceWhole(this.#options.ports.disk, this.#notePath, [note]).catch(() => {})
+    if (this.#hasMoved && mayNote) await replaceWhole(disk, this.#notePath, [note]).catch(() => {})
     this.#options.stop(reason)
   }
 
@@ -133,11 +140,12 @@ export class TwinCheck {
   }
 
   async #askOther (broker: RegisteredBroker): Promise<string | undefined> {
-    const { ports: { calls }, run: { nodeName, incarnation } } = this.#options
-    if (await findOriginal(calls, broker, { ...broker, incarnation }, this.#onReached) === undefined) return undefined
-    return `data_dir is a copy of the folder of broker ${nodeName} at ${formatAddress(this.#registered)}, as ` +
+    const { ports: { calls }, run } = this.#options
+    if (await findOriginal(calls, broker, { ...run, ...broker }, this.#onReached) === undefined) return undefined
+    return `data_dir is a copy of the folder of broker ${run.nodeName} at ${formatAddress(this.#registered)}, as ` +
       `${this.#notePath} records, and its cluster is running at ${formatAddress(broker)}; a copy must not run ` +
-      'beside its original: see docs/operations/folder-copy.md'
+      'beside its original; to move the broker, stop it and copy it into an empty folder: ' +
+      'see docs/operations/folder-copy.md'
   }
 
   readonly #onReached = (): void => {

@@ -71,6 +71,8 @@ export interface PeerAddress {
 /** The controller tells each thread which other brokers to connect to. The list replaces the previous one. */
 export interface PeersChanged extends Message {
   readonly kind: 'peers-changed'
+  /** The highest feature level in this broker's metadata log. */
+  readonly level: number
   readonly peers: readonly PeerAddress[]
 }
 

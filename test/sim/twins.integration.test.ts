@@ -1,9 +1,13 @@
 /** The sequences of events in which a data folder starts on another machine, with whole brokers in virtual time. */
 import t, { type Test } from 'tap'
+import { featureRange, twinsLevel } from '../../src/base/versions.ts'
 import { twinWaits } from '../../src/discovery/twins.ts'
+import { PeerLinks } from '../../src/net/peers/peer-links.ts'
 import { onStage, type Stage } from './fitness/stage.ts'
+import { override } from './mutations/mutation.ts'
 import { dataDir, raftAddress, type SimBroker } from './sim-broker.ts'
 import { Copies } from './twins.ts'
+import { adjust } from './undo.ts'
 
 // A busy machine is no failure.
 t.setTimeout(600_000)
@@ -110,4 +114,29 @@ sequence('a machine restarts before its peers notice the end of its connections'
   story.original.start()
   story.stage.wait(moveMs)
   t.same(story.copies.hostsAt(story.original).sort(), hostsOf(story.stage.brokers))
+})
+
+t.test('below the level, a copy stops and a folder moves, but nothing new is stored or sent', async t => {
+  t.teardown(adjust(featureRange, { max: twinsLevel - 1 }))
+  const incarnations = new Set<unknown>()
+  t.teardown(override(PeerLinks.prototype, 'join', join =>
+    function (this: PeerLinks, from, correlation, body) {
+      for (const sent of [body, this.discovered()]) incarnations.add(Reflect.get(sent, 'incarnation'))
+      join.call(this, from, correlation, body)
+    }))
+  await onStage((stage, original, witness) => {
+    const copies = new Copies(stage)
+    const twin = copies.of(original)
+    copies.expectToStop(twin)
+    t.notOk(twin.disk.sizes.has(notePath))
+    original.kill()
+    twin.start()
+    stage.wait(moveMs)
+    t.ok(isListed({ stage, copies, original, witness }, twin))
+    twin.kill()
+    twin.start()
+    stage.wait(moveMs)
+    t.equal(stage.world.noted('twin-stops', twin.number), 1, 'its own response stops no broker')
+  })
+  t.same([...incarnations], [undefined])
 })

@@ -55,7 +55,7 @@ import { SecurityFeed } from './security-feed.ts'
 import { SelfRegistration } from './self-registration.ts'
 import { PeerList } from './peer-list.ts'
 import { Publisher } from './publisher.ts'
-import { isReplaced, memberWith } from './registration.ts'
+import { isReplaced, loggedLevel, memberWith } from './registration.ts'
 import { FullBrokers } from './degraded/full-brokers.ts'
 
 export type { ControllerOptions } from './options.ts'
@@ -155,7 +155,13 @@ export class Controller implements Actor<ControllerMessage> {
       replicas,
       mayLead: member => this.#mayLead(member)
     })
-    this.#peers = new PeerList({ self, links: peers, state, known: knownPeers })
+    this.#peers = new PeerList({
+      self,
+      links: peers,
+      state,
+      known: knownPeers,
+      level: () => loggedLevel(options.entries)
+    })
     this.#broker = new SelfRegistration(options, state)
     const links = { state, others: () => this.#others(), send: this.#send.bind(this) }
     const changed = (): void => this.#publisher.cluster(this.#out)

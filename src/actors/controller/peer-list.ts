@@ -15,6 +15,7 @@ export interface PeerListOptions {
   /** The committed metadata. */
   readonly state: MetadataState
   readonly known: readonly PeerAddress[]
+  readonly level: () => number
 }
 
 export class PeerList {
@@ -80,19 +81,19 @@ export class PeerList {
 
   /** If the peer list has changed, sends it to the actor on each thread that connects to other brokers. */
   tell (out: Outbox): void {
-    const { links } = this.#options
+    const { links, level } = this.#options
     this.#forgetKnown()
     if (links.length === 0) return
     const peers = this.#others()
     const text = JSON.stringify(peers)
     if (text === this.#lastSent) return
     this.#lastSent = text
-    for (const actor of links) out.tell<PeersChanged>(actor, { kind: 'peers-changed', peers })
+    for (const actor of links) out.tell<PeersChanged>(actor, { kind: 'peers-changed', peers, level: level() })
   }
 
   /** Sends the peer list to a newly started actor that manages a thread's connections to other brokers. */
   sendAllTo (links: ActorId, out: Outbox): void {
-    out.tell<PeersChanged>(links, { kind: 'peers-changed', peers: this.#others() })
+    out.tell<PeersChanged>(links, { kind: 'peers-changed', peers: this.#others(), level: this.#options.level() })
   }
 
   /**

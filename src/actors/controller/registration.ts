@@ -176,6 +176,17 @@ export function assertFit (record: MetadataRecord, body: BrokerRegistration): vo
   if (record.kind === 'feature-finalized') assertLevel(record.level, body)
 }
 
+/**
+ * Returns the highest feature level in a metadata log. A start does not know yet what is committed, but a level is only
+ * proposed once all brokers support it, and {@link assertFit} keeps older versions off that log.
+ */
+export function loggedLevel (
+  entries: { readonly machine: { readonly state: MetadataState }, uncommitted(): Iterable<MetadataRecord> }
+): number {
+  const proposed = [...entries.uncommitted()].filter(record => record.kind === 'feature-finalized')
+  return Math.max(entries.machine.state.featureLevel, ...proposed.map(({ level }) => level))
+}
+
 /** @throws TooOld if the cluster's feature level is higher than this broker supports */
 export function assertLevel (level: number, body: BrokerRegistration): void {
   const problem = level > body.features.max ? levelProblem(body, level) : undefined

@@ -15,14 +15,14 @@ import {
   partitionsMax,
   timingFor
 } from '../../actors/controller/options.ts'
-import { TooOld } from '../../actors/controller/registration.ts'
+import { loggedLevel, TooOld } from '../../actors/controller/registration.ts'
 import type { JoinAttempted } from '../../actors/controller/rejoin.ts'
 import { othersRetention } from '../../actors/controller/metadata/others-retention.ts'
 import { groupConfig, groupConfigDefaults } from '../../actors/coordinator/groups/group-config.ts'
 import { GroupsInMemory } from '../../actors/coordinator/groups/groups-in-memory.ts'
 import { crc32c } from '../../base/encoding/crc32c.ts'
 import type { ActorId } from '../../base/ids.ts'
-import { featureRange } from '../../base/versions.ts'
+import { featureRange, twinsLevel } from '../../base/versions.ts'
 import { agreedGrace } from '../../config/agreed-retention.ts'
 import { suspendsExpiry } from '../../config/suspended-expiry.ts'
 import { archiveUrlOf } from '../../config/tiering.ts'
@@ -188,7 +188,11 @@ export async function openController (
           {
             config,
             membership,
-            request: { ...registration, incarnation, ...yields && { yields } },
+            request: {
+              ...registration,
+              ...loggedLevel(entries) >= twinsLevel && { incarnation },
+              ...yields && { yields }
+            },
             calls: ports.calls
           },
           peers

@@ -37,7 +37,7 @@ export async function openPeers (
     listen,
     discovered: () => ({
       ...discoveredOf({ clusterId, nodeId, member, founders, peers, ...originOf(membership) }, me),
-      incarnation
+      ...threadLinks.tellsIncarnation && { incarnation }
     }),
     findOriginal: async (address, hello) => await findOriginal(ports.calls, address, hello),
     readJoin: readJoinRequest,

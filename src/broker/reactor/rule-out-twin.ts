@@ -1,5 +1,7 @@
 /** Runs a starting broker's search for its original, with the addresses from its metadata log. */
 import type { ControllerOptions } from '../../actors/controller/options.ts'
+import { loggedLevel } from '../../actors/controller/registration.ts'
+import { twinsLevel } from '../../base/versions.ts'
 import { TwinCheck } from '../../discovery/twins.ts'
 import { Unstartable } from '../../runtime/actors/cell.ts'
 import type { OpenedMetadata } from './metadata-opening.ts'
@@ -22,8 +24,9 @@ export async function ruleOutTwin (
   const byNode = new Map([...entries.machine.state.brokers.values(), ...newer].map(broker => [broker.nodeId, broker]))
   const brokers = [...byNode.values()].filter(({ raftHost }) => raftHost !== '')
     .map(({ directoryId, raftHost: host, raftPort: port }) => ({ directoryId, host, port }))
-  const run = { nodeName, directoryId, incarnation }
-  const check = new TwinCheck({ run, address, brokers, dataDir, ports, logger, stop })
+  const run = { nodeName, directoryId, incarnation, address }
+  const mayNote = loggedLevel(entries) >= twinsLevel
+  const check = new TwinCheck({ run, brokers, dataDir, mayNote, ports, logger, stop })
   const { reason, waitedMs } = await check.run()
   if (reason !== undefined) throw new Unstartable(reason)
   return { waitedMs, onTwin: reason => ({ run: () => check.stop(reason) }) }

@@ -84,7 +84,7 @@ export interface Hello {
   readonly thread: number
   /** The user on whose behalf the web console sends requests, if the purpose is `client`. */
   readonly caller?: Caller
-  /** Identifies the sender's process. Consoles, and versions before 0.6.0, omit it. */
+  /** Identifies the sender's process. Since feature level 17. Consoles omit it. */
   readonly incarnation?: number | undefined
 }
 

@@ -79,6 +79,8 @@ export interface OutgoingHost {
   sent(bytes: number): void
   dropped(frames: number): void
   opened(link: Outgoing): void
+  /** Called for each further welcome, which may be the first with an incarnation if the feature level has risen. */
+  confirmed(link: Outgoing): void
   /** Called when a peer has found another process at this broker's registered address. */
   rejectedAsTwin(reason: string): void
   /**
@@ -384,6 +386,8 @@ class Attempt implements FrameHandler {
         this.#onHelloResponse(key, reader)
       } else if (key === FrameKey.welcome) {
         this.#unacknowledgedHellos = this.#silentChecks = 0
+        this.incarnation ??= readWelcome(reader).incarnation
+        this.#host.confirmed(this.#link)
         if (correlation === lastProbe) this.#link.drained()
       } else {
         if (version !== this.version) throw new ProtocolError(`a frame of version ${version}`)

@@ -71,7 +71,13 @@ export interface PeerLinksParts {
   readonly self: ActorId
   readonly runtime: PeerRuntime
   /** What this thread's replicas and its Kafka server know about the links. */
-  readonly shared?: { readonly down: Set<MemberId>, readonly outages: Map<MemberId, Outage>, readonly allRely: boolean }
+  readonly shared?: {
+    readonly down: Set<MemberId>
+    readonly outages: Map<MemberId, Outage>
+    readonly allRely: boolean
+    readonly tellsIncarnation: boolean
+    loggedLevel: number
+  }
   /** Called on thread 0 when a peer returns the beat that was sent at this monotonic time. */
   readonly onBeat?: (member: MemberId, sentAt: number) => void
   readonly transport: Transport

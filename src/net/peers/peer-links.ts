@@ -299,7 +299,8 @@ export class PeerLinks implements Actor<PeersMessage>, ReceptionHost {
 
   // ---- peers and their liveness
 
-  #changePeers ({ peers }: PeersChanged): void {
+  #changePeers ({ peers, level }: PeersChanged): void {
+    if (this.#parts.shared !== undefined) this.#parts.shared.loggedLevel = level
     this.#subscribed = true
     this.#peers.change(peers)
     // Tell the controller again which peers are up, because it may have restarted and forgotten that.

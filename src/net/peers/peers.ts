@@ -181,9 +181,12 @@ export class Peers implements OutgoingHost {
     return this.#peers.get(member)?.bulk
   }
 
-  /** Whether a hello comes from another process than the one at the member's address: a new one, or a twin. */
+  /**
+   * Whether a hello comes from another process than the one at the member's address: a new one, or a twin. A sender
+   * without an incarnation has yet to learn the feature level, for which it must be heard.
+   */
   doubts ({ from, incarnation }: Hello): boolean {
-    return (this.#peers.get(from)?.incarnation ?? incarnation) !== incarnation
+    return incarnation !== undefined && (this.#peers.get(from)?.incarnation ?? incarnation) !== incarnation
   }
 
   tellController ({ member, up }: PeerStatus): void {
@@ -327,7 +330,7 @@ export class Peers implements OutgoingHost {
       to: member,
       purpose,
       thread: this.thread,
-      incarnation
+      incarnation: this.#parts.shared?.tellsIncarnation === true ? incarnation : undefined
     }
   }
 
@@ -360,6 +363,10 @@ export class Peers implements OutgoingHost {
       { member: peer.member, purpose: purposeNames[purpose], version, peerThread },
       'link to a peer is open'
     )
+  }
+
+  confirmed ({ peer, peerIncarnation }: Outgoing): void {
+    this.#peers.get(peer.member)!.incarnation ??= peerIncarnation
   }
 
   rejectedAsTwin (reason: string): void {

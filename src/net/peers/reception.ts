@@ -240,6 +240,8 @@ export class Incoming implements FrameHandler {
     }
     if (key === FrameKey.hello) { // a repeated hello probes the connection
       this.#hasProbe = true
+      // The feature level may have risen since the connection opened.
+      if (hello.incarnation === undefined) this.#hello = { ...hello, incarnation: readHello(reader)?.incarnation }
       this.#seekOriginal()
       return this.#confirm(correlation)
     }
@@ -260,7 +262,9 @@ export class Incoming implements FrameHandler {
 
   #confirm (correlation: number): void {
     const { host, acceptor } = this.#reception
-    const { member, incarnation } = host.identity!
+    const { member } = host.identity!
+    // The hello shows the feature level, even before this broker has read its log.
+    const incarnation = this.#hello?.incarnation === undefined ? undefined : host.identity!.incarnation
     this.#send(welcomeFrame(correlation, { version: this.#version, member, acceptor, incarnation }))
   }
 

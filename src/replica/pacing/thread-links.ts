@@ -5,7 +5,7 @@
  */
 import type { Clock } from '../../base/clock.ts'
 import type { MemberId } from '../../base/ids.ts'
-import { healthLevel } from '../../base/versions.ts'
+import { healthLevel, twinsLevel } from '../../base/versions.ts'
 import type { RaftLinks } from '../../raft/ports.ts'
 import type { Outage } from '../link-messages.ts'
 import { AppendWindow } from './append-window.ts'
@@ -22,6 +22,8 @@ export class ThreadLinks implements RaftLinks {
   readonly down = new Set<MemberId>()
   readonly outages = new Map<MemberId, Outage>()
   readonly hasFollowerReads: boolean
+  /** The feature level that came with the list of peers. A starting broker's threads get their metadata much later. */
+  loggedLevel = 0
   readonly #clock: Clock
   readonly #tickMs: number
   readonly #featureLevel: () => number
@@ -42,6 +44,10 @@ export class ThreadLinks implements RaftLinks {
 
   get allRely (): boolean {
     return this.#featureLevel() >= healthLevel
+  }
+
+  get tellsIncarnation (): boolean {
+    return Math.max(this.loggedLevel, this.#featureLevel()) >= twinsLevel
   }
 
   mayRetry (to: MemberId): boolean {

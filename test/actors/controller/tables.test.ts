@@ -195,7 +195,13 @@ t.test("sessions: only a broker's own word prolongs its session", async t => {
 
 t.test('peers: what was heard counts more than a log that is behind it, and less than what the log says after it', async t => {
   const state = new MetadataState(founders(2))
-  const list = new PeerList({ self: member(1), links: [9 as ActorId], state, known: [] })
+  const list = new PeerList({
+    self: member(1),
+    links: [9 as ActorId],
+    state,
+    known: [],
+    level: () => state.featureLevel
+  })
   const out = outbox()
   /** Where the links look for broker 2 once the log has come to that registration. */
   const after = (raftHost: string): string => {

@@ -81,7 +81,13 @@ export class Broker {
   readonly beatsMs: number[] = []
   /** All that groups and controller were told, in order; bytes are copies. */
   readonly received: Received[] = []
-  readonly shared = { down: new Set<MemberId>(), outages: new Map<MemberId, Outage>(), allRely: false }
+  readonly shared = {
+    down: new Set<MemberId>(),
+    outages: new Map<MemberId, Outage>(),
+    allRely: false,
+    tellsIncarnation: true,
+    loggedLevel: 0
+  }
   system!: ActorSystem
   port = 0
   peers: PeerAddress[] = []
