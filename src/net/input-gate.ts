@@ -17,7 +17,9 @@ export const gateLimits = {
   measureMs: 10,
   /** The trickle never stops, because only clients can drain a broker. */
   bytesPerSecondMin: 128 * 1024,
-  pauseMsMax: 2000
+  pauseMsMax: 2000,
+  /** While memory is short, each input waits this long for a slow thread, before which even a trickle piles up. */
+  holdMsMax: 3000
 } as const
 const calmTurns = { min: 4, max: 16 }
 
@@ -49,6 +51,8 @@ export class InputGate {
   #unmeasuredBytes = 0
   #measuredMs = -Infinity
   #pausedUntilMs = -Infinity
+  /** 0 unless the next input waits for another thread. */
+  #heldUntilMs = 0
   #isLagging = false
   #isWary = false
   #willServe = false
@@ -114,15 +118,14 @@ export class InputGate {
     this.#isLagging = lagMs > gateLimits.lagMsMax
     const isPaced = this.#isLagging || this.#leftBytes < memory.brinkBytes
     this.#isWary = isLate || isPaced || this.#isAwaited
-    // Even a trickle would pile up in front of a slow thread. That thread catches up without any input.
-    if (lagMs > 0 && isPaced && memory.isShort) {
-      this.#pausedUntilMs = Math.max(this.#pausedUntilMs, nowMs + gateLimits.measureMs)
-    }
+    this.#heldUntilMs = lagMs > 0 && isPaced && memory.isShort ? this.#heldUntilMs || nowMs + gateLimits.holdMsMax : 0
+    if (nowMs < this.#heldUntilMs) this.#pausedUntilMs = Math.max(this.#pausedUntilMs, nowMs + gateLimits.measureMs)
     return !isLate && (!isPaced || nowMs >= this.#pausedUntilMs)
   }
 
   /** The less is left, the longer the pause in which this input's garbage can go, and its state can be judged. */
   #pace (bytes: number): void {
+    this.#heldUntilMs = 0
     const { brinkBytes, threads } = this.#memory
     const leftBytes = this.#isLagging ? 0 : this.#leftBytes
     if (leftBytes >= brinkBytes && !this.#isLagging) return

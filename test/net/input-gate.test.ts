@@ -62,15 +62,17 @@ t.test('input trickles while another thread lags', async t => {
   t.same([passes(mib), passes(mib)], [true, false])
 })
 
-t.test('while memory is short, only small requests pass until a lagging thread has caught up', async t => {
+t.test('while memory is short, each large request waits some seconds for a lagging thread', async t => {
   const { scheduler, truth, resumed, passes } = setUp(100 * mib)
   truth.lagMs = gateLimits.lagMsMax + 1
-  t.same([passes(mib), passes(100)], [false, true])
-  await scheduler.advance(2 * pauseMsMax)
+  t.same([passes(mib), passes(mib), passes(100)], [false, false, true])
+  await scheduler.advance(gateLimits.holdMsMax - measureMs)
   t.same(resumed, [])
+  await scheduler.advance(gateLimits.holdMsMax - measureMs)
+  t.same(resumed, ['flood'])
   truth.lagMs = 0
   await scheduler.advance(2 * measureMs)
-  t.same(resumed, ['flood'])
+  t.same(resumed, ['flood', 'flood'])
 })
 
 t.test("a calm client's large request does not queue behind a flood", async t => {
