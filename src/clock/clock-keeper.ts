@@ -210,6 +210,8 @@ export class ClockKeeper implements ComparedClock {
     if (!isUndecided) this.#isEstimate = agreement?.isEstimate === true
     if (!isUndecided && !this.#isEstimate) this.#gaps.close(now + this.#wall, now + wall)
     if (this.#hasMajority) this.#gaps.endBy(now + wall)
+    // The true date may also arrive as the estimate of a peer that has heard it first.
+    if (this.#isEstimate && !agrees(wall, this.#wall)) this.#gaps.close(now + this.#wall, now + wall)
     // A further jump gets a wait of its own.
     if (!agrees(wall, this.#wall)) this.#jumpEndsAt = Infinity
     this.#wall = wall

@@ -170,6 +170,16 @@ t.test('only one of three has got the time: a short delay counts from the date t
   for (const { clock } of all.list) t.ok(clock.unconfirmedJump()!.leftMs >= deliveryWaitMs - settleMs)
 })
 
+t.test('the time arrives through a peer whose own clock is still in 1970: the gap stays', async t => {
+  const all = Machines.started(3)
+  const [a, b] = three(all)
+  boot(all, all.list, month)
+  const response = { kind: 'clock-response', askedAt: a.monotonicMs(), ...b.keeper.read() } as const
+  a.keeper.heard(b.member, { ...response, estimateMs: all.trueMs })
+  setClocks(all)
+  for (const { keeper } of all.list) t.equal(keeper.lastRun.gaps!.length, 1)
+})
+
 t.test('a new folder starts in 1970, and boots there again just after it has got the time', async t => {
   const all = new Machines(1)
   const [a] = three(all)
