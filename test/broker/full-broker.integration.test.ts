@@ -152,7 +152,9 @@ t.test('KafkaJS loses nothing when it reuses the sequence numbers of a send that
   await send(['g'])
   const values: string[] = []
   client.consumer({ group: 'readers', topics: ['orders'] })
-    .forEach(({ value }) => void values.push(String(value))).catch(t.error)
+    .forEach(({ value }) => {
+      values.push(String(value))
+    }).catch(t.error)
   await until(() => values.includes('g'))
   t.same(values, [...'abcdefg'])
 })

@@ -251,7 +251,7 @@ t.test('a test with fake timers starts a broker before its last run', async t =>
   const all = Machines.started(1)
   const [a] = three(all)
   Object.assign(Date, { isMock: true })
-  t.teardown(() => void Reflect.deleteProperty(Date, 'isMock'))
+  t.teardown(() => Reflect.deleteProperty(Date, 'isMock'))
   boot(all, [a], 0)
   t.equal(a.clock.dueMs(), a.wallMs())
   t.equal(a.clock.unconfirmedJump(), undefined)

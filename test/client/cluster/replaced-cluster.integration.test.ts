@@ -28,8 +28,9 @@ async function openSite (t: Test) {
   return {
     newClient: () => new RingMQ({ brokers: `${host}:${port}`, timeout: '2m' }),
     warnings: () => calls().map(({ args }) => args[0]).filter(text => /has replaced/.test(String(text))),
-    start: async (options?: BrokerOptions) =>
-      broker = await openBroker(t, { advertisedAddr: host, advertisedPort: port, ...options }),
+    start: async (
+      options?: BrokerOptions
+    ) => (broker = await openBroker(t, { advertisedAddr: host, advertisedPort: port, ...options })),
     mend: () => (isCut = false),
     cut (): void {
       isCut = true
@@ -60,7 +61,9 @@ t.test('after a restore, nothing skips the messages that reuse offsets', async t
   const seen: Record<string, string[]> = {}
   const note = (name: string) => {
     const values: string[] = seen[name] = []
-    return ({ value }: { value: unknown }): void => void values.push(String(value))
+    return ({ value }: { value: unknown }): void => {
+      values.push(String(value))
+    }
   }
   const optionsOf = (group: string) => ({ group, topics: [topic], start: 'earliest', onError: tell(group) } as const)
   const haveSeen = (value: string) => until(() => Object.values(seen).every(values => values.includes(value)))
