@@ -109,6 +109,16 @@ export class Stage {
     return stage
   }
 
+  /** Returns a stage for a broker on the default ports, which the caller has started and limited. */
+  static around (pid: number, memoryMib: number): Stage {
+    const stage = new Stage({ memoryMib, threads: 1, isWatched: true }, 1)
+    const node = { address: '127.0.0.1:9092', place: { host: '127.0.0.1', clientPort: 9092 }, process: { pid } }
+    stage.cluster = { addresses: [node.address], nodes: [node], running: [node] } as unknown as Cluster
+    stage.#jobsPort = 11_300
+    stage.admin = stage.#client()
+    return stage
+  }
+
   get address (): string {
     return this.cluster.running[0]!.address
   }

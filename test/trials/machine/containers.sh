@@ -6,9 +6,17 @@ build_image() {
   docker import --change 'ENV PATH=/usr/local/bin:/usr/bin:/bin:/usr/sbin:/sbin' base.tar \
     "$(sed -n 's/^FROM //p' /opt/ringmq/Dockerfile)" > /dev/null
   check 'the image builds' '' docker build --tag ringmq /opt/ringmq
+  sync
+}
+
+remove_leftovers() {
+  docker ps --all --quiet | xargs --no-run-if-empty docker rm --force > /dev/null
+  docker volume prune --all --force > /dev/null
 }
 
 state() { docker inspect --format '{{.State.Status}} {{.State.ExitCode}}' "$@"; }
+pid_of() { docker inspect --format '{{.State.Pid}}' "$1"; }
+has_restarted() { [ "$(docker inspect --format '{{.RestartCount}}' "$1")" = "$2" ]; }
 has_settled() { is_ready || [[ $(state broker) != running* ]]; }
 becomes_ready() { eventually has_settled && is_ready || { docker logs broker; false; }; }
 remove() { docker rm --force --volumes broker > /dev/null; }
@@ -32,6 +40,48 @@ part_docker() {
   docker stop -t 90 broker > /dev/null
   check 'it stops cleanly' '^exited 0$' state broker
   remove
+}
+
+returns() { eventually has_restarted broker "$1" && eventually is_ready; }
+
+part_restarts() {
+  build_image
+  check "the manual's command works" '' manual '--restart unless-stopped'
+  check 'it starts' '' becomes_ready || { remove; return; }
+  check 'it sees the limit' 'a memory limit of 512' docker logs broker
+  check 'it takes messages' '' produce
+  kill -KILL "$(pid_of broker)"
+  check 'a killed broker is restarted' '' returns 1
+  check 'process 1 ends after a thread has hung' '' hang_thread "$(pid_of broker)"
+  check 'the log says why' 'thread stuck' docker logs broker
+  check 'it is restarted' '' returns 2
+  check 'it has the messages' '' has_messages
+  docker stop broker > /dev/null
+  check 'it stops cleanly' '^exited 0$' state broker
+  remove
+}
+
+# The load runs in the container's network, because Docker's proxy would read on behalf of clients that do not.
+grow() { timeout 900 nsenter --net --target "$1" node /opt/ringmq/load.mjs "$LOAD" "$@" > growth.txt; }
+
+part_memory() {
+  local mib=512 pid group
+  start --memory ${mib}m --memory-swap ${mib}m --cpus 0.5 "${broker[@]}" || { remove; return; }
+  pid=$(pid_of broker); group=/sys/fs/cgroup$(cut -d : -f 3 "/proc/$pid/cgroup")
+  check "it serves a healthy client beside the load $LOAD" '' grow "$pid" $mib
+  cat growth.txt
+  check 'the kernel has killed nothing' 'oom_kill 0' cat "$group/memory.events" &&
+    echo "the peak was $(($(< "$group/memory.peak") >> 20)) MiB, with sockets and cached files"
+  check 'the CPU limit has applied' 'nr_throttled [1-9]' cat "$group/cpu.stat"
+  check 'no actor or thread has crashed' '' fails has_printed 'crashed|thread exited'
+  check 'it takes messages afterwards' '' produce
+  remove
+}
+
+part_config_file() {
+  build_image; echo 'data_dir: /var/lib/ringmq' > /srv/broker.yaml
+  check "it warns that the image's variable overrides the file" '"/var/lib/ringmq".*RINGMQ_DATA_DIR.*"/data"' \
+    once --volume /srv/broker.yaml:/broker.yaml ringmq config check /broker.yaml
 }
 
 part_hardened() {

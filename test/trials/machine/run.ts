@@ -1,9 +1,12 @@
 /**
- * `npm run trial machine -- [--folder DIR] [PART...]` boots Debian 13 in QEMU, and runs the deployment files under its
- * systemd and Docker. The machine has no network and needs no hardware acceleration.
+ * `npm run trial machine -- [--folder DIR] [--load NAME] [--preinstall] [PART...]` boots Debian 13 in QEMU, and runs the
+ * deployment files under its systemd and Docker. The machine has no network and needs no hardware acceleration. The
+ * trial needs root, and Debian's packages mmdebstrap, qemu-system-x86 and e2fsprogs.
  *
- * A part is a function in systemd.sh, containers.sh or compose.sh, and all run by default. With `--folder`, the next
- * run reuses the installed systems. It needs root, and Debian's packages mmdebstrap, qemu-system-x86 and e2fsprogs.
+ * - A part is a function in systemd.sh, containers.sh or compose.sh, and all run by default.
+ * - With `--folder`, the next run reuses the installed systems, and the image unless the package has changed.
+ * - `--load` chooses the load of `npm run trial growth` for the part `memory`.
+ * - With `--preinstall`, the host performs the Dockerfile's `npm install`, which takes the emulator many minutes.
  */
 import { spawnSync } from 'node:child_process'
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
@@ -12,8 +15,16 @@ import { join, resolve } from 'node:path'
 import { parseArgs } from 'node:util'
 import { useCurrentBuild } from '../../../scripts/build/current.mjs'
 import { projectRoot } from '../../support/folders.ts'
+import { bundleLoad } from './bundle-load.ts'
 
-const { values, positionals } = parseArgs({ options: { folder: { type: 'string' } }, allowPositionals: true })
+const { values, positionals } = parseArgs({
+  options: {
+    folder: { type: 'string' },
+    load: { type: 'string', default: 'unread-fetches' },
+    preinstall: { type: 'boolean', default: false }
+  },
+  allowPositionals: true
+})
 const parts = ['systemd.sh', 'containers.sh', 'compose.sh']
   .flatMap(name => readFileSync(join(import.meta.dirname, name), 'utf8').match(/(?<=^part_)\w+/gm)!)
 const unknown = positionals.find(part => !parts.includes(part))
@@ -25,5 +36,7 @@ if (unknown !== undefined) {
 useCurrentBuild()
 const folder = resolve(values.folder ?? mkdtempSync(join(tmpdir(), 'ringmq-machine-')))
 const args = [join(import.meta.dirname, 'boot.sh'), folder, ...positionals.length > 0 ? positionals : parts]
-process.exitCode = spawnSync('bash', args, { cwd: projectRoot, stdio: 'inherit' }).status ?? 1
+const env = { ...process.env, LOAD: values.load, PREINSTALL: String(values.preinstall) }
+await bundleLoad(join(folder, 'load.mjs'))
+process.exitCode = spawnSync('bash', args, { cwd: projectRoot, env, stdio: 'inherit' }).status ?? 1
 if (values.folder === undefined) rmSync(folder, { recursive: true })

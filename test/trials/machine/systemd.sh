@@ -9,25 +9,23 @@ property() { systemctl show --value --property "$2" "$1"; }
 has_property() { [ "$(property "$1" "$2")" = "$3" ]; }
 journal() { journalctl --output cat --unit "$1"; }
 has_logged() { [[ $(journal "$1") =~ $2 ]]; }
+log_in() { login=("${admin_login[@]}" -X "sasl.password=$(< security/admin.password)"); }
 start_service() { systemctl restart ringmq && eventually is_ready || { journal ringmq; false; }; }
 
 install_service() {
   if [ ! -d security ]; then
     ringmq security init security localhost > /dev/null
-    useradd --system ringmq
-    mkdir -p /etc/ringmq
-    cp $units/ringmq.service /etc/systemd/system/
-    cp -r security/broker /etc/ringmq/security
-    chown -R ringmq /etc/ringmq/security
+    check "the manual's installation works" '' manual 'useradd --system'
   fi
   systemctl stop ringmq; rm -rf /var/lib/ringmq
   sed s/broker-1.example.net/localhost/ $units/broker.yaml > /etc/ringmq/broker.yaml
-  login=("${admin_login[@]}" -X "sasl.password=$(< security/admin.password)")
+  log_in
 }
 
+# restarts_after COMMAND... calls the command with the broker's process id.
 restarts_after() {
   local restarts=$(property ringmq NRestarts)
-  kill "-$1" "$(property ringmq MainPID)"
+  "$@" "$(property ringmq MainPID)" || return
   eventually has_property ringmq NRestarts $((restarts + 1)) && eventually is_ready
 }
 
@@ -47,12 +45,41 @@ part_systemd() {
   check 'it serves the API' '"orders"' \
     page --cacert security/ca.pem --user "admin:$(< security/admin.password)" https://localhost:9092/api/v1/topics
   for signal in KILL HUP; do
-    check "it restarts after SIG$signal" '' restarts_after $signal
+    check "it restarts after SIG$signal" '' restarts_after kill -$signal
     check 'it has the messages' '' has_messages
   done
   systemctl stop ringmq
   check 'it stops cleanly' '' has_property ringmq Result success
   check 'it stays stopped' '' has_property ringmq ActiveState inactive
+}
+
+as_collector() { setpriv --reuid collector --regid collector --init-groups "$@"; }
+
+part_reboot() {
+  local login; install_service
+  useradd --system collector
+  systemctl --quiet enable ringmq
+  check 'the machine is told to wait for the time' '' manual 'enable systemd-time-wait-sync'
+  COLLECTOR=collector check 'the audit log is shared' '' manual LogsDirectoryMode
+  check 'it starts' '' eventually is_ready
+  check 'it restarts after a thread has hung' '' restarts_after hang_thread
+  check 'the log says why' 'thread stuck' grep --recursive thread /var/log/ringmq
+  sync
+  check 'it takes messages' '' produce
+  reset_machine after_reboot
+}
+
+after_reboot() {
+  local login; log_in
+  check 'it starts at boot' '' eventually is_ready
+  check 'the wait for a time server has ended' '^timeout$' property systemd-time-wait-sync Result
+  check 'the broker has waited for that' '' test "$(property ringmq ExecMainStartTimestampMonotonic)" \
+    -gt "$(property systemd-time-wait-sync InactiveEnterTimestampMonotonic)"
+  check 'it has the messages' '' has_messages
+  check 'the collector still reads the audit log' '"event"' as_collector cat /var/log/ringmq/audit.log
+  check 'it cannot read the data' 'denied' fails as_collector ls /var/lib/ringmq
+  check "it cannot read the broker's secrets" 'denied' fails as_collector ls /etc/ringmq/security
+  systemctl --quiet disable --now ringmq
 }
 
 part_other_folder() {
