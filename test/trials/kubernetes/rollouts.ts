@@ -9,7 +9,7 @@ import { featureRange } from '../../../src/base/versions.ts'
 import type { ClusterStatus } from '../../../src/net/gateway/cluster-status.ts'
 import type { SecurityFolder } from '../../security/kit.ts'
 import { runPasted } from '../../system/deploy/container.ts'
-import { chart } from '../../system/deploy/tools.ts'
+import { chart, run } from '../../system/deploy/tools.ts'
 import { openRelease } from '../last-release.ts'
 import { call, kubectl } from './control-plane.ts'
 import { Load } from './load.ts'
@@ -137,13 +137,15 @@ async function mistype ({ release }: Site): Promise<void> {
 
 /** Without that check, the rollout halts. Another broker survives a restart, and the manual's step repairs the rest. */
 async function rollback ({ release, load }: Site): Promise<void> {
+  const history: any[] = JSON.parse((await run('helm', 'history', 'mq', '--output=json')).stdout)
+  const { revision } = history.find(({ status }) => status === 'deployed')
   await release.apply('', [mistake, '--no-hooks'])
   await poll(() => release.pod(2).log.includes('7dayz'))
   const [restarted, broken] = [release.pod(0), release.pod(2)]
   restarted.container!.signal('SIGKILL')
   await poll(() => restarted.exitCodes.length === 1 && restarted.isReady)
   await load.goesOn()
-  await runPasted(commandsOf('When an upgrade fails')[0]!)
+  await runPasted(`REVISION=${revision}\n${commandsOf('When an upgrade fails')[0]}`)
   await release.replaced(broken)
   assert.equal(release.pod(0), restarted, 'the rollback leaves the other pods alone')
 }
