@@ -116,7 +116,7 @@ t.test('property: each peer receives its messages in order, at any sizes and pac
 })
 
 t.test('a small container gets smaller rings and spill areas', async t => {
-  t.equal(meshSizesFor(3, 512 << 20).ringBytes, 2 << 20)
-  t.equal(meshSizesFor(8, 1 << 30).spillBytes, 4 << 20)
+  t.equal(meshSizesFor(3, 512 << 20).ringBytes, 4 << 20)
+  t.equal(meshSizesFor(8, 1 << 30).spillBytes, 8 << 20)
   t.same(meshSizesFor(2, 1 << 30), meshSizesFor(2))
 })

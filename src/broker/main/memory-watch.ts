@@ -22,7 +22,8 @@ const kernelEveryMs = 1000
 /** The next measurement comes before memory that grows this fast could need attention. */
 const growthBytesPerMs = 2 * 2 ** 20
 /** A cgroup kills about 10 MiB below its limit, and evicts Node's mapped code even earlier. */
-const brinkBytesOf = (limitBytes: number): number => Math.min(128 * 2 ** 20, 4 * 2 ** 20 + limitBytes * 5 / 64)
+const brinkBytesOf = (limitBytes: number): number =>
+  Math.min(128 * 2 ** 20, 36 * 2 ** 20 + limitBytes * 3 / 64, limitBytes / 8)
 
 export function createMemoryBoard ({ config, threads }: Sizing, { limit, memoryBytes }: Machine): MemoryBoard {
   // A process may exceed a soft limit, so that is no reason to refuse anything.

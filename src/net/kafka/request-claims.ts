@@ -15,7 +15,7 @@ import type { Exchange, Session } from './session.ts'
 export const claimedBytesMin = 256 * 1024
 /** Up to this size, batches claim nothing because credit bounds them, and neither do the results that end jobs. */
 const ordinaryBytesMax = 8 * 2 ** 20
-/** Near the brink, credit allows more than is free. This still covers the largest request of a default client. */
+/** At the brink, credit allows more than is free. This still covers the largest request of a default client. */
 const brinkBatchBytesMax = 1.25 * 2 ** 20
 /** How many times its bytes a request takes. A put is also serialized for its thread, cached, and put in a batch. */
 const [batchCopies, otherCopies] = [5, 9]
@@ -93,7 +93,7 @@ export class RequestClaims {
   #isOrdinary (api: AnyApi, frameBytes: number): boolean {
     if (frameBytes > ordinaryBytesMax) return false
     if (!batchApis.has(api)) return api === apis.jobFinish
-    return frameBytes <= brinkBatchBytesMax || this.#memory.leftBytes >= 1.5 * this.#memory.brinkBytes
+    return frameBytes <= brinkBatchBytesMax || this.#memory.leftBytes >= this.#memory.brinkBytes
   }
 
   #grant (session: Session, turn: Turn, claim: Lender): void {

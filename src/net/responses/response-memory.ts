@@ -31,7 +31,7 @@ export interface Holder {
 
 /** The responses to one API or command. Their size is unknown beforehand, so the recent ones predict it. */
 export class ResponseKind {
-  /** The largest recent response. It fades while no request waits. */
+  /** The largest recent response. It fades while no request waits, and in a shortage none is in flight. */
   recentBytes: number | undefined
   isPaused = false
   /** The lookups in flight. Checks forget them, because one that awaits a leader must not block the others. */
@@ -192,16 +192,23 @@ export class ResponseMemory {
       else if (!this.isAmple) holder.yieldAfter(responseLimits.patientChecks)
     }
     for (const kind of this.#kinds.values()) {
-      // A slow disk must not let large lookups pile up.
-      if ((kind.recentBytes ?? 0) <= lookupBytes.min || this.#checks % responseLimits.stallChecks === 0) {
-        kind.open.clear()
-      }
-      if (kind.recentBytes === undefined || kind.isAwaited) continue
-      kind.recentBytes = kind.recentBytes > ordinaryBytesMax ? kind.recentBytes * 0.75 : undefined
+      const isUsed = kind.isAwaited || (kind.open.size > 0 && this.#memory.isShort)
+      if (this.#checks % this.#patienceWith(kind) === 0) kind.open.clear()
+      if (kind.recentBytes === undefined) continue
       this.checkLater()
+      if (isUsed) continue
+      kind.recentBytes = kind.recentBytes > ordinaryBytesMax ? kind.recentBytes * 0.75 : undefined
     }
     if (this.holders.size + this.#awaited.size > 0) this.checkLater()
     this.serveSoon()
+  }
+
+  /** Returns how many checks lookups in flight count. A slow disk or thread must not let large ones pile up. */
+  #patienceWith ({ recentBytes }: ResponseKind): number {
+    const { stallChecks, patientChecks } = responseLimits
+    if (recentBytes === undefined) return this.#memory.leftBytes < this.#memory.brinkBytes ? stallChecks : 1
+    if (recentBytes <= lookupBytes.min) return 1
+    return this.#memory.isShort ? patientChecks : stallChecks
   }
 
   close (): void {

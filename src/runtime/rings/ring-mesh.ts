@@ -16,7 +16,7 @@ export interface RingMeshOptions {
 }
 
 /** The memory that each thread gets for large or backlogged messages, in its outgoing rings or in an overflow area. */
-const backlogBytesRange = { min: 4 << 20, max: 16 << 20 }
+const backlogBytesMax = 16 << 20
 /** The total size of a thread's outgoing ring buffers if it also has an overflow area for what does not fit them. */
 const smallRingsBytes = 1 << 20
 const smallRingBytesMin = 16 << 10
@@ -26,8 +26,7 @@ const smallRingBytesMin = 16 << 10
  * container gets less, because the pages are first touched under overload, and are never returned.
  */
 export function meshSizesFor (threads: number, memoryBytes = Infinity): { ringBytes: number, spillBytes: number } {
-  const shareBytes = 2 ** Math.floor(Math.log2(memoryBytes / 32 / threads))
-  const backlogBytes = Math.max(backlogBytesRange.min, Math.min(backlogBytesRange.max, shareBytes))
+  const backlogBytes = memoryBytes / threads < 512 << 20 ? backlogBytesMax / 2 : backlogBytesMax
   if (threads <= 3) return { ringBytes: backlogBytes / 2, spillBytes: 0 }
   const ringBytes = 2 ** Math.floor(Math.log2(smallRingsBytes / threads))
   return { ringBytes: Math.max(smallRingBytesMin, ringBytes), spillBytes: backlogBytes }
