@@ -121,3 +121,14 @@ t.test('workers can connect to a full broker, until connections would outgrow it
   kit.measure(512 * mib)
   t.equal(memoryShortageOf(connectionsMin - 1, kit.memory), undefined)
 })
+
+t.test('a large lookup that a slow thread holds up keeps further ones from piling up behind it', async t => {
+  const { memory, connect, check } = fullBroker()
+  const [kind, { account }] = [memory.kind('peek'), connect()]
+  kind.recentBytes = 4 * mib
+  kind.open.add({})
+  for (let i = 1; i < responseLimits.patientChecks; i++) check()
+  t.notOk(account.admits(kind))
+  check()
+  t.ok(account.admits(kind), 'until it is forgotten')
+})
