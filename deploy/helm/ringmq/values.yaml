@@ -1,4 +1,5 @@
-# Helm's notes name the values that the chart ignores, such as mistyped keys. With true, the chart refuses them.
+# Helm's notes name the values that are ignored or look mistaken, such as mistyped keys outside `config`. With true,
+# the chart refuses them.
 strict: false
 
 # The number of brokers: 1, or at least 3. Change it here, because `kubectl scale` gives a new pod no settings. After

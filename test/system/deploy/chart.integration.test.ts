@@ -64,6 +64,35 @@ t.test('ignored values are named, and refused only on request', withHelm, async 
   await t.rejects(install({ config: { data_dir: '/other' }, strict: true }), /config.data_dir is overridden/)
 })
 
+t.test('values that look mistaken are named, and their proper forms are not', withHelm, async t => {
+  const { notes } = await install({
+    jobs: { enabled: 'false' },
+    metrics: { enabled: 'false' },
+    archive: { store: 'bucket/archive' },
+    backup: { store: 's3://bucket/backups' },
+    resources: { limits: { memory: '512Mi' } },
+    config: { listeners: [{ name: 'outside', auth: ['certificate'] }] },
+    extraEnv: { TZ: 'UTC' }
+  })
+  t.strictSame(notes.split('WARNING')[1]!.match(/(?<=^ {2})\S+/gm), [
+    'backup.store',
+    'extraEnv',
+    'jobs.enabled',
+    'metrics.enabled',
+    'archive.store',
+    'resources.limits.memory',
+    'config.listeners'
+  ])
+  const proper = await install({
+    metrics: { enabled: 'true' },
+    archive: { store: '/archive/other', claim: 'archive' },
+    backup: { store: 's3://bucket/backups', schedule: '@daily', resources: { limits: null } },
+    resources: { requests: { memory: 1.5 * 2 ** 30 }, limits: { memory: '1.5Gi' } },
+    config: { listeners: [{ name: 'outside', bind: '0.0.0.0:9000' }] }
+  })
+  t.notMatch(proper.notes, 'WARNING')
+})
+
 t.test('pods take the usual fields, and keep the labels that select them', withHelm, async t => {
   const spread = { maxSkew: 1, topologyKey: 'zone', whenUnsatisfiable: 'DoNotSchedule' }
   const extraEnv = [{ name: 'NO_PROXY', value: '.svc' }]

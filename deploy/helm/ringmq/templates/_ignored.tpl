@@ -24,7 +24,16 @@ affinity: [nodeAffinity, podAffinity, podAntiAffinity]
 {{- end }}
 {{- end }}
 
-{{/* A line for each value that has no effect. */}}
+{{/* The bytes of `memory` in a map of requests or limits, or nothing if it has no usual form. */}}
+{{- define "ringmq.memoryBytes" -}}
+{{- if kindIs "map" . }}
+{{- $units := dict "" 1 "k" 1e3 "M" 1e6 "G" 1e9 "T" 1e12 "Ki" 1024 "Mi" 1048576 "Gi" 1073741824 "Ti" 1099511627776 }}
+{{- $unit := regexFind "[A-Za-z]*$" (toString .memory) }}
+{{- with mulf (toString .memory | trimSuffix $unit) (get $units $unit) }}{{ int64 . }}{{ end }}
+{{- end }}
+{{- end }}
+
+{{/* A line for each value that has no effect, or hardly the intended one. */}}
 {{- define "ringmq.ignored" -}}
 {{- $keys := include "ringmq.keys" . | fromYaml }}
 {{- range $key, $value := .Values }}
@@ -49,9 +58,36 @@ affinity: [nodeAffinity, podAffinity, podAntiAffinity]
   "config.rack is overridden by rack.label" (and .config.rack $rack.label)
   "rack.names is overridden by rack.label or config.rack" (and $rack.names (or $rack.label .config.rack))
   "jobs.principal needs jobs.enabled" (and (.jobs).principal (not .jobs.enabled))
+  "extraEnv is not a list" (and .extraEnv (not (kindIs "slice" .extraEnv)))
+  "backup.store needs backup.schedule or restore.backup" (and $backup.store (not (or $backup.schedule (.restore).backup)))
 }}
 {{- if $applies }}
   {{ $text }}
+{{- end }}
+{{- end }}
+{{- range $key, $value := dict "jobs" (.jobs).enabled "metrics" (.metrics).enabled }}
+{{- if and $value (kindIs "string" $value) (ne (toString $value) "true") }}
+  {{ $key }}.enabled is the string {{ quote $value }}, which opens the port; write true or false without quotes
+{{- end }}
+{{- end }}
+{{- range $key, $value := dict "archive.store" (.archive).store "backup.store" $backup.store "restore.from" (.restore).from }}
+{{- if and $value (not (regexMatch "^(?i)(s3://|file:|/)" (toString $value | trim))) }}
+  {{ $key }} is a relative path in the pod; a bucket begins with s3://
+{{- end }}
+{{- end }}
+{{- range $key, $value := dict "resources" .resources "backup.resources" $backup.resources }}
+{{- if kindIs "map" $value }}
+{{- $limit := include "ringmq.memoryBytes" $value.limits }}
+{{- if and $limit (lt (int64 $limit) (include "ringmq.memoryBytes" $value.requests | int64)) }}
+  {{ $key }}.limits.memory is below {{ $key }}.requests.memory ({{ $value.requests.memory }}), which Kubernetes rejects
+{{- end }}
+{{- end }}
+{{- end }}
+{{- if and (kindIs "slice" .config.listeners) (not .outside.addresses) }}
+{{- range .config.listeners }}
+{{- if and (kindIs "map" .) (eq (toString .name) "outside") (not .bind) }}
+  config.listeners changes the listener outside, which needs outside.addresses
+{{- end }}
 {{- end }}
 {{- end }}
 {{- end }}

@@ -2,7 +2,7 @@
 {{- $current := include "ringmq.configMap" . }}
 {{- $ignored := include "ringmq.ignored" . }}
 {{- if and $ignored (eq (toString .Values.strict) "true") }}
-{{- fail (print "strict is set, and the chart would ignore these values:" $ignored) }}
+{{- fail (print "strict is set, and these values would be ignored or look mistaken:" $ignored) }}
 {{- end }}
 apiVersion: v1
 kind: ConfigMap
