@@ -51,7 +51,7 @@ export async function openClockKeeper (init: ReactorInit, ports: ReactorPorts): 
     if (aheadSeconds !== 0 && !differed && !keeper.isEstimate) {
       logger.error({ aheadSeconds, followsOthers: keeper.isWrong }, "this machine's clock differs from other brokers'")
     }
-    if (aheadSeconds === 0 && differed) logger.info({}, "this machine's clock no longer differs from other brokers'")
+    if (aheadSeconds === 0 && differed) logger.info({}, "this machine's clock is no longer in doubt")
     if (lagSeconds > 0 && !lagged) {
       logger.info({ lagSeconds }, 'retention and expiry use an earlier date for now, in case the clock is wrong')
     }
