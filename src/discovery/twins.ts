@@ -51,6 +51,9 @@ export async function findOriginal (
     `running at ${formatAddress(address)}; a copy must not run beside its original: see docs/operations/folder-copy.md`
 }
 
+/** Returns the address in a text of {@link findOriginal}, which is all that a peer's rejection carries. */
+const originalIn = (reason: string): string | undefined => /which is running at (\S+);/.exec(reason)?.[1]
+
 export interface TwinCheckOptions {
   readonly run: Required<Run> & { readonly nodeName: string }
   /** All brokers, as this folder's metadata has them. */
@@ -73,7 +76,7 @@ export class TwinCheck {
   readonly #options: TwinCheckOptions
   readonly #registered: HostPort
   readonly #hasMoved: boolean
-  /** The file in which a proven copy notes the address of its original. */
+  /** The file in which a proven copy notes the address of its original. Only an operator removes it. */
   readonly #notePath: string
   #isReached = false
 
@@ -86,9 +89,49 @@ export class TwinCheck {
 
   /** @returns `reason` if this broker must not start */
   async run (): Promise<{ readonly reason: string | undefined, readonly waitedMs: number }> {
+    const note = await readWhole(this.#options.ports.disk, this.#notePath).catch(() => undefined)
+    if (note === undefined) return await this.#awaitSearch(false)
+    // A supervisor starts a proven copy again and again, and one of those starts would meet a restart of the originals.
+    const original = new TextDecoder().decode(note)
+    const isStale = original !== formatAddress(this.#registered)
+    const found = isStale ? undefined : await this.#awaitSearch(true)
+    if (found?.reason !== undefined) return found
+    const reason = isStale ? this.#staleReason(original) : this.#silenceReason(original)
+    this.#options.stop(reason)
+    return { reason, waitedMs: 0 }
+  }
+
+  /** Whether a peer has found the broker at another address than this folder knows, so that one of them is outdated. */
+  isElsewhere (reason: string): boolean {
+    const original = originalIn(reason)
+    return original !== undefined && original !== formatAddress(this.#registered)
+  }
+
+  /** If both processes advertise one address, there is no note, because nothing shows which folder is the newer. */
+  async stop (reason: string): Promise<void> {
+    const { mayNote, ports: { disk } } = this.#options
+    const [original, isStale] = [originalIn(reason) ?? formatAddress(this.#registered), this.isElsewhere(reason)]
+    const note = new TextEncoder().encode(original)
+    if ((this.#hasMoved || isStale) && mayNote) await replaceWhole(disk, this.#notePath, [note]).catch(() => {})
+    this.#options.stop(isStale ? this.#staleReason(original) : reason)
+  }
+
+  #staleReason (original: string): string {
+    return `broker ${this.#options.run.nodeName} has moved to ${original}, and data_dir is stale; disable this ` +
+      `service, which ${this.#notePath} keeps from starting; to move the broker back, or if a copy has taken its ` +
+      'place by mistake, see docs/operations/folder-copy.md'
+  }
+
+  #silenceReason (original: string): string {
+    return `data_dir is a copy of the folder of broker ${this.#options.run.nodeName} at ${original}, whose cluster ` +
+      `does not respond but may return; if it is gone for good, or this copy is isolated, remove ${this.#notePath} ` +
+      'and start again: see docs/operations/folder-copy.md'
+  }
+
+  async #awaitSearch (isNoted: boolean): ReturnType<TwinCheck['run']> {
     const { ports, logger } = this.#options
     const { connectMs, responseMs } = this.#hasMoved ? twinWaits.moved : twinWaits.unmoved
-    const search = this.#search(await this.#isNoted()).then(async reason => {
+    const search = this.#search(isNoted).then(async reason => {
       if (reason !== undefined) await this.stop(reason)
       return { reason }
     })
@@ -104,28 +147,7 @@ export class TwinCheck {
     return { reason: undefined, waitedMs }
   }
 
-  /** Without a move there is no note, because the folder may be an original whose place a copy has taken. */
-  async stop (reason: string): Promise<void> {
-    const { mayNote, ports: { disk } } = this.#options
-    const note = new TextEncoder().encode(formatAddress(this.#registered))
-    if (this.#hasMoved && mayNote) await replaceWhole(disk, this.#notePath, [note]).catch(() => {})
-    this.#options.stop(reason)
-  }
-
-  /** Removes a note that no longer applies, because the folder has taken its original's place. */
-  async #isNoted (): Promise<boolean> {
-    const { disk } = this.#options.ports
-    const note = await readWhole(disk, this.#notePath).catch(() => undefined)
-    if (note === undefined) return false
-    if (this.#hasMoved && new TextDecoder().decode(note) === formatAddress(this.#registered)) return true
-    await disk.remove(this.#notePath).catch(() => {})
-    return false
-  }
-
-  /**
-   * A supervisor starts a copy again and again, and one of those starts would meet a restart of the original. So a
-   * proven copy stays out while any broker of the original's cluster responds.
-   */
+  /** A proven copy also asks the other brokers, so that no error suggests removing the note while one of them runs. */
   async #search (isNoted: boolean): Promise<string | undefined> {
     const { brokers, run, ports: { calls } } = this.#options
     const others = isNoted ? brokers.filter(({ directoryId }) => directoryId !== run.directoryId) : []

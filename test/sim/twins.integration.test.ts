@@ -1,7 +1,7 @@
 /** The sequences of events in which a data folder starts on another machine, with whole brokers in virtual time. */
 import t, { type Test } from 'tap'
 import { featureRange, twinsLevel } from '../../src/base/versions.ts'
-import { twinWaits } from '../../src/discovery/twins.ts'
+import { TwinCheck, twinWaits } from '../../src/discovery/twins.ts'
 import { PeerLinks } from '../../src/net/peers/peer-links.ts'
 import { onStage, type Stage } from './fitness/stage.ts'
 import { override } from './mutations/mutation.ts'
@@ -33,19 +33,33 @@ const hostsOf = (brokers: readonly SimBroker[]): string[] => brokers.map(({ conf
 const isListed = ({ copies, witness }: Story, { config }: SimBroker): boolean =>
   copies.hostsAt(witness).includes(config.bindAddr)
 
-sequence('copies of all brokers stop, and start once the whole original cluster is gone', (t, story) => {
+/** Returns a list that collects the reasons for which starts are refused. */
+function watchRefusals (t: Test): string[] {
+  const reasons: string[] = []
+  t.teardown(override(TwinCheck.prototype, 'run', run =>
+    async function (this: TwinCheck) {
+      const result = await run.call(this)
+      if (result.reason !== undefined) reasons.push(result.reason)
+      return result
+    }))
+  return reasons
+}
+
+sequence('copies of all brokers stop, even while the originals are down, until their notes are removed', (t, story) => {
   const { stage, copies, witness } = story
+  const reasons = watchRefusals(t)
   const [twins, terms] = [stage.brokers.map(broker => copies.of(broker)), stage.terms(witness)]
   copies.expectToStop(...twins)
   t.same(stage.terms(witness), terms, 'no election')
   for (const broker of stage.brokers) broker.kill()
-  for (const twin of twins) twin.start()
+  copies.expectToStop(...twins)
+  t.match(reasons.at(-1), `remove ${notePath} and start again`)
+  for (const twin of twins) {
+    stage.world.complete('the note is removed', moveMs, async () => await twin.disk.remove(notePath))
+    twin.start()
+  }
   stage.wait(moveMs)
   t.same(copies.hostsAt(twins[0]!).sort(), hostsOf(twins))
-  twins[0]!.kill()
-  twins[0]!.start()
-  stage.wait(1000)
-  t.notOk(twins[0]!.disk.sizes.has(notePath), 'the next start removes the note')
 })
 
 sequence('a proven copy starts again while its original is down, and stays out', (t, { copies, original }) => {
@@ -92,21 +106,53 @@ sequence('a pause outlasts the wait, so the copy takes the place, and the origin
   t.ok(isListed(story, copy))
 })
 
-sequence('a folder moves from a dead machine, which later returns and stays out while the new one runs', (t, story) => {
-  const { stage, copies, original } = story
-  original.crash()
+sequence(
+  'a folder moves from a dead machine, which later returns and stays out until the folder moves back',
+  (t, story) => {
+    const { stage, copies, original } = story
+    original.crash()
+    const moved = copies.of(original)
+    const mend = stage.cut(original, moved, ...stage.brokers)
+    moved.start()
+    stage.wait(moveMs)
+    t.ok(isListed(story, moved), 'silence at the former address stops no broker')
+    mend()
+    copies.expectToStop(original)
+    t.ok(isListed(story, moved))
+    moved.kill()
+    const reasons = watchRefusals(t)
+    copies.expectToStop(original)
+    t.match(reasons.at(-1), `has moved to ${raftAddress(moved.number)}, and data_dir is stale`)
+    stage.world.complete('the old folder is emptied', moveMs, async () => {
+      for (const path of original.disk.sizes.keys().toArray()) await original.disk.remove(path)
+    })
+    copies.copyFiles(moved, original)
+    original.start()
+    stage.wait(moveMs)
+    t.ok(isListed(story, original), 'the newer folder may move back')
+  }
+)
+
+sequence('a moved broker restarts, and first meets a peer that finds the old folder at the old address', (t, story) => {
+  const { stage, copies, original, witness } = story
+  const outdated = stage.brokers.find(broker => broker !== original && broker !== witness)!
+  original.kill()
   const moved = copies.of(original)
-  const mend = stage.cut(original, moved, ...stage.brokers)
+  stage.cut(outdated, moved, witness)
+  stage.cut(original, moved, witness)
   moved.start()
-  stage.wait(moveMs)
-  t.ok(isListed(story, moved), 'silence at the former address stops no broker')
-  mend()
-  copies.expectToStop(original)
-  t.ok(isListed(story, moved))
+  stage.wait(3 * moveMs)
   moved.kill()
   original.start()
   stage.wait(moveMs)
-  t.ok(isListed(story, original), 'then it counts as a move back')
+  const mend = stage.cut(moved, witness)
+  stage.peers.mend(moved.number, outdated.number)
+  stage.peers.mend(outdated.number, moved.number)
+  moved.start()
+  stage.wait(500)
+  mend()
+  stage.wait(moveMs)
+  t.equal(stage.world.noted('twin-stops', moved.number), 0)
 })
 
 sequence('a machine restarts before its peers notice the end of its connections', (t, story) => {

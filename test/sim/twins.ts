@@ -29,18 +29,22 @@ export class Copies {
   /** Returns a machine that has the broker's present files, and has not started. */
   of (original: SimBroker): SimBroker {
     const { world, clients, peers, brokers } = this.#field
-    const files = [...original.disk.sizes.keys()].map(path => [path, original.disk.peek(path)] as const)
     const [number, founders] = [original.number + copyOffset, brokers.map(({ number }) => number + copyOffset)]
     const { config } = original
     const copy = new SimBroker({ number, world, clients, peers, founders, config, diskMs: 0.1, hasDate: true })
     copy.configure({ nodeId: config.nodeId })
-    world.complete('the disk is copied', waitMsMax, async () => {
+    this.copyFiles(original, copy)
+    return copy
+  }
+
+  copyFiles (original: SimBroker, copy: SimBroker): void {
+    const files = [...original.disk.sizes.keys()].map(path => [path, original.disk.peek(path)] as const)
+    this.#field.world.complete('the disk is copied', waitMsMax, async () => {
       for (const [path, bytes] of files) {
         await copy.disk.makeFolder(dirname(path))
         await replaceWhole(copy.disk, path, bytes.length === 0 ? [] : [bytes])
       }
     })
-    return copy
   }
 
   /** Returns the hosts to which a broker sends its clients, or none if it does not respond. */

@@ -12,7 +12,7 @@ export async function ruleOutTwin (
   { context: { init }, ports, logger }: Pick<ReactorParts, 'context' | 'ports' | 'logger'>,
   entries: OpenedMetadata['entries'],
   stopBroker: (reason: string) => void
-): Promise<Pick<ControllerOptions, 'waitedMs' | 'onTwin'>> {
+): Promise<Pick<ControllerOptions, 'waitedMs' | 'onTwin' | 'isElsewhere'>> {
   const { config: { nodeId: nodeName, dataDir }, membership, raftAddress: address, directoryId, incarnation } = init
   const stop = (reason: string): void => {
     logger.error({ reason }, 'this broker is a copy of a running one, and stops')
@@ -29,5 +29,9 @@ export async function ruleOutTwin (
   const check = new TwinCheck({ run, brokers, dataDir, mayNote, ports, logger, stop })
   const { reason, waitedMs } = await check.run()
   if (reason !== undefined) throw new Unstartable(reason)
-  return { waitedMs, onTwin: reason => ({ run: () => check.stop(reason) }) }
+  return {
+    waitedMs,
+    onTwin: reason => ({ run: () => check.stop(reason) }),
+    isElsewhere: reason => check.isElsewhere(reason)
+  }
 }

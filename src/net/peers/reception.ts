@@ -450,6 +450,8 @@ export class Incoming implements FrameHandler {
   }
 
   #warn (code: RejectReason, reason: string): void {
-    this.#reception.host.warn(code, { remote: this.remote }, `rejected (${rejectReasonNames[code]}): ${reason}`)
+    // The reason for a twin is written for its own operator.
+    const text = code === RejectReason.twin ? `the remote process, not this broker, was told: "${reason}"` : reason
+    this.#reception.host.warn(code, { remote: this.remote }, `rejected (${rejectReasonNames[code]}): ${text}`)
   }
 }

@@ -39,8 +39,9 @@ t.test('a second process is ignored, but not rejected, until it responds at the 
 })
 
 t.test('a proven twin learns the reason, and its original notices nothing', async t => {
-  const { original, second, heard } = await setUp(t, 'a copy')
+  const { peer, original, second, heard } = await setUp(t, 'a copy')
   t.same(await heard(), ['original'])
+  t.match(peer.said(/rejected \(twin\)/)[0]?.text, 'the remote process, not this broker, was told: "a copy"')
   t.equal(second.got('twin-rejected')[0]?.reason, 'a copy')
   t.same(original.said(/link to a peer ended/), [])
 })
