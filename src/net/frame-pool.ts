@@ -289,6 +289,18 @@ export class FramePool {
     return true
   }
 
+  /** Evicts the waiters with the largest requests, until the others keep no more than the pool may lend. */
+  shed (): void {
+    const kept = this.#kept
+    const waits = [...kept.pools].flatMap(pool => Array.from(pool.#waits, ([waiter, wait]) => ({ pool, waiter, wait })))
+    for (const { pool, waiter } of waits.sort((a, b) => b.wait.wantedBytes - a.wait.wantedBytes)) {
+      if (this.#fits(kept.bytes, kept.bytesMax, this.#sharers)) return
+      if (!pool.#waits.has(waiter)) continue
+      pool.#remove(waiter)
+      waiter.evict?.()
+    }
+  }
+
   /** Frees `keptBytes` for a waiter by evicting those with larger requests. Returns false if there are too few. */
   #evictFor (wantedBytes: number, keptBytes: number): boolean {
     if (this.#watch === undefined) return false
@@ -335,8 +347,12 @@ export class FramePool {
 
   #hasCapacity (bytes: number): boolean {
     const factor = bytes <= smallBytesMax && this.#watch !== undefined ? 1.125 : 1
-    const sharers = Math.min(sharersMax, this.#watch?.threads ?? 1)
-    return this.#lentBytes === 0 || this.#fits(this.#lentBytes + classBytes(bytes), factor * this.#bytesMax, sharers)
+    return this.#lentBytes === 0 ||
+      this.#fits(this.#lentBytes + classBytes(bytes), factor * this.#bytesMax, this.#sharers)
+  }
+
+  get #sharers (): number {
+    return Math.min(sharersMax, this.#watch?.threads ?? 1)
   }
 
   /** While the broker is short of memory, only a quarter of each limit applies, which `sharers` threads divide. */

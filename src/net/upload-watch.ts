@@ -106,6 +106,7 @@ export class UploadWatch implements PoolWatch {
       loan.pool.writeOff(buffer.length)
     }
     for (const upload of stalled) upload.evict('the client stalled within a request while others waited for its memory')
+    if (this.#memory.leftBytes < this.#memory.brinkBytes) this.#pool.shed()
     this.#cancelCheck = undefined
     if (this.#pool.serveAll(hasQuiet)) this.awaited()
   }

@@ -4,7 +4,7 @@
  */
 import { assert } from '../base/assert.ts'
 import type { Offset } from '../base/ids.ts'
-import { decode, encode } from '../base/encoding/msgpack.ts'
+import { decode, encode, encodeLarge } from '../base/encoding/msgpack.ts'
 import { batchHeaderBytes, isControl, nextOffsetOf, recordCountOf } from '../record/record-batch.ts'
 import { readRecords } from '../record/records.ts'
 import type { Outbox } from '../runtime/actor.ts'
@@ -157,7 +157,7 @@ export class LogEntries<Entry, Machine extends StateMachine<Entry>> implements D
 
   snapshot (below = this.#appliedEnd): Uint8Array {
     assert(below === this.#appliedEnd, 'earlier states are not kept')
-    return encode([this.machine.form, below, ...this.machine.snapshot()] satisfies Snapshot)
+    return encodeLarge([this.machine.form, below, ...this.machine.snapshot()] satisfies Snapshot)
   }
 
   adopt (bytes: Uint8Array): Uint8Array {

@@ -12,6 +12,7 @@
 import type { Offset } from '../base/ids.ts'
 import type { Outbox } from '../runtime/actor.ts'
 import type { Replica } from './replica.ts'
+import type { SnapshotTurn } from './snapshot-turn.ts'
 
 /** The settings for trimming a log by its number of entries rather than by its size in bytes. */
 export interface CompactionLimits {
@@ -33,6 +34,7 @@ export interface TrimmingOptions {
   readonly snapshotBytesMin?: number
   /** Trims by the number of entries instead of by `snapshotBytesMin`. */
   readonly compaction?: CompactionLimits
+  readonly snapshotTurn?: SnapshotTurn | undefined
 }
 
 /** By default, a log must grow this much between snapshots. Simulations lower it because their logs are short. */
@@ -134,7 +136,7 @@ export class LogTrimming {
     const start = Math.min(log.oldestSnapshotOffset - (this.#options.compaction?.overhead ?? 0), highWatermark)
     const moves = start > log.logStartOffset
     if (moves) log.deleteBefore(start as Offset, out)
-    return moves || this.hasWork
+    return this.#options.snapshotTurn?.endStep() === true || moves || this.hasWork
   }
 
   get #isDue (): boolean {
@@ -166,7 +168,7 @@ export class LogTrimming {
     const knownBytes = Math.max(this.#snapshotBytes, this.#reviewed.stateBytes)
     const isDue = this.#storedBytes > burstIntervals * this.#intervalBytes(knownBytes) ||
       now - this.#reviewed.atMs >= reviewEveryMs * Math.max(1, knownBytes / 2 ** 20)
-    if (!this.#isOversized && this.#needsReview && isDue) {
+    if (!this.#isOversized && this.#needsReview && isDue && this.#options.snapshotTurn?.take() !== false) {
       const stateBytes = this.#replica.snapshot().length
       this.#reviewed = { end: this.#replica.log.logEndOffset, atMs: now, stateBytes }
       this.#isOversized = this.#storedBytes > reviewFactor * stateBytes
@@ -177,6 +179,7 @@ export class LogTrimming {
   }
 
   #take (isFinal: boolean, out: Outbox): void {
+    if (this.#options.snapshotTurn?.take() === false) return
     const bytes = this.#replica.snapshot()
     const { log } = this.#replica
     this.#snapshot = { offset: this.#options.entries.appliedEnd, bytes, isFinal }

@@ -201,6 +201,7 @@ export class StateMachineHost<Entry, Machine extends StateMachine<Entry>> implem
   }
 
   async close (): Promise<void> {
+    this.#options.snapshotTurn?.close()
     await this.#replica.close(false)
   }
 

@@ -151,6 +151,15 @@ t.test('the pool and its waiters hold a quarter while memory is short', async t 
   t.equal(pool.heldBytes, 2 * poolBytes / 4)
 })
 
+t.test('at the brink, the waiters give up what they were allowed to keep before', async t => {
+  const { kit, pool, stall, check } = open()
+  kit.board.publishBytes('brink', 60 * mib)
+  stall(100)
+  kit.measure(500 * mib)
+  check(1)
+  t.equal(pool.heldBytes - pool.lentBytes, poolBytes / 4)
+})
+
 t.test('a frame above 16 MiB gets one exact buffer, and keeps its turn until it is accepted', async t => {
   const { kit, pool } = open()
   const [first, second] = [new Sender(pool, 17 * mib), new Sender(pool, 17 * mib)]

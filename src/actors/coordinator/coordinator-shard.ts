@@ -14,6 +14,7 @@ import type { AnnouncementsOptions } from '../../replica/announcements.ts'
 import type { LogEntries, StateMachine } from '../../replica/log-entries.ts'
 import { type PlacedOwner, PlacedReplica } from '../../replica/placed-replica.ts'
 import { StateMachineHost } from '../../replica/state-machine.ts'
+import type { SnapshotTurn } from '../../replica/snapshot-turn.ts'
 import type { VoteRead, VoteSaved } from '../../replica/vote-messages.ts'
 import {
   type Actor,
@@ -88,6 +89,7 @@ export interface CoordinatorShardOptions<Entry, Machine extends Table<Entry>, Co
    * Omitted or 0 on the first start, because the log's contents are then older than every client connection.
    */
   readonly restartedAtMs?: number
+  readonly snapshotTurn?: SnapshotTurn
   /** Whether a message is for the coordinator. Such requests are rejected on a replica that has no coordinator. */
   readonly takes: (message: Message) => boolean
   /** Whether the coordinator can serve a request even while the log rejects writes. */
@@ -119,6 +121,7 @@ export class CoordinatorShard<Entry, Machine extends Table<Entry>, Coordinator e
     this.#host = new StateMachineHost({
       replica: options.replica,
       entries: options.entries,
+      snapshotTurn: options.snapshotTurn,
       led: (out, now) => this.#coordinate(out, now),
       deposed: out => {
         this.#coordinator?.deposed(out)

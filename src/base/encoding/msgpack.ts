@@ -15,6 +15,12 @@ export function encode (value: unknown): Uint8Array<ArrayBuffer> {
   return encodeInPlace(value).slice()
 }
 
+/** Like {@link encode}, but a large result is not copied, and so may be only a part of its buffer. */
+export function encodeLarge (value: unknown): Uint8Array {
+  const bytes = encodeInPlace(value)
+  return bytes.length > keptBytesMax ? bytes : bytes.slice()
+}
+
 /** Like {@link encode}, but without the copy: the bytes are valid until the next value is encoded. */
 export function encodeInPlace (value: unknown): Uint8Array {
   const bytes = encoder.encodeSharedRef(value)

@@ -21,6 +21,7 @@ import type { ActorId } from '../../base/ids.ts'
 import type { RandomSource } from '../../base/prng.ts'
 import type { LogEntries } from '../../replica/log-entries.ts'
 import type { ReplicaMemory } from '../../actors/common/state-memory.ts'
+import { SnapshotTurn } from '../../replica/snapshot-turn.ts'
 import type { MemoryBudget } from '../../runtime/memory-budget.ts'
 
 // The partition factory loads this file on demand, and must not load the coordinators before.
@@ -37,12 +38,13 @@ export interface ShardParts {
   readonly network: ActorId
   readonly catalog: TopicCatalog
   readonly stateMemory: ReplicaMemory
+  readonly memory: MemoryBudget
 }
 
 export function openShard (
   entries: CoordinatedEntries,
   options: Omit<CoordinatorShardOptions<never, never, never>, 'entries' | 'coordinate' | 'takes' | 'needsNoLog'>,
-  { config, random, clock, network, catalog, stateMemory }: ShardParts
+  { config, random, clock, network, catalog, stateMemory, memory }: ShardParts
 ): Shard {
   const { controller, partition, replica, topicId } = options
   const dates = { wallMs: () => clock.wallMs(), dueMs: clock.dueMs, expiryMs: clock.expiryMs }
@@ -50,6 +52,7 @@ export function openShard (
     return new CoordinatorShard({
       ...options,
       entries,
+      snapshotTurn: new SnapshotTurn(memory, () => entries.machine.usage.bytes + entries.machine.shares.bytes),
       coordinate: (host, inheritedAtMs) => new GroupCoordinator({
         controller,
         random,
@@ -72,6 +75,7 @@ export function openShard (
   return new CoordinatorShard({
     ...options,
     entries,
+    snapshotTurn: new SnapshotTurn(memory, () => entries.machine.bytes),
     coordinate: (host, inheritedAtMs) => new TransactionCoordinator({
       controller,
       network,

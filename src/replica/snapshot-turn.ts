@@ -1,0 +1,50 @@
+/**
+ * Makes the snapshots of large states take turns at the broker's memory. Under an even load, all coordinators want
+ * theirs in the same second, and each takes a multiple of its state while it is encoded.
+ */
+import type { Claim, MemoryBudget, WaitingClaim } from '../runtime/memory-budget.ts'
+
+const claimedBytesMin = 2 ** 20
+const copies = 4
+const owner = {}
+
+export class SnapshotTurn {
+  readonly #memory: MemoryBudget
+  readonly #stateBytes: () => number
+  #claim: Claim | undefined
+  #waiting: WaitingClaim | undefined
+  #isWanted = false
+
+  constructor (memory: MemoryBudget, stateBytes: () => number) {
+    this.#memory = memory
+    this.#stateBytes = stateBytes
+  }
+
+  /** Whether a snapshot may be encoded now. If not, ask again in the next step. */
+  take (): boolean {
+    const stateBytes = this.#stateBytes()
+    if (stateBytes < claimedBytesMin) return true
+    this.#isWanted = true
+    this.#memory.measure()
+    if (this.#waiting === undefined) this.#claim ??= this.#memory.tryClaim(copies * stateBytes, 'other', owner)
+    if (this.#claim !== undefined) return true
+    this.#waiting ??= this.#memory.claim(copies * stateBytes, 'other', owner, claim => {
+      this.#claim = claim
+    })
+    return false
+  }
+
+  /** Ends a step, and returns whether another must follow. The turn ends with the first step that does not want it. */
+  endStep (): boolean {
+    const wasWanted = this.#isWanted
+    this.#isWanted = false
+    if (!wasWanted) this.close()
+    return wasWanted
+  }
+
+  close (): void {
+    this.#waiting?.cancel()
+    this.#claim?.release()
+    this.#waiting = this.#claim = undefined
+  }
+}
