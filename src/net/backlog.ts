@@ -1,7 +1,7 @@
 /** Limits the bytes that a thread has read from all its beanstalkd or HTTP clients, and cannot handle yet. */
 import type { MemoryBudget } from '../runtime/memory-budget.ts'
 
-/** The limit for all threads together while the broker is short of memory. */
+/** The limit while the broker is short of memory. Up to three threads divide it, which still fits two uploads each. */
 export const shortBacklogBytes = 4 * 2 ** 20
 /** A connection may always keep this much, so that a flood does not end those with a few small requests. */
 const ownBytes = 4096
@@ -22,7 +22,8 @@ export class Backlog {
    */
   add (bytes: number, heldBytes: number): boolean {
     const total = this.#bytes + bytes
-    const isOver = total > this.#bytesMax || (total > shortBacklogBytes / this.#memory.threads && this.#memory.isShort)
+    const shortBytes = shortBacklogBytes / Math.min(3, this.#memory.threads)
+    const isOver = total > this.#bytesMax || (total > shortBytes && this.#memory.isShort)
     if (isOver && heldBytes + bytes > ownBytes) return false
     this.#bytes = total
     return true

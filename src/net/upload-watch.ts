@@ -32,7 +32,7 @@ export class UploadWatch implements PoolWatch {
   readonly #memory: MemoryBudget
   readonly #timers: Pick<ClientSockets, 'later'>
   readonly #loans = new Map<Uint8Array, Loan>()
-  readonly #aside = new Set<Uint8Array>()
+  readonly #aside = new Map<Uint8Array, Loan>()
   readonly #registrations: Array<() => void>
   #asideBytes = 0
   #cancelCheck: (() => void) | undefined
@@ -90,10 +90,12 @@ export class UploadWatch implements PoolWatch {
     const allowedBytes = this.isShort ? 0 : Math.min(asideBytesMax, this.#memory.threadShareBytes / 16)
     const stalled: Upload[] = []
     let hasQuiet = false
+    for (const [buffer, loan] of this.#aside) {
+      noteProgress(buffer, loan)
+      if (allowedBytes === 0 && loan.quietChecks >= stallChecks) stalled.push(loan.upload)
+    }
     for (const [buffer, loan] of this.#loans) {
-      const arrivedBytes = loan.upload.arrivedIn(buffer)
-      if (arrivedBytes !== undefined && arrivedBytes < loan.arrivedBytes + advanceBytes) loan.quietChecks++
-      else [loan.arrivedBytes, loan.quietChecks] = [arrivedBytes ?? 0, 0]
+      noteProgress(buffer, loan)
       if (++loan.checks < asideChecks || !loan.pool.isAwaited) continue
       if (this.#asideBytes + buffer.length > allowedBytes) {
         if (loan.quietChecks < stallChecks) continue
@@ -101,7 +103,7 @@ export class UploadWatch implements PoolWatch {
       }
       hasQuiet ||= loan.quietChecks > 0
       this.#loans.delete(buffer)
-      this.#aside.add(buffer)
+      this.#aside.set(buffer, loan)
       this.#asideBytes += buffer.length
       loan.pool.writeOff(buffer.length)
     }
@@ -110,4 +112,10 @@ export class UploadWatch implements PoolWatch {
     this.#cancelCheck = undefined
     if (this.#pool.serveAll(hasQuiet)) this.awaited()
   }
+}
+
+function noteProgress (buffer: Uint8Array, loan: Loan): void {
+  const arrivedBytes = loan.upload.arrivedIn(buffer)
+  if (arrivedBytes !== undefined && arrivedBytes < loan.arrivedBytes + advanceBytes) loan.quietChecks++
+  else [loan.arrivedBytes, loan.quietChecks] = [arrivedBytes ?? 0, 0]
 }

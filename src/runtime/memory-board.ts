@@ -23,7 +23,9 @@ const facts = {
   /** The part of the use that is outside the process: the console's, and the kernel's. */
   outside: 9,
   /** With less than this left, threads collect at once and take hardly any input. */
-  brink: 10
+  brink: 10,
+  /** Whether the broker was at the brink a moment ago. */
+  recovering: 11
 } as const
 /** `live` is the size of a thread's heap and buffers, and `collections` the latest request that it has fulfilled. */
 const cells = { claimed: 0, expected: 1, ticket: 2, live: 3, heapPercent: 4, collections: 5, writing: 6 } as const

@@ -96,7 +96,7 @@ export class MemoryBudget {
 
   /** Whether buffers should hold less. It follows each measurement, garbage included, and so precedes fullness. */
   get isShort (): boolean {
-    return this.leftBytes < Math.min(this.limitBytes / 4, shortBytesMax)
+    return this.leftBytes < Math.min(this.limitBytes / 4, shortBytesMax) || this.#board.fact('recovering') !== 0
   }
 
   /** What a single step may take without endangering the process. */

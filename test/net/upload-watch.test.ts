@@ -160,6 +160,16 @@ t.test('at the brink, the waiters give up what they were allowed to keep before'
   t.equal(pool.heldBytes - pool.lentBytes, poolBytes / 4)
 })
 
+t.test('an upload that was set aside, and has stalled, loses its connection once memory is short', async t => {
+  const { kit, stall, check } = open()
+  const [first] = stall(100)
+  check(stallChecks)
+  t.equal(first!.state, 'open')
+  kit.measure(500 * mib)
+  check(1)
+  t.equal(first!.state, 'closed')
+})
+
 t.test('a frame above 16 MiB gets one exact buffer, and keeps its turn until it is accepted', async t => {
   const { kit, pool } = open()
   const [first, second] = [new Sender(pool, 17 * mib), new Sender(pool, 17 * mib)]

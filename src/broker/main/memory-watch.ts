@@ -19,6 +19,8 @@ const periodMsMin = 50
 /** Heaps have their own limit, so the measurements are rare only while all of them are nearly empty. */
 const periodMsMax = (heapPercent: number): number => heapPercent < 10 ? 5000 : 1000
 const kernelEveryMs = 1000
+/** Memory counts as short for this long after the brink, or all the waiting clients would be let in at once. */
+const recoveryMs = 30_000
 /** The next measurement comes before memory that grows this fast could need attention. */
 const growthBytesPerMs = 2 * 2 ** 20
 /** A cgroup kills about 10 MiB below its limit, and evicts Node's mapped code even earlier. */
@@ -80,6 +82,7 @@ export function watchMemory (board: MemoryBoard, { rows, logger, consoleProcess 
   const connections = (): number =>
     rows.reduce((sum, row) => sum + row.at(metrics.connections, 0) + row.at(metrics.jobConnections, 0), 0)
   let kernel = { sockets: 0, other: 0, atMs: -Infinity }
+  let brinkMs = -Infinity
   let timer: NodeJS.Timeout
   if (budgetBytes < limitBytes) board.publishBytes('brink', brinkBytesOf(limitBytes))
 
@@ -93,6 +96,8 @@ export function watchMemory (board: MemoryBoard, { rows, logger, consoleProcess 
     judge.observe(nowMs, usedBytes, kernel.sockets)
     if (judge.isCollecting !== isCollecting) favourMemory(judge.isCollecting)
     if (judge.isCollecting) limitGarbage()
+    if (board.leftBytes < board.bytes('brink') && judge.fullness !== 'room') brinkMs = nowMs
+    board.publish('recovering', Number(nowMs - brinkMs < recoveryMs))
     if (board.leftBytes < board.bytes('brink') * 3 / 4) consoleProcess?.evict()
     show(consoleBytes)
     if (judge.fullness !== fullness) logChange()
