@@ -34,7 +34,7 @@ t.test('a full broker says so, stays ready, and recovers', async t => {
 
   use(500)
   await shows('metrics', 'ringmq_alerts_firing{rule="MemoryFull"} 1')
-  t.match(await page('metrics'), `ringmq_memory_budget_bytes ${512 * mib * 7 / 8}\n`)
+  t.match(await page('metrics'), `ringmq_memory_budget_bytes ${(512 - 96) * mib}\n`)
   t.has(JSON.parse(await page('health')), { status: 'ok', memoryFull: true })
   t.has(JSON.parse(await page('ready')), { status: 'ready' })
   use(100)

@@ -406,12 +406,17 @@ t.test('an event loop that is blocked for longer than the session: reported, and
   const running = await Promise.all(
     all.map(async scene => await scene.held(scene.connect(), { sessionTimeout: sessionMs }, false))
   )
-  blockEventLoop(sessionMs + 1500)
+  const isReported = ({ way, errors }: Scene): boolean =>
+    way === 'reader' || errors.some(({ code }) => (codes[way] ?? /UNKNOWN_MEMBER_ID/).test(code))
+  // A heartbeat that is in flight when the block begins is read after it, and saves its session.
+  let blockAtMs = 0
+  await until(() => {
+    if (performance.now() < blockAtMs) return all.every(isReported)
+    blockEventLoop(sessionMs + 1500)
+    blockAtMs = performance.now() + 20_000
+    return false
+  }, 'it is reported')
   await Promise.all(all.map(async (scene, i) => {
-    if (scene.way !== 'reader') {
-      const lost = codes[scene.way] ?? /UNKNOWN_MEMBER_ID/
-      await until(() => scene.errors.some(({ code }) => lost.test(code)), 'it is reported')
-    }
     scene.release()
     await finishAll(scene)
     await Promise.all([running[i]!.close(), running[i]!.ended])
